@@ -39,7 +39,7 @@ class FileDescriptor {
 };
 
 // Allocates the whole file. Checks the free space first: ext4 allocates all that is left before it reports an error,
-// and does not release it. `blank`: the file has no data yet. Otherwise the part beyond its present length has none.
+// and does not release it. `blank`: the file has no data yet. If false, it may have data up to its present length.
 Status Preallocate(int fd, const std::string& path, uint64_t bytes, bool blank) {
   const Status no_space(StatusCode::kDiskFull,
                         "too little free space for the " + std::to_string(bytes) + " bytes of " + path);

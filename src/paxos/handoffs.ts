@@ -5,8 +5,8 @@
  */
 
 /**
- * So many later messages can overtake one, for instance while it waits for the disk. If it arrives after more of them,
- * it counts as lost.
+ * A message can be overtaken by up to this many later ones, for instance while it waits for the disk. If more overtake
+ * it, it counts as lost.
  */
 const MAX_GAPS = 4096;
 

@@ -98,8 +98,8 @@ export function valueBytes(operation: Operation | Step): number {
 export const MAX_STEPS = 1024;
 
 /**
- * The result of an operation. Bytes that fit the list of requests (P14) are a string with one character per byte, so
- * that another proposer of the request can return them too.
+ * The result of an operation. A short sequence of bytes is represented as a string with one character per byte. The
+ * entry's list of requests (P14) keeps such strings, so another proposer of the request can return the result too.
  */
 export type Result = null | number | string | Uint8Array;
 
@@ -171,7 +171,7 @@ export type ReadOutcome =
     }
   | { readonly status: "refused"; readonly code: RefuseCode; readonly message: string };
 
-/** A key's value between two operations of a fold. */
+/** A key's value between two operations that are folded into one entry (P15). */
 export interface LiveValue {
   readonly exists: boolean;
   readonly value: Uint8Array;

@@ -151,7 +151,7 @@ export class NodeCalls {
       this.#relay.send("servers", [from], message(form, kind, number, body));
     const handler = this.#handlers.get(kind);
     if (handler === undefined)
-      send(ANSWER, NOTHING); // a program that embeds a node has no subscribers
+      send(ANSWER, NOTHING); // a node embedded in a program lacks some handlers, such as that of "publish"
     else {
       handler(request, { progress: () => send(PROGRESS, NOTHING), answer: (bytes) => send(ANSWER, bytes) });
     }

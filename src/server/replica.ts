@@ -54,7 +54,7 @@ export interface RunningReplica {
 
 /** Space for the parts of an entry besides the value: header and request ids. */
 const ENTRY_OVERHEAD_BYTES = 16 * 1024;
-/** Peers compare it (P32). It stays the same: the version of the cluster map counts the changes of the cluster. */
+/** The configuration epoch, which peers compare (P32). It is constant, as the cluster map has versions of its own. */
 const EPOCH = 1;
 /** Longer than the pause between two attempts to connect. */
 const MOST_CLOCK_WAIT_MS = 600;
@@ -108,8 +108,8 @@ export async function openRunningReplica(settings: ReplicaSettings, log: Logger)
 }
 
 /**
- * Clients that set deadlines are refused until the clocks of a majority were compared. With the other nodes running that
- * takes some milliseconds, which clients do not notice if the node serves them only afterwards.
+ * Commands that set deadlines are refused until the clocks of a majority have been compared. If the other nodes run,
+ * the comparison takes some milliseconds. The node waits for it before it serves, so clients see no such refusal.
  */
 async function awaitClusterTime(service: KeyService): Promise<void> {
   for (let waitedMs = 0; waitedMs < MOST_CLOCK_WAIT_MS && service.now().refusal !== null; waitedMs += CLOCK_POLL_MS)

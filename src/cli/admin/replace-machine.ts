@@ -11,7 +11,7 @@ import { accessOf, type AdminOptions } from "./access.js";
 import { statusOf } from "./cluster-admin.js";
 import { clusterNodes, newestMap } from "./cluster-nodes.js";
 
-/** Time limit for the reply to the order, before which the nodes compare their states. */
+/** Time limit for the reply to the order. The node checks the states of the other nodes before it replies. */
 const ORDER_MS = 15_000;
 const POLL_MS = 500;
 

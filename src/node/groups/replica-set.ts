@@ -140,7 +140,7 @@ export class ReplicaSet {
         return;
       }
       this.#used.delete(space);
-      // The group may have got another member while the replica was being opened.
+      // The problem does not count if this node has left the group while the replica was being opened.
       const { layout, facts } = this.#parts;
       this.#end(layout.group(number)?.replicas.includes(facts.nodeId) === true ? problem : null);
     };

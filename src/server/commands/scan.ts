@@ -1,6 +1,6 @@
 /**
- * SCAN, KEYS and DBSIZE over the keys of the client's database that this node has learned and lists (cluster-view.ts). For
- * some clients they cover the keys of all nodes (cluster-scan.ts).
+ * SCAN, KEYS and DBSIZE in the client's database. They cover the keys that this node has learned, in the slots that it
+ * lists (cluster-view.ts). For some clients they cover the keys of all nodes (cluster-scan.ts).
  *
  * Each call does a bounded amount of work. A key is returned only if a strong read finds it, so a deleted or expired
  * key never is; a key that exists from the first call to the last and is held here is returned exactly once.
@@ -37,7 +37,10 @@ const dbsize: Handler = (_args, client, facts) => {
   return reply((out, server) => out.integer(countKeys(server, database)));
 };
 
-/** The counts of the present callback. They stay correct, because no write is answered before it ends. */
+/**
+ * Key counts by database, cached until the present callback of the event loop ends. They stay correct that long,
+ * because no write is answered meanwhile.
+ */
 const counted = new WeakMap<ServerContext, Map<number, number>>();
 
 /** The number of keys that SCAN of this node lists. Pipelined commands share one count. */

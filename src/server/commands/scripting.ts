@@ -40,7 +40,7 @@ function keyCount(args: Arguments): number | ErrorPlan {
   return Number(digits) > args.argc - FIRST_KEY ? TOO_MANY : Number(digits);
 }
 
-/** A copy of the argument in memory of its own, as another thread gets it. */
+/** Copies the argument into a buffer of its own, because it is passed to the thread for scripts. */
 function copyAt(args: Arguments, index: number): Uint8Array {
   return new Uint8Array(args.bytes(index));
 }
@@ -72,7 +72,7 @@ function evaluation(isReadOnly: boolean, isBySha: boolean): Handler {
   };
 }
 
-/** If the call does not name exactly one key, the script shows while it runs which one it uses. */
+/** If the call does not name exactly one key, the script's key becomes known only while the script runs. */
 function plan(keys: readonly Key[], given: Uint8Array | null, call: Omit<ScriptCall, "text">): ScriptPlan {
   const [key = null] = keys;
   return {

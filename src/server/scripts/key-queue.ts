@@ -90,7 +90,10 @@ export class KeyQueue {
     return this.#waiting.splice(0, count);
   }
 
-  /** `isRead`: the value comes from a strong read that began after the scripts had arrived. Null: they have a reply. */
+  /**
+   * `isRead`: the value comes from a strong read that began after the scripts had arrived. Returns null if the read was
+   * refused. The scripts have then been answered with the refusal.
+   */
   async #valueFor(
     batch: readonly PendingScript[],
   ): Promise<{ readonly live: LiveValue; readonly isRead: boolean } | null> {
