@@ -1,4 +1,7 @@
-/** The names within a ServerConfig, to report misspelt ones: programs may change the result of loadConfig. */
+/**
+ * The field names of ServerConfig. A program may change the result of loadConfig, so its fields are checked against
+ * these names, and misspelt ones are reported.
+ */
 import type { OptionNames } from "./known-options.js";
 import type { ServerConfig } from "./server-config.js";
 

@@ -32,7 +32,10 @@ export function loadConfig(path: string, environment: Environment, flags: FlagVa
   return parseConfig(readText(path), path, environment, flags);
 }
 
-/** Checks a configuration given as text. Messages call it `path`, and relative paths start from there. */
+/**
+ * Checks a configuration given as text. Messages use `path` as the name of the file, and relative paths start from the
+ * directory of `path`.
+ */
 export function parseConfig(text: string, path: string, environment: Environment, flags: FlagValues): ServerConfig {
   try {
     return parse(text, path, environment, flags);

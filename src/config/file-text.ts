@@ -12,7 +12,10 @@ export function decodeText(bytes: Uint8Array): { readonly text: string } | { rea
   }
 }
 
-/** By the byte-order mark, or by the zero bytes beside the first character, which is ASCII (YAML 1.2, section 5.2). */
+/**
+ * Detects the encoding by the byte-order mark. Without one, the zero bytes beside the first character show the
+ * encoding, because that character is ASCII (YAML 1.2, section 5.2).
+ */
 function encodingOf([a = 1, b = 1, c = 1, d = 1]: Uint8Array): string {
   if ((a === 0 && b === 0) || (b === 0 && c === 0 && d === 0) || (a === 0xff && b === 0xfe && c === 0 && d === 0)) {
     return "utf-32";
@@ -28,7 +31,7 @@ function encodingOf([a = 1, b = 1, c = 1, d = 1]: Uint8Array): string {
  */
 const SPACE_LIKE = /[\u00a0\u2000-\u200b\u202f\u205f\u3000]/u;
 
-/** The places of such characters outside of comments. They are the likely reason if a file is invalid. */
+/** Finds SPACE_LIKE characters outside of comments. If a file is invalid, they are the likely reason. */
 export function falseSpaces(text: string, name: string): readonly ConfigProblem[] {
   return text.split("\n").flatMap((line, index) => {
     const column = line.replace(/(^|\s)#.*$/, "").search(SPACE_LIKE);

@@ -1,6 +1,7 @@
 /**
- * Warns of options that do not exist: callers in JavaScript misspell them, and the default would apply silently. It is a
- * warning of the process and no error, because a program may pass an object that it uses for other things too.
+ * Warns of options that do not exist. A JavaScript caller can misspell an option, and the default would then apply
+ * silently. An unknown option causes a process warning and not an error, because a program may pass an object that it
+ * also uses for other things.
  */
 import { nearest } from "./units.js";
 
@@ -11,7 +12,7 @@ interface NameTree {
   readonly [name: string]: true | NameTree;
 }
 
-/** Warnings so far: a call in a loop warns once. */
+/** The warnings emitted so far. Each is emitted only once, even if the call is in a loop. */
 const warned = new Set<string>();
 const MAX_WARNINGS = 100;
 
@@ -38,7 +39,7 @@ function warn(call: string, path: string, name: string, known: readonly string[]
   process.emitWarning(`${option}, and it has no effect; ${hint}`, { type: "PlogdbWarning", code: "PLOGDB_OPTION" });
 }
 
-/** "maxValueBytes" means "maxValue". */
+/** True if one name contains the other. For example, "maxValue" is suggested for "maxValueBytes". */
 function isPartOf(known: string, name: string): boolean {
   const [one, other] = [known.toLowerCase(), name.toLowerCase()];
   return one.includes(other) || other.includes(one);

@@ -18,7 +18,7 @@ const BLOCK_SIZE = 8;
 const PARALLELIZATION = 1;
 const SALT_BYTES = 16;
 const HASH_BYTES = 32;
-/** Hashes that need more memory are rejected, so that a configuration cannot exhaust it. */
+/** Hashes that need more memory are rejected, so that a configuration cannot exhaust the memory. */
 const MOST_MEMORY_BYTES = 256 * 2 ** 20;
 
 /** Null: the text is not a valid hash, or its check needs more than 256 MiB. */
@@ -54,7 +54,7 @@ export async function verifyPassword(password: string, expected: PasswordHash): 
   return timingSafeEqual(await derive(password, expected), expected.hash);
 }
 
-/** Returns the text for a configuration. */
+/** Hashes a password, and returns the hash in the form that a configuration contains. */
 export async function hashPassword(password: string): Promise<string> {
   const salt = randomBytes(SALT_BYTES);
   const made = { cost: COST, blockSize: BLOCK_SIZE, parallelization: PARALLELIZATION, salt };

@@ -10,14 +10,17 @@ import { formatSize, isLoopback, type Parsed, parseAddress, parseHours, parseNam
 
 const MIB = 2 ** 20;
 const BLOCK_BYTES = 4096;
-/** Extents have at least 1 MiB. This is enough for the four reserved ones and for data. */
+/** The smallest store. Its extents have 1 MiB each, so it has space for the four reserved extents and for data. */
 const MIN_SIZE_BYTES = 16 * MIB;
 const DEFAULT_MAX_VALUE_BYTES = 16 * MIB;
-/** Space in a quarter of an extent for block headers, key, entry and request ids. */
+/**
+ * A record must fit into a quarter of an extent. This much of that quarter is set aside for block headers, key, entry
+ * and request ids.
+ */
 const VALUE_OVERHEAD_BYTES = 128 * 1024;
 const MAX_VOLUMES = 16;
 
-/** A value that `parse` reads. The error for a missing one shows `example`. */
+/** The schema of a value that `parse` reads. If the value is missing, the error shows `example`. */
 function read<T>(parse: (input: unknown) => Parsed<T>, example: string) {
   return z.unknown().transform((input, context): T => {
     const parsed = isMissing(input) ? missing<T>(example) : parse(input);
@@ -73,7 +76,7 @@ const yesOrNo = read((input): Parsed<boolean> => {
 const name = (example: string) => read(parseName, example);
 const address = (example: string) => read(parseAddress, example);
 
-/** An address for connections from others, which needs a port. */
+/** An address that other nodes or clients connect to. Its port must not be 0. */
 const dialled = (example: string) =>
   read((input): Parsed<Address> => {
     const parsed = parseAddress(input);
@@ -213,14 +216,17 @@ export function knownKeys(path: readonly PropertyKey[]): readonly string[] | nul
 }
 
 /**
- * The largest value. `sizeBytes` is the size of all volumes together. An extent has 1/64 of a volume, but 1 MiB to 64
- * MiB, and a value fits into a quarter of one (D1).
+ * The size of the largest value. `sizeBytes` is the size of all volumes together. An extent has 1/64 of a volume, but
+ * at least 1 MiB and at most 64 MiB. A value must fit into a quarter of an extent (D1).
  */
 export function largestValueBytes(sizeBytes: number, volumes: number): number {
   return largestValueIn(Math.min(64 * MIB, Math.max(MIB, Math.floor(sizeBytes / volumes / 64))));
 }
 
-/** The same for a store that exists: it keeps the extents of its first size (D26). */
+/**
+ * The size of the largest value for a given size of extents. An existing store keeps the extent size that it was
+ * created with (D26).
+ */
 export function largestValueIn(extentBytes: number): number {
   return Math.min(
     DEFAULT_MAX_VALUE_BYTES,
@@ -228,7 +234,7 @@ export function largestValueIn(extentBytes: number): number {
   );
 }
 
-/** A rate without noticeable effect on clients. A terabyte takes three days (D19). */
+/** Scrub at this rate has no noticeable effect on clients. It checks a terabyte in three days (D19). */
 export const DEFAULT_SCRUB_BYTES_PER_SECOND = 4 * MIB;
 
 export const DEFAULT_SIZE_BYTES = 4096 * MIB;

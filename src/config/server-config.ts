@@ -28,8 +28,9 @@ export interface NodeEntry {
   readonly peer: Address;
   readonly client: Address;
   /**
-   * A second port for clients, at the same host. Cluster clients are sent there. Then `client` is for clients that know a
-   * single address, and lists the keys of the whole cluster. Default: one port for all.
+   * A second port at the host of `client`, to which cluster clients are sent. If it is set, `client` serves the clients
+   * that know a single address, and lists the keys of the whole cluster to them. Default: one port for both kinds of
+   * clients.
    */
   readonly clusterClientPort?: number;
   readonly zone: string;
@@ -67,15 +68,15 @@ export interface ServerConfig {
   readonly data: readonly string[];
   /** Address for clients (RESP). Port 0 = any free port; the ready line contains it. */
   readonly listen: Address;
-  /** Address on which this node listens for others. They connect to its address in `nodes`. */
+  /** Address on which this node listens for the other nodes. They connect to the address that `nodes` gives for it. */
   readonly peer: Address;
   /** Address for metrics, health and the key API; null = no HTTP. Port 0 = any free port. */
   readonly http: Address | null;
-  /** All nodes of the cluster including this one, by rising number. */
+  /** All nodes of the cluster including this one, sorted by `replica`. */
   readonly nodes: readonly NodeEntry[];
   /**
-   * Peer addresses of nodes whose cluster this node joins. Then `nodes` contains only this one, and the cluster map decides
-   * which groups it is in. Absent for a node that starts its cluster.
+   * Peer addresses of nodes whose cluster this node joins. If they are given, `nodes` contains only this node, and the
+   * cluster map decides which groups the node is in. Absent for a node that starts its cluster.
    */
   readonly join?: readonly Address[];
   /** Assigns hash slots to groups, and groups to nodes. */
@@ -102,7 +103,10 @@ export interface ServerConfig {
   };
   /** Speed of anti-entropy, and the pause between two verifications (P26, P28). */
   readonly repair: RepairOptions;
-  /** Dead keys: whether this node begins collections, and how long a pass takes. */
+  /**
+   * The collection of deleted and expired keys: whether this node begins collections, and how long one pass over all
+   * keys takes.
+   */
   readonly collection?: Partial<CollectionOptions>;
   readonly timeouts: {
     /** Time limit of a request. A request that is not decided by then ends with an error. */

@@ -12,7 +12,7 @@ export type KeyPath = readonly (string | number)[];
 export interface Setting {
   readonly path: readonly string[];
   readonly variable: string;
-  /** As commander expects it. The parsed value is in the field `option`. */
+  /** The flag, in the syntax of the package commander. Commander stores its value under the name in `option`. */
   readonly flag: string;
   readonly option: string;
   readonly description: string;
@@ -20,7 +20,7 @@ export interface Setting {
   readonly isPathList: boolean;
 }
 
-/** `storage.maxValue` has the variable PLOGDB_STORAGE_MAX_VALUE. */
+/** Derives the name of the variable from `dotted`: `storage.maxValue` becomes PLOGDB_STORAGE_MAX_VALUE. */
 function setting(dotted: string, flag: string, description: string): Setting {
   const name = /^--([a-z-]+)/.exec(flag)?.[1] ?? "";
   const option = name.replaceAll(/-([a-z])/g, (_, letter: string) => letter.toUpperCase());
@@ -73,8 +73,9 @@ export interface Override {
 }
 
 /**
- * The values of variables and flags; later ones win. A variable that is almost a known one is refused as a typing error.
- * Others are ignored, because container platforms create PLOGDB_* variables for services of that name.
+ * The values of variables and flags. Later entries override earlier ones. An unknown PLOGDB_* variable that resembles a
+ * known one is refused as a typing error. Other unknown variables are ignored, because container platforms create
+ * PLOGDB_* variables for a service named plogdb.
  */
 export function overridesFrom(environment: Environment, flags: FlagValues): readonly Override[] {
   const names = SETTINGS.map((one) => one.variable);

@@ -33,7 +33,7 @@ export class YamlSource {
     }
   }
 
-  /** "file:line:column" of the key at `path`, or of its innermost parent in the text. */
+  /** "file:line:column" of the key at `path`. If the text lacks that key, the place of its nearest ancestor. */
   locate(path: KeyPath): string {
     let node: unknown = this.#root;
     let offset = this.#root?.range?.[0] ?? 0;
