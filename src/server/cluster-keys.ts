@@ -1,13 +1,14 @@
 /**
- * The keys of a whole cluster of several groups, for clients that know a single address. No node has them all, so the node
- * that was asked lists the groups one after the other, and asks a member of each for a page of its keys.
+ * Lists the keys of a whole cluster of several groups, for clients that know a single address. No node has all keys. So
+ * the client's node goes through the groups in order, and asks one member of each group for a page of keys.
  *
- * Every key belongs to one group, and all members of a group list its keys in the same order. So a listing contains each key
- * once, may be continued at another node, and continues at another member when one dies. A member without a majority lists
- * nothing, because it may have missed keys. A group that no member lists completely is an error.
+ * Every key belongs to one group, and all members of a group list its keys in the same order. So a listing contains
+ * each key once. A client can continue it at another node, and if a member dies, another member continues it. A member
+ * that reaches no majority of its group lists nothing, because it may have missed keys. If no member can list a group
+ * completely, the listing fails.
  *
- * While slots move between groups, a listing can miss keys of those slots, or return them twice. Slots nearly always move to
- * a group that was added later, and later groups are listed later, so misses are rare.
+ * While slots move between groups, a listing can miss keys of those slots, or return them twice. Slots nearly always
+ * move to a group that was added later, and later groups are listed later, so misses are rare.
  */
 import { setTimeout } from "node:timers/promises";
 import { z } from "zod";
@@ -26,7 +27,7 @@ const SILENCE_MS = 1000;
 
 /** Pause before all members of a group are asked again. */
 const RETRY_MS = 50;
-/** One call examines at most so many groups. Most clusters have fewer, and small ones fit into one call. */
+/** One page covers at most this many groups. Most clusters have fewer groups, so a small cluster fits into one page. */
 const GROUPS_PER_PAGE = 8;
 
 const countShape = z.int().nonnegative();
@@ -40,7 +41,7 @@ const placeShape = z
 const orderShape = z.object({
   group: countShape,
   databases: z.array(countShape).readonly(),
-  /** Null: only the number of the keys. */
+  /** Null: the member only counts the keys. */
   list: z.object({ pattern: z.string().nullable(), place: placeShape, count: countShape }).nullable(),
 });
 type Order = z.infer<typeof orderShape>;
@@ -100,8 +101,9 @@ export class ClusterKeys {
   }
 
   /**
-   * The groups that hold keys, each with its place in cursors. The place is the group's number, so a group that ends
-   * changes no other place. If a number does not fit into a cursor, all places are indexes instead.
+   * The groups that hold keys. Each has a `place`, which identifies it in cursors. Normally the place is the group's
+   * number, so the removal of a group does not change the places of the others. If any number is too large for a
+   * cursor, each group's place is its index in the list of groups instead.
    */
   get #groups(): readonly PlacedGroup[] {
     const { groups, ranges } = this.#host.layout;
@@ -111,10 +113,13 @@ export class ClusterKeys {
     return placed.filter(({ number }) => holders.has(number));
   }
 
-  /** A cursor is the place of the group, and in the bits above PLACE_UNIT the place in the group. */
+  /**
+   * A cursor is the sum of two parts: the group's `place`, which is below PLACE_UNIT, and the position among the
+   * group's keys, which is a multiple of PLACE_UNIT.
+   */
   isCursor(cursor: bigint): boolean {
     const { layout } = this.#host;
-    // A cursor can name a group that has ended since.
+    // A cursor can name a group that was removed after the cursor was returned.
     const isKnown = layout.hasAddedGroups || Number(cursor % PLACE_UNIT) < layout.groups.length;
     return cursor < 2n ** 60n && isKnown;
   }
@@ -150,10 +155,10 @@ export class ClusterKeys {
     return sum;
   }
 
-  /** Asks the members of a group one after the other, and repeats that for the time of a request. */
+  /** Asks the members of a group one after the other, and repeats that until one answers or the request times out. */
   async #ask<Expected>(order: Order, shape: z.ZodType<Expected>): Promise<Expected | string> {
     const { requestMs, service, nodeId, layout, distanceTo } = this.#host;
-    // The nearest first: operations on the group's keys take the same way.
+    // The nearest member is asked first, as it is for operations on the group's keys.
     const members = layout.membersOf(order.group).toSorted((a, b) => distanceTo(a) - distanceTo(b));
     const untilMs = performance.now() + requestMs;
     let problem = `NOQUORUM no answer from ${members.join(", ")}, which hold a part of the keys`;
@@ -175,7 +180,8 @@ export class ClusterKeys {
   async #askMember(member: string, order: Order): Promise<unknown> {
     const { nodeId, calls } = this.#host;
     if (member === nodeId) return this.#serve(order);
-    // Members of earlier versions then answer only if they have compared their keys with the others.
+    // Only members that run an earlier release read `isStrict`. It makes them answer only if they have compared their
+    // keys with the other members.
     const request = encodeMessage({ ...order, isStrict: true });
     return (await calls.query("keys", [member], request, z.unknown(), SILENCE_MS)).get(member);
   }

@@ -8,7 +8,7 @@ import { runInTurn } from "./connection/run-in-turn.js";
 /** The keys that exist, or why this is not known. */
 export type Existing = { readonly keys: readonly Key[] } | { readonly problem: string };
 
-/** Reads at once. Each brings the whole value into memory. */
+/** The number of concurrent reads. Each brings the whole value into memory. */
 const WINDOW = 16;
 
 export async function selectExisting(

@@ -2,8 +2,8 @@
  * FLUSHDB and FLUSHALL: removes all keys that existed when the command began, whatever node they were written through.
  *
  * An acknowledged write is in the index of a majority of its group. So all keys are found when a majority of each group
- * removes all keys that it holds. All nodes do so in two steps: first each removes its share of the keys, which avoids
- * contention, then each removes what is left.
+ * removes all keys that it holds. The nodes work in two steps. First each node removes only its share of the keys,
+ * which avoids contention. Then each node removes all keys that it still holds.
  */
 import { setTimeout } from "node:timers/promises";
 import { z } from "zod";
@@ -19,7 +19,10 @@ import { encodeMessage } from "./node-message.js";
 /** A node that reports nothing for this long is not waited for. */
 const SILENCE_MS = 10_000;
 
-/** Nodes that have just started compare their data first: a flush waits this long for a majority of them. */
+/**
+ * A node that has just started first compares its data with its peers. A flush waits this long until a majority of each
+ * group is ready.
+ */
 const MAJORITY_WITHIN_MS = 10_000;
 const REPEAT_MS = 100;
 
@@ -33,10 +36,15 @@ type Order = z.infer<typeof orderShape>;
 
 /** The node's answer. */
 const reportShape = z.object({
-  /** The groups of which the node has removed all keys that it holds. Missing: groups in which it has lost state. */
+  /**
+   * The groups of which the node has removed all keys that it holds. Groups in which it has lost state are left out.
+   */
   groups: z.array(z.number()),
   problem: z.string().nullable(),
-  /** Version of the cluster map at that time. Null: there were several. Nodes of earlier releases do not name it. */
+  /**
+   * Version of the cluster map during the removal. Null: the version changed meanwhile. Nodes of earlier releases omit
+   * the field.
+   */
   map: z.number().nullish(),
 });
 type Report = z.infer<typeof reportShape>;
@@ -141,7 +149,9 @@ export class Flush {
     return { groups, problem, map: layout.version === version ? version : null };
   }
 
-  /** The groups in which this node has every vote that it has cast: it has not lost any state, or has restored it. */
+  /**
+   * The groups in which this node still stores every vote that it has cast: it has lost no state, or has restored it.
+   */
   #completeGroups(): number[] {
     const { service, layout, nodeId } = this.#host;
     const own = layout.groupsWith(nodeId).map(({ number }) => number);
@@ -153,7 +163,7 @@ export class Flush {
   }
 }
 
-/** By slot: the node that removes its keys first. */
+/** For each slot, the node that removes the slot's keys in the first step. */
 function ownersOf(layout: ClusterLayout, among: readonly string[]): (string | undefined)[] {
   return layout.bySlot.map(({ members }, slot) => {
     const sharing = members.filter((id) => among.includes(id));

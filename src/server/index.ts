@@ -1,11 +1,12 @@
 /**
  * The server: one node of a cluster behind a Redis port. connection/connection.ts parses the bytes of a client;
- * commands/dispatch.ts finds the handler of a command, which turns its arguments into a plan (commands/plan.ts). There is
- * one file per family of commands. connection/pipeline.ts carries out the plans: it hands operations to the node, and
- * renders the outcomes as replies in the order of the commands. No operation costs a promise; limits.ts has every bound.
+ * commands/dispatch.ts finds the handler of a command, which turns its arguments into a plan (commands/plan.ts). There
+ * is one file per family of commands. connection/pipeline.ts carries out the plans: it hands operations to the node,
+ * and renders the outcomes as replies in the order of the commands. The pipeline creates no promise for an operation.
+ * All limits are in limits.ts.
  *
- * Clients can rely on this: `-UNKNOWN` means that the outcome of a write is unknown; every other error means that it was
- * not applied and never will be. MSET and DEL are not atomic across keys; MULTI to EXEC is atomic, on one key.
+ * Clients can rely on this: `-UNKNOWN` means that the outcome of a write is unknown; every other error means that it
+ * was not applied and never will be. MSET and DEL are not atomic across keys; MULTI to EXEC is atomic, on one key.
  *
  * The tables of docs/commands.md follow the list of commands.
  */
@@ -25,10 +26,11 @@ export { checkFiles } from "./tls.js";
 /**
  * Opens the replica of a configuration and serves it. Rejects with an OpenError; nothing is left open then.
  *
- * Without `log` nothing is logged, as with openNode. Damage to data is reported there, with `alarm: true`: in production pass a
- * pino logger, or watch /metrics. The command `plogdb server` logs JSON lines to stderr in this way.
+ * Without `log` nothing is logged, as with openNode. Damage to data is reported in the log, with `alarm: true`. So in
+ * production, pass a pino logger or watch /metrics. The command `plogdb server` logs JSON lines to stderr in this way.
  *
- * `source`: where the next start gets the configuration from, if that can change meanwhile.
+ * `source` reads the configuration that the next start will use. Pass it if that configuration can change while the
+ * server runs.
  */
 export function openServer(
   config: ServerConfig,

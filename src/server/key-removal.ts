@@ -10,15 +10,18 @@ import type { KeyService } from "../node/service.js";
 import type { Admission } from "./connection/admission.js";
 import { runInTurn } from "./connection/run-in-turn.js";
 
-/** Keys in progress at once. Reads bring values, so there are fewer while these are large. */
+/**
+ * The most keys in progress at once. Each read brings a value into memory, so with large values WINDOW_BYTES lowers the
+ * number.
+ */
 const WINDOW = 128;
 const WINDOW_BYTES = 8 << 20;
 /** Index entries examined without a pause. */
 const KEYS_PER_SCAN = 1000;
 const RETRY_MS = 20;
-/** The removal ends when no key could be removed for this long... */
+/** The removal fails if no key at all could be removed for this long. */
 const STANDSTILL_MS = 10_000;
-/** ...or one of them for this long, while others could. */
+/** The removal also fails if a single key could not be removed for this long, although others could. */
 const GIVE_UP_MS = 30_000;
 
 export class KeyRemoval {
@@ -26,7 +29,7 @@ export class KeyRemoval {
   readonly #admission: Admission;
   readonly #closing: AbortSignal;
   #active = 0;
-  /** Size of the larger values among the recent ones. */
+  /** The maximum size of the recent values. It decays with each read. */
   #largest = 0;
   #progressMs = performance.now();
   #problem: string | null = null;
@@ -59,7 +62,10 @@ export class KeyRemoval {
     return this.#closing.aborted ? "the node is closing" : this.#problem;
   }
 
-  /** Several calls share the keys. All but one end when values are large. */
+  /**
+   * Concurrent calls take their keys from the same array. When large values shrink the window, the surplus calls end;
+   * at least one continues.
+   */
   async #removeEach(keys: Key[]): Promise<void> {
     this.#active++;
     while (this.#active <= this.#window && this.#failure === null) {

@@ -8,7 +8,7 @@ export interface ServerLimits {
   /** Longest value, as in the engine. A longer one is skipped while it arrives, and rejected with -ERR. */
   readonly maxValueBytes: number;
   readonly parser: ParserLimits;
-  /** The same limits before authentication, if users are configured. */
+  /** The parser's limits for a connection that has not authenticated yet, if users are configured. */
   readonly unauthenticatedParser: ParserLimits;
   /** Most connections. Further ones get -ERR and are closed. */
   readonly maxClients: number;
@@ -28,8 +28,8 @@ export interface ServerLimits {
   readonly softOutputBytes: number;
   readonly maxOutputBytes: number;
   /**
-   * Time limits after which a connection is closed: for its first complete command, for the rest of a started command,
-   * and for accepting a reply.
+   * A connection is closed if the client exceeds one of these times. They limit the wait for its first complete
+   * command, for the rest of a started command, and for it to read a reply.
    */
   readonly handshakeMs: number;
   readonly partialCommandMs: number;

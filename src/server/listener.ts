@@ -28,7 +28,7 @@ const CLOSING_LINGER_MS = 300;
 interface ClientPort {
   readonly audience: Audience;
   readonly address: Address;
-  /** Names it in errors. */
+  /** The configuration key of the port, for error messages. */
   readonly key: string;
   readonly server: Server;
   readonly secure: TlsServer | null;
@@ -81,7 +81,7 @@ export class RespListener {
       this.#log.debug({ client: socket.remoteAddress }, `a TLS handshake with a client failed: ${error.message}`);
       socket.destroy();
     });
-    // Clients in a handshake count here, but not as connections of `context`.
+    // This limit includes clients that are still in their TLS handshake. They do not count towards `maxClients` yet.
     secure.maxConnections = context.limits.maxClients + MAX_HANDSHAKES;
     return { audience, address, key, server: secure, secure };
   }

@@ -1,19 +1,23 @@
 /**
- * A check before a cluster of one node grows. The configuration of that node can name the node alone. If the node then lost its
- * disk, its next start would begin a new, empty cluster and answer clients. So the configuration must first name other nodes.
+ * A check before a cluster of one node grows. The configuration of that node may name no other node. If the node later
+ * lost its disk, its next start would begin a new, empty cluster and answer clients. So the configuration must name
+ * other nodes under `join` before the cluster grows.
  */
 import { formatAddress, type ServerConfig } from "../config/index.js";
 import type { ClusterMap, MapNode } from "../topology/index.js";
 
 /** What the next start of this node reads. */
 export interface ConfigSource {
-  /** For operators. */
+  /** The name of the file, for messages to operators. */
   readonly file: string;
   /** Throws a ConfigError. */
   readonly read: () => ServerConfig;
 }
 
-/** Why the nodes cannot be added yet, with what to do, or null. `source`: null if a program has started the node. */
+/**
+ * Returns why the nodes cannot be added yet and what to do, or null if they can be added. `source` is null if a program
+ * has started the node.
+ */
 export function missingJoin(
   { groups }: ClusterMap,
   config: Pick<ServerConfig, "nodeId" | "join" | "peer">,

@@ -1,7 +1,7 @@
 /**
- * The orders of operators that move slots: `plogdb cluster add`, `remove`, `replicas`, `move`, `rebalance` and `moves`. This file
- * checks what the cluster map does not show: that the nodes run, understand such a map, and have space. All other checks need only
- * the map, and are in topology/move-orders.ts.
+ * The orders of operators that move slots: `plogdb cluster add`, `remove`, `replicas`, `move`, `rebalance` and `moves`.
+ * This file checks what the cluster map does not show: that the nodes run, understand a map with moving slots, and have
+ * space. All other checks need only the map, and are in topology/move-orders.ts.
  */
 import { randomBytes } from "node:crypto";
 import type { ClusterMap, MapNode } from "../topology/index.js";
@@ -103,7 +103,10 @@ function candidate({ groups, nodes = [] }: ClusterMap, spares: readonly MapNode[
   return (isMember ? nodes : spares).find((node) => node.id === id);
 }
 
-/** Why a node is not ready for the first order, or null. Releases that cannot move slots refuse a map with an order. */
+/**
+ * Before slots move for the first time, all nodes must run a release that can move slots. Older releases refuse a map
+ * that contains an order to move. Returns why a node is not ready, or null.
+ */
 function unpreparedNode(map: ClusterMap, reports: ReadonlyMap<string, NodeReport>): string | null {
   if (map.order !== undefined) return null;
   for (const id of orderedNodes(map)) {

@@ -24,12 +24,15 @@ export type CallKind = (typeof KINDS)[number];
 const REQUEST = 0;
 const PROGRESS = 1;
 const ANSWER = 2;
-/** Form, kind, and the number of the call in six bytes. */
+/**
+ * The head of a message: one byte for the form (REQUEST, PROGRESS or ANSWER), one for the kind, and six for the number
+ * of the call.
+ */
 const HEAD_BYTES = 8;
 
 const NOTHING = new Uint8Array(0);
 
-/** With more open calls, a new call does not wait for answers. */
+/** While this many calls are open, a new call sends its request but does not wait for answers. */
 const MAX_CALLS = 10_000;
 const CHECK_MS = 100;
 /** Time between two reports of progress. Callers accept a silence of at least a second. */
@@ -42,7 +45,7 @@ export interface Answering {
   readonly answer: (bytes: Uint8Array) => void;
 }
 
-/** `request` may be kept. A malformed one gets no answer. */
+/** The handler may keep `request` after it returns. It does not answer a malformed request. */
 export type CallHandler = (request: Uint8Array, answering: Answering) => void;
 
 /** By node; nodes without an answer are missing. */
@@ -97,7 +100,7 @@ export class NodeCalls {
     else this.#timer ??= setInterval(() => this.#endSilent(), CHECK_MS);
   }
 
-  /** Asks as `ask` does, and returns the answers in JSON that have the expected shape. */
+  /** Like `ask`, but decodes the answers from JSON. Answers that do not match `shape` are left out. */
   query<Answer>(
     kind: CallKind,
     to: readonly string[],
@@ -117,7 +120,7 @@ export class NodeCalls {
     );
   }
 
-  /** Answers requests in JSON that have the expected shape, and reports progress until `run` has a result. */
+  /** Serves requests that are JSON and match `shape`. Reports progress to the caller until `run` has a result. */
   serve<Request>(kind: CallKind, shape: z.ZodType<Request>, run: (request: Request) => Promise<unknown>): void {
     this.handle(kind, (bytes, { progress, answer }) => {
       const request = decodeMessage(shape, bytes);

@@ -15,7 +15,8 @@ export async function replaceMachine(
 ): Promise<string | null> {
   const { map, queries, spares } = context;
   if (map === null || queries === null) return "the node is starting: try again";
-  // Where slots can move, they go to groups with the new node.
+  // If slots have ever been ordered to move, the replacement is a move too: the old node's slots go to groups that
+  // contain the new node.
   if (map.map.order !== undefined) return orderMoves(context, { kind: "replace", node, by });
   const isOrdered = map.map.replacement?.node === node && map.map.replacement.by === by;
   if (isOrdered) return null;

@@ -1,6 +1,6 @@
 /**
- * Opens this node's replica, for the server and for `openNode`. Converts settings to the options of src/node, its
- * callback to a promise, its errors to OpenErrors, and its events to log lines.
+ * Opens this node's replica, for the server and for `openNode`. Adapts src/node to these callers: settings become its
+ * options, its callback becomes a promise, its errors become OpenErrors, and its events become log lines.
  */
 import { setTimeout } from "node:timers/promises";
 import type { Logger } from "pino";
@@ -56,7 +56,7 @@ export interface RunningReplica {
 const ENTRY_OVERHEAD_BYTES = 16 * 1024;
 /** The configuration epoch, which peers compare (P32). It is constant, as the cluster map has versions of its own. */
 const EPOCH = 1;
-/** Longer than the pause between two attempts to connect. */
+/** The longest wait for the comparison of clocks. It exceeds the pause between two attempts to connect to a peer. */
 const MOST_CLOCK_WAIT_MS = 600;
 const CLOCK_POLL_MS = 5;
 

@@ -84,11 +84,11 @@ export class ServerContext {
   readonly startedAtMs = Date.now();
   /** Null during recovery: commands that need keys are answered -LOADING. */
   service: KeyService | null = null;
-  /** During recovery that of the configuration. */
+  /** The nodes and groups of the cluster. During recovery, they are those of the configuration. */
   layout: ClusterLayout;
   /** Running nodes without keys, which can replace others. */
   spares: () => readonly MapNode[] = () => [];
-  // These need the other nodes and are null during recovery, too.
+  // The fields from `map` to `slotSizes` need the other nodes. Like `service`, they are null during recovery.
   map: ClusterMapService | null = null;
   leaving: LeavingNodes | null = null;
   publisher: Publisher | null = null;

@@ -142,7 +142,9 @@ function logScripts({ scripts }: ServerContext, log: Logger): void {
   };
 }
 
-/** A store keeps the extents of its first size, and with them the limit for values. */
+/**
+ * A store keeps the extent size that it was created with. So its limit for values can be lower than the configured one.
+ */
 function applyLargestValue(context: ServerContext, maxValueBytes = Number.POSITIVE_INFINITY, log: Logger): void {
   if (maxValueBytes >= context.limits.maxValueBytes) return;
   log.warn({ maxValueBytes }, "values are limited by the first size of this store; see storage.maxValue in the docs");

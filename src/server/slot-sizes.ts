@@ -1,6 +1,6 @@
 /**
- * How many bytes the keys of each hash slot have, for `plogdb cluster rebalance --by bytes`. For each group, one of its nodes looks
- * at all keys, a few at a time, so that its clients notice nothing.
+ * How many bytes the keys of each hash slot have, for `plogdb cluster rebalance --by bytes`. For each group, one member
+ * examines all keys of the group. It takes a few keys at a time, so that its clients are not delayed.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { z } from "zod";
@@ -37,7 +37,7 @@ export class SlotSizes {
     parts.calls.serve("slot-sizes", groupsShape, (groups) => this.#measure(groups));
   }
 
-  /** By slot, or a text that says why the sizes are not known. */
+  /** The bytes of each slot, or a text that says why the sizes are not known. */
   async ofAll(): Promise<Float64Array | string> {
     const { layout, nodeId, service } = this.#parts;
     const asked = new Map<string, number[]>();

@@ -41,7 +41,10 @@ function check(name: string, files: { readonly cert: string; readonly key: strin
   }
 }
 
-/** What may change while the server runs. `name`: where the files stand in the configuration. Throws an OpenError that names the key. */
+/**
+ * The TLS options that may change while the server runs. `name` is the section of the configuration that names the
+ * files. Throws an OpenError that names the configuration key.
+ */
 export function secureOptions(name: TlsName, files: TlsFiles): Pick<TlsOptions, "cert" | "key" | "ca" | "minVersion"> {
   const options: TlsOptions = {
     cert: read(`${name}.cert`, files.cert),

@@ -17,7 +17,7 @@ export interface User {
 const MAX_RUNNING = 2;
 const MAX_WAITING = 64;
 /**
- * Correct passwords are cached as keyed hashes, so that scrypt runs once per password. The key exists only in this
+ * Correct passwords are cached as keyed hashes, so that scrypt runs once per password. The HMAC key exists only in this
  * process.
  */
 const MAX_CACHED = 1000;

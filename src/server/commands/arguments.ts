@@ -1,4 +1,7 @@
-/** Reads arguments as Redis does: strict 64-bit integers, deadlines made absolute. Errors are plans to return. */
+/**
+ * Reads arguments as Redis does: integers are strict and have 64 bits, and relative deadlines become absolute. An
+ * invalid argument yields an ErrorPlan, which the handler returns.
+ */
 import { DATABASES, databaseKey, type Key } from "../../base/key.js";
 import type { Now } from "../../node/service.js";
 import type { ClientFacts } from "../connection/client.js";
@@ -27,8 +30,8 @@ export function keyAt(args: Arguments, index: number, { database }: DatabaseOwne
 }
 
 /**
- * The first protocol version whose nodes know databases. Older ones take keys of database 1 and above for the cluster's
- * own.
+ * The first protocol version whose nodes know databases. Older nodes mistake the keys of database 1 and above for
+ * internal keys of the cluster.
  */
 const DATABASES_VERSION = 8;
 const OLDER_NODES = error("ERR databases other than 0 can be selected once all nodes run this release");
@@ -96,8 +99,9 @@ const LAST_SECONDS = MAX_INT64 / 1000n;
 const EPOCH: Now = { wallMs: 0, refusal: null };
 
 /**
- * The deadline in ms that the digits mean, at least 1. Null: it does not fit into 2^53 ms, or, as in Redis, into 64 bits.
- * A relative time becomes absolute here. It counts from the time of the cluster, not from that of this machine.
+ * Converts the digits to a deadline in ms since 1970, at least 1. Null: the deadline is 2^53 ms or more, or the time
+ * overflows 64 bits, which Redis refuses too. A relative time counts from the time of the cluster, not from the clock
+ * of this machine.
  */
 export function deadlineOf(
   digits: string,
@@ -121,7 +125,7 @@ export function wrongArity(command: string): ErrorPlan {
   return error(`ERR wrong number of arguments for '${command}' command`);
 }
 
-/** Redis prints arguments as C strings. */
+/** Cuts the text at its first zero byte, because Redis prints arguments as C strings. */
 export function cString(text: string): string {
   const end = text.indexOf("\0");
   return end < 0 ? text : text.slice(0, end);

@@ -1,7 +1,8 @@
 /**
- * REPLICA DIGESTS and REPLICA EXPORT, with which `plogdb backup` reads a group of nodes (cli/backup). If a majority has equal
- * digests for a bucket, each of these nodes has all keys of the bucket, with values at least as new as the comparison. With
- * CURRENT, a node returns the values that it has. Without it, the node reads each key strongly.
+ * REPLICA DIGESTS and REPLICA EXPORT, with which `plogdb backup` reads a group of nodes (cli/backup). If a majority has
+ * equal digests for a bucket, each of these nodes has all keys of the bucket, and its values are at least as new as
+ * they were at the comparison. With the option CURRENT, REPLICA EXPORT returns the values that the node has. Without
+ * the option, it makes a strong read of each key.
  */
 import { ByteWriter } from "../../base/cursor.js";
 import { clientBytes, databaseOf } from "../../base/key.js";
@@ -55,7 +56,7 @@ const exportKeys: Handler = (args, _client, server) => {
   if (args.argc > 6 && !isCurrent) return SYNTAX_ERROR;
   const page = service?.groupKeys(group)?.page(first, end, cursor, isCurrent);
   if (page === undefined) return NO_MEMBER;
-  // The keys of slots that have moved are deleted only a while later.
+  // After slots have moved, their old group still stores their keys for a while. These keys are left out.
   const keys = page.keys.filter(({ key }) => server.cluster?.layout.groupOf(key) === group);
   const { wallMs } = server.now();
   return {

@@ -37,7 +37,7 @@ const setInfo: Handler = (args) => {
   });
 };
 
-/** No connection is ever evicted and no access times are kept, so both switches change nothing. */
+/** No connection is ever evicted and no access times are kept, so NO-EVICT and NO-TOUCH change nothing. */
 const switchNothing: Handler = (args) => (args.is(2, "on") || args.is(2, "off") ? OK : SYNTAX_ERROR);
 
 const setReply: Handler = (args) => {
@@ -122,7 +122,7 @@ const kill: Handler = (args, self) => {
   });
 };
 
-/** The client that sent the command gets its reply first. */
+/** If the client that sent the command is among `found`, it gets its reply before its connection closes. */
 function closeAll(found: readonly Client[], self: Client): void {
   for (const client of found) {
     if (client === self) client.quit();

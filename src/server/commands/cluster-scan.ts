@@ -10,11 +10,14 @@ import { type AskPlan, error, LOADING, type Plan, type ServerFacts } from "./pla
 
 export const ALL_DATABASES = Array.from({ length: DATABASES }, (_, database) => database);
 
-/** The client's commands cover the keys of all nodes. What this node lists itself (listedSlots) can be a part of them. */
+/**
+ * True if SCAN, KEYS and DBSIZE of this client cover the keys of all nodes, and not only the keys that this node lists
+ * itself (listedSlots).
+ */
 export function coversCluster({ audience }: ClientFacts, { cluster }: ServerFacts): boolean {
   if (cluster === null) return false;
   const { layout, config } = cluster;
-  // A node without a group has nothing to list, for any client.
+  // A node without a group has no keys of its own, so it lists the whole cluster for every client.
   return (audience === "single" && layout.groups.length > 1) || !layout.isMember(config.nodeId);
 }
 

@@ -1,12 +1,13 @@
 /**
- * The nodes that cluster clients should use for each slot, and the keys that a node lists. Every replica of a group serves
- * all its keys, so the order is only a preference. Nodes outside of the group redirect cluster clients (-MOVED), and pass
- * the commands of all other clients to a member.
+ * The order in which cluster clients should try the nodes of each slot, and the keys that a node lists. Every replica
+ * of a group serves all keys of the group, so the order is only a preference. Nodes outside of the group redirect
+ * cluster clients (-MOVED), and pass the commands of all other clients to a member.
  *
  * Cluster clients list keys by asking each node that is first for some slot, and each key must come once:
  * - In a cluster of one group, each node lists all keys. So one node is first for all slots.
- * - In a cluster of several groups, each node is first for its share of the slots, and lists only the keys of its share. The
- *   share of a node that is down, slow or drained goes in halves to the next and the previous member of the group.
+ * - In a cluster of several groups, each node is first for its share of the slots, and lists only the keys of its
+ *   share. The share of a node that is down, slow or drained goes in halves to the next and the previous member of the
+ *   group.
  */
 import { createHash } from "node:crypto";
 import type { LayoutGroup } from "../../node/index.js";
@@ -46,7 +47,10 @@ export function clusterNodeId(clusterId: string, nodeId: string): string {
     .digest("hex");
 }
 
-/** All nodes with keys by name, in the order of the configuration, and those that had keys until a short time ago. */
+/**
+ * The nodes that hold keys, or held keys until a short time ago. The map is by node name, in the order of the
+ * configuration.
+ */
 export function members(context: ClusterFacts): ReadonlyMap<string, Member> {
   const { clusterId, nodeId } = context.config;
   const { service, layout } = context;
@@ -72,8 +76,9 @@ export function members(context: ClusterFacts): ReadonlyMap<string, Member> {
 }
 
 /**
- * Divides the slots of a range into two shares per member. The member is first in both. The others follow in ascending order
- * in one share and in descending order in the other, so the shares of a missing member go to two different ones.
+ * Divides the slots of a range into two shares per member. A member is first in both of its shares. The other members
+ * follow it in ascending order in one share, and in descending order in the other. So if a member is missing, its two
+ * shares go to two different members.
  */
 export function sharesOf({ first, last }: Pick<SlotRange, "first" | "last">, all: readonly Member[]): SlotRange[] {
   const count = last - first + 1;
@@ -112,7 +117,10 @@ export function slotRanges({ layout, ...context }: ClusterFacts, all = members({
   );
 }
 
-/** A leaving node passes requests on, so it can be named as the last one for any slot (LeavingNodes). */
+/**
+ * Names the leaving nodes, which held keys until a short time ago, as the last members of the last range. Any range
+ * would do, because these nodes pass requests on. LeavingNodes explains why clients must still see them.
+ */
 function withLeaving(ranges: SlotRange[], leaving: readonly Member[]): SlotRange[] {
   const online = leaving.filter(({ health }) => health === "online");
   const last = ranges.at(-1);
@@ -146,7 +154,7 @@ const REFRESH_MS = 100;
 interface RecentRanges {
   readonly atMs: number;
   readonly ranges: readonly SlotRange[];
-  /** By slot: this node is first. Null: it is first for none. */
+  /** For each slot, whether this node is the first to ask. Null: it is the first for no slot. */
   readonly own: readonly boolean[] | null;
 }
 
@@ -164,13 +172,19 @@ function recentRanges(context: ClusterFacts): RecentRanges {
   return fresh;
 }
 
-/** By slot: this node lists its keys. Null: it lists all keys that it holds, as a replica does in Redis. */
+/**
+ * For each slot, whether this node lists the slot's keys. Null: the node lists all keys that it holds, as a replica
+ * does in Redis.
+ */
 export function listedSlots(context: ClusterFacts | null): readonly boolean[] | null {
   return context === null || context.layout.groups.length === 1 ? null : recentRanges(context).own;
 }
 
 export interface RoutedClient extends Pick<ClientFacts, "audience" | "watch"> {
-  /** The client can follow redirections: it uses the port for cluster clients, or has sent a command of theirs. */
+  /**
+   * The client can follow redirections: it uses the port for cluster clients, or has sent a command that only cluster
+   * clients send.
+   */
   readonly knowsCluster: boolean;
 }
 
@@ -179,7 +193,7 @@ export class Routing {
   readonly #context: ServerContext;
   /** The group of each slot when `#own` was computed. */
   #bySlot: readonly LayoutGroup[] | null = null;
-  /** By slot: this node serves it. Null: it serves all slots. */
+  /** For each slot, whether this node serves it. Null: the node serves all slots. */
   #own: boolean[] | null = null;
 
   constructor(context: ServerContext) {
@@ -192,7 +206,8 @@ export class Routing {
     const own = layout.groupsWith(config.nodeId);
     this.#bySlot = layout.bySlot;
     this.#own = own.length === layout.groups.length ? null : layout.bySlot.map((group) => own.includes(group));
-    // Clients can know earlier than this node that its group has taken slots over.
+    // Slots that are moving to a group of this node count as its own, because clients can learn of the takeover before
+    // this node does.
     for (const { first, last, to } of layout.moving) {
       if (layout.membersOf(to).includes(config.nodeId)) this.#own?.fill(true, first, last + 1);
     }
@@ -204,7 +219,8 @@ export class Routing {
     const own = this.#ownSlots();
     if (own === null || command.spec.keys === null) return null;
     const passesOn = audience === "single" || command.spec.name !== "plog";
-    // Between WATCH and EXEC the slot may have moved. The node that has read the watched version completes the transaction.
+    // A client is not redirected between WATCH and EXEC, even if the slot has moved meanwhile. The node that has read
+    // the watched version completes the transaction.
     const mayFollow = knowsCluster && watch === null;
     if (passesOn && !mayFollow && this.#context.service?.servesAllKeys === true) return null;
     let first = -1;

@@ -36,7 +36,7 @@ const info = reply((out, context) => {
   out.verbatim(lines.join(""));
 });
 
-/** What Redis counts as changes of slot ownership: the version of the map. */
+/** The epoch, with which Redis counts changes of slot ownership. Here it is the version of the cluster map. */
 function epochOf({ map }: ServerContext): number {
   return map?.map.version ?? 1;
 }
@@ -72,7 +72,8 @@ const nodes = reply((out, context) => {
 });
 
 /**
- * The node to report as this one's master. Null: it is the first node to ask for some slot, so it is a master itself.
+ * The node to report as the member's master. Null: the member is the first node to ask for some slot, so it is a master
+ * itself.
  */
 function masterOf({ id }: Member, ranges: readonly SlotRange[]): Member | null {
   if (ranges.some(({ members: [first] }) => first?.id === id)) return null;

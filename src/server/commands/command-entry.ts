@@ -1,4 +1,7 @@
-/** How a family lists its commands: group and flags are written once for the commands that share them. */
+/**
+ * Helpers with which each file of commands declares its commands. Group and flags are written once for all commands
+ * that share them.
+ */
 import type { CommandFlag, CommandSpec, KeyPlaces } from "./command-table.js";
 import { type Handler, reply } from "./plan.js";
 
@@ -61,7 +64,7 @@ export const ON_ALL_NODES = tips("request_policy:all_nodes", "response_policy:al
 export const AS_CONNECTION = { categories: ["@connection"] };
 export const DANGEROUS = { categories: ["@dangerous"] };
 
-/** The HELP subcommand of a container. */
+/** The HELP subcommand of `container`, which is a command with subcommands, such as CLIENT. */
 export function help(container: string, since: string, traits: Traits = {}): Entry {
   const title = container.toUpperCase();
   const plan = reply((out, { commands }) => {

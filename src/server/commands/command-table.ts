@@ -40,7 +40,7 @@ export interface KeyPlaces {
 export interface CommandSpec<Run = unknown> {
   /** Lower case; a subcommand's is "client|setname". */
   readonly name: string;
-  /** As Redis counts: the name included; negative = at least that many. */
+  /** The number of arguments, the name included, as in Redis. -N means at least N. */
   readonly arity: number;
   readonly flags: readonly CommandFlag[];
   readonly keys: KeyPlaces | null;
@@ -55,7 +55,7 @@ export interface CommandSpec<Run = unknown> {
   readonly isOrdered: boolean;
   /** The lowest role that may run the command. Null: it follows from the flags. */
   readonly role: Role | null;
-  /** Null: the command is only the name of its subcommands. */
+  /** Null: the command does nothing itself, and only groups its subcommands. */
   readonly handler: Run | null;
   readonly subcommands: readonly CommandSpec<Run>[];
 }

@@ -1,6 +1,7 @@
 /**
- * Turns the arguments of a command into its plan. Commands that are unknown, not permitted, malformed, too large, for
- * another node or too early are refused, with the error texts of Redis. Between MULTI and EXEC, commands are queued.
+ * Turns the arguments of a command into its plan. A command is refused if it is unknown, not permitted, malformed or
+ * too large, if it belongs to another node, or if this node is still loading. The error texts are those of Redis.
+ * Between MULTI and EXEC, commands are queued.
  */
 import type { ClientFacts } from "../connection/client.js";
 import type { Arguments } from "../resp/stored-arguments.js";
@@ -25,7 +26,10 @@ const WHILE_SUBSCRIBED: ReadonlySet<string> = new Set([
 export interface Session extends TransactionOwner {
   /** The command of the latest plan. Null: it was refused or queued. */
   command: Command | null;
-  /** The client can follow redirections: it uses the port for cluster clients, or has sent a command of theirs. */
+  /**
+   * The client can follow redirections: it uses the port for cluster clients, or has sent a command that only cluster
+   * clients send.
+   */
   knowsCluster: boolean;
 }
 
@@ -47,7 +51,8 @@ export class Dispatcher {
 
   /**
    * The plan of the command in `args`. `isSettled`: all earlier commands of the connection are answered. Returns null
-   * if the command needs that. Then nothing has changed, and the caller has to pass the command again later.
+   * if they are not, and the command has to wait for them. Then nothing has changed, and the caller has to pass the
+   * command again later.
    */
   plan(session: Session, args: Arguments, isSettled: boolean): Plan | null {
     const context = this.#context;

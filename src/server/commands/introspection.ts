@@ -95,7 +95,7 @@ const docs: Handler = (args) =>
     }
   });
 
-/** COMMAND GETKEYS and GETKEYSANDFLAGS: the keys of the command behind them. */
+/** COMMAND GETKEYS and GETKEYSANDFLAGS: the keys of the command that is given as their arguments. */
 function getKeys(withAccess: boolean): Handler {
   return (args) =>
     reply((out, { commands }) => {
@@ -125,7 +125,7 @@ function words(out: ReplyWriter, all: readonly string[]): void {
   for (const word of all) out.simple(word);
 }
 
-/** The ten fields of Redis 7. */
+/** Writes the ten fields with which COMMAND INFO describes a command in Redis 7. */
 function describe(out: ReplyWriter, command: Command): void {
   const { spec } = command;
   const { keys } = spec;

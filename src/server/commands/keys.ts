@@ -12,7 +12,7 @@ import { readCondition, UNCONDITIONAL } from "./set-options.js";
 const DELETE: Operation = { kind: "delete" };
 const TAKE: Operation = { kind: "remove", condition: UNCONDITIONAL, returnOld: true };
 
-/** DEL and UNLINK: neither frees memory in the foreground. */
+/** DEL and UNLINK do the same here, because neither frees memory in the foreground. */
 const del: Handler = (args, client) => {
   if (args.argc === 2) return write(keyAt(args, 1, client), DELETE, renderApplied);
   const keys = keysFrom(args, 1, 1, client);

@@ -8,7 +8,10 @@ import type { Operation, ReadOutcome, WriteOutcome } from "../../paxos/operation
 
 /** Concurrent operations of one command. */
 const WINDOW = 256;
-/** The same for reads that only check whether a key exists. Each one still brings the whole value into memory. */
+/**
+ * Concurrent operations of a command that only checks whether keys exist. Each such read still brings the whole value
+ * into memory.
+ */
 const EXISTENCE_WINDOW = 16;
 
 /** The part of each read that stays in memory. */

@@ -1,6 +1,6 @@
 /**
- * Plans as steps of one change: what a queued or scripted command does to its key, and its reply from the answers. So a
- * command means the same alone, in a transaction and in a script.
+ * Converts the plan of a command in a transaction or script to steps on its key. Also writes the command's reply from
+ * the answers to these steps. So a command means the same alone, in a transaction and in a script.
  */
 import { assert } from "../../base/assert.js";
 import type { ReadOutcome, Step, WriteOutcome } from "../../paxos/operation.js";
@@ -11,7 +11,7 @@ import { ManyKeys } from "./many-keys.js";
 import type { Plan, ReadManyPlan, ServerState, WriteManyPlan } from "./plan.js";
 import { LOST_READ, LOST_WRITE } from "./replies.js";
 
-/** None for a plan that does not use a key. */
+/** The steps of a plan. A plan that uses no key has none. */
 export function stepsOf(plan: Plan): readonly Step[] {
   switch (plan.kind) {
     case "read":

@@ -1,8 +1,8 @@
 /**
- * Plans: what a command does, as data. A handler is a function from arguments to a plan; it sees facts and changes
- * nothing. The pipeline orders plans by key and carries each out once: it either answers at once, or hands operations to
- * the node and renders the outcome. Only a "change" and the renderer of an outcome may alter state, and neither of them
- * can start an operation.
+ * Plans: what a command does, as data. A handler is a function from arguments to a plan; it reads the state of client
+ * and server, and changes nothing. The pipeline carries out each plan once, and keeps the order of the plans on each
+ * key. It either answers at once, or hands operations to the node and renders the outcome. Only a plan of the kind
+ * "change" and the renderer of an outcome may alter state, and neither of them can start an operation.
  */
 import type { Key } from "../../base/key.js";
 import type { KeyService, Now, PLogView } from "../../node/service.js";
@@ -19,7 +19,7 @@ import type { ManyKeys } from "./many-keys.js";
 /** What a handler may see of the server. */
 export interface ServerFacts {
   readonly limits: ServerLimits;
-  /** For what depends on the other nodes; null in a script. */
+  /** For commands whose plan depends on the other nodes; null in a script. */
   readonly cluster: ClusterFacts | null;
   readonly users: Pick<Users, "areConfigured">;
   /** The index of the keys that this node holds; null during recovery. */
@@ -31,7 +31,7 @@ export interface ServerFacts {
 /** The nodes of the cluster and their state. */
 export type ClusterFacts = Pick<ServerContext, "config" | "layout" | "leaving" | "map" | "port" | "service">;
 
-/** What a change may alter: everything but keys. */
+/** What a plan of the kind "change" may alter: everything but keys. */
 export type ServerState = Omit<ServerContext, "service">;
 
 export type Handler = (args: Arguments, client: ClientFacts, server: ServerFacts) => Plan;
@@ -65,7 +65,7 @@ export interface WritePlan {
   readonly key: Key;
   readonly operation: Operation;
   readonly render: Renderer<WriteOutcome>;
-  /** The renderer alters the connection: what the client sent behind this command waits for its reply. */
+  /** True if the renderer alters the connection. Later commands of the client then wait for this reply. */
   readonly isBarrier: boolean;
 }
 
@@ -98,15 +98,18 @@ type Answer = (text: string) => void;
 /** A request that is answered later, but does not count as load of the node. So it is never refused as -BUSY. */
 export interface AskPlan {
   readonly kind: "ask";
-  /** What the client sent behind this command waits for its reply. */
+  /** If true, later commands of the client wait for this reply. */
   readonly isBarrier?: boolean;
-  /** In a transaction, where nothing can wait: carries out the command and replies. Without it the command is refused there. */
+  /**
+   * Replaces `begin` in a transaction, where no command can wait: carries out the command and replies at once. A plan
+   * without `atOnce` is refused in a transaction.
+   */
   readonly atOnce?: (out: ReplyWriter, server: ServerState) => void;
   readonly begin: (answer: Answer, service: KeyService, server: ServerState) => void;
   readonly render: Renderer<string>;
 }
 
-/** Checks a password. The answer decides what may run: everything behind this command waits for it. */
+/** Checks a password. The result decides which commands the client may run, so all its later commands wait. */
 export interface AuthenticatePlan {
   readonly kind: "authenticate";
   readonly begin: (answer: Answer, server: ServerState) => void;
@@ -126,7 +129,7 @@ export interface ScriptPlan {
   readonly keys: readonly Key[];
   /** Size of its text and arguments. */
   readonly bytes: number;
-  /** All later commands wait, because its effect is not known from the keys. */
+  /** If true, all later commands wait, because `keys` does not show what the script affects. */
   readonly isBarrier: boolean;
   readonly begin: (done: (reply: ScriptReply) => void, service: KeyService, server: ServerState) => void;
   readonly render: Renderer<ScriptReply | null>;

@@ -45,7 +45,10 @@ function unsubscribe(kind: SubscriptionKind, word: string): Handler {
     });
 }
 
-/** Replies with the receivers at all nodes that answer in time; in a transaction with those at this node. */
+/**
+ * Replies with the number of receivers at all nodes that answer in time. In a transaction, only the receivers at this
+ * node are counted.
+ */
 const publish: Handler = (args, _client, server) => {
   const refused = refusedValue(args, 2, server);
   if (refused !== null) return refused;

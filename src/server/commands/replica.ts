@@ -55,7 +55,7 @@ const acceptLoss = ask((answer, service) => answer(service.acceptLoss() ? "OK" :
 
 const verify = ask((answer, service) => {
   const { peers } = service.stats();
-  // A pass without a peer would wait until one is connected.
+  // Without a connected peer, the comparison would wait until one connects.
   if (peers.length > 1 && !peers.some(({ state }) => state === "connected")) {
     answer(`${NO_PEER}no other node can be reached to compare with`);
     return;
@@ -63,7 +63,10 @@ const verify = ask((answer, service) => {
   service.verifyNow((found) => answer(JSON.stringify(found)));
 });
 
-/** Clients of the whole cluster use a drained node last. Only members of the group that keeps the cluster map can change that. */
+/**
+ * Drains a node, or ends that. Clients of the whole cluster use a drained node last. The command works only at members
+ * of the group that keeps the cluster map.
+ */
 const drain: Handler = (args) => {
   const on = switchAt(args, 3);
   if (on === null) return NEITHER;

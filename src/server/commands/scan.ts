@@ -1,9 +1,10 @@
 /**
- * SCAN, KEYS and DBSIZE in the client's database. They cover the keys that this node has learned, in the slots that it
- * lists (cluster-view.ts). For some clients they cover the keys of all nodes (cluster-scan.ts).
+ * SCAN, KEYS and DBSIZE in the client's database. They cover the keys in this node's index, but only in the slots that
+ * this node lists (cluster-view.ts). For some clients they cover the keys of all nodes (cluster-scan.ts).
  *
- * Each call does a bounded amount of work. A key is returned only if a strong read finds it, so a deleted or expired
- * key never is; a key that exists from the first call to the last and is held here is returned exactly once.
+ * Each call does a bounded amount of work. A key is returned only if a strong read finds it, so deleted and expired
+ * keys are never returned. A key that this node holds, and that exists from the first call to the last, is returned
+ * exactly once.
  */
 import { slotOfName } from "../../base/hash-slot.js";
 import { clientBytes, databaseOf, type Key } from "../../base/key.js";
@@ -26,9 +27,14 @@ const USUAL_COUNT = 10;
 const MAX_COUNT = 1000;
 /** A command that has to examine all keys is refused at a node with more keys. */
 const MAX_KEYS = 10_000;
-/** It is also refused after this many steps of MAX_COUNT, because the index can be full of deleted keys. */
+/**
+ * Such a command is also refused after this many steps of MAX_COUNT index entries each, because the index can be full
+ * of deleted keys.
+ */
 const MAX_STEPS = (2 * MAX_KEYS) / MAX_COUNT;
-/** The same for the keys of a cluster, where the last page of each group is shorter. */
+/**
+ * The limit of steps for a search of the whole cluster. It is higher, because the last page of each group is shorter.
+ */
 const MAX_PAGES = 2 * MAX_STEPS;
 
 const dbsize: Handler = (_args, client, facts) => {
@@ -61,7 +67,7 @@ function sumOfSlots(server: ServerContext, database: number): number {
   if (bySlot === undefined) return 0;
   const listed = listedSlots(server);
   let keys = 0;
-  // An index is several times faster here than an iterator.
+  // A loop with a counter is several times faster here than an iterator.
   for (let slot = 0; slot < bySlot.length; slot++) {
     if (listed === null || listed[slot] === true) keys += bySlot[slot] ?? 0;
   }

@@ -97,7 +97,7 @@ function plan(keys: readonly Key[], given: Uint8Array | null, call: Omit<ScriptC
   };
 }
 
-/** Later commands wait, because they may name the script. */
+/** SCRIPT LOAD. Later commands wait for it, because they may name the script by its SHA-1. */
 const load: Handler = (args, { database, resp3 }) => {
   const text = copyAt(args, 2);
   const sha = shaOf(text);

@@ -1,6 +1,6 @@
 /**
- * The options of SET and GETEX, read as Redis reads them: which may be combined, which may be repeated, and that times
- * are checked only after all words are understood.
+ * Reads the options of SET and GETEX as Redis does. The same options may be combined or repeated as in Redis, and a
+ * time is checked only after all options are parsed.
  */
 import type { Condition } from "../../paxos/operation.js";
 import type { Arguments } from "../resp/stored-arguments.js";
@@ -25,7 +25,7 @@ export const TIME_FORMS: Readonly<Record<TimeWord, TimeForm>> = {
 const TIME_WORDS: readonly TimeWord[] = ["ex", "px", "exat", "pxat"];
 const CONDITION_WORDS = ["ifeq", "ifne", "ifdeq", "ifdne"] as const;
 
-/** The options without the value of the time, which is still an argument. */
+/** The parsed options. The time is not parsed yet: it is the argument at `timeIndex`. */
 export interface Options {
   condition: Condition | null;
   returnOld: boolean;
@@ -47,7 +47,10 @@ export function readOptions(args: Arguments, index: number, command: "set" | "ge
   return options;
 }
 
-/** The number of arguments taken; 0 = another word, or one that is not allowed here. */
+/**
+ * Reads an option about the deadline, and returns the number of arguments taken. 0: the word is no such option, or is
+ * not allowed here.
+ */
 function readTime(args: Arguments, at: number, command: "set" | "getex", options: Options): number {
   const [word, deadline] = command === "set" ? (["keepttl", "keep"] as const) : (["persist", "drop"] as const);
   if (args.is(at, word)) {

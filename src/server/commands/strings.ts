@@ -60,7 +60,7 @@ const getrange: Handler = (args, client) => {
   const [from, to] = [digitsAt(args, 2), digitsAt(args, 3)];
   if (from === null || to === null) return NOT_INTEGER;
   const [first, last] = [Number(from), Number(to)];
-  // As numbers the two may be equal although their digits differ.
+  // Two different 64-bit integers can round to the same number. In that case they are compared as BigInts.
   const isBackwards = first < 0 && last < 0 && (first > last || (first === last && BigInt(from) > BigInt(to)));
   return read(
     keyAt(args, 1, client),
@@ -222,7 +222,10 @@ const mset: Handler = (args, client, server) => {
   return { kind: "write-many", keys: keysFrom(args, 1, 2, client), operations, render: renderManyOk };
 };
 
-/** All keys or none cannot be promised across keys, so all must be one key; its last value counts. */
+/**
+ * MSETNX must set all its keys or none, which cannot be guaranteed across keys. So all its keys must be the same key.
+ * The last value given is the one that is set.
+ */
 const msetnx: Handler = (args, client, server) => {
   const operations = pairs(args, "msetnx", IF_ABSENT, server);
   if ("kind" in operations) return operations;

@@ -47,13 +47,13 @@ export class Transaction {
   key: Key | null = null;
   /** A command could not be queued, so EXEC refuses the transaction. */
   isBroken = false;
-  /** That command named a second key. */
+  /** The command that could not be queued named a second key. */
   isCrossKey = false;
   /** The database for the next queued command. */
   #database: number;
   /** Memory of the queued commands; part of the server's total. */
   #bytes = 0;
-  /** Upper bound for the steps of the operation that EXEC makes of them. */
+  /** Upper bound for the number of steps in the operation that EXEC makes of the queued commands. */
   #steps = 0;
 
   constructor(database: number) {
@@ -103,7 +103,7 @@ export interface TransactionOwner extends Client {
 
 const IN_TRANSACTION: ReadonlySet<string> = new Set(["discard", "multi", "watch", "quit", "reset"]);
 
-/** False: between MULTI and EXEC the command is queued. */
+/** True if the command runs at once between MULTI and EXEC, instead of being queued. */
 export function runsInTransaction({ spec }: Command): boolean {
   return IN_TRANSACTION.has(spec.name);
 }
@@ -156,7 +156,7 @@ export function planExec(client: TransactionOwner, transaction: Transaction, con
   };
 }
 
-/** The plans of one EXEC: the steps of the operation that they become, and the replies that its outcome becomes. */
+/** Converts the plans of one EXEC to the steps of one operation, and the outcome of that operation to replies. */
 class Execution {
   readonly steps: readonly Step[];
   readonly #plans: readonly Plan[];
@@ -186,7 +186,10 @@ class Execution {
     else this.renderAll(out, answers, outcome.status === "ok" ? outcome.index : 0);
   }
 
-  /** Replies to each command as outside of a transaction. Its changes take place here, in the order of the commands. */
+  /**
+   * Replies to each command as outside of a transaction. Changes to the connection or the server take place here, in
+   * the order of the commands.
+   */
   renderAll(out: ReplyWriter, answers: readonly StepAnswer[], index: number): void {
     out.array(this.#plans.length);
     let next = 0;
@@ -239,7 +242,7 @@ const watch: Handler = (args, client) => {
   if (keys.some((other) => other !== key)) return CROSSKEY;
   return read(key, (out, outcome, watcher) => {
     if (outcome.status === "ok") {
-      // The first WATCH counts: a change between two of them must be noticed.
+      // A repeated WATCH keeps the version of the first one, so that a change between the two is noticed.
       watcher.watch = held ?? { key, version: outcome.found ? outcome.version : 0 };
       out.simple("OK");
     } else {

@@ -1,9 +1,9 @@
 /**
  * Bounds the operations that are at the node at once, and lets clients beyond the bound wait for their turn. With a
  * fixed bound, a node that is slower than its clients has a queue so long that every request in it misses its deadline.
- * When requests wait too long, the bound therefore follows the node's throughput: it admits as many operations as the
- * node recently completed in the time that a request may spend in the queue (Little's law). More operations at once can
- * raise the throughput, because one flush serves many writes; then the bound rises again.
+ * When requests wait too long, the bound therefore follows the node's throughput. It becomes the recent throughput
+ * times the time that a request may spend in the queue (Little's law). More operations at once can raise the
+ * throughput, because one flush serves many writes; then the bound rises again.
  *
  * Clients take turns in the order in which they began to wait (round robin), a few operations each. So a client with
  * one command waits for one short turn of each other client, however many commands they have pipelined.
@@ -11,17 +11,19 @@
 
 /** The part of a request's timeout that it may spend in the queue. */
 const QUEUE_SHARE = 1 / 30;
-/** The bound at the start and without load. What the node completes within one window raises it. */
+/** The bound at the start and without load. It rises if the throughput in one measurement window allows more. */
 const USUAL = 256;
 /** The bound is never lower, even if the node completes nothing. */
 const LEAST = 32;
 /**
- * The bound falls below USUAL only when the node needs more than this part of a request's timeout for so many
- * operations: with slow disks or distant peers, a low bound would cost throughput and save no time.
+ * The bound falls below USUAL only if the node needs more than this part of a request's timeout to complete USUAL
+ * operations. With slow disks or distant peers, a lower bound would cost throughput and save no time.
  */
 const LATENCY_SHARE = 1 / 6;
 const WINDOW_US = 50_000;
-/** A window with fewer outcomes says little about the throughput, and is extended up to the longer time. */
+/**
+ * A measurement window with fewer outcomes says little about the throughput, so it is extended up to LONGEST_WINDOW_US.
+ */
 const LEAST_OUTCOMES = 16;
 const LONGEST_WINDOW_US = 500_000;
 /** Weight of a new measurement in the bound. */
@@ -30,7 +32,10 @@ const GAIN = 0.3;
 const RETURN_RATE = 1.05;
 /** Operations that a waiting client begins per turn. */
 const OPERATIONS_PER_TURN = 4;
-/** Turns end after this time in one iteration of the event loop: messages of peers and of the disk must not wait. */
+/**
+ * In one iteration of the event loop, clients get turns for at most this long, so that messages of peers and of the
+ * disk do not wait.
+ */
 const SHARE_US = 4000;
 const EXPIRY_CHECK_MS = 100;
 
@@ -139,13 +144,16 @@ export class Admission {
     this.#schedule();
   }
 
-  /** If the node has no other values, one of any size is admitted. So no value waits forever. */
+  /** While no other values are in flight, a value of any size is admitted. So no value waits forever. */
   #fits(bytes: number): boolean {
     if (this.inFlight >= this.bound) return false;
     return bytes === 0 || this.#bytes === 0 || this.#bytes + bytes <= this.#maxBytes;
   }
 
-  /** Runs after the present callback, so that one round serves all outcomes of a turn of the node. */
+  /**
+   * Gives turns to the waiting clients after the present callback. So one round of turns follows all outcomes that the
+   * node reports together.
+   */
   #schedule(): void {
     if (this.#isScheduled || this.#waiting.size === 0) return;
     this.#isScheduled = true;

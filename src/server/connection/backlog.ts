@@ -1,19 +1,23 @@
 /**
  * Distinguishes a client that floods an overloaded node from one that is merely slowed down. Both have waiting
- * commands. The first keeps sending, so its commands get older until every reply is too late. The second waits for its
- * replies before it sends more.
+ * commands. A flooding client keeps sending, so its commands get older until every reply is too late. A client that is
+ * slowed down waits for its replies before it sends more.
  */
 
 /** The part of a request's timeout after which the commands of a flooding client are stale. */
 const STALE_SHARE = 1 / 6;
-/** With fewer waiting clients, each has a large share of the node, and a long pipeline delays only its own client. */
+/**
+ * Commands are refused as stale only if at least this many clients wait. With fewer, each has a large share of the
+ * node, and a long pipeline delays only its own client.
+ */
 const MANY_CLIENTS = 64;
 
 export class Backlog {
   /** Since when commands have waited without interruption; 0 = none waits. */
   #sinceUs = 0;
   /**
-   * The client does not wait for replies. This holds until a backlog of its commands is served without further input.
+   * The client sends without waiting for replies. The flag is cleared when a backlog ends during which no further input
+   * arrived.
    */
   #isFlooding = false;
   /** No further input arrived since the backlog began. */
@@ -30,7 +34,10 @@ export class Backlog {
     this.#isFinal = true;
   }
 
-  /** More input arrived. Shortly after the beginning, it still belongs to what the client sent at once. */
+  /**
+   * More input arrived. Input that arrives shortly after the backlog began belongs to the same burst, and does not
+   * count as flooding.
+   */
   onInput(nowUs: number): void {
     if (this.#sinceUs === 0 || nowUs - this.#sinceUs <= this.#staleUs / 2) return;
     this.#isFlooding = true;

@@ -9,9 +9,9 @@ import type { User } from "../users.js";
 export type ReplyMode = "on" | "off" | "skip" | "skipping";
 
 /**
- * The clients that a port is for. "cluster": cluster clients, which know all nodes and ask each for its part of the keys.
- * "single": clients that know a single address, for which a node stands for the whole cluster. "any": the node has one
- * port, and cannot tell the two apart.
+ * The clients that a port is for. "cluster": cluster clients, which know all nodes and ask each for its part of the
+ * keys. "single": clients that know a single address; the node answers them for the whole cluster. "any": the node has
+ * one port, and cannot tell the two apart.
  */
 export type Audience = "any" | "single" | "cluster";
 

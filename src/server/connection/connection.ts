@@ -2,10 +2,10 @@
  * One client connection: it reads commands from the socket, plans them and writes the replies. The pipeline executes
  * the plans and keeps the order of replies.
  *
- * The connection pauses the socket while a command must wait, all slots are in use or the client does not read its
- * replies. While it waits for its turn at the node, it reads a bounded amount ahead: this shows whether the client
- * waits for replies. If the unread replies exceed their limit, the connection closes. Acknowledged writes are not
- * affected.
+ * The connection pauses the socket in three cases: a command must wait, too many replies are pending, or the client
+ * does not read its replies. While the connection waits for its turn at the node (admission.ts), it reads a bounded
+ * amount ahead. Further input shows that the client sends without waiting for replies. If the unread replies exceed
+ * their limit, the connection closes. Acknowledged writes are not affected.
  */
 import type { Socket } from "node:net";
 import type { Command } from "../commands/command-table.js";
@@ -350,8 +350,8 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   }
 
   /**
-   * True if the output limit no longer blocks the connection. If the kernel took all bytes, no "drain" event reports
-   * this.
+   * True if the output limit no longer blocks the connection. The check is needed because no "drain" event follows when
+   * the kernel takes all bytes at once.
    */
   #canContinue(): boolean {
     const pipeline = this.#pipeline;
@@ -369,7 +369,10 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     this.flush();
   }
 
-  /** Closes the connection if it makes no progress; called periodically. In phase "ended" the client has `lingerMs`. */
+  /**
+   * Closes the connection if it makes no progress; called periodically. In phase "ended", the client has `lingerMs` to
+   * close its side.
+   */
   closeIfStalled(nowMs: number, lingerMs: number): void {
     const unsent = this.#socket.writableLength;
     const sent = this.#socket.bytesWritten - unsent;

@@ -21,7 +21,9 @@ export class InputShare {
     this.#nowUs = nowUs;
   }
 
-  /** False: the connection holds its input back until it is released. */
+  /**
+   * True: the connection may process its input now. False: it must hold the input back until its `release` is called.
+   */
   take(connection: HeldConnection, nowUs: number): boolean {
     if (this.#held.length === 0) {
       if (this.#sinceUs === 0) this.#begin(nowUs);

@@ -62,7 +62,7 @@ export class Pipeline implements ReplySink, Waiter {
   readonly #context: ServerContext;
   readonly #owner: PipelineOwner;
   readonly #slots: Slot[] = [];
-  /** Size of the larger replies among the recent ones. */
+  /** Expected size of a reply: the maximum of the recent sizes, which decays with each reply. */
   #expectedBytes = 0;
   #free: Slot | null = null;
   #head: Slot | null = null;
@@ -129,8 +129,8 @@ export class Pipeline implements ReplySink, Waiter {
   // ---- plans
 
   /**
-   * Begins a plan. False: it must wait for earlier commands; pass the same plan again later. A command that can be
-   * planned only when the pipeline is empty has the plan null.
+   * Begins a plan. False: it must wait for earlier commands; pass the same plan again later. `plan` is null if the
+   * command cannot be planned until the pipeline is empty.
    */
   begin(plan: Plan | null, command: Command | null, isSilent: boolean): boolean {
     this.#command = command;
@@ -199,7 +199,7 @@ export class Pipeline implements ReplySink, Waiter {
     return true;
   }
 
-  /** A write can enter the node directly after a single write of its key. It waits for all other commands. */
+  /** A write need not wait for an earlier single-key write of its key. It waits for any other command on the key. */
   #delaysWrite(key: Key): boolean {
     const latest = this.isEmpty ? undefined : this.#latest.get(key);
     return latest !== undefined && latest.plan?.kind !== "write";
@@ -288,7 +288,7 @@ export class Pipeline implements ReplySink, Waiter {
     return true;
   }
 
-  /** Scripts that use the same single key are queued by KeyQueue. A script waits for all other commands on its keys. */
+  /** A script waits for earlier commands on its keys, unless both are single-key scripts: KeyQueue orders those. */
   #delaysScript(key: Key, { keys }: ScriptPlan): boolean {
     const before = this.#latest.get(key)?.plan;
     if (before === undefined) return false;

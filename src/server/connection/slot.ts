@@ -1,6 +1,6 @@
 /**
- * A place in a connection's queue of replies, with the plan and its outcome. Slots are reused. Their number is part of
- * the tag that the node returns with an outcome, so an operation needs no closure and no promise.
+ * A place in a connection's queue of replies, with the plan and its outcome. Slots are reused. The id of a slot is part
+ * of the tag that the node returns with an outcome, so an operation needs no closure and no promise.
  */
 import type { PLogView } from "../../node/service.js";
 import type { ReadOutcome, WriteOutcome } from "../../paxos/operation.js";

@@ -1,6 +1,6 @@
 /**
- * The files of the console, which src/console contains: a page without any external resource. They are read at the first
- * request. The headers keep the page from running anything else, and other pages from embedding it.
+ * Serves the files of the console (src/console), a page without any external resource. The files are read at the first
+ * request. The response headers keep the page from running any other code, and keep other pages from embedding it.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { extname } from "node:path";
@@ -35,7 +35,7 @@ export interface ConsoleFile {
 
 let files: ReadonlyMap<string, ConsoleFile> | null = null;
 
-/** Empty if a bundler packed the program without them. */
+/** Empty if a bundler packed the program without the console's files. */
 function readFiles(): ReadonlyMap<string, ConsoleFile> {
   try {
     return new Map(
@@ -54,7 +54,10 @@ function fileOf(name: string): ConsoleFile | null {
   return files.get(name) ?? null;
 }
 
-/** The page for browsers. Programs, which do not ask for HTML by name, get text. */
+/**
+ * The console's page, if the Accept field names text/html, as that of a browser does. Otherwise null: programs get
+ * plain text instead.
+ */
 export function consolePage(accept: string | undefined): ConsoleFile | null {
   return /\btext\/html\b(?!\s*;\s*q=0(?:\.0*)?\s*(?:,|$))/i.test(accept ?? "") ? fileOf(PAGE) : null;
 }

@@ -31,7 +31,7 @@ interface Call {
 }
 
 interface Route {
-  /** A path, or the beginning of one that ends with a slash. */
+  /** The exact path. If it ends with a slash, it matches all paths with this prefix. */
   readonly path: string;
   /** The role that each method needs. */
   readonly methods: Readonly<Record<string, Role>>;

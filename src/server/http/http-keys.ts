@@ -31,7 +31,9 @@ const METHODS = "GET, HEAD, PUT, DELETE";
 const MAX_WAIT_MS = 60_000;
 /** The latest date that HTTP can express. Expiry times can be later. */
 const LAST_DATE_MS = 8.64e15;
-/** Most attempts of a write with a list of tags while other clients change the key. */
+/**
+ * A write whose preconditions allow several versions is tried at most this often while other clients change the key.
+ */
 const MAX_TRIES = 16;
 
 export class HttpKeys {
@@ -148,8 +150,8 @@ export class HttpKeys {
   }
 
   /**
-   * Combines all preconditions into one condition for the node. If that is impossible, the condition is the present
-   * version.
+   * Combines all preconditions into one condition for the node. If that is impossible, reads the key and checks the
+   * preconditions here. The condition is then that the key still has the version that was read.
    */
   async #conditionOf(key: Key, preconditions: Preconditions): Promise<Condition> {
     const condition = singleCondition(preconditions);

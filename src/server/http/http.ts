@@ -113,7 +113,7 @@ export class HttpListener {
 
   /**
    * Handles input that is not HTTP. An earlier write on this connection can still take effect, so its response must
-   * come first. An early 400 would mean that nothing changed.
+   * come first. The client would take an earlier 400 as the response to that write, and conclude that nothing changed.
    */
   #endMalformed(error: NodeJS.ErrnoException, socket: Duplex): void {
     const response = this.#open.get(socket);
@@ -186,7 +186,8 @@ export class HttpListener {
 }
 
 function sendText(request: IncomingMessage, response: ServerResponse, { status, type, text, headers }: Answer): void {
-  // The client may not send its body without "100 Continue". Then the next request would be read as the body.
+  // A client that waits for "100 Continue" might never send its body. Its next request would then be read as that body,
+  // so the connection is closed.
   if (request.headers.expect !== undefined) response.setHeader("connection", "close");
   if (status === 405) response.setHeader("allow", "GET, HEAD");
   const length = String(Buffer.byteLength(text));

@@ -28,7 +28,8 @@ export function decodeValue(body: Buffer): Buffer {
   if (typeof value !== "string") throw wrong('"value" must be a string');
   if (encoding !== "utf-8" && encoding !== "base64") throw wrong('"encoding" must be "utf-8" or "base64"');
   const bytes = Buffer.from(value, encoding);
-  // Half of a surrogate pair is not valid text, and base64 without its padding can be truncated.
+  // Encoding the bytes again detects invalid input: half of a surrogate pair, or base64 without its padding, which may
+  // have been truncated.
   if (bytes.toString(encoding) !== value) throw wrong(`"value" is not valid ${encoding}`);
   return bytes;
 }

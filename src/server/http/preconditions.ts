@@ -32,8 +32,8 @@ export function preconditionsOf({ method, headers }: IncomingMessage): Precondit
   const noneMatch = parseTags(headers["if-none-match"]);
   if (match === undefined) throw badRequest('If-Match takes * or entity tags in quotes, as in If-Match: "7"');
   if (noneMatch !== undefined) return { match, noneMatch };
-  // If a read ignores its If-None-Match, it returns the whole value, which is always correct. A write could destroy a
-  // value.
+  // If-None-Match is malformed. A read can ignore the field and return the whole value, which is always correct. A
+  // write that ignored the field could destroy a value.
   if (method === "GET" || method === "HEAD") return { match, noneMatch: null };
   throw badRequest('If-None-Match takes * or entity tags in quotes, as in If-None-Match: "7"');
 }

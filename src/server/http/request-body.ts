@@ -13,8 +13,9 @@ export function valueTooLarge({ maxValueBytes }: ServerLimits): HttpError {
 }
 
 /**
- * Allocates memory for received bytes, never for the announced length. The largest value limits one body.
- * `maxPartialBytes` limits all bodies and incomplete commands together. Rejects with an HttpError or a RequestAborted.
+ * Allocates memory for received bytes, never for the announced length. The limit for one body follows from
+ * `maxValueBytes`. `maxPartialBytes` limits all bodies and incomplete commands together. Rejects with an HttpError or a
+ * RequestAborted.
  */
 export async function readBody(
   context: ServerContext,
@@ -27,11 +28,11 @@ export async function readBody(
   const maxBytes = isJson(headers["content-type"]) ? 6 * limits.maxValueBytes + 4096 : limits.maxValueBytes;
   if (Number(headers["content-length"] ?? 0) > maxBytes) throw valueTooLarge(limits);
   if (!/^(?:\s*chunked\s*)?$/i.test(headers["transfer-encoding"] ?? "")) {
-    // Node removes the chunks and leaves other codings in the body (RFC 9112 section 6.1).
+    // Node decodes only the chunked coding. With any other coding, the body would stay encoded (RFC 9112 section 6.1).
     throw new HttpError(501, "ERR", "the only transfer coding is chunked; send the value without another one");
   }
-  // The client sends the body only after this. So the body of a request with an invalid header is never sent (RFC 9110
-  // section 10.1.1).
+  // A client that sent Expect waits for "100 Continue" before it sends the body. So it never sends the body of a
+  // request that was refused for its header (RFC 9110 section 10.1.1).
   if (headers.expect !== undefined && request.httpVersion !== "1.0") response.writeContinue();
   const parts: Buffer[] = [];
   let bytes = 0;

@@ -11,7 +11,10 @@ export interface RequestTarget {
 
 export const KEYS_PATH = "/v1/keys/";
 
-/** Also accepts the absolute form, as HTTP requires. Its host replaces the Host field (RFC 9112 section 3.2.2). */
+/**
+ * Also accepts a target in absolute form (http://host/path), as HTTP requires. The host in such a target replaces the
+ * Host field (RFC 9112 section 3.2.2).
+ */
 export function targetOf({ url = "", headers }: IncomingMessage): RequestTarget {
   const [, host = headers.host ?? "", path = "", query = ""] =
     /^(?:https?:\/\/([^/?]*))?([^?]*)(?:\?(.*))?$/i.exec(url) ?? [];
@@ -19,8 +22,8 @@ export function targetOf({ url = "", headers }: IncomingMessage): RequestTarget 
 }
 
 /**
- * The key behind `prefix`. All further bytes belong to it, including slashes and dots. Throws an HttpError. The path
- * without a key is invalid, so that a script with an unset variable in its URL neither reads nor deletes anything.
+ * The key in the path: everything after `prefix`, including slashes and dots. Throws an HttpError. The path without a
+ * key is invalid, so that a script with an unset variable in its URL neither reads nor deletes anything.
  */
 export function keyOf({ path }: RequestTarget, maxKeyBytes: number, prefix = KEYS_PATH, database = 0): Key {
   const text = path.slice(prefix.length);

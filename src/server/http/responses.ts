@@ -4,7 +4,7 @@ import { HttpError } from "./http-error.js";
 import { JSON_TYPE } from "./json-value.js";
 import { RequestAborted } from "./request-body.js";
 
-/** With it, browsers ask for a name and a password. */
+/** The value of WWW-Authenticate. It makes browsers ask for a name and a password. */
 export const AUTHENTICATE = 'Basic realm="plogdb", charset="UTF-8"';
 
 export function sendJson(request: IncomingMessage, response: ServerResponse, status: number, body: object): void {
@@ -20,13 +20,14 @@ export function send(
   body?: Buffer,
 ): void {
   if (!request.complete) {
-    // Closing the connection while the client is sending would discard this response. So its bytes are read and dropped
-    // until the request times out. A client that waits for 100 Continue may never send them, so its connection closes.
+    // Closing the connection while the client is sending would discard this response. So the rest of the request is
+    // read and dropped, until the request times out. But a client that waits for 100 Continue may never send the rest,
+    // so its connection is closed.
     if (request.headers.expect === undefined) request.resume();
     else response.setHeader("connection", "close");
   }
   response.setHeader("cache-control", "no-store");
-  // Otherwise a browser could run a stored value as a script of the console.
+  // Without this header, a browser could run a stored value as a script of the console.
   response.setHeader("x-content-type-options", "nosniff");
   if (type !== undefined && body !== undefined) {
     response.setHeader("content-type", type);

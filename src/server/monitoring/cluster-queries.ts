@@ -15,12 +15,15 @@ import { plogReport } from "./plog-report.js";
 
 /** A node that reports nothing for this long is not waited for. */
 const SILENCE_MS = 1000;
-/** Replicas that are asked for a key's state wait half a second for each other. */
+/**
+ * The time limit for PLOG. It is longer, because the node that is asked waits up to half a second for the other
+ * replicas.
+ */
 const INSPECT_SILENCE_MS = 1500;
-/** Several open pages share the answers of this time. */
+/** The nodes' reports are cached for this long, so that several open consoles share them. */
 const FRESH_MS = 500;
 const MAX_HOT_KEYS = 20;
-/** One node reports at most so many bytes of names of hot keys. */
+/** One node reports at most this many bytes of names of hot keys. */
 const MAX_NAME_BYTES = 64 * 1024;
 
 // Nodes of other releases may report more or less, so only the parts that this node needs are checked.

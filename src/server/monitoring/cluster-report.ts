@@ -12,7 +12,7 @@ export interface ReplicaStatus {
   readonly mode: string;
   readonly mapVersion: number;
   readonly drained: boolean;
-  /** Why slots that are to move do not do so yet, empty = nothing is in the way, or another node moves them. */
+  /** Why ordered moves of slots are waiting. Empty if nothing is in the way, or if another node runs the moves. */
   readonly movesWaitFor?: string;
   readonly waitingFor: readonly string[];
   readonly loss: {
@@ -101,7 +101,7 @@ export interface NodeReport extends ReplicaStatus {
   readonly uptimeMs: number;
   readonly clients: number;
   readonly refusedBusy: number;
-  /** Of all buckets of verification, over all groups of the node. */
+  /** The number of digest buckets that a verification compares, summed over all groups of the node. */
   readonly bucketsTotal: number;
   readonly reads: Durations;
   readonly writes: Durations;
@@ -113,7 +113,7 @@ export interface NodeEntryReport {
   readonly zone: string;
   /** Address of the Redis port. */
   readonly client: string;
-  /** The node that answered the request can reach it. */
+  /** True if the node that answered the HTTP request can reach this node. */
   readonly reachable: boolean;
   readonly drained: boolean;
   /** Null: it did not answer in time. */
@@ -127,7 +127,7 @@ export interface ClusterReport {
   readonly node: string;
   readonly atMs: number;
   readonly user: { readonly name: string; readonly role: string };
-  /** Hash slots whose group has a majority, as the answering node sees it, and all of them. */
+  /** `served`: the hash slots whose group has a majority, as the answering node sees it. `total`: all slots. */
   readonly slots: { readonly served: number; readonly total: number };
   /** The longest name that a key may have. */
   readonly maxKeyBytes: number;
@@ -157,7 +157,7 @@ export interface PlogReport {
   readonly replicas: readonly {
     readonly node: string;
     readonly answered: boolean;
-    /** The others are null if the replica did not answer. */
+    /** This field and the following ones are null if the replica did not answer. */
     readonly votes: boolean | null;
     /** The newest position that this replica knows as decided; the version of the value. 0: none. */
     readonly chosenIndex: number | null;

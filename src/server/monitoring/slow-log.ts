@@ -23,7 +23,10 @@ const SHOWN_CHARACTERS = 128;
 const SHOWN_NAME = 64;
 
 export class SlowLog {
-  /** Oldest first. Old ones are dropped together, because under overload most commands are slow. */
+  /**
+   * Oldest first. Old entries are dropped in batches, which keeps `add` cheap: under overload, it runs for most
+   * commands.
+   */
   #entries: SlowEntry[] = [];
   #nextId = 0;
   #most = 0;

@@ -3,11 +3,11 @@
  * key-waits.ts.
  *
  * Events name the kind of change, not the command. "set": the key has a new value. "del": the key was deleted or has
- * expired. "expired" precedes them if the previous value expired. Each change is reported at most once. If several
- * changes of a key arrive together, only the latest is reported.
+ * expired. An event "expired" precedes either of these if the previous value expired. Each change is reported at most
+ * once. If several changes of a key arrive together, only the latest is reported.
  *
- * A node can have one port for all clients, or two (Audience in connection/client.ts). The port of a subscriber decides of
- * which keys it gets the changes:
+ * A node can have one port for all clients, or two (Audience in connection/client.ts). Depending on its port, a
+ * subscriber gets the changes of these keys:
  * - "any": the keys that this node holds;
  * - "single": all keys of the cluster;
  * - "cluster": the keys that this node lists for cluster clients, as in a Redis Cluster.
@@ -61,7 +61,7 @@ export class ChangeFeed {
   onInterest: () => void = () => undefined;
   /** Called for each change that this node learns of. */
   onChange: (key: Key, live: boolean, expired: boolean) => void = () => undefined;
-  /** SCAN of this node lists the key for cluster clients. */
+  /** True if SCAN at this node lists the key for cluster clients. */
   isListed: (key: Key) => boolean = () => true;
   #events = NO_EVENTS;
   /** Null until the node is open. */

@@ -13,7 +13,10 @@ import { NO_EXPIRY, type ReadOutcome } from "../../paxos/operation.js";
 const MAX_WAITS = 10_000;
 /** Time between periodic reads. */
 const POLL_MS = 10_000;
-/** The same for keys of other groups: this node does not learn of their changes. */
+/**
+ * Time between periodic reads of keys of other groups. It is shorter, because this node does not learn of their
+ * changes.
+ */
 const POLL_ELSEWHERE_MS = 250;
 /** Clocks differ, so the key is read this long after its deadline. */
 const EXPIRY_SLACK_MS = 20;
@@ -109,7 +112,10 @@ export class KeyWaits implements ReplySink {
     if ([...watched.waits].some((wait) => wait.version !== present)) this.#read(watched);
   }
 
-  /** Keys may have moved to other nodes, from which this one learns of no change. */
+  /**
+   * Called when the layout changes. Keys may have moved to other nodes, and this node no longer learns of their
+   * changes. So it reads these keys now.
+   */
   onLayout(): void {
     for (const watched of [...this.#byKey.values()]) if (!this.#service.holds(watched.key)) this.#read(watched);
   }

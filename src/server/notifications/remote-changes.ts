@@ -1,7 +1,8 @@
 /**
- * Changes of keys that this node does not hold, for subscribers that know a single address. While there are any, one member
- * of each other group is asked to send the changes of its keys. Such a watch expires, so a node that dies or loses interest
- * costs nothing. Like all notifications, some are missed when nodes or connections fail, and none comes twice.
+ * Changes of keys that this node does not hold, for subscribers that know a single address. While this node has such
+ * subscribers, it asks one member of each other group to send the changes of that group's keys. This request is a
+ * *watch*. A watch expires unless it is renewed, so a node that dies or loses its subscribers costs nothing. As with
+ * all notifications, changes can be missed when nodes or connections fail, but none is reported twice.
  */
 import { z } from "zod";
 import { slotOfName } from "../../base/hash-slot.js";
@@ -14,7 +15,7 @@ import type { ChangeFeed } from "./change-feed.js";
 const RENEW_MS = 1000;
 const WATCH_MS = 3000;
 const SILENCE_MS = 1000;
-/** Names that wait to be sent to one node. Further changes are dropped. */
+/** Limit for the bytes of key names that wait to be sent to one node. Further changes are dropped. */
 const MAX_WAITING_BYTES = 1 << 20;
 
 /** `live` and `expired` as in ChangeListener. */
@@ -98,7 +99,7 @@ export class RemoteChanges {
     }
   }
 
-  /** Watches all other groups, again and again while their changes are wanted. */
+  /** Watches all other groups, and renews the watches periodically while subscribers want their changes. */
   #watchAll(): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = null;

@@ -15,7 +15,7 @@ export class ChunkQueue {
   at = 0;
   #rest: Buffer[] = [];
   #restBytes = 0;
-  /** The buffer behind the last chunk of #rest while small chunks are gathered there, and its used length. */
+  /** While small chunks are gathered: the buffer of which the last chunk of #rest is a view, and its used length. */
   #gather: Buffer | null = null;
   #gathered = 0;
   /** Bytes from `at` on that are known to contain no newline: a line that arrives in pieces is searched once. */

@@ -1,7 +1,8 @@
 /**
- * Encodes replies in RESP2 and RESP3. One writer serves all connections of a server in turn: the replies of one are
- * passed to its socket before the next begins. As long as the kernel accepts everything at once, the same memory is
- * reused; bytes that wait for a slow client keep their part of it until they are sent.
+ * Encodes replies in RESP2 and RESP3. One writer serves all connections of a server in turn: the replies of one
+ * connection are passed to its socket before the next connection writes. Replies are encoded into a buffer, the *slab*.
+ * As long as the kernel accepts everything at once, the slab is reused. Bytes that wait for a slow client keep their
+ * part of the slab until they are sent.
  */
 import { assert } from "../../base/assert.js";
 
@@ -35,10 +36,10 @@ export class ReplyWriter {
   resp3 = false;
   /** Error replies written so far. */
   errors = 0;
-  /** The same by error code; the codes are a closed list. */
+  /** The number of error replies by error code. The codes are a closed list. */
   readonly errorCodes = new Map<string, number>();
   #slab = Buffer.allocUnsafeSlow(SLAB_BYTES);
-  /** Start and end of the bytes in the slab that no socket has. */
+  /** Start and end of the bytes in the slab that are not yet passed to a socket. */
   #from = 0;
   #at = 0;
   /** A socket still holds a part of the slab, which must not be overwritten. */
@@ -46,7 +47,7 @@ export class ReplyWriter {
   #segments: Uint8Array[] = [];
   #segmentBytes = 0;
 
-  /** Bytes that no socket has. */
+  /** Bytes that are written but not yet passed to a socket. */
   get length(): number {
     return this.#segmentBytes + this.#at - this.#from;
   }
@@ -56,8 +57,8 @@ export class ReplyWriter {
   }
 
   /**
-   * `text` begins with its code, as in "ERR ...". Line breaks at its ends are dropped, others become spaces. A text that a client
-   * has made is counted under `countedAs`, because its code can be anything.
+   * `text` begins with its code, as in "ERR ...". Line breaks at its ends are dropped, others become spaces. An error
+   * text from a client's script can begin with any code, so it is counted under `countedAs` instead.
    */
   error(text: string, countedAs?: string): void {
     this.errors++;
@@ -171,13 +172,14 @@ export class ReplyWriter {
       this.#segments = [];
       this.#segmentBytes = 0;
     }
-    // With nothing pending in this socket the kernel has copied the bytes; earlier sockets may still hold theirs.
+    // If nothing is pending in this socket, the kernel has copied its bytes. Sockets that were served earlier may still
+    // hold their parts of the slab.
     if (socket.writableLength > 0) this.#lent = true;
     this.#from = this.#lent ? this.#at : 0;
     this.#at = this.#from;
   }
 
-  /** Removes and returns everything that no socket has, as a copy. */
+  /** Removes the bytes that are not yet passed to a socket, and returns a copy of them. */
   take(): Buffer {
     this.#cut();
     const copy = Buffer.concat(this.#segments, this.#segmentBytes);
@@ -185,7 +187,7 @@ export class ReplyWriter {
     return copy;
   }
 
-  /** Drops everything that no socket has. */
+  /** Drops the bytes that are not yet passed to a socket. */
   discard(): void {
     this.#segments = [];
     this.#segmentBytes = 0;

@@ -12,7 +12,7 @@ export interface ParserLimits {
   readonly maxArguments: number;
   /** A longer argument is dropped as it arrives, and the command is marked `oversized`. */
   readonly maxArgumentBytes: number;
-  /** The same for all arguments of a command together. */
+  /** Limit for all arguments of a command together. An argument that exceeds it is dropped in the same way. */
   readonly maxCommandBytes: number;
 }
 
@@ -20,7 +20,7 @@ export type ParseResult = "command" | "more" | "error";
 
 /** The longest inline line, as in Redis. */
 const MAX_INLINE_BYTES = 64 * 1024;
-/** "*1048576\r\n" and "$536870912\r\n" are far shorter. */
+/** The longest header line. Real ones, such as "*1048576\r\n" and "$536870912\r\n", are far shorter. */
 const MAX_HEADER_BYTES = 32;
 /** As Redis's proto-max-bulk-len: a longer announced argument is a protocol error, not an oversized command. */
 const MAX_BULK_BYTES = 512 * 1024 * 1024;
@@ -39,7 +39,10 @@ const ARGUMENT_OVERHEAD_BYTES = 128;
 export class RespParser implements Arguments {
   /** Number of arguments of the present command, its name included. */
   argc = 0;
-  /** Length of the first argument, or of the command, that exceeds its limit; the command must be refused. 0 = none. */
+  /**
+   * If an argument or the whole command exceeds its limit, the first such length. The command must then be refused. 0 =
+   * no limit is exceeded.
+   */
   oversized = 0;
   /** Why `next` returned "error", without the error code. */
   error = "";

@@ -18,7 +18,10 @@ import type { ReplyWriter } from "../resp/reply-writer.js";
 import { StoredArguments } from "../resp/stored-arguments.js";
 import type { Run, ScriptCall, WorkerSettings } from "./protocol.js";
 
-/** The script uses a key of which this thread has no value. The run ends at once, because pcall does not catch this error. */
+/**
+ * Thrown when the script uses a key whose value this thread does not have. The script ends at once, because Lua's pcall
+ * does not catch this error.
+ */
 export class OtherKey extends Error {
   readonly key: Key;
 

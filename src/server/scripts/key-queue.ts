@@ -1,7 +1,8 @@
 /**
  * Runs the scripts of one key at this node, with optimistic concurrency. A batch of scripts runs in order on the key's
- * current value. Their changes are committed as one write, on the condition that the version has not changed. If it
- * has, the batch runs again on the new value. A script whose write may have been applied never runs again.
+ * current value. Their changes are committed as one write, on the condition that the version has not changed. If the
+ * version has changed, the batch runs again on the new value. A script whose write may have been applied never runs
+ * again.
  *
  * After a commit, the next batch begins with the written value, without a read. If another node has changed the key
  * since, the commit fails. Scripts that change nothing need a strong read, because no commit confirms the value they
@@ -57,7 +58,7 @@ export class KeyQueue {
   #isRunning = false;
   /** The value after the latest commit; null: unknown. */
   #known: LiveValue | null = null;
-  /** Number of next scripts that run alone, because their batch took too long. */
+  /** This many of the next scripts run one at a time, because they took too long as a batch. */
   #alone = 0;
   #conflicts = 0;
 
@@ -147,7 +148,8 @@ export class KeyQueue {
         await this.#again(left);
         return;
       default: {
-        // Scripts that change nothing run again, because the failed write concerns only the others.
+        // The write was refused, or its outcome is unknown. Only the scripts that changed the value get this error. The
+        // scripts that changed nothing run again.
         this.#waiting = [...left.filter((script, index) => !isChange(script, index)), ...this.#waiting];
         const { message } = outcome;
         const isUnknown = outcome.status === "unknown";
@@ -168,7 +170,7 @@ export class KeyQueue {
     }
   }
 
-  /** Queues the batch again, which has changed nothing. Scripts that have waited too long are then dropped. */
+  /** Queues a batch again that has changed nothing. `#nextBatch` then drops the scripts that have waited too long. */
   async #again(batch: readonly PendingScript[]): Promise<void> {
     this.#waiting = [...batch, ...this.#waiting];
     if (this.#conflicts >= 2)

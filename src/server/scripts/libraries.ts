@@ -11,11 +11,11 @@ class LibraryError extends Error {}
 // ---- cjson
 
 const MAX_DEPTH = 1000;
-/** Largest text for `decode`. The values need many times its memory. */
+/** Largest text for `decode`. The decoded values need many times as much memory as the text. */
 const MAX_JSON_BYTES = 4 * 2 ** 20;
 /** Digits of a number in JSON, as in Redis. */
 const JSON_DIGITS = 14;
-/** `encode` refuses longer arrays that have more gaps than items. */
+/** `encode` refuses an array that is longer than this and has more gaps than items. */
 const SPARSE_FROM = 10;
 
 const ESCAPED = /["\\/\u0000-\u001f\u007f]/g;

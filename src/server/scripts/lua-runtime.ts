@@ -214,7 +214,10 @@ export class LuaRuntime {
     return status === 0;
   }
 
-  /** Calls the function below `args` arguments and replaces both by `results` results. False: by the error instead. */
+  /**
+   * Calls the function that is on the stack below its `args` arguments. Replaces the function and the arguments by
+   * `results` results. False: the call failed, and they are replaced by the error.
+   */
   call(state: LuaState, args: number, results: number): boolean {
     return this.#lua.lua_pcall(state, args, results, 0) === 0;
   }

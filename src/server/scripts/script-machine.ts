@@ -103,7 +103,7 @@ export class ScriptMachine {
     return reply;
   }
 
-  /** Expects the function that runs a script on top of the stack. */
+  /** The top of the stack must be the function that the prelude returned, which runs a script. */
   #runText(lua: LuaRuntime, state: LuaState, { text: given, sha, resp3, isLoad }: ScriptCall): ScriptReply {
     const { text } = readShebang(given);
     if (text[0] === COMPILED)
@@ -219,7 +219,10 @@ function pushList(lua: LuaRuntime, state: LuaState, all: readonly Uint8Array[]):
   }
 }
 
-/** Formats the error on top of the stack as Redis does, with the script and the line. The prelude made it. */
+/**
+ * Formats the error on top of the stack as Redis does, with the script and the line. The error handler of the prelude
+ * has stored the place in the error.
+ */
 function errorText(lua: LuaRuntime, state: LuaState, sha: string): string {
   const type = lua.typeOf(state, -1);
   // An error in the handler itself, for example when the stack of Lua is used up.

@@ -1,6 +1,6 @@
 /**
- * Owns the thread for scripts. The first script starts it. It gets one run at a time, and is ended when a run takes too
- * long.
+ * Owns the thread for scripts. The thread starts with the first script. It gets one run (a batch of scripts on one key)
+ * at a time, and is ended when a run takes too long.
  */
 import { Worker } from "node:worker_threads";
 import type { Run, RunResult, WorkerSettings } from "./protocol.js";
@@ -12,7 +12,7 @@ export const MAX_RUN_MS = 1000;
 const RESOURCE_LIMITS = { maxOldGenerationSizeMb: 512 };
 
 /**
- * Why a run has no result. It has changed nothing in any case.
+ * Why a run has no result. In all cases, the run has changed nothing.
  * - slow: it was ended after MAX_RUN_MS.
  * - late: it waited too long for other runs and did not begin.
  * - broken: the thread does not work.

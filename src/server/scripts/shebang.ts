@@ -15,7 +15,7 @@ export interface Shebang {
   readonly isReadOnly: boolean;
   /** The script has a shebang without the flag no-writes. */
   readonly mayWrite: boolean;
-  /** The script with an empty first line instead, so that errors name the right line. */
+  /** The script with its shebang replaced by an empty line, so that errors name the right line. */
   readonly text: Uint8Array;
 }
 
