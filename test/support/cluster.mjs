@@ -88,7 +88,7 @@ export function newPlan(dir, id, zone, ports, host = LOOPBACK) {
  * @property {readonly Host[]} [hosts] default: all on the loopback
  * @property {boolean} [clusterClientPorts] nodes have a second port, for cluster clients
  * @property {boolean} [tls] for clients and between nodes; needs openssl
- * @property {readonly string[]} [nodeFlags] options of Node.js for the first node
+ * @property {readonly string[]} [nodeFlags] options of Node.js for all nodes
  * @property {string} [parent] directory in which the cluster gets its own
  * @property {string} [command] the plogdb command of another release
  */
@@ -246,7 +246,7 @@ export class Cluster {
     });
     for (const plan of plans) writeFileSync(plan.configFile, configText(plan, plans, options));
     const ca = options.tls === true ? makeCertificates(dir, plans) : null;
-    const nodes = plans.map((plan, i) => new ClusterNode(plan, dir, i === 0 ? (options.nodeFlags ?? []) : [], ca));
+    const nodes = plans.map((plan) => new ClusterNode(plan, dir, options.nodeFlags ?? [], ca));
     for (const node of nodes) node.command = options.command ?? COMMAND;
     return new Cluster(dir, nodes, ca);
   }
