@@ -18,7 +18,8 @@ export class HandoffLog {
   /** True when `sequence` is new. */
   take(sequence: number): boolean {
     if (sequence <= this.#floor || this.#above.has(sequence)) return false;
-    this.#above.add(sequence);
+    if (sequence === this.#floor + 1) this.#floor++;
+    else this.#above.add(sequence);
     while (this.#above.delete(this.#floor + 1)) this.#floor++;
     while (this.#above.size > MAX_GAPS) {
       this.#floor++;

@@ -11,6 +11,7 @@
  */
 import { assert } from "../base/assert.js";
 import type { Key } from "../base/key.js";
+import { TransientMap } from "../base/transient-map.js";
 import {
   keyInNamespace,
   NAMESPACE_BUCKETS,
@@ -67,7 +68,7 @@ export class SharedStore implements StoreSink {
   #lastRead = 0;
   #store: Store | null = null;
   /** Batches of the store that are submitted and not complete. */
-  readonly #pending = new Set<number>();
+  readonly #pending = new TransientMap<number, true>();
 
   constructor(later: Later) {
     this.#later = later;
@@ -96,7 +97,7 @@ export class SharedStore implements StoreSink {
   submit(store: Store): void {
     const batch = store.submit();
     if (batch === 0) return;
-    this.#pending.add(batch);
+    this.#pending.set(batch, true);
     for (const namespaced of this.#namespaces.values()) namespaced.onSubmitted(batch);
   }
 

@@ -3,6 +3,7 @@
  * messages wait under that token, beside the key instances that are informed when the batch is durable.
  */
 import { assert } from "../../base/assert.js";
+import { TransientMap } from "../../base/transient-map.js";
 import type { Envelope } from "../../paxos/effects.js";
 import type { InstanceSlot } from "./instance-table.js";
 
@@ -15,7 +16,7 @@ interface Batch {
 
 export class HeldMessages {
   /** Submitted batches by token. */
-  readonly #batches = new Map<number, Batch>();
+  readonly #batches = new TransientMap<number, Batch>();
   #nextToken = 1;
   #gathering: Batch = { envelopes: [], slots: [], sequences: [] };
 

@@ -5,6 +5,7 @@
 import type { Sleeper } from "../../base/timing-wheel.js";
 import { slotOfName } from "../../base/hash-slot.js";
 import { isUserKey, type Key } from "../../base/key.js";
+import { TransientMap } from "../../base/transient-map.js";
 import { HASH_RANGES } from "../../codec/collection.js";
 import type { SlotInterval } from "../../moves/slot-map.js";
 import type { KeyInstance } from "../../paxos/key-instance.js";
@@ -38,7 +39,7 @@ export interface InstanceSlot extends Sleeper<InstanceSlot> {
 }
 
 export class InstanceTable {
-  readonly #slots = new Map<Key, InstanceSlot>();
+  readonly #slots = new TransientMap<Key, InstanceSlot>();
   /** The first instance of each hash range. A freeze needs those of one range, and there may be thousands of others. */
   readonly #first = new Array<InstanceSlot | null>(HASH_RANGES).fill(null);
 

@@ -29,6 +29,7 @@ import type { ScriptReply } from "../scripts/protocol.js";
 import type { ServerContext } from "../server-context.js";
 import type { Waiter } from "./admission.js";
 import type { Client } from "./client.js";
+import { LatestCommands } from "./latest-commands.js";
 import { bytesOfAll, valueBytes } from "./operation-bytes.js";
 import { renderOutcome } from "./render-outcome.js";
 import { indexOfTag, MAX_SLOTS, Slot, slotOfTag, tagOf } from "./slot.js";
@@ -69,8 +70,7 @@ export class Pipeline implements ReplySink, Waiter {
   #tail: Slot | null = null;
   /** Commands on several keys that have operations waiting for admission. */
   readonly #unfinished = new Set<Slot>();
-  /** The latest pending command of each key. */
-  readonly #latest = new Map<Key, Slot>();
+  readonly #latest = new LatestCommands();
   /** A command whose reply may change the connection. Later commands wait for it. */
   #barrier: Slot | null = null;
   #command: Command | null = null;
@@ -166,7 +166,7 @@ export class Pipeline implements ReplySink, Waiter {
     const context = this.#context;
     const { service } = context;
     if (service === null || this.isRefusing) return this.#refuse();
-    const latest = this.isEmpty ? undefined : this.#latest.get(plan.key);
+    const latest = this.#latest.get(plan.key);
     const isShared = latest?.plan?.kind === "read" && latest.batch === this.batch;
     if (latest === undefined ? !this.#admits(0) : !isShared) return false;
     context.hotKeys.note(plan.key);
@@ -201,7 +201,7 @@ export class Pipeline implements ReplySink, Waiter {
 
   /** A write need not wait for an earlier single-key write of its key. It waits for any other command on the key. */
   #delaysWrite(key: Key): boolean {
-    const latest = this.isEmpty ? undefined : this.#latest.get(key);
+    const latest = this.#latest.get(key);
     return latest !== undefined && latest.plan?.kind !== "write";
   }
 
@@ -257,7 +257,7 @@ export class Pipeline implements ReplySink, Waiter {
     service.inspect(plan.key, (views: readonly PLogView[]) => {
       admission.end();
       slot.views = views;
-      this.#latest.delete(plan.key);
+      this.#latest.forget(plan.key, slot);
       this.#finish(slot);
     });
     return true;
@@ -281,7 +281,7 @@ export class Pipeline implements ReplySink, Waiter {
     const finish = (reply: ScriptReply): void => {
       slot.script = reply;
       if (reply.kind === "reply") this.#hold(slot, reply.bytes.length);
-      for (const key of plan.keys) this.#forget(key, slot);
+      for (const key of plan.keys) this.#latest.forget(key, slot);
       this.#finish(slot);
     };
     plan.begin(finish, service, context);
@@ -400,7 +400,7 @@ export class Pipeline implements ReplySink, Waiter {
       return;
     }
     slot.write = outcome;
-    if (slot.plan?.kind === "write") this.#forget(slot.plan.key, slot);
+    if (slot.plan?.kind === "write") this.#latest.forget(slot.plan.key, slot);
     if ((outcome.status === "ok" || outcome.status === "failed") && outcome.result instanceof Uint8Array) {
       this.#hold(slot, outcome.result.length);
     }
@@ -429,19 +429,14 @@ export class Pipeline implements ReplySink, Waiter {
       this.#hold(slot, bytes);
       last = slot;
     }
-    if (last.plan?.kind === "read") this.#forget(last.plan.key, last);
+    if (last.plan?.kind === "read") this.#latest.forget(last.plan.key, last);
     for (let slot: Slot | null = first; slot !== null; slot = slot.follower) this.#finish(slot);
-  }
-
-  /** Later commands on the key need not wait for `slot`. */
-  #forget(key: Key, slot: Slot): void {
-    if (this.#latest.get(key) === slot) this.#latest.delete(key);
   }
 
   #continueMany(slot: Slot, many: ManyKeys): void {
     if (!this.#isClosed) this.#issueNext(slot, many);
     if (this.#isClosed ? many.issued > many.finished : !many.isComplete) return;
-    for (const key of many.keys) this.#forget(key, slot);
+    for (const key of many.keys) this.#latest.forget(key, slot);
     this.#finish(slot);
   }
 
