@@ -15,6 +15,7 @@ import type { Socket } from "node:net";
 import { assert } from "../base/assert.js";
 import type { Pieces } from "../base/cursor.js";
 import type { ReplicaId } from "../paxos/ballot.js";
+import type { ByteStream } from "./byte-stream.js";
 import {
   encodeFrame,
   encodePieces,
@@ -61,7 +62,7 @@ export interface LinkOwner {
 }
 
 interface LinkSetup {
-  readonly socket: Socket;
+  readonly stream: ByteStream;
   /** The replica that this node connected to; null if the other side connected. */
   readonly dialled: ReplicaId | null;
   readonly attempt: number;
@@ -70,13 +71,13 @@ interface LinkSetup {
   readonly isSecure: boolean;
 }
 
-function uncork(socket: Socket): void {
-  socket.uncork();
-}
-
 export class Link implements FrameReceiver {
   readonly dialled: ReplicaId | null;
+  readonly #stream: ByteStream;
   readonly #socket: Socket;
+  /** Frames of the present callback, which leave together at its end. */
+  #queued: Buffer[] = [];
+  #queuedBytes = 0;
   #owner: LinkOwner;
   readonly #setup: LinkSetup;
   readonly #parser: FrameParser;
@@ -92,12 +93,13 @@ export class Link implements FrameReceiver {
   constructor(setup: LinkSetup, owner: LinkOwner) {
     this.dialled = setup.dialled;
     this.#setup = setup;
-    this.#socket = setup.socket;
+    this.#stream = setup.stream;
+    this.#socket = setup.stream.socket;
     this.#owner = owner;
     this.#parser = new FrameParser(this, MAX_HANDSHAKE_BYTES);
-    const socket = setup.socket;
+    const socket = this.#socket;
     socket.setNoDelay(true);
-    socket.on("data", (piece: Buffer) => this.#onData(piece));
+    setup.stream.onBytes = (piece) => this.#onData(piece);
     socket.on("error", (error) =>
       this.#end({ reason: error.message === "" ? error.name : error.message, refused: false }, null),
     );
@@ -150,8 +152,8 @@ export class Link implements FrameReceiver {
     let length = 0;
     for (const piece of payload) length += piece.length;
     if (this.#state !== "open" || length > limits.maxFrameBytes) return false;
-    if (this.#socket.writableLength > mostWaiting) return false;
-    if (this.#socket.writableLength + length + FRAME_OVERHEAD > limits.outboxBytes) return false;
+    const waiting = this.#stream.waitingBytes + this.#queuedBytes;
+    if (waiting > mostWaiting || waiting + length + FRAME_OVERHEAD > limits.outboxBytes) return false;
     for (const part of encodePieces(FRAME_DATA, payload)) this.#write(part);
     return true;
   }
@@ -176,7 +178,7 @@ export class Link implements FrameReceiver {
       return;
     }
     this.#hasReceived = false;
-    if (!this.#hasSent && this.#socket.writableLength === 0) this.#write(encodeFrame(FRAME_KEEPALIVE, NO_PAYLOAD));
+    if (!this.#hasSent && this.#stream.waitingBytes === 0) this.#write(encodeFrame(FRAME_KEEPALIVE, NO_PAYLOAD));
     this.#hasSent = false;
   }
 
@@ -232,12 +234,17 @@ export class Link implements FrameReceiver {
   /** Everything that is written during one callback leaves with one system call. */
   #write(frame: Buffer): void {
     this.#hasSent = true;
-    if (this.#socket.writableCorked === 0) {
-      this.#socket.cork();
-      process.nextTick(uncork, this.#socket);
-    }
-    this.#socket.write(frame);
+    if (this.#queued.length === 0) process.nextTick(this.#flush);
+    this.#queued.push(frame);
+    this.#queuedBytes += frame.length;
   }
+
+  readonly #flush = (): void => {
+    const frames = this.#queued;
+    this.#queued = [];
+    this.#queuedBytes = 0;
+    this.#stream.writeAll(frames);
+  };
 
   #end(end: LinkEnd, goodbye: Buffer | null): void {
     if (this.#state === "ended") return;
@@ -247,6 +254,7 @@ export class Link implements FrameReceiver {
     if (goodbye === null || !connected) {
       this.#socket.destroy();
     } else {
+      this.#flush();
       // Data that still arrives is read and discarded. Closing a socket with unread bytes would discard the reason.
       this.#socket.end(goodbye);
       this.#timer = setTimeout(() => this.#socket.destroy(), this.#setup.limits.lingerMs);

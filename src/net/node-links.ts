@@ -3,14 +3,13 @@
  * sides may connect, so a pair of nodes can have several connections, and each message takes one of them. Frames are
  * opaque.
  */
-import { connect } from "node:net";
 import { assert } from "../base/assert.js";
 import type { Pieces } from "../base/cursor.js";
 import type { Random } from "../base/random.js";
 import type { Greeting } from "./handshake.js";
 import { Link, type LinkEnd } from "./link.js";
 import type { GroupTransport, PeerPort } from "./peer-port.js";
-import { dialSecurely, judgeCertificate } from "./peer-tls.js";
+import { dialPeer, judgeCertificate } from "./peer-tls.js";
 import { Refusals } from "./refusals.js";
 import { type Hello, PROTOCOL_VERSION } from "./transport.js";
 
@@ -103,9 +102,9 @@ export class NodeLinks implements GroupTransport {
     if (this.#isClosed) return;
     const { host, port } = target.address;
     const { tls, limits } = this.#port;
-    const socket = tls === null ? connect({ host, port }) : dialSecurely(tls, host, port);
+    const stream = dialPeer(tls, host, port);
     // The other side of such a connection has no replica number. Any number marks this side as the one that connects.
-    target.link = new Link({ socket, dialled: 0, attempt: ++this.#attempts, limits, isSecure: tls !== null }, this);
+    target.link = new Link({ stream, dialled: 0, attempt: ++this.#attempts, limits, isSecure: tls !== null }, this);
     this.#links.add(target.link);
   }
 

@@ -6,6 +6,7 @@
 import { createServer, type Server, type Socket } from "node:net";
 import type { Server as SecureServer } from "node:tls";
 import { assert } from "../base/assert.js";
+import { ByteStream } from "./byte-stream.js";
 import type { Greeting } from "./handshake.js";
 import { Link, type LinkEnd, type LinkOwner } from "./link.js";
 import { DEFAULT_LIMITS, type PeerTls, type PortOptions, type TcpLimits } from "./options.js";
@@ -42,7 +43,7 @@ export class PeerPort implements LinkOwner {
     this.#tls = options.tls ?? null;
     const onSocket = (socket: Socket): void => this.#onSocket(socket);
     if (this.#tls === null) {
-      this.#server = createServer(onSocket);
+      this.#server = createServer({ pauseOnConnect: true }, onSocket);
     } else {
       const secure = createSecureServer(this.#tls, this.limits.handshakeMs, onSocket);
       secure.on("tlsClientError", (error, socket) => {
@@ -127,8 +128,9 @@ export class PeerPort implements LinkOwner {
       this.#reportUnauthenticated("too many connections without a handshake");
       return;
     }
-    const { limits } = this;
-    this.#links.add(new Link({ socket, dialled: null, attempt: 0, limits, isSecure: this.#tls !== null }, this));
+    const isSecure = this.#tls !== null;
+    const stream = isSecure ? ByteStream.over(socket) : ByteStream.accept(socket);
+    this.#links.add(new Link({ stream, dialled: null, attempt: 0, limits: this.limits, isSecure }, this));
   }
 
   #reportUnauthenticated(reason: string): void {

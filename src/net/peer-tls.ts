@@ -5,6 +5,7 @@
  */
 import { connect, createServer, type Server, type TlsOptions, TLSSocket } from "node:tls";
 import type { Socket } from "node:net";
+import { ByteStream } from "./byte-stream.js";
 import type { PeerTls } from "./options.js";
 import type { Hello } from "./transport.js";
 
@@ -26,8 +27,10 @@ export function createSecureServer(tls: PeerTls, handshakeMs: number, onSocket: 
   return createServer(options, onSocket);
 }
 
-export function dialSecurely(tls: PeerTls, host: string, port: number): Socket {
-  return connect({ ...secureContextOf(tls), host, port, checkServerIdentity: () => undefined });
+/** Connects to a peer. `tls` is null in a cluster without TLS. */
+export function dialPeer(tls: PeerTls | null, host: string, port: number): ByteStream {
+  if (tls === null) return ByteStream.dial(host, port);
+  return ByteStream.over(connect({ ...secureContextOf(tls), host, port, checkServerIdentity: () => undefined }));
 }
 
 /** Returns why the peer's Hello does not fit its certificate, or null. */

@@ -6,7 +6,6 @@
  * A sink can rely on this order: per peer, onConnected and onClosed alternate, and onFrame comes only in between.
  * `disconnect` calls onClosed before it returns. After `close` only `done` is called.
  */
-import { connect } from "node:net";
 import { assert } from "../base/assert.js";
 import type { Pieces } from "../base/cursor.js";
 import type { ReplicaId } from "../paxos/ballot.js";
@@ -14,7 +13,7 @@ import { judgeHello, judgeVersion, type Greeting } from "./handshake.js";
 import { Link, type LinkEnd } from "./link.js";
 import type { GroupOptions, PeerAddress, TcpLimits } from "./options.js";
 import type { GroupTransport, PeerPort } from "./peer-port.js";
-import { dialSecurely, judgeCertificate } from "./peer-tls.js";
+import { dialPeer, judgeCertificate } from "./peer-tls.js";
 import { Refusals } from "./refusals.js";
 import { type Hello, OLDEST_PROTOCOL_VERSION, type Transport, type TransportSink } from "./transport.js";
 
@@ -156,9 +155,9 @@ export class TcpTransport implements Transport, GroupTransport {
     this.#attempts++;
     const { host, port } = peer.address;
     const { tls } = this.#port;
-    const socket = tls === null ? connect({ host, port }) : dialSecurely(tls, host, port);
+    const stream = dialPeer(tls, host, port);
     const [dialled, attempt, limits, isSecure] = [peer.address.replica, this.#attempts, this.#limits, tls !== null];
-    peer.dial = new Link({ socket, dialled, attempt, limits, isSecure }, this);
+    peer.dial = new Link({ stream, dialled, attempt, limits, isSecure }, this);
     this.#links.add(peer.dial);
   }
 

@@ -7,6 +7,7 @@ import { createServer as createTlsServer, type Server as TlsServer } from "node:
 import type { Logger } from "pino";
 import type { Address, TlsFiles } from "../config/index.js";
 import { formatAddress } from "../config/index.js";
+import { ByteStream } from "../net/byte-stream.js";
 import type { Dispatcher } from "./commands/dispatch.js";
 import type { Audience } from "./connection/client.js";
 import { Connection } from "./connection/connection.js";
@@ -66,8 +67,8 @@ export class RespListener {
     const { tls } = context.config;
     const options = { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS };
     if (tls === null) {
-      const server = createServer(options);
-      server.on("connection", (socket) => this.#accept(socket, audience));
+      const server = createServer({ ...options, pauseOnConnect: true });
+      server.on("connection", (socket) => this.#accept(ByteStream.accept(socket), audience));
       return { audience, address, key, server, secure: null };
     }
     const secure = createTlsServer({ ...options, ...serverOptions("tls", tls) });
@@ -75,7 +76,7 @@ export class RespListener {
       this.#secured.add(socket);
       socket.once("close", () => this.#secured.delete(socket));
     });
-    secure.on("secureConnection", (socket) => this.#accept(socket, audience));
+    secure.on("secureConnection", (socket) => this.#accept(ByteStream.over(socket), audience));
     secure.on("tlsClientError", (error, socket) => {
       context.counters.failedHandshakes++;
       this.#log.debug({ client: socket.remoteAddress }, `a TLS handshake with a client failed: ${error.message}`);
@@ -130,7 +131,8 @@ export class RespListener {
     this.#timer.unref();
   }
 
-  #accept(socket: Socket, audience: Audience): void {
+  #accept(stream: ByteStream, audience: Audience): void {
+    const { socket } = stream;
     const context = this.#context;
     context.counters.connections++;
     if (this.#connections.size >= context.limits.maxClients) {
@@ -140,7 +142,7 @@ export class RespListener {
       socket.destroySoon();
       return;
     }
-    const connection = new Connection(this.#nextId++, audience, socket, context, this.#dispatcher, (gone) => {
+    const connection = new Connection(this.#nextId++, audience, stream, context, this.#dispatcher, (gone) => {
       this.#connections.delete(gone);
       context.clients.delete(gone);
       context.monitors.delete(gone);

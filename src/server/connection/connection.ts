@@ -8,6 +8,7 @@
  * their limit, the connection closes. Acknowledged writes are not affected.
  */
 import type { Socket } from "node:net";
+import type { ByteStream } from "../../net/byte-stream.js";
 import type { Command } from "../commands/command-table.js";
 import { showMonitors } from "../commands/diagnostics.js";
 import type { Dispatcher, Session } from "../commands/dispatch.js";
@@ -52,6 +53,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   knowsCluster: boolean;
   readonly #context: ServerContext;
   readonly #dispatcher: Dispatcher;
+  readonly #stream: ByteStream;
   readonly #socket: Socket;
   readonly #onGone: (connection: Connection) => void;
   readonly #parser: RespParser;
@@ -79,7 +81,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   constructor(
     id: number,
     audience: Audience,
-    socket: Socket,
+    stream: ByteStream,
     context: ServerContext,
     dispatcher: Dispatcher,
     onGone: (connection: Connection) => void,
@@ -89,6 +91,8 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     this.knowsCluster = audience === "cluster";
     this.#context = context;
     this.#dispatcher = dispatcher;
+    const { socket } = stream;
+    this.#stream = stream;
     this.#socket = socket;
     this.remoteAddress = `${socket.remoteAddress ?? "?"}:${String(socket.remotePort ?? 0)}`;
     this.#onGone = onGone;
@@ -97,7 +101,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     this.#parser = new RespParser(this.user === null ? unauthenticatedParser : parser);
     this.#pipeline = new Pipeline(context, this);
     this.#backlog = new Backlog(context.config.timeouts.requestMs);
-    socket.on("data", (chunk: Buffer) => this.#receive(chunk));
+    stream.onBytes = (chunk, isBorrowed) => this.#receive(chunk, isBorrowed);
     socket.on("end", () => this.end());
     socket.on("drain", () => this.flush());
     socket.on("error", () => {
@@ -175,11 +179,11 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
 
   // ---- input
 
-  #receive(chunk: Buffer): void {
+  #receive(chunk: Buffer, isBorrowed: boolean): void {
     this.#context.counters.inputBytes += chunk.length;
     if (this.#phase !== "open" || this.#isInputOver) return;
     this.lastInputMs = Date.now();
-    this.#parser.feed(chunk);
+    this.#parser.feed(isBorrowed ? this.#copyOf(chunk) : chunk);
     if (this.#isHeld) return;
     const nowUs = this.#context.nowUs();
     if (this.#isStopped) {
@@ -190,6 +194,17 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
       this.#isHeld = true;
       this.#pause(true);
     }
+  }
+
+  /**
+   * A small copy usually lies in Node's pool, and keeps 8 KiB of it in memory. Further chunks of an unfinished command
+   * get memory of their own, because the limits for unfinished input count only their bytes.
+   */
+  #copyOf(chunk: Buffer): Buffer {
+    const { length } = chunk;
+    const copy = this.#parser.hasIncompleteCommand ? Buffer.allocUnsafeSlow(length) : Buffer.allocUnsafe(length);
+    copy.set(chunk);
+    return copy;
   }
 
   release(): void {
@@ -338,7 +353,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   #send(): void {
     const { out, counters } = this.#context;
     counters.outputBytes += out.length;
-    out.sendTo(this.#socket);
+    out.sendTo(this.#stream);
     if (this.#canContinue()) this.#schedule();
     if (this.#phase !== "draining" || !this.#pipeline.isEmpty) return;
     this.#phase = "ended";

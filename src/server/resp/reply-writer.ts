@@ -5,15 +5,10 @@
  * part of the slab until they are sent.
  */
 import { assert } from "../../base/assert.js";
+import type { ByteStream } from "../../net/byte-stream.js";
 
 /** The part of a socket that the writer needs. */
-export interface ByteSink {
-  write(bytes: Uint8Array): boolean;
-  cork(): void;
-  uncork(): void;
-  readonly writableLength: number;
-  readonly destroyed: boolean;
-}
+export type ByteSink = Pick<ByteStream, "write" | "writeAll" | "waitingBytes">;
 
 const SLAB_BYTES = 64 * 1024;
 /** Longer byte strings are passed to the socket without a copy. */
@@ -163,18 +158,16 @@ export class ReplyWriter {
   sendTo(socket: ByteSink): void {
     if (this.#segments.length === 0) {
       if (this.#at === this.#from) return;
-      if (!socket.destroyed) socket.write(this.#slab.subarray(this.#from, this.#at));
+      socket.write(this.#slab.subarray(this.#from, this.#at));
     } else {
       this.#cut();
-      socket.cork();
-      if (!socket.destroyed) for (const segment of this.#segments) socket.write(segment);
-      socket.uncork();
+      socket.writeAll(this.#segments);
       this.#segments = [];
       this.#segmentBytes = 0;
     }
     // If nothing is pending in this socket, the kernel has copied its bytes. Sockets that were served earlier may still
     // hold their parts of the slab.
-    if (socket.writableLength > 0) this.#lent = true;
+    if (socket.waitingBytes > 0) this.#lent = true;
     this.#from = this.#lent ? this.#at : 0;
     this.#at = this.#from;
   }
