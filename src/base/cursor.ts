@@ -6,12 +6,12 @@ import { assert } from "./assert.js";
 
 const MAX_SAFE = Number.MAX_SAFE_INTEGER;
 
-/** `ByteWriter.shared` copies smaller byte arrays, because an additional piece costs more than the copy. */
+/** `ByteWriter.shared` copies byte arrays below this size, because an additional piece costs more than the copy. */
 const SHARED_BYTES = 16 << 10;
 
 /**
- * What was written, in consecutive parts. Those at odd indexes are the arrays given to `ByteWriter.shared`, which never
- * change. Those at even indexes are valid until the next write.
+ * The written bytes, in consecutive pieces. The pieces at odd indexes are the arrays given to `ByteWriter.shared`, and
+ * never change. The pieces at even indexes are views of the writer's buffer, and are valid until the next write.
  */
 export type Pieces = readonly Uint8Array[];
 
@@ -46,7 +46,7 @@ export class ByteWriter {
     return this.#bytes.subarray(0, this.#length);
   }
 
-  /** Everything written. The shared arrays stay valid, the views between them until the next write. */
+  /** Everything written. The shared arrays stay valid. The views between them are valid only until the next write. */
   pieces(): Pieces {
     const pieces: Uint8Array[] = [];
     let from = 0;
@@ -124,8 +124,8 @@ export class ByteWriter {
   }
 
   /**
-   * Like blob, for bytes that never change. Large ones are not copied, and only `pieces` returns them. A small part of
-   * a large buffer is copied, because a view would keep the whole buffer in memory.
+   * Like `blob`, for bytes that never change. A large array is not copied, so the result must be read with `pieces`
+   * instead of `view`. A small part of a large buffer is copied, because a view would keep the whole buffer in memory.
    */
   shared(value: Uint8Array): void {
     this.varint(value.length);
@@ -156,8 +156,8 @@ export class ByteWriter {
 }
 
 /**
- * The integer with these upper and lower 32 bits. Small integers are returned without the multiplication: its result is
- * a floating-point number for V8, which gives objects with such a field another shape.
+ * The integer with these upper and lower 32 bits. Small integers skip the multiplication, because V8 stores its result
+ * as a floating-point number. An object with such a field would get another hidden class.
  */
 export function joinHalves(high: number, low: number): number {
   return high === 0 ? low : high * 0x1_0000_0000 + low;
@@ -261,7 +261,7 @@ export class ByteReader {
     return at < 0 ? EMPTY : this.#bytes.subarray(at, at + count);
   }
 
-  /** A view of bytes with a length before them. */
+  /** Reads a length as varint, and returns a view of that many bytes. */
   blob(): Uint8Array {
     return this.bytes(this.varint());
   }
@@ -274,7 +274,7 @@ export class ByteReader {
 }
 
 const MOST_CODES = 64;
-/** Reused arguments for `String.fromCharCode`, one list for each length. Typed arrays are slow there. */
+/** Reused arguments for `String.fromCharCode`, one list for each length. That call is slow with typed arrays. */
 const CODES = Array.from({ length: MOST_CODES + 1 }, (_, length) => new Array<number>(length).fill(0));
 
 function textOf(bytes: Uint8Array, from: number, to: number): string {

@@ -7,11 +7,10 @@ import type { Key } from "./key.js";
 const TWO_32 = 0x1_0000_0000;
 
 /**
- * Adds a hash of key, position and entry to each sum. The hashes of an entry differ from sum to sum, and all depend on
- * `seed`.
+ * Adds a hash of key, position and entry to each sum. Each sum gets a different hash, and all hashes depend on `seed`.
  *
- * `isOver`: the key is deleted or has expired. The hash includes this, because a record of an older program does not
- * name the deadline of its value. So two replicas with the same entry may disagree on whether it has expired.
+ * `isOver`: the key is deleted or has expired. The hash includes this flag, because two replicas with the same entry
+ * may disagree on whether it has expired: a record that an older release wrote has no deadline in its header.
  */
 export function addEntry(
   sums: Uint32Array,

@@ -1,7 +1,7 @@
 /**
  * Hash slots of Redis Cluster. A key's slot is its CRC16 (XMODEM: polynomial 0x1021, no reflection, initial value 0)
- * modulo 16,384. The text between the first { and the next } is the hash tag. If there is one, only the tag counts.
- * Source: the Redis Cluster specification, "Key distribution model" and "Hash tags".
+ * modulo 16,384. The text between the first { and the next } is the hash tag. If the key has a tag that is not empty,
+ * only the tag is hashed. Source: the Redis Cluster specification, "Key distribution model" and "Hash tags".
  */
 
 import type { Key } from "./key.js";

@@ -1,7 +1,7 @@
 /**
- * Keys below the server: byte strings, held as latin1 strings with one character per byte. Such a string hashes fast,
- * is immutable and fits a Map. The first byte is the namespace, so that clients' keys never collide with a node's own
- * records.
+ * Keys as the modules below `server` use them: byte strings, held as latin1 strings with one character per byte. Such a
+ * string hashes fast, is immutable and fits a Map. The first byte is the namespace, so that clients' keys never collide
+ * with a node's own records.
  */
 import { assert } from "./assert.js";
 
@@ -12,11 +12,11 @@ export type Key = string & { readonly [keyBrand]: "Key" };
 
 /** Number of databases that a client can select. The first one is 0. */
 export const DATABASES = 16;
-/** Namespace of clients' keys in database 0. That of database N is the character with code N. */
+/** Namespace of clients' keys in database 0. The namespace of any other database N is the character with code N. */
 export const USER_NAMESPACE = "u";
 /** Namespace of the cluster's own keys. They are replicated like clients' keys, but hidden from clients. */
 const CLUSTER_NAMESPACE = "c";
-/** Namespace of what a node stores about itself and its peers. It never leaves the node. */
+/** Namespace of what a node stores about itself and its peers. These keys never leave the node. */
 export const NODE_NAMESPACE = "n";
 
 /** What the keys of a database begin with. */
@@ -26,7 +26,8 @@ export function databaseNamespace(database: number): string {
 }
 
 /**
- * The stored key for a client's byte string in one of its databases. It has the same length and slot in all of them.
+ * The stored key for a client's byte string in one of its databases. The stored key has the same length and hash slot
+ * in every database.
  */
 export function databaseKey(database: number, latin1: string): Key {
   return (databaseNamespace(database) + latin1) as Key;
@@ -45,14 +46,14 @@ export function clusterKey(name: string): Key {
 
 /**
  * The key under which the group with this number keeps the cluster map. Each group has a key of its own, because each
- * group counts versions by itself: a late write that is conditional on a version of one group must not match the same
- * number in another group (M13).
+ * group counts the key's versions separately. With a common key, a late conditional write for one group could match the
+ * same version number in another group (M13).
  */
 export function clusterMapKey(group: number): Key {
   return clusterKey(group === 0 ? "map" : `map-${group}`);
 }
 
-/** The group whose map has this key. */
+/** The number of the group that keeps the cluster map under this key. */
 export function groupOfMapKey(key: Key): number {
   return Number(key.slice(MAP_PREFIX.length)) || 0;
 }

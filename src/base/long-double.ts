@@ -16,7 +16,7 @@ export type LongDouble = Finite | "infinite";
 const MANTISSA_BITS = 64;
 const LEAST_EXPONENT = -16_445;
 const GREATEST_EXPONENT = 16_320;
-/** Longer texts are no numbers, as in Redis. */
+/** A text of this length or more does not count as a number, as in Redis. */
 const MAX_TEXT = 5 * 1024;
 /** Larger exponents are reduced to this one. The number is out of range either way. */
 const FAR_DECIMAL = 11_000;

@@ -1,11 +1,14 @@
 /**
- * The base class of all operating errors that the package `plogdb` throws, with one closed list of codes. Mistakes of the
- * program are TypeErrors and RangeErrors.
+ * The base class of all operating errors that the package `plogdb` throws, with one closed list of codes. Programming
+ * errors of the caller are TypeErrors and RangeErrors.
  */
 
 /** Why a server or a node could not be opened, or had to stop. */
 export type OpenErrorCode =
-  /** The configuration cannot be used: options contradict each other, or an address is taken or belongs to another machine. */
+  /**
+   * The configuration cannot be used: options contradict each other, or an address is taken or belongs to another
+   * machine.
+   */
   | "CONFIG"
   /** Another process uses the data. */
   | "LOCKED"

@@ -1,6 +1,6 @@
 /**
- * Small byte arrays that share larger buffers, because a small ArrayBuffer costs more than the bytes in it. One array
- * keeps its whole buffer in memory, so use this only for arrays that are soon dropped.
+ * Small byte arrays that share larger buffers, because the overhead of a small ArrayBuffer exceeds its contents. One
+ * array keeps its whole buffer in memory, so use this only for arrays that are soon dropped.
  */
 
 const BUFFER_BYTES = 16 << 10;

@@ -1,7 +1,7 @@
 /**
  * A timing wheel. Adding and removing an item take constant time; advancing takes time in proportion to the ticks that
- * pass. The wheel holds no item that was removed, because the garbage collector would keep everything that the item
- * refers to.
+ * pass. A removed item is unlinked at once. Otherwise the wheel would keep the item in memory, with everything that the
+ * item refers to.
  */
 import { assert } from "./assert.js";
 
@@ -102,7 +102,7 @@ export class TimingWheel<T extends Sleeper<T>> {
     let item = this.#first[list] ?? null;
     while (item !== null) {
       if (item.wakeTick > this.#now) {
-        item = item.wakesBefore; // added by `wake`, after time has jumped by a whole turn
+        item = item.wakesBefore; // not due: `wake` added it after time had jumped by a whole turn of the wheel
         continue;
       }
       this.remove(item);

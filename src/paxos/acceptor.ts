@@ -35,8 +35,8 @@ export function mayVote(context: Context, instance: KeyInstance): boolean {
 
 /**
  * The checks that Prepare and Accept share. True if the message is about the position above the newest chosen entry,
- * and this replica can vote there. If not, the function has already sent the answer that helps the sender, if there is
- * one.
+ * and this replica can vote there. Otherwise the caller sends nothing: this function has already sent the chosen entry
+ * or a Behind, if either helps the sender.
  */
 function positionIsOpen(
   context: Context,
@@ -59,7 +59,10 @@ function positionIsOpen(
   return instance.plog.chosen.index === message.index - 1;
 }
 
-/** Notes since when the position is undecided, and when an accepted entry is to be checked (P27). */
+/**
+ * Notes the tick at which the position became undecided. If an entry is accepted there, also schedules the check
+ * whether that entry was chosen (P27).
+ */
 export function noteUndecided(context: Context, instance: KeyInstance): void {
   if (instance.undecidedSinceTick === 0) instance.undecidedSinceTick = context.tick;
   if (instance.nextCheckTick === 0 && isBallot(instance.plog.accepted)) {
@@ -147,7 +150,7 @@ export function onAccept(
 function mayAccept(context: Context, instance: KeyInstance, ballot: Ballot): boolean {
   const { plog } = instance;
   if (isFastBallot(ballot)) {
-    // One vote at fast ballots, and only for the leader that the chosen entry names (P3).
+    // A fast ballot is accepted only at an untouched position, and only if it belongs to the position's leader (P3).
     return (
       !isBallot(plog.promised) &&
       !isBallot(plog.accepted) &&
@@ -175,7 +178,7 @@ export function accept(
   noteUndecided(context, instance);
 }
 
-/** Sends Accept to a set of peers. Each Accept repeats the commit notice of the entry below (P13). */
+/** Sends Accept to `peers`, a bit set (quorum.ts). Each Accept repeats the commit notice of the entry below (P13). */
 export function sendAccept(
   context: Context,
   instance: KeyInstance,

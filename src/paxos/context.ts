@@ -1,6 +1,7 @@
 /**
- * What all key instances of one replica share: its identity, the time, and its view of the peers. The host sets these
- * fields before each step. So the consensus core reads no clock and has no random source of its own.
+ * What all key instances of one replica share: its identity, the time, and its view of the peers. The host, which is
+ * the node that runs the consensus core, sets these fields before each step. So the consensus core reads no clock and
+ * has no random source of its own.
  */
 import type { Random } from "../base/random.js";
 import type { ReplicaId } from "./ballot.js";
@@ -10,11 +11,14 @@ export interface Context {
   readonly self: ReplicaId;
   /** Size of the group, an odd number. */
   readonly replicas: number;
-  /** A replica that lost state raises it above all that its peers remember, before it sends anything (P29). */
+  /**
+   * After a loss of state, the replica raises its incarnation above every one that its peers remember of it. It sends
+   * nothing before that (P29).
+   */
   incarnation: number;
   /**
-   * The protocol version that every replica of the group supports. It is durable and only rises. What is stored here or
-   * at a peer must have a form that this version knows (P34).
+   * The protocol version that every replica of the group supports. It is durable and only rises. Everything that this
+   * replica or a peer stores must have a format that this version can read (P34).
    */
   level: number;
   readonly random: Random;
@@ -23,18 +27,21 @@ export interface Context {
   /** Length of the last event-loop stall, in ticks. Messages of this turn can be as old as that (P12). 0 = no stall. */
   stallTicks: number;
   /**
-   * Number of the host's turn. All messages of a turn leave at its end, so the reads of one turn share a query (P18).
+   * Number of the host's turn, which handles the inputs of one poll of the event loop. All messages of a turn leave at
+   * its end, so the reads of one turn share a query (P18).
    */
   turn: number;
   /** Wall clock in ms. It decides when keys expire, and nothing else (P25). */
   wallMs: number;
   /** False while the replica waits for its bootstrap, and for a learner of all keys (P29, P30). */
   mayVote: boolean;
-  /** Number of this replica's last loss, as its peers are to bind it (P31). */
+  /** Number of this replica's last loss of state. Its peers have to bind this number (P31). */
   loss: number;
   /** Number of the last loss of all state, 0 = none. Records from before that loss give no vote. */
   lossAll: number;
-  /** That loss is still open: a key without a record here may have had one before it. */
+  /**
+   * Not all keys were restored since the loss `lossAll`. So a key without a record may have had one before that loss.
+   */
   lossOpen: boolean;
   /** False once the store has failed. No record can become durable any more. */
   storeWorks: boolean;
@@ -44,26 +51,30 @@ export interface Context {
   readonly maxEntryBytes: number;
   /** The store is out of space, but merge will free some. So writes wait and are not refused. */
   mergeFreesSpace: boolean;
-  /** By replica: whether this one suspects it (P10). A replica never suspects itself. */
+  /** Indexed by replica: true if that replica is suspected to have failed (P10). A replica never suspects itself. */
   readonly suspected: boolean[];
   /**
    * The replica that new entries name as the next leader: this one, unless its disk is slow or its node is drained
    * (P17).
    */
   nextLeader: ReplicaId;
-  /** By replica: leaders to bypass with two phases, because their disk is slow or their node is drained (P17). */
+  /**
+   * Indexed by replica: true if its disk is slow or its node is drained. Where such a replica is the leader, writes
+   * bypass it and use two phases (P17).
+   */
   readonly avoided: boolean[];
-  /** By replica: the tick since which its disk has been slow, 0 = it is not. For reports only. */
+  /** Indexed by replica: the tick since which its disk has been slow, 0 = not slow. For reports only. */
   readonly slowSinceTick: number[];
   /** The peers, the quickest first. */
   readonly peerOrder: ReplicaId[];
   /** The retry timeout: how long to wait for the answer of a running peer. */
   retryTimeoutTicks: number;
   /**
-   * True if Accept goes only to as many peers as a majority needs, and to the others when one of these is late (P8).
+   * True if Accept goes at first only to as many peers as a majority needs. The remaining peers get it when a vote is
+   * late (P8).
    */
   leavesOut: boolean;
-  /** A vote that takes longer than this is late: several times the usual time. */
+  /** A vote that takes longer than this is late. The value is several times the usual duration of a vote. */
   lateTicks: number;
   /**
    * The peers whose votes were late, as a set (quorum.ts). The core adds them, and the host moves them to the end of
@@ -74,7 +85,10 @@ export interface Context {
   recoverTicks: number;
   /** Incarnation of each peer as this replica has bound it, 0 = not bound. */
   readonly peerIncarnations: number[];
-  /** By replica: the number of the last Submit or Forward sent to it, and the numbers of those taken from it (P16). */
+  /**
+   * A handoff is a Submit or a Forward. Indexed by peer: the number of the last handoff sent to the peer, and the
+   * numbers of the handoffs received from it (P16).
+   */
   readonly handoffsSent: number[];
   readonly handoffsTaken: HandoffLog[];
   /** Counter of the last request id. */
@@ -95,8 +109,8 @@ export function nextHandoff(context: Context, to: ReplicaId): number {
 }
 
 /**
- * True for a Submit or Forward that is meant for this incarnation, comes from the sender's current one and was not
- * taken before (P16).
+ * True if a Submit or Forward is addressed to this replica's current incarnation, comes from the sender's current
+ * incarnation, and arrives for the first time (P16).
  */
 export function isFirstDelivery(
   context: Context,

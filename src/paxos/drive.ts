@@ -1,6 +1,6 @@
 /**
- * What a key instance does next. `drive` runs after each input: it ends what is decided or overdue, and starts a round
- * on the first path that applies (section 3 of protocol.md).
+ * What a key instance does next. `drive` runs after each input: it ends the rounds and requests that are decided or
+ * overdue. Then it starts a round, on the first of the write paths in section 3 of protocol.md that applies.
  */
 import { isUntouched, mayVote } from "./acceptor.js";
 import { isBallot, type ReplicaId } from "./ballot.js";
@@ -29,7 +29,7 @@ import { askWhetherDecided, confirmByReading, driveReads, refuseReads } from "./
 import { driveRestore } from "./restore.js";
 import { abandonRound } from "./round.js";
 
-/** Retry timeouts for which a position is left to another proposer that is at work there (P12). */
+/** Number of retry timeouts that this replica waits while another proposer is active at the position (P12). */
 const OTHER_PROPOSER_RETRY_TIMEOUTS = 3;
 const MAX_CHECK_DOUBLINGS = 6;
 /** After this many rounds without an answer from the leader, the replica changes to two phases (P12). */
@@ -68,7 +68,10 @@ export function drive(context: Context, instance: KeyInstance, effects: Effects)
   effects.wakeAtTick = nextWake(context, instance);
 }
 
-/** Runs after each change of the chosen entry, and before a proposal on top of it (P14). */
+/**
+ * Ends the round and the operations that the chosen entry decides. Runs after each change of that entry, and before a
+ * proposal for the next position (P14).
+ */
 function endDecided(context: Context, instance: KeyInstance, effects: Effects): void {
   concludeRound(context, instance, effects);
   if (instance.testedIndex !== instance.plog.chosen.index) testWaiting(context, instance, effects);
@@ -86,8 +89,8 @@ function stopServing(context: Context, instance: KeyInstance, effects: Effects):
 }
 
 /**
- * Checks an accepted entry that may or may not have been chosen. Level 1 asks the others, level 2 recovers the position
- * (P27).
+ * Checks an accepted entry that may or may not have been chosen. At first this replica asks its peers. If the position
+ * stays undecided, the replica recovers it (P27, levels 1 and 2).
  */
 function checkUndecided(context: Context, instance: KeyInstance, effects: Effects): void {
   if (isUntouched(instance)) return;
@@ -110,7 +113,7 @@ function checkUndecided(context: Context, instance: KeyInstance, effects: Effect
     instance.recoverIndex = instance.plog.chosen.index + 1;
     return;
   }
-  // The pause before the next check must not delay level 2.
+  // The pause before the next check must not delay the recovery of the position.
   if (context.tick < recoverTick) instance.nextCheckTick = Math.min(instance.nextCheckTick, recoverTick);
   askWhetherDecided(context, instance, effects);
 }
@@ -167,13 +170,13 @@ function startWrite(context: Context, instance: KeyInstance, effects: Effects): 
   if (!isLeftToItsProposer(context, instance)) startTwoPhases(context, instance, effects);
 }
 
-/** True if the write goes to two phases instead of the leader (P10, P12, P17). */
+/** True if the write bypasses the leader and uses two phases (P10, P12, P17). */
 function isPassedOver(context: Context, instance: KeyInstance, leader: ReplicaId): boolean {
   return (
     leader === context.self ||
     isSuspected(context, leader) ||
     (context.avoided[leader] ?? false) ||
-    instance.attempts >= MAX_SILENT_SUBMITS || // it is up but does not answer
+    instance.attempts >= MAX_SILENT_SUBMITS || // the leader is up but does not answer
     (instance.operations[0]?.proposeHere ?? false)
   );
 }
@@ -184,14 +187,17 @@ function startTwoPhases(context: Context, instance: KeyInstance, effects: Effect
 }
 
 /**
- * True for a write that needs free space and was never proposed (D12 in engine.md). Proposed ones wait until their
- * position is decided.
+ * True for a write that needs free space and was never proposed (D12 in engine.md). A write that was proposed waits
+ * until its position is decided.
  */
 function needsSpace({ operation: { kind }, lastProposed, forwardedTo }: PendingOperation): boolean {
   return kind !== "delete" && kind !== "remove" && kind !== "expire-due" && lastProposed === 0 && forwardedTo === -1;
 }
 
-/** True if all waiting operations write small values of the cluster, which may use reserved space. */
+/**
+ * True if all waiting operations write small values to one of the cluster's own keys. Such writes may use reserved
+ * space.
+ */
 function isReserved({ key, operations }: KeyInstance): boolean {
   return operations.every(({ operation }) => isSmallOfCluster(key, valueBytes(operation)));
 }
@@ -231,7 +237,7 @@ function confirmFailures(context: Context, instance: KeyInstance, folded: readon
   const unconfirmed: PendingOperation[] = [];
   for (const { pending, outcome } of folded) {
     if (pending.forwardedTo !== -1)
-      finish(context, instance, pending, UNKNOWN_TIME, effects); // it may still be applied there
+      finish(context, instance, pending, UNKNOWN_TIME, effects); // its forwarding target may still apply it
     else if (pending.lastProposed > chosenIndex)
       instance.recoverIndex = chosenIndex + 1; // its own proposal is undecided
     else if (pending.confirmedAt === chosenIndex) finish(context, instance, pending, outcome, effects);
@@ -242,8 +248,8 @@ function confirmFailures(context: Context, instance: KeyInstance, folded: readon
 }
 
 /**
- * True while the position is left to the proposer at work there: two rounds at once would only slow each other down
- * (P12).
+ * True while this replica waits for another proposer that is active at the position. Two rounds at once would only slow
+ * each other down (P12).
  */
 function isLeftToItsProposer(context: Context, instance: KeyInstance): boolean {
   const { plog } = instance;

@@ -1,7 +1,7 @@
 /**
- * What a step asks its host to do. A message in `sendWhenDurable` may leave only when all records that this key
- * instance has asked to write are durable, those of the current step included (P2). The host returns a message to this
- * replica itself as an input. One object is reused for all steps.
+ * What a step of the consensus core asks its host, the node, to do. A message in `sendWhenDurable` may leave only when
+ * all records that this key instance has asked to write are durable, those of the current step included (P2). If a
+ * message is addressed to this replica itself, the host passes it back as an input. One object is reused for all steps.
  */
 import type { Ballot, ReplicaId } from "./ballot.js";
 import type { Entry } from "./entry.js";
@@ -23,14 +23,14 @@ export interface RecordWrite {
   readonly chosen: boolean;
   /** Hash of the chosen entry one position below (P13). 0 at position 1, and in chosen records. */
   readonly baseHash: number;
-  /** The writer is a learner for this key, after a restart too (P30). */
+  /** This replica is a learner for the key. The record keeps that fact across a restart (P30). */
   readonly learner: boolean;
   /** As in PLog (P31). */
   readonly votesFrom: number;
   readonly loss: number;
   /** The key counts for DBSIZE: a client wrote it, and its newest entry is no tombstone. */
   readonly live: boolean;
-  /** Wall-clock time at which that entry expires, 0 = never (P25). */
+  /** Wall-clock time at which the key's newest entry expires, 0 = never (P25). */
   readonly expiryMs: number;
 }
 
@@ -49,7 +49,7 @@ export interface ReadReply {
   readonly outcome: ReadOutcome;
 }
 
-/** The wake-up that the key instance asked for earlier stays valid. */
+/** A value of `wakeAtTick`: the wake-up that the key instance asked for earlier stays valid. */
 export const SAME_WAKE = -1;
 
 export class Effects {

@@ -59,7 +59,7 @@ const MAX_TEXT_RESULT = 32;
 const EMPTY = new Uint8Array(0);
 const scratch = new ByteWriter(4096);
 
-/** Position 0: never written. Its next leader is not in here, because leaderOf derives it from key and group. */
+/** Position 0: never written. Its field `leader` is unused, because leaderOf derives it from key and group. */
 export const GENESIS: Entry = {
   index: 0,
   tombstone: true,
@@ -72,7 +72,10 @@ export const GENESIS: Entry = {
   hash: 0,
 };
 
-/** An entry raises the version by at most 65: for 64 requests, and for the tombstone of an expired value (F17). */
+/**
+ * An entry raises the version by at most 65: by one for each of up to 64 requests, and by one if the previous value has
+ * expired (F17).
+ */
 const VERSIONS_PER_POSITION = 128;
 
 /**
@@ -194,7 +197,8 @@ export function decodeEntry(bytes: Uint8Array): Entry | null {
 
 /**
  * Fails the reader unless the list of requests is valid: its positions must not rise, nor lie above the entry's own.
- * The next entry carries the list on, so without this check a peer's bytes could break an assertion there.
+ * The list is copied into the next entry. Without this check, bytes from a peer could fail an assertion while that
+ * entry is encoded.
  */
 function walkRequests(reader: ByteReader, count: number, index: number): void {
   let counter = 0;

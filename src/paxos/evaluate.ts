@@ -28,7 +28,9 @@ const MIN_INT64 = -(2n ** 63n);
 const MAX_INT64 = 2n ** 63n - 1n;
 /** Integers as Redis takes them: no plus sign, no leading zeros, no spaces. */
 const INTEGER = /^(?:0|-?[1-9][0-9]{0,18})$/;
-/** Limit for the bytes that steps compare, hash and copy, as a multiple of the allowed result. */
+/**
+ * Limit for the bytes that an operation "steps" compares, hashes, copies and returns, as a multiple of its `maxBytes`.
+ */
 const WORK_PER_ANSWER = 4;
 /** Longer values do not count as numbers. */
 const MAX_NUMBER_BYTES = 5 * 1024;
@@ -67,7 +69,7 @@ export function evaluate(operation: Operation, live: LiveValue, wallMs: number):
       if (live.expiryMs === NO_EXPIRY) return failed("no-deadline", 0);
       return applied(replaced(live, live.value, NO_EXPIRY), 1);
     case "expire-due":
-      // The fold itself turns an expired value into a tombstone. Nothing is left to do here.
+      // `buildFold` (fold.ts) already turns an expired value into a tombstone. Nothing is left to do here.
       return failed("not-due", null);
     case "remove":
       return evaluateRemove(operation.condition, operation.returnOld, live);
@@ -229,7 +231,7 @@ class StepWork {
 
   addStep(step: Exclude<Step, { kind: "read" }>, before: LiveValue, evaluation: Evaluation): void {
     if ("condition" in step) this.addCondition(step.condition, before);
-    // A SET takes its bytes as they are. Every other new value was copied.
+    // A SET stores its argument without a copy. Every other new value was copied.
     const made = evaluation.applied && step.kind !== "set" && evaluation.next.value !== before.value;
     if (made) this.bytes += evaluation.next.value.length;
   }

@@ -1,6 +1,6 @@
 /**
- * Proposes the tombstone of an expired value (P25): at the replica that first reads the value, or finds its deadline in
- * the store.
+ * Proposes the tombstone of an expired value (P25). The proposer is the replica that first reads the value, or first
+ * finds the passed deadline in its store.
  */
 import { isBallot } from "./ballot.js";
 import type { Context } from "./context.js";
@@ -16,9 +16,9 @@ const NOTHING_DUE: WriteOutcome = { status: "failed", reason: "not-due", version
 const LATER = refusal("BUSY", "other writes to the key are under way, or the store is low on space");
 
 /**
- * The answer to "expire-due" if there is no tombstone to propose now, else null. The host also sends "expire-due" for
- * each record whose header does not contain the deadline of its value. If such a value has a deadline, this function
- * writes a new record that contains it.
+ * Answers the operation "expire-due" if there is no tombstone to propose now, else returns null. The node also issues
+ * "expire-due" for each record whose header has no field for a deadline. If the value of such a record has a deadline,
+ * this function writes the record again, with the deadline in its header.
  */
 export function answerNothingDue(context: Context, instance: KeyInstance, effects: Effects): WriteOutcome | null {
   const { operations, forwarded, plog } = instance;
@@ -33,7 +33,7 @@ export function answerNothingDue(context: Context, instance: KeyInstance, effect
   return NOTHING_DUE;
 }
 
-/** Proposes a tombstone if reads have found the expired value. They wait for it. */
+/** Proposes a tombstone if reads have found the expired value. These reads wait for the tombstone. */
 export function proposeTombstone(context: Context, instance: KeyInstance): void {
   const first = instance.expiredReads[0];
   if (first === undefined || instance.operations.length > 0 || !isExpired(instance.plog.chosen, context.wallMs)) return;
@@ -45,8 +45,8 @@ export function proposeTombstone(context: Context, instance: KeyInstance): void 
 
 /**
  * True if the value of `before` had expired when `after` replaced it. No clock is needed: each applied request raises
- * the version by one, and so does the expiry of the value below. If entries in between were missed, a tombstone
- * without any applied request shows the expiry.
+ * the version by one, and so does the expiry of the previous value. So an extra version shows the expiry. If this
+ * replica missed entries between the two, only a tombstone without any applied request shows it.
  */
 export function hasExpired(before: Entry, after: Entry): boolean {
   if (before.tombstone || before.expiryMs === NO_EXPIRY) return false;

@@ -1,7 +1,7 @@
 /**
- * Forwarding of operations to the key instance of another replica, from both sides. A replica forwards to the leader of
- * a position that is in use (P16), or to a voter when it has no vote itself (P30). It takes the operations back when no
- * reply comes in time.
+ * Forwarding of operations to the key instance of another replica: the code of both the sender and the target. A
+ * replica forwards to the leader when the position is already in use (P16). A replica without a vote forwards to a
+ * voter (P30). The sender takes the operations back when no reply comes in time.
  */
 import { mayVote } from "./acceptor.js";
 import type { ReplicaId } from "./ballot.js";
@@ -14,17 +14,18 @@ import { addOperation, BEHIND_CODE, finish, refusal, TOO_MANY_WRITES } from "./o
 import { leaderOf } from "./plog.js";
 import { ticksToPass } from "./round.js";
 
-/** Retry timeouts until an operation is taken back. Other operations may wait at the target before it. */
+/** Retry timeouts until an operation is taken back. Other operations may be queued ahead of it at the target. */
 const FORWARD_RETRY_TIMEOUTS = 8;
 /**
- * A large value gets the time for this many transfers: to the target, from there to the others, and those of values
- * queued before it.
+ * The sender of a large value waits longer, by the time of this many transfers of the value. That covers the transfer
+ * to the target, from the target to its peers, and the transfers of values queued ahead.
  */
 const FORWARD_PASSES = 4;
 
 /**
  * Forwards the waiting operations of this replica's own clients. The tombstone of an expired value stays here if this
- * replica can propose it. A learner has to forward it, because perhaps no other replica ever meets the expired value.
+ * replica can propose it. A learner has to forward the tombstone, because the other replicas may never notice the
+ * expired value.
  */
 export function forward(context: Context, instance: KeyInstance, to: ReplicaId, effects: Effects): void {
   const stay: PendingOperation[] = [];
@@ -72,8 +73,8 @@ export function forwardToVoter(context: Context, instance: KeyInstance, effects:
   const usable = others.filter((replica) => replica !== context.self && !isSuspected(context, replica));
   const to = usable[instance.forwardRefusals % usable.length];
   if (to === undefined) return;
-  // A refused operation can be forwarded again. One without an answer may still be applied, so it waits here for its
-  // deadline.
+  // A refused operation can be forwarded again. An operation whose Forward got no answer may still be applied, so it
+  // waits here for its deadline.
   for (const pending of instance.operations) if (pending.forwardedTo === -1) pending.proposeHere = false;
   forward(context, instance, to, effects);
 }
@@ -89,7 +90,8 @@ export function takeBackForwards(context: Context, instance: KeyInstance): void 
   for (const pending of instance.forwarded) pending.proposeHere = true;
   instance.operations = [...instance.forwarded, ...instance.operations];
   instance.forwarded = [];
-  // Test them on the chosen entry again. While they were forwarded, "unknown" was no final answer (P14).
+  // Look the operations up again in the chosen entry's list of requests. While they were forwarded, the result
+  // "unknown" of that look-up did not end them (P14).
   instance.testedIndex = -1;
 }
 
@@ -117,7 +119,7 @@ export function onForward(
   pending.since = message.since;
   pending.forwardSequence = sequence;
   addOperation(instance, pending);
-  // The new operation was not tested on the chosen entry yet (P14).
+  // The new operation was not looked up in the chosen entry's list of requests yet (P14).
   instance.testedIndex = -1;
 }
 
@@ -169,7 +171,8 @@ export function onForwardReply(
   pending.forwardedTo = -1;
   // If it was not proposed here either, no replica ever did.
   if (pending.lastProposed === 0) pending.since = 0;
-  // Test it on the chosen entry again. While it was forwarded, "unknown" was no final answer (P14).
+  // Look the operation up again in the chosen entry's list of requests. While it was forwarded, the result "unknown" of
+  // that look-up did not end it (P14).
   instance.testedIndex = -1;
   if (!pending.proposeHere) instance.operations.push(pending);
   if (!mayVote(context, instance)) {

@@ -1,7 +1,7 @@
 /**
  * The state of one key at one replica while anything about the key is in flight: the PLog, how much of it is durable,
- * and the unfinished writes and reads. It exists in memory only. After a crash a new one starts from the PLog on the
- * disk. This file defines the shape; the other files of this folder change it.
+ * and the unfinished writes and reads. It exists in memory only. After a crash a new key instance starts from the PLog
+ * on the disk. This file defines the shape; the other files of this folder change it.
  */
 import { isUserKey, type Key } from "../base/key.js";
 import { type Ballot, isBallot, NO_BALLOT, type ReplicaId } from "./ballot.js";
@@ -17,7 +17,7 @@ export const MAX_FOLD = 64;
 
 /** An unfinished write, in `KeyInstance.operations` or `KeyInstance.forwarded`. */
 export interface PendingOperation {
-  /** The host's number for the client, -1 = no client of this replica waits. */
+  /** The number by which the node identifies the client, -1 = no client of this replica waits. */
   readonly client: number;
   /** The replica whose client waits. A peer gets the outcome as a ForwardReply. */
   readonly origin: ReplicaId;
@@ -28,19 +28,22 @@ export interface PendingOperation {
   since: number;
   /** The highest position at which this key instance proposed it, 0 = none. */
   lastProposed: number;
-  /** It waits for a strong read that confirms its failed condition. */
+  /** The operation waits for a strong read that confirms its failed condition. */
   confirming: boolean;
   /** Position of the chosen entry on which a strong read confirmed the failure, -1 = none (P21). */
   confirmedAt: number;
   /**
-   * The replica that may still propose it, -1 = none. Until that replica answers, this one must not report NOT APPLIED
-   * (P16).
+   * The target of a Forward that may still propose the operation, -1 = none. Until the target answers, this replica
+   * must not report NOT APPLIED (P16).
    */
   forwardedTo: ReplicaId | -1;
-  /** Number of the Forward: the one sent for an own operation, or the one that brought a peer's operation. */
+  /** Number of the Forward with which this replica sent the operation, or with which it received the operation. */
   forwardSequence: number;
   forwardUntilTick: number;
-  /** A Forward got no answer. The operation is proposed here and not forwarded again. */
+  /**
+   * A Forward got no answer, or its target returned the operation. The operation is proposed here and not forwarded
+   * again.
+   */
   proposeHere: boolean;
   done: boolean;
 }
@@ -76,7 +79,10 @@ export interface Folded {
   readonly outcome: WriteOutcome;
 }
 
-/** Where a request had been proposed before a Submit, so that a refusal can restore it (P14). */
+/**
+ * The fields `since` and `lastProposed` of a request before a Submit. They are restored if the leader refuses the
+ * Submit (P14).
+ */
 export interface ProposedSoFar {
   readonly pending: PendingOperation;
   readonly since: number;
@@ -106,14 +112,16 @@ export interface Round {
   refusals: number;
   /** Phase "fast": the peers that got Accept at once (P8). */
   asked: number;
-  /** When the peers that were left out at first get Accept too (P8). 0 = all of them have it. */
+  /** The tick at which Accept also goes to the peers that did not get it at once (P8). 0 = it was sent to all peers. */
   askAllTick: number;
   /** The accepted entry with the highest ballot in all answers (P11). */
   bestBallot: Ballot;
   bestEntry: Entry | null;
-  /** Tick of the start, or since when a majority has been reachable again. */
+  /** The tick at which the round started, or at which it last found no majority reachable. */
   startedTick: number;
-  /** How often the unanswered messages were repeated, and when that happens next or the round ends (P12). */
+  /**
+   * How often the unanswered messages were repeated. At `untilTick` they are repeated again, or the round ends (P12).
+   */
   repeats: number;
   untilTick: number;
 }
@@ -126,7 +134,7 @@ export interface PendingRead {
 /** One question to the voters about their state of the key, and the answers (P18). */
 export interface ReadRound {
   query: number;
-  /** The host's turn of the query. Reads of later turns need a new query (P18). */
+  /** The turn (`Context.turn`) in which the query was sent. Reads of later turns need a new query (P18). */
   turn: number;
   readonly readers: PendingRead[];
   /** Operations whose failed condition this read confirms. */
@@ -159,7 +167,10 @@ export interface KeyInstance {
   /** The newest durable accept. */
   durableAccept: AcceptSnapshot;
   readonly pendingAccepts: AcceptSnapshot[];
-  /** The chosen entry was learned while the store was out of space. The next record above it writes it too. */
+  /**
+   * The chosen entry was learned while the store was out of space. So it is not on the disk yet, and is written
+   * together with the next record above it.
+   */
   baseUnsaved: boolean;
   /** The records on disk are damaged. The next record replaces them all (P30). */
   damaged: boolean;
@@ -180,7 +191,8 @@ export interface KeyInstance {
   /** Number of rounds that were given up at this position. */
   attempts: number;
   /**
-   * Peers that refused the operations of this replica, which has no vote. It returns to 0 after the last peer (P30).
+   * While this replica has no vote: the number of peers that have refused its forwarded operations. The count returns
+   * to 0 when all peers have refused (P30).
    */
   forwardRefusals: number;
   /** The highest round of a ballot that was seen at position `highestRoundIndex`. */
@@ -190,7 +202,7 @@ export interface KeyInstance {
   submitRefusedAt: number;
   /** Position to recover with two phases, 0 = none. */
   recoverIndex: number;
-  /** Position of the chosen entry whose list of requests all waiting operations were tested on (P14). */
+  /** All waiting operations were looked up in the list of requests of the chosen entry at this position (P14). */
   testedIndex: number;
 
   read: ReadRound | null;
@@ -204,27 +216,38 @@ export interface KeyInstance {
 
   /** The tick since which the position above the chosen entry has had a ballot, 0 = it has none. */
   undecidedSinceTick: number;
-  /** That ballot was found on the disk, so no proposer is known to be at work. */
+  /** The ballot of the undecided position was found on the disk, so no proposer is known to be at work. */
   foundOnDisk: boolean;
   /** Tick of the next check of an undecided accepted entry (P27), and the number of checks so far. */
   nextCheckTick: number;
   undecidedChecks: number;
-  /** Tick of the last Fetch. One Fetch answers all signs of being behind (P26). */
+  /**
+   * Tick of the last Fetch. Within a retry timeout, one Fetch is enough, however many messages show that this replica
+   * is behind (P26).
+   */
   fetchedTick: number;
 }
 
-/** How a learner gets its vote for the key back (P31). It ends when the record that says so is durable. */
+/**
+ * How a learner gets its vote for the key back (P31). The restore ends when the record that gives the vote back is
+ * durable.
+ */
 export interface Restore {
   readonly loss: number;
   readonly votesFrom: number;
-  /** The chosen entry to learn first, and how long to wait for it. */
+  /**
+   * Position of the chosen entry that the replica must learn first, and the tick until which it waits for that entry.
+   */
   readonly index: number;
   readonly untilTick: number;
   /** Number of the record that gives the vote back, 0 = not written yet. */
   sequence: number;
 }
 
-/** A key instance on the PLog of the disk. `damaged`: the records are damaged, and the PLog is that of a learner. */
+/**
+ * Creates a key instance from the PLog that was loaded from the disk. `damaged`: the records are damaged, and the PLog
+ * is that of a learner.
+ */
 export function newKeyInstance(key: Key, plog: PLog, damaged = false): KeyInstance {
   return {
     key,
@@ -273,7 +296,10 @@ export function countsAsLive({ key }: KeyInstance, { tombstone }: Entry): boolea
   return isUserKey(key) && !tombstone;
 }
 
-/** Where this replica votes, for the next record. A restore counts from the record on that completes it. */
+/**
+ * The voting rights to write into the next record. The record that completes a restore, and every later one, has the
+ * restored rights.
+ */
 export function votingRightsOf(instance: KeyInstance): VotingRights {
   const { plog, restore } = instance;
   if (restore === null || restore.sequence === 0) return plog;
@@ -286,7 +312,7 @@ export function durablyAccepted(instance: KeyInstance): Ballot {
   return durableAccept.index === plog.chosen.index + 1 ? durableAccept.accepted : NO_BALLOT;
 }
 
-/** True if the host can drop the key instance: the disk holds all its state, and nobody waits for it. */
+/** True if the node can drop the key instance: the disk holds all its state, and nobody waits for it. */
 export function isIdle(instance: KeyInstance): boolean {
   return (
     instance.durable === instance.writes &&

@@ -26,8 +26,8 @@ export function mayUseFastBallot(context: Context, instance: KeyInstance): boole
 }
 
 /**
- * The set of peers that get Accept at once: as many as make a majority with the leader, the proposer first and then the
- * quickest ones. If they do not answer in time, the others get it too (P8).
+ * The set of peers that get Accept at once: just enough to form a majority with the leader. The proposer is taken
+ * first, then the quickest peers. If a vote is late, the remaining peers get Accept too (P8).
  */
 export function firstVoters(context: Context, proposer: ReplicaId, entry: Entry): number {
   const { self, peerOrder } = context;
@@ -89,7 +89,7 @@ export function onSubmit(
     refuseSubmit(instance, from, message, NO_BALLOT, effects);
     return;
   }
-  // After a stall, the sender has given up or changed to two phases (P12).
+  // After a long event-loop stall of this node, the sender has already given up or changed to two phases (P12).
   const isLate = context.stallTicks > context.retryTimeoutTicks;
   if (mayUseFastBallot(context, instance) && !isLate) {
     grantFastBallot(context, instance, entry, from, firstVoters(context, from, entry), effects);
@@ -100,7 +100,10 @@ export function onSubmit(
   refuseSubmit(instance, from, message, plog.promised.round < 0 ? own : plog.promised, effects);
 }
 
-/** If `promised` is NO_BALLOT, this replica cannot accept there, and the sender need not wait for it. */
+/**
+ * NO_BALLOT as `promised` means that this replica cannot accept at the position, so the sender need not wait for this
+ * leader.
+ */
 function refuseSubmit(
   instance: KeyInstance,
   to: ReplicaId,

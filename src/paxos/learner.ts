@@ -1,6 +1,7 @@
 /**
  * Learning chosen entries, by a commit notice (P13) or by the entry itself (P4, P21). Only `advance` changes the chosen
- * entry of a key. A second entry at a decided position stops the key (P6). This file also writes the records of a key.
+ * entry of a key. If a different entry appears at a decided position, the replica stops serving the key (P6). This file
+ * also writes the records of a key.
  */
 import { assert } from "../base/assert.js";
 import { type Ballot, isBallot, NO_BALLOT, type ReplicaId, sameBallot } from "./ballot.js";
@@ -21,8 +22,8 @@ function baseHashOf(plog: PLog): number {
 
 /**
  * A store that is out of space takes promises and tombstones, but no values (D12 in engine.md). Small values of the
- * cluster's own keys are allowed too: the collection of dead keys needs them, and it frees space. A value can also be
- * too large for this store alone, if another node's store was created with a larger size.
+ * cluster's own keys are allowed too: the collection of dead keys frees space, but has to write such values first. A
+ * value can also be too large for this store alone, if another node's store was created with a larger size.
  */
 function hasSpaceFor(context: Context, { key }: KeyInstance, entry: Entry | null): boolean {
   if (entry !== null && entry.bytes.length > context.maxEntryBytes) return false;
@@ -83,7 +84,7 @@ export function persistPosition(instance: KeyInstance, effects: Effects): void {
   }
 }
 
-/** Writes a chosen entry as such. */
+/** Writes an entry in a record with the flag "chosen". */
 export function persistChosen(instance: KeyInstance, entry: Entry, effects: Effects): void {
   const { learner, votesFrom, loss } = votingRightsOf(instance);
   noteErase(instance, effects);
@@ -167,7 +168,8 @@ function advance(instance: KeyInstance, entry: Entry, ballot: Ballot): void {
 
 /**
  * Takes the accepted entry as chosen. Its record stays as it is, and the engine keeps the entry below until a record
- * says "chosen" (D13 in disk-format.md). When free space is low, a tombstone is therefore recorded as chosen at once.
+ * says "chosen" (D13 in disk-format.md). When the store is out of space, a tombstone is therefore recorded as chosen at
+ * once, which frees the value below it.
  */
 export function advanceByNotice(context: Context, instance: KeyInstance, effects: Effects): void {
   const { plog } = instance;
@@ -184,8 +186,8 @@ export function advanceByNotice(context: Context, instance: KeyInstance, effects
 
 /**
  * True if a commit notice for `ballot` means the entry accepted here (P13). A replica without a vote at the position
- * does not trust its ballot. Its disk may be an old copy that gave a used ballot to another entry, before its peers
- * recognised the copy (P29). Such a replica fetches the entry.
+ * does not trust its accepted ballot, and fetches the entry instead. Its disk may be an old copy. Before the peers
+ * recognised the copy, the replica may have used the same ballot again for another entry (P29).
  */
 export function matchesNotice({ plog }: KeyInstance, ballot: Ballot): boolean {
   const votes = !plog.learner && plog.chosen.index + 1 >= plog.votesFrom;
@@ -205,7 +207,7 @@ export function learn(context: Context, instance: KeyInstance, entry: Entry, eff
   }
   const accepted = plog.acceptedEntry;
   if (accepted?.index === entry.index && accepted.hash === entry.hash && matchesNotice(instance, plog.accepted)) {
-    // One ballot has one entry, so the own ballot serves as the commit notice.
+    // One ballot has one entry, so the ballot accepted here serves as the commit notice.
     advanceByNotice(context, instance, effects);
     return;
   }
@@ -213,7 +215,7 @@ export function learn(context: Context, instance: KeyInstance, entry: Entry, eff
   if (isAbsent(entry)) return; // an absent key has no record
   if (context.storeWorks && hasSpaceFor(context, instance, entry)) {
     const { restore } = instance;
-    // The restore has waited for this entry. Its record already says that the replica votes above it (P31).
+    // The restore has waited for this entry. So the entry's record also gives the vote back (P31).
     if (restore?.sequence === 0 && entry.index >= restore.index) restore.sequence = instance.writes + 1;
     persistChosen(instance, entry, effects);
   } else instance.baseUnsaved = true;
@@ -276,7 +278,7 @@ export function onChosen(
   fetchFrom(context, instance, from, message.index, effects);
 }
 
-/** Sends one Fetch for all signs of being behind within a retry timeout (P26). */
+/** Sends at most one Fetch per retry timeout, however many messages show that this replica is behind (P26). */
 export function fetchFrom(
   context: Context,
   instance: KeyInstance,

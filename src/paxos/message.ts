@@ -85,7 +85,7 @@ export interface ChosenMessage {
   readonly ballot: Ballot;
 }
 
-/** An entry for the fast ballot of the leader of `index` (P7). Taken once (P16). */
+/** An entry for the fast ballot of the leader of `index` (P7). The leader handles each Submit at most once (P16). */
 export interface SubmitMessage {
   readonly type: "submit";
   readonly key: Key;
@@ -174,7 +174,10 @@ export interface FetchMessage {
   readonly type: "fetch";
   readonly key: Key;
   readonly index: number;
-  /** If the position is undecided, recover it. A learner asks a voter for that (P30). */
+  /**
+   * Asks the receiver to recover the position if it is undecided. A learner cannot do that itself, so it asks a voter
+   * (P30).
+   */
   readonly recover: boolean;
 }
 

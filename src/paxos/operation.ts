@@ -51,13 +51,13 @@ export type Operation =
       readonly condition: Condition;
       readonly returnOld: boolean;
     }
-  /** Result: 1. If the key is absent: failed with reason "absent", result 0. */
+  /** Result: 1. If the key is absent, the operation fails with reason "absent", result 0. */
   | { readonly kind: "delete" }
   /** Adds a signed 64-bit integer, given in decimal. Result: the new value in decimal. */
   | { readonly kind: "add"; readonly delta: string }
   /** Result: the new length in bytes. `maxBytes` limits the new value. */
   | { readonly kind: "append"; readonly value: Uint8Array; readonly maxBytes: number }
-  /** Sets the expiry time. One that has passed deletes the key. Result: 1. */
+  /** Sets the expiry time. A time in the past deletes the key. Result: 1. */
   | { readonly kind: "expire"; readonly expiryMs: number }
   /** Removes the expiry time. Result: 1. */
   | { readonly kind: "persist" }
@@ -65,7 +65,7 @@ export type Operation =
   | { readonly kind: "expire-due" }
   /** Deletes the key if the condition holds. Result: with returnOld the old value (null if absent), else 1 or 0. */
   | { readonly kind: "remove"; readonly condition: Condition; readonly returnOld: boolean }
-  /** Like "expire" if the rule allows it, else failed with reason "deadline". Result: 1 or 0. */
+  /** Like "expire" if the rule allows it. Otherwise it fails with reason "deadline". Result: 1 or 0. */
   | { readonly kind: "expire-if"; readonly expiryMs: number; readonly rule: ExpiryRule }
   /** Like "expire", or like "persist" for NO_EXPIRY. Result: the value (null if absent). */
   | { readonly kind: "touch"; readonly expiryMs: number }
@@ -76,7 +76,7 @@ export type Operation =
   /**
    * Several operations on one key as a single entry, if the condition holds. Result: the answers of all steps as bytes
    * (see steps.ts). It fails as "too-large" if the answers exceed `maxBytes`, or if the steps compare, hash, copy and
-   * return more than four times as many bytes.
+   * return more than four times `maxBytes`.
    */
   | {
       readonly kind: "steps";
@@ -109,7 +109,7 @@ const MAX_KEPT_BYTES = 32;
 export function bytesResult(bytes: Uint8Array): Result {
   if (bytes.length > MAX_KEPT_BYTES) return bytes;
   const text = String.fromCharCode(...bytes);
-  // The list uses this word for a result that it does not keep.
+  // In the list of requests, "large" stands for a result that was not kept. So a real "large" stays bytes.
   return text === "large" ? bytes : text;
 }
 

@@ -29,8 +29,8 @@ export const WRITE_NOT_DECIDED: WriteOutcome = {
 };
 
 /**
- * A target returns an operation with this code when its sender was behind. The sender has learned the newest entry by
- * then and tries again.
+ * The target of a Forward returns the operation with this code if the sender was behind. The target sends its newest
+ * entry first, so the sender can try again.
  */
 export const BEHIND_CODE = "LOADING";
 
@@ -44,7 +44,7 @@ export function refusal(code: RefuseCode, message: string): WriteOutcome {
   return { status: "not-applied", code, message };
 }
 
-/** The key instance holds MAX_INSTANCE_OPERATIONS. */
+/** The refusal of a write when the key instance already holds MAX_INSTANCE_OPERATIONS operations. */
 export const TOO_MANY_WRITES = refusal(
   "BUSY",
   "too many writes wait for this key; this one was not applied and never will be; repeat it later",
@@ -78,8 +78,8 @@ export function finish(
 }
 
 /**
- * Looks up all waiting operations in the list of requests of a new chosen entry (P14), and answers those that it
- * decides.
+ * Looks up all waiting operations in the list of requests of a new chosen entry (P14), and answers the operations whose
+ * outcome follows from that list.
  */
 export function testWaiting(context: Context, instance: KeyInstance, effects: Effects): void {
   const { index } = instance.plog.chosen;
@@ -89,7 +89,10 @@ export function testWaiting(context: Context, instance: KeyInstance, effects: Ef
   }
 }
 
-/** False if none of the requests can be in the list of the entry at `index`: nobody has proposed them up to there. */
+/**
+ * False if none of the requests can be in the list of the entry at `index`: no replica has proposed them at or below
+ * that position.
+ */
 function isAnyListed(pendings: readonly PendingOperation[], index: number): boolean {
   for (const { since } of pendings) if (since > 0 && since <= index) return true;
   return false;
@@ -106,8 +109,8 @@ function testAll(context: Context, instance: KeyInstance, effects: Effects): voi
       return true;
     }
     if (verdict.kind === "unknown" && pending.origin !== context.self && pending.lastProposed === 0) {
-      // This replica never proposed the request, and its list is too short to test it. The sender gets both back: the
-      // newest entry and the operation (P16).
+      // This replica never proposed the request, and the list of requests does not reach back far enough to look it up.
+      // So send the newest entry to the request's origin, and return the operation (P16).
       sendChosenEntry(instance, pending.origin, effects);
       finish(context, instance, pending, ORIGIN_BEHIND, effects);
       return false;

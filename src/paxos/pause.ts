@@ -1,6 +1,7 @@
 /**
- * Removes a key instance from memory while its hash range is frozen (F4) or its slot moves. This is possible only if the
- * instance has nothing in flight except requests that were never proposed. A new instance gets these requests later.
+ * Removes a key instance from memory while its hash range is frozen (F4) or its slot moves. This is possible only if
+ * the instance has nothing in flight except requests that were never proposed. A new instance gets these requests
+ * later.
  */
 import { isBallot } from "./ballot.js";
 import type { KeyInstance, PendingOperation } from "./key-instance.js";
@@ -12,7 +13,8 @@ export function waitingInputs(instance: KeyInstance): Input[] | null {
   if (!isAtRest(instance) || !operations.every(isUnproposed)) return null;
   const inputs: Input[] = [];
   for (const { client, request, operation, deadlineTick } of operations) {
-    // Without a client it is the tombstone of an expired value. A read that meets the value again proposes another one.
+    // An operation without a client proposes the tombstone of an expired value. A read that meets the value again
+    // proposes another one.
     if (client >= 0) inputs.push({ type: "write", client, request, operation, deadlineTick });
   }
   for (const reader of [...nextReads, ...expiredReads, ...(read?.readers ?? [])]) {
@@ -45,7 +47,7 @@ export function cutRequests(instance: KeyInstance): CutRequests {
   return { unproposed, undecided };
 }
 
-/** No record is being written, no position is undecided, and no other replica has an operation of this one. */
+/** No record is being written, no position is undecided, and no operation is forwarded to another replica. */
 function isAtRest(instance: KeyInstance): boolean {
   return (
     instance.durable === instance.writes &&

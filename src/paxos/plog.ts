@@ -7,13 +7,16 @@ import type { Key } from "../base/key.js";
 import { type Ballot, NO_BALLOT, type ReplicaId } from "./ballot.js";
 import { type Entry, GENESIS, isAbsent } from "./entry.js";
 
-/** Stands for the entry of an absent key (F1) in the record above it. */
+/** The base hash in a record that builds on the entry of an absent key (F1). */
 export const ABSENT_HASH = 0;
 
 export interface PLog {
   /** For a key that is not held: GENESIS, or the tombstone at the horizon (F1). */
   chosen: Entry;
-  /** The ballot at which `chosen` was chosen. NO_BALLOT if the entry was fetched, or proved by the record above it. */
+  /**
+   * The ballot at which `chosen` was chosen. NO_BALLOT if the entry was fetched, or if only the record above it proves
+   * that it was chosen.
+   */
   chosenBallot: Ballot;
   /** The state of the undecided position, chosen.index + 1. */
   promised: Ballot;
@@ -26,13 +29,13 @@ export interface PLog {
   /** The first position at which this replica votes after a loss, 0 = from the beginning (P31). */
   votesFrom: number;
   /**
-   * Number of the loss after which the key was restored. For a learner: the lowest loss under which it may be restored
-   * (P31).
+   * Number of the loss after which the key was restored. For a learner: only a poll of the peers with this loss number
+   * or a higher one may restore the key (P31).
    */
   loss: number;
 }
 
-/** Where this replica votes. Each record of the key says so. */
+/** Whether this replica votes for the key, and from which position on. Each record of the key stores these fields. */
 export type VotingRights = Pick<PLog, "learner" | "votesFrom" | "loss">;
 
 export function emptyPLog(absent = GENESIS): PLog {

@@ -111,8 +111,8 @@ function sendSubmit(
 }
 
 /**
- * Phase one, with a ballot above all known ones. Prepare is sent before this replica's own promise is durable. Its vote
- * waits until then (P11).
+ * Phase one, with a ballot above all known ones. Prepare is sent before this replica's own promise is durable. That
+ * promise counts as a vote only when it is durable (P11).
  */
 export function startPrepare(context: Context, instance: KeyInstance, effects: Effects): void {
   assert(mayVote(context, instance), "only a voter proposes");
@@ -149,7 +149,7 @@ export function onPromise(
 ): void {
   const round = openRound(instance, message.index);
   if (round === null || round.phase !== "prepare" || !sameBallot(round.ballot, message.ballot)) return;
-  // The answer withholds the accepted entry, so it cannot count.
+  // The Promise names an accepted ballot but lacks the entry, so it cannot count as a vote.
   if (isBallot(message.accepted) && message.entry === null) return;
   if (message.entry !== null && compareBallots(message.accepted, round.bestBallot) > 0) {
     if (message.entry.index !== message.index) return;
@@ -164,7 +164,10 @@ export function onPromise(
   if (countVotes(round.promises) >= majorityOf(context.replicas)) startAccept(context, instance, round, effects);
 }
 
-/** Phase two, with the accepted entry of the highest ballot in all answers, or else with an entry of its own (P11). */
+/**
+ * Starts phase two. It proposes the accepted entry with the highest ballot in all Promises, or a new entry if no
+ * Promise has one (P11).
+ */
 function startAccept(context: Context, instance: KeyInstance, round: Round, effects: Effects): void {
   let entry = round.bestEntry;
   if (entry === null) {
@@ -206,7 +209,10 @@ function proposeEntry(
   }
 }
 
-/** True if the peers that were left out have to vote too: a first voter is late, or its node has failed (P8). */
+/**
+ * True if Accept has to go to the remaining peers too: a peer that got it at once is late with its vote, or is
+ * suspected (P8).
+ */
 export function mustAskAll(context: Context, { askAllTick, asked, votes }: Round): boolean {
   if (askAllTick === 0) return false;
   if (context.tick >= askAllTick) return true;
@@ -220,9 +226,10 @@ export function mustAskAll(context: Context, { askAllTick, asked, votes }: Round
 export function askAll(context: Context, instance: KeyInstance, round: Round, effects: Effects): void {
   const { accepted, acceptedEntry } = instance.plog;
   round.askAllTick = context.tick + context.lateTicks;
-  // In a round by Submit, this replica holds the entry only if the leader has granted its fast ballot to it.
+  // In a round that began with a Submit, this replica holds the entry only if the leader has granted it the fast
+  // ballot.
   if (acceptedEntry === null || acceptedEntry.hash !== round.entry?.hash) return;
-  // If only the leader's vote is missing, others do not help: it is required (P9).
+  // If only the leader's vote is missing, more peers do not help, because no other vote can replace it (P9).
   if (countVotes(withoutVote(round.votes, accepted.replica)) >= majorityOf(context.replicas) - 1) return;
   round.askAllTick = 0;
   context.lateVoters |= round.asked & ~round.votes;
@@ -232,7 +239,8 @@ export function askAll(context: Context, instance: KeyInstance, round: Round, ef
 
 /**
  * Repeats the unanswered messages with the same ballot, so that late answers count. A new ballot would void all answers
- * under way, and behind large values nothing would ever be chosen. Returns false if the round has to end (P12).
+ * in transit. If answers are always late because they queue behind large values, nothing would ever be chosen. Returns
+ * false if the round has to end (P12).
  */
 export function repeatRound(context: Context, instance: KeyInstance, round: Round, effects: Effects): boolean {
   // A Submit is never repeated (P12).
@@ -307,7 +315,8 @@ function announce(context: Context, instance: KeyInstance, round: Round, effects
 }
 
 /**
- * Ends the round if its position is decided. If its own entry was chosen, its operations have the outcomes of the fold.
+ * Ends the round if its position is decided. If the round's own entry was chosen, its operations end with the outcomes
+ * that were computed when the entry was built (fold.ts).
  */
 export function concludeRound(context: Context, instance: KeyInstance, effects: Effects): void {
   const { round, plog } = instance;

@@ -99,7 +99,7 @@ function newReadRound(context: Context): ReadRound {
   };
 }
 
-/** A read joins the query of its turn, or waits for the next one (P18). */
+/** A read joins a query that was started in the same turn of the event loop, or waits for the next query (P18). */
 export function addRead(context: Context, instance: KeyInstance, read: PendingRead): void {
   const { read: current } = instance;
   instance.nextReadDeadlineTick = Math.min(instance.nextReadDeadlineTick, read.deadlineTick);
@@ -175,7 +175,7 @@ interface VoterState {
   readonly proposer: ReplicaId;
 }
 
-/** The states that count: those of voters, and the own one as it is now (P18). */
+/** The states that count: the replies of voters, and the current state of this replica if it votes (P18). */
 function voterStates(context: Context, instance: KeyInstance, round: ReadRound): VoterState[] {
   const states: VoterState[] = [];
   for (let replica = 0; replica < context.replicas; replica++) {
@@ -227,7 +227,10 @@ function findReadPosition(context: Context, instance: KeyInstance, round: ReadRo
   recoverFor(context, instance, round, top + 1, effects);
 }
 
-/** True if no proposer is at work on the accepted entry: it is suspected, or has restarted since (P20). */
+/**
+ * True if no proposer is at work on the accepted entry: the proposer or the ballot's owner is suspected, or the owner
+ * has restarted since (P20).
+ */
 function isProposerGone(context: Context, holder: VoterState): boolean {
   const { replica: owner, incarnation } = holder.accepted;
   const present = owner === context.self ? context.incarnation : (context.peerIncarnations[owner] ?? 0);
@@ -264,7 +267,10 @@ function setReadPosition(
   obtainEntry(context, instance, round, effects);
 }
 
-/** Gets the entry at the read position: the own accepted one if it was chosen, else the one of a peer (P21). */
+/**
+ * Gets the entry at the read position. If the entry accepted here was chosen, this replica takes it. Otherwise it
+ * fetches the entry from a peer (P21).
+ */
 function obtainEntry(context: Context, instance: KeyInstance, round: ReadRound, effects: Effects): void {
   const { plog } = instance;
   if (plog.chosen.index >= round.readPosition) return;

@@ -3,7 +3,7 @@
  * `effects`. It only dispatches: each role has its own file. docs/protocol.md is the specification, with the guarantees
  * and a diagram for each flow.
  *
- * The core leaves these things to its host: which replicas are asked before a key gets its vote back (P31), the
+ * The core leaves three tasks to its host, the node: the poll of the peers before a key gets its vote back (P31), the
  * recovery of positions after a restart (P27, level 3), and the verification of all data (P28).
  */
 import { unreachable } from "../base/assert.js";
@@ -59,8 +59,8 @@ export function step(context: Context, instance: KeyInstance, input: Input, effe
       break;
     case "persisted":
       onPersisted(instance, input.sequence, effects);
-      // Only a read can continue because of durable records. Votes of this replica arrive as messages when they are
-      // durable.
+      // Only a read waits for this input. A write waits for this replica's own vote, which arrives as a message once
+      // its record is durable.
       if (instance.read === null) return;
       break;
     case "restore":

@@ -1,6 +1,7 @@
 /**
- * How a learner gets its vote for a key back (P31, stage 3). The host has polled all peers. This file writes the record
- * that gives the vote back, and nothing votes before that record is durable.
+ * How a learner gets its vote for a key back (P31, stage 3). The node has already polled all peers: it has asked which
+ * positions of the key they hold. This file writes the record that gives the vote back, and the replica does not vote
+ * before that record is durable.
  */
 import { isUntouched } from "./acceptor.js";
 import type { ReplicaId } from "./ballot.js";
@@ -16,10 +17,10 @@ const FETCH_RETRY_TIMEOUTS = 8;
 /** No peer was polled. The damaged records are only replaced by a readable one that says "learner" (P30). */
 export const NOT_POLLED = -1;
 
-/** The result of a poll. `votesFrom` is above every position that any peer holds in any way. */
+/** The result of a poll. `votesFrom` is above every position that any peer holds as chosen, accepted or promised. */
 export interface RestoreInput {
   readonly type: "restore";
-  /** The loss under which all peers were polled, or NOT_POLLED. */
+  /** This replica's loss number at the time when it polled all peers, or NOT_POLLED. */
   readonly loss: number;
   readonly votesFrom: number;
   /** Position of the newest chosen entry that a peer reported, and that peer. 0 = no peer holds one. */
@@ -46,7 +47,8 @@ export function onRestore(context: Context, instance: KeyInstance, input: Restor
 }
 
 /**
- * Writes the record that gives the vote back, once the fetched entry is here. Gives up when it does not come in time.
+ * Writes the record that gives the vote back, once the fetched entry is here. Gives up if the entry does not arrive in
+ * time.
  */
 export function driveRestore(context: Context, instance: KeyInstance, effects: Effects): void {
   const { plog, restore } = instance;

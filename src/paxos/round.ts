@@ -13,15 +13,21 @@ import { addVote, hasVote, majorityOf } from "./quorum.js";
 const ROUND_RETRY_TIMEOUTS = 3;
 /** A longer entry is sent to all peers at once (P8). */
 const MAX_LATE_BYTES = 16 << 10;
-/** Limit for the growing waits of a round, without the time for large values. The first wait may be longer. */
+/**
+ * A round's wait for answers doubles up to this limit, unless its first wait is already longer. The transfer time of a
+ * large value is added.
+ */
 const MAX_WAIT_TICKS = 500;
 /** How much of a value an idle connection transfers in one tick: 64 MB/s. */
 const BYTES_PER_TICK = 64 << 10;
 const MAX_VALUE_DOUBLINGS = 5;
 const MAX_BACKOFF_DOUBLINGS = 6;
-/** Limit for the pause between rounds, so that many of them fit into a client's deadline. */
+/** Limit for the pause between rounds, so that many rounds fit into a client's deadline. */
 const MAX_BACKOFF_TICKS = 150;
-/** Limit for the pause after slow rounds have competed. A shorter pause would end the other proposer's round too. */
+/**
+ * Limit for the pause after a slow round lost to another proposer. After a shorter pause, this replica's next round
+ * would interrupt the equally slow round of that proposer.
+ */
 const MAX_COMPETITION_TICKS = 4000;
 
 export function ticksToPass(bytes: number): number {
@@ -46,7 +52,7 @@ export function answerOf({ plog }: KeyInstance): Entry {
 
 /**
  * True if Accept goes only to as many peers as a majority needs (P8). Large values go to all, because a peer that gets
- * them late is behind for long.
+ * a large value late takes long to catch up.
  */
 export function mayLeaveOut({ leavesOut }: Context, { bytes }: Entry): boolean {
   return leavesOut && bytes.length <= MAX_LATE_BYTES;
@@ -101,7 +107,7 @@ export function isRefused({ plog }: KeyInstance, round: Round): boolean {
   return round.refusals !== 0 || (round.phase !== "submit" && compareBallots(plog.promised, round.ballot) > 0);
 }
 
-/** True if a majority is neither suspected nor has refused. */
+/** True if the replicas that are not suspected and have not refused form a majority. */
 export function canReachMajority(context: Context, refusals: number): boolean {
   let reachable = 0;
   for (let replica = 0; replica < context.replicas; replica++) {
@@ -120,7 +126,10 @@ function giveUpIfHopeless(context: Context, instance: KeyInstance, round: Round)
   abandonRound(context, instance);
 }
 
-/** No majority is reachable. Messages would be lost, and the time does not count against the round (P12). */
+/**
+ * Lets the round wait while no majority is reachable. It repeats no messages, because they would be lost. The waiting
+ * time does not lengthen later waits and pauses (P12).
+ */
 export function waitForMajority(context: Context, round: Round): void {
   round.repeats = 0;
   round.startedTick = context.tick;

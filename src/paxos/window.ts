@@ -7,8 +7,8 @@ export const WINDOW_INDEXES = 8;
 export const WINDOW_BYTES = 512;
 
 /**
- * The earlier requests that the entry at base.index + 1 carries on, and the lowest position for which they are
- * complete.
+ * The requests that the entry at base.index + 1 copies from the list of `base`, and the lowest position for which the
+ * copied list is complete.
  */
 export interface CarriedWindow {
   readonly requests: readonly AppliedRequest[];
@@ -34,7 +34,7 @@ export function carryWindow(base: Entry): CarriedWindow {
     requests.push(request);
     newer = request;
   }
-  // A position that was cut in the middle is incomplete, so drop the rest of it.
+  // If only some requests of the oldest position fit, drop those too: the list covers whole positions only.
   while (requests.length > 0 && (requests[requests.length - 1]?.index ?? 0) < coveredFrom) requests.pop();
   return { requests, coveredFrom };
 }
