@@ -1,7 +1,7 @@
 /**
- * The messages of anti-entropy: digests of buckets, and lists of what a replica holds of their keys (P26, P28, P31).
- * They carry no values; ordinary messages fetch what is missing. A query names the loss of its sender, and the reply
- * repeats it, so that a reply from before a loss never counts after it.
+ * The messages of anti-entropy: digests of buckets, and lists of a replica's state for each key in some buckets (P26,
+ * P28, P31). They carry no values; ordinary messages fetch what is missing. A query names the loss number of its
+ * sender, and the reply repeats it, so that a reply from before a loss never counts after it.
  */
 import { assert } from "../base/assert.js";
 import type { ByteReader, ByteWriter } from "../base/cursor.js";
@@ -66,7 +66,7 @@ export interface ListReply {
   readonly keys: readonly KeyState[];
   /** The sender has lost all state and was not restored yet: it may have voted for keys that are not listed (P31). */
   readonly open: boolean;
-  /** Clients of the sender are waiting, so the reader slows down (P26). */
+  /** Clients of the sender are waiting, so the replica that asks for the list slows down (P26). */
   readonly busy: boolean;
   /** Where the next page starts, 0n = this was the last one. */
   readonly next: bigint;
@@ -82,12 +82,12 @@ const FLAG_ACCEPTED = 4;
 const ALL_FLAGS = 7;
 
 /**
- * Alternately writes how many empty buckets follow, and how many filled ones with their digests. Most buckets of a
- * small store are empty.
+ * Run-length encoding. Each run is a count of empty buckets, a count of filled buckets, and the digests of the filled
+ * ones. Most buckets of a small store are empty.
  */
 function writeDigests(out: ByteWriter, digests: Uint8Array): void {
   const count = digests.length / DIGEST_BYTES;
-  // Compares 32 bits at a time. That needs an offset that is a multiple of four, so other digests are copied.
+  // Compares 32 bits at a time. That needs an offset that is a multiple of four, so an unaligned array is copied.
   const aligned = digests.byteOffset % 4 === 0 ? digests : digests.slice();
   const words = new Uint32Array(aligned.buffer, aligned.byteOffset, count * 2);
   out.varint(count);

@@ -6,7 +6,7 @@ import type { ByteReader } from "../base/cursor.js";
 import { type KeyState, keyState } from "./anti-entropy.js";
 import { checked, choice, flag, type Format, list, messages, optional, readMessage, record, varint } from "./format.js";
 
-/** All replicas of a group support these messages from this level on (P34). */
+/** These messages may be used when all replicas of the group support this protocol version (P34). */
 export const COLLECTION_LEVEL = 8;
 
 /** The keys of a group are divided into this many hash ranges. */
@@ -32,7 +32,7 @@ export interface HeldMessage {
 export interface FreezeMessage {
   readonly type: "freeze";
   readonly range: number;
-  /** Also the seed of the sums in the answer. */
+  /** Identifies the attempt, and is also the seed of the sums in the answer. */
   readonly token: number;
   readonly attempt: number;
   readonly horizon: number;
@@ -91,9 +91,9 @@ export interface HorizonsReply {
   readonly loss: number;
   /** The sender has lost all state too, and may have voted for registers that it does not list. */
   readonly open: boolean;
-  /** Hash ranges and their horizons above 0, by rising number. */
+  /** The hash ranges whose horizon is above 0, each with its horizon, sorted by range. */
   readonly horizons: readonly (readonly [range: number, horizon: number])[];
-  /** Hash ranges that are frozen at the sender, and the attempts. */
+  /** Hash ranges that are frozen at the sender, each with the attempt for which it is frozen. */
   readonly frozen: readonly (readonly [range: number, attempt: number])[];
   /** The registers that the query named. */
   readonly registers: readonly HeldRegister[];

@@ -16,7 +16,7 @@ export interface Introduction {
   readonly peer: Address;
   readonly client: Address;
   readonly clusterClientPort?: number;
-  /** Its disk holds data of a group, so it cannot take the place of another node. */
+  /** The sender's disk holds data of a group, so the sender cannot take the place of another node. */
   readonly hasData: boolean;
 }
 

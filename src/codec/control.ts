@@ -19,8 +19,8 @@ export interface HeartbeatReplyMessage {
   /** Recent duration of a write with its flush at the sender, in microseconds, 0 = unknown (P17). */
   readonly flushUs: number;
   /**
-   * The nodes that the sender can reach, one bit for each node number. 0 in a cluster of one group. Only advice for
-   * clients uses it.
+   * The nodes that the sender can reach, one bit for each node number. 0 in a cluster of one group. It is used only to
+   * advise clients which nodes to use.
    */
   readonly reaches: number;
   /** Version of the sender's cluster map, 0 = none. A node with an older map asks for the new one. */
@@ -38,7 +38,7 @@ export interface MapQueryMessage {
   readonly type: "map-query";
 }
 
-/** The cluster map as its service wrote it. */
+/** The cluster map, in the bytes that the cluster-map service has stored. */
 export interface MapMessage {
   readonly type: "map";
   readonly bytes: Uint8Array;
@@ -55,7 +55,7 @@ export type RelayChannel = (typeof RELAY_CHANNELS)[number];
 export interface RelayMessage {
   readonly type: "relay";
   readonly channel: RelayChannel;
-  /** The first sender. It and the targets are numbers in the cluster's list of nodes. */
+  /** The node that sent the message first. `origin` and `targets` are indexes into the cluster's list of nodes. */
   readonly origin: number;
   readonly targets: readonly number[];
   readonly bytes: Uint8Array;

@@ -80,8 +80,8 @@ export function readText(reader: ByteReader): string {
 }
 
 /**
- * Reads bytes that stay valid: a copy, or a view if they fill most of a buffer that is never written again. `slice`
- * would make no copy if the reader's bytes are a Buffer.
+ * Reads bytes that stay valid: a copy, or a view if they fill most of a buffer that is never written again. The copy is
+ * not made with `slice`, which returns a view if the reader's bytes are a Buffer.
  */
 export function readOwnBytes(reader: ByteReader): Uint8Array {
   const length = reader.varint();
@@ -94,7 +94,7 @@ export function readOwnBytes(reader: ByteReader): Uint8Array {
   return own;
 }
 
-/** Writes an entry. Null and GENESIS become zero bytes. */
+/** Writes an entry. Null and GENESIS are written as the length 0. */
 export function writeOptionalEntry(out: ByteWriter, entry: Entry | null): void {
   if (entry === null) out.varint(0);
   else out.shared(entry.bytes);

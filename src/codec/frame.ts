@@ -62,7 +62,7 @@ export class FrameWriter {
     return this.#out.view();
   }
 
-  /** A complete frame with one relayed message, which can be large. The pieces stay valid as those of `finish` do. */
+  /** A complete frame with one relayed message, which can be large. See `finish` for how long the pieces are valid. */
   relay(watermark: number, message: RelayMessage): Pieces {
     this.#open(KIND_CONTROL, watermark);
     encodeControl(this.#out, message);

@@ -68,7 +68,7 @@ function decodeFields(reader: ByteReader, type: KeyCall["type"], number: number)
   }
 }
 
-/** A refusal has the same form as that of a write. */
+/** A refused read is encoded like a refused write. */
 function writeRead(out: ByteWriter, outcome: ReadOutcome): void {
   writeFlag(out, outcome.status === "ok");
   if (outcome.status === "refused") {

@@ -1,6 +1,7 @@
 /**
- * What the one or two records of a key mean: the key's PLog or, from the headers alone, its state for a query. The flag
- * "chosen" is never flushed for its own sake (P13), so the record above has to prove that an entry was chosen (P4).
+ * What the one or two records of a key mean: this file derives the key's PLog from them. For a state query, it derives
+ * the key's state from the headers alone. The flag "chosen" is never flushed for its own sake (P13), so the record
+ * above has to prove that an entry was chosen (P4).
  *
  * Here p is the newest position, b the record one position below it (the base), and h the horizon of the key's hash
  * range (0 if it was never collected):
@@ -16,8 +17,8 @@
  *   | not flagged, b missing, empty or another one         | damaged: a learner without entries (P13, P30) |
  *   | a damaged record, or a header out of range           | damaged: a learner without entries (P30)      |
  *
- * After a loss of all state the replica is also a learner for each key whose records are from before that loss. While
- * the loss is open, it is a learner for keys without a record too (P31).
+ * After a loss of all state the replica is also a learner for each key whose records are from before that loss. Until
+ * all keys are restored (the loss is "open"), it is a learner for keys without a record too (P31).
  *
  * In this file, `absent` is the entry of an absent key, at position h.
  */
@@ -88,7 +89,7 @@ export function loadPLog(records: KeyRecords, context: LoadContext, absent = GEN
 }
 
 /**
- * A learner without an entry must not take the key for an absent one: the others may hold an entry below the horizon
+ * A learner without an entry must not treat the key as absent, because its peers may hold an entry below the horizon
  * (F14).
  */
 function forgetAbsence(plog: PLog): void {
@@ -101,8 +102,8 @@ function forgetAbsence(plog: PLog): void {
 }
 
 /**
- * Records from before the last loss of all state give no vote. Neither does a missing record while that loss is open
- * (P31).
+ * True if the key's records are from before the last loss of all state. Also true if the key has no record, and not all
+ * keys were restored since that loss (P31).
  */
 function isLearner(records: KeyRecords, loss: number, context: LoadContext): boolean {
   return records.slots === 0 ? context.lossOpen : loss < context.lossAll;
@@ -132,15 +133,15 @@ function isVoid({ learner, loss }: Head, { lossAll }: LoadContext): boolean {
 }
 
 /**
- * True if a collection has decided what this record holds. A key that was alive during a collection keeps its record,
- * and the horizon is now at or above the record's position. Everything up to the horizon was decided, so the record
- * needs neither the flag "chosen" nor a record above it (F13).
+ * True if the record's position counts as decided because of a collection of dead keys. A key that was alive during a
+ * collection keeps its record, and the horizon is now at or above the record's position. Everything up to the horizon
+ * was decided, so the record needs neither the flag "chosen" nor a record above it (F13).
  */
 function isCollectedAround(position: number, head: Head, context: LoadContext, horizon: number): boolean {
   return !head.chosen && !namesBase(head) && position <= horizon && !isVoid(head, context);
 }
 
-/** For a record without an entry, which only says where this replica votes. */
+/** For a record without an entry, which only stores this replica's voting rights. */
 function loadWithoutEntry(head: Head, absent: Entry): LoadOutcome {
   const plog = emptyPLog(absent);
   takeVotingRights(plog, head, null);
@@ -189,7 +190,10 @@ function loadUndecided(
   return { kind: "ready", plog };
 }
 
-/** The newest record says where the replica votes. But if the record below is a learner's, the replica is a learner. */
+/**
+ * The voting rights come from the newest record. But if the record below has the flag "learner", the replica is a
+ * learner.
+ */
 function takeVotingRights(plog: PLog, head: Head, base: Head | null): void {
   plog.learner = head.learner || (base?.learner ?? false);
   plog.votesFrom = head.votesFrom;
@@ -272,7 +276,7 @@ export interface HeldState {
   readonly learner: boolean;
   /** This replica has a vote above the chosen position. See KeyState in anti-entropy.ts. */
   readonly votes: boolean;
-  /** For a learner: the lowest loss under which it may be restored (P31). */
+  /** For a learner: only a poll of the peers with this loss number or a higher one may restore the key (P31). */
   readonly loss: number;
 }
 

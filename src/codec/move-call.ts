@@ -1,6 +1,6 @@
 /**
- * Messages between nodes while slots move between groups: those of one replica to another, and the queries of the node
- * that coordinates the move. They travel as relayed messages.
+ * Messages between nodes while slots move between groups: messages from one replica to another, and the queries of the
+ * node that coordinates the move. They travel as relayed messages.
  */
 import type { ByteReader, ByteWriter } from "../base/cursor.js";
 import type { MemberProgress, ProgressQuery } from "../moves/agreement.js";

@@ -20,8 +20,9 @@
  *   | 48-55    | 48-55    | hash of the chosen entry one position below (the base), 0 if there is none        |
  *   | 56-63    | 56-63    | first position at which the writer votes, 0 = from the beginning (P31)            |
  *
- * The engine finds expired keys by bytes 2 and 8 to 11. In format 1 only the value contains the deadline. Format 1 is
- * written while the group may contain a program that does not know format 2, and for ballots that are too high for it.
+ * Sizes in brackets are those of format 2. The engine finds expired keys by bytes 2 and 8 to 11. In format 1 only the
+ * value contains the deadline. Format 1 is written while the group may contain a release that does not know format 2.
+ * It is also written for ballots whose round does not fit into format 2.
  */
 import { assert } from "../base/assert.js";
 import { joinHalves } from "../base/cursor.js";
@@ -38,7 +39,7 @@ export const CLASS_DELETED = 2;
 /** A promise at position 1: the key never had a value here. */
 export const CLASS_NOTHING = 3;
 
-/** Format 2 may be written when the group has this level (P34). */
+/** Format 2 may be written when all replicas of the group support this protocol version (P34). */
 export const DEADLINE_LEVEL = 8;
 
 const FORMAT_1 = 1;
@@ -74,7 +75,7 @@ interface BallotLayout {
   readonly accepted: number;
   /** Offset of the replica within a ballot: after the round, and before the incarnation. */
   readonly replica: number;
-  /** Limits for the parts of both numbers above their lowest four bytes. */
+  /** Exclusive upper bounds for the high parts of round and incarnation: the bytes above the lowest four. */
   readonly roundHigh: number;
   readonly incarnationHigh: number;
 }
@@ -123,8 +124,8 @@ function deadlineSecond(expiryMs: number): number {
 }
 
 /**
- * The second from which on the value of a record is expired, 0 = never. Null if only the value itself names it
- * (format 1).
+ * The second from which on the value of a record is expired, 0 = never. Null for format 1, where only the value
+ * contains the deadline.
  */
 export function deadlineOf(header: Uint8Array): number | null {
   return header[AT_FORMAT] === FORMAT_2 ? u32At(header, AT_DEADLINE) : null;
@@ -212,7 +213,10 @@ function u53At(bytes: Uint8Array, at: number): number {
   return high > 0x1f_ffff ? -1 : joinHalves(high, u32At(bytes, at));
 }
 
-/** Writes from left to right: `putU53` can write eight bytes, and so clear the first bytes of the next field. */
+/**
+ * The fields must be written from left to right. `putU53` can write eight bytes into a shorter field, which clears the
+ * first bytes of the next one.
+ */
 function putBallot(header: Uint8Array, { replica }: BallotLayout, at: number, ballot: Ballot): void {
   putU53(header, at, ballot.round + 1);
   header[at + replica] = ballot.replica;

@@ -3,13 +3,13 @@
  * the replicas repeatedly, and writes the cluster map.
  *
  * The new group may take the range over when the old group can decide nothing more there, and a majority of the new
- * group holds all that the old group may have decided (M6, M7). These facts show it:
+ * group holds all that the old group may have decided (M6, M7). These facts show when that is the case:
  *
  * - A frozen replica gives no vote and no answer in the range, until a newer map says how the attempt has ended.
  * - A majority of the old group was frozen at one moment: each of its replicas reported the same freeze in two rounds
  *   of questions, and the second round began after the first one had ended.
- * - All these replicas hold the same newest entries. Each entry that the old group has chosen has the vote of one of
- *   them. So they hold that entry, or a later one of the same key.
+ * - All these replicas hold the same newest entries. Any two majorities overlap, so one of these replicas has voted for
+ *   each entry that the old group has chosen. So they hold that entry, or a later one of the same key.
  */
 import { majorityOf } from "../paxos/quorum.js";
 import type { SlotInterval, Stage } from "./slot-map.js";
@@ -22,8 +22,8 @@ export interface ProgressQuery extends SlotInterval {
   /** True if a replica of the old group may freeze the range now. */
   readonly mayFreeze: boolean;
   /**
-   * Number of the attempt to close the range. During the copy, that of the next attempt, so that the replicas can
-   * compute its digests in advance. 0 = unknown.
+   * Number of the attempt to close the range. During the copy, this is the number of the next attempt, so that the
+   * replicas can compute the digests for that attempt in advance. 0 = unknown.
    */
   readonly token: number;
   /**
@@ -35,7 +35,7 @@ export interface ProgressQuery extends SlotInterval {
 
 /** What a replica of the old group reports of a range that it has frozen. */
 export interface FrozenState {
-  /** Another number for each freeze of the replica, also after a restart. */
+  /** Identifies this freeze. The replica never uses the number again, not even after a restart. */
   readonly id: number;
   /** Digest of the newest entries of all keys. Replicas with the same digest hold the same entries. */
   readonly digest: string;
@@ -55,7 +55,9 @@ export interface MemberProgress {
    * Old group, during "close": null while the replica still takes part in the range, or does not know its digest yet.
    */
   readonly frozen: FrozenState | null;
-  /** New group: number of keys that differed in the last comparison with the source, -1 = none has ended yet. */
+  /**
+   * New group: number of keys that differed in the last comparison with the source, -1 = no comparison has ended yet.
+   */
   readonly missingKeys: number;
   /** New group, during "close": digest of the copy, empty = not known yet. */
   readonly copy: string;
@@ -80,7 +82,10 @@ export type MoveStep =
 
 const WAIT: MoveStep = { kind: "wait", mayFreeze: false };
 
-/** One object for each attempt to close a range. Losing it is harmless: another one continues from the map. */
+/**
+ * One object for each attempt to close a range. Losing the object is harmless: a new one continues from the cluster
+ * map.
+ */
 export class MoveAgreement {
   #mayFreeze = false;
   /** The frozen replicas of the round before. */
@@ -136,10 +141,13 @@ export class MoveAgreement {
     return copied >= majorityOf(fresh.length) && (copied === present || !isPatient);
   }
 
-  /** True if the old group may drop its data: all members of the new group hold them, or after some time a majority. */
+  /**
+   * True if the old group may drop its data: all members of the new group hold the data. Once `isPatient` is false, a
+   * majority is enough.
+   */
   mayComplete(fresh: Reports, isPatient: boolean): boolean {
-    // A replica that has lost its disk imports the range without keys, which come back with its votes. So it does not
-    // count.
+    // A replica that has lost its disk does not count. It imports the range without keys, and gets each key only when
+    // its vote for that key is restored.
     const imported = fresh.filter((one) => one?.hasImported === true && one.isWhole).length;
     return imported >= (isPatient ? fresh.length : majorityOf(fresh.length));
   }

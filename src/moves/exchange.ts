@@ -15,7 +15,8 @@ export interface Member {
 }
 
 /**
- * The newest entry that a replica holds of a key. In a list of changes, hash 0 means that it no longer holds the key.
+ * The newest entry that a replica holds of a key. In a list of changes, hash 0 means that the replica no longer holds
+ * the key.
  */
 export interface HeldKey {
   readonly key: Key;
@@ -24,11 +25,11 @@ export interface HeldKey {
 }
 
 /**
- * Where a page of keys begins, in the list of all keys or in that of the changes. Only the sender of the pages
+ * Where a page of keys begins, in the list of all keys or in the list of changed keys. Only the sender of the pages
  * understands these numbers.
  */
 export interface PagePlace {
-  /** 0 = the first page. */
+  /** The version of the sender's lists to which this place belongs. 0 = the first page. */
   readonly edition: number;
   readonly slot: number;
   readonly at: number;
@@ -53,7 +54,10 @@ export interface KeysReply {
   readonly keys: readonly HeldKey[];
   /** Null: this was the last page. */
   readonly next: PagePlace | null;
-  /** Where the list of changes after this answer begins. Null if the sender has no such list. */
+  /**
+   * The place from which a later query gets the keys that have changed since this answer. Null if the sender has no
+   * such list.
+   */
   readonly changes: PagePlace | null;
 }
 
@@ -82,7 +86,9 @@ export interface HorizonsQuery extends SlotInterval {
   readonly query: number;
 }
 
-/** Neighbouring slots with the same horizon: keys that are not held are tombstones at it, or at a higher one. */
+/**
+ * Neighbouring slots with the same horizon: a key that is not held is a tombstone at this horizon, or at a higher one.
+ */
 export interface SlotHorizon extends SlotInterval {
   readonly horizon: number;
 }

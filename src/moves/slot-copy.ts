@@ -28,7 +28,7 @@ const MAX_KEYS_PER_QUERY = 64;
 const MANY_KEYS = 100;
 /** Pause between two comparisons while the old group serves. */
 const PAUSE_TICKS = 500;
-/** A query without an answer is repeated after this time, and then another replica is asked. */
+/** A query without an answer is repeated after this time. After MAX_REPEATS repetitions, another replica is asked. */
 const ANSWER_TICKS = 250;
 const MAX_REPEATS = 3;
 /** Limit for repeated queries of entries. It is higher, because a large value can take long on a busy network. */
@@ -45,16 +45,16 @@ export interface CopyHost {
   held(keys: readonly Key[]): readonly (HeldKey | null)[];
   /** All keys of the slots that may have a record here. Null if they are not known yet. */
   keysOf(slots: SlotInterval): readonly Key[] | null;
-  /** Digest of what is recorded in the slots, for this attempt to close them. Null if it is not known yet. */
+  /** Digest of what is recorded in the slots, for the attempt `token` to close them. Null if it is not known yet. */
   digestOf(slots: SlotInterval, token: number): string | null;
   /**
-   * Replaces all records of these keys by chosen entries, and deletes those of `dropped`. Calls `done` when that is
-   * durable. Returns false if there is no space.
+   * Stores `entries` as chosen, in place of all records of their keys, and deletes the records of the keys in
+   * `dropped`. Calls `done` when that is durable. Returns false if there is no space.
    */
   write(entries: readonly KeyEntry[], dropped: readonly Key[], done: () => void): boolean;
   /** True if this replica has lost all state and was not restored yet (P31). */
   hasOpenLoss(): boolean;
-  /** True while a write to any slots that this replica imports is not durable. */
+  /** True while this replica has a write that is not durable yet, in any of the slots that it is importing. */
   isWriting(): boolean;
   /** False while the copy has to rest, so that clients come first. Only called while the old group serves. */
   mayFetch(): boolean;
@@ -71,7 +71,7 @@ interface Round {
   readonly source: Member;
   /** True if all keys of the slots are compared, false if only those that have changed since the last comparison. */
   readonly isComplete: boolean;
-  /** Where the next comparison with this source begins. */
+  /** The place in the source's list of changes at which the next comparison with this source begins. */
   changes: PagePlace | null;
   /** The horizons of the slots, if the source is in this replica's own group. Null = not known yet. */
   horizons: readonly SlotHorizon[] | null;
@@ -107,10 +107,13 @@ export class SlotCopy {
   readonly #host: CopyHost;
   #range: SlotRange;
   #sources: readonly Member[] = [];
-  /** Number of the next source, modulo their count. */
+  /** Index of the next source, to be taken modulo the number of sources. */
   #next = 0;
   #round: Round | null = null;
-  /** This replica holds what the source held when this list of changes began. */
+  /**
+   * Result of the last comparison: this replica equals `source`, except for the keys that the source lists as changed
+   * from `changes` on.
+   */
   #compared: { readonly source: Member; readonly changes: PagePlace } | null = null;
   #tick = 0;
   /** The next round, or the next query, does not begin before this tick. */
@@ -118,7 +121,7 @@ export class SlotCopy {
   #fullTicks = FIRST_FULL_TICKS;
   /** No round has ended since the stage changed. */
   #isFirstRound = true;
-  /** The source takes no part any more, and has sent all that it holds. */
+  /** The source no longer takes part in these slots, and has sent all that it holds. */
   #isSourceDone = false;
   /** The import is recorded, or the copy has ended. Nothing else is written from then on. */
   #isOver = false;
@@ -132,7 +135,7 @@ export class SlotCopy {
     this.#next = host.self.replica;
   }
 
-  /** Takes over the stage of the slots in a newer map. `sources`: replicas that may have the data. */
+  /** Applies the stage that a newer map gives the slots. `sources`: replicas that may have the data. */
   follow(range: SlotRange, sources: readonly Member[]): void {
     const isSame = range.stage === this.#range.stage && range.token === this.#range.token;
     this.#range = range;
@@ -176,7 +179,7 @@ export class SlotCopy {
   beat(tick: number): void {
     this.#tick = tick;
     if (this.#isOver || tick < this.#waitTick) return;
-    // Compare only what is durable: it would change during the comparison otherwise.
+    // Wait until all writes are durable. Otherwise the records would change during the comparison.
     if (this.#host.isWriting()) return;
     const round = this.#round;
     if (round === null) {
@@ -375,8 +378,9 @@ export class SlotCopy {
       if (stage !== "copy" && isFirst) this.#begin();
       return;
     }
-    // Either the map with the next stage is on its way, or this source holds something else than most of the old group.
-    // So wait, and then compare with the next source.
+    // The copy equals a source that no longer changes, but cannot be imported yet. Either the map with the next stage
+    // is on its way, or this source differs from the majority of the old group. So wait, and then compare with the next
+    // source.
     this.#isSourceDone = true;
     this.#waitTick = this.#tick + ANSWER_TICKS;
   }
@@ -393,8 +397,8 @@ export class SlotCopy {
   }
 
   /**
-   * True if the map names a digest, and this replica's records have it. Then it holds all that the old group has
-   * decided.
+   * True if the map names a digest, and this replica's records have the same digest. Then the replica holds all that
+   * the old group has decided.
    */
   #mayImport(): boolean {
     const { stage, content } = this.#range;

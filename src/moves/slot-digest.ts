@@ -10,7 +10,10 @@ export class SlotDigest {
   readonly #one = new Uint32Array(4);
   #keys = 0;
 
-  /** `token`: number of the attempt to close the slots. It is the seed, so nobody can prepare keys with equal sums. */
+  /**
+   * `token`: number of the attempt to close the slots. It seeds the hashes, so nobody can choose keys in advance whose
+   * sums collide.
+   */
   constructor(token: number) {
     this.#token = token;
   }

@@ -1,7 +1,7 @@
 /**
  * The steps of a move as changes of the cluster map (M2 to M9, M13). Each returns the next version, or a text that says
- * why the step is not possible from this map. A version is written only if the one it was made from is still the newest
- * (M1). If another node was quicker, the step is computed again.
+ * why the step is not possible from this map. A new version is written only if the map that it was made from is still
+ * the newest (M1). If another node was quicker, the step is computed again.
  */
 import { SLOTS } from "../base/hash-slot.js";
 import {
@@ -17,7 +17,10 @@ import {
   type Stage,
 } from "./slot-map.js";
 
-/** A node is in at most this many groups. A store has one namespace more, for the node's own records. */
+/**
+ * A node is in at most this many groups. Its store has a namespace for each group, and one more for the node's own
+ * records.
+ */
 export const MAX_GROUPS_OF_NODE = 15;
 
 /** Adds a group without slots. Its members bootstrap it before a range moves to it (M2). */
@@ -25,7 +28,7 @@ export function withGroup(map: SlotMap, members: readonly string[]): SlotMap | s
   const isOdd = members.length % 2 === 1;
   if (!isOdd || new Set(members).size !== members.length) return "a group has an odd number of different nodes";
   const taken = new Set(map.groups.filter((group) => sharesMember(group, members)).map(({ space }) => space));
-  // The first namespace is that of the bootstrap group, which any node can join later.
+  // Namespace 0 is reserved for the bootstrap group, because any node may join that group later.
   let space = 1;
   while (taken.has(space)) space++;
   if (space >= MAX_GROUPS_OF_NODE) return `a node is in at most ${String(MAX_GROUPS_OF_NODE)} groups`;
@@ -94,7 +97,7 @@ export function complete(map: SlotMap, slots: SlotInterval): SlotMap | string {
   return { ...next, groups: groups.filter(isNeeded) };
 }
 
-/** The group keeps the map from now on. This version is the last one that is written in the old group (M13). */
+/** The group `to` keeps the map from now on. This version is the last one that is written in the old group (M13). */
 export function moveHome(map: SlotMap, to: number): SlotMap | string {
   if (groupOf(map, to) === undefined) return `there is no group ${String(to)}`;
   return homeOf(map) === to

@@ -4,7 +4,7 @@
  *
  * - Slots have never moved: `groups` with their slots. All programs read this.
  * - Slots have moved: `groups`, `ranges` and `nextGroup`. Programs that cannot move slots refuse this.
- * - Another group than the first one keeps the map: `next` and `home` in place of `nextGroup`. Programs that cannot
+ * - A group other than the first one keeps the map: `next` and `home` in place of `nextGroup`. Programs that cannot
  *   move the map refuse this, because they would write the next version into the wrong group (M13).
  */
 import { SLOTS } from "../base/hash-slot.js";
@@ -39,7 +39,7 @@ export function slotMapText(map: SlotMap): string {
   return JSON.stringify({ version, ...numbers, groups, ranges: ranges.map(shortRange), ...others, lineage, order });
 }
 
-/** The groups with their slots if no slots have ever moved, or are about to. Otherwise null. */
+/** The groups with their slots. Null if any slots have ever moved, or are about to move. */
 export function fixedGroups({ nextGroup, groups, ranges, order }: SlotMap): PlacedGroup[] | null {
   if (nextGroup !== groups.length || ranges.length !== groups.length || order !== undefined) return null;
   const fixed: PlacedGroup[] = [];

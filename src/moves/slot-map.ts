@@ -46,8 +46,8 @@ export interface SlotRange extends SlotInterval {
   /** True if `group` got the range by a move. Then each of its replicas imports the range before it votes (M8). */
   readonly wasMoved: boolean;
   /**
-   * From "close" on: the number of this attempt, drawn by the coordinator. Such a range is neither divided nor
-   * combined.
+   * From "close" on: the number of this attempt to close the range, drawn by the coordinator. A range with a token is
+   * never split, nor merged with a neighbour.
    */
   readonly token?: number;
   /** In "take": what the replicas of the new group must hold before they vote. */
@@ -86,9 +86,9 @@ export interface PinnedSlots extends SlotInterval {
   readonly members: readonly string[];
 }
 
-/** What operators have ordered. Which slots move follows from it (topology/move-plan.ts). */
+/** The placement that operators have ordered. topology/move-plan.ts derives from it which slots move. */
 export interface MoveOrder {
-  /** The members of the groups that are to hold the keys, each an equal share. */
+  /** The groups that are to hold the keys, each as a list of its members. Each group gets an equal share. */
   readonly groups: readonly (readonly string[])[];
   /** By rising slot, without overlaps. */
   readonly pinned: readonly PinnedSlots[];
@@ -105,7 +105,7 @@ export interface SlotMap {
   readonly home?: number | undefined;
   /** By rising number. */
   readonly groups: readonly MapGroup[];
-  /** By rising slot, without gaps. Neighbours differ in more than their slots. */
+  /** By rising slot, without gaps. Neighbouring ranges that would differ only in their slots are merged into one. */
   readonly ranges: readonly SlotRange[];
   /** Sorted node ids. Clients are advised to use these nodes last, and their replicas lead no position (P17). */
   readonly drained: readonly string[];
@@ -116,13 +116,13 @@ export interface SlotMap {
    */
   readonly nodes?: readonly MapNode[] | undefined;
   /**
-   * The digest of the first placement (topology/placement.ts), which nodes compare when they connect. Undefined like
-   * `nodes`.
+   * The digest of the first placement (topology/placement.ts), which nodes compare when they connect. Undefined as long
+   * as `nodes` is undefined.
    */
   readonly placement?: number | undefined;
   /**
    * A random text, drawn with the first order to move slots. Nodes that share no group compare it, so that they do not
-   * take the map of an older cluster with the same name.
+   * accept the map of an older cluster with the same name.
    */
   readonly lineage?: string | undefined;
   /** A replacement that was ordered and has not taken place yet. */

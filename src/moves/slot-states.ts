@@ -1,6 +1,6 @@
 /**
  * What a replica may do in each slot. It follows from the newest cluster map, and from what the replica has imported
- * and frozen. The host holds back every input that the state of its slot forbids.
+ * and frozen. The node holds back every request or message that the state of the key's slot forbids.
  */
 import { SLOTS } from "../base/hash-slot.js";
 import { holderOf, type SlotInterval, type SlotMap, type SlotRange } from "./slot-map.js";
@@ -40,7 +40,7 @@ export class SlotStates {
     return this.#states[slot] ?? ELSEWHERE;
   }
 
-  /** Takes over a newer map. Null if no map is known, or only an outdated one. */
+  /** Applies a newer map. `map` is null if no map is known, or only an outdated one. */
   update(map: SlotMap | null): void {
     if (map === null) {
       this.#states.fill(WAITS);
@@ -66,7 +66,10 @@ export class SlotStates {
     return this.#own.hasImported(slot);
   }
 
-  /** True if the replica has frozen the range for its present attempt. Only the end of that attempt ends the freeze. */
+  /**
+   * True if the replica has frozen the range for the present attempt to close it. Only the end of that attempt ends the
+   * freeze.
+   */
   isFrozen({ first, last, token }: SlotRange): boolean {
     const { frozen } = this.#own;
     return frozen !== null && frozen.token === token && frozen.first === first && frozen.last === last;
