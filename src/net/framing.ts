@@ -26,7 +26,7 @@ const HEAD_BYTES = 8;
 const FIRST_BUFFER = 64 << 10;
 const GROWTH = 4;
 
-/** Encodes one frame. The payload's second piece, the fourth and so on never change, so they are not copied. */
+/** Encodes one frame. The payload's pieces at odd indexes never change, so they are not copied (see `Pieces`). */
 export function encodePieces(kind: number, payload: Pieces): Buffer[] {
   const [only] = payload;
   if (payload.length === 1 && only !== undefined) return [encodeFrame(kind, only)]; // the usual case
@@ -161,7 +161,7 @@ export class FrameParser {
     assert(need >= FRAME_OVERHEAD && at + need <= bytes.length, "a frame lies within its piece");
     const body = bytes.subarray(at + HEAD_BYTES, at + need);
     if (crc32(body) !== bytes.readUInt32LE(at + 4)) return "frame with a wrong checksum";
-    // Not a Buffer, whose `slice` makes no copy: a receiver may keep what it slices.
+    // A plain Uint8Array, because a receiver may use `slice` to keep a copy. On a Buffer, `slice` would return a view.
     const payload = new Uint8Array(body.buffer, body.byteOffset + 1, body.length - 1);
     if (!this.#receiver.onFrame(body[0] ?? 0, payload)) this.#stopped = true;
     return null;

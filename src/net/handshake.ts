@@ -10,8 +10,8 @@ import { type Hello, OLDEST_PROTOCOL_VERSION } from "./transport.js";
 
 /**
  * Version of the Hello's encoding. Programs that support only protocol version 7 accept no other number here. So the
- * newest version that the sender supports is written into the upper part of the attempt's number. Those programs only
- * compare that number with others of the same process.
+ * sender's newest protocol version travels elsewhere: in the upper bits of the field `attempt`. That does no harm to
+ * those programs, because they only compare `attempt` between connections of one process.
  */
 const HELLO_VERSION = 7;
 const ATTEMPTS = 2 ** 40;
@@ -87,7 +87,10 @@ function readName(reader: ByteReader): string {
   return Buffer.from(bytes).toString("utf8");
 }
 
-/** Returns why a peer is refused by a group in which every replica supports version `required`, or null (P34). */
+/**
+ * Returns why a peer's protocol version is too old, or null. `required` is the version that every replica of the group
+ * has to support (P34).
+ */
 export function judgeVersion(theirs: Hello, required: number): string | null {
   const { nodeId, protocolVersion } = theirs;
   if (protocolVersion >= required) return null;

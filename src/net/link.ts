@@ -82,7 +82,9 @@ export class Link implements FrameReceiver {
   readonly #setup: LinkSetup;
   readonly #parser: FrameParser;
   #state: "dialling" | "greeting" | "welcoming" | "open" | "ended" = "dialling";
-  /** Limits the handshake at first, and later the time for the peer to read the reason of a refusal. */
+  /**
+   * At first the timeout of the handshake. After a refusal, it limits the time in which the peer can read the reason.
+   */
   #timer: NodeJS.Timeout | null = null;
   #greeting: Greeting | null = null;
   #hasReceived = false;

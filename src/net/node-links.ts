@@ -13,7 +13,7 @@ import { dialPeer, judgeCertificate } from "./peer-tls.js";
 import { Refusals } from "./refusals.js";
 import { type Hello, PROTOCOL_VERSION } from "./transport.js";
 
-/** Stands for the group in the Hello of such a connection. No group has this number. */
+/** The group number in the Hello of these connections. No group has this number. */
 const NO_GROUP = 0xffff_ffff;
 /** Nodes that can be connected at a time. */
 const MAX_PEERS = 1024;
@@ -24,9 +24,9 @@ export interface DialledAddress {
 }
 
 export interface NodeLinksSink {
-  /** The first connection with this node is open. */
+  /** The first connection with the node `nodeId` is open. */
   onConnected(nodeId: string): void;
-  /** The last one has ended. */
+  /** The last connection with that node has ended. */
   onClosed(nodeId: string): void;
   /** `payload` is valid only during the call. */
   onFrame(nodeId: string, payload: Uint8Array): void;
@@ -103,7 +103,8 @@ export class NodeLinks implements GroupTransport {
     const { host, port } = target.address;
     const { tls, limits } = this.#port;
     const stream = dialPeer(tls, host, port);
-    // The other side of such a connection has no replica number. Any number marks this side as the one that connects.
+    // The other side of such a connection has no replica number. `dialled` only has to be a number, which marks this
+    // side as the one that connects.
     target.link = new Link({ stream, dialled: 0, attempt: ++this.#attempts, limits, isSecure: tls !== null }, this);
     this.#links.add(target.link);
   }

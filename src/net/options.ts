@@ -20,8 +20,8 @@ export interface TcpLimits {
   /** Time from the connection to the end of the handshake. */
   readonly handshakeMs: number;
   /**
-   * Limit for connections without a complete handshake, and refused ones that still read the reason. Further ones are
-   * closed at once.
+   * Limit for connections that have not completed the handshake, including refused ones whose peer may still read the
+   * reason. Further connections are closed at once.
    */
   readonly halfOpen: number;
   /**
@@ -30,13 +30,17 @@ export interface TcpLimits {
    */
   readonly keepaliveMs: number;
   readonly silentIntervals: number;
-  /** Pause between attempts to connect to a peer. It is random and doubles from the first bound to the second. */
+  /**
+   * Pause between attempts to connect to a peer. The pause is random. Its upper bound begins at `backoffFirstMs`, and
+   * doubles with each failure up to `backoffLastMs`.
+   */
   readonly backoffFirstMs: number;
   readonly backoffLastMs: number;
   /** Time for a refused peer to read the reason. */
   readonly lingerMs: number;
   /**
-   * Reports about unauthenticated clients in one `reportWindowMs`. Further ones are counted and reported as a number.
+   * Limit for the reports about unauthenticated clients in one `reportWindowMs`. Further ones are counted and reported
+   * as a number.
    */
   readonly unauthenticatedReports: number;
   readonly reportWindowMs: number;

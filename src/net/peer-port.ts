@@ -76,7 +76,10 @@ export class PeerPort implements LinkOwner {
     return address === null || typeof address === "string" ? 0 : address.port;
   }
 
-  /** The port begins to listen for the first group. `listening` is never called during this call. */
+  /**
+   * Adds a group's transport. The port begins to listen when the first group joins. `listening` is never called during
+   * this call.
+   */
   join(transport: GroupTransport, listening: (error: Error | null) => void): void {
     assert(!this.#groups.has(transport.group), "one transport per group");
     this.#groups.set(transport.group, transport);

@@ -36,7 +36,7 @@ export function dialPeer(tls: PeerTls | null, host: string, port: number): ByteS
 /** Returns why the peer's Hello does not fit its certificate, or null. */
 export function judgeCertificate(socket: Socket, { nodeId, clusterId }: Hello): string | null {
   if (!(socket instanceof TLSSocket)) return "no TLS";
-  // The type does not say that a subject can be missing.
+  // The subject can be missing, although Node's type declares it as always present.
   const { subject } = socket.getPeerCertificate() as { subject?: { CN?: unknown; O?: unknown } };
   if (subject?.CN === nodeId && subject.O === clusterId) return null;
   const shown = JSON.stringify({ O: subject?.O, CN: subject?.CN }).slice(0, 200);

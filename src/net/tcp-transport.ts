@@ -19,7 +19,7 @@ import { type Hello, OLDEST_PROTOCOL_VERSION, type Transport, type TransportSink
 
 interface Peer {
   address: PeerAddress;
-  /** The one connection that counts. The sink knows of it. */
+  /** The current connection with the peer. It was reported to the sink. */
   link: Link | null;
   /** A connection attempt. */
   dial: Link | null;
@@ -191,8 +191,8 @@ export class TcpTransport implements Transport, GroupTransport {
   }
 
   /**
-   * Returns why a link is outdated, or null. A connection attempt that a peer has given up may arrive after its next
-   * one, and must not replace it. The peer may also have been replaced during the handshake.
+   * Returns why a link is outdated, or null. An attempt to connect that a peer has given up may arrive after the peer's
+   * next attempt. It must not replace the newer connection. The peer may also have been replaced during the handshake.
    */
   #staleness(greeting: Greeting): string | null {
     const peer = this.#peers.get(greeting.hello.replica);
@@ -245,8 +245,8 @@ export class TcpTransport implements Transport, GroupTransport {
   }
 
   /**
-   * The peer that a refused link is reported for: the one that was dialled, or the one that the client claims to be.
-   * The claim does not count if that peer is connected.
+   * The peer that a refused link is reported for: the one that was dialled, or the one that the client claims to be. If
+   * the claimed peer is already connected, the claim is ignored, and the result is -1.
    */
   #blame(link: Link): ReplicaId | -1 {
     if (link.dialled !== null) return link.dialled;

@@ -60,14 +60,14 @@ export interface Transport {
   /** From now on refuses peers that support only older versions. May be called before the start (P34). */
   requireVersion(version: number): void;
   /**
-   * Queues one frame. The second piece, the fourth and so on never change and are not copied; the others are copied
-   * before the return. Returns false if the frame was dropped: the peer is not connected, or its bounded queue is full.
-   * With `mostWaiting`, the frame is dropped too if more bytes wait for the peer.
+   * Queues one frame. The pieces at odd indexes never change and are not copied. The other pieces are copied before the
+   * call returns. Returns false if the frame was dropped: the peer is not connected, or its bounded queue is full. The
+   * frame is also dropped if more than `mostWaiting` bytes wait for the peer.
    */
   send(peer: ReplicaId, payload: Pieces, mostWaiting?: number): boolean;
   /**
-   * From now on the replica number of `by` belongs to that node, at that address. If it belonged to another node, the
-   * connection with that one is ended (P33).
+   * From now on the replica number `by.replica` belongs to the node and address in `by`. If the number belonged to
+   * another node, the connection with that node ends (P33).
    */
   replacePeer(by: PeerAddress): void;
   /** Ends the connection with `peer`. A later one may follow. */

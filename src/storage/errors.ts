@@ -1,7 +1,7 @@
 /**
  * The errors of the storage API, with one closed list of codes. Below the API, a store reports status codes instead
- * (store.ts), and only an opening fails with an error object. Mistakes of the program, such as an empty key, are
- * TypeErrors and RangeErrors.
+ * (store.ts), and only the opening of a store fails with an error object. Programming errors of the caller, such as an
+ * empty key, are TypeErrors and RangeErrors.
  */
 import type { StoreStatus } from "./store.js";
 
@@ -36,7 +36,10 @@ export type StoreErrorCode =
   | "corrupt"
   /** A key, a value or a batch exceeds its limit. Nothing was written. */
   | "too-large"
-  /** Too many operations are unfinished (`maxPending`). Nothing was taken: wait for `drain()`, then repeat the call. */
+  /**
+   * Too many operations are unfinished (`maxPending`). The call had no effect: wait for `drain()`, then repeat the
+   * call.
+   */
   | "busy"
   | "closed"
   /** The backup is damaged or incomplete, or a newer release wrote it. The store is unchanged. */

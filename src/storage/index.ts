@@ -1,6 +1,6 @@
 /**
- * Storage: durable records, written in batches. `store.ts` is the interface, `native/` connects the engine. The API with
- * promises is in `src/api`.
+ * Storage: durable records, written in batches. `store.ts` is the interface, `native/` connects the engine. The API
+ * with promises is in `src/api`.
  */
 export { emptyLoadedKey } from "./loaded-key.js";
 export { NativeStore } from "./native/native-store.js";

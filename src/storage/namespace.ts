@@ -18,7 +18,10 @@ export function namespacePrefix(namespace: number): string {
   return PREFIX_BYTE + String.fromCharCode(namespace);
 }
 
-/** Stands for all keys outside of the namespaces. A cluster that began with one group keeps its keys there. */
+/**
+ * Stands for all keys without a namespace prefix. A cluster that began with one group stores that group's keys without
+ * a prefix.
+ */
 export const NO_NAMESPACE = -1;
 
 /** The namespace of a key of the store, or NO_NAMESPACE. */

@@ -6,8 +6,8 @@
  * put. Keys, digests and iterations cover the caller's namespace; facts, statistics, watermark and free space cover the
  * whole store.
  *
- * One caller can have all keys outside of the namespaces (NO_NAMESPACE). These keys share digest buckets with the
- * namespaces. So two nodes can hold the same keys in a namespace, and still have different digests for it.
+ * One caller can use NO_NAMESPACE, and then owns all keys without a namespace prefix. These keys share digest buckets
+ * with the namespaces. So two nodes can hold the same keys in a namespace, and still have different digests for it.
  */
 import { assert } from "../base/assert.js";
 import type { Key } from "../base/key.js";
@@ -34,7 +34,10 @@ import {
   type StoreStatus,
 } from "./store.js";
 
-/** Each caller counts DIGEST_BUCKETS buckets, like the store. So many of them share one bucket of the store. */
+/**
+ * Each caller sees DIGEST_BUCKETS buckets, but its namespace has only NAMESPACE_BUCKETS in the store. This is the
+ * number of a caller's buckets that map to one bucket of the store.
+ */
 const BUCKETS_PER_BUCKET = DIGEST_BUCKETS / NAMESPACE_BUCKETS;
 const KEYS_PER_SCAN = 1024;
 
@@ -157,8 +160,8 @@ class NamespacedStore implements Store {
   /** Something was put, updated or dropped since the last batch of the store. */
   #isChanged = false;
   /**
-   * Batches of the store since the last own `submit` that contain keys of this namespace, and the last error among
-   * them.
+   * The store's batches that contain changes of this caller, since this caller's last `submit`. `#status` is the last
+   * error among these batches.
    */
   #batches: number[] = [];
   #status: StoreStatus = "ok";
@@ -182,7 +185,10 @@ class NamespacedStore implements Store {
     let recoveredKeys = -1;
     this.facts = {
       ...store.facts,
-      /** 0 if the namespace has no key. Found at the first use, because the search may have to pass all other keys. */
+      /**
+       * 0 if the namespace has no key. Computed at the first use, because the search may have to skip all keys outside
+       * the namespace.
+       */
       get recoveredKeys(): number {
         if (recoveredKeys < 0) recoveredKeys = isEmpty() ? 0 : Math.max(1, store.facts.recoveredKeys);
         return recoveredKeys;
@@ -332,8 +338,8 @@ class NamespacedStore implements Store {
   }
 
   /**
-   * The store has fewer buckets per namespace than callers count. Of the caller's buckets that share one bucket of the
-   * store, the first contains all keys.
+   * Several buckets of the caller map to one bucket of the store. The first of them contains all keys of the store's
+   * bucket, and the others are empty.
    */
   placeOfBucket(bucket: number): bigint {
     if (!this.#hasPrefix) return this.#store.placeOfBucket(bucket);
@@ -350,7 +356,7 @@ class NamespacedStore implements Store {
 
   #visitorOf(visit: KeyVisitor): KeyVisitor {
     return (key, position, header) => {
-      // Keys outside of the namespaces have any hash, so they lie between those of all namespaces.
+      // A key without a namespace prefix can have any hash, so it can appear among the keys of any namespace.
       if (namespaceOf(key) === this.#number) visit(keyInNamespace(key), position, header);
     };
   }
@@ -384,7 +390,10 @@ class NamespacedStore implements Store {
     this.#store.setScrub(options);
   }
 
-  /** Submitted batches complete first. What was not submitted is dropped, unless another caller's batch contains it. */
+  /**
+   * Submitted batches complete first. Changes that this caller has not submitted are dropped, unless the `submit` of
+   * another caller writes them.
+   */
   close(done: () => void): void {
     if (this.#phase === "closed") {
       this.#later(done);

@@ -66,7 +66,7 @@ export interface StoreSink {
    * - a rejected batch completes at once.
    */
   onDurable(token: number, status: StoreStatus): void;
-  /** The result of `read`. "ok" with null: there is no such record, or no longer. */
+  /** The result of `read`. "ok" with null: the record does not exist, or no longer exists. */
   onRead(tag: number, status: StoreStatus, value: Uint8Array | null): void;
   /** The store failed (D8). Called once. */
   onFailed(message: string): void;
@@ -80,8 +80,8 @@ export interface StoreSink {
 /** Limits of merge. Changes take effect at once (D11). */
 export interface MergeOptions {
   /**
-   * Bytes that merge reads per second and volume. It uses less while callers write little, and more only if space runs
-   * out.
+   * Bytes that merge reads per second and volume. Merge reads less while callers write little. It exceeds this rate
+   * only if space runs out.
    */
   readonly bytesPerSecond: number;
   /** Reads per second and volume. */
@@ -134,13 +134,13 @@ export interface StoreFacts {
   readonly recoveredKeys: number;
   readonly recoveryMs: number;
   /**
-   * Number of losses of acknowledged data whose keys are unknown: damaged places on the disk, and obsolete records
-   * whose successors are lost. They can affect every key of the store (P30).
+   * Number of cases in which acknowledged data are lost and the affected keys are unknown. A case is a damaged place on
+   * the disk, or an obsolete record whose successor is lost. Any key of the store may be affected (P30).
    */
   readonly unknownLosses: number;
   /**
-   * The damaged places among these losses. One loss has the same place at every opening. New damage beside it extends
-   * the place.
+   * The damaged places that `unknownLosses` counts. A loss is reported with the same place each time the store is
+   * opened. New damage next to a place extends that place.
    */
   readonly lostPlaces: readonly LostPlace[];
   /** Keys that recovery found damaged. */
@@ -187,7 +187,7 @@ export interface SpaceStats {
   /** Batches that are waiting for merge to free space. */
   readonly stalledBatches: number;
   readonly stalls: number;
-  /** At the present rates. Infinity = never. */
+  /** Time until the store is full, at the present rates. Infinity = never. */
   readonly secondsToFull: number;
   readonly zeroFilledBytes: number;
 }
@@ -250,7 +250,7 @@ export interface StoreStats {
 /** `header` is valid only during the call. */
 export type KeyVisitor = (key: Key, position: number, header: Uint8Array) => void;
 
-/** Positions of iterations are multiples of this. */
+/** Cursor positions are multiples of this. They are unrelated to the positions of records. */
 export const PLACE_UNIT = 64n;
 
 /** The state of an iteration. It is valid for the store that created it, while that store is open. */
@@ -348,8 +348,8 @@ export interface Store {
   digests(first: number, count: number): BigUint64Array;
 
   /**
-   * The number of live keys (class 1) of each hash slot, for keys that begin with the character `namespace`. Only
-   * stores of replicas count them.
+   * The number of live keys in each hash slot, among the keys that begin with the character `namespace` (base/key.ts).
+   * A key is live if byte 0 of its newest header is 1. Only stores of replicas count them.
    */
   countLive(namespace: string): Uint32Array;
 

@@ -1,5 +1,5 @@
 /**
- * Translates the engine's answer to an opening: into StoreFacts, or into a StoreOpenError that says what to do.
+ * Translates the engine's result of opening a store: into StoreFacts, or into a StoreOpenError that says what to do.
  * Ordinary and simulated stores share this file.
  */
 import type { AddonFacts, AddonFailure, AddonOptions } from "./addon.js";

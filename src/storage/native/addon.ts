@@ -23,7 +23,7 @@ export interface AddonOptions {
   readonly nodeId: string;
   readonly merge: MergeOptions;
   readonly scrub: ScrubOptions;
-  /** Below 0: no offset. */
+  /** Offset of the caller's record hash in the header, for digests. Below 0: the header has no such hash. */
   readonly digestOffset: number;
 }
 
@@ -88,7 +88,7 @@ export interface OpenHandle extends StoreCalls {
   unref(): void;
 }
 
-/** The handle of one native store, valid from before it is opened. */
+/** The handle of one native store, created before the store is opened. */
 export interface StoreHandle extends OpenHandle {
   open(options: AddonOptions): void;
   finishOpen(): AddonFacts | AddonFailure;
@@ -129,7 +129,10 @@ export function requireAddon(path: string): { readonly constants: Readonly<Recor
   return addon;
 }
 
-/** Receives the wake-ups of a handle. The owner is the opening (open-native.ts) at first, and then the store. */
+/**
+ * Receives the wake-ups of a handle. While the store is being opened, the owner is an object in open-native.ts.
+ * Afterwards it is the store.
+ */
 export interface HandleOwner {
   onWake(reason: number): void;
 }

@@ -2,8 +2,8 @@
  * Layout of the buffers that JavaScript and C++ exchange, and the numbers of statuses and kinds.
  * native/binding/batch_layout.h explains each constant.
  *
- * The constants are repeated here, because constants in code are fast and typed. The addon exports those of C++, and
- * `layoutDifference` compares both before the addon is used.
+ * The constants are repeated here, because constants in code are fast and typed. The addon exports the C++ constants,
+ * and `layoutDifference` compares both sets before the addon is used.
  */
 import { HEADER_BYTES } from "../store.js";
 

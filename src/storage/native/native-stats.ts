@@ -45,7 +45,7 @@ export function readStats(from: Float64Array, closed: boolean): StoreStats {
   };
 }
 
-/** A loop, because `Array.from` takes longer than everything else here. */
+/** Uses a loop, because `Array.from` would take longer than all the rest of `readStats`. */
 function countsFrom(from: Float64Array, first: number): number[] {
   const counts: number[] = [];
   for (let i = first; i < from.length; i++) counts.push(from[i] ?? 0);

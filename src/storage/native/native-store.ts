@@ -1,6 +1,6 @@
 /**
- * Implements `Store` with the native engine. A turn needs one native call for the batch with its reads, and one for all
- * loads. One wake-up reports many completions (D21).
+ * Implements `Store` with the native engine. One turn of the node's event loop needs one native call to submit the
+ * batch with its reads, and one call to load all keys. One wake-up reports many completions (D21).
  *
  * An open store keeps the process alive only while an answer is outstanding. A store without references and without
  * outstanding answers is closed by the garbage collector.
@@ -58,7 +58,7 @@ const EVENT_LOOP: StoreHost = {
   later: setImmediate,
 };
 
-/** The position after the last key. */
+/** The cursor position after the last key of an iteration. */
 const END = 2n ** 64n - 1n;
 
 export class NativeStore implements ReleasedStore, HandleOwner {
@@ -70,7 +70,7 @@ export class NativeStore implements ReleasedStore, HandleOwner {
   readonly #batch = new RequestWriter();
   readonly #loads = new RequestWriter();
   readonly #slab = new ValueSlab(0);
-  /** For `newest`. The key is at the start of the slab. */
+  /** The slab of `newest`. Its first bytes pass the key to the engine. */
   readonly #newest = new ValueSlab(LAYOUT.getFirst);
   /** Content of the current batch: number of changes, and tags of the reads. */
   #changes = 0;
@@ -280,7 +280,7 @@ export class NativeStore implements ReleasedStore, HandleOwner {
         slab.renew(-count);
         continue;
       }
-      // The sink can call `load`, which can replace the slab. These events are in the present one.
+      // The sink can call `load`, which can replace the slab. The values of these events stay in the present buffer.
       const buffer = slab.buffer;
       slab.at = this.#eventsF64[LAYOUT.eventsSlabEnd >>> 3] ?? 0;
       for (let i = 0; i < count; i++) this.#report(LAYOUT.eventsFirst + i * LAYOUT.eventBytes, buffer);

@@ -27,8 +27,8 @@ export interface NativeStoreOptions {
    */
   readonly volumes: readonly string[];
   /**
-   * Upper bound for the size of the whole store, divided equally among the volumes. A larger one enlarges an existing
-   * store; a smaller one has no effect (D26).
+   * Upper bound for the size of the whole store, divided equally among the volumes. An existing store that is smaller
+   * is enlarged. One that is larger keeps its size (D26).
    */
   readonly sizeBytes: number;
   /** An existing store keeps its size, even if `sizeBytes` is larger. Default: false. */
@@ -60,7 +60,7 @@ export interface NativeStoreOptions {
 export type OnOpened = (error: StoreOpenError | null, store: NativeStore | null) => void;
 
 const VOLUME_FILE = "volume.plog";
-/** Keeps unfinished openings from being garbage collected. */
+/** Holds the owners of handles whose stores are still being opened, so that they are not garbage collected. */
 const opening = new Set<HandleOwner>();
 
 /**

@@ -1,7 +1,7 @@
 /**
- * Encodes operations into the buffer that `submit` passes to C++, and keys into that of `load`. layout.ts has the
- * layout. All numbers are written through aligned typed arrays over one ArrayBuffer. A larger one replaces it when it
- * is full.
+ * Encodes operations into the buffer that `submit` passes to C++, and keys into the buffer that `load` passes.
+ * layout.ts has the layout. All numbers are written through aligned typed arrays over one ArrayBuffer. When that buffer
+ * is full, a larger one replaces it.
  */
 import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";

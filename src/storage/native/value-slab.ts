@@ -1,6 +1,6 @@
 /**
  * Memory for values that the engine returns. C++ copies each value once, into the current slab, and the caller gets a
- * view of it. Nothing is written there again. A full slab stays in memory as long as somebody keeps a view of it.
+ * view of it. Those bytes are never overwritten. A full slab stays in memory as long as somebody keeps a view of it.
  */
 import { LAYOUT } from "./layout.js";
 
