@@ -6,10 +6,10 @@ export interface CollectionStats {
   readonly sinceTicks: number;
   /** Keys deleted by collections. */
   readonly collected: number;
-  /** Attempts of this replica that collected, and those that did not. */
+  /** Numbers of this replica's attempts that collected their hash range, and that failed. */
   readonly succeeded: number;
   readonly failed: number;
-  /** Why the last attempt that failed did so, or "". */
+  /** Why dead keys are not collected: a present obstacle, or the reason of the last failed attempt. Otherwise "". */
   readonly problem: string;
   /** Hash ranges in which this replica does not take part at present. */
   readonly frozen: number;

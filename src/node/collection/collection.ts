@@ -1,6 +1,6 @@
 /**
  * Deletes dead keys from all replicas together (docs/forgetting.md). This file connects the parts: each replica takes
- * part in all attempts (participant.ts), and runs those for its share of the hash ranges (collector.ts).
+ * part in all attempts (participant.ts), and runs the attempts for its share of the hash ranges (collector.ts).
  */
 import { clusterMapKey } from "../../base/key.js";
 import { COLLECTION_LEVEL, type CollectionMessage } from "../../codec/collection.js";
@@ -17,11 +17,11 @@ import type { CollectionStats } from "./collection-stats.js";
 import { type CollectionOptions, type Pace, paceOf, countDead, Schedule } from "./schedule.js";
 
 /**
- * With a longer retry timeout, only urgent collections begin. A retry timeout is four times a round trip with its
- * flush, and a mechanical disk needs some 10 ms for a flush.
+ * While the retry timeout is longer than this, only urgent collections begin. A retry timeout is four times a round
+ * trip with its flush, and a mechanical disk needs some 10 ms for a flush.
  */
 const SLOW_RETRY_TICKS = 200;
-/** Pause after a search that found no hash range to collect. A search costs more than the rest of a beat. */
+/** Pause after a search that found no hash range to collect. A search costs more than all other work of `beat`. */
 const LOOK_TICKS = 100;
 /** Interval for counting the cluster's own keys. */
 const COUNT_TICKS = 100;
@@ -97,7 +97,7 @@ export class Collection {
   /** Why this replica cannot begin collections now, or "". */
   #obstacle({ isUrgent }: Pace): string {
     const { context } = this.#host;
-    // Clients would wait long for a frozen hash range.
+    // With slow disks or a slow network, a hash range would stay frozen for long, and clients would wait for it.
     const isSlow = context.retryTimeoutTicks > SLOW_RETRY_TICKS && !isUrgent;
     const facts = { isEnabled: this.#options.collects, hasLoss: this.#host.hasLoss(), isSlow };
     const obstacle = describeObstacle({ ...facts, ...this.#host.missing() });
@@ -147,7 +147,9 @@ export class Collection {
     if (this.#options.collects) this.#startDue();
   }
 
-  /** Counts the cluster's own keys, because the engine counts them as deleted ones. */
+  /**
+   * Counts the cluster's own keys (the registers and the cluster map), because the engine reports them as deleted keys.
+   */
   #countOwnKeys(): void {
     const { context, store, slots } = this.#host;
     if (context.tick < this.#countTick) return;
@@ -169,10 +171,10 @@ export class Collection {
       if (range < 0) return;
       if (!this.#collector.isRunning(range) && this.#ranges.get(range).phase === "active") this.#collector.start(range);
     }
-    this.#lookTick = 0; // more of them may be due
+    this.#lookTick = 0; // more hash ranges may be due
   }
 
-  /** Everything that this replica knew is void (F14). */
+  /** This replica has lost all state, so it discards its horizons and its attempts (F14). */
   onLostState(): void {
     this.#ranges.reset();
     this.#collector.clear();

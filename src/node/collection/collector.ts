@@ -8,10 +8,12 @@ import type { CollectionHost } from "./host.js";
 import { HOLD_TICKS } from "./participant.js";
 import type { RegisterState, Registers } from "./registers.js";
 
-/** Limit for horizons. With higher ones, versions would need more than 53 bits (F17). */
+/** Limit for horizons. With a higher horizon, versions would need more than 53 bits (F17). */
 const MAX_HORIZON = 2 ** 46;
 
-/** The time of the cluster is not exactly the same at all replicas, and each has to be past the cutoff (F12). */
+/**
+ * The cutoff lies this far in the past. It must have passed at every replica, and their times differ slightly (F12).
+ */
 const CLOCK_MARGIN_MS = 1000;
 
 /** The cutoff of an attempt that begins now: deadlines up to this second have passed at all replicas. */
@@ -45,7 +47,7 @@ export class Collector {
   readonly #host: CollectionHost;
   readonly #registers: Registers;
   readonly #options: CollectorOptions;
-  /** By hash range. Null while its register is being read. */
+  /** The running attempts by hash range. Null while the register of the hash range is being read. */
   readonly #attempts = new Map<number, Attempt | null>();
 
   constructor(host: CollectionHost, registers: Registers, options: CollectorOptions) {
@@ -148,12 +150,12 @@ export class Collector {
     return survey.loss === boundLoss;
   }
 
-  /** Live keys count too: a replica that misses one would take it for forgotten. */
+  /** The sums cover live keys too: a replica that lacks a live key would treat it as collected afterwards. */
   isSame(survey: SurveyMessage, other: SurveyMessage): boolean {
     return survey.sums.every((sum, i) => sum === other.sums[i]);
   }
 
-  /** All replicas have reported (F5). */
+  /** Compares the surveys of all replicas, and decides the attempt (F5). */
   #judge(attempt: Attempt): void {
     const { register, surveys } = attempt;
     const [first] = surveys.values();
@@ -172,7 +174,7 @@ export class Collector {
     this.#decide(attempt, this.horizonAbove(highest), "collected", -1);
   }
 
-  /** No old message can name a position above it (F5). */
+  /** The new horizon. No message from before the collection can name a position above this horizon (F5). */
   horizonAbove(highest: number): number {
     return highest + 1;
   }
@@ -187,7 +189,7 @@ export class Collector {
     const value = { attempt: register.attempt + 1, horizon };
     this.#registers.decide(range, value, register.version, (decided) => {
       if (this.#attempts.get(range) !== attempt) return;
-      // Without a decision here, the frozen replicas ask the register (F6).
+      // If this write did not decide the attempt, the frozen replicas read the outcome from the register (F6).
       if (decided) this.#announce(range, value);
       this.#end(range, decided ? result : "missing", replica);
     });
@@ -207,7 +209,7 @@ export class Collector {
     const { tick, replicas } = this.#host.context;
     for (const attempt of [...this.#attempts.values()]) {
       if (attempt === null || attempt.phase === "deciding" || tick < attempt.untilTick) continue;
-      // The hold only improves the chance of success (F3).
+      // The freeze begins even if some replicas have not confirmed the hold, which only improves the chances (F3).
       if (attempt.phase === "holding") this.#freeze(attempt);
       else {
         const missing = Array.from({ length: replicas }, (_, replica) => replica).find(

@@ -25,7 +25,7 @@ export type Phase = "active" | "freezing" | "frozen" | "deleting" | "resuming";
 export interface HashRange {
   readonly number: number;
   horizon: number;
-  /** The entry of each key of the hash range that is not held (F1). */
+  /** The entry that stands for every key of the hash range that this replica does not hold (F1). */
   absent: Entry;
   phase: Phase;
   /** The attempt for which the replica is or was last frozen. */
@@ -40,7 +40,7 @@ export interface HashRange {
   position: number;
   /** The record on the disk is damaged. */
   isDamaged: boolean;
-  /** What waits until the replica takes part again: requests of clients, and messages of other replicas. */
+  /** Inputs that wait until the replica takes part again: requests of clients, and messages of other replicas. */
   waiting: WaitingInput[];
 }
 
@@ -65,7 +65,9 @@ export function setHorizon(range: HashRange, horizon: number): void {
   range.absent = absentEntry(horizon);
 }
 
-/** A record with this key exists if any hash range has a record. So a start can skip the search for them. */
+/**
+ * A record with this key exists if any hash range has a record. Without it, a start does not search for such records.
+ */
 export const ANY_RANGE_KEY = nodeKey("ranges");
 
 export function rangeKey(number: number): Key {

@@ -21,11 +21,14 @@ export interface CollectionHost {
   /** Calls `run` after this many ticks, unless the node has ended. */
   after(ticks: number, run: () => void): void;
   send(to: ReplicaId, message: CollectionMessage): void;
-  /** Takes the key instances of the hash range out of memory. Null if one of them is at work (F4). */
+  /**
+   * Takes the key instances of the hash range out of memory, and returns the requests that waited in them. Returns null
+   * if an instance has work in flight (F4).
+   */
   takeInstances(range: number): WaitingInput[] | null;
   /** True if no write in the hash range is in flight here. */
   isAtRest(range: number): boolean;
-  /** Gives inputs back to their keys. */
+  /** Queues inputs that have waited, so that the instances of their keys handle them. */
   enqueue(inputs: readonly WaitingInput[]): void;
   /** Answers requests whose deadline has passed. None of them was proposed. */
   refuse(inputs: readonly WaitingInput[]): void;
@@ -37,23 +40,23 @@ export interface CollectionHost {
   write(key: Key, operation: Operation, sink: ReplySink): void;
   /** True if this replica may lack state, or has no vote (F4, F14). */
   hasLoss(): boolean;
-  /** Number of the last loss of a replica that this one has bound. */
+  /** The newest loss number of `replica` that this replica has bound. */
   boundLoss(replica: ReplicaId): number;
-  /** True if the peer's program knows collections (F18), or if the peer is not connected. */
+  /** True if the peer's release supports collections (F18), as of its last connection. False if it never connected. */
   isAware(peer: ReplicaId): boolean;
   /**
-   * True while anti-entropy waits until no hash range is frozen here. It goes first, because collections need replicas
-   * that agree (F15).
+   * True while anti-entropy waits until no hash range is frozen here. Anti-entropy has priority, because collections
+   * need replicas that agree (F15).
    */
   mustYield(): boolean;
   /** Approximate number of expired values that are still held. */
   expiredValues(): number;
-  /** Names of the nodes that are not connected, and of those whose programs do not know collections. */
+  /** Names of the nodes that are not connected, and of the nodes whose releases do not support collections. */
   missing(): { readonly away: readonly string[]; readonly old: readonly string[] };
   nameOf(replica: ReplicaId): string;
   /** True if every peer has bound the last loss of this node (P31). */
   isFenced(): boolean;
-  /** True if an operator has accepted the loss of what this replica and another one have both lost (P31). */
+  /** True if an operator has given up the data that this replica and another one have both lost (P31). */
   acceptsLoss(): boolean;
   /** Called when the horizons are known again after a loss of all state (F14). */
   onHorizons(): void;

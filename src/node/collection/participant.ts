@@ -1,6 +1,7 @@
 /**
- * The part of every replica in a collection: it holds back new writes (F3), freezes and reports what it holds (F4, F5),
- * and acts on the outcome (F7, F8). A replica that receives no outcome decides that the attempt has failed (F6).
+ * The role that every replica has in a collection. The replica holds back new writes (F3), freezes and reports what it
+ * holds (F4, F5), and acts on the outcome (F7, F8). A replica that receives no outcome decides that the attempt has
+ * failed (F6).
  */
 import type { Key } from "../../base/key.js";
 import {
@@ -22,7 +23,10 @@ import { type Findings, type HeldEntry, isDead, newestOf, survey, visitRange } f
 /** New writes wait this long for a freeze (F3). */
 export const HOLD_TICKS = 20;
 const MIN_ATTEMPT_TIMEOUT_TICKS = 50;
-/** If an attempt gets no outcome, the replicas try to end it one after the other, so that they do not compete. */
+/**
+ * If an attempt gets no outcome, the replicas try to end it one after the other, this far apart. So they do not
+ * compete.
+ */
 const TURN_TICKS = 20;
 const HELD_CHECK_TICKS = 1;
 /** No further hash range is frozen while the record of another one has waited longer than this for the disk. */
@@ -130,7 +134,10 @@ export class Participant {
     return oldest !== undefined && tick > this.#oldestSaveTick + MAX_SAVE_TICKS;
   }
 
-  /** Finds out what this replica holds. There is a problem if it has no vote for some key (F4). */
+  /**
+   * Surveys the keys that this replica holds in the hash range. The findings name a problem if the replica has no vote
+   * for one of them (F4).
+   */
   examine(range: HashRange, token: number, cutoff: number): Findings {
     const options = { slots: this.#host.slots, seed: token, cutoff, newestOf: this.newestOf.bind(this) };
     return survey(this.#host.store, this.#host.context, range, options);
@@ -141,8 +148,8 @@ export class Participant {
   }
 
   /**
-   * Another replica is frozen for this attempt, and may have counted on what this one held before its loss of all
-   * state. So this replica takes no part either until the outcome is known (F14).
+   * Freezes the hash range for an attempt for which another replica is frozen. The attempt may rely on what this
+   * replica reported before it lost all state. So this replica takes no part until the outcome is known (F14).
    */
   adopt(number: number, attempt: number): void {
     const range = this.#ranges.get(number);
@@ -176,8 +183,8 @@ export class Participant {
   }
 
   /**
-   * Deletes the dead keys, and records the horizon only when that is durable. So no restart takes a key that died later
-   * for a collected one, nor a collected one for a new one (F8).
+   * Deletes the dead keys, and records the new horizon only when the deletions are durable. So after a restart, a key
+   * that died later is never mistaken for a collected key, and a collected key never for a new key (F8).
    */
   #delete(range: HashRange, horizon: number): void {
     const host = this.#host;

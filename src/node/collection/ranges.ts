@@ -26,7 +26,7 @@ import {
 } from "./hash-range.js";
 
 const NO_BYTES = new Uint8Array(0);
-/** Messages that wait for a frozen hash range. More are dropped, and their senders repeat them. */
+/** Limit for the messages that wait for a frozen hash range. More are dropped, and their senders repeat them. */
 const MAX_WAITING_MESSAGES = 1024;
 
 interface Save {
@@ -38,9 +38,9 @@ interface Save {
 export class HashRanges {
   readonly #store: Store;
   readonly #slots: SlotNotes;
-  /** Hash ranges that have, or ever had, something to remember. */
+  /** The hash ranges that were loaded or used since the start. All others are active and have horizon 0. */
   readonly #ranges = new Map<number, HashRange>();
-  /** Hash ranges that stop some inputs now. */
+  /** Hash ranges that hold back inputs now: new writes during a hold (F3), or all inputs while frozen (F4). */
   readonly #paused = new Set<HashRange>();
   #saves: Save[] = [];
   #hasFailed = false;
@@ -53,9 +53,9 @@ export class HashRanges {
   }
 
   /**
-   * Reads all records. Returns false if one is unreadable, which counts as a loss of all state. Only a replica that is
-   * alone in its group continues: it counts as frozen there, and asks the register. Records from before a loss of all
-   * state do not count.
+   * Reads the records of all hash ranges. Returns false if one is unreadable, which counts as a loss of all state. The
+   * exception is a replica that is alone in its group: it treats that hash range as frozen, and reads the register.
+   * Records from before a loss of all state do not count.
    */
   load(lossAll: number, replicas: number): boolean {
     const results: LoadedKey[] = [emptyLoadedKey()];
@@ -113,7 +113,7 @@ export class HashRanges {
     return [...this.#paused].filter(({ phase }) => phase !== "active").sort((a, b) => a.number - b.number);
   }
 
-  /** Hash ranges with something to remember: a horizon, or an attempt. Also those whose records have to be replaced. */
+  /** Hash ranges that need a record: they have a horizon, are frozen, or have a damaged record to replace. */
   known(): HashRange[] {
     return [...this.#ranges.values()].filter(
       ({ horizon, phase, isDamaged }) => horizon > 0 || phase !== "active" || isDamaged,
@@ -135,8 +135,8 @@ export class HashRanges {
   }
 
   /**
-   * The entry of a key of this hash range that this replica does not hold (F1). Keys of the cluster are in no survey,
-   * so they are never collected.
+   * The entry that stands for `key` of hash range `number` if this replica does not hold the key (F1). Keys of the
+   * cluster are in no survey, so they are never collected.
    */
   absentAs(key: Key, number: number): Entry {
     if (!isUserKey(key)) return GENESIS;
@@ -168,7 +168,7 @@ export class HashRanges {
     range.waiting.unshift(...waiting);
   }
 
-  /** The hash range stops nothing any more. Returns what has waited. */
+  /** Lets all inputs of the hash range pass again. Returns the inputs that have waited. */
   resume(range: HashRange): WaitingInput[] {
     this.#paused.delete(range);
     range.heldUntilTick = 0;
@@ -187,7 +187,7 @@ export class HashRanges {
   /** Adds the record of the hash range to the batch `token`. `done` is called when it is durable, or never. */
   save(range: HashRange, lossAll: number, token: number, done: () => void): void {
     if (!this.#isMarked) {
-      // Each batch has the mark until one of them is durable, because they can complete in another order (D14).
+      // Batches can complete out of order (D14). So each one writes ANY_RANGE_KEY, until one of them is durable.
       this.#putMark();
       this.whenDurable(token, () => {
         this.#isMarked = true;
@@ -207,8 +207,8 @@ export class HashRanges {
   }
 
   /**
-   * Writes a damaged record again from memory. Returns false if it is none of a hash range. Such a record only saves
-   * the next start some work, so it is deleted.
+   * Writes a damaged record again from memory. Returns false if the key is neither that of a hash range nor
+   * ANY_RANGE_KEY. Such a record is deleted, because its only purpose is to save the next start some work.
    */
   rewrite(key: Key, lossAll: number, token: number): boolean {
     const number = ALL_RANGE_KEYS.indexOf(key);
@@ -225,7 +225,7 @@ export class HashRanges {
     return true;
   }
 
-  /** The record that has waited longest for its batch, as an object that can be compared. Undefined if none waits. */
+  /** The save that has waited longest for its batch. Callers only compare its identity. Undefined if none waits. */
   get oldestSave(): object | undefined {
     return this.#saves[0];
   }
@@ -236,8 +236,9 @@ export class HashRanges {
   }
 
   /**
-   * The batch `token` has ended. An older one can still wait for space on a full file system (D14). It contains no key
-   * of a frozen hash range: a replica freezes only if all records there are durable (F4).
+   * The batch `token` has ended. An older batch can still wait for space on a full file system (D14). That does no
+   * harm: the older batch contains no key of a frozen hash range, because a replica freezes only when all records of
+   * the hash range are durable (F4).
    */
   onDurable(token: number, status: StoreStatus): void {
     this.#hasFailed ||= status !== "ok";

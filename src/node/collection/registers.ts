@@ -37,8 +37,8 @@ export class Registers {
   }
 
   /**
-   * Decides an attempt, if the register still has `version`. `done` gets true if it was decided here. Otherwise another
-   * replica has decided it, or the outcome is unknown.
+   * Decides an attempt, if the register still has `version`. `done` gets true if this write decided the attempt.
+   * Otherwise another replica has decided it, or the outcome is unknown.
    */
   decide(range: number, value: RegisterValue, version: number, done: (decided: boolean) => void): void {
     const operation = {
@@ -59,7 +59,7 @@ export function registerKey(range: number): Key {
   return clusterKey(`horizon-${String(range)}`);
 }
 
-/** Number of registers that one `look` examines, after the first one. */
+/** Number of registers that each call of `look` examines, except for the first call. */
 const LOOKED_AT = 256;
 
 /** Counts the registers that this replica holds. A register is never deleted. */
@@ -76,7 +76,9 @@ export class HeldRegisters {
     return HASH_RANGES - this.#missing.size;
   }
 
-  /** The first look examines all of them, each further one only some. */
+  /**
+   * Updates the count. The first call examines all registers, and each later call up to LOOKED_AT of the missing ones.
+   */
   look(): void {
     let left = this.#isFirst ? HASH_RANGES : LOOKED_AT;
     this.#isFirst = false;

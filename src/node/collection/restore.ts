@@ -1,9 +1,10 @@
 /**
  * After a loss of all state, a replica learns from the others what it needs to take part in collections again (F14):
- * the horizons, and the attempts for which others are frozen. It stays frozen for those too, until the register shows
- * how they ended. If two replicas lost the register as well, its votes have to come back first. Ordinary restoring
- * cannot do that, because it waits for hash ranges that are frozen. So the others are also asked what they hold of
- * those registers.
+ * the horizons, and the attempts for which others are frozen. The replica is frozen for those attempts too, until their
+ * registers show how they ended.
+ *
+ * If two replicas have lost a register, its votes have to be restored first. Anti-entropy cannot do that, because it
+ * waits for frozen hash ranges. So the query also asks the others for their state of those registers.
  */
 import type { Key } from "../../base/key.js";
 import type { HorizonsQuery, HorizonsReply } from "../../codec/collection.js";
@@ -21,7 +22,7 @@ import { registerKey } from "./registers.js";
 
 /** Pause between two queries while a horizon or an outcome is missing. */
 const RETRY_TICKS = 500;
-/** Pause afterwards, until every key is restored. */
+/** Pause between two queries when nothing is missing. The queries continue until every key is restored. */
 const REPEAT_TICKS = 5000;
 
 export class HorizonRestore {
@@ -29,7 +30,7 @@ export class HorizonRestore {
   readonly #ranges: HashRanges;
   readonly #participant: Participant;
   /**
-   * What the others have reported since the last query. Null: the peer's program does not know horizons, and has none.
+   * What the others have reported since the last query. Null: the peer runs an older release, which has no horizons.
    */
   readonly #reports = new Map<ReplicaId, HorizonsReply | null>();
   #restoredLoss = -1;
@@ -41,7 +42,7 @@ export class HorizonRestore {
     this.#participant = participant;
   }
 
-  /** Everything that this replica knew is void. It asks the others before it votes again. */
+  /** This replica has lost all state. It asks the others for the horizons before it votes again. */
   onLostState(): void {
     this.#reports.clear();
     this.#restoredLoss = -1;
@@ -54,7 +55,7 @@ export class HorizonRestore {
     return !lossOpen || this.#restoredLoss === loss;
   }
 
-  /** Called every few ticks while the loss is open. */
+  /** Called every few ticks after a loss of all state, until every key is restored. */
   beat(): void {
     const host = this.#host;
     const { context } = host;
@@ -66,7 +67,7 @@ export class HorizonRestore {
     const registers = this.#ranges.frozen().map(({ number }) => number);
     for (const peer of context.peerOrder) {
       if (host.isAware(peer)) host.send(peer, { type: "horizons-query", loss: context.loss, registers });
-      else this.#note(peer, null); // such a program never starts on a disk with horizons (F18)
+      else this.#note(peer, null); // an older release never starts on a disk with horizons (F18)
     }
   }
 
@@ -89,7 +90,7 @@ export class HorizonRestore {
     if (this.#reports.size === this.#host.context.replicas - 1) this.#take();
   }
 
-  /** All others have reported. */
+  /** Takes over the horizons and the frozen attempts, once all other replicas have reported. */
   #take(): void {
     const host = this.#host;
     const { loss, lossAll } = host.context;
@@ -122,14 +123,18 @@ export class HorizonRestore {
     host.schedule();
   }
 
-  /** As anti-entropy does for every other key (P31). All others have to report what they hold of the register. */
+  /**
+   * Restores this replica's vote for a register, as anti-entropy does for every other key (P31). All other replicas
+   * must have reported their state of the register.
+   */
   #restoreRegister(range: number): void {
     const key = registerKey(range);
     const { loss, lossOpen } = this.#host.context;
     const peers: PeerState[] = [];
     for (const [replica, report] of this.#reports) {
       const register = report?.registers.find((one) => one.range === range);
-      if (report !== null && register === undefined) return; // frozen since the query, so the next query names it
+      // The hash range was frozen after the query, so only the next query asks for its register.
+      if (report !== null && register === undefined) return;
       peers.push({ replica, state: register?.state ?? null, open: report?.open ?? false });
     }
     const acceptsLoss = this.#host.acceptsLoss();
@@ -137,7 +142,8 @@ export class HorizonRestore {
     const action = compare(own, peers, { loss, lossOpen, isPoll: true, acceptsLoss });
     let input: RestoreInput | null = null;
     if (action.kind === "restore") input = { ...action, type: "restore", loss };
-    // No replica holds it. Usually that needs no vote, but only the register can end the attempt.
+    // No replica holds the register. Such a key usually needs no restored vote, but this one does: only a write of the
+    // register can end the attempt.
     else if (own === null && peers.every(({ state, open }) => state === null && (acceptsLoss || !open))) {
       input = { type: "restore", loss, votesFrom: 1, from: -1, index: 0 };
     }

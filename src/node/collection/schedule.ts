@@ -1,7 +1,7 @@
 /**
  * Decides which hash ranges this replica collects, and when (F16). A pass goes over all hash ranges at a steady pace.
- * The replicas share them, and swap their shares after each pass, so that a single replica cannot stop the collection
- * of some.
+ * The replicas divide the hash ranges among themselves, and swap their shares after each pass. So no hash range depends
+ * on a single replica to begin its collection.
  */
 import { HASH_RANGES } from "../../codec/collection.js";
 import { CLASS_DELETED, CLASS_LIVE, CLASS_NOTHING } from "../../codec/record.js";
@@ -10,22 +10,22 @@ import type { SlotGate } from "../moves/slot-gate.js";
 import { deadRanges } from "./survey.js";
 
 export interface CollectionOptions {
-  /** False if this node begins no collections. It takes part in those of others in any case. */
+  /** False if this node begins no collections. It still takes part in the collections of other nodes. */
   readonly collects: boolean;
   /** One pass over all hash ranges takes this long while few keys are dead. */
   readonly passSeconds: number;
   /** Number of attempts at a time. */
   readonly atOnce: number;
-  /** Pause after a failure, for the hash range. It doubles with each further one. */
+  /** Pause before a hash range is tried again after a failure. The pause doubles with each further failure. */
   readonly retryMs: number;
 }
 
 export const DEFAULT_COLLECTION: CollectionOptions = { collects: true, passSeconds: 3600, atOnce: 4, retryMs: 1000 };
 
-/** Collections are urgent when more keys than this are dead, and more than one for each LIVE_PER_DEAD live ones. */
+/** Collections are urgent when dead keys exceed both MANY_DEAD and the number of live keys / LIVE_PER_DEAD. */
 const MANY_DEAD = 10_000;
 const LIVE_PER_DEAD = 4;
-/** While clients wait for space, one dead key for so many live ones is enough. */
+/** Replaces LIVE_PER_DEAD while clients wait for free space. MANY_DEAD does not apply then. */
 const LIVE_PER_DEAD_IF_HARD = 100;
 /** An urgent pass is shorter by this factor, and more attempts run at a time. */
 const HURRY = 120;
@@ -42,13 +42,13 @@ const HURRY_RETRY_DOUBLINGS = 3;
  * classes.
  */
 const CLASS_OWN = 0;
-/** Number of own records that belong to no hash range: the identity with its copy, and that of ANY_RANGE_KEY. */
+/** Number of the node's own records that belong to no hash range: the identity, its copy, and ANY_RANGE_KEY. */
 const OTHER_OWN = 3;
 
 /**
- * Approximate number of deleted keys in the store. The engine counts registers as deleted keys too. Their number is
- * estimated by that of the records of hash ranges, because most registers have one. `registers`: number of those that
- * are known.
+ * Approximate number of deleted keys in the store. The engine counts registers as deleted keys too, so they are
+ * subtracted. A hash range with a register usually has a record as well, so the number of these records serves as an
+ * estimate. `registers`: the number of registers that are known to be held, which is used if it is higher.
  */
 export function countDead({ keysByClass }: StoreStats, registers = 0): number {
   const [own = 0, deleted = 0, nothing = 0] = [CLASS_OWN, CLASS_DELETED, CLASS_NOTHING].map((of) => keysByClass[of]);
@@ -106,7 +106,7 @@ export class Schedule {
   #look(tick: number, store: Store, slots: SlotGate, cutoff: number, pace: Pace): void {
     if (this.#nextTick < 0) this.#nextTick = tick;
     const rangeTicks = pace.passTicks / HASH_RANGES;
-    // A pass that was held up is not accelerated afterwards.
+    // A pass that was delayed does not speed up afterwards to catch up.
     this.#nextTick = Math.max(this.#nextTick, tick - Math.max(rangeTicks, MOST_LATE_TICKS));
     const count = Math.min(HASH_RANGES - this.#next, Math.floor((tick - this.#nextTick) / rangeTicks));
     if (count < 1) return;

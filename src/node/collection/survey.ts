@@ -10,7 +10,7 @@ import type { HashRange } from "./hash-range.js";
 
 const BUCKETS_PER_RANGE = DIGEST_BUCKETS / HASH_RANGES;
 const KEYS_PER_STEP = 1024;
-/** The key that stands for the number of open slots in the sums of a survey. */
+/** The sums of a survey include the hash of the slots in which the replica takes part, under this key. */
 const OPEN_SLOTS = nodeKey("slots");
 
 export function rangeOfBucket(bucket: number): number {
@@ -86,8 +86,8 @@ export function survey(store: Store, context: LoadContext, range: HashRange, opt
   const sums = new Uint32Array(4);
   let highest = 0;
   let dead = 0;
-  // All replicas must take part in the same slots. Otherwise one could take a key for dead that another has yet to
-  // import.
+  // All replicas must take part in the same slots. Otherwise one replica could treat a key as dead while another has
+  // yet to import it.
   if (slots.openSlots > 0) addEntry(sums, seed, OPEN_SLOTS, 1, slots.openSlots, false);
   visitRange(store, slots, range.number, (key, position, header) => {
     const isOver = isDead(header, cutoff);

@@ -1,10 +1,10 @@
 /**
  * Removes expired values in the background (P25). Every second, the store names the keys whose deadlines have passed.
- * The leader of a key's next position proposes the tombstone, because it needs a single round. Another replica does so
- * if the leader does not: each waits longer than the one before.
+ * The leader of a key's next position proposes the tombstone, because the leader needs only one round. If the leader
+ * does not, the other replicas step in one after the other.
  *
- * The pace follows the clients: whatever they write may expire, so tombstones get as many rounds as the recent writes
- * of this node, and a few more.
+ * The pace follows the clients, because everything that they write may expire. So the node proposes tombstones at the
+ * recent rate of its clients' writes, plus BASE_RATE.
  */
 import type { Key } from "../../base/key.js";
 import { deadlineOf, headOf } from "../../codec/record.js";
@@ -15,15 +15,15 @@ import type { ReplySink } from "../service.js";
 import type { ExpiryHost } from "./host.js";
 import { DeadlineUpgrade } from "./upgrade.js";
 
-/** Headers that the store examines in one beat, which takes about a tenth of a millisecond. */
+/** Number of headers that the store examines in one call of `beat`. That takes about a tenth of a millisecond. */
 const HEADERS_PER_BEAT = 2048;
 /** Tombstones per second on top of the clients' rate. */
 const BASE_RATE = 1000;
-/** Factor on these rates while no client waits, or while the store is out of space. */
+/** The rate of tombstones is multiplied by this while no client waits, or while the store is out of space. */
 const FREE_FACTOR = 8;
 /**
- * The remembered rate of the clients' writes halves in this time. It is long, because values expire later than they are
- * written.
+ * The remembered rate of the clients' writes halves in this time. The time is long, because values can expire long
+ * after they were written.
  */
 const RATE_HALF_LIFE_TICKS = 600_000;
 const RATE_SAMPLE_TICKS = 1000;
@@ -33,13 +33,13 @@ const RATE_SAMPLE_TICKS = 1000;
  */
 const BURST = 64;
 const MAX_IN_FLIGHT = 256;
-/** For each replica that comes before this one, the value is left to the others for so many seconds. */
+/** A replica waits this long for each replica that has its turn earlier, before it removes a value itself. */
 const TURN_SECONDS = 10;
 
 export class Expiry implements ReplySink {
   readonly #host: ExpiryHost;
   readonly #upgrade: DeadlineUpgrade;
-  /** Each replica begins its walk over the keys at a place of its own. At the end it continues from the beginning. */
+  /** Where this replica begins its walk over the keys. Each replica begins elsewhere, and wraps around at the end. */
   readonly #ownPlace: bigint;
   #cursors: Cursor[] = [];
   /** The walk looks for deadlines at or before this second. */
@@ -142,7 +142,7 @@ export class Expiry implements ReplySink {
     return Math.min(overdue, started) >= before * TURN_SECONDS;
   }
 
-  /** Number of reachable replicas from the leader on, up to this one. */
+  /** Number of reachable replicas whose turn comes before this one's. The turns begin at the leader. */
   #replicasBefore(leader: ReplicaId): number {
     const { context } = this.#host;
     let count = 0;

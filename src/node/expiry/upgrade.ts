@@ -1,7 +1,7 @@
 /**
- * Finds the deadlines of values that were written before record headers named them (codec/record.ts). Only the values
- * contain them, so each is read once, slowly. A value with a deadline gets a new record. When a walk over all keys is
- * complete, a record of this node says so, and no later start repeats it.
+ * Upgrades older records, whose headers do not name the deadline of the value (codec/record.ts). Only the value itself
+ * contains the deadline, so each such value is read once, at a slow pace. A value with a deadline gets a new record.
+ * When the walk over all keys is complete, the node stores that fact, and no later start repeats the walk.
  */
 import { type Key, isUserKey, nodeKey } from "../../base/key.js";
 import { CLASS_LIVE, DEADLINE_LEVEL, deadlineOf } from "../../codec/record.js";
@@ -19,7 +19,7 @@ const MAX_IN_FLIGHT = 8;
 const RETRY_TICKS = 1000;
 /** The walk waits while more keys than this have to be tried again. */
 const MAX_LATER = 1000;
-/** A walk over fewer keys is cheap enough for every start. */
+/** A walk that finds no old record among fewer keys than this is not recorded: every start can afford to repeat it. */
 const FEW_KEYS = 10_000;
 
 interface Asked {
@@ -42,7 +42,7 @@ export class DeadlineUpgrade implements ReplySink {
   readonly #later: Asked[] = [];
   readonly #asked = new Map<number, Key>();
   #lastTag = 0;
-  /** The new records are in batches before this one, 0 = the walk has not ended. */
+  /** All new records are in batches with a lower token than this. 0 = the walk has not ended. */
   #lastToken = 0;
 
   constructor(host: ExpiryHost) {
@@ -109,7 +109,7 @@ export class DeadlineUpgrade implements ReplySink {
     const key = this.#asked.get(tag);
     this.#asked.delete(tag);
     if (key === undefined || outcome.status === "ok" || outcome.status === "failed") return;
-    // The new group of nodes has written the record in the new form.
+    // The key has moved to another group, which has written its record in the new form.
     if (outcome.status === "not-applied" && outcome.code === "ELSEWHERE") return;
     // The replicas disagree about the key (P6): an operator has to act.
     if (outcome.status === "not-applied" && outcome.code === "CORRUPT") this.#gaveUp = true;
@@ -121,7 +121,10 @@ export class DeadlineUpgrade implements ReplySink {
     this.#asked.delete(tag);
   }
 
-  /** Batches can complete in another order than they were submitted, so the last record waits for all others. */
+  /**
+   * Records that the walk is complete. Batches can complete out of order, so this record waits until all new records
+   * are durable.
+   */
   #finish(): void {
     const { store, turns } = this.#host;
     if (this.#gaveUp || (!this.#found && this.#visited < FEW_KEYS)) {
