@@ -1,6 +1,7 @@
 /**
  * The newest cluster map that this node has received, from the store of the group that keeps it, or from a peer. All
- * replicas of the node share it. Their heartbeats carry its version, and a node with an older one asks for it.
+ * replicas of the node share this map. Their heartbeats carry its version, so a node with an older version can ask for
+ * the newer map.
  */
 import { groupOf, type SlotMap } from "../../moves/slot-map.js";
 import type { PeerAddress } from "../../net/options.js";
@@ -22,7 +23,7 @@ export class ClusterMapCache {
     return this.#map?.version ?? 0;
   }
 
-  /** The map if slots were ever ordered to move, as far as this node knows. Otherwise null. */
+  /** The map, or null if this node knows of no order to move slots, present or past. */
   get slots(): SlotMap | null {
     return this.#map?.lineage === undefined ? null : this.#map;
   }
@@ -60,14 +61,17 @@ export class ClusterMapCache {
     return true;
   }
 
-  /** Stores the map of a node without a group in common, unless it belongs to another cluster of the same name. */
+  /**
+   * Stores a map received from a node that shares no group with this one, unless the map belongs to another cluster of
+   * the same name.
+   */
   offerOfContact(bytes: Uint8Array): void {
     const lineage = this.#map?.lineage;
     if (versionOf(bytes) <= this.version) return;
     if (lineage !== undefined && this.#read(bytes)?.lineage === lineage) this.offer(bytes);
   }
 
-  /** Calls `run` after each change, during `offer`. Returns a function that ends this. */
+  /** Calls `run` after each change, during `offer`. Returns a function that removes the listener. */
   listen(run: () => void): () => void {
     this.#listeners.add(run);
     return () => {
@@ -77,8 +81,8 @@ export class ClusterMapCache {
 }
 
 /**
- * The version at the beginning of an encoded map. Several nodes send the same version, and decoding a large map takes
- * some milliseconds.
+ * Reads the version from the beginning of an encoded map, without decoding the rest. Several nodes send the same
+ * version, and decoding a large map takes some milliseconds.
  */
 function versionOf(bytes: Uint8Array): number {
   const [, version] = /^\{"version":(\d+),/.exec(String.fromCharCode(...bytes.subarray(0, 32))) ?? [];

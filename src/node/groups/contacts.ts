@@ -1,8 +1,8 @@
 /**
- * Connections between nodes that need no group in common. A spare, which is a node without a group, connects to every
- * node that it knows. It introduces itself, and receives each version of the cluster map, so it learns when it has
- * become a member of a group. A member that reaches no majority does the same, because it may have been replaced while
- * it was down.
+ * Contacts are connections between two nodes, whether or not these share a group. A spare, which is a node without a
+ * group, connects to every node that it knows. It introduces itself, and receives each version of the cluster map, so
+ * it learns when it has become a member of a group. A member that reaches no majority does the same, because it may
+ * have been replaced while it was down.
  *
  * In a cluster with added groups, and in a very large one, all members are connected with each other. So slots can move
  * between any two groups, and a new map reaches every node at once. Members ignore the maps of an older cluster of the
@@ -32,7 +32,7 @@ export interface ContactsParts extends NodeLinksOptions {
   readonly clock: Clock;
   /** True if a replica of this node reaches no majority of its group. */
   readonly isCutOff: () => boolean;
-  /** See Introduction. */
+  /** True if the disk holds data of a group. See Introduction in codec/contact.ts. */
   readonly hasData: () => boolean;
   /** For the log. */
   onPeer(text: string): void;
@@ -40,7 +40,7 @@ export interface ContactsParts extends NodeLinksOptions {
 
 /** A member that reaches no majority for this long looks for a newer map. */
 const CUT_OFF_TICKS = 2000;
-/** While more bytes than this wait for a node, no map or relayed message is added. A single one may be larger. */
+/** While more bytes than this wait for a node, no map or relayed message is added. A single message may be larger. */
 const MOST_WAITING_BYTES = 4 << 20;
 
 export class Contacts implements NodeLinksSink, RelayLink {
@@ -64,8 +64,9 @@ export class Contacts implements NodeLinksSink, RelayLink {
       this.#links.send(id, payload, MOST_WAITING_BYTES) || !this.nodeIds.includes(id);
     this.#maps = new MapSender({ map, clock, send });
     this.#stopListening = map.listen(() => {
-      // The members of the map's home write the map and send each version to all contacts, also the last one before the
-      // map moves to another home. All other nodes send it only to spares, and only where not all nodes are connected.
+      // The map's home is the group that keeps it. Its members write the map and send each version to all contacts,
+      // including the version that moves the map to another home. All other nodes send the map only to spares, and only
+      // in a cluster in which not all nodes are connected with each other.
       const isWriter = this.#wasHolder || this.#isHolder;
       this.#wasHolder = this.#isHolder;
       const isReceiver = (id: string): boolean => isWriter || (!layout.areAllConnected && !layout.hasReplica(id));
@@ -103,9 +104,9 @@ export class Contacts implements NodeLinksSink, RelayLink {
   }
 
   /**
-   * Connects to the nodes that this one has to connect to. Members of a group wait until spares, and members later in
-   * the list of nodes, connect to them. A node that leaves its last group connects to all others itself. Its old
-   * connections stay until no reply can be on its way there.
+   * Opens the connections that this node is responsible for. A member of a group does not dial spares, nor members that
+   * come later in the list of nodes: those dial it. A node that leaves its last group dials all others itself. The
+   * existing connections to such a node stay open while replies may still be on their way to it.
    */
   readonly #dial = (): void => {
     const { layout, self, join } = this.#parts;
@@ -132,7 +133,7 @@ export class Contacts implements NodeLinksSink, RelayLink {
     return this.#links.connected;
   }
 
-  /** See Reaching. */
+  /** `reaches` only reports that a connection is open. See Reaching in reachability.ts. */
   readonly isCoarse = true;
 
   reaches(): boolean {
@@ -147,7 +148,7 @@ export class Contacts implements NodeLinksSink, RelayLink {
     this.#links.send(nodeId, encodeContact(message));
   }
 
-  /** The nodes that take part in the moves of slots, and those that order them. */
+  /** The members of the groups between which slots are moving, and the members of the group that keeps the map. */
   #movingNodes(): ReadonlySet<string> {
     const { layout, map } = this.#parts;
     const moving = map.slots?.ranges.filter(({ stage }) => stage !== "held") ?? [];

@@ -1,7 +1,7 @@
 /**
  * A node as a service: one replica for each of its groups, over a shared store and port. An operation on a key goes to
- * the replica of the key's group. If this node has none, it goes to a node that has one. The groups can change while
- * the node runs.
+ * the replica of the key's group. If this node has no replica of that group, the operation goes to a node that has one.
+ * The groups can change while the node runs.
  */
 import { isUserKey, type Key, rawKey } from "../../base/key.js";
 import type { Operation } from "../../paxos/operation.js";
@@ -29,7 +29,7 @@ export interface GroupedParts {
   readonly set: ReplicaSet;
   readonly clusterId: string;
   readonly nodeId: string;
-  /** The store below the namespaces of all groups. */
+  /** The whole store, which contains the namespaces of all groups. */
   readonly store: Store;
   readonly layout: ClusterLayout;
   readonly reachability: Reachability;
@@ -44,9 +44,9 @@ export interface GroupedParts {
   readonly onClosed: (done: () => void) => void;
 }
 
-/** Stands for a stored key that is not listed. */
+/** Replaces the name of a stored key that a scan must leave out. */
 const NO_KEY = rawKey("");
-/** Nodes pass operations on keys to each other only if their groups have this level (P34). */
+/** Nodes pass operations on keys to each other only if their groups have at least this protocol level (P34). */
 const REMOTE_LEVEL = 8;
 
 export class GroupedNode implements KeyService {
@@ -99,8 +99,8 @@ export class GroupedNode implements KeyService {
   }
 
   /**
-   * The replicas that clients need. A group that was just added waits until all its members run, and gets slots only
-   * then. So its state says nothing about what this node can do.
+   * The replicas that clients need: those of groups with slots or with the cluster map. A group that was just added
+   * gets slots only when all its members run. Until then, its state says nothing about what this node can serve.
    */
   get #holding(): readonly (readonly [group: number, replica: ReplicaNode])[] {
     return this.#replicas.all.filter(([group]) => this.#holders.has(group));
@@ -198,7 +198,7 @@ export class GroupedNode implements KeyService {
 
   now(): Now {
     const now = this.#parts.time.now();
-    // Only nodes of one group compare their clocks.
+    // Nodes compare their clocks only with the members of their groups.
     return this.#replicas.size > 0
       ? now
       : { ...now, refusal: "this node is in no group, so it does not know the time" };
@@ -216,7 +216,7 @@ export class GroupedNode implements KeyService {
     );
   }
 
-  /** Covers the groups that clients need, or all groups if there are none of these. */
+  /** Covers this node's groups that have slots or the cluster map. If it has no such group, covers all its groups. */
   groupStats(): readonly GroupStats[] {
     const holding = this.#holding;
     const shown = holding.length > 0 ? holding : this.#replicas.all;

@@ -1,4 +1,7 @@
-/** Carries out operations on this node's keys for nodes that do not hold them (remote-keys.ts), and sends the outcomes. */
+/**
+ * Carries out operations on this node's keys for nodes that do not hold these keys (remote-keys.ts), and sends back the
+ * outcomes.
+ */
 import { ByteWriter } from "../../base/cursor.js";
 import { encodeKeyCall, type KeyCall } from "../../codec/key-call.js";
 import type { ReadOutcome, WriteOutcome } from "../../paxos/operation.js";
@@ -28,7 +31,7 @@ interface Unsent {
   readonly untilTick: number;
 }
 
-/** Interval for repeating what no peer has taken. */
+/** Interval for trying again to send outcomes that no connection could take. */
 const REPEAT_TICKS = 10;
 
 export class KeyHost implements ReplySink {

@@ -2,7 +2,7 @@
  * The order of operations on each key: a write waits for everything before it, a read for the writes before it. So
  * calls that a caller makes one after the other take effect in that order, although each travels on its own.
  *
- * Writes that wait for the same key begin together, in their order. Else a client that pipelines writes of one key
+ * Writes that wait for the same key begin together, in their order. Otherwise a client that pipelines writes of one key
  * would wait for a round trip for each of them.
  */
 import type { Key } from "../../base/key.js";
@@ -50,7 +50,7 @@ export class KeyOrder<Call extends OrderedCall> {
     if (queue.waiting.length === 1) this.#next(queue);
   }
 
-  /** Takes note that a call that has begun has ended. */
+  /** Records the end of a call that had begun. */
   end(call: Call): void {
     const queue = this.#queues.get(call.key);
     if (queue === undefined) return;
@@ -83,7 +83,7 @@ export class KeyOrder<Call extends OrderedCall> {
   }
 }
 
-/** The number of writes at the beginning that may begin together. */
+/** The number of writes at the head of the queue that may begin together. */
 function lengthTogether(waiting: readonly OrderedCall[]): number {
   let bytes = 0;
   const end = waiting.findIndex((call, at) => {

@@ -1,7 +1,8 @@
 /**
- * The layout of a cluster: its nodes, its groups, and the group of each slot. It follows from one version of the
- * cluster map, or from the configuration while the map has never named other nodes. All parts of a node share one
- * ClusterLayout, and read it each time they route a key, because it can change while the node runs.
+ * The layout of a cluster: its nodes, its groups, and the group of each slot. It is derived from one version of the
+ * cluster map. As long as the map has never named other nodes than the configuration, it is derived from the
+ * configuration. All parts of a node share one ClusterLayout, and read it each time they route a key, because it can
+ * change while the node runs.
  */
 import { assert } from "../../base/assert.js";
 import { SLOTS, slotOfName } from "../../base/hash-slot.js";
@@ -51,7 +52,7 @@ export interface MovingSlots {
 export interface Layout {
   /** Version of the cluster map, 0 = none. */
   readonly version: number;
-  /** See Hello. */
+  /** Digest of the first placement of slots. See Hello in net/transport.ts. */
   readonly placement: number;
   /** Number of the group that keeps the cluster map, 0 by default. */
   readonly home?: number;
@@ -72,7 +73,7 @@ export class ClusterLayout {
   #layout: Layout;
   #groups!: ReadonlyMap<number, LayoutGroup>;
   #bySlot!: readonly LayoutGroup[];
-  /** The group of all slots, null = there are several. */
+  /** The cluster's only group, or null if there are several groups. */
   #only!: LayoutGroup | null;
   #hasAddedGroups = false;
   /** By slot: 1 = the slot is being moved. Null: no slot is. */
@@ -115,7 +116,7 @@ export class ClusterLayout {
     return this.hasAddedGroups || this.nodes.length > MASKED_NODES;
   }
 
-  /** True if slots move or have moved. Then they can move between any two groups, also without a node in common. */
+  /** True if slots move or have moved. Slots can move between any two groups, even if these share no node. */
   get hasAddedGroups(): boolean {
     return this.#hasAddedGroups;
   }

@@ -1,11 +1,14 @@
 /**
  * Nodes that had keys, or a replica, until a short time ago. Requests and replies may still be on their way to them. So
- * other nodes keep their connections, and still name them to clients. A cluster client drops the connection to a node
- * that CLUSTER SLOTS does not name, and fails the requests that are in progress there.
+ * other nodes stay connected to these nodes, and still name them to clients. That matters because a cluster client
+ * drops the connection to a node that CLUSTER SLOTS does not name, and fails the requests that are in progress there.
  */
 import type { ClusterLayout } from "./layout.js";
 
-/** Longer than requests take, and than clients wait before they ask for the slots again. */
+/**
+ * How long a node counts as leaving. This exceeds the time of a request, and the interval at which clients refresh
+ * their slots.
+ */
 const LEAVING_MS = 60_000;
 
 export interface LeavingNodesParts {

@@ -1,6 +1,6 @@
 /**
- * An operation that has begun at a replica of this node. If another group takes the key over before the replica has proposed
- * it, it begins anew at that group, so the caller only waits longer.
+ * An operation that has begun at a replica of this node. If another group takes the key over before the replica has
+ * proposed the operation, the operation begins anew at that group. So the caller only waits longer.
  */
 import type { Key } from "../../base/key.js";
 import type { Operation, ReadOutcome, WriteOutcome } from "../../paxos/operation.js";

@@ -1,7 +1,7 @@
 /**
  * Sends the cluster map to other nodes. The map of 300 nodes has 100 KiB, and several versions a second are written
- * while slots move. So only the nodes that take part in a move get each version at once. All others get the newest one
- * at a bounded rate, and a busy node gets it later.
+ * while slots move. So only the nodes that take part in a move get each version at once. All other nodes get the newest
+ * version at a bounded rate. A node whose connection is full gets it later.
  */
 import { encodeContact } from "../../codec/contact.js";
 import type { Pieces } from "../../base/cursor.js";
@@ -30,7 +30,7 @@ export class MapSender {
     this.#parts = parts;
   }
 
-  /** `urgent`: nodes that get it before all others, and without a pause. */
+  /** `urgent`: nodes that get the map before all others, and without a pause. */
   sendTo(nodeIds: readonly string[], urgent: ReadonlySet<string>): void {
     for (const id of nodeIds) if (!urgent.has(id) || !this.#send(id)) this.#waiting.add(id);
     if (this.#timer === null) this.#sendToWaiting();

@@ -75,7 +75,10 @@ export class MoveChannel {
     query?.done(progress);
   }
 
-  /** The node of a replica in the newest map, because another node can get a replica number. */
+  /**
+   * The node that runs a replica. It is looked up in the newest map, because another node can take over a replica
+   * number.
+   */
   #nodeOf({ group, replica }: Member): string | undefined {
     const { slots } = this.#parts.map;
     return slots === null ? undefined : groupOf(slots, group)?.members[replica];

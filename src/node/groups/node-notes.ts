@@ -1,7 +1,7 @@
 /**
- * Records of the node itself, which do not depend on its groups: the placement of slots with which its store was
- * created, the newest cluster map that names other nodes than the configuration, and the group that owns each
- * namespace. They have a namespace of their own.
+ * Notes are records of the node itself, which do not depend on its groups. They have a namespace of their own. The
+ * notes contain the placement of slots with which the store was created, the owning group of each namespace, and the
+ * newest cluster map. The map is stored only if it names other nodes than the configuration.
  */
 import { type Key, nodeKey } from "../../base/key.js";
 import { emptyLoadedKey } from "../../storage/loaded-key.js";
@@ -67,12 +67,12 @@ export class NodeNotes implements StoreSink {
     done?.(status === "ok" ? value : null);
   }
 
-  /** The batch reports the failure too. */
+  /** Saves need nothing here: `onDurable` reports the failure of their batches. */
   onFailed(): void {
     this.#reads.clear();
   }
 
-  /** The next save of the note writes it again. */
+  /** Deletes the damaged note. Its next save writes it again. */
   onDamaged(key: Key): void {
     this.#store.drop(key);
   }

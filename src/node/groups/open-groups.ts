@@ -3,8 +3,8 @@
  * without a group waits for one.
  *
  * The store contains the placement of slots with which it was created. With another placement, the node would look for
- * keys in the wrong groups, so it refuses to start. The store also contains the newest cluster map that names other
- * nodes than the configuration, so that the node continues in the right groups after a restart.
+ * keys in the wrong groups, so it refuses to start. Once the cluster map names other nodes than the configuration, the
+ * store also contains the newest map. So the node continues in the right groups after a restart.
  */
 import { SLOTS } from "../../base/hash-slot.js";
 import { Random } from "../../base/random.js";
@@ -107,9 +107,9 @@ export function openGroups(options: GroupsOptions, opened: OnGroups): void {
 }
 
 /**
- * For a cluster of one node whose configuration already has `join`, so that the cluster can grow (M13). Such a node
- * would wait for another cluster. But if its disk shows that it is a cluster of its own, this function offers the map
- * of that cluster.
+ * A cluster of one node can grow only if its configuration has `join` (M13). But a node with `join` normally waits for
+ * the map of another cluster. So if the disk shows that this node is a cluster of its own, this function offers the map
+ * of that cluster to the cache.
  */
 function offerOwnCluster({ clusterId, nodeId, self, map }: GroupsOptions, shared: SharedStore, done: () => void): void {
   const relay = new SinkRelay();
@@ -127,14 +127,17 @@ const OTHER_PLACEMENT =
   "this data directory was written with another placement of slots, because the configuration named other nodes or " +
   "zones; restore the previous ones";
 
-/** Compares the placement with the stored one, and stores it on a new disk. One group needs none. */
+/**
+ * Compares the placement with the stored one, and stores it on a new disk. A cluster of one group stores no placement.
+ */
 function keepPlacement(notes: NodeNotes, placement: number, done: (problem: NodeError | null) => void): void {
   if (placement === 0) {
     done(null);
     return;
   }
   notes.read(PLACEMENT_NOTE, (note) => {
-    // A damaged disk may have lost this record. The identities of the groups name their members too.
+    // The note is also missing if a damaged disk has lost it. A wrong configuration is still noticed then, because the
+    // identity of each replica names the members of its group.
     if (note === null) {
       notes.save(PLACEMENT_NOTE, new TextEncoder().encode(String(placement)), (status) => {
         const text = `the record of the slot placement could not be written (${status})`;

@@ -1,8 +1,8 @@
 /**
  * Which nodes of a cluster with several groups are reachable: those that a replica of this node is connected to, and
- * those that such a peer reports as reachable. A peer's report about a node counts only if the peer is closer to that
- * node. So reports never travel in a circle, and a node that dies is forgotten everywhere. This is advice for clients
- * only.
+ * those that such a peer reports as reachable. A peer's report about a node counts only if the peer is fewer hops from
+ * that node than this one is. So reports never travel in a circle, and a node that dies is forgotten everywhere. This
+ * is advice for clients only.
  */
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Hops } from "./hops.js";
@@ -18,10 +18,10 @@ export interface Reaching {
   reaches(peer: ReplicaId): boolean;
   /**
    * True if `reaches` only says whether a connection is open. A peer that hangs keeps its connections for some seconds,
-   * so this counts only for nodes that no replica judges.
+   * so this answer counts only for nodes that no serving replica of this node monitors.
    */
   readonly isCoarse?: boolean;
-  /** False if the replica does not judge its peers yet. */
+  /** False if the replica does not serve, and so does not monitor its peers yet. */
   readonly isServing?: boolean;
 }
 
@@ -113,7 +113,7 @@ export class Reachability {
   }
 }
 
-/** By arithmetic, because bitwise operators stop at 32 bits. */
+/** Tests a bit of the mask. It uses arithmetic, because bitwise operators stop at 32 bits. */
 function has(mask: number, number: number): boolean {
   return Math.floor(mask / 2 ** number) % 2 === 1;
 }

@@ -1,8 +1,8 @@
 /**
  * Carries messages between nodes for the modules above, such as published messages. Nodes without a group in common may
- * have no connection. Then a message travels through nodes that are closer to its target. It is sent at most once, and
- * no node queues it: a peer with too many waiting bytes does not take it. Only the first hop reports that to the
- * sender.
+ * have no connection. Then a message travels through nodes that are closer to its target. A message is sent at most
+ * once, and no node queues it: if too many bytes already wait for the next peer, the message is dropped. The sender
+ * learns of that only if it happens on the first hop.
  */
 import type { RelayChannel, RelayMessage } from "../../codec/control.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
@@ -16,7 +16,7 @@ export interface RelayLink {
   sendRelay(peer: ReplicaId, message: RelayMessage): boolean;
 }
 
-/** `bytes` may be kept. */
+/** The listener may keep `bytes` after the call. */
 export type RelayListener = (from: string, bytes: Uint8Array) => void;
 
 export class Relay {
@@ -25,7 +25,7 @@ export class Relay {
   readonly #selfId: string;
   #self = -1;
   #hops: Hops = [];
-  /** What the distances were computed from. Most changes of the cluster map leave it as it is. */
+  /** The nodes and groups from which `#hops` was computed, as text. Most versions of the map do not change them. */
   #network = "";
   #links: readonly RelayLink[] = [];
 
@@ -70,7 +70,7 @@ export class Relay {
     else this.#listeners.set(channel, listener);
   }
 
-  /** Sends to other nodes. Returns those that no peer could take the message for. */
+  /** Sends to other nodes. Returns the nodes for which no peer could take the message. */
   send(channel: RelayChannel, to: readonly string[], bytes: Uint8Array): string[] {
     const targets = to.map((id) => this.nodeIds.indexOf(id));
     const message = { type: "relay", channel, origin: this.#self, targets, bytes } as const;

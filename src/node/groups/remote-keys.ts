@@ -22,9 +22,12 @@ import type { Relay } from "./relay.js";
 const CHECK_TICKS = 10;
 /** When a member has been unreachable for this long, another one is asked. */
 const LOST_TICKS = 500;
-/** A write cannot be repeated. So its member has longer to answer, because it may only be overloaded. */
+/**
+ * Replaces LOST_TICKS for writes. A sent write cannot be repeated, and the member may only be overloaded, so it gets
+ * more time.
+ */
 const LOST_WRITE_TICKS = 1500;
-/** An outcome takes time to travel, so the caller waits longer than the member. */
+/** The caller waits this much longer than the member's time limit, because the outcome takes time to travel back. */
 const TRAVEL_TICKS = 500;
 
 /** Refusals after which another member may accept the operation. */
@@ -65,7 +68,7 @@ interface Batch {
   isCut: boolean;
   /** Calls that the member has refused, and that may be repeated. */
   readonly refused: Map<Call, Outcome>;
-  /** The last call that may have taken effect. Earlier ones must not be repeated after it. */
+  /** Number of the last call that may have taken effect. Earlier calls must not be repeated, to keep the order. */
   lastNumber: number;
 }
 
@@ -76,7 +79,8 @@ export interface RemoteKeysParts extends KeyHostParts {
   readonly membersOf: (key: Key) => readonly string[];
   readonly reachability: Reachability;
   /**
-   * Calls are numbered from here. It differs after each start, so that outcomes for an earlier process match no call.
+   * Calls are numbered from here. The value differs after each start, so that outcomes for an earlier process match no
+   * call.
    */
   readonly firstCall: number;
 }
@@ -241,14 +245,16 @@ export class RemoteKeys {
     if (batch.refused.size > 0 && batch.refused.size === batch.calls.size) this.#repeat(batch);
   }
 
-  /** Repeats the calls that the member has refused, or ends them. It has answered all other calls of the batch. */
+  /**
+   * Repeats the calls that the member has refused, or ends them. The member has answered all other calls of the batch.
+   */
   #repeat(batch: Batch): void {
     const refused = [...batch.refused];
     const has = (code: RefuseCode): boolean =>
       refused.some(([, { outcome }]) => "code" in outcome && outcome.code === code);
     const isBusy = has("BUSY");
-    // Such a member has another cluster map than this node. One of them soon gets the newer one, so the calls are
-    // repeated.
+    // A member that answers ELSEWHERE has another version of the cluster map than this node. One of the two nodes soon
+    // gets the newer version, so the calls are repeated.
     const isElsewhere = has("ELSEWHERE");
     const areAllAsked = !isBusy && ++batch.refusals % batch.members.length === 0;
     const isOver = areAllAsked && !isElsewhere;

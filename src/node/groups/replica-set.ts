@@ -102,7 +102,7 @@ export class ReplicaSet {
     for (const one of this.#open.values()) {
       if (!wanted.some(({ number }) => number === one.group.number)) this.#closeOne(one);
     }
-    // The namespace of a group that has ended is free for another one when it is empty.
+    // A group can take over the namespace of an ended group only after that namespace was emptied.
     for (const group of wanted) if (!this.#used.has(group.space)) this.#openOne(group);
   }
 
@@ -243,7 +243,7 @@ export class ReplicaSet {
     });
   }
 
-  /** Texts name the group, unless the cluster has only one. */
+  /** The events of one replica. Their texts name the group, unless the cluster has only one. */
   #eventsOf({ number, space }: LayoutGroup): NodeEvents {
     const events = this.#events;
     if (space === NO_NAMESPACE) return events;

@@ -1,7 +1,7 @@
 /**
  * Which groups own the namespaces of this node's store. A namespace can be used by one group after another, and is
  * emptied in between. Before the first record is deleted, a note says that the namespace has no owner. So the next
- * start deletes what a crash has left there, and no group takes incomplete data for complete ones.
+ * start deletes what a crash has left there, and no group mistakes partly deleted data for complete data.
  */
 import type { Key } from "../../base/key.js";
 import { NAMESPACES, NO_NAMESPACE } from "../../storage/namespace.js";
@@ -16,7 +16,7 @@ import type { NodeNotes } from "./node-notes.js";
 /** Number of keys that are deleted at a time, and the pause afterwards, so that clients' writes come first. */
 const KEYS_PER_STEP = 1000;
 const STEP_TICKS = 5;
-/** Pause while the store takes no records. */
+/** Pause before the next try while the store is out of space. */
 const FULL_TICKS = 1000;
 /** The owner of a namespace whose group has ended. */
 const NOBODY = "nobody";

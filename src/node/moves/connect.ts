@@ -30,7 +30,8 @@ export function newSlotGate({ store, slotNotes, context, ranges }: GateParts, tu
     endedThrough: () => turns.endedThrough,
     hasEnded: turns.hasEnded.bind(turns),
   };
-  // Another replica may still name a place in a list of an earlier start. So each start has editions of its own.
+  // Another replica may still ask for a page of a key list from an earlier start. So each start numbers the editions of
+  // its lists differently.
   const index = new SlotIndex(host, context.incarnation + 1);
   return new SlotGate(slotNotes, index, (inputs) => turns.pauses.sendElsewhere(inputs));
 }

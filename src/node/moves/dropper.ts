@@ -1,6 +1,6 @@
 /**
- * Deletes the keys of slots that have left this group, or that it has copied and then did not get. It works slowly,
- * because clients come first. After a restart, a walk over the store finds the rest.
+ * Deletes the keys of slots that have left this group, and of slots that the group has copied for a move that was then
+ * cancelled. The deletion is slow, because clients come first. After a restart, a walk over the store finds the rest.
  */
 import { slotOfName } from "../../base/hash-slot.js";
 import { isUserKey, type Key } from "../../base/key.js";
@@ -45,7 +45,7 @@ export class Dropper {
   drop(slots: SlotInterval): void {
     const { index, context } = this.#host;
     if (index.isComplete(slots)) {
-      for (const key of index.all(slots)) this.#keys.push(key); // one by one: a call cannot have so many arguments
+      for (const key of index.all(slots)) this.#keys.push(key); // no spread: there can be too many arguments
       index.forget(slots);
     } else if (this.#walkTick === 0) this.#walkTick = context.tick + 1;
   }

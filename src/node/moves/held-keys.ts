@@ -41,7 +41,7 @@ export class HeldKeys implements RecordReader {
   stateIn(key: Key, position: number, header: Uint8Array, wanted: Wanted, horizon: () => number): HeldKey | null {
     const held = heldState(position, header, this.#context, horizon);
     if (held === null || held.learner || !held.votes) return { key, index: position, hash: UNUSABLE_HASH };
-    if (held.chosenIndex > position) return null; // what is left of an earlier lifetime of the key
+    if (held.chosenIndex > position) return null; // a leftover record from before the key was collected
     const { index, hash } = wanted === "newest" ? newestOf(held) : { index: held.chosenIndex, hash: held.chosenHash };
     return hash === 0 ? null : { key, index, hash };
   }

@@ -35,7 +35,7 @@ export class ImportWriter {
     return this.#batches > 0;
   }
 
-  /** See CopyHost. */
+  /** See CopyHost in moves/slot-copy.ts. */
   write(entries: readonly KeyEntry[], dropped: readonly Key[], done: () => void): boolean {
     const { store, turns, context, index } = this.#parts;
     // Another node's store may take larger values than this one.
@@ -92,7 +92,7 @@ export class ImportWriter {
       const { index, expiryMs } = entry;
       const held = this.#results[at];
       const top = held === undefined || held.slots === 0 ? 0 : held.slot[held.slots === 2 ? 1 : 0].position;
-      // A later record can be left from a copy that was given up.
+      // A copy that was given up can have left a record at this position or a higher one.
       if (held?.corrupt === true || top >= index) store.drop(key);
       const write = { index, floor: index, entry, ...ballots, ...rights, live: !entry.tombstone, expiryMs };
       encodeHeader(write, this.#header, context.level >= DEADLINE_LEVEL);

@@ -11,10 +11,10 @@ export class KeptDigest {
   readonly #slots: SlotInterval;
   readonly #token: number;
   readonly #digest: SlotDigest;
-  /** Keys before this place are in the digest. */
+  /** The next key to add: its slot, and its index in that slot's list. All earlier keys are in the digest. */
   #slot: number;
   #at = 0;
-  /** Keys whose records give no vote. */
+  /** Number of keys whose records are damaged, or for which this replica has no vote. */
   #unusable = 0;
 
   constructor({ first, last }: SlotInterval, token: number) {
@@ -36,7 +36,7 @@ export class KeptDigest {
     if (now !== null) this.#add(now);
   }
 
-  /** Adds about `limit` keys. `keysOf`: those of a slot, in their order. */
+  /** Adds about `limit` keys. `keysOf` returns the keys of a slot, in their order. */
   step(limit: number, keysOf: (slot: number) => readonly (HeldKey | null)[]): void {
     for (let left = limit; left > 0 && this.#slot <= this.#slots.last; this.#slot++, this.#at = 0) {
       const keys = keysOf(this.#slot);

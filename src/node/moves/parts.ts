@@ -17,7 +17,10 @@ export interface MoveParts {
 export interface MovingReplica {
   receiveMove(from: Member, message: MoveMessage): void;
   moveProgress(query: ProgressQuery): MemberProgress;
-  /** False if this replica is about to make the progress that the coordinator waits for. Then its answer can wait. */
+  /**
+   * False if this replica is about to make the progress that the coordinator waits for. Then the answer to the query
+   * can be delayed.
+   */
   hasMoveNews(query: ProgressQuery, progress: MemberProgress): boolean;
 }
 
@@ -28,10 +31,10 @@ export interface MovingReplica {
  */
 export type Wanted = "newest" | "chosen";
 
-/** Stands for a record that is damaged, or that gives no vote. It differs from every other state. */
+/** The hash that stands for a damaged record, or for a key without this replica's vote. No entry has this hash. */
 export const UNUSABLE_HASH = -1;
 
-/** Reads what the records of this replica say of single keys. */
+/** Reads the state of single keys from this replica's records. */
 export interface RecordReader {
   /** Calls `each` with the records of each key. They are valid during the call. */
   visit(keys: readonly Key[], each: (key: Key, records: LoadedKey, at: number) => void): void;

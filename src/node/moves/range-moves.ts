@@ -30,7 +30,7 @@ import { Source } from "./source.js";
 import { ValueReads } from "./value-reads.js";
 import { WorkPace } from "./work-pace.js";
 
-/** Protocol level of a group whose programs all know how slots and the cluster map move (P34). */
+/** From this protocol level on, all replicas of a group support moves of slots and of the cluster map (P34). */
 const MOVES_LEVEL = 9;
 /** Number of slots that a replica copies at a time if it was down while they moved. */
 const LATE_SLOTS = 512;
@@ -74,7 +74,7 @@ export class RangeMoves implements MovingReplica {
   #frozen: FrozenRange | null = null;
   #freezeNote: FreezeNote | null = null;
   #copies: SlotCopy[] = [];
-  /** Imports whose notes wait until no hash range is frozen, or are being written. */
+  /** Imports whose records are being written, or cannot be written until no hash range is frozen. */
   #imports: { readonly copy: SlotCopy; readonly horizons: readonly SlotHorizon[]; isWritten: boolean }[] = [];
   /** By slot: 1 = the group has a part in it, by the last map. */
   #isOwn = new Uint8Array(0);
@@ -121,7 +121,7 @@ export class RangeMoves implements MovingReplica {
   get #isWhole(): boolean {
     const { parts, repair, isServing } = this.#host;
     const { mayVote, storeWorks, lossOpen, level } = parts.context;
-    // Programs of a lower level do not know that slots move.
+    // Below MOVES_LEVEL, some replica may run a release that cannot move slots.
     return isServing() && mayVote && storeWorks && !lossOpen && level >= MOVES_LEVEL && !repair.stats.restoring;
   }
 
@@ -142,7 +142,7 @@ export class RangeMoves implements MovingReplica {
 
   /**
    * True if no hash range may be frozen for a collection now (M11). A collection would change keys that are frozen here
-   * or being imported, and the horizon on which all new replicas have to agree.
+   * or being imported. It would also change the horizon on which all new replicas have to agree.
    */
   get mustYield(): boolean {
     const { parts } = this.#host;
@@ -191,8 +191,8 @@ export class RangeMoves implements MovingReplica {
   /** Updates the states of all slots. Inputs that have waited are tried again. */
   #update(): void {
     const { turns } = this.#host;
-    // Without a map, this replica does not know which slots it has a part in. So it counts as frozen and reports
-    // nothing.
+    // Without a map, this replica does not know which slots it has a part in. So it counts as frozen, and lists no keys
+    // for anti-entropy.
     this.#gate.isFrozen = this.#map?.ranges.some((range) => this.#isFrozen(range)) ?? true;
     this.#gate.update(this.#map);
     for (const { key, input } of this.#gate.takeWaiting()) turns.enqueue(key, input);
@@ -239,8 +239,8 @@ export class RangeMoves implements MovingReplica {
   }
 
   /**
-   * Replicas that may have the data of the range. The first one is on the same node if possible, or differs for each
-   * replica.
+   * Replicas that may have the data of the range. The first one is on this node if possible. Otherwise each copying
+   * replica begins with a different one.
    */
   #sourcesOf(map: SlotMap, range: SlotRange): Member[] {
     const { group, context, identity } = this.#host.parts;
@@ -286,7 +286,7 @@ export class RangeMoves implements MovingReplica {
 
   /**
    * Writes the records of imports. While a hash range is frozen for a collection, this replica must not get votes for
-   * more keys of it, because those were in no survey (F5).
+   * more keys of that hash range, because no survey has covered these keys (F5).
    */
   #writeImports(): void {
     const { parts, turns } = this.#host;
@@ -370,7 +370,7 @@ export class RangeMoves implements MovingReplica {
       missingKeys: copy?.missingKeys ?? -1,
       copy: copy?.digest ?? "",
       hasImported: this.#gate.isOn && this.#gate.isOpenIn(slots),
-      // These two take time, so they are computed only for the queries that need them.
+      // The next two fields take time, so they are computed only for the queries that need them.
       keys: token === 0 && (range === null || range.group === group) ? this.#countKeys(slots) : 0,
       freeBytes: version > 0 ? 0 : this.#freeBytes,
       mapVersion: map?.version ?? 0,
@@ -419,8 +419,8 @@ export class RangeMoves implements MovingReplica {
   }
 
   /**
-   * Writes the record of a freeze in advance, when a range of this group closes. There is only one such record, so it
-   * must not replace that of another range.
+   * Writes the record of a freeze in advance, when a range of this group closes. A replica has only one such record. So
+   * nothing is written while several ranges close: one record would replace the other.
    */
   #expectFreeze({ ranges }: SlotMap): void {
     const closing = ranges.filter(({ group, stage }) => group === this.#host.parts.group && stage === "close");

@@ -49,7 +49,7 @@ export class SlotGate {
     return this.#openSlots;
   }
 
-  /** It must be quick, because each replica calls it for each version of the map. */
+  /** This method must be quick, because each replica calls it for each version of the map. */
   #hashOpenSlots(): number {
     const open = new Uint8Array(SLOTS);
     for (let slot = 0; slot < SLOTS; slot++) if (this.#isOpenAt(slot)) open[slot] = 1;

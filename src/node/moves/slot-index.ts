@@ -19,8 +19,8 @@ const KEYS_AHEAD = 200_000;
 /** The lists are dropped when nobody has used them for this long. */
 const UNUSED_TICKS = 60_000;
 /**
- * They are also dropped when so many keys were added since the last walk: deleted keys stay in the lists, which would
- * only grow.
+ * The lists are also dropped when this many keys were added since the last walk. Deleted keys stay in the lists, so
+ * these would otherwise grow without limit.
  */
 const MOST_NOTED = 1_000_000;
 /** Limit for the changes that are remembered. A replica that asks for older ones has to compare everything again. */
@@ -30,7 +30,10 @@ const MOST_CHANGES = 200_000;
  * steps are.
  */
 const LEAST_READ = 1 / 4;
-/** At the end of a walk, so many changed keys may be left. They are read when somebody asks for the slots. */
+/**
+ * A walk is complete only when at most this many changed keys are unread. They are read when somebody asks for the
+ * slots.
+ */
 const MOST_UNREAD = 4096;
 /** Keys that are loaded from the store at a time. */
 const KEYS_PER_LOAD = 32;
@@ -46,7 +49,7 @@ interface SlotKeys {
   readonly held: (HeldKey | null)[];
 }
 
-/** How many keys of a slot are known. */
+/** NOTHING, SOME and ALL say which keys of a slot the index knows. */
 const NOTHING = 0;
 /** The present walk collects the keys of the slot. */
 const SOME = 1;
@@ -67,12 +70,14 @@ export interface SlotIndexHost {
   readonly hasEnded: (token: number) => boolean;
 }
 
-/** Number of editions within one start, before they repeat. A PagePlace is used within seconds, or never. */
+/**
+ * Edition numbers (see `#edition`) repeat after this many. That is safe: a PagePlace is used within seconds, or never.
+ */
 const EDITIONS = 1024;
 
 export class SlotIndex {
   readonly #host: SlotIndexHost;
-  /** Changes whenever places in earlier pages no longer fit the lists. */
+  /** The version of the lists. It changes whenever a PagePlace from an earlier page no longer fits the lists. */
   #edition: number;
   readonly #firstEdition: number;
   #editions = 0;
@@ -217,7 +222,7 @@ export class SlotIndex {
   #prepare(): void {
     const { store, submit } = this.#host;
     const wanted = this.#wanted.splice(0);
-    // Lists of earlier slots may be of no use any more.
+    // The lists have grown large, and those from earlier walks may not be needed any more.
     if (this.#listed > MOST_NOTED) this.clear();
     let isDue = false;
     const collect = (slot: number): void => {
@@ -270,7 +275,7 @@ export class SlotIndex {
     return this.page(slots, from, 1)?.keys.length !== 0;
   }
 
-  /** The place from which on pages contain what changes from now on. */
+  /** The present end of the list of changes. Pages from this place on contain only later changes. */
   get placeOfChanges(): PagePlace {
     return { edition: this.#edition, slot: CHANGES, at: this.#droppedChanges + this.#changes.length };
   }
@@ -300,12 +305,12 @@ export class SlotIndex {
     });
   }
 
-  /** Begins to compute the digest of these slots that this attempt to close them will need. */
+  /** Begins to compute the digest of these slots, for the attempt `token` to close them. */
   prepareDigest(slots: SlotInterval, token: number): void {
     if (this.#digest?.isOf(slots, token) !== true) this.#digest = new KeptDigest(slots, token);
   }
 
-  /** Null if the digest is not known yet, or if some of the records give no vote. */
+  /** Null if the digest is not known yet, or if a key is damaged or lacks this replica's vote. */
   digestOf(slots: SlotInterval, token: number): string | null {
     if (!this.has(slots) || !this.settle(slots)) return null;
     this.prepareDigest(slots, token);

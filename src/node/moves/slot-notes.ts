@@ -72,8 +72,9 @@ export class SlotNotes implements OwnSlots {
   }
 
   /**
-   * Returns false if a note is unreadable. The replica may have frozen or imported any slots then (P29). `isAdded`:
-   * only a group that was added while the cluster ran imports slots.
+   * Loads the notes. Returns false if one is unreadable: then it is unknown which slots the replica has frozen or
+   * imported (P29). Notes of imports are looked up only with `isAdded`, because only a group that was added while the
+   * cluster ran imports slots.
    */
   load(lossAll: number, isAdded: boolean): boolean {
     const results: LoadedKey[] = [];
@@ -128,7 +129,8 @@ export class SlotNotes implements OwnSlots {
   }
 
   /**
-   * Keys of the slot that are not held are tombstones at this position, or at that of their hash range if it is higher.
+   * An absent key of the slot counts as a tombstone at this position, or at the horizon of its hash range if that is
+   * higher.
    */
   horizonOf(slot: number): number {
     return Math.max(0, this.#horizons?.[slot] ?? 0);
@@ -149,8 +151,8 @@ export class SlotNotes implements OwnSlots {
   }
 
   /**
-   * The entry of an absent key in this slot (F1): `entry`, which is that of its hash range, or a higher one of the
-   * slot.
+   * The entry of an absent key in this slot (F1). `entry` is the one that follows from the key's hash range. It applies
+   * unless the slot has a higher horizon.
    */
   absentIn(slot: number, entry: Entry): Entry {
     const horizon = this.horizonOf(slot);

@@ -23,7 +23,10 @@ import type { SlotNotes } from "./slot-notes.js";
 import type { ValueReads } from "./value-reads.js";
 
 const KEYS_PER_PAGE = 500;
-/** Limit for pages of chosen entries. To look one up, the store copies the cached value of the key. */
+/**
+ * Limit for the keys in a page of chosen entries. To look up a chosen entry, the store copies the cached value of the
+ * key.
+ */
 const CHOSEN_PER_PAGE = 500;
 /** An answer with entries is not much larger than this, except for one large entry. */
 const ENTRY_BYTES = 1 << 20;
@@ -80,7 +83,7 @@ export class Source {
     else if (this.#host.isFrozen(range)) this.#list(from, query, "newest", true);
     else if (gate.index.hasChanges(query, query.from)) this.#list(from, query, "newest", false);
     else {
-      // Nothing has changed since the last answer. The next one waits until the range is frozen, so that it is final.
+      // Nothing has changed since the last answer. The next answer waits until the range is frozen, and is then final.
       this.#waiting = this.#waiting.filter((one) => one.from.replica !== from.replica || one.from.group !== from.group);
       this.#waiting.push({ from, query });
     }

@@ -2,7 +2,7 @@
 import type { Key } from "../../base/key.js";
 import type { Store, StoreStatus } from "../../storage/store.js";
 
-/** The turn loop numbers its reads from 1. */
+/** Far above the tags of the turn loop, which numbers its reads from 1. */
 const FIRST_TAG = 2 ** 48;
 
 export class ValueReads {
@@ -21,7 +21,7 @@ export class ValueReads {
     this.#store.read(this.#lastTag, key, position);
   }
 
-  /** Returns false if the read is none of these. */
+  /** Returns false if the read belongs to the turn loop, and not to this class. */
   onRead(tag: number, status: StoreStatus, value: Uint8Array | null): boolean {
     const done = this.#reads.get(tag);
     this.#reads.delete(tag);

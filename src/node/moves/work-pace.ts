@@ -10,7 +10,7 @@ const LEAST_KEYS = 128;
 const MOST_KEYS = 1024;
 const STEP_US = 1000;
 const LATE_STEP_US = 300;
-/** While the old group serves, the pause after each part of a copy is so many times as long as the part took. */
+/** While the old group serves, the pause after each part of a copy is this multiple of the time that the part took. */
 const REST_FACTOR = 4;
 
 export class WorkPace {
@@ -23,7 +23,7 @@ export class WorkPace {
 
   constructor(options: PaceOptions, clock: Clock) {
     this.#copies = new Pace(options, clock.tick());
-    this.#copies.begin(); // slowly, because the code is not compiled yet
+    this.#copies.begin(); // start slowly, because V8 has not optimised the code yet
     this.#clock = clock;
   }
 
