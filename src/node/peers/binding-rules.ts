@@ -16,7 +16,7 @@ export interface Binding {
   first: boolean;
   /** The fence: statements of the peer from before this loss are void (P31). */
   loss: number;
-  /** Highest watermark of that incarnation, and of all earlier ones. */
+  /** The peer's highest watermark in that incarnation, and (`watermarkBefore`) in all earlier ones. */
   watermark: number;
   watermarkBefore: number;
 }
@@ -35,7 +35,7 @@ export function judgeHello(old: Binding | undefined, hello: Hello): BindVerdict 
     const binding = { storageId, incarnation, nonce, first: true, loss, watermark: 0, watermarkBefore: 0 };
     return { kind: "new", binding };
   }
-  // After a new loss of all state, nothing that was stored before counts against the peer.
+  // A peer that reports a new loss of all state may have another disk, and its stored watermarks are dropped.
   const isNewLoss = lossAll > old.loss;
   if (old.storageId !== storageId && !(isNewLoss && incarnation > old.incarnation)) {
     const ids = `${nodeId} has storage id ${storageId}, expected ${old.storageId}`;
@@ -71,7 +71,10 @@ export function refusalTo(remembered: Binding | undefined, reason: string): Bind
   };
 }
 
-/** Compares a peer's memory of this node with its disk. Returns why the disk lost state, or null (P29, D18). */
+/**
+ * Compares what a peer remembers of this node with this node's disk. Returns why the disk lost state, or null (P29,
+ * D18).
+ */
 export function judgeBinding(message: BindingMessage, peerId: string, recoveredWatermark: number): string | null {
   if (!message.bound) return `${peerId} refuses this node: ${message.reason}`;
   if (message.remembersWatermark > recoveredWatermark) {
@@ -84,8 +87,9 @@ export function judgeBinding(message: BindingMessage, peerId: string, recoveredW
 }
 
 /**
- * `refusing`: connected peers that this node refuses and that refuse it. One of the two has a wrong disk. If more than half
- * of the peers are such, it is this node's: returns why it has to stop, or null.
+ * Returns why this node has to stop, or null. `refusing`: connected peers that refuse this node and that this node
+ * refuses. In each such pair, one side has a wrong disk. If that concerns more than half of the peers, the wrong disk
+ * is this node's.
  */
 export function judgeRefusals(
   peers: readonly { readonly replica: ReplicaId; readonly nodeId: string }[],

@@ -1,7 +1,7 @@
 /**
  * Follows the cluster map when another machine takes over a replica number of the group (P33). From then on, this node
  * ignores the old machine, and treats the new one like the old one on an empty disk. So a replacement is a loss of all
- * state of one replica: it votes when all others have bound that loss and were polled (P31).
+ * state of one replica: the new machine votes once all others have bound that loss and it has polled them (P31).
  */
 import type { NodeParts } from "../node-parts.js";
 import { type KnownMembers, replacePeers } from "./identity.js";
@@ -45,7 +45,7 @@ function changeMembers(parts: NodeParts, sessions: PeerSessions, members: KnownM
   const before = identity.nodeIds;
   const after = members.nodes.map(({ nodeId }) => nodeId);
   if (after.length !== before.length || after[context.self] !== identity.nodeId) {
-    // So the next start of this node reports that it was replaced.
+    // The identity stores the new members, so that the next start of this node reports that it was replaced.
     identity.nodeIds = after;
     identity.members = members;
     identity.unconfirmed.clear();
@@ -55,7 +55,7 @@ function changeMembers(parts: NodeParts, sessions: PeerSessions, members: KnownM
   const others = members.nodes.filter((member) => member.replica !== context.self && !changed.includes(member));
   for (const member of others) transport.replacePeer(member); // its address may have changed
   for (const member of changed) {
-    sessions.sendMap(member.replica); // the old machine learns at last that it was replaced
+    sessions.sendMap(member.replica); // the last message tells the old machine that it was replaced
     transport.replacePeer(member);
   }
   replacePeers(identity, after);

@@ -28,7 +28,7 @@ export class IdentityRecord {
   #position: number;
   /** Position of the second record. */
   #copied = 0;
-  /** A batch failed. So no later save, and no pending one, is known to be on the disk. */
+  /** A batch has failed. From then on, no pending or later save counts as durable. */
   #hasFailed = false;
   /** One of the records is damaged. The next save deletes both before it writes. */
   #isDamaged: boolean;

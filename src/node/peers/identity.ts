@@ -26,9 +26,9 @@ export interface Identity {
   loss: number;
   /** Number of the last loss of all state, 0 = none. Records with a lower number do not vote. */
   lossAll: number;
-  /** Not every key was restored after that loss. There may be keys that are unknown here. */
+  /** The loss is "open": not every key was restored yet, so there may be keys that this replica does not know. */
   lossOpen: boolean;
-  /** Places on the disk with lost records of unknown keys. They belong to a loss that has a number. */
+  /** Places on the disk with lost records of unknown keys. These places have already been counted as a loss. */
   lostPlaces: readonly LostPlace[];
   /** True if an operator has ordered that this node does not vote. */
   learnerOrder: boolean;
@@ -40,8 +40,9 @@ export interface Identity {
   /** Reason of the last loss of all state, for operators. */
   lossReason: string;
   /**
-   * For each peer, the lowest watermark that the disk was found with since the peer last compared it (D18). Each start
-   * writes, so the disk holds more at the next one.
+   * For each peer, the lowest watermark that a start has found on this disk since that peer last confirmed the disk
+   * (D18). The lowest one counts, because each start writes records and so raises the watermark that the next start
+   * finds.
    */
   readonly unconfirmed: Map<string, number>;
   readonly bindings: Map<string, Binding>;
@@ -64,16 +65,17 @@ export interface IdentityFacts {
   readonly storageId: string;
   /** The members that the cluster map names. The identity on the disk may still name others (P33). */
   readonly members?: KnownMembers | null;
-  /** Of a new disk, 1 by default. */
+  /** The incarnation with which a new disk begins, 1 by default. */
   readonly firstIncarnation?: number;
 }
 
-/** Format 1 has no losses, and format 2 no lost places. Damage that is found then counts as a new loss. */
+/** Format 1 stores no losses, and format 2 no lost places. With these formats, any damage counts as a new loss. */
 const FORMATS = [1, 2, 3];
 const FORMAT = 3;
 /**
- * From the second level on the disk can hold records that programs of the first one misread. Those programs refuse a
- * disk of another cluster and print its cluster id, so the stored id carries what an operator has to know.
+ * Suffix of the stored cluster id above the oldest protocol level. Such a disk can hold records that releases of the
+ * oldest level misread. The suffix makes those releases refuse the disk as one of another cluster. They print the
+ * stored id, and with it this advice for the operator.
  */
 const NEWER = " (upgraded: start a newer plogdb)";
 /** Further places are not stored and count as a new loss at each start. */
@@ -106,8 +108,8 @@ export function encodeIdentity(identity: Identity): Uint8Array {
 }
 
 /**
- * Groups the peers by watermark, because most have the same one. A record of up to 1024 bytes fits even on a full disk,
- * and the record of five nodes is hardly shorter.
+ * Groups the peers by watermark, because most have the same one. The identity must stay small: only a record of up to
+ * 1024 bytes fits on a full disk, and the identity of a group of five is close to that.
  */
 function byWatermark({ nodeIds, unconfirmed }: Identity): Record<string, number[]> {
   const places: Record<string, number[]> = {};
@@ -171,20 +173,20 @@ export function firstIdentity(facts: IdentityFacts, lossReason = ""): Identity {
 }
 
 /**
- * Stands for the disk of a replaced node that was never bound. A new node is bound after it only with a loss of all
- * state.
+ * The binding that stands in for a replaced node that this node never bound. With it, the new machine is accepted only
+ * if it reports a loss of all state.
  */
 const UNKNOWN_DISK: Binding = {
   ...{ storageId: "", incarnation: 0, nonce: 0, first: false, loss: 0, watermark: 0, watermarkBefore: 0 },
 };
 
 /**
- * Another machine takes over the replica numbers whose node changes (P33). What this node remembers of a replica stays,
- * so the new machine is treated like the old one on an empty disk: it has lost all state. The caller saves the
- * identity.
+ * Sets the members to `nodeIds`. Where the node id differs, another machine takes over the replica number (P33). What
+ * this node remembers of a replica stays, so the new machine is treated like the old one on an empty disk: it has lost
+ * all state. The caller saves the identity.
  *
- * A node that has lost its own state remembers nothing that counts. Since then it may even have met machines that had
- * been replaced before.
+ * If this node has lost its own state, it passes no binding on to the new machine. Its bindings prove nothing: since
+ * its loss, it may even have bound machines that were already replaced.
  */
 export function replacePeers(identity: Identity, nodeIds: readonly string[]): void {
   const { nodeIds: before, bindings, unconfirmed } = identity;
@@ -234,8 +236,7 @@ export function nextIdentity(facts: IdentityFacts, record: Uint8Array): Identity
 }
 
 /**
- * The members that the cluster map has named, as far as the identity on the disk knows. Null: none, or it is
- * unreadable.
+ * The members from the cluster map that the identity record has stored. Null if the record has none, or is unreadable.
  */
 export function storedMembers(record: Uint8Array | null): KnownMembers | null {
   if (record === null) return null;
@@ -315,9 +316,10 @@ export function takeWatermark(
 /**
  * Stores the places with lost records of unknown keys. Returns true if they show a new loss (P30).
  *
- * The number of places does not show it, because damage between two places joins them. An outdated record that
- * reappears after a newer one was lost has no place. Its key is written again when it is restored, so it is not found
- * again.
+ * Comparing the number of places would not show a new loss, because damage between two places joins them into one.
+ *
+ * One kind of loss has no place: an outdated record that reappears because a newer one was lost. Restoring its key
+ * writes a new record, so the next start does not find this loss again.
  */
 export function recordLostPlaces(identity: Identity, facts: Pick<StoreFacts, "unknownLosses" | "lostPlaces">): boolean {
   const known = identity.lostPlaces;

@@ -1,7 +1,7 @@
 /**
- * Numbers the losses of this node's disk (P29 to P31). A number is durable before the peers learn it, and they learn it
- * before this node asks for anything under it. A loss of all state is closed when every key was restored. Anti-entropy
- * restores the keys.
+ * Numbers the losses of this node's disk (P29 to P31). A loss number is durable before the peers learn it. The peers
+ * learn it before this node sends any query with that number. A loss of all state is "open" until every key was
+ * restored, and is then closed. Anti-entropy restores the keys.
  */
 import { MAX_LOSS } from "../../codec/record.js";
 import type { Context } from "../../paxos/context.js";
@@ -21,7 +21,7 @@ export interface LossesHost {
   save(done: () => void): void;
   /** Sends the changed identity to the peers. */
   announce(): void;
-  /** Every peer has bound this loss number of the node, or a higher one. */
+  /** Returns the highest loss number of this node that all peers have bound. */
   fencedLoss(): number;
 }
 

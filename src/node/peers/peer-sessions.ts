@@ -86,7 +86,7 @@ export class PeerSessions {
   readonly #connections: number[];
   /** Peers that have durably bound this storage id as the first one of the replica (P29). */
   readonly #confirmedBootstrap = new Set<ReplicaId>();
-  /** Bindings that are not durable yet, by number of their connection. A save for an earlier one does not count. */
+  /** Peers whose binding is not durable yet, with their connection's number. Saves for earlier connections are void. */
   readonly #unsaved = new Map<string, number>();
   /** Peers that have confirmed this disk, while the confirmation is being saved. */
   readonly #confirming = new Set<string>();
@@ -118,8 +118,8 @@ export class PeerSessions {
   }
 
   /**
-   * Another machine has this replica number from now on, and nothing is remembered of the peer in memory (P33). The caller
-   * has changed the identity, and ends the connection with the old machine.
+   * Gives this replica number to another machine, and drops the in-memory state of the old peer (P33). The caller has
+   * changed the identity, and ends the connection with the old machine.
    */
   replacePeer(replica: ReplicaId, nodeId: string): void {
     const old = this.peer(replica);
@@ -147,13 +147,13 @@ export class PeerSessions {
     return this.peers.filter((peer) => !answered.has(peer.replica)).map((peer) => peer.nodeId);
   }
 
-  /** The loss number that every peer has bound, or a higher one; -1 = unknown (P31). */
+  /** The highest loss number of this node that all peers have bound; -1 = unknown (P31). */
   get fencedLoss(): number {
     if (!knowsMembers(this.peers, this.#mapVersion)) return -1;
     return this.peers.reduce((least, peer) => Math.min(least, peer.fencedLoss), Number.MAX_SAFE_INTEGER);
   }
 
-  /** After a start the map may not be here yet, but its members are. */
+  /** After a start, the cache may have no map yet. The identity then has the version that named its members. */
   get #mapVersion(): number {
     const { map, identity } = this.#host;
     return Math.max(map?.version ?? 0, identity.members?.version ?? 0);
@@ -169,7 +169,7 @@ export class PeerSessions {
     const { identity } = this.#host;
     const peer = this.peer(replica);
     noteConnected(peer, Math.min(hello.protocolVersion, PROTOCOL_VERSION));
-    // The first deadline can come soon, so the clocks are compared at once.
+    // A client may set an expiry soon, which needs the cluster's time. So the clocks are compared at once.
     if (peer.version < CLOCKS_VERSION) this.#host.time.onSilentPeer(peer.nodeId);
     else this.#sendControl(replica, { type: "heartbeat", sentTick: this.#host.clock.microseconds() });
     const connection = (this.#connections[replica] ?? 0) + 1;
@@ -278,7 +278,7 @@ export class PeerSessions {
         if (this.#host.map?.offer(message.bytes) === false) this.#host.onBadMap(peer.nodeId);
         return;
       case "relay":
-        // The peer sends as soon as this node has bound it, which can be before its own answer is saved here.
+        // `boundThere` is not required: the peer may already send while this node still saves the peer's confirmation.
         if (peer.boundHere) this.#host.relay?.receive(message);
         return;
       case "binding": {
@@ -319,7 +319,7 @@ export class PeerSessions {
       this.#reportRemembered();
       return;
     }
-    // This must be durable before the peer receives a higher watermark, which it would compare with the recovered one.
+    // The confirmation must be durable before the peer gets a higher watermark, or a restart would see a false loss.
     if (!identity.unconfirmed.delete(peer.nodeId) && !this.#confirming.has(peer.nodeId)) {
       this.#boundThere(peer, message);
       return;
@@ -414,7 +414,7 @@ export class PeerSessions {
     this.#outboxOf(replica).collection(message, this.#host.watermark());
   }
 
-  /** Returns false if the peer is not ready, does not know such messages, or has much to read. */
+  /** Returns false if the peer is not ready, does not support such messages, or too many bytes wait for it. */
   sendRelay(replica: ReplicaId, message: RelayMessage): boolean {
     const peer = this.peer(replica);
     if (!isReady(peer) || peer.version < RELAY_VERSION) return false;
@@ -450,7 +450,7 @@ export class PeerSessions {
       const busy = pause === HEARTBEAT.busy;
       this.#nextBeatTick = now + pause;
       for (const peer of this.peers) {
-        if (!peer.connected) continue; // a peer that is not ready reports its map
+        if (!peer.connected) continue; // even a peer that is not ready gets one: the reply names its map
         // A peer that answers other messages needs no heartbeat, except for a periodic measurement.
         if (busy && !isSilent(peer, now) && now < peer.lastBeatTick + HEARTBEAT.idle) continue;
         peer.lastBeatTick = now;
@@ -479,7 +479,7 @@ export class PeerSessions {
 
   /**
    * Storing a watermark writes a record, which raises this node's watermark, which the peers would store in turn. To
-   * end this, an idle node ignores differences that such records alone explain.
+   * end this, an idle node ignores a small rise of a peer's watermark that such records alone explain.
    */
   #noteWatermarks(): void {
     const slack = this.#lastWorkTick > this.#lastNoteTick ? 0 : UNNOTED_RECORDS;
@@ -491,7 +491,7 @@ export class PeerSessions {
   }
 
   #sendControl(replica: ReplicaId, message: ControlMessage): void {
-    const watermark = this.peer(replica).boundThere ? this.#host.watermark() : 0; // 0 until it has compared ours (P29)
+    const watermark = this.peer(replica).boundThere ? this.#host.watermark() : 0; // 0 until it confirms our disk (P29)
     this.#outboxOf(replica).control(message, watermark);
   }
 }

@@ -1,7 +1,7 @@
 /**
  * The state of each peer in memory, and what follows from it for all keys: suspicion (P10), the retry timeout, the
- * order of peers, and the next leader (P17). A wrong suspicion costs a round trip, never safety. A dead leader does not
- * cost one timeout per key.
+ * order of peers, and the next leader (P17). A wrong suspicion costs a round trip, never safety. Suspicion applies to
+ * all keys at once, so a dead leader does not cost one timeout per key.
  */
 import { OLDEST_PROTOCOL_VERSION } from "../../net/transport.js";
 import type { Context } from "../../paxos/context.js";
@@ -11,17 +11,23 @@ import { hasVote } from "../../paxos/quorum.js";
 /** No peer is suspected for a shorter silence (P10). */
 export const MIN_SILENCE_TICKS = 20;
 const SILENCE_FACTOR = 3;
-/** After this silence a peer gets a heartbeat. It has time to answer before it is suspected. */
+/** After this silence a peer gets a heartbeat. So the peer has time to answer before it is suspected. */
 const SILENT_TICKS = 4;
 /** The retry timeout is this multiple of round trip plus flush, within these bounds. */
 const RETRY_TIMEOUT_FACTOR = 4;
 const MIN_RETRY_TIMEOUT_TICKS = 10;
 const MAX_RETRY_TIMEOUT_TICKS = 250;
-/** With a slower flush, the quickest of all peers is often much quicker than the next one. So all get Accept (P8). */
+/**
+ * If a flush takes longer than this, Accept goes to all peers at once (P8). With such disks, the first peer to finish
+ * is often much quicker than the second.
+ */
 const MAX_FLUSH_TO_LEAVE_OUT_US = 5000;
 /** Weight of a new measurement in the mean round trip, which orders the peers. */
 const ROUND_TRIP_GAIN = 1 / 8;
-/** The slowest round trip sets retry timeout and tolerated silence. Each faster one lowers it by this factor. */
+/**
+ * The slowest recent round trip sets the retry timeout and the tolerated silence. It decays by this factor with each
+ * faster measurement.
+ */
 const WORST_ROUND_TRIP_DECAY = 0.97;
 /**
  * A disk is slow if its flush takes this many times as long as the quickest, plus a constant. It is no longer slow
@@ -36,13 +42,16 @@ const MAX_ROUND_TRIP_US = 250_000;
 
 /** Peers from this protocol version on report their clocks. */
 export const CLOCKS_VERSION = 8;
-/** A peer that was restarted leads nothing for this long: its code is not compiled yet, and it has entries to fetch. */
+/**
+ * A peer that was restarted leads nothing for this long: V8 has not optimised its code yet, and it has entries to
+ * fetch.
+ */
 const RETURNING_TICKS = 3000;
 
 const IDLE_AFTER_TICKS = 1000;
 const REST_AFTER_TICKS = 2000;
 
-/** Heartbeat intervals in ticks: with work, without, and after a longer time without. */
+/** Heartbeat intervals in ticks: while there is work, while idle, and after a longer idle time. */
 export const HEARTBEAT = {
   busy: 8,
   idle: 100,
@@ -58,10 +67,12 @@ export interface Peer {
   readonly replica: ReplicaId;
   readonly nodeId: string;
   connected: boolean;
-  /** Each side has durably bound the other. Messages about keys need both (P29). */
+  /**
+   * This node has durably bound the peer (here), and the peer this node (there). Messages about keys need both (P29).
+   */
   boundHere: boolean;
   boundThere: boolean;
-  /** The peer has durably bound this loss number of the node, or a higher one; -1 = unknown (P31). */
+  /** The highest loss number of this node that the peer is known to have bound durably; -1 = unknown (P31). */
   fencedLoss: number;
   refused: string;
   incarnation: number;
@@ -69,7 +80,7 @@ export interface Peer {
   version: number;
   roundTripUs: number;
   worstRoundTripUs: number;
-  /** Tick of the first frame sent since the peer's last one, 0 = none. */
+  /** Tick of the first frame that this node has sent since it last received one from the peer, 0 = none. */
   awaitedSinceTick: number;
   /** Tick of the last heartbeat to the peer. */
   lastBeatTick: number;
@@ -113,14 +124,15 @@ export function isReady(peer: Peer): boolean {
 }
 
 /**
- * All peers have reported their maps since they were connected, and none is newer than this version. Otherwise the group may
- * have other members than this node knows. After a loss of state, all of them have to answer (P31, P33).
+ * True if every peer has reported the version of its map on the present connection, and none is above `version`.
+ * Otherwise the group may have members that this node does not know. That matters after lost state, when all members
+ * have to answer (P31, P33).
  */
 export function knowsMembers(peers: readonly Peer[], version: number): boolean {
   return peers.every(({ mapVersion }) => mapVersion <= version);
 }
 
-/** The peer has not answered yet. Its silence is judged at short intervals, also while this node is at rest. */
+/** The peer has not answered yet. So this node checks at short intervals whether to suspect it, even while idle. */
 export function isAwaited(peer: Peer): boolean {
   return isReady(peer) && peer.awaitedSinceTick !== 0;
 }
@@ -131,8 +143,8 @@ export function isSilent({ awaitedSinceTick }: Peer, tick: number): boolean {
 }
 
 /**
- * The peer got messages that it may not answer, and no heartbeat since. That must follow soon, or the silence would look
- * like a failure.
+ * The peer got messages that may need no answer, and no heartbeat since. A heartbeat must follow soon, or the silence
+ * would look like a failure.
  */
 export function needsHeartbeat(peer: Peer): boolean {
   return isAwaited(peer) && peer.lastBeatTick < peer.awaitedSinceTick;
@@ -145,8 +157,8 @@ export function noteConnected(peer: Peer, version: number): void {
   peer.boundHere = false;
   peer.boundThere = false;
   peer.awaitedSinceTick = 0;
-  // The peer names its map when it answers the first heartbeat. An older program gets that later, so nothing waits for
-  // it.
+  // The peer reports the version of its map when it answers the first heartbeat. A peer with an older release gets that
+  // heartbeat only later, so this node does not wait for its version.
   peer.mapVersion = version < CLOCKS_VERSION ? 0 : Number.POSITIVE_INFINITY;
 }
 
@@ -186,7 +198,7 @@ export type PeerJudgement = Pick<
   | "slowSinceTick"
 >;
 
-/** The same facts about this node. */
+/** This node's counterparts of `flushUs` and `isDrained` in Peer. */
 export interface OwnState {
   /** Time for a write with its flush, 0 = unknown. */
   readonly flushUs: number;
@@ -222,7 +234,7 @@ function timeoutFor(usualUs: number): number {
   return Math.min(MAX_RETRY_TIMEOUT_TICKS, Math.max(MIN_RETRY_TIMEOUT_TICKS, ticks));
 }
 
-/** Puts the quickest peers first, and updates when Accept goes only to them (P8). */
+/** Puts the quickest peers first, and updates whether Accept goes only to them, and when a vote is late (P8). */
 function orderPeers(context: PeerJudgement, peers: readonly Peer[], flushUs: number): void {
   const { peerOrder, lateTicks, lateVoters } = context;
   for (const peer of peers) {

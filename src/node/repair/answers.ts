@@ -1,7 +1,7 @@
 /**
  * Answers the questions of other replicas about the keys that this one holds (P28, P31), from memory and one bounded
- * page at a time. A list contains at least what is durable, because a replica that lost votes must learn the
- * highest position that they can have reached. It may also contain newer state.
+ * page at a time. A list contains at least what is durable, because a replica that lost its votes must learn the
+ * highest position at which it can have voted. A list may also contain newer state.
  */
 import { clusterMapKey, type Key, isReplicated } from "../../base/key.js";
 import { type HeldState, heldState, type LoadContext } from "../../codec/key-records.js";
@@ -29,8 +29,9 @@ export function digestBytes(store: Store, first: number, count: number): Uint8Ar
 }
 
 /**
- * `picked` marks buckets from `first` on. Clears all but the mark of the cluster map. A group without slots has no
- * other key that matters. If it began as the only group, its digests cover the keys of all groups of the node, and always differ.
+ * Clears all marks in `picked`, which covers the buckets from `first` on, except for the bucket of the cluster map.
+ * This is for a group without slots, in which no other key matters. If such a group began as the cluster's only group,
+ * its digests cover the keys of all groups of the node, and so always differ from those of its peers.
  */
 export function keepClusterMap(store: Store, group: number, first: number, picked: Uint8Array): void {
   const results: LoadedKey[] = [];
@@ -58,7 +59,7 @@ export function answerList(
     store.iterate(cursor, KEYS_PER_STEP, (key, top, header) => {
       if (!isReplicated(key) || !slots.isOpen(key)) return;
       const held = heldState(top, header, context, () => ranges.horizonOf(key));
-      if (held !== null && held.chosenIndex > top) return; // what is left of an earlier lifetime of the key
+      if (held !== null && held.chosenIndex > top) return; // a leftover from before the key was collected
       bytes += key.length + STATE_BYTES;
       keys.push(stateOf(key, top, held));
     });
@@ -68,7 +69,7 @@ export function answerList(
   return { type: "list", loss, query: query.query, keys: withDamage(store, keys), open, busy, next };
 }
 
-/** A key with an unreadable header has a learner's state. Votes of this replica may have reached its position. */
+/** A key with an unreadable header has a learner's state. This replica may have voted at positions up to `top`. */
 function stateOf(key: Key, top: number, held: HeldState | null): KeyState {
   if (held === null) return { key, top, chosenIndex: top - 1, chosenHash: 0, acceptedHash: 0, votes: false };
   const { chosenIndex, chosenHash, acceptedHash, votes } = held;

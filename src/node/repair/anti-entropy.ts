@@ -26,7 +26,7 @@ const CHUNK_BUCKETS = 4096;
 const RANGE_KEYS = 1000;
 const MAX_JOBS = 4;
 const ANSWER_TICKS = 2000;
-/** Pause after an incomplete pass. It doubles with each further one. */
+/** Pause after a pass that was given up or left keys unrestored. It doubles after each pass of the second kind. */
 const RETRY_TICKS = 500;
 /** Time for a returned peer to catch up, before the others compare themselves with it. */
 const RETURNED_TICKS = 5000;
@@ -68,14 +68,14 @@ interface Pass {
   readonly digests: Map<ReplicaId, DigestsReply>;
   readonly asked: Set<ReplicaId>;
   askedTick: number;
-  /** It runs when the digests are there. */
+  /** The search for keys that this replica is a learner for. It begins when the peers' digests have arrived. */
   search: LearnerSearch | null;
   /** Ranges of the chunk without a job; null while they are not known yet. */
   ranges: (readonly [number, number])[] | null;
   unrestored: number;
   needsLoss: boolean;
   isComplete: boolean;
-  /** A peer has returned during the pass, so that another one follows at this tick. */
+  /** If a peer has returned during this pass, the next pass is due at this tick. */
   followedAt: number;
   /** State of the slots at the beginning (SlotGate.changes). */
   readonly slots: number;
@@ -85,7 +85,7 @@ interface Deferred {
   readonly peer: ReplicaId;
   readonly message: ListQuery;
   readonly boundLoss: number;
-  /** The peer waits no longer. */
+  /** After this tick, the peer no longer waits for the answer. */
   readonly untilTick: number;
 }
 
@@ -105,13 +105,15 @@ export class AntiEntropy {
   #mostKeys = 0;
   #busySinceTick = 0;
   #mayHaveLearners: boolean;
-  /** By an operator's order, keys that another replica has lost too are restored under this loss (P31). -1 = none. */
+  /**
+   * The loss number for which an operator allowed restoring keys that another replica has lost too (P31). -1 = none.
+   */
   #acceptedLoss = -1;
   #passes = 0;
   #keysFetched = 0;
   #found: PassFindings = noFindings();
   #endedTick = -1;
-  /** Tick at which the last pass that has ended began. */
+  /** Start tick of the last completed pass. */
   #comparedTick = -1;
   #waiting: ((found: Readonly<PassFindings>) => void)[] = [];
 
@@ -174,7 +176,7 @@ export class AntiEntropy {
     return this.#acceptedLoss === this.#host.context.loss;
   }
 
-  /** A peer's question, or an own comparison, waits until no hash range is frozen here (F14, F15). */
+  /** True if a peer's query or a job of this replica waits until no hash range is frozen here (F14, F15). */
   get waitsForRanges(): boolean {
     return this.#deferred.length > 0 || this.#jobs.some((job) => job.waitsForRanges);
   }
@@ -202,12 +204,12 @@ export class AntiEntropy {
     const { store, context, ranges, slots } = this.#host;
     switch (message.type) {
       case "digests-query":
-        // Nothing is answered for an earlier loss, nor for one that is not bound here yet (P31).
+        // A query is answered only if it carries the peer's loss number that is bound here now (P31).
         if (message.loss === boundLoss) this.#host.send(peer, answerDigests(store, context, message));
         return;
       case "list-query":
         if (message.loss !== boundLoss) return;
-        // A frozen hash range is not listed (F15). This takes milliseconds, so the answer waits.
+        // A frozen hash range is not listed (F15). A freeze lasts only milliseconds, so the answer waits.
         if (this.mustWait(peer, message)) {
           this.#deferred.push({ peer, message, boundLoss, untilTick: context.tick + ANSWER_TICKS });
         } else this.#host.send(peer, answerList(store, context, ranges, slots, message, this.#host.hasPressure()));
@@ -235,7 +237,7 @@ export class AntiEntropy {
     this.#jobs.find((job) => job.query === reply.query)?.onList(peer, reply);
   }
 
-  /** A replica that restores its votes would take a key that is not listed for one that nobody has voted for (P31). */
+  /** True if a list would omit keys now. A restoring peer would conclude that nobody has voted for them (P31). */
   mustWait(peer: ReplicaId, { first, end }: ListQuery): boolean {
     const { ranges, slots } = this.#host;
     return slots.isFrozen || !this.#host.knowsSlots(peer) || ranges.isFrozenAmong(first, end);
@@ -269,7 +271,7 @@ export class AntiEntropy {
   #noticeReturned(): void {
     const { tick, lossOpen } = this.#host.context;
     for (const peer of this.#peers) {
-      // A replica that was not cut off misses little, while the returned one may miss much and compares itself.
+      // If this replica was not cut off, it lacks little and can wait. The returned peer may lack much, and goes first.
       const mayWait = this.#contact.isMajority && !this.#mayHaveLearners && !lossOpen;
       if (!this.#contact.note(peer, this.#host.isReady(peer), tick)) continue;
       this.#host.pace.begin();
@@ -354,14 +356,15 @@ export class AntiEntropy {
     const count = pass.chunkEnd - pass.chunk;
     const own = digestBytes(store, pass.chunk, count);
     const picked = new Uint8Array(count);
-    // A peer with an open loss differs everywhere. It asks this replica, so this one need not ask it.
+    // A peer that is restoring all its keys differs everywhere. It queries this replica, so its digests are ignored.
     let lostDisks = 0;
     for (const { digests, open } of pass.digests.values()) {
       if (open) lostDisks++;
       else pickDifferences(own, digests, picked);
     }
     if (slots.isEmpty) keepClusterMap(store, slots.group, pass.chunk, picked);
-    // Known before any list is here: lists wait for frozen hash ranges, and those for an operator's decision (F14).
+    // Lost disks are counted now, without the lists. Lists wait for frozen hash ranges, which in turn can wait for an
+    // operator to accept these losses (F14).
     if (context.lossOpen) pass.findings.countLostDisks(lostDisks);
     for (let at = picked.indexOf(1); at >= 0; at = picked.indexOf(1, at + 1)) pass.findings.values.differing++;
     const { keys, corruptKeys } = store.stats();
@@ -381,7 +384,7 @@ export class AntiEntropy {
     pass.ranges = [];
     for (let at = picked.indexOf(1); at >= 0; at = picked.indexOf(1, at)) {
       let end = at + 1;
-      // Listing a bucket without a difference costs less than a question of its own.
+      // A range may span buckets without a difference: listing them costs less than a further query.
       for (let next = end; next < count && next < at + most; next++) if (picked[next] === 1) end = next + 1;
       pass.ranges.push([pass.chunk + at, pass.chunk + end]);
       at = end;
@@ -463,7 +466,7 @@ export class AntiEntropy {
 
   #afterLearners(pass: Pass): void {
     const { context, slots } = this.#host;
-    // No poll covers the keys of slots that came, left or were frozen meanwhile.
+    // If slots came, left or were frozen during the pass, the peers were not polled for their keys.
     const hasAllSlots = pass.slots === slots.changes && !this.#host.hasImports();
     const isRestored = pass.isComplete && pass.unrestored === 0 && hasAllSlots;
     if (isRestored && pass.isPoll) this.#acceptedLoss = -1;

@@ -19,7 +19,7 @@ export interface OwnState extends KeyState {
 export interface PeerState {
   readonly replica: ReplicaId;
   readonly state: KeyState | null;
-  /** The peer's own loss is open. It knows nothing about a key that it does not list (P31). */
+  /** The peer has lost all state and is not fully restored. So a key that it does not list may still exist (P31). */
   readonly open: boolean;
 }
 
@@ -31,7 +31,7 @@ export interface Standing {
   readonly isPoll: boolean;
   /** An operator gave up what this replica and another one have both lost (P31). */
   readonly acceptsLoss: boolean;
-  /** The horizon of the key's hash range. It is only asked where it matters. */
+  /** The horizon of the key's hash range. The function is called only if the action depends on it. */
   readonly horizonOf?: (key: Key) => number;
 }
 
@@ -70,7 +70,7 @@ export function compare(own: OwnState | null, peers: readonly PeerState[], stand
   const index = newest?.state?.chosenIndex ?? 0;
   const isLearner = own === null ? standing.lossOpen : own.learner;
   if (isLearner) {
-    if (own === null && top === 0) return NONE; // no replica holds the key, so closing the loss is enough
+    if (own === null && top === 0) return NONE; // no replica holds the key, so there is nothing to restore
     // A damaged record is first replaced by a readable one, which states the loss under which the key may be restored.
     if (own?.damaged === true) return index > 0 ? { kind: "fetch", from, index } : { kind: "record-learner" };
     const mayBeRestored = standing.isPoll && (own === null || own.loss <= standing.loss);

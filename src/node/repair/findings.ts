@@ -2,7 +2,7 @@
 import type { Action } from "./compare.js";
 
 export interface PassFindings {
-  /** Of 65,536. */
+  /** Digest buckets that were compared. A group has 65,536. */
   buckets: number;
   /** Buckets whose digests differ from a peer's. */
   differing: number;
@@ -23,7 +23,10 @@ export function noFindings(): PassFindings {
   return { buckets: 0, differing: 0, behind: 0, diverged: 0, undecided: 0, learners: 0, lostTwice: 0, lostDisks: 0 };
 }
 
-/** The findings of several groups. A lost disk holds a replica of each of them, so it is not counted twice. */
+/**
+ * The findings of several groups. One lost disk can affect several groups, so `lostDisks` is their maximum, and not
+ * their sum.
+ */
 export function mergeFindings(groups: readonly Readonly<PassFindings>[]): PassFindings {
   const sum = (count: (found: Readonly<PassFindings>) => number): number =>
     groups.reduce((total, found) => total + count(found), 0);

@@ -17,7 +17,7 @@ export interface AntiEntropyHost {
   readonly slots: SlotGate;
   /** The peer knows which slots this replica takes part in. Otherwise it would misunderstand a list. */
   knowsSlots(peer: ReplicaId): boolean;
-  /** This replica has still to import slots, so its loss stays open. */
+  /** This replica still has to import slots. Until then, its loss of all state does not count as repaired. */
   hasImports(): boolean;
   /** Returns false if the peer is not connected or its queue is full. */
   send(peer: ReplicaId, message: AntiEntropyMessage): boolean;

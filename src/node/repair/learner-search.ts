@@ -1,6 +1,6 @@
 /**
- * Finds the digest buckets with keys that this replica is a learner for (P30). It examines each key, so it takes one small
- * step at a time: clients wait meanwhile.
+ * Finds the digest buckets with keys that this replica is a learner for (P30). The search examines each key and blocks
+ * the event loop meanwhile, so it takes one small step at a time.
  */
 import { isReplicated } from "../../base/key.js";
 import { heldState } from "../../codec/key-records.js";
@@ -10,7 +10,7 @@ import type { Store } from "../../storage/store.js";
 /** Approximate number of keys per step, which takes some 2 ms. */
 const KEYS_PER_STEP = 2000;
 const KEYS_PER_CALL = 1000;
-/** A range with so few keys is selected as a whole, even if it has only one such key. */
+/** A range with up to this many keys is selected as a whole, even if the replica is a learner for only one of them. */
 const FEW_KEYS = 100;
 
 export class LearnerSearch {
@@ -40,7 +40,7 @@ export class LearnerSearch {
     return end === this.picked.length;
   }
 
-  /** Repeated halving. Without learners it costs one iteration. */
+  /** Selects buckets by halving the range repeatedly. A range without learners' keys is iterated only once. */
   #pick(from: number, to: number): void {
     const { learners, keys } = this.#count(this.#first + from, this.#first + to);
     if (learners === 0) return;

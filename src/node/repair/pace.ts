@@ -1,15 +1,21 @@
 /**
- * Limits how fast keys are repaired (P26): keys and bytes per second, with little saved up. The size of an entry is
+ * Limits how fast keys are repaired (P26): keys and bytes per second, with only small bursts. The size of an entry is
  * known only when it has arrived, so bytes are subtracted afterwards.
  */
 
-/** Upper bound for unused allowance, in ticks of the rate. */
+/** Unused allowance accumulates for at most this many ticks. */
 const BURST_TICKS = 50;
-/** While clients wait: the least time between two halvings of the rate, its least share, and its recovery. */
+/**
+ * While clients wait, the rate is halved at most once per SLOW_DOWN_TICKS, down to LEAST_SHARE of the full rate. The
+ * share then rises by REGAIN_PER_TICK.
+ */
 const SLOW_DOWN_TICKS = 50;
 const LEAST_SHARE = 1 / 32;
 const REGAIN_PER_TICK = 1 / 10_000;
-/** Share of the rate after a peer was connected. The first answer that says that clients wait can come late. */
+/**
+ * Share of the full rate after a peer has connected. It is low, because the peer's first report that its clients wait
+ * can come late.
+ */
 const FIRST_SHARE = 1 / 16;
 
 class Bucket {
@@ -64,7 +70,10 @@ export class Pace {
     this.#bytes.fill(ticks, this.#share);
   }
 
-  /** There may be much to repair at once. The full rate is reached within seconds. */
+  /**
+   * Lowers the rate to FIRST_SHARE, because there may be much to repair at once. The full rate is reached within
+   * seconds.
+   */
   begin(): void {
     this.#share = Math.min(this.#share, FIRST_SHARE);
     this.#keys.fill(0, this.#share);

@@ -15,7 +15,7 @@ import type { Findings } from "./findings.js";
 /** Keys in flight have this long to complete before they count as different. */
 const IN_FLIGHT_TICKS = 20;
 const MAX_CHECKS = 6;
-/** A peer without an answer for this long is given up. */
+/** The job gives up if a peer does not answer for this long. */
 const ANSWER_TICKS = 2000;
 const KEYS_PER_STEP = 256;
 
@@ -51,7 +51,7 @@ export class RangeJob {
   #phase: "listing" | "waiting" | "acting" | "over" = "listing";
   #dueTick: number;
   #isFrozen = false;
-  /** Since when all lists are here. */
+  /** Tick at which the last list was complete. */
   #listedTick = 0;
   #checks = 0;
   #steps: Step[] = [];
@@ -83,7 +83,7 @@ export class RangeJob {
     return this.#isComplete;
   }
 
-  /** It waits until no hash range is frozen here (F15). */
+  /** The job waits until no hash range is frozen here (F15). */
   get waitsForRanges(): boolean {
     return this.#phase === "waiting" && this.#isFrozen;
   }
@@ -97,7 +97,7 @@ export class RangeJob {
     return this.#unrestored;
   }
 
-  /** Some of them were damaged after the last loss, so they need a new loss number to be restored (P31). */
+  /** Some unrestored keys were damaged after the last loss, so they need a new loss number to be restored (P31). */
   get needsLoss(): boolean {
     return this.#needsLoss;
   }
@@ -159,7 +159,7 @@ export class RangeJob {
     const { ranges, slots, context } = this.#host;
     this.#isFrozen = slots.isFrozen || ranges.isFrozenAmong(this.#options.first, this.#options.end);
     if (this.#isFrozen) {
-      // The own state may be about to change (F15).
+      // This replica's state may be about to change (F15).
       if (context.tick >= this.#listedTick + ANSWER_TICKS) this.#giveUp();
       else this.#dueTick = context.tick + IN_FLIGHT_TICKS;
       return;
@@ -169,11 +169,12 @@ export class RangeJob {
     this.#checks++;
     if (first) this.#findings.count(steps.map(({ action }) => action));
     this.#unrestored = steps.filter(({ action: { kind } }) => isOfLearner(kind)).length;
-    // A key that only lost disks held is in no list. While this loss and a peer's are open, such a key may exist.
+    // A key that only lost disks held is in no list. Such a key may exist while this replica and a peer are both still
+    // restoring after a loss of all state.
     const lostDisks = this.#host.context.lossOpen ? this.#lists.filter(({ open }) => open).length : 0;
     this.#findings.countLostDisks(lostDisks);
     if (lostDisks > 0 && !this.#options.acceptsLoss) this.#unrestored++;
-    // Keys with an instance are in flight. Only learners are restored anyway.
+    // Keys with an instance are in flight, and are skipped. The exception is a key that this replica is a learner for.
     this.#steps = steps.filter(({ key, action: { kind } }) => {
       if (isLeft(kind) || (kind === "diverged" && !first)) return false;
       return isOfLearner(kind) || !this.#host.hasInstance(key);
@@ -200,7 +201,7 @@ export class RangeJob {
       const peers = this.#lists.map(
         ({ replica, states, open }): PeerState => ({ replica, state: states.get(key) ?? null, open }),
       );
-      if (!this.#host.slots.isOpen(key)) continue; // it has left since the first check
+      if (!this.#host.slots.isOpen(key)) continue; // the key's slot has left since the first check
       const action = compare(own.get(key) ?? null, peers, standing);
       if (action.kind !== "none") steps.push({ key, action });
     }
@@ -227,7 +228,7 @@ export class RangeJob {
       store.iterate(cursor, KEYS_PER_STEP, (key, top, header) => {
         if (!isReplicated(key) || !slots.isOpen(key)) return;
         const held = heldState(top, header, context, () => ranges.horizonOf(key));
-        if (held !== null && held.chosenIndex > top) return; // what is left of an earlier lifetime of the key
+        if (held !== null && held.chosenIndex > top) return; // a leftover from before the key was collected
         own.set(key, held === null ? this.#damagedState(key, top) : { key, top, ...held, damaged: false });
       });
     }

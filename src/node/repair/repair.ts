@@ -11,7 +11,7 @@ import { Pace } from "./pace.js";
 import { AntiEntropy, type AntiEntropyStats } from "./anti-entropy.js";
 import type { TurnLoop } from "../loop/turn.js";
 
-/** With more work in flight, clients come first. */
+/** With more key instances or batches in flight than this, anti-entropy pauses for the clients. */
 const BUSY_INSTANCES = 1000;
 const BUSY_BATCHES = 8;
 /** Repair slows down when clients wait longer than this for the event loop. */
@@ -31,7 +31,7 @@ interface RepairParts {
 export class Repair {
   readonly #parts: RepairParts;
   readonly antiEntropy: AntiEntropy;
-  /** Recent average. */
+  /** Moving average of how long clients wait for the event loop. */
   #delayTicks = 0;
 
   constructor(parts: RepairParts) {
