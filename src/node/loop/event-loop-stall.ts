@@ -6,8 +6,8 @@
 /** The event loop runs every few ticks. A longer gap than this is a stall. */
 export const STALL_TICKS = 12;
 /**
- * For so many ticks after a stall, requests from that time may still be unread. A long gap counts as only STALL_TICKS
- * of them, because a machine without processor time reads little.
+ * For this many ticks after a stall, requests from the time of the stall may still be unread. A further long gap counts
+ * as only STALL_TICKS of these ticks, because a process without processor time reads little.
  */
 const READING_TICKS = 100;
 

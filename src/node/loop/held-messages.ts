@@ -1,6 +1,6 @@
 /**
- * Messages that may leave only when records are durable (P2). All records of a turn form one batch with a token. The
- * messages wait under that token, beside the key instances that are informed when the batch is durable.
+ * Messages that may leave only when records are durable (P2). All records of a turn form one batch with a token. Under
+ * that token, this class keeps the waiting messages, and the key instances to inform when the batch is durable.
  */
 import { assert } from "../../base/assert.js";
 import { TransientMap } from "../../base/transient-map.js";
@@ -9,7 +9,7 @@ import type { InstanceSlot } from "./instance-table.js";
 
 interface Batch {
   readonly envelopes: Envelope[];
-  /** Instances with records in the batch, and the number of their last record in it. */
+  /** Instances with records in the batch, and for each instance the number of its last record there. */
   readonly slots: InstanceSlot[];
   readonly sequences: number[];
 }

@@ -27,7 +27,7 @@ export interface InstanceSlot extends Sleeper<InstanceSlot> {
   readonly range: number;
   /** Token of the last batch with a record of this instance, 0 = none. */
   lastToken: number;
-  /** Token of its last batch that was submitted separately because of a large value (D14). */
+  /** Token of the instance's last batch that was submitted separately because of a large value (D14). */
   largeToken: number;
   /** Whether the header of the newest record on disk names the deadline of its value; null = not known yet. */
   namesDeadline: boolean | null;
@@ -40,7 +40,10 @@ export interface InstanceSlot extends Sleeper<InstanceSlot> {
 
 export class InstanceTable {
   readonly #slots = new TransientMap<Key, InstanceSlot>();
-  /** The first instance of each hash range. A freeze needs those of one range, and there may be thousands of others. */
+  /**
+   * The head of each hash range's list of instances. A freeze needs only the instances of one hash range, among
+   * possibly thousands.
+   */
   readonly #first = new Array<InstanceSlot | null>(HASH_RANGES).fill(null);
 
   get size(): number {
@@ -92,7 +95,7 @@ export class InstanceTable {
     if (next !== null) next.previous = previous;
     if (previous === null) this.#first[range] = next;
     else previous.next = next;
-    // Otherwise a dropped slot would keep its neighbours in memory until it is collected itself.
+    // Otherwise a dropped slot would keep its neighbours in memory until it is garbage-collected itself.
     slot.next = slot.previous = null;
   }
 

@@ -33,7 +33,7 @@ interface Waiting {
 export interface LoaderHost {
   readonly context: Context;
   readonly store: Store;
-  /** The entry of a key of the hash range that is not held (F1). */
+  /** The entry that stands for the key if this replica does not hold it (F1). `range`: the key's hash range. */
   absentAs(key: Key, range: number): Entry;
   /** An instance was opened, for a key of this hash range. `inputs` have waited for it. */
   onInstance(instance: KeyInstance, range: number, inputs: readonly Input[]): void;
@@ -75,7 +75,7 @@ export class Loader {
     }
   }
 
-  /** Answers a state query from the record headers. Returns null if that takes an instance. */
+  /** Answers a state query from the record headers. Returns null if the answer needs a key instance. */
   answerFromHeaders(records: LoadedKey, query: StateQueryMessage): StateReplyMessage | null {
     const { context } = this.#host;
     const { key } = query;
@@ -120,14 +120,14 @@ export class Loader {
     this.#host.onInstance(newKeyInstance(key, outcome.plog, outcome.kind === "damaged"), range, waiting.inputs);
   }
 
-  /** True if the value of such a key is being read. */
+  /** True if the value of a key in `part` is being read. */
   isReading(part: KeyPart): boolean {
     return this.#waiting.size > 0 && [...this.#waiting.values()].some(({ key, range }) => isInPart(part, key, range));
   }
 
   /**
    * Removes and returns the clients' operations whose deadline has passed. None of them was started. A damaged disk can
-   * take minutes for a value.
+   * take minutes to return a value.
    */
   takeOverdue(tick: number): ClientInput[] {
     const overdue: ClientInput[] = [];

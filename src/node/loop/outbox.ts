@@ -15,7 +15,7 @@ export const NOTICE_DELAY_TICKS = 2;
 /** With this many commit notices the frame leaves at once. */
 const MAX_WAITING_NOTICES = 256;
 
-/** While more bytes than this wait for a peer, no relayed message is added. A single one may be larger. */
+/** While more bytes than this wait for a peer, no relayed message is added. A single message may be larger. */
 const MOST_WAITING_BYTES = 4 << 20;
 
 export interface OutboxCounters {

@@ -38,7 +38,10 @@ export class Pauses {
     return !loader.isReading(part) && instances.in(part).every(({ instance }) => waitingInputs(instance) !== null);
   }
 
-  /** Drops the instances of these client keys. Returns the requests that wait, or null if one is at work. */
+  /**
+   * Drops the instances of these client keys. Returns the requests that waited in them. If an instance has work in
+   * flight, drops nothing and returns null.
+   */
   take(part: KeyPart): WaitingInput[] | null {
     if (!this.isAtRest(part)) return null;
     const waiting: WaitingInput[] = [];
@@ -56,8 +59,8 @@ export class Pauses {
   }
 
   /**
-   * Drops the instances of keys that another group has taken over, whatever they do. What was not proposed can go to the
-   * other group.
+   * Drops the instances of keys that another group has taken over, even if they have work in flight. Requests that were
+   * not proposed yet are refused with ELSEWHERE, so they can go to the other group.
    */
   evict(isGone: (key: Key) => boolean): void {
     const effects = new Effects();

@@ -1,7 +1,7 @@
 /**
- * The regular beat of a node: heartbeats, the judgement of peers, and work in the background. A beat every few
- * milliseconds costs more than everything else that a node without clients does, so at rest the beats are far apart.
- * The first input ends the rest.
+ * A beat is the periodic callback of a node. It sends heartbeats, decides which peers are suspected, and drives
+ * background work. A beat every few milliseconds costs more than everything else that a node without clients does. So
+ * such a node is "at rest": its beats are far apart. The first input ends the rest.
  */
 import type { Clock, TimerHandle } from "../clock.js";
 import { HEARTBEAT, MIN_SILENCE_TICKS } from "../peers/peers.js";
@@ -11,11 +11,11 @@ import type { EventLoopStall } from "./event-loop-stall.js";
 export const LATE_TICKS = 8;
 /** Interval while there is work. */
 const BEAT_TICKS = 4;
-/** Interval at rest: that of heartbeats. */
+/** Interval at rest. It equals the heartbeat interval at rest. */
 const REST_TICKS = HEARTBEAT.rest;
-/** Interval at rest while a peer has not answered, so that its silence is judged (P10). */
+/** Interval at rest while a peer has not answered, so that a silent peer is suspected in time (P10). */
 const JUDGE_TICKS = MIN_SILENCE_TICKS + 1;
-/** A node whose keys were left alone for this long is at rest. */
+/** A node without input about keys for this long is at rest. */
 const REST_AFTER_TICKS = 2000;
 
 export interface PulseHost {
@@ -63,8 +63,8 @@ export class Pulse {
   }
 
   /**
-   * Called when a peer gets a message. Without a heartbeat soon after, the peer's silence would look like a failure at
-   * the next beat.
+   * Called when this node sends a message to a peer. Without a heartbeat soon after, the peer's silence would look like
+   * a failure at the next beat.
    */
   beatSoon(tick: number): void {
     if (!this.#isResting || this.#timer === null) return;

@@ -14,9 +14,9 @@ import type { InstanceSlot } from "./instance-table.js";
 /** A larger batch is submitted at once, so that free space is checked again before more is proposed (D12). */
 const MAX_BATCH_BYTES = 1 << 20;
 /**
- * Bound as a share of an extent. All records of one key in a batch must fit into one run (D6), which holds two of the
- * largest values and an eighth of an extent. One step adds at most two records, but a turn can have many steps of one
- * key.
+ * A second limit for the size of a batch, as a share of an extent. All records of one key in a batch must fit into one
+ * run (D6). A run has space for two of the largest values plus an eighth of an extent. One step of a key instance adds
+ * at most two records, but a turn can have many steps of one key.
  */
 const MAX_BATCH_SHARE = 1 / 16;
 
@@ -30,8 +30,8 @@ export class RecordWriter {
   readonly #loaded: LoadedKey[] = [];
   readonly maxBatchBytes: number;
   /**
-   * One object for all header updates. V8 would convert each new one to another shape, because `baseHash` is a
-   * floating-point number in other records.
+   * One object that all header updates reuse. V8 would convert each new object to another hidden class, because
+   * `baseHash` is a floating-point number in other records.
    */
   readonly #chosen: Writable<RecordWrite> = {
     index: 0,
@@ -58,15 +58,17 @@ export class RecordWriter {
     this.maxBatchBytes = Math.min(MAX_BATCH_BYTES, ...extents);
   }
 
-  /** True if record headers name deadlines. All programs of the group must be able to read that (P34). */
+  /**
+   * True if record headers name deadlines. All replicas of the group must run a release that reads such headers (P34).
+   */
   get #writesDeadlines(): boolean {
     return this.#context.level >= DEADLINE_LEVEL;
   }
 
   /**
    * True if the newest record names its deadline on the disk. If it does not, a header update must not name the
-   * deadline either: the update can be lost, and the walk that replaces older records (expiry/upgrade.ts) would skip
-   * the key.
+   * deadline either. The walk that replaces older records (expiry/upgrade.ts) would skip the key, although a header
+   * update can be lost.
    */
   #namesDeadline(slot: InstanceSlot): boolean {
     if (slot.namesDeadline === null) {
@@ -84,8 +86,8 @@ export class RecordWriter {
     if (persist.length === 0 && updateHeaderAt === 0) return;
     const store = this.#store;
     const { key } = slot.instance;
-    // Values of this size are written separately, so that other keys do not wait for them. The same holds for records
-    // of this key that must follow one (D14).
+    // A large value gets a batch of its own, so that other keys do not wait for it. So do later records of this key
+    // while the large value is not durable, because they must follow it (D14).
     const isApart = hasLargeValue(persist, store.facts.largeValueBytes) || !this.#held.hasEnded(slot.largeToken);
     if (isApart) {
       this.submit();
@@ -140,9 +142,9 @@ export class RecordWriter {
   }
 
   /**
-   * Reports the store's free space to the consensus core (D12). A refused batch would remove a record that later ones
-   * depend on (P13, P30). So a value is proposed or accepted only while the store accepts it at once, and otherwise
-   * waits for merge.
+   * Reports the store's free space to the consensus core (D12). If the store refused a batch, a record would be missing
+   * that later records depend on (P13, P30). So a value is proposed or accepted only while the store accepts it at
+   * once, and otherwise waits for merge.
    */
   updateFreeSpace(): void {
     const isFull = this.#store.isOutOfSpace();

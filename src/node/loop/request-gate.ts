@@ -103,7 +103,10 @@ export class RequestGate {
     return this.#parts.clients.waiting;
   }
 
-  /** Refuses a write that may be older than its time limit (P12). It may also be new, so the client is informed. */
+  /**
+   * Refuses a write that may be older than its time limit (P12). The write may just as well be new, so the refusal
+   * explains the reason.
+   */
   #tooLate(ageTicks: number): Refusal | null {
     if (ageTicks < this.#parts.requestTicks) return null;
     const message =

@@ -1,7 +1,7 @@
 /**
  * The turn loop. A turn takes all input that one poll of the event loop brought, steps the key instances with it, and
  * ends with one batch for the store and one frame for each peer. Messages that depend on the batch wait until it is
- * durable (P2). Handshakes and client protocols are unknown here.
+ * durable (P2). This file does not deal with handshakes or client protocols.
  */
 import { isUserKey, type Key } from "../../base/key.js";
 import { TimingWheel } from "../../base/timing-wheel.js";
@@ -124,7 +124,7 @@ export class TurnLoop {
     const passing = slots.isOn ? inputs.filter((input) => !slots.stops(key, input)) : inputs;
     if (slots.isOn && !slots.isOpen(key)) return;
     const slot = this.#instances.add(instance, range);
-    // Without a step, nothing would drop the instance again.
+    // Only instances that had a step are dropped at the end of a turn. So an instance without input gets a tick.
     for (const input of passing.length === 0 ? [TICK] : passing) this.#step(slot, input);
   }
 
@@ -238,7 +238,7 @@ export class TurnLoop {
     this.schedule();
   }
 
-  /** Takes back everything that the peer said before its loss (P31). */
+  /** Discards the votes and the queued messages that the peer sent before it lost state (P31). */
   fencePeer(replica: ReplicaId): void {
     for (const { instance } of this.#instances.values()) forgetVotes(instance, replica);
     removeMessagesFrom(this.#inputs, replica, ({ input }) => input);
@@ -262,7 +262,7 @@ export class TurnLoop {
   }
 
   onRead(...answer: Parameters<Loader["onRead"]>): void {
-    if (this.#stopped) return; // its client was answered, and a closing store accepts no further reads
+    if (this.#stopped) return; // the waiting client was already answered, and a closing store accepts no further reads
     this.#loader.onRead(...answer);
     this.schedule();
   }
@@ -402,7 +402,7 @@ export class TurnLoop {
   #reply(effects = this.#effects): void {
     const { clients, counters } = this.#host;
     for (const { client, outcome } of effects.writeReplies) {
-      if (this.#stopped) return; // a client stopped the node, and all others were answered then
+      if (this.#stopped) return; // a client's callback stopped the node, which answered all other clients
       if (!clients.isWrite(client)) {
         // This write was not a client's, but one of the node itself.
       } else if (outcome.status === "unknown") counters.writesUnknown++;
@@ -442,7 +442,7 @@ export class TurnLoop {
     this.#wakeAt(this.#wheel.nextTick());
   }
 
-  /** One timer serves everything that waits for time. 0 = nothing does. */
+  /** Schedules a turn at `tick` or earlier; 0 = no turn is needed. One timer serves all timeouts. */
   #wakeAt(tick: number): void {
     if (tick === 0 || (this.#timer !== null && this.#timerTick <= tick)) return;
     this.#timer?.cancel();
@@ -455,8 +455,8 @@ export class TurnLoop {
 }
 
 /**
- * True for inputs that answer a question of an instance. Without an instance they are late, as the third of three votes
- * usually is, and have no effect.
+ * True for inputs that answer a question of an instance. If the instance is gone, they have come too late and have no
+ * effect. That is usual for the third of three votes.
  */
 function isForCurrentInstance(input: Input): boolean {
   if (input.type === "tick" || input.type === "persisted") return true;

@@ -14,7 +14,7 @@ export class Counters {
   submittedRounds = 0;
   catchUps = 0;
   alarms = 0;
-  /** Values of which this replica learned that they expired (P25). */
+  /** Number of expirations of values that this replica has learned of (P25). */
   expired = 0;
   /** Keys for which this replica votes again (P31). */
   restored = 0;
@@ -38,7 +38,7 @@ export class Counters {
         this.#prepares++;
         return;
       case "accept":
-        // The same entry goes to one peer or more (P8).
+        // One round can send its entry to several peers (P8), so only the first Accept of an entry counts.
         if (message.ballot.round === 0 && message.entry.hash !== this.#lastHash) this.#fastRounds++;
         this.#lastHash = message.entry.hash;
         return;

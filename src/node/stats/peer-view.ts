@@ -12,7 +12,7 @@ export interface PeerView {
   readonly detail: string;
   readonly incarnation: number;
   readonly rttUs: number;
-  /** Its disk is so slow that it does not lead (P17). */
+  /** The node's disk is so slow that the node leads no keys (P17). */
   readonly isSlow: boolean;
 }
 

@@ -1,7 +1,8 @@
 /**
  * The statistics of a node, one row each. A row reads the value of a replica, merges the values of a node's groups, and
- * says which kind of metric a number is. INFO shows every number and text under the row's name in snake case, /metrics
- * every number. Both keep the order of the rows. Rows are added, never renamed, because programs and scripts use them.
+ * says which kind of metric a number is. INFO shows every number and text under the row's name in snake case. /metrics
+ * shows every number. Both keep the order of the rows. Rows are added, never renamed, because programs and scripts use
+ * them.
  */
 import { assert } from "../../base/assert.js";
 import type { Context } from "../../paxos/context.js";
@@ -49,7 +50,7 @@ interface NodeNames {
   readonly nodeIds: readonly string[];
 }
 
-/** A metric with a name and a unit of its own is a gauge. The others are named after their row. */
+/** "counter" and "gauge" are named after their row. An object describes a gauge with a name and a unit of its own. */
 type Metric = "counter" | "gauge" | { readonly name: string; readonly help: string; readonly factor: number };
 
 interface Statistic<Value> {
@@ -73,7 +74,7 @@ const least: Merge<number> = (groups) => Math.min(...groups);
 const some: Merge<boolean> = (groups) => groups.includes(true);
 const union: Merge<readonly string[]> = (groups) => [...new Set(groups.flat())].toSorted();
 
-/** The last value of `order` that a group has. */
+/** Merges to the worst value of any group. `order` lists the values from best to worst. */
 function worst<Value>(order: readonly Value[]): Merge<Value> {
   return (groups) => same(order.filter((one) => groups.includes(one)).slice(-1));
 }
@@ -106,7 +107,7 @@ const STATISTICS = {
   waitingFor: fact<readonly string[]>(({ sessions }) => sessions.waitingFor(), union),
   /** Number of the disk's last loss, 0 = none (P31). */
   loss: gauge(({ identity }) => identity.loss, most),
-  /** Number of its last loss of all state, 0 = none. */
+  /** Number of the disk's last loss of all state, 0 = none. */
   lossAll: counter(({ identity }) => identity.lossAll, most),
   /** Not every key is restored after that loss. */
   lossOpen: fact(({ identity }) => identity.lossOpen, some),
@@ -122,7 +123,7 @@ const STATISTICS = {
     ({ context, identity, sessions }) => viewPeers(context, identity, sessions),
     (groups, { nodeIds }) => mergePeers(groups, nodeIds),
   ),
-  /** Key instances in memory; "lanes" is a released name. */
+  /** Key instances in memory; the row keeps the name "lanes", because it was released under that name. */
   lanes: gauge(({ turns }) => turns.instances),
   undecided: gauge(({ undecided }) => undecided.level1 + undecided.level2),
   writes: counter(({ counters }) => counters.writes),
@@ -138,7 +139,10 @@ const STATISTICS = {
   messagesSent: counter(({ counters }) => counters.messagesSent),
   framesSent: counter(({ counters }) => counters.framesSent),
   alarms: counter(({ counters }) => counters.alarms),
-  /** Anti-entropy (P26 to P31), as in AntiEntropyStats; "sweep" is a released name. */
+  /**
+   * Anti-entropy (P26 to P31), as in AntiEntropyStats; the rows keep "sweep", because they were released under these
+   * names.
+   */
   sweepPasses: counter(({ antiEntropy }) => antiEntropy.passes, least),
   sweepBucketsDone: gauge(({ antiEntropy }) => antiEntropy.bucketsDone),
   sweepSinceTicks: gauge(
@@ -200,7 +204,7 @@ const STATISTICS = {
   cacheBytes: gauge(({ store }) => store.cache.bytes, same),
   cacheHits: counter(({ store }) => store.cache.hits, same),
   cacheMisses: counter(({ store }) => store.cache.misses, same),
-  /** The one that every replica of the group supports (P34). */
+  /** The protocol version that every replica of the group supports (P34). */
   protocolVersion: gauge(({ context }) => context.level, least),
   /** Expired values that are gone, and those that the last walk found (P25). */
   expiredKeys: counter(({ counters }) => counters.expired),
@@ -223,7 +227,7 @@ const STATISTICS = {
     help: "How far this node's clock is ahead of most others.",
     factor: 1e-3,
   }),
-  /** Space below the store (D25). */
+  /** Space that the store occupies, and may occupy, on the underlying disk (D25). */
   bytesAllocated: gauge(({ store }) => store.space.allocatedBytes, same, {
     name: "plogdb_node_allocated_bytes",
     help: "What the volumes occupy on the disk. Files grow with their contents.",
