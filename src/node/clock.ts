@@ -1,7 +1,7 @@
 /**
- * Time as a node sees it. Below the server, only this file reads clocks and sets timers, and the simulator replaces it.
- * A tick is a millisecond of a monotonic clock. That clock also counts while the machine is suspended, so that the
- * deadlines of requests pass. The wall clock decides expiry and nothing else (P25).
+ * Time as a node sees it. In the modules below the server, only this file reads clocks and sets timers, so the
+ * simulator can replace it. A tick is a millisecond of a monotonic clock. That clock also counts while the machine is
+ * suspended, so that the deadlines of requests pass. The wall clock decides expiry and nothing else (P25).
  */
 import { loadAddon } from "../storage/native/addon.js";
 

@@ -21,22 +21,22 @@ export interface Now {
 /** New deadlines are refused while the two bounds are further apart than this. */
 const MOST_DOUBT_MS = 60_000;
 /**
- * The clocks of a group are not set at the same moment. For this long after a step, the old or the new time applies,
- * whichever lets values live longer.
+ * A step is a jump of the time, as when an operator sets the clocks. The clocks of a group are not all set at the same
+ * moment. So for this long after a step, the old or the new time applies, whichever lets values live longer.
  */
 const STEP_TICKS = 3000;
-/** Differences up to this are measurement errors and drift, and are followed at once. */
+/** A change of up to this size is no step, but a measurement error or drift. The bounds follow it at once. */
 const STEP_MS = 50;
 /** A peer's clock is measured to this precision on a usual network. Larger errors leave the time in doubt. */
 const PRECISION_MS = 5;
-/** A clock deviates beyond the first limit, and is right again below the second one. */
+/** A clock counts as deviating when it is off by more than DEVIATION_MS, and as right again below RIGHT_MS. */
 const DEVIATION_MS = 1000;
 const RIGHT_MS = 500;
-/** Measurements get worse with age: clocks drift, or are corrected slowly. */
+/** The error of a measurement grows by this many ms per tick, because clocks drift or are corrected slowly. */
 const DRIFT = 0.001;
 
 interface PeerClock {
-  /** Its wall clock minus the ticks of this node. */
+  /** The peer's wall clock minus the ticks of this node. */
   readonly offsetMs: number;
   /** The measurement is wrong by this much at most. */
   readonly errorMs: number;
@@ -44,15 +44,16 @@ interface PeerClock {
 }
 
 /**
- * A bound of the interval, as ticks + offset. It follows steps in one direction at once, and in the other after
- * STEP_TICKS.
+ * The earliest or the latest time, as ticks + offset. The bound follows a step at once if values then live longer, and
+ * otherwise after STEP_TICKS.
  */
 class Bound {
   offsetMs: number;
   /** The tick at which the present step was first seen. */
   #steppedTick: number | null = null;
   /**
-   * 1 for the latest time, which follows steps back late. -1 for the earliest one, which follows steps forward late.
+   * The direction in which the bound follows a step at once: 1 (forward) for the latest time, -1 (back) for the
+   * earliest time.
    */
   readonly #safeDirection: 1 | -1;
 
@@ -61,7 +62,7 @@ class Bound {
     this.offsetMs = safeDirection * Infinity;
   }
 
-  /** The bound takes over the next offset at once. */
+  /** Makes the next `follow` apply its offset at once, even if that is a step. */
   reset(): void {
     this.offsetMs = this.#safeDirection * Infinity;
     this.#steppedTick = null;
@@ -152,7 +153,7 @@ export class ClusterTime {
     const greatest = known.map((peer) => peer.offsetMs + errorOf(peer)).sort((a, b) => a - b);
     const unknown = all.filter((peer) => peer === null);
     const silent = all.length - known.length - unknown.length;
-    const most = Math.floor(all.length / 2); // so many clocks can be wrong
+    const most = Math.floor(all.length / 2); // the number of clocks that may be wrong
     const rangeAt = (offsets: readonly number[], rank: number): { from: number; to: number } => ({
       from: offsets[rank - 1 - silent] ?? -Infinity,
       to: offsets[rank] ?? Infinity,
@@ -162,7 +163,7 @@ export class ClusterTime {
     this.#refresh();
   }
 
-  /** Reads this node's clock, which can be set at any time. */
+  /** Updates both bounds from this node's wall clock, which can be set at any time. Returns the present ticks. */
   #refresh(): number {
     const ticks = this.#clock.microseconds() / 1000;
     const own = this.#clock.wallMs() - ticks;
@@ -201,7 +202,7 @@ export class ClusterTime {
       : "this node has not reached a majority of the nodes since its start, so it does not know the cluster's time";
   }
 
-  /** By how much this node's clock is ahead of the cluster's time, in ms; below 0: behind. */
+  /** By how many ms the clock of `nodeId` is ahead of the cluster's time. Negative if the clock is behind. */
   deviationMs(nodeId: string = this.#self): number {
     const peer = this.#peers.get(nodeId);
     if (nodeId !== this.#self && (peer === null || peer === undefined || peer === "silent")) return 0;
@@ -213,7 +214,7 @@ export class ClusterTime {
     return ahead > 0 ? Math.round(ahead) : -Math.round(Math.max(0, behind)) || 0;
   }
 
-  /** Reports clocks that have begun to deviate, or are right again. Called about once a second. */
+  /** Reports clocks that have begun to deviate, or are right again. Called periodically. */
   judge(): void {
     for (const nodeId of [this.#self, ...this.#peers.keys()]) {
       const deviationMs = this.deviationMs(nodeId);

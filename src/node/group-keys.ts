@@ -1,7 +1,7 @@
 /**
  * Lists the clients' keys that this replica holds, in bounded pages. SCAN of a whole cluster needs the names of live
- * keys. Backups need keys with their values, by digest bucket: a backup compares the digests of a majority, and so
- * knows which buckets this replica holds completely.
+ * keys. Backups need keys with their values, by digest bucket: a backup compares the digests of a majority to find out
+ * which buckets this replica holds completely.
  */
 import { slotOfName } from "../base/hash-slot.js";
 import { isUserKey, type Key } from "../base/key.js";
@@ -84,9 +84,9 @@ export class GroupKeys {
   }
 
   /**
-   * Visits the live keys among about `limit` keys from `place` on; 0n is the beginning. The order is that of the keys'
-   * hashes, which all replicas share. A place is a multiple of PLACE_UNIT. In a cluster with several groups it is below
-   * 2^60.
+   * Visits the live keys among about `limit` keys from `place` on; 0n is the beginning. A place is a point in the order
+   * of the keys' hashes, which is the same at all replicas. It is a multiple of PLACE_UNIT (storage/store.ts), and in a
+   * cluster with several groups it is below 2^60.
    */
   list(place: bigint, limit: number, visit: (key: Key) => void): NamePage {
     const store = this.#store;
@@ -130,9 +130,9 @@ export class GroupKeys {
   /**
    * Keys of the buckets `first` to `end` - 1 that may have a value. `after`: 0n, or `next` of the page before.
    *
-   * `isCurrent`: a majority, this replica included, has reported the same digests for all these buckets. So this
-   * replica has accepted every write that was acknowledged before, and an entry that it knows as chosen, with nothing
-   * accepted above it, is at least as new. Without that, no entries are returned.
+   * `isCurrent`: a majority, this replica included, has reported the same digests for all these buckets. Then this
+   * replica has accepted every write that was acknowledged before. So its chosen entry of a key includes all those
+   * writes, if it has accepted nothing above that entry. If `isCurrent` is false, the page lists keys without entries.
    */
   page(first: number, end: number, after: bigint, isCurrent: boolean): KeyPage {
     const store = this.#store;

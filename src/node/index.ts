@@ -6,7 +6,7 @@
  * - loop/ handles the messages and requests of a turn
  * - peers/ agrees with other nodes on who may vote
  * - repair/ compares the replicas
- * - expiry/ removes expired values, and collection/ dead keys
+ * - expiry/ removes expired values, and collection/ removes dead keys
  * - moves/ takes slots over from other groups, and gives them away
  * - groups/ has the groups of a node, and follows their changes
  * - stats/ has what a node reports of itself

@@ -6,7 +6,10 @@ import { databaseNamespace, isUserKey, type Key } from "../base/key.js";
 import { CLASS_LIVE, isPastDeadline } from "../codec/record.js";
 import type { Store } from "../storage/store.js";
 
-/** Many clients keep a cursor in a signed 64-bit number. Positions of a store are even, so half of one fits. */
+/**
+ * Many clients keep a cursor in a signed 64-bit number. So a cursor is the store's iteration position divided by two,
+ * which loses nothing, because these positions are even.
+ */
 const LAST_CURSOR = 2n ** 63n - 1n;
 
 export function countLiveKeys(store: Store): number {

@@ -1,4 +1,6 @@
-/** The open parts that a ReplicaNode is built from, and the events that it reports. open-replica.ts opens the parts. */
+/**
+ * The opened parts that a ReplicaNode is built from, and the events that it reports. open-replica.ts opens the parts.
+ */
 import { type Hello, PROTOCOL_VERSION, type Transport } from "../net/transport.js";
 import type { Context } from "../paxos/context.js";
 import type { Store } from "../storage/store.js";

@@ -39,8 +39,8 @@ const RECOVER_TICKS = 1000;
 const FIRST_RETRY_TIMEOUT_TICKS = 20;
 const KEYS_PER_STEP = 2048;
 /**
- * Entries keep the ids of their requests when slots move to another group (P14). So replicas of added groups begin with
- * an incarnation that no other group reaches, and no two requests of a key have the same id.
+ * Entries keep the ids of their requests when slots move to another group (P14). These ids contain the incarnation, and
+ * must stay unique. So the replicas of an added group begin with an incarnation that no earlier group reaches.
  */
 const INCARNATIONS_PER_GROUP = 2 ** 20;
 
@@ -67,7 +67,7 @@ export interface ReplicaFacts {
   readonly reachability?: Reachability;
   readonly time?: ClusterTime;
   readonly map?: ClusterMapCache;
-  /** For messages of the modules above. */
+  /** Carries messages between nodes for the modules above `node`. */
   readonly relay?: Relay;
   readonly moves?: MoveParts;
 }
@@ -179,7 +179,7 @@ export function startReplica(
 
 /**
  * Reads the identity. If there is none, this function finds out whether the store has any record. It searches in steps,
- * because it may have to pass all records of other groups on this node.
+ * because it may have to skip all records of other groups on this node.
  */
 function findIdentity(
   store: Store,
@@ -230,8 +230,8 @@ function loadNotes(
 }
 
 /**
- * The members of the group that the newest known map names. The map is in the cache, or was known at the last start.
- * Null if only the configuration names them (P33).
+ * The members of the group that the newest known map names. That is the map in the cache, or the one whose members the
+ * identity has stored. Null if only the configuration names them (P33).
  */
 function membersOf({ map, group }: ReplicaFacts, { record }: FoundIdentity): KnownMembers | null {
   const stored = storedMembers(record);
@@ -259,10 +259,11 @@ function identityOf(
     // Records without an identity may belong to another cluster, so nothing that they call chosen can be trusted (P29).
     const isEmpty = !hasKeys;
     const isAdded = options.isAdded === true;
-    // The peers of an added group recognise a disk that has lost its records, and older losses do not concern the
-    // group.
+    // An added group with peers can ignore lost records of unknown keys. If its own records were among them, its peers
+    // notice that. Losses from before the group was added do not concern it.
     if (isEmpty && (facts.unknownLosses === 0 || (isAdded && nodeIds.length > 1))) {
-      // A group that was not added existed before it got other members, so this is not the first disk of the replica.
+      // If the map names the members of one of the cluster's first groups, that group has run before. So an empty disk
+      // is not the first disk of the replica.
       const isFirst = members === null || isAdded;
       const isOnly = nodeIds.length === 1;
       if (!isFirst && isOnly && options.acceptsLoss !== true) throw new NodeError("only-copy", ONLY_COPY);

@@ -1,7 +1,7 @@
 /**
  * One replica of a group, from start to close. It builds and connects the parts of a node, and its state decides what
- * they may do: it serves when its identity is durable, and votes after its bootstrap (P29). Clients use it as a
- * KeyService.
+ * they may do. The replica serves when its identity is durable, and votes after its bootstrap (P29). Clients use it as
+ * a KeyService.
  */
 import type { Key } from "../base/key.js";
 import type { RelayMessage } from "../codec/control.js";
@@ -190,7 +190,7 @@ export class ReplicaNode implements KeyService, StoreSink {
       },
       onRemembered: (remembered) => {
         this.#losses.recordTotalLoss(remembered, () => {
-          // Instances from before the loss would vote with the state that they believe to hold (P31).
+          // Instances from before the loss would vote with state that the disk no longer holds (P31).
           this.#turns.clear();
           this.#collection.onLostState();
           this.moves.onLostState();
@@ -417,7 +417,7 @@ export class ReplicaNode implements KeyService, StoreSink {
     this.#saveIdentity(() => undefined);
   }
 
-  /** By an operator's order the node votes or does not. `done` is called when the order is durable (P30). */
+  /** An operator's order: with `on`, the node stops voting. `done` is called when the order is durable (P30). */
   setLearner(on: boolean, done: () => void): void {
     const { identity } = this.#parts;
     identity.learnerOrder = on;

@@ -40,15 +40,18 @@ export interface GroupStats {
 
 /**
  * Called when this replica learns an entry that changed the key. Versions rise, but several entries learned at once
- * cause one call. `live` is false if the key was deleted or has expired. `expired`: the value before expired, whether or
- * not a new one follows. The call comes within a turn.
+ * cause one call. `live` is false if the key was deleted or has expired. `expired` is true if the previous value has
+ * expired, whether or not a new one follows. The call comes within a turn.
  */
 export type ChangeListener = (key: Key, version: number, live: boolean, expired: boolean) => void;
 
 export interface KeyService {
-  /** Keys of other groups too, by passing operations to their nodes. Else they are refused with ELSEWHERE. */
+  /**
+   * True if the node also serves keys of other groups, by passing the operations to their nodes. Otherwise it refuses
+   * such operations with ELSEWHERE.
+   */
   readonly servesAllKeys: boolean;
-  /** This node has the key or its absence, and learns of its changes. */
+  /** True if this node has a replica of the key's group, and so learns of changes. The key need not exist. */
   holds(key: Key): boolean;
   /** Calls the sink once with the outcome, never during this call. */
   write(key: Key, operation: Operation, sink: ReplySink, tag: number): void;
