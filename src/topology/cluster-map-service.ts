@@ -3,8 +3,8 @@
  * All other nodes receive it from their peers, through the cluster-map cache. A change is written only over the version
  * that it was derived from. So of two concurrent changes, one is computed again.
  *
- * Each version names the home of the next one. If that is another group, a node that reads this version in the old home
- * writes it to the new home, before any further change (M13).
+ * Each version names the group in which the next version is written. When that home changes, a node first copies the
+ * present version to the new home, before any further change (M13).
  */
 import type { Logger } from "pino";
 import { clusterMapKey } from "../base/key.js";
@@ -31,11 +31,16 @@ import { readKey, writeKey } from "../node/promises.js";
 import type { KeyService } from "../node/service.js";
 import { type Condition, NO_EXPIRY, type WriteOutcome } from "../paxos/operation.js";
 
-/** Interval of reads. They find changes that no peer announced, because the node that made them has died. */
+/**
+ * Interval at which the map is read. These reads find changes that no peer announced, because the node that made them
+ * has died.
+ */
 const REFRESH_MS = 60_000;
-/** Pause before the first successful read. */
+/** Pause between two tries, until a read has succeeded. */
 const RETRY_MS = 250;
-/** The members of the home try to complete a replacement one after the other, so that they do not compete. */
+/**
+ * The members of the home try to complete a replacement one after the other, this far apart. So they do not compete.
+ */
 const TURN_MS = 1000;
 /** A change is repeated this many times when other nodes change the map at the same time. */
 const MAX_TRIES = 5;
@@ -53,7 +58,7 @@ export interface ClusterMapServiceParts {
   readonly nodes: readonly MapNode[];
   /** Time limit of a request. */
   readonly requestMs: number;
-  /** Without it, this node moves no slots. */
+  /** If this function is missing, this node coordinates no moves of slots. */
   readonly askProgress?: AskProgress;
   readonly log: Logger;
 }
@@ -86,7 +91,7 @@ export class ClusterMapService {
   whyNeeded: (nodeId: string) => Promise<string | null> = () => Promise.resolve(null);
   readonly #parts: ClusterMapServiceParts;
   #timer: NodeJS.Timeout | null = null;
-  /** For the second step of a replacement. */
+  /** Timer for the second step of a replacement. */
   #replacing: NodeJS.Timeout | null = null;
   readonly #moves: MoveService | null;
   #isClosed = false;
@@ -153,8 +158,8 @@ export class ClusterMapService {
   }
 
   /**
-   * Orders that `by` takes the place of `nodeId`. Members of the group do that as soon as the old node has answered its
-   * clients. Rejects with a MapError.
+   * Orders that `by` takes the place of `nodeId`. The members of the map's home complete the replacement as soon as the
+   * old node has answered its clients. Rejects with a MapError.
    */
   async replace(nodeId: string, by: MapNode): Promise<ClusterMap> {
     return this.change((map) => withReplacement(map, this.#parts, nodeId, by));
@@ -166,8 +171,8 @@ export class ClusterMapService {
    */
   async change(edit: (map: ClusterMap) => ClusterMap | string): Promise<ClusterMap> {
     for (let tries = 0; tries < MAX_TRIES; tries++) {
-      // Clients can wait for a change while slots move. So the first try saves the read, if this node seems to have the
-      // newest version. If it does not, the conditional write fails, and the next try reads.
+      // Clients can wait for a change while slots move. So the first try skips the read if this node seems to have the
+      // newest version. If the version is outdated, the conditional write fails, and the next try reads.
       const recent = tries === 0 && this.#stored?.map.version === this.map.version ? this.#stored : null;
       const now = recent ?? (await this.#read());
       if (typeof now === "string") throw new MapError(now);
@@ -184,7 +189,7 @@ export class ClusterMapService {
     throw new MapError(BUSY);
   }
 
-  /** Calls `run` whenever a newer map is known. Returns a function that ends this. */
+  /** Calls `run` whenever a newer map is known. Returns a function that removes the listener. */
   listen(run: () => void): () => void {
     return this.#parts.mapCache.listen(run);
   }
@@ -263,7 +268,7 @@ export class ClusterMapService {
     return true;
   }
 
-  /** Nodes whose files do not name this one learn its addresses from the map. */
+  /** Writes this node's addresses to the map, for nodes whose configuration files do not name this node. */
   async #reportAddresses(map: ClusterMap): Promise<void> {
     const { nodes, nodeId, log } = this.#parts;
     const own = nodes.find(({ id }) => id === nodeId);
@@ -277,8 +282,9 @@ export class ClusterMapService {
 
   /**
    * Reads the newest map from its home, or returns an error text. The home can store an older version than this node
-   * knows, or none: it has become the home only now, or an operator has accepted the loss of a version (P31). Then this
-   * node first writes the newest version there. Rejects with a MapError if this node is no member of the home.
+   * knows, or none. That happens if the group has only just become the home, or if an operator has accepted the loss of
+   * a version (P31). Then this node first writes the newest version there. Rejects with a MapError if this node is no
+   * member of the home.
    */
   async #read(): Promise<StoredMap | string> {
     for (let tries = 0; tries < MAX_TRIES; tries++) {
@@ -312,7 +318,7 @@ export class ClusterMapService {
     return { group, map, keyVersion: outcome.version };
   }
 
-  /** Writes the map into a group, if that still stores what was found there. */
+  /** Writes the map to a group, on the condition that the group still stores the version that was read there. */
   async #write(map: ClusterMap, { group, map: before, keyVersion }: FoundMap): Promise<WriteOutcome> {
     const value = encodeMap(map);
     const condition: Condition = before === null ? { kind: "absent" } : { kind: "version", version: keyVersion };
@@ -329,7 +335,7 @@ export class ClusterMapService {
   }
 }
 
-/** Null if the write took effect, or if it found another version, so that it can be tried again. */
+/** The error text for a write. Null if the write took effect, or if it found another version and can be tried again. */
 function problemOf(outcome: WriteOutcome): string | null {
   if (outcome.status === "not-applied") return `${outcome.code} ${outcome.message}`;
   if (outcome.status === "unknown")

@@ -30,7 +30,7 @@ export function encodeMap(map: ClusterMap): Uint8Array {
 /** Results of `decodeMap`. Several parts of a node decode each version, and a large map takes some milliseconds. */
 const decoded = new WeakMap<Uint8Array, ClusterMap | null>();
 
-/** Returns null if the bytes are not a map. The caller must not change them later. */
+/** Returns null if the bytes are not a map. The caller must not change the bytes later. */
 export function decodeMap(bytes: Uint8Array): ClusterMap | null {
   const known = decoded.get(bytes);
   if (known !== undefined) return known;
@@ -45,9 +45,9 @@ export function decodeMap(bytes: Uint8Array): ClusterMap | null {
 }
 
 /**
- * True if the map fits this node's configuration. Until slots move, the groups of both have the same slots. Until a
- * machine is replaced, they also have the same members. A node that has joined a running cluster has no groups in its
- * configuration, so every map fits.
+ * True if the map fits this node's configuration. Until slots move, each group must have the same slots in both. Until
+ * a machine is replaced, each group must also have the same members. A node that has joined a running cluster has no
+ * groups in its configuration, so every map fits.
  */
 export function isPlacedAs(map: ClusterMap, { groups, digest }: Placement): boolean {
   if (groups.length === 0) return true;

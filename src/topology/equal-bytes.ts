@@ -1,6 +1,7 @@
 /**
- * Divides the slots so that each group holds the same number of bytes, and not of slots. For this, each slot is pinned
- * to a group. It stays there until nodes join or leave, or until the next `rebalanced`. Pure functions.
+ * Divides the slots so that each group holds the same number of bytes, rather than the same number of slots. For this,
+ * each slot is pinned to a group. The slot stays there until nodes join or leave, or until the next `rebalanced`. Pure
+ * functions.
  */
 import { SLOTS } from "../base/hash-slot.js";
 import { groupOf, holderOf, type MoveOrder, type PinnedSlots, type SlotMap } from "../moves/slot-map.js";
@@ -84,7 +85,8 @@ function pinned(bySlot: readonly (Share | undefined)[]): readonly PinnedSlots[] 
 }
 
 /**
- * The slots that operators have pinned. An earlier order by bytes, which pins all slots, would keep new nodes empty.
+ * The slots that operators have pinned. If all slots are pinned, that stems from an order for equal bytes. Those pins
+ * are left out, because they would keep new nodes empty.
  */
 export function pinnedByHand({ pinned: all }: MoveOrder): readonly PinnedSlots[] {
   const count = all.reduce((sum, { first, last }) => sum + last - first + 1, 0);

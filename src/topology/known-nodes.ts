@@ -7,7 +7,10 @@ import type { MapNode, SlotMap } from "../moves/slot-map.js";
 /** Number of nodes that keep their places after they have left, because clients may still use them. */
 const LEFT_NODES = 4;
 
-/** The list with these nodes, and with their present addresses. New ones take the places of nodes that have left. */
+/**
+ * The list `known`, extended by the nodes `added` and updated with their addresses. New nodes take the places of nodes
+ * that have left.
+ */
 export function withKnownNodes(map: SlotMap, known: readonly MapNode[], added: readonly MapNode[]): readonly MapNode[] {
   const inUse = new Set([...usedNodes(map), ...added.map(({ id }) => id)]);
   const nodes = known.map((node) => added.find(({ id }) => id === node.id) ?? node);

@@ -10,7 +10,7 @@ export function layoutOf(nodes: readonly LayoutNode[], { groups, digest }: Place
   return layoutWith({ ...fixedSlotMap(groups, 0), placement: digest }, nodes);
 }
 
-/** Null if the map does not name the nodes. Then the configuration does. */
+/** The layout that a map describes. Null if only the configuration names the nodes, and the map does not. */
 export function layoutOfMap(map: SlotMap): Layout | null {
   return map.nodes === undefined ? null : layoutWith(map, map.nodes);
 }

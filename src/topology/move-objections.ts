@@ -1,6 +1,6 @@
 /**
- * Reasons against an order to move slots that is possible, but would share zones, make a node hold everything, or fill
- * a store. Operators can overrule them. Pure functions.
+ * Objections to an order to move slots. Such an order is possible, but would put copies of a key into the same zone,
+ * make a node hold everything, or fill a store. Operators can overrule an objection. Pure functions.
  */
 import type { MapNode, SlotMap } from "../moves/slot-map.js";
 import { orderedNodes } from "./move-plan.js";
@@ -14,8 +14,8 @@ export interface NodeSpace {
 }
 
 /**
- * `next`: the map with the order. `spaces`: use of the nodes' stores, as far as they answer. Null if there is no
- * objection.
+ * Returns the first objection, or null. `next`: the map with the order. `spaces`: used and total bytes of each node
+ * that has answered.
  */
 export function objection(
   map: SlotMap,

@@ -23,7 +23,7 @@ const USUAL_COPIES = 3;
 
 /** What the first order adds to the map. */
 export interface FirstOrder extends ConfiguredCluster {
-  /** See SlotMap. */
+  /** Tells this cluster's maps from those of an older cluster with the same name. See SlotMap. */
   readonly lineage: string;
 }
 
@@ -49,8 +49,8 @@ export function withoutNodes(map: SlotMap, first: FirstOrder, removed: readonly 
 }
 
 /**
- * Gives everything that `node` holds to `by`. Only for a map with an order. Without one, `withReplacement` does it
- * (P33).
+ * Gives everything that `node` holds to `by`. The map must contain an order already. For a map without an order, use
+ * `withReplacement` (P33).
  */
 export function withExchangedNode(map: SlotMap, node: string, by: MapNode): SlotMap | string {
   const { order, nodes = [] } = map;

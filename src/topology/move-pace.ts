@@ -4,14 +4,14 @@
  * only while the nodes answer quickly.
  */
 
-/** The pause after a step is so many times as long as the step. */
+/** The pause after a step is this multiple of the time that the step took. */
 const REST_FACTOR = 10;
 const MOST_REST_MS = 3000;
 /** Pause after new groups were added, while their replicas start. */
 const START_MS = 500;
 /** Nodes that answer within this time are not busy. */
 const QUICK_MS = 5;
-/** Some nodes are never as quick. So each failed attempt raises the limit by this factor. */
+/** Some nodes never answer within QUICK_MS. So each answer that is too slow raises the limit by this factor. */
 const LIMIT_GROWTH = 1.1;
 
 export class MovePace {

@@ -29,8 +29,8 @@ export type PlanStep =
   | { readonly kind: "none" };
 
 /**
- * Number of new groups that are prepared at a time. With more, clients would notice the start of so many replicas. With
- * one, the next group would not be ready when its turn comes.
+ * Number of new groups that are prepared at a time. With more groups, so many replicas would start at once that clients
+ * notice. With only one group, the next group would not be ready when its turn comes.
  */
 const GROUPS_AHEAD = 2;
 
@@ -118,7 +118,10 @@ function sharesOf(
   );
 }
 
-/** How far a share may be from the average. With equal shares, every change would move a few slots of each group. */
+/**
+ * How far a share may be from the average. If shares had to be exactly equal, every change would move a few slots of
+ * each group.
+ */
 const SHARE_SLACK = 1 / 32;
 
 /** The size of each share. `held`: how many slots each one holds already. */
@@ -143,7 +146,10 @@ export function sharesLike(held: readonly number[], total: number): number[] {
   return sizes;
 }
 
-/** Prefers shares whose groups have never held the slots. The others need another group of the same nodes (M2). */
+/**
+ * Assigns the free slots to shares. It prefers shares with a group that has never held these slots. Any other share
+ * would need a new group of the same nodes, because a slot never returns to a group (M2).
+ */
 function distributed(free: readonly SlotInterval[], shares: readonly Share[]): PlannedMove[] {
   const moves: PlannedMove[] = [];
   for (const { first, last } of free) {
@@ -178,8 +184,8 @@ function newSlots({ groups }: Share, { first, last }: SlotInterval): number {
 const GROUPS_OF_SAME_NODES = 2;
 
 /**
- * True for groups that are to give all their slots away. That includes the first group of a cluster that had only one:
- * its keys have no namespace, so its digests cover the keys of all groups of a node.
+ * Returns a test for groups that must give all their slots away. That includes the first group of a cluster that began
+ * with one group: its keys have no namespace, so its digests cover the keys of all groups of a node.
  */
 function leavingTest(map: SlotMap, byNodes: GroupsByNodes): (group: MapGroup) => boolean {
   return ({ number, members }) => {
@@ -189,7 +195,7 @@ function leavingTest(map: SlotMap, byNodes: GroupsByNodes): (group: MapGroup) =>
   };
 }
 
-/** The groups that can take over the cluster map, best first. Empty if it is in a group that is to stay. */
+/** The groups that can take over the cluster map, best first. Empty if the map's present group is to stay. */
 export function nextHomes(map: SlotMap): readonly MapGroup[] {
   const { order, groups } = map;
   if (order === undefined) return [];
@@ -268,7 +274,8 @@ function withoutIdleGroups(map: SlotMap, moves: readonly PlannedMove[]): PlanSte
 }
 
 /**
- * Adds groups for the next moves. Null if these have their groups, or if none can be added before others have ended.
+ * Adds groups for the next moves. Null if these moves have their groups already, or if no group can be added until
+ * other groups have ended.
  */
 function withNewGroups(map: SlotMap, moves: readonly PlannedMove[]): PlanStep | null {
   let next = map;

@@ -1,8 +1,8 @@
 /**
  * Moves slots, step by step: it asks the replicas of both groups how far they are, and writes the next version of the
  * cluster map. It runs at the members of the group that keeps the map, and the first reachable member acts. The map
- * contains the whole state of a move, so another member can continue. Two at once do no harm, because a step is written
- * only over the version that it was computed from (M1).
+ * contains the whole state of a move, so another member can continue. Two members that act at once do no harm, because
+ * a step is written only over the version that it was computed from (M1).
  */
 import type { Logger } from "pino";
 import { listed } from "../base/listed.js";
@@ -20,8 +20,8 @@ import { MovePace } from "./move-pace.js";
 import { nextHomes, nextStep, type PlanStep, sizeOf } from "./move-plan.js";
 
 /**
- * Limits for a range that moves at once: about this many keys, and at most this many slots. Writes wait while it is
- * closed.
+ * Limits for a range that moves at once: about this many keys, and at most this many slots. Writes wait while the range
+ * is closed.
  */
 export const KEYS_PER_MOVE = 5000;
 export const SLOTS_PER_MOVE = 2048;
@@ -34,7 +34,8 @@ const ASK_MS = 50;
 const CLOSE_MS = 30;
 const MAX_CLOSE_MS = 2000;
 /**
- * For this part of the limit, all members of the new group must have copied the range. Afterwards a majority is enough.
+ * During this first share of a closed range's time limit, the move waits until all members of the new group have copied
+ * the range. Afterwards a majority is enough.
  */
 const COPY_SHARE = 0.25;
 /** Pause before the replicas are asked again whether slots can move. */
@@ -42,13 +43,16 @@ const RETRY_MS = 500;
 /** Pause before a range closes again. It doubles with each failed attempt. */
 const FIRST_PAUSE_MS = 100;
 const MAX_PAUSE_MS = 30_000;
-/** So long the old group keeps its data for members of the new group that answer, but have not imported the range. */
+/** How long the old group keeps its data for members of the new group that answer, but have not imported the range. */
 const PATIENCE_MS = 10_000;
 /** The same for members that do not answer. */
 const ABSENCE_MS = 500;
-/** A copy that takes longer continues with half of its slots. They may have large values, or many dead keys. */
+/**
+ * A copy that takes longer than this continues with half of its slots. The slots may have large values, or many dead
+ * keys.
+ */
 const COPY_MS = 120_000;
-/** `waitsFor` reports a copy that takes longer. */
+/** `waitsFor` reports a copy that takes longer than this. */
 const LATE_COPY_MS = 5000;
 const LITTLE_SPACE_BYTES = 64 * 2 ** 20;
 /** Interval at which the other members check whether they have to act. */
@@ -169,7 +173,7 @@ export class MoveService {
       return WATCH_MS;
     }
     const closing = map.ranges.find(({ stage }) => stage === "close" || stage === "take");
-    // Clients wait for a range in stage "close", so that one gets no pause.
+    // Clients wait for a range in stage "close", so there is no pause in that stage.
     const restMs = closing?.stage === "close" ? 0 : this.#pace.restMs(performance.now());
     if (restMs > 0) return restMs;
     if (closing !== undefined) return this.#advance(map, closing);
@@ -197,8 +201,8 @@ export class MoveService {
   }
 
   /**
-   * The group that can take the cluster map over now (M13). Replicas of all groups are asked, because programs that do
-   * not know that the map moves report that they are not ready.
+   * The group that can take the cluster map over now (M13). All groups are asked, because every replica must support a
+   * move of the map. A replica whose group has too low a protocol level reports that it is not ready.
    */
   async #readyHome(map: SlotMap, homes: readonly MapGroup[]): Promise<MapGroup | undefined> {
     const reports = new Map<number, Reports>();
@@ -217,7 +221,7 @@ export class MoveService {
     return mapHolders(map).find((id) => id === nodeId || isReachable(id)) === nodeId;
   }
 
-  /** The step has no effect if another node changed the map meanwhile. */
+  /** Writes the next version of the map. Nothing is written if another node changed the map meanwhile. */
   async #write(seen: SlotMap, next: SlotMap | string): Promise<number> {
     if (typeof next === "string") throw new Error(next);
     const beganMs = performance.now();
@@ -256,7 +260,8 @@ export class MoveService {
   }
 
   /**
-   * The map in which the range has moved, and the next copy begins if possible: each version costs all nodes some time.
+   * The map in which the range has moved. If possible, the same version begins the next copy, because each version
+   * costs all nodes some time.
    */
   async #withMoved(map: SlotMap, range: SlotRange): Promise<SlotMap | string> {
     const next = complete(map, range);
@@ -335,7 +340,7 @@ export class MoveService {
     return this.#write(map, reopen(map, range));
   }
 
-  /** The map in which only the first half of the range is copied. The next ranges are as small. */
+  /** The map in which only the first half of the range is copied. The next ranges are limited to the same size. */
   #halved(map: SlotMap, { first, last }: SlotInterval): SlotMap | string {
     const middle = (first + last) >> 1;
     this.#mostSlots = middle - first + 1;

@@ -90,8 +90,9 @@ function rowsOf(nodes: readonly PlacedNode[]): string[][] | null {
 }
 
 /**
- * Combines each node of the first row with two neighbours from both other rows, in all four ways. So each node is in
- * four groups and shares them with at least four other nodes, which take over its load when it dies.
+ * Forms the groups. Each node of the first row is combined with one of two neighbouring nodes of the second row, and
+ * one of two of the third row, in all four ways. So each node is in four groups and shares them with at least four
+ * other nodes, which take over its load when it dies.
  */
 export function combinationsOf([a = [], b = [], c = []]: readonly (readonly string[])[]): string[][] {
   const width = a.length;
@@ -119,7 +120,7 @@ function groupsOf(rows: readonly string[][]): Group[] {
   return groups;
 }
 
-/** The first of `slots` that belongs to a share, if there are `shares` of equal size. */
+/** The first slot of share number `share`, if `slots` slots are divided into `shares` equal shares. */
 export function shareFrom(share: number, shares: number, slots = SLOTS): number {
   return Math.ceil((share * slots) / shares);
 }
@@ -131,7 +132,7 @@ function freeNamespace(groups: readonly Group[], members: readonly string[]): nu
   let space = 0;
   while (taken.has(space)) space++;
   // Each of the three members is in four groups, so at most nine other groups count. The last namespace is reserved for
-  // the placement record (node/groups/open-groups.ts).
+  // the node's own records (node/groups/node-notes.ts).
   if (space >= NAMESPACES - 1) throw new Error(`${String(space)} groups share a member`);
   return space;
 }

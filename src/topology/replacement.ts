@@ -7,16 +7,16 @@ import type { ClusterMap } from "./cluster-map.js";
 import { withKnownNodes } from "./known-nodes.js";
 import type { Placement } from "./placement.js";
 
-/** What the configuration says of the cluster. The map takes it over with the first replacement. */
+/** What the configuration says of the cluster. The first replacement copies these facts into the map. */
 export interface ConfiguredCluster {
   readonly nodes: readonly MapNode[];
   readonly placement: Pick<Placement, "digest">;
 }
 
 /**
- * The map that orders the replacement, the same map if it does already, or a text that says why it is not possible.
- * Until the new node has its place, the order can be changed: it can name another new node, or the old one, which then
- * stays.
+ * The map that orders the replacement, the same map if it contains this order already, or a text that says why it is
+ * not possible. Until the new node has its place, a further order can name another new node. An order that names the
+ * old node as the new one cancels the replacement.
  */
 export function withReplacement(
   map: ClusterMap,
@@ -62,8 +62,8 @@ function isSameAddress({ peer, client }: MapNode, other: MapNode): boolean {
 }
 
 /**
- * The map with the addresses of this node's configuration, for all nodes that the configuration names. So the address
- * of a machine can be changed in the configuration of all nodes, which are then restarted one after the other.
+ * The map, with each node's addresses taken from this node's configuration if that names the node. So operators can
+ * change the address of a machine: they edit the configuration of all nodes, and restart the nodes one after the other.
  */
 export function withAddresses(map: ClusterMap, nodes: readonly MapNode[]): ClusterMap {
   if (map.nodes === undefined) return map;
@@ -71,8 +71,8 @@ export function withAddresses(map: ClusterMap, nodes: readonly MapNode[]): Clust
 }
 
 /**
- * The map with the present addresses and ports of this node. The same map if it has them, or if the configuration names
- * the nodes.
+ * The map with the present addresses and ports of this node. Returns the same map if it has these addresses already, or
+ * if only the configuration names the nodes.
  */
 export function withOwnAddresses(map: ClusterMap, own: MapNode): ClusterMap {
   const known = map.nodes?.find(({ id }) => id === own.id);
@@ -93,8 +93,8 @@ function neighbourOf({ groups }: ClusterMap, nodes: readonly MapNode[], node: st
 }
 
 /**
- * True if the replacement changes the members of this group. Once slots can move, only those of the bootstrap group
- * change (M2).
+ * True if the replacement changes the members of this group. Once the map has an order to move slots, only the members
+ * of the cluster's first group change (M2).
  */
 export function isReplacedIn({ order }: ClusterMap, { number }: MapGroup): boolean {
   return order === undefined || number === BOOTSTRAP_GROUP;

@@ -1,8 +1,8 @@
 /**
  * Chooses the groups that hold the keys after nodes have joined or left. Each group gets an equal share of the slots,
- * so a node that is in more groups holds more keys. All nodes get the same share, except in a zone with few nodes: the
- * copies of a key are in different zones. As many of the present groups as possible remain, so that few slots have to
- * move. Pure functions.
+ * so a node that is in more groups holds more keys. All nodes get the same share, except in a zone with few nodes.
+ * Those nodes hold more, because the copies of a key must be in different zones. As many of the present groups as
+ * possible remain, so that few slots have to move. Pure functions.
  */
 import { membersKey } from "./move-plan.js";
 import { MOST_NODES, type PlacedNode } from "./placement.js";
@@ -11,11 +11,11 @@ import { MOST_NODES, type PlacedNode } from "./placement.js";
 const MOST_GROUPS_OF_NODE = 12;
 /** A node in this many groups shares them with several others, which take over its work when it dies. */
 const USUAL_GROUPS_OF_NODE = 4;
-/** So many numbers of groups are tried, the most promising ones first. */
+/** How many different group counts are tried, the most promising counts first. */
 const TRIES = 12;
 /**
- * Cost for each group that a node has less or more than usual. For comparison: a node with 10 % more than its share
- * costs 0.1.
+ * Costs per group by which a node falls below or exceeds USUAL_GROUPS_OF_NODE. For comparison: a node with 10 % more
+ * than its share costs 0.1.
  */
 const MISSING_GROUP_WEIGHT = 0.1;
 const MORE_GROUP_WEIGHT = 0.03;
@@ -118,7 +118,9 @@ interface Place {
 class Selection {
   readonly #copies: number;
   readonly #places: readonly Place[];
-  /** By zone: how many groups still need one of its nodes. It is at most the number of groups that are left. */
+  /**
+   * By zone: how many more groups need a node of that zone. No count exceeds the number of groups still to be formed.
+   */
   readonly #open: number[];
   /** By zone: the least number of groups for each node, and how many nodes can have one more. */
   readonly #least: readonly number[];
@@ -140,7 +142,7 @@ class Selection {
     this.#places = zones.flatMap(({ ids }, zone) => ids.map((id) => ({ id, zone, groups: 0 })));
   }
 
-  /** Null: two groups would have the same nodes. */
+  /** Forms the groups, and keeps those of `present` that fit. Null if two groups would have the same nodes. */
   groupsLike(present: readonly (readonly string[])[]): string[][] | null {
     const places = new Map(this.#places.map((place) => [place.id, place]));
     for (const members of present) {
