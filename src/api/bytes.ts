@@ -6,10 +6,10 @@
 export type Bytes = string | Uint8Array;
 
 /**
- * The bytes of a key or value; errors call it `what`. The result can share memory with `given`.
+ * The bytes of a key or value; `what` is the word for it in error messages. The result can share memory with `given`.
  *
  * Text with half of a surrogate pair is rejected: it has no UTF-8 form, and replacing the half would make different
- * keys equal. Other typed arrays and buffers count with all their bytes.
+ * keys equal. Any other typed array or buffer is accepted, and all its bytes are used.
  */
 export function bytesOf(given: Bytes, what: "key" | "value"): Uint8Array {
   const source: unknown = given; // callers in JavaScript pass anything

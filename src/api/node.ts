@@ -45,8 +45,8 @@ export interface SetOptions {
   /** Sets the value only if the key is absent, or only if it is present. */
   readonly when?: "absent" | "present";
   /**
-   * Expiry time in ms since 1970, counted from the cluster's time: `node.now() + 60_000`. "keep" leaves the present one
-   * unchanged. Default: never.
+   * Expiry time in ms since 1970, counted from the cluster's time: `node.now() + 60_000`. "keep" leaves the key's
+   * expiry time unchanged. Default: never.
    */
   readonly expiresAtMs?: number | "keep";
 }
@@ -265,7 +265,7 @@ export class PlogNode {
     if (this.#pending >= MAX_PENDING) throw new PlogError("BUSY", "too many requests are under way", outcome);
   }
 
-  /** A copy, because the caller may overwrite its own buffer. */
+  /** Returns a copy of the value, because the caller may overwrite its own buffer. */
   #valueOf(value: Bytes): Uint8Array {
     const bytes = bytesOf(value, "value");
     if (bytes.length <= this.#maxValueBytes) return Buffer.from(bytes);
@@ -317,7 +317,7 @@ export async function openNode(options: NodeOptions): Promise<PlogNode> {
   }
 }
 
-/** Takes part in FLUSHDB and SCAN of the servers in the same cluster. */
+/** Lets the replica do its part when a server of the same cluster runs FLUSHDB or SCAN. */
 function withNodeCalls(
   replica: RunningReplica,
   { nodeId, timeouts: { requestMs } }: ReplicaSettings,

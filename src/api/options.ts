@@ -1,6 +1,6 @@
 /**
- * The options of `openNode`, and their conversion to the settings of a replica. An invalid one causes a PlogError with
- * code CONFIG that names the option.
+ * The options of `openNode`, and their conversion to the settings of a replica. An invalid option causes a PlogError
+ * with code CONFIG that names the option.
  */
 import { resolve } from "node:path";
 import type { Logger } from "pino";
@@ -65,7 +65,8 @@ export interface NodeOptions {
   readonly requestMs?: number;
   /**
    * Limits of anti-entropy, which keeps the data of all nodes equal: keys fetched per second (default 20,000), bytes
-   * fetched per second (default "64MiB"), and seconds between two verifications that find nothing (default 60).
+   * fetched per second (default "64MiB"), and seconds between two verifications as long as they find no differences
+   * (default 60).
    */
   readonly repair?: {
     readonly keysPerSecond?: number;

@@ -66,7 +66,7 @@ const DEFAULT_SEED = 1;
 const FAULT_EVERY_MS = 500;
 const LIMIT_MS = 3_600_000;
 const START_MS = 10_000;
-/** Most virtual time that passes before the scenario's promises can continue. */
+/** The simulation runs for at most this much virtual time before it lets the scenario's promises continue. */
 const SLICE_MS = 50;
 
 /** The argument of a scenario: the nodes, and control over time and faults. */
@@ -175,7 +175,8 @@ export class Simulation {
   async #live<T>(scenario: (simulation: Simulation) => Promise<T>, limitMs: number): Promise<SimulationReport<T>> {
     this.#cluster.startAll();
     if (!this.#cluster.runUntilServing(START_MS)) throw new Error("the simulated cluster did not start");
-    for (const service of this.#services) service.stats(); // the service keeps them while its node is down
+    // A service returns its last statistics while its node is down, so they are read once now.
+    for (const service of this.#services) service.stats();
     const { time } = this.#cluster;
     const beganUs = time.nowUs;
     this.#faultInjector?.begin();
@@ -185,8 +186,8 @@ export class Simulation {
     });
     ended.catch(() => undefined); // awaited below; this prevents an unhandled rejection until then
     while (isRunning) {
-      await setImmediate(); // all promises that can continue have continued then
-      // A callback can end the scenario. The compiler sees only the assignment above.
+      await setImmediate(); // lets the scenario run until it has to wait for virtual time
+      // The scenario can have ended during the await. The compiler does not see that assignment, hence the cast.
       if (!(isRunning as boolean)) break;
       if (time.nowUs - beganUs > limitMs * 1000) {
         throw new Error(

@@ -1,4 +1,4 @@
-/** Why a backup cannot be written or read. The command line uses the exit code, programs the code. */
+/** Why a backup cannot be written or read. The command line uses `exitCode`, and programs use `code`. */
 
 /** data: the backup is damaged, incomplete or of another format; usage: a wrong directory. */
 export type BackupErrorCode = "usage" | "data";

@@ -1,14 +1,19 @@
 /**
- * What a backup knows of each digest bucket of each group: the file that holds its items, their number, and the digest
- * that a majority reported for exactly this content. An incremental backup reads only buckets whose digest has changed.
- * Older files can hold superseded items of a bucket; the table says which file counts.
+ * The table of buckets of a backup. For each digest bucket of each group, it stores the file that holds the bucket's
+ * items (its saved keys), their number, and the digest that a majority reported for exactly this content.
+ *
+ * An incremental backup reads only buckets whose digest has changed. Older files can hold superseded items of a bucket,
+ * so only the items in the file that the table names are valid.
  */
 import { gunzipSync, gzipSync } from "node:zlib";
 import { DIGEST_BUCKETS } from "../storage/store.js";
 
 /** The bucket is in no file: it had no items. */
 export const NO_FILE = 0;
-/** The content changed while it was read. If a real digest ever has this value, its bucket is only read once more. */
+/**
+ * Marks a bucket whose content changed while it was read, so the next backup reads it again. If a real digest happens
+ * to have this value, the only cost is that additional read.
+ */
 export const UNKNOWN_DIGEST = 0xffff_ffff_ffff_ffffn;
 
 const BYTES_PER_BUCKET = 16;
@@ -43,15 +48,15 @@ export class BucketTable {
     return gzipSync(new Uint8Array(this.digests.buffer));
   }
 
-  /** Null: the bytes are no table for so many groups. */
+  /** Null: the bytes are not a table with this number of groups. */
   static decode(bytes: Uint8Array, groups: number): BucketTable | null {
     const size = groups * DIGEST_BUCKETS * BYTES_PER_BUCKET;
     try {
       const plain = gunzipSync(bytes, { maxOutputLength: size });
       if (plain.length !== size) return null;
-      return new BucketTable(groups, new Uint8Array(plain).buffer); // a copy, whose parts are aligned
+      return new BucketTable(groups, new Uint8Array(plain).buffer); // a copy, so that the typed arrays are aligned
     } catch {
-      return null; // no gzip data, or too many
+      return null; // not gzip data, or the unpacked data are longer than `size`
     }
   }
 }

@@ -18,16 +18,21 @@ import {
   TABLE,
 } from "./manifest.js";
 
-/** Marks the number of a file of the earlier backup. */
+/**
+ * Added to a file number in the new table of buckets, to show that the number refers to a file of the earlier backup.
+ */
 const EARLIER = 0x8000_0000;
-/** An earlier file of which less is valid is not kept: its buckets are read again. */
+/**
+ * A file of the earlier backup is reused only if at least this share of its items is still valid. Otherwise its buckets
+ * are read again.
+ */
 const LEAST_VALID = 0.5;
 
 export interface OpenedBackup {
   readonly directory: string;
   readonly manifest: Manifest;
   readonly table: BucketTable;
-  /** Most items of the file are superseded. */
+  /** True if most items of the file are superseded by items in newer files. */
   isMostlySuperseded(file: number): boolean;
   /** Notes in the table of a new backup that a bucket is unchanged. */
   keepBucket(table: BucketTable, at: number): void;
@@ -64,10 +69,10 @@ function readTable(path: string, { table }: Manifest): Uint8Array {
   throw damaged(path);
 }
 
-/** What the writer of a backup knows. */
+/** The fields of the manifest that the caller of `finishBackup` supplies. */
 export type OwnFacts = Omit<Manifest, "format" | "since" | "keys" | "table" | "files" | "generation" | "groups">;
 
-/** `files`: the new ones, in the order of their numbers in the table. */
+/** Completes the backup. `files`: the newly written data files, in the order of their numbers in `table`. */
 export async function finishBackup(
   directory: string,
   table: BucketTable,

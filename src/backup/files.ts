@@ -14,7 +14,10 @@ const PARTIAL = ".partial";
 const OWN_FILE = /^(\d{4,}-\d{6,}\.data|buckets\.gz|manifest\.json)(\.partial)?$/;
 const CHUNK_BYTES = 1 << 20;
 
-/** Creates the directory, or empties one that an interrupted backup has left. Throws a BackupError for any other. */
+/**
+ * Creates the directory, or empties one that an interrupted backup has left. Throws a BackupError if the directory
+ * holds a complete backup or other files.
+ */
 export async function prepareDirectory(directory: string): Promise<void> {
   makeDirectory(directory);
   const names = await readdir(directory);
@@ -51,7 +54,7 @@ export async function writeWhole(directory: string, name: string, content: Uint8
   await rename(path + PARTIAL, path);
 }
 
-/** A new data file. It has its name only after `finish`. */
+/** A new data file. It has a temporary name until `finish` renames it. */
 export class DataFile {
   readonly name: string;
   readonly #path: string;
@@ -81,7 +84,7 @@ export class DataFile {
     }
   }
 
-  /** Everything up to here stays. */
+  /** Marks the present end of the file. `rewind` does not remove anything before that point. */
   keep(): void {
     this.#kept = { bytes: this.bytes, hash: this.#hash.copy() };
   }

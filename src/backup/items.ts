@@ -1,4 +1,7 @@
-/** Reads the items of a data file with bounded memory. The file was verified before, so a malformed item is a bug. */
+/**
+ * Reads the items (the saved keys) of a data file with bounded memory. The file was verified before, so a malformed
+ * item is a bug.
+ */
 import { join } from "node:path";
 import { itemBytes } from "../codec/key-value.js";
 import { chunksOf } from "./files.js";

@@ -29,12 +29,12 @@ const manifest = z.object({
   /** The backup whose unchanged files this one contains; null for a full one. */
   since: z.string().nullable(),
   cluster: z.string(),
-  /** Digest of the placement. With another one, the same bucket contains other keys. */
+  /** Digest of the placement, which assigns slots to groups. With another placement, a bucket contains other keys. */
   placement: whole,
   groups: whole.min(1).max(MAX_GROUPS),
   startedAt: z.iso.datetime(),
   finishedAt: z.iso.datetime(),
-  /** Of a store: its id, and the highest write number that the backup certainly contains. */
+  /** Only in the backup of a store: the store's id, and the LSN up to which the backup contains every write. */
   storageId: z.string(),
   watermark: whole,
   keys: whole,

@@ -64,7 +64,7 @@ export function readStoreItem(bytes: Uint8Array): StoreItem | null {
 
 const hashed = new ByteWriter();
 
-/** A hash of a key and of its records without their values: each write has a number of its own (`lsn`). */
+/** A hash of a key and its records. The values can be left out, because each write changes the record's `lsn`. */
 export function hashOfRecords(
   key: Key,
   records: readonly (Omit<BackupRecord, "value"> & { readonly lsn: number })[],

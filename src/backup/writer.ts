@@ -1,6 +1,8 @@
 /**
- * Writes the items of a backup, bucket by bucket, into data files of limited size, and keeps the table of buckets. Several
- * readers can write at the same time, each into a file of its own. They can discard what a failed step has written.
+ * Writes the items (the saved keys) of a backup into data files of limited size, and keeps the table of buckets.
+ *
+ * Several workers can write at the same time, each into a file of its own. A worker proceeds in steps, and each step
+ * covers a range of buckets. If a step fails, the worker can discard what the step has written.
  */
 import { BucketTable, NO_FILE, UNKNOWN_DIGEST } from "./bucket-table.js";
 import { finishBackup, openBackup, type OpenedBackup, type OwnFacts } from "./directory.js";
@@ -9,9 +11,9 @@ import type { BackupFile, Manifest } from "./manifest.js";
 
 const FILE_BYTES = 256 << 20;
 
-/** What a step has found out. */
+/** The result of one step, for each of its buckets. */
 export interface BucketsRead {
-  /** By bucket, from the first one on. Null: it was changing, so the next backup reads it again. */
+  /** The digest of each bucket of the step. Null: the bucket was changing, so the next backup reads it again. */
   readonly digests: readonly (bigint | null)[];
   /** The buckets that were read; false = unchanged since the earlier backup. */
   readonly isRead: readonly boolean[];
@@ -36,8 +38,8 @@ export class BackupWriter {
   }
 
   /**
-   * `since`: an earlier backup, or null. It is used only if `isComparable`, which is false if its buckets meant other
-   * keys. Throws a BackupError.
+   * `since`: the directory of an earlier backup, or null. That backup is used only if `isComparable` returns true for
+   * it, which means that a bucket stands for the same keys in both backups. Throws a BackupError.
    */
   static async create(
     directory: string,
@@ -51,7 +53,7 @@ export class BackupWriter {
     return new BackupWriter(directory, groups, isUsed ? earlier : null);
   }
 
-  /** The earlier backup has the content that this digest stands for. */
+  /** True if the bucket need not be read: the earlier backup has it with this digest, in a file that can be reused. */
   isKnown(group: number, bucket: number, digest: bigint): boolean {
     if (this.earlier === null) return false;
     const { table } = this.earlier;
@@ -69,7 +71,7 @@ export class BackupWriter {
     return new ItemFile(data, number, group);
   }
 
-  /** Completes a step: the buckets from `first` on are in `file` now. Returns the bytes that it has added. */
+  /** Completes a step: the buckets from `first` on are in `file` now. Returns the bytes that the step has added. */
   keep(file: ItemFile, first: number, { digests, isRead }: BucketsRead): number {
     const table = this.#table;
     for (const [i, digest] of digests.entries()) {
@@ -88,7 +90,7 @@ export class BackupWriter {
     return bytes;
   }
 
-  /** Closes the file if it is large enough, or if it is the last one of its reader. */
+  /** Closes the file if it is large enough, or if it is the last file of its worker. Returns true if it was closed. */
   async finishFile(file: ItemFile, isLast: boolean): Promise<boolean> {
     if (!isLast && file.data.bytes < FILE_BYTES) return false;
     const { data, total, largest, group } = file;
@@ -99,7 +101,7 @@ export class BackupWriter {
     return true;
   }
 
-  /** Removes the files that are not finished: there are some if the backup has failed. */
+  /** Removes unfinished files, which remain if the backup has failed. */
   async close(): Promise<void> {
     for (const data of this.#open) await data.discard();
     this.#open.clear();
@@ -115,10 +117,10 @@ export class BackupWriter {
 /** A data file that is being written, and the items of the present step. */
 export class ItemFile {
   readonly data: DataFile;
-  /** Its number in the table of buckets. */
+  /** The number of this file in the table of buckets. */
   readonly number: number;
   readonly group: number;
-  /** Of the present step, by bucket. */
+  /** Number of items that the present step has added, by bucket. */
   readonly items = new Map<number, number>();
   /** Items of finished steps. */
   total = 0;
@@ -143,7 +145,7 @@ export class ItemFile {
     this.waitingBytes += item.length;
   }
 
-  /** Returns the number of bytes. */
+  /** Writes the waiting items to the file. Returns their size in bytes. */
   async flush(): Promise<number> {
     const bytes = Buffer.concat(this.#waiting);
     this.#waiting = [];

@@ -1,5 +1,5 @@
 /**
- * Backups of a store in this process, and their restoring (docs/backup-format.md). Each key is saved with its one or two
+ * Writes and restores backups of a store in this process (docs/backup-format.md). Each key is saved with its one or two
  * records as they are at one moment.
  */
 import { randomBytes } from "node:crypto";
@@ -29,7 +29,7 @@ export interface BackupOptions {
 export interface BackupResult {
   /** Number of keys in the backup. */
   readonly keys: number;
-  /** Keys that were read. The others are in files of the earlier backup. */
+  /** Number of keys that were read from the store. The remaining keys are in files of the earlier backup. */
   readonly keysRead: number;
   /** Keys that are missing, because their records are damaged on the disk. */
   readonly unreadable: number;
@@ -46,10 +46,10 @@ export const RESTORE_NAMES: OptionNames<RestoreOptions> = { replace: true };
 const BUCKETS_PER_STEP = 256;
 const KEYS_PER_SCAN = 512;
 const BYTES_PER_WRITE = 1 << 20;
-/** A key can be rewritten while both of its records are read. */
+/** Most attempts to read all records of a key. An attempt fails if the key is rewritten meanwhile. */
 const MAX_ROUNDS = 100;
 
-/** Errors of the files become StoreErrors, as all errors of the API. */
+/** Converts a BackupError to a StoreError, which is the error type of this API. */
 async function withStoreErrors<T>(run: () => Promise<T>): Promise<T> {
   try {
     return await run();
@@ -107,8 +107,9 @@ class StoreBackup {
   }
 
   /**
-   * Writes the changed buckets of one step. The store's own digest of a bucket stays the same when only the header of a
-   * record changes, so the digests of a backup also contain a hash of each key with its header.
+   * Writes the changed buckets among the BUCKETS_PER_STEP buckets from `first` on. The store's own digest of a bucket
+   * stays the same when only the header of a record changes, so the digests of a backup also contain a hash of each key
+   * with its header.
    */
   async #step(writer: BackupWriter, file: ItemFile, first: number): Promise<BucketsRead> {
     const values = this.#store.digests(first, BUCKETS_PER_STEP);
@@ -122,7 +123,7 @@ class StoreBackup {
       if (isRead[at] !== true) continue;
       const unreadable = this.#unreadable;
       const records = await this.#recordsOf(key);
-      // An unreadable key is missing from the backup, and the next one tries again.
+      // An unreadable key is missing from this backup. Without a digest, its bucket is read again by the next backup.
       if (this.#unreadable > unreadable) digests[at] = null;
       if (records === null) continue;
       const digest = digests[at] ?? null;
@@ -136,7 +137,9 @@ class StoreBackup {
     return { digests, isRead };
   }
 
-  /** The keys of a step. Adds their hashes to the digests of their buckets. */
+  /**
+   * Returns the keys of the BUCKETS_PER_STEP buckets from `first` on. Adds each key's hash to its bucket in `digests`.
+   */
   async #keysOf(
     first: number,
     digests: BigUint64Array,
@@ -243,7 +246,8 @@ function refusalOf(
 /** Resolves when the key is durable. */
 async function putItem(target: RestoreTarget, { key, records }: StoreItem): Promise<void> {
   const name = keyBytes(key);
-  const writes = target.has(name) ? [target.delete(name)] : []; // a write below the present records has no effect
+  // An existing key is deleted first, because the store ignores a write at a position below the key's present records.
+  const writes = target.has(name) ? [target.delete(name)] : [];
   for (const record of records) writes.push(target.putRecord(name, record));
   await Promise.all(writes);
 }

@@ -22,8 +22,8 @@ const KEYS_PER_STEP = 512;
 const BYTES_PER_GROUP = 4 << 20;
 
 /**
- * Makes each `next` a call of its own. `close` waits for the present one, and the following one is rejected with
- * "closed".
+ * Runs each `next` of the generator as a separate `turn.call`. So closing the store waits only for the `next` in
+ * progress, and the following `next` is rejected with "closed".
  */
 async function* callByCall<T>(turn: StoreTurn, inner: AsyncGenerator<T>): AsyncGenerator<T> {
   for (;;) {
@@ -65,7 +65,7 @@ async function* allEntries(store: Store, turn: StoreTurn): AsyncGenerator<Entry>
   }
 }
 
-/** Entries that are being read. The sum of their values is bounded. */
+/** Starts reading the entries of `keys`, one group at a time. BYTES_PER_GROUP limits the size of a group's values. */
 function* groups(keys: readonly Key[], store: Store, turn: StoreTurn): Generator<readonly Promise<Entry | null>[]> {
   let group: Promise<Entry | null>[] = [];
   let bytes = 0;

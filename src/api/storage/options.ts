@@ -1,5 +1,5 @@
 /**
- * The options of `openStore`, and their conversion to options of the engine. An invalid one causes a StoreError with
+ * The options of `openStore`, and their conversion to options of the engine. An invalid option causes a StoreError with
  * code "bad-options" that names the option.
  */
 import { type OptionNames, warnOfUnknownOptions } from "../../config/known-options.js";
@@ -13,8 +13,8 @@ import { StoreError } from "../../storage/errors.js";
 export type Size = number | string;
 
 /**
- * Merge frees space: it copies the current records out of extents that are mostly obsolete. It yields to callers, and
- * exceeds its limits only when space runs out. The limits apply to each volume.
+ * Merge frees space: it copies the current records out of extents that are mostly obsolete. It gives priority to your
+ * reads and writes, and exceeds its limits only when space runs out. The limits apply to each volume.
  */
 export interface MergeSettings {
   /** Bytes that merge reads per second. It writes at most as many. Default: 256 MiB. */
@@ -111,7 +111,7 @@ const STORE_NAMES: OptionNames<StoreOptions> = {
 };
 
 const DEFAULT_MAX_PENDING_BYTES = 64 << 20;
-/** Upper limit of the engine. The limit from the extent size is far below it. */
+/** The engine accepts no larger `maxValue`. The limit that follows from the extent size is far lower. */
 const MAX_VALUE_LIMIT = 1 << 30;
 
 function take<T>(option: string, parsed: Parsed<T>): T {

@@ -22,7 +22,7 @@ export function loadKey(store: Store, key: Key): LoadedKey {
   return loaded;
 }
 
-/** The slot at a position, or the newest one. Null: there is none. */
+/** The in-memory view of the key's record at a position, or of its newest record. Null: there is none. */
 export function slotOf(loaded: LoadedKey, position: number | "newest"): SlotView | null {
   for (let i = loaded.slots - 1; i >= 0; i--) {
     const slot = i === 1 ? loaded.slot[1] : loaded.slot[0];

@@ -13,8 +13,8 @@
  * headers.
  *
  * Operating errors are StoreErrors with a code. Programming errors are TypeErrors and RangeErrors. `get` and
- * `getRecord` reject with them, all other methods throw them. There are no transactions over several batches, and no
- * reads in key order.
+ * `getRecord` reject with a programming error, and all other methods throw it. There are no transactions over several
+ * batches, and no reads in key order.
  */
 import type { Key } from "../../base/key.js";
 import { warnOfUnknownOptions } from "../../config/known-options.js";
@@ -176,8 +176,9 @@ export class KvStore {
    * Stores a value. The promise resolves when it is durable; until then, reads return the earlier value. Writes to one
    * key take effect in the order of the calls.
    *
-   * Rejects with "disk-full", "failed", "too-large", "busy" and "closed". All writes of one turn share a batch, and
-   * thus an error. Values of 256 KiB and more get batches of their own, so that smaller writes do not wait for them.
+   * Rejects with "disk-full", "failed", "too-large", "busy" and "closed". All writes of one turn of the event loop
+   * share a batch, so they fail together. Values of 256 KiB and more get batches of their own, so that smaller writes
+   * do not wait for them.
    */
   put(key: Bytes, value: Bytes): Promise<void> {
     const inner = keyOf(key);
@@ -210,8 +211,8 @@ export class KvStore {
    * Several writes that become durable together. After a crash, either all operations on one volume are there or none.
    * With one volume, this covers the whole batch. Operations on one key take effect in their order.
    *
-   * While the batch becomes durable, a reader can see a part of it. With several volumes, the write can fail on one of
-   * them only. Rejects like `put`, and with "too-large" above `maxBatchBytes`.
+   * While the batch becomes durable, a reader can see a part of it. With several volumes, the batch can fail on one
+   * volume and succeed on the others. Rejects like `put`, and with "too-large" above `maxBatchBytes`.
    */
   batch(operations: readonly BatchOperation[]): Promise<void> {
     const checked = operations.map(check);
@@ -249,7 +250,7 @@ export class KvStore {
     return this.#turn.flush();
   }
 
-  /** Bytes of unfinished writes. From `maxPending` on, further writes are rejected with "busy" and not kept. */
+  /** Bytes of unfinished writes. When they reach `maxPending`, further writes are rejected with "busy", not queued. */
   get pendingBytes(): number {
     return this.#turn.pendingBytes;
   }
@@ -280,7 +281,8 @@ export class KvStore {
 
   /**
    * Replaces the header of a record in memory. This writes nothing, and a restart can undo it. `decided` declares the
-   * record below obsolete: merge may then remove that one and make the new header durable.
+   * key's record at the lower position obsolete: merge may then remove the obsolete record and make the new header
+   * durable.
    */
   markRecord(key: Bytes, mark: { position: number; header: Uint8Array; decided: boolean }): Promise<void> {
     const inner = keyOf(key);
@@ -358,9 +360,9 @@ export class KvStore {
   }
 
   /**
-   * Writes the keys of a backup into this store, which must be empty unless `replace` is true. Resolves with their
-   * number when all are durable. A damaged backup is rejected with "bad-backup" before anything changes. After any other
-   * error, repeat the call with `replace`.
+   * Writes the keys of a backup into this store, which must be empty unless `replace` is true. Resolves with the number
+   * of keys when all are durable. A damaged backup is rejected with "bad-backup" before anything changes. After any
+   * other error, repeat the call with `replace`.
    */
   restore(directory: string, options: RestoreOptions = {}): Promise<number> {
     warnOfUnknownOptions("restore", options, RESTORE_NAMES);
@@ -375,7 +377,8 @@ export class KvStore {
 
   /**
    * Every write with an `lsn` up to this number is durable. Keep the number elsewhere and compare it after a restart. A
-   * lower one shows that the store has lost writes, for example because an old copy was restored.
+   * lower watermark after the restart shows that the store has lost writes, for example because an old copy was
+   * restored.
    */
   watermark(): number {
     return this.#store.watermark();

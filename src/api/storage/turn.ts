@@ -19,7 +19,7 @@ const SMALL_VALUE_BYTES = 1024;
 const DROP = 0;
 const SMALL = 1;
 const LARGE = 2;
-/** Values that smaller writes can overtake (D14). */
+/** Values of LARGE_VALUE_BYTES or more. Smaller writes can become durable before them (D14). */
 const OVERTAKEN = 3;
 /**
  * Writes to a key that has an unfinished OVERTAKEN write. They get a batch of their own, because a deletion must not
@@ -34,7 +34,7 @@ interface Batch {
   spaceClass: SpaceClass;
   readonly promise: Promise<void>;
   readonly settle: (error: StoreError | null) => void;
-  /** Keys of a batch that others can overtake. */
+  /** The keys that the batch writes. Filled only if its class is OVERTAKEN or FOLLOWING. */
   readonly keys: Key[];
 }
 
@@ -54,7 +54,7 @@ export class StoreTurn {
   readonly #bounds: TurnBounds;
   readonly #batches: Batch[] = [];
   readonly #reads = new Map<number, Read>();
-  /** Number of unfinished writes per key, in batches that others can overtake. */
+  /** Number of unfinished writes per key, in batches of the classes OVERTAKEN and FOLLOWING. */
   readonly #overtaken = new Map<Key, number>();
   readonly #draining: (() => void)[] = [];
   #current: Batch | null = null;
@@ -93,7 +93,7 @@ export class StoreTurn {
 
   /**
    * The class of a write. `valueBytes` is null if the write has no value. A write to a key with an unfinished OVERTAKEN
-   * write must follow that one.
+   * write gets the class FOLLOWING, so that it cannot overtake the unfinished write.
    */
   classOf(key: Key, valueBytes: number | null): SpaceClass {
     if (this.#overtaken.size > 0 && this.#overtaken.has(key)) return FOLLOWING;
@@ -158,7 +158,8 @@ export class StoreTurn {
    */
   #needsNewBatch(batch: Batch, bytes: number, spaceClass: SpaceClass): boolean {
     if (batch.bytes + bytes > this.#bounds.atomicBytes) return true;
-    if (batch.spaceClass === spaceClass) return this.#full && spaceClass === FOLLOWING; // it can mix deletions and values
+    // FOLLOWING covers both deletions and values, so in a full store such writes do not share a batch.
+    if (batch.spaceClass === spaceClass) return this.#full && spaceClass === FOLLOWING;
     return this.#full || batch.spaceClass >= OVERTAKEN || spaceClass >= OVERTAKEN;
   }
 
@@ -215,9 +216,9 @@ export class StoreTurn {
   }
 
   /**
-   * Resolves when at most half of the limit is in use, and the rejected calls would be accepted. A caller can then
-   * repeat them at once. If the promise resolved too early, such a caller would loop without letting the event loop
-   * deliver results.
+   * Resolves when at most half of `maxPendingBytes` is in use, and the calls that were rejected with "busy" would be
+   * accepted. A caller can then repeat those calls at once. If the promise resolved earlier, the caller would retry in
+   * a loop that never lets the event loop deliver results.
    */
   drain(): Promise<void> {
     return new Promise((resolve) => {
@@ -242,7 +243,7 @@ export class StoreTurn {
     this.#pendingBytes -= batch.bytes;
     for (const key of batch.keys) this.#forget(key);
     batch.settle(status === "ok" ? null : statusError(status, this.#failure));
-    if (status !== "ok") this.#full = true; // a wrong value only splits a batch
+    if (status !== "ok") this.#full = true; // if the store is not really full, this only splits batches
     this.#resolveDrained();
   }
 
@@ -259,7 +260,9 @@ export class StoreTurn {
     this.#failure = message;
   }
 
-  /** Rejects further calls. `done` is called, possibly at once, when the engine has all earlier ones. */
+  /**
+   * Rejects further calls. `done` is called, possibly at once, when all earlier calls have been passed to the engine.
+   */
   close(done: () => void): void {
     this.#submit();
     this.#closed = true;

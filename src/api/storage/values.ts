@@ -9,7 +9,7 @@ import { StoreError } from "../../storage/errors.js";
 
 export type { Bytes };
 
-/** A key has at least 1 byte. */
+/** Longest key. The shortest key has 1 byte. */
 export const MAX_KEY_BYTES = 65_535;
 /** Longest header of a record. Shorter ones are padded with zeros. */
 export const MAX_HEADER_BYTES = HEADER_BYTES;
@@ -23,7 +23,10 @@ export interface RecordWrite {
   readonly position: number;
   /** The lowest position that is still needed: `position` (the default) or one below it. */
   readonly floor?: number;
-  /** At most MAX_HEADER_BYTES, kept in memory. Statistics count keys by byte 0. Default: zeros. */
+  /**
+   * At most MAX_HEADER_BYTES, kept in memory. `stats().keysByClass` counts keys by the header's first byte. Default:
+   * zeros.
+   */
   readonly header?: Uint8Array;
   readonly value: Bytes;
 }
@@ -52,7 +55,10 @@ export type BatchOperation =
 export const NO_HEADER: Uint8Array = new Uint8Array(HEADER_BYTES);
 export const NO_VALUE: Uint8Array = new Uint8Array(0);
 
-/** Throws if `given` is not a key. Its maximum length is checked by `keyTooLong`, because that error is a rejection. */
+/**
+ * Throws if `given` is not a key. The maximum length is checked separately, by `keyTooLong`: a key that is too long
+ * must reject the call's promise instead of throwing.
+ */
 export function keyOf(given: Bytes): Key {
   if (typeof given === "string") return textKey(given);
   const bytes = bytesOf(given, "key");
