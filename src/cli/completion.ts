@@ -53,7 +53,7 @@ function valuesOf(argument: Argument): readonly Word[] {
   return values.length < 2 ? [] : values.map((text) => ({ text, about: "" }));
 }
 
-/** The longest known command at the beginning of the line decides. */
+/** The script offers the words of the longest known command with which the typed line begins. */
 function bashScript(places: readonly Place[]): string {
   const cases = places
     .filter(({ path }) => path.includes(" "))

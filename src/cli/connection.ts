@@ -9,10 +9,10 @@ import { ReplyParser, type Reply, ReplyError } from "./reply-parser.js";
 const SILENCE_MS = 30_000;
 const CHECK_MS = 1000;
 
-/** Finished calls are removed from the list in groups. */
+/** Finished calls are removed from `#calls` together, when this many have accumulated. */
 const KEPT_CALLS = 1000;
 
-/** Longer words are not converted to text. */
+/** Binary words up to this length are copied into the outgoing text. Longer ones stay bytes. */
 const MOST_COPIED = 1024;
 
 /** A string has one character per byte. */
@@ -72,7 +72,7 @@ export class Connection {
     return this.#lost !== null;
   }
 
-  /** Commands without a reply. */
+  /** Number of commands that wait for a reply. */
   get pending(): number {
     return this.#calls.length - this.#first;
   }
@@ -89,7 +89,10 @@ export class Connection {
     });
   }
 
-  /** All commands of one turn of the event loop leave together: a packet for each would take most of the time. */
+  /**
+   * All commands of one turn of the event loop leave together: with a packet for each command, sending would dominate
+   * the run time.
+   */
   #send(words: readonly Word[]): void {
     if (this.#text === "" && this.#parts.length === 0) {
       setImmediate(() => this.#flush());
@@ -135,7 +138,7 @@ export class Connection {
     this.#first = 0;
   }
 
-  /** Rejects all calls without a reply, and later ones. */
+  /** Rejects all calls that wait for a reply, and all later calls. */
   close(why = "the connection was closed"): void {
     if (this.#lost !== null) return;
     this.#lost = new ConnectionLost(this.#name, why);
@@ -151,7 +154,7 @@ function latin1Of(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
 }
 
-/** Open connections by name. Calls that come while one is being opened wait for it. */
+/** Open connections by name. While a connection is being opened, further calls of `get` for its name wait for it. */
 export class ConnectionPool {
   readonly #opening = new Map<string, Promise<Connection>>();
 

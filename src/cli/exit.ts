@@ -1,6 +1,6 @@
 /**
- * The exit codes of the command, and the one that each error causes. Scripts rely on these numbers, so they never
- * change.
+ * The exit codes of the command, and the mapping from errors to exit codes. Scripts rely on these numbers, so they
+ * never change.
  */
 import { ConfigError } from "../config/index.js";
 

@@ -250,7 +250,7 @@ function inherit(parent: Command, command: Command): void {
   for (const child of command.commands) inherit(command, child);
 }
 
-/** A mistake is one line, with its hints. In JSON mode, reportError prints the error. */
+/** Prints a usage error and its hints on one line. In JSON mode, reportError prints the error instead. */
 function printUnlessJson(text: string, write: (text: string) => void): void {
   if (!json) write(`${text.trimEnd().replaceAll("\n", " ")} (--help lists commands and options)\n`);
 }

@@ -39,7 +39,9 @@ export function clientTlsOf({ tls, peerTls }: Pick<ServerConfig, "tls" | "peerTl
   return { cert, key, trusted: [...new Set([cert, ...authorities])] };
 }
 
-/** Names are not compared: certificates made by hand often have none. */
+/**
+ * Connects to a node. The host name is not checked against the certificate: certificates made by hand often have none.
+ */
 export function dial({ host, port }: Address, tls: ClientTls | null): Socket {
   if (tls === null) return connect({ port, host });
   const [cert, key] = [readFileSync(tls.cert), readFileSync(tls.key)];

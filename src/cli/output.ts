@@ -14,7 +14,7 @@ export interface Output {
   dim(text: string): string;
 }
 
-/** `json`: the option of that name. */
+/** `json`: the value of the option --json. */
 export function makeOutput({ json = false }: { readonly json?: boolean }): Output {
   const stream = process.stdout;
   stream.on("error", ignoreClosedPipe);

@@ -73,7 +73,7 @@ export async function runServer(options: ServerOptions): Promise<ExitCode> {
   return EXIT.ok;
 }
 
-/** An opening cannot be interrupted. It completes, and then the store is closed. */
+/** Opening a server cannot be interrupted. So this waits until the server is open, and then closes it. */
 async function stopWhileOpening(opening: ReturnType<typeof openServer>): Promise<ExitCode> {
   const server = await opening;
   await server.close();

@@ -71,7 +71,7 @@ class Signer {
     return join(this.#directory, name);
   }
 
-  /** Returns false if there already is one. */
+  /** Creates the authority's certificate and key. Returns false if they already exist. */
   makeAuthority(clusterId: string): boolean {
     const [certificate, key] = [this.#path(`${AUTHORITY}.crt`), this.#path(`${AUTHORITY}.key`)];
     if (existsSync(certificate) && existsSync(key)) return false;
@@ -99,7 +99,10 @@ class Signer {
     return true;
   }
 
-  /** A node uses one certificate as a server and as a client of other nodes. Returns false if there already is one. */
+  /**
+   * Creates a certificate and its key. Returns false if the certificate already exists. A node uses the same
+   * certificate as a server and as a client of other nodes.
+   */
   make(name: string, subject: readonly string[], alternatives: readonly string[]): boolean {
     const [certificate, key] = [this.#path(`${name}.crt`), this.#path(`${name}.key`)];
     if (existsSync(certificate)) return false;

@@ -146,9 +146,9 @@ function rounded(bytes: number): string {
   return formatSize(Math.ceil(bytes / 2 ** 20) * 2 ** 20);
 }
 
-/** Smaller differences between clocks are usual. */
+/** The status mentions a clock that is off by at least this much. Smaller differences are usual. */
 const NOTED_CLOCK_MS = 1000;
-/** The names of fewer deleted keys take too little space to be mentioned. */
+/** The status mentions dead keys that wait for collection only from this number on. Fewer take too little space. */
 const NOTED_DEAD_KEYS = 1000;
 
 function clockNote(aheadMs: number): string {
@@ -202,8 +202,9 @@ export async function clusterDrain(options: AdminOptions, id: string, word: stri
 }
 
 /**
- * The operator's decision after a second loss of the same keys before the repair of the first (P31). It is made at one
- * node. The other one learns of it and repairs itself.
+ * Sends the operator's decision to give up data. It is needed when a second node has lost the same keys before the
+ * first loss was repaired (P31). The command goes to one of the two nodes. The other node learns of the decision and
+ * repairs itself.
  */
 export async function clusterAcceptLoss(options: AdminOptions, id: string, output: Output): Promise<ExitCode> {
   const access = accessOf(options);

@@ -1,6 +1,6 @@
 /**
- * Finds the nodes of a running cluster. A configuration file names those of the first start. If nodes were added or replaced
- * since then, only the cluster map names all, and any running node can send it.
+ * Finds the nodes of a running cluster. A configuration file names the nodes of the cluster's first start. If nodes
+ * were added or replaced since then, only the cluster map names all nodes. Any running node can send the map.
  */
 import { loadConfig, type NodeEntry } from "../../config/index.js";
 import { hashBytes } from "../../base/hash.js";
@@ -41,7 +41,8 @@ export async function runningCluster(options: AdminOptions, access = accessOf(op
     if (groups.length > 0 && groups.every(({ members }) => members.every(isKnown))) {
       return { nodes, placement: { ...placement, groups }, groups, holders: mapHolders({ groups }) };
     }
-    // With `join`, a file names one node. A backup of its keys would be empty.
+    // Do not fall back to the nodes in the file. A file with `join` names only the joining node, so a backup made from
+    // that list would be empty.
     const text = `no running node in ${options.config} knows the members of the cluster: use the file of another node`;
     throw new CommandError(EXIT.failed, text);
   }
@@ -61,12 +62,15 @@ function digestOf(map: ClusterMap, placement: Placement): number {
   return hashBytes(new TextEncoder().encode(placesOf(placedGroups(map)))) >>> 0;
 }
 
-/** Equal for equal groups of all slots. */
+/** A text for comparisons: two lists give the same text if they assign every slot to the same group. */
 export function placesOf(groups: readonly Group[]): string {
   return JSON.stringify(groups.map(({ number, first, last }) => [number, first, last]));
 }
 
-/** As in `placesOf`. Rejects while slots are on their way to other groups: a key that moves could be read nowhere, or twice. */
+/**
+ * Returns `placesOf` for the present cluster map. Rejects while slots move to other groups, because a reader of all
+ * keys could miss a moving key or read it twice.
+ */
 export async function currentPlaces(nodes: readonly NodeEntry[], access: Access): Promise<string> {
   let { map, refusal } = await askForMap(nodes, access);
   for (let tries = 1; map === null && tries < MOST_TRIES; tries++) ({ map, refusal } = await askForMap(nodes, access));
@@ -93,7 +97,7 @@ export async function newestMap(nodes: readonly NodeEntry[], access: Access): Pr
   return (await askForMap(nodes, access)).map;
 }
 
-/** `refusal`: the error of a node that does not give its map, as for a missing password. */
+/** `refusal`: the error with which a node refused to send its map, for example because of a missing password. */
 async function askForMap(
   nodes: readonly NodeEntry[],
   access: Access,

@@ -12,7 +12,7 @@ import { accessOf, type AdminOptions } from "./access.js";
 import { clusterNodes, newestMap, runningCluster } from "./cluster-nodes.js";
 import { currentMoves, moveProgress } from "./move-progress.js";
 
-/** Time limit for the reply to an order, before which the nodes compare their states. */
+/** Time limit for the reply to an order. The nodes compare their states before the reply is sent. */
 const ORDER_MS = 15_000;
 /** Time limit if the nodes first measure the size of all their keys. */
 const MEASURE_MS = 600_000;
@@ -23,7 +23,7 @@ const SLOT_RANGE = /^(\d{1,5})(?:-(\d{1,5}))?$/;
 
 export interface MoveOptions extends AdminOptions {
   readonly wait?: boolean;
-  /** Do it even if the keys are then less safe, or less evenly spread. */
+  /** Move the slots even if the keys are then less safe, or less evenly spread. */
   readonly anyway?: boolean;
   /** For `rebalance`: what is to be equal, slots or bytes. */
   readonly by?: string;

@@ -41,7 +41,7 @@ export async function replaceMachine(
       return options.wait === true ? await waitForVotes(options, old, by, output) : EXIT.ok;
     }
     problems.push(`${node.id} at ${formatAddress(node.client)}: ${answer.text}`);
-    if (answer.kind === "error") break; // the others would refuse it too
+    if (answer.kind === "error") break; // the other nodes would refuse the order too
   }
   throw new CommandError(EXIT.failed, problems.join("; "));
 }

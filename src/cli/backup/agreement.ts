@@ -1,11 +1,12 @@
 /**
- * Finds a node from which most buckets of a group can be read. It has all keys of a bucket if a majority, itself included,
- * has reported the same digest for it. While clients write, the digests of equal nodes differ for a moment.
+ * Finds the node from which most buckets of a group can be read. A node has all keys of a bucket if a majority,
+ * including that node, has reported the same digest for the bucket. While clients write, even the digests of up-to-date
+ * nodes differ for a moment.
  */
 
-/** The digests of a member of the group. Members that have lost votes take no part. */
+/** The digests that a member of the group has reported. Members that have lost state are left out. */
 export interface Report {
-  /** A restarted member has another one. */
+  /** Identifies the member's process: after a restart, the member has another connection. */
   readonly connection: object;
   readonly digests: BigUint64Array;
 }
@@ -19,7 +20,7 @@ export interface Agreement<Member extends Report> {
   readonly isAgreed: boolean[];
 }
 
-/** Chooses the member that agrees with a majority on most buckets. `turn` decides between equal ones. */
+/** Chooses the member that agrees with a majority on most buckets. `turn` breaks ties. */
 export function agreementOf<Member extends Report>(
   members: readonly Member[],
   majority: number,
@@ -40,7 +41,10 @@ export function agreementOf<Member extends Report>(
   return best;
 }
 
-/** Adds the buckets on which a majority agrees in a later comparison. `members` are its reports. */
+/**
+ * Updates `found` after another comparison, whose reports are `members`. Marks the buckets on which a majority now
+ * agrees with the source.
+ */
 export function extend(found: Agreement<Report>, members: readonly Report[], majority: number): void {
   const again = members.find(({ connection }) => connection === found.source.connection);
   if (again === undefined) return;

@@ -1,7 +1,7 @@
 /**
- * Reads all keys of a running cluster with their values, by several workers. A step that fails is repeated, so nodes may
- * stop and return. Keys are passed on only when their step is complete, so a key that was deleted between two attempts is
- * not among them.
+ * Reads all keys of a running cluster with their values. Several workers each read a range of hash buckets, in steps of
+ * about 2 MiB. A step that fails is repeated, so nodes may stop and return. Keys are passed on only when their step
+ * is complete, so a key that was deleted between two attempts is not passed on.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { itemBytes, type KeyValue, readKeyValue } from "../../codec/key-value.js";
@@ -12,7 +12,7 @@ import { GroupReader, NotNow } from "./group-reader.js";
 import type { Nodes } from "./nodes.js";
 import { shareWork } from "./share-work.js";
 
-/** Each worker keeps a step in memory. */
+/** Intended size of a step. Each worker keeps all keys and values of one step in memory. */
 const STEP_BYTES = 2 << 20;
 const RETRY_MS = 500;
 const MOST_ATTEMPTS = 240;
@@ -20,11 +20,11 @@ const MOST_ATTEMPTS = 240;
 export interface KeyTaker {
   /** Gets each key once. Resolves when the worker may bring more. Several workers call it at the same time. */
   take(items: readonly KeyValue[]): Promise<void>;
-  /** Part of the cluster that is read, from 0 to 1. */
+  /** Reports the share of all buckets that has been read so far, from 0 to 1. */
   onShare(share: number): void;
   /** Why nothing can be read at present; "" when that is over. */
   onProblem(problem: string): void;
-  /** True: the rest is not needed. Also ends the steps that are being read. */
+  /** True: no more keys are needed. Steps in progress are then abandoned too. */
   isOver(): boolean;
 }
 

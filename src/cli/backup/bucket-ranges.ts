@@ -1,4 +1,7 @@
-/** Divides the hash buckets of a cluster among workers that read at the same time, and into steps of a given size. */
+/**
+ * Divides the hash buckets of a cluster into ranges, for workers that read at the same time. A worker reads its range
+ * in steps: a step is a run of buckets that is repeated as a whole if reading fails.
+ */
 import { DIGEST_BUCKETS } from "../../storage/store.js";
 
 /**
@@ -33,7 +36,9 @@ export function bucketRanges(groups: number, workers: number): BucketRange[] {
   });
 }
 
-/** Finds how many buckets hold about `bytes`, so that a failed step costs little. */
+/**
+ * Adapts the number of buckets per step so that a step reads about `bytes`. Repeating a failed step then costs little.
+ */
 export class StepSize {
   readonly #bytes: number;
   buckets = FIRST_STEP;

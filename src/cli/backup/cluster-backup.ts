@@ -20,7 +20,7 @@ import { shareWork } from "./share-work.js";
 
 const STEP_BYTES = 8 << 20;
 const RETRY_MS = 500;
-/** Without any progress for this long the command ends. */
+/** The command fails if it makes no progress for this long. */
 const GIVE_UP_MS = 120_000;
 
 export interface BackupOptions extends AdminOptions {

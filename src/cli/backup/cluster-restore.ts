@@ -22,7 +22,10 @@ import { SlotSums } from "./slot-sums.js";
 const WORKERS = 4;
 /** Keys in progress in each worker. */
 const KEYS_AT_ONCE = 1000;
-/** If the cluster has more than this many times the keys of the backup, only the keys of the backup are read from it. */
+/**
+ * Verification normally reads all keys of the cluster. If the cluster has more than this many times as many keys as the
+ * backup, verification reads only the keys of the backup.
+ */
 const MOST_OTHERS = 4;
 /** Approximate size of an item without its key and value. */
 const LEAST_ITEM_BYTES = 10;
@@ -108,7 +111,10 @@ class ClusterRestore {
     return this.#report(keys, seconds);
   }
 
-  /** Reads all keys of the cluster, and compares those of slots that differ from the backup one by one. */
+  /**
+   * Compares the cluster with the backup: first by a sum of hashes for each slot, then key by key in the slots whose
+   * sums differ. If `#mustReadAll` is false, no sums are computed, and all keys of the backup are compared one by one.
+   */
   async #verify(keys: number): Promise<void> {
     const found = (await this.#mustReadAll(keys)) ? new SlotSums() : null;
     if (found !== null) {
@@ -135,11 +141,11 @@ class ClusterRestore {
     );
   }
 
-  /** False: the cluster has so many other keys that it is quicker to read only those of the backup. */
+  /** False: most keys of the cluster are not from the backup, so it is quicker to read only the backup's keys. */
   async #mustReadAll(keys: number): Promise<boolean> {
     const { entries, placement } = this.#nodes;
     const stored = await this.#nodes.countKeys();
-    const copies = (stored.keys / stored.nodes) * entries.length; // nodes that do not answer have as many as others
+    const copies = (stored.keys / stored.nodes) * entries.length; // assumes the average for nodes that do not answer
     return copies / (placement.groups[0]?.members.length ?? 1) < MOST_OTHERS * keys;
   }
 

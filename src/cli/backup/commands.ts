@@ -29,7 +29,7 @@ export function addBackup(program: Command): void {
     .requiredOption("--to <directory>", "new directory for the backup")
     .option("--since <directory>", "earlier backup: only changed parts are read, unchanged files are shared with it")
     .action(async (flags: BackupFlags) => {
-      setPriority(constants.priority.PRIORITY_BELOW_NORMAL); // a node on this machine goes first
+      setPriority(constants.priority.PRIORITY_BELOW_NORMAL); // a node on this machine gets the processor first
       const { backupCluster } = await import("./cluster-backup.js");
       finish(await backupCluster({ ...flags, rate: rateOf(flags) }, makeOutput(flags)));
     });

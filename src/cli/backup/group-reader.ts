@@ -1,9 +1,9 @@
 /**
- * Reads all keys of some buckets of a group, each with a value that is at least as new as the call.
+ * Reads all keys of some buckets of a group. Each value includes every write that was acknowledged before the call.
  *
- * An acknowledged write is in the index of a majority. So a node has all keys of a bucket if a majority, itself included,
- * reports the same digest for it, and its values are as new as that comparison. Otherwise a whole majority lists its keys
- * and reads each of them strongly, which finds the newest value wherever it is.
+ * An acknowledged write is in the index of a majority. So if a majority reports the same digest for a bucket, each of
+ * these nodes has all keys of the bucket, with values as new as that comparison. One of them is then read. Otherwise
+ * each node of a majority lists its keys and reads them linearizably, which finds the newest value wherever it is.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { BucketsRead } from "../../backup/writer.js";
@@ -14,19 +14,25 @@ import type { Connection } from "../connection.js";
 import { type Nodes, transientProblem } from "./nodes.js";
 import { type Reply, ReplyError } from "../reply-parser.js";
 
-/** Fewer unchanged buckets than this between two changed ones are read too: that is quicker than another request. */
+/**
+ * If fewer than this many unchanged buckets lie between two changed ones, they are read too. That is quicker than
+ * another request.
+ */
 const GAP = 64;
-/** The same for buckets whose keys are read strongly, which takes longer. */
+/** Like GAP, for buckets without an agreed digest. It is smaller, because their linearizable reads take longer. */
 const OPEN_GAP = 8;
 
-/** Comparisons of digests, at most, before a majority lists the keys of a bucket: writes make digests differ for a moment. */
+/**
+ * Writes make digests differ for a moment, so they are compared up to this many times. If no majority agrees on a
+ * bucket by then, each node of a majority lists its keys of that bucket.
+ */
 const MOST_COMPARISONS = 4;
 
-/** Requests for a page, at most, that a busy node refuses. Then the step begins again, at another node. */
+/** A page is requested from a busy node at most this many times. Then the caller repeats the read at another node. */
 const MOST_REQUESTS = 5;
 const RETRY_MS = 200;
 
-/** When a majority has sent its digests, the others have this much time left. */
+/** When a majority has sent its digests, the remaining members get this much time to send theirs. */
 const GRACE_MS = 100;
 
 /** Reading did not succeed now, and can succeed later. */
@@ -40,14 +46,14 @@ interface Member extends Report {
 }
 
 interface Comparison extends Agreement<Member> {
-  /** A majority, which has taken part in the last comparison. */
+  /** Members that took part in the last comparison, just enough to form a majority. */
   readonly majority: readonly Member[];
 }
 
 /** The receiver of items, which come in no order. */
 export interface ItemSink {
   add(bucket: number, item: Uint8Array): void;
-  /** Everything since the last call is passed on; resolves when more may come. */
+  /** Passes on the items that were added since the last call. Resolves when more items may be added. */
   flush(): Promise<void>;
 }
 
@@ -68,8 +74,8 @@ export class GroupReader {
   }
 
   /**
-   * Reads the buckets `first` to `end` - 1, except those with a digest that `isKnown`. `turn` chooses the node, so that
-   * another attempt asks another one. Throws NotNow.
+   * Reads the buckets `first` to `end` - 1, except those for whose digest `isKnown` returns true. `turn` chooses the
+   * node to read from, so that a repeated attempt can use another node. Throws NotNow.
    */
   async read(
     first: number,
@@ -89,7 +95,8 @@ export class GroupReader {
       damaged += await this.#exportRuns(one, first, withoutGaps(isOpen, OPEN_GAP), open, []);
     }
     const after = isRead.includes(true) ? await this.#digestsAfter(source, first, end) : digests;
-    // A damaged key has to be read again, and its repair does not change the digest.
+    // The repair of a damaged key does not change the digest. So after damage no digest is returned, which makes the
+    // next backup read these buckets again.
     const isStill = (at: number): boolean => damaged === 0 && isAgreed[at] === true && after?.[at] === digests[at];
     return { digests: Array.from(digests, (digest, at) => (isStill(at) ? digest : null)), isRead, damaged };
   }
@@ -109,7 +116,7 @@ export class GroupReader {
     return Math.floor(this.#group.members.length / 2) + 1;
   }
 
-  /** The members that have lost no vote, with their digests. Throws NotNow if they are no majority. */
+  /** The members that have not lost state, with their digests. Throws NotNow if they are not a majority. */
   async #members(first: number, end: number): Promise<readonly Member[]> {
     const problems: string[] = [];
     const members: Member[] = [];
@@ -133,7 +140,7 @@ export class GroupReader {
     throw new NotNow(`no majority of ${this.#group.members.join(", ")} answers (${problems.join("; ")})`);
   }
 
-  /** Null: the node has lost votes, so what it does not list may exist. */
+  /** Null: the node has lost state, so a key that it does not list may still exist. */
   async #digests(connection: Connection, first: number, end: number): Promise<BigUint64Array | null> {
     const reply = await connection.call("REPLICA", "DIGESTS", ...this.#words(first, end));
     const [isComplete, bytes] = listOf(reply);
@@ -141,7 +148,9 @@ export class GroupReader {
     return isComplete === 1 ? new BigUint64Array(new Uint8Array(bytes).buffer) : null;
   }
 
-  /** Null: the node has stopped since its keys were read. They are valid, but have no digests. */
+  /**
+   * Null: the node has stopped since its keys were read. The keys are still valid, but their buckets get no digests.
+   */
   async #digestsAfter({ connection }: Member, first: number, end: number): Promise<BigUint64Array | null> {
     try {
       return await this.#digests(connection, first, end);

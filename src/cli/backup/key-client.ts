@@ -12,16 +12,21 @@ import { type Nodes, transientProblem } from "./nodes.js";
 import { type Reply, ReplyError } from "../reply-parser.js";
 
 const RETRY_MS = 300;
-/** Resumed calls are removed from the list in groups of this size. */
+/** Resumed calls are removed from `#waiting` together, when this many have accumulated. */
 const KEPT_WAITING = 1000;
-/** Commands in progress at once. The number falls when nodes refuse some, and rises again with each reply. */
+/**
+ * Bounds of the limit on concurrent commands. The limit falls when nodes refuse commands, and rises with each reply.
+ */
 const MOST_ACTIVE = 2048;
 const LEAST_ACTIVE = 16;
-/** Errors that mean too much work: fewer commands are sent. After any other error, the node is avoided for a while. */
+/**
+ * Errors that indicate overload, after which fewer commands are sent. After any other error, the node is avoided for a
+ * while.
+ */
 const OVERLOAD: ReadonlySet<string> = new Set(["BUSY", "UNKNOWN"]);
 /** A node that has failed is used again after this time, or if all members of the group have failed. */
 const AVOID_MS = 2000;
-/** Without any reply for this long the command ends. */
+/** A call fails with a CommandError if no call has got a reply for this long. */
 const GIVE_UP_MS = 120_000;
 
 export class KeyClient {
@@ -40,7 +45,10 @@ export class KeyClient {
   #mostActive = 256;
   #reducedMs = 0;
   readonly #waiting: (() => void)[] = [];
-  /** Calls before this index of `#waiting` have been resumed. To remove each of them at once would take longer than the call. */
+  /**
+   * Calls before this index of `#waiting` have been resumed. Removing them one by one would cost more than the calls
+   * themselves.
+   */
   #firstWaiting = 0;
 
   /** `onProblem` gets the reason while commands are repeated, and "" when they succeed again. */
@@ -106,7 +114,7 @@ export class KeyClient {
     if (performance.now() - this.#repliedMs > GIVE_UP_MS) throw new CommandError(EXIT.failed, problem);
   }
 
-  /** One overload refuses many commands, and counts once. */
+  /** Halves the limit on concurrent commands, at most once per RETRY_MS, because one overload causes many refusals. */
   #sendFewer(): void {
     const nowMs = performance.now();
     if (nowMs - this.#reducedMs < RETRY_MS) return;
@@ -128,7 +136,7 @@ export class KeyClient {
     return id;
   }
 
-  /** Without a promise, because most calls find a connection. */
+  /** Returns the open connection, or null. It is synchronous, which saves a promise in most calls. */
   #connected(node: string, database: number): Connection | null {
     const connection = this.#connections.get(node)?.[database];
     return connection === undefined || connection.isLost ? null : connection;

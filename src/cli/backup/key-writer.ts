@@ -6,14 +6,15 @@ import type { KeyValue } from "../../codec/key-value.js";
 import type { KeyClient } from "./key-client.js";
 
 /**
- * What happens to a key that the cluster has with another value or deadline. `missing` (write only missing keys): it stays,
- * and the command fails. `keep`: it stays. `replace`: it is overwritten.
+ * What happens to a key that the cluster already has with another value or deadline. With `missing` (write only missing
+ * keys), the key is unchanged and the command fails. With `keep`, the key is unchanged. With `replace`, it is
+ * overwritten.
  */
 export type Policy = "missing" | "keep" | "replace";
 
 export type Comparison = "equal" | "absent" | "different";
 
-/** Expected difference, at most, between the clocks of this machine and of the cluster. */
+/** Largest expected difference between the clocks of this machine and of the cluster. */
 const CLOCK_MS = 2000;
 
 export function isExpired({ expiryMs }: Pick<KeyValue, "expiryMs">, marginMs = 0): boolean {

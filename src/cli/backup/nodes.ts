@@ -1,6 +1,6 @@
 /**
- * Connections to the nodes of a cluster, made when they are needed. A node that cannot be reached is left alone for a
- * moment, so that each of many callers need not wait for it.
+ * Connections to the nodes of a cluster, made when they are needed. After a failed attempt to connect, further attempts
+ * to that node fail at once for a moment, so that the callers do not each wait for the same failure.
  */
 import { formatAddress, loadConfig, type NodeEntry } from "../../config/index.js";
 import type { Group, Placement } from "../../topology/index.js";
@@ -17,7 +17,7 @@ const AVOIDED_MS = 1000;
 /** Codes of transient refusals. Any other error of a node ends the command. */
 const TRANSIENT = new Set(["BUSY", "CORRUPT", "FAILED", "LOADING", "NOQUORUM", "UNKNOWN", "ELSEWHERE"]);
 
-/** Text of the error if a repetition can succeed, at this node or another one; throws any other error. */
+/** Returns the text of the error if a retry can succeed, at this node or another one. Throws any other error. */
 export function transientProblem(error: unknown): string {
   if (error instanceof ConnectionLost) return error.message;
   if (error instanceof ReplyError && TRANSIENT.has(error.code)) return error.message;
@@ -83,7 +83,7 @@ export class Nodes {
     });
   }
 
-  /** Shared by all who read pages from the node. */
+  /** The Pace of the node. All workers that read pages from the node share it. */
   pace(id: string): Pace {
     const pace = this.#paces.get(id) ?? new Pace();
     this.#paces.set(id, pace);

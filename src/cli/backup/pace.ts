@@ -1,11 +1,17 @@
-/** Leaves most of a node's time to clients, however many workers read from it at the same time. */
+/**
+ * Spaces out the requests for pages of keys to one node. So most of the node's time is left to its clients, however
+ * many workers read from it.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 
 /** Part of a node's time that all pages may take together. */
 const SHARE = 0.25;
-/** Longest time between two pages. If pages take long, they mostly wait for their turn, which costs clients nothing. */
+/**
+ * Upper limit of the pause between two requests. A slow page has mostly waited in the node's queue, which costs clients
+ * nothing, so it does not justify a longer pause.
+ */
 const MOST_APART_MS = 40;
-/** The estimate may grow by this factor with each page. */
+/** The estimate `#workMs` grows by at most this factor with each page. */
 const GROWTH = 1.05;
 
 export class Pace {

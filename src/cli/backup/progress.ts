@@ -41,7 +41,7 @@ export class Progress {
     }
   }
 
-  /** Since the present part began. */
+  /** Seconds since the latest call of `during` began. */
   get seconds(): number {
     return (performance.now() - this.#startedMs) / 1000;
   }

@@ -1,7 +1,7 @@
 /** Limits a transfer to a number of bytes per second. Several readers share one limit. */
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** An idle reader saves up no more than this much time. */
+/** Time without transfers counts as credit for later transfers, up to this much. */
 const SAVED_MS = 200;
 
 export class Rate {

@@ -78,7 +78,7 @@ export async function benchDisk(flags: BenchDiskFlags, output: Output): Promise<
   if (isDevice) {
     announce(flags.dir, size.value, { seconds, written: size.value * 2 }, output);
     const code = await compare(flags.dir, flags.dir, size.value, { seconds, fio }, output);
-    // The store of the benchmark would otherwise remain there, and be refused by the next opening as foreign.
+    // Without the wipe, the benchmark's store would stay on the device, and a node would refuse it as "foreign".
     await wipeDevice(flags.dir, size.value);
     return code;
   }

@@ -1,8 +1,8 @@
 /**
  * `plogdb bench disk --verify`: writes until the power fails, then checks that all acknowledged data are there.
  *
- * The content of a put follows from the seed and its serial. So the check needs only the progress log, which records
- * the acknowledged puts. With `--state -` the log goes to stdout, so that another machine can keep it.
+ * The content of a put follows from the seed and the put's serial number. So the check needs only the progress log,
+ * which records the acknowledged puts. With `--state -` the log goes to stdout, so that another machine can keep it.
  */
 import { type Key, userKey } from "../../base/key.js";
 import { Random } from "../../base/random.js";
@@ -52,7 +52,7 @@ export function keyOf(plan: Plan, serial: number): Key {
 
 export function valueOf(plan: Plan, serial: number): Uint8Array {
   const random = randomOf(plan.seed, serial);
-  random.next32(); // the key has used this number
+  random.next32(); // skips the random number that `keyOf` uses
   const bytes = random.below(LARGE_IN) === 0 ? random.below(LARGE_BYTES) : random.below(SMALL_BYTES);
   const words = new Uint32Array(Math.ceil(bytes / 4));
   for (let i = 0; i < words.length; i++) words[i] = random.next32();

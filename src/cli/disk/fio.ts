@@ -67,7 +67,7 @@ export function hasBytes(device: string, bytes: number): boolean {
   }
 }
 
-/** Asynchronous, so that the process can handle signals during these minutes. */
+/** Filling can take minutes. It is asynchronous, so that the process can handle signals meanwhile. */
 async function fill(path: string, bytes: number, byte: number): Promise<void> {
   const file = await open(path, "w", 0o600);
   try {

@@ -8,7 +8,7 @@ import { z } from "zod";
 import { CommandError, EXIT } from "../exit.js";
 
 const STATE_FILE = "verify.jsonl";
-/** The descriptor's number, because `process.stdin` would make the pipe non-blocking. */
+/** Stdin is read by its file descriptor, because using `process.stdin` would make the pipe non-blocking. */
 const STDIN = 0;
 const PIPE_WAIT_MS = 1;
 const FLUSH_EVERY_MS = 100;
@@ -54,7 +54,7 @@ export function openProgressLog(state: string, { flushed }: { readonly flushed: 
   let flushedAt = performance.now();
   return {
     append(line) {
-      // A power failure can leave an incomplete line, so a new session starts on a new one.
+      // A power failure can leave an incomplete line, so each session starts on a new line.
       write(fd, `${line.event === "plan" ? "\n" : ""}${JSON.stringify(line)}\n`);
       if (!isFlushed || performance.now() < flushedAt + FLUSH_EVERY_MS) return;
       fdatasyncSync(fd);
@@ -85,7 +85,10 @@ export function readProgressLog(state: string): readonly Session[] {
   return readSessions(readFileSync(state === "-" ? STDIN : state, "utf8"));
 }
 
-/** Returns all sessions of a log. Incomplete lines are ignored, because the following ones contain later numbers. */
+/**
+ * Returns all sessions of a log. Incomplete lines can be ignored, because each "acknowledged" line also covers all
+ * earlier puts of its session.
+ */
 export function readSessions(text: string): readonly Session[] {
   const sessions: Session[] = [];
   for (const line of text.split("\n").slice(0, -1)) {

@@ -13,7 +13,7 @@ const MIB = 2 ** 20;
 const TEST_BYTES = 16 * MIB;
 const WRITES = 200;
 const MOST_MS = 3000;
-/** Above the first value writes are slow, above the second one nodes look dead to each other. */
+/** Durations of a durable write. Above SLOW_US, writes are slow. Above LATE_US, nodes look dead to each other. */
 const SLOW_US = 10_000;
 const LATE_US = 100_000;
 
@@ -56,7 +56,10 @@ interface Mount {
   readonly device: string;
 }
 
-/** `mounts`: /proc/self/mountinfo. The last of the longest mount points above the folder counts. */
+/**
+ * Finds the mount that contains `folder`. `mounts` is the text of /proc/self/mountinfo. The longest matching mount
+ * point wins. If it is listed several times, the last line wins.
+ */
 export function mountOf(folder: string, mounts: string): Mount {
   let best = { point: "", type: "unknown", device: "" };
   for (const line of mounts.split("\n")) {
@@ -129,7 +132,7 @@ async function measure(path: string, folder: string): Promise<Finding[]> {
   }
 }
 
-/** Microseconds of each write with its flush, one after the other. */
+/** Makes durable writes one after the other. Returns their durations in microseconds, sorted. */
 async function timeWrites(store: KvStore): Promise<readonly number[]> {
   const durations: number[] = [];
   const value = new Uint8Array(256);

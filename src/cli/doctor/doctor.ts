@@ -51,7 +51,7 @@ export async function doctor({ config, dir }: DoctorOptions, output: Output): Pr
   return findings.some(({ level }) => level === "problem") ? EXIT.failed : EXIT.ok;
 }
 
-/** Some nodes of a cluster of several groups have one port for all clients. */
+/** Returns a note if the cluster has several groups and some nodes have no separate port for cluster clients. */
 export function checkClientPorts({ nodes, placement }: Pick<ServerConfig, "nodes" | "placement">): readonly Finding[] {
   const without = nodes.filter(({ clusterClientPort }) => clusterClientPort === undefined).map(({ id }) => id);
   if (placement.groups.length === 1 || without.length === 0) return [];

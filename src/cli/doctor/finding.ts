@@ -2,7 +2,7 @@
 
 export interface Finding {
   readonly about: string;
-  /** note: it works, but worse than it could. unknown: this machine does not tell. */
+  /** note: it works, but worse than it could. unknown: the property cannot be determined on this machine. */
   readonly level: "ok" | "note" | "problem" | "unknown";
   readonly text: string;
   /** What to change; empty if nothing. */

@@ -1,4 +1,7 @@
-/** Checks of the machine: processors, memory, limits and the clock. The judgements take plain values, so tests cover them. */
+/**
+ * Checks of the machine: processors, memory, limits and the clock. The `judge` functions take plain values, so that
+ * tests can call them without a real machine.
+ */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
@@ -8,7 +11,7 @@ import { type Finding, note, ok, problem, unknown } from "./finding.js";
 const MIB = 2 ** 20;
 /** Memory of a node without cached values and without its index of keys. */
 const BASE_BYTES = 256 * MIB;
-/** Sockets of other nodes, volumes, log and libraries. */
+/** Open files that a node needs besides its clients: sockets to other nodes, volumes, log and libraries. */
 const OTHER_FILES = 128;
 
 /** Null: this machine has no such file. */
@@ -69,7 +72,7 @@ export function judgeFiles(limits: string | null, maxClients: number): Finding {
   return problem("open files", `${soft} allowed, fewer than ${maxClients} clients need`, action);
 }
 
-/** Null: this machine does not tell. timedatectl reports the kernel's own flag, whichever program sets the clock. */
+/** Null: timedatectl gives no answer. timedatectl reports the kernel's own flag, whichever program sets the clock. */
 function isClockSynchronized(): boolean | null {
   const { stdout } = spawnSync("timedatectl", ["show", "--property=NTPSynchronized", "--value"], {
     encoding: "utf8",

@@ -109,7 +109,8 @@ async function waitForQuorum(children: readonly NodeProcess[], stop: StopSignal)
   for (const child of children) {
     while (performance.now() < deadline && child.exitStatus === null && !stop.isWanted()) {
       const answer = await askLocal(child.node, ["EXISTS", "plogdb:start"]);
-      // In a cluster of many groups, some nodes do not store this key. The nodes that do answer for its group.
+      // With several groups, a node that does not store this key can reply MOVED. That is enough, because the read is
+      // also sent to the nodes that store the key.
       if (answer.kind === "text" || answer.text.startsWith("MOVED") || needsUser(answer)) break;
       await sleep(POLL_MS);
     }

@@ -1,6 +1,6 @@
 /**
- * Allows one `cluster up` per directory, with a file that contains the process id. It only protects the configuration
- * of a running cluster; the volumes have locks of their own. A stale file is recognized and replaced.
+ * Allows one `cluster up` per directory, with a file that contains the process id. This lock only protects the
+ * configuration of a running cluster; the volumes have locks of their own. A stale file is recognized and replaced.
  */
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -20,7 +20,7 @@ const SMALLEST_DEFAULT_BYTES = 64 * 2 ** 20;
 /** Volumes grow with their contents. To start, a new one needs this share of its size in free space. */
 const START_SHARE = 1 / 8;
 const MIN_START_BYTES = 8 * 2 ** 20;
-/** Share of the free space that volumes of the default size may need to start. */
+/** The default size is halved until the volumes need at most this share of the free space to start. */
 const MAX_SPACE_SHARE = 0.8;
 
 export interface LocalNode {
@@ -51,7 +51,9 @@ function zonesOf(count: number): { readonly id: string; readonly zone: string }[
   }));
 }
 
-/** Clients use the ports from P+1 on, cluster clients those from P+51, peers those from P+101, HTTP those from P+201. */
+/**
+ * With the base port P, ports begin at P+1 for clients, P+51 for cluster clients, P+101 for peers and P+201 for HTTP.
+ */
 export function planCluster(directory: string, count: number, basePort: number): ClusterPlan {
   const isCount = Number.isInteger(count) && count >= 1 && count <= MAX_NODES;
   const placement = isCount ? placementOf(zonesOf(count)) : `must be a number from 1 to ${MAX_NODES}`;
@@ -79,7 +81,7 @@ export function planCluster(directory: string, count: number, basePort: number):
   return { directory, basePort, nodes };
 }
 
-/** A new node has this port if there are several groups. A configuration keeps what it says. */
+/** A new node gets a port for cluster clients if there are several groups. For an existing node, its file decides. */
 function hasClusterClientPort(configFile: string, id: string, isDivided: boolean): boolean {
   if (!existsSync(configFile)) return isDivided;
   return parseDocument(readFileSync(configFile, "utf8")).hasIn(["nodes", id, "clusterClientPort"]);

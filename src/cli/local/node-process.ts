@@ -1,6 +1,6 @@
 /**
- * One node as a child process. Its stdin is a pipe to this process. However this process ends, the pipe closes, and the
- * child stops. Its stdout carries one ready line, and its log goes to a file.
+ * One node as a child process. Its stdin is a pipe to this process. The pipe closes whenever this process ends, even by
+ * SIGKILL, and the child then stops. The child prints one ready line on stdout, and its log goes to a file.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, fstatSync, openSync, readFileSync, renameSync, statSync } from "node:fs";
@@ -65,7 +65,7 @@ export class NodeProcess {
   /** Closes the node's stdin, and sends SIGKILL after a timeout. Returns true if the node stopped cleanly. */
   async stop(): Promise<boolean> {
     if (this.#exitStatus !== null) return true; // its end was already reported
-    // No signal: Ctrl-C in a terminal has sent one already, and a later one ends the node at once.
+    // Do not send a signal: Ctrl-C in a terminal has already sent one, and a second signal ends the node at once.
     this.#child.stdin?.end();
     let forced = false;
     const timer = setTimeout(() => {
@@ -74,7 +74,7 @@ export class NodeProcess {
     }, STOP_TIMEOUT_MS);
     const { code, signal } = await this.ended;
     clearTimeout(timer);
-    // A process that has no signal handler yet ends with the first signal. It has not opened anything.
+    // A signal ends a node that has not installed its handlers yet. That stop is clean, because nothing is open yet.
     const early = signal === "SIGTERM" || signal === "SIGINT" || signal === "SIGHUP";
     return !forced && (code === EXIT.ok || early);
   }

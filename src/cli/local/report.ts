@@ -105,7 +105,8 @@ function commandsToTry(plan: ClusterPlan): readonly string[] {
   const ports = plan.nodes.map((node) => node.clientPort);
   const [first = 0, second = first, third = second] = ports;
   const missing = hasCommand("redis-cli") ? "" : "   (redis-cli comes with: sudo apt-get install -y redis-tools)";
-  // With several groups and one port for all clients, PLOG is redirected to a node that stores the key.
+  // With several groups and one port for all clients, the command PLOG is redirected to a node that stores the key.
+  // redis-cli follows redirections only with -c.
   const isDivided = plan.nodes.length >= 6 && plan.nodes.length % 3 === 0;
   const follow = isDivided && plan.nodes.some((node) => node.clusterClientPort === null) ? "-c " : "";
   return [

@@ -30,7 +30,7 @@ export function parseRedisAddress(text: string): RedisAddress {
   if (url.hostname === "" || !["", "/", "/0"].includes(url.pathname)) {
     throw new CommandError(EXIT.usage, "name host and port only, as in redis://host:6379: all databases are copied");
   }
-  // The variable of redis-cli: other users of the machine can read a command line.
+  // As with redis-cli, the password can come from REDISCLI_AUTH, because other users can read a command line.
   const password = given === "" ? (process.env.REDISCLI_AUTH ?? "") : given;
   return {
     host: url.hostname.replaceAll(/^\[|\]$/g, ""),

@@ -1,6 +1,7 @@
 /**
- * The keys that change at a Redis server, in order and without gaps: this program connects as a replica (PSYNC) and reads
- * the names of the keys from the stream of commands. It asks for a snapshot without data, and skips what it gets.
+ * Reports the keys that change at a Redis server, in order and without gaps. The feed connects as a replica (PSYNC) and
+ * reads the names of the keys from the stream of commands. The server first sends a snapshot. The feed asks for one
+ * without data, and skips the snapshot in any case.
  */
 import type { Socket } from "node:net";
 import { type Reply, ReplyParser } from "../reply-parser.js";
@@ -10,7 +11,7 @@ import type { KeyFinder } from "./key-finder.js";
 const ACK_MS = 1000;
 const MARK_BYTES = 40;
 const END_MARK = "$EOF:";
-/** The server ends the connection of a replica for which too many changes wait. */
+/** A hint for the error message: the server ends the connection of a replica for which too many changes wait. */
 const OVERFLOW =
   ". Changes came faster than they could be copied: import while less is written, or raise the server's " +
   "client-output-buffer-limit for replicas";
@@ -20,14 +21,14 @@ export interface FeedSink {
   onKey(database: number, key: string): void;
   /** All keys of a database, or of all databases (-1), were deleted or exchanged. */
   onFlush(database: number): void;
-  /** False: `untilAccepted` resolves when further changes may be reported. */
+  /** False: the feed must pause until `untilAccepted` resolves. */
   readonly acceptsMore: boolean;
   untilAccepted(): Promise<void>;
   /** The stream has ended. All changes before its end were reported. */
   onEnd(why: string): void;
 }
 
-/** handshake: lines; snapshot: to be skipped; stream: commands. */
+/** What the server sends. handshake: reply lines. snapshot: data that are skipped. stream: replicated commands. */
 type Phase = "handshake" | "snapshot" | "stream";
 
 export class ChangeFeed {
@@ -140,7 +141,7 @@ export class ChangeFeed {
     } else {
       const at = rest.indexOf(this.#left);
       if (at < 0) {
-        this.#rest = rest.subarray(Math.max(0, rest.length - MARK_BYTES)); // the mark can be cut
+        this.#rest = rest.subarray(Math.max(0, rest.length - MARK_BYTES)); // the end mark can span two chunks
         return;
       }
       end = at + MARK_BYTES;
@@ -169,7 +170,7 @@ export class ChangeFeed {
     if (!this.#sink.acceptsMore) void this.#wait();
   }
 
-  /** The server keeps further changes meanwhile. */
+  /** Stops reading until the sink accepts more. The server buffers further changes meanwhile. */
   async #wait(): Promise<void> {
     this.#hasWaited = true;
     this.#socket.pause();

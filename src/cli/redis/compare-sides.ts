@@ -1,6 +1,6 @@
 /**
- * Compares all strings of Redis servers with all keys of the cluster, in both directions. Both sides may change meanwhile:
- * keys that change or differ are noted, and compared again when nobody writes any more.
+ * Compares all strings of Redis servers with all keys of the cluster, in both directions. Both sides may change
+ * meanwhile: keys that change or differ are noted, and compared again after all writers have stopped.
  */
 import { DATABASES } from "../../base/key.js";
 import type { KeyValue } from "../../codec/key-value.js";
@@ -12,18 +12,21 @@ import { keyOfName, nameOfKey } from "./key-name.js";
 import { MAX_KEY_BYTES } from "./redis-keys.js";
 import type { RedisServers } from "./redis-servers.js";
 
-/** Limit for the noted keys. If more keys change, a comparison during changes is given up. */
+/** Most noted keys. If more keys change while clients still write, the comparison in progress is abandoned. */
 const MOST_NOTED = 100_000;
 /** Up to this many noted keys are left for the comparison at the end. */
 const FEW_NOTED = 1000;
 const KEYS_AT_ONCE = 500;
-/** Expected difference, at most, between the clocks of the servers and of the cluster. */
+/** Largest expected difference between the clocks of the servers and of the cluster. */
 const CLOCK_MS = 2000;
 
 /** missing: only at the Redis servers. additional: only in the cluster. */
 type Difference = "different" | "missing" | "additional";
 
-/** idle: changes do not matter; changing: both sides may change; final: nobody writes any more. */
+/**
+ * idle: no comparison is valid, so changes are not noted. changing: both sides may change during the comparison. final:
+ * all writers have stopped.
+ */
 type Mode = "idle" | "changing" | "final";
 
 export class SideComparison {
@@ -80,7 +83,9 @@ export class SideComparison {
     await Promise.all(compared);
   }
 
-  /** Nobody writes any more: compares the noted keys, or all if that is not done yet. */
+  /**
+   * Call this after all writers have stopped. Compares the noted keys, or all keys if no full comparison is complete.
+   */
   async finish(): Promise<void> {
     this.#mode = "final";
     if (!this.isComplete) await this.#compareAll(() => false);

@@ -12,7 +12,10 @@ import type { RedisServers } from "./redis-servers.js";
 /** Keys in progress at once, fewer while their values are large. */
 const WINDOW = 512;
 const WINDOW_BYTES = 32 << 20;
-/** While MOST_FIRST requests wait, no more keys are listed. While MOST_CHANGED wait, no more changes are read. */
+/**
+ * Limits on waiting requests. At MOST_FIRST, the listing of all keys pauses. At MOST_CHANGED, or when the waiting names
+ * take MOST_NAME_BYTES, the reading of changes pauses.
+ */
 const MOST_FIRST = 10_000;
 const MOST_CHANGED = 100_000;
 const MOST_NAME_BYTES = 32 << 20;
@@ -51,7 +54,8 @@ export class KeyCopier {
     const name = nameOfKey(database, key);
     const before = this.#waiting.get(name);
     if (before === undefined) this.#nameBytes += name.length;
-    // "changed" stays: a copy from before the change may have to be removed.
+    // "first" never replaces "changed": only for "changed" does `#copy` delete the cluster's old copy of a key that can
+    // no longer be copied.
     this.#waiting.set(name, before === "changed" ? "changed" : reason);
     this.#start();
   }
@@ -126,7 +130,7 @@ export class KeyCopier {
     }
   }
 
-  /** Keys that the cluster cannot have were never copied there. */
+  /** Deletes the key from the cluster. A key that exceeds the cluster's limits was never copied, so it is skipped. */
   async #remove(database: number, key: string): Promise<void> {
     if (database < DATABASES && key.length <= MAX_KEY_BYTES) await this.#target.call(database, key, "DEL");
   }

@@ -43,7 +43,10 @@ export class KeyFinder {
   }
 }
 
-/** The target of STORE or STOREDIST, or the keys of a script: old servers send the script, not the commands that it ran. */
+/**
+ * Returns the target of STORE or STOREDIST, or the keys of a script. Scripts occur because old servers replicate the
+ * script itself, not the commands that it ran.
+ */
 function movableKeys(name: string, words: readonly Buffer[]): Buffer[] {
   if (SCRIPTS.has(name)) return words.slice(FIRST_OF_SCRIPT, FIRST_OF_SCRIPT + Number(words[2]?.toString("latin1")));
   const at = words.findLastIndex((word, i) => i > 1 && /^store(dist)?$/i.test(word.toString("latin1", 0, 10)));

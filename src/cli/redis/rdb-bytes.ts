@@ -15,7 +15,7 @@ const LZF = 3;
 /** Three bytes of LZF stand for at most 264 bytes. */
 const MAX_LZF_GROWTH = 88;
 
-/** CRC-64 of Jones, reflected, as two tables of 32 bits. */
+/** Lookup table for CRC-64 (Jones polynomial, reflected), split into the low and the high 32 bits of each entry. */
 const CRC_LOW = new Uint32Array(256);
 const CRC_HIGH = new Uint32Array(256);
 for (let byte = 0; byte < 256; byte++) {
@@ -68,7 +68,7 @@ export class RdbBytes {
   }
 
   #fill(count: number): void {
-    // A damaged length must not reserve memory.
+    // Checked first, so that a damaged length cannot cause a huge allocation.
     if (count > this.#size - this.position) throw this.damaged("the file is cut off");
     const rest = this.#buffer.subarray(this.#at);
     const grown = Buffer.allocUnsafeSlow(Math.max(count, rest.length + CHUNK_BYTES));
@@ -95,7 +95,9 @@ export class RdbBytes {
     this.position += bytes.length;
   }
 
-  /** Reads the checksum, and compares it with what was read before. Zero: the file has none. */
+  /**
+   * Reads the stored checksum, and compares it with the CRC of all bytes before it. A stored zero means no checksum.
+   */
   checksum(): void {
     const [low, high] = [this.#crcLow >>> 0, this.#crcHigh >>> 0];
     const stored = this.take(8);
@@ -184,7 +186,7 @@ function unpack(input: Buffer, size: number): Buffer | null {
     count += 2;
     let back = to - ((control & 0x1f) << 8) - (input[from++] ?? 0) - 1;
     if (back < 0 || to + count > size) return null;
-    while (count-- > 0) output[to++] = output[back++] ?? 0; // the two parts can overlap
+    while (count-- > 0) output[to++] = output[back++] ?? 0; // source and target can overlap
   }
   return to === size ? output : null;
 }

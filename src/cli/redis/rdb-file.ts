@@ -25,7 +25,7 @@ type Skip = (bytes: RdbBytes) => void;
 
 const oneString: Skip = (bytes) => bytes.skipString();
 
-/** A length, and for each element what `skip` skips. */
+/** Returns a Skip for a sequence: it reads the number of elements, then calls `skip` for each element. */
 function each(skip: Skip): Skip {
   return (bytes) => {
     for (let left = bytes.length(); left > 0; left--) skip(bytes);
@@ -65,7 +65,7 @@ const OTHERS: Readonly<Record<number, readonly [name: string, skip: Skip]>> = {
 function skipTextScore(bytes: RdbBytes): void {
   bytes.skipString();
   const length = bytes.u8();
-  if (length < 253) bytes.skip(length); // the others stand for infinity and not-a-number
+  if (length < 253) bytes.skip(length); // 253 to 255 stand for not-a-number and the infinities
 }
 
 function skipScore(bytes: RdbBytes): void {
@@ -107,7 +107,7 @@ function skipModuleParts(bytes: RdbBytes): void {
   }
 }
 
-/** Streams have three formats; each adds numbers to the one before. */
+/** Streams have three formats; each has more numeric fields than the format before it. */
 function streamOf(format: 1 | 2 | 3): Skip {
   const lengths = (bytes: RdbBytes, count: number): void => {
     for (let left = count; left > 0; left--) bytes.length();

@@ -33,7 +33,8 @@ export async function exportCluster(options: ExportOptions, output: Output): Pro
   let last = Promise.resolve();
   const taker: KeyTaker = {
     take: async (items) => {
-      last = last.then(() => writeItems(target, items)); // one after the other, because databases are selected
+      // One write at a time, because each write selects its database on the shared target.
+      last = last.then(() => writeItems(target, items));
       await last;
       keys += items.length;
       for (const { value } of items) bytes += value.length;

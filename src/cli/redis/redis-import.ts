@@ -1,7 +1,7 @@
 /**
  * `plogdb import redis://...`: copies the strings of a running Redis or Valkey server with their deadlines, and then
- * follows its changes until the application has switched over (docs/operations.md). A Redis Cluster is copied from all of
- * its masters at once; those that join it meanwhile are copied too.
+ * follows its changes until the application has switched over (docs/operations.md). A Redis Cluster is copied from all
+ * of its masters at once; masters that join it meanwhile are copied too.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminOptions } from "../admin/access.js";
@@ -112,8 +112,8 @@ class RedisImport {
   }
 
   /**
-   * The slots of each master. Throws if some are moving: without a stream of changes, a key could move from a master whose
-   * keys are still to be listed to one whose keys were listed before.
+   * Returns the slots of each master. Throws if slots are moving. Without a stream of changes, the import could then
+   * miss a key: the key could move from a master that is not listed yet to a master that is already listed.
    */
   async #restingSlots(): Promise<string> {
     const slots = await this.#servers.slots();
@@ -139,7 +139,7 @@ class RedisImport {
     for (const [why, count] of left) this.#output.line(`left out: ${counted(count, "key")} (${why})`);
   }
 
-  /** Requests all keys of masters that are new, until there are none. */
+  /** Requests all keys of each master that is not a source yet. Repeats this until no new master appears. */
   async #copyMasters(): Promise<void> {
     for (;;) {
       const all = await this.#servers.masters();
@@ -149,7 +149,7 @@ class RedisImport {
     }
   }
 
-  /** Changes are followed from before the first key is read, so none is missed. */
+  /** The feed of changes begins before the first key is read, so no change is missed. */
   async #copyMaster({ id, keys }: Master): Promise<void> {
     const finder = await KeyFinder.of(await keys.connect(0));
     const feed = this.#options.isOnce ? null : new ChangeFeed(keys.address, finder, this.#sink);
@@ -191,7 +191,10 @@ class RedisImport {
     return code;
   }
 
-  /** Until the signal. With --verify, all keys are compared meanwhile, so that little is left for the end. */
+  /**
+   * Follows changes until a stop is requested. With --verify, all keys are compared meanwhile, so that little is left
+   * for the end.
+   */
   async #whileFollowing(signal: StopSignal): Promise<void> {
     const comparing = this.#options.isVerified ? this.#compareWhile(signal) : null;
     let failure: unknown = null;
@@ -228,7 +231,7 @@ class RedisImport {
           );
         }
       }
-      // Clients of both sides get at least half of the time.
+      // Pause at least as long as the comparison took, so that it loads both sides at most half of the time.
       const untilMs = 2 * performance.now() - startedMs + POLL_MS;
       while (!signal.isWanted() && performance.now() < untilMs) await sleep(POLL_MS);
     }

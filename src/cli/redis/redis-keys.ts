@@ -9,7 +9,7 @@ import { connectRedis, type RedisAddress } from "./address.js";
 export const MAX_KEY_BYTES = 16 * 1024;
 const SCAN_COUNT = "1000";
 
-/** What the server has under a name. `left`: why it cannot be copied. */
+/** What the server has under a name. "left": the key cannot be copied, and is left out. */
 export type Found =
   | { readonly kind: "value"; readonly item: KeyValue }
   | { readonly kind: "absent" }
@@ -29,12 +29,12 @@ export class RedisKeys {
     this.#maxValueBytes = maxValueBytes;
   }
 
-  /** Two reads of the same deadline differ by this at most. */
+  /** Largest difference between two reads of the same deadline, in ms. */
   get deadlineMs(): number {
     return this.#hasExactDeadlines ? 0 : 1000;
   }
 
-  /** A connection for the database, or one that `use` has for itself. */
+  /** Returns a connection to the database. Each value of `use` gets a connection of its own. */
   connect(database: number, use = ""): Promise<Connection> {
     return this.#pool.get(`${database} ${use}`, async () => {
       const connection = await connectRedis(this.address);

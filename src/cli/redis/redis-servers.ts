@@ -9,9 +9,9 @@ import { type Reply, ReplyError } from "../reply-parser.js";
 import { nameOf, type RedisAddress } from "./address.js";
 import { type Found, RedisKeys } from "./redis-keys.js";
 
-/** Attempts to read one key, at most. Redirections and refusals end when its slot has a master again. */
+/** Most attempts to read one key. Redirections and refusals end when the key's slot has a master again. */
 const MOST_REDIRECTIONS = 100;
-/** After this many, there is a pause before each attempt, because the masters do not agree yet. */
+/** After this many attempts, each further attempt follows a pause, because the masters do not agree yet. */
 const QUICK_REDIRECTIONS = 4;
 const RETRY_MS = 100;
 const TRANSIENT: ReadonlySet<string> = new Set(["CLUSTERDOWN", "TRYAGAIN", "LOADING"]);
@@ -35,7 +35,9 @@ export class RedisServers {
     this.#first = this.#at(first);
   }
 
-  /** The single server, or all present masters, also those without slots: they can get some. */
+  /**
+   * The single server, or all present masters. Masters without slots are included, because they can get slots later.
+   */
   async masters(): Promise<readonly Master[]> {
     const connection = await this.#first.connect(0);
     if (!this.isCluster) {
@@ -82,7 +84,7 @@ export class RedisServers {
     }
   }
 
-  /** Two reads of the same deadline differ by this at most. */
+  /** Largest difference between two reads of the same deadline, in ms. */
   get deadlineMs(): number {
     return Math.max(...[...this.#byName.values()].map(({ deadlineMs }) => deadlineMs));
   }
