@@ -16,7 +16,7 @@ import type { VirtualTime } from "./virtual-time.js";
 export interface ClusterParameters {
   readonly seed: number;
   readonly replicas: number;
-  /** Further machines, which can replace others. They do not run at first. Default: none. */
+  /** Number of spare machines, which can replace the machine of a replica. They do not run at first. Default: none. */
   readonly spares?: number;
   readonly network: NetworkOptions;
   /** Shortest and longest duration of a batch on disk. */
@@ -45,11 +45,11 @@ export interface ClusterParameters {
   readonly repair?: Partial<RepairOptions>;
   /** Collections of dead keys; default: none. */
   readonly collection?: Partial<CollectionOptions>;
-  /** Returns what carries the messages of the modules above the node (node/groups/relay.ts); default: none. */
+  /** Returns the relay, which carries messages of the modules above the node (node/groups/relay.ts); default: none. */
   readonly relayOf?: (replica: ReplicaId) => Relay;
-  /** Returns the cluster map of a machine's process. Called at each start of one; default: none. */
+  /** Returns the cluster map of a machine's process. Called whenever such a process starts; default: none. */
   readonly mapOf?: (machine: ReplicaId) => ClusterMapCache;
-  /** Lets several clusters run together, each as one group of nodes. */
+  /** A shared virtual time, which lets several simulated clusters run together, each as one group of nodes. */
   readonly time?: VirtualTime;
   /** Number of the group that the replicas form, 0 by default. `isAdded`: see ReplicaFacts. */
   readonly group?: { readonly number: number; readonly isAdded: boolean };

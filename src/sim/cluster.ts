@@ -35,7 +35,7 @@ export interface ClusterOptions extends ClusterParameters {
   readonly tamper?: ClusterTamper;
 }
 
-/** The places where a mutant changes the behaviour of a cluster. */
+/** Hooks for a mutant: a deliberately broken variant of the cluster, which the checkers must detect. */
 export interface ClusterTamper {
   readonly frames?: FrameTamper;
   readonly store?: StoreTamper;
@@ -65,7 +65,10 @@ interface Process {
   service: Service | null;
 }
 
-/** Network and disks have random sources of their own. So a change of one does not change the events of the other. */
+/**
+ * Network and disks have random sources of their own. So a change in the network's events does not shift the random
+ * numbers of the disks, and vice versa.
+ */
 const NETWORK_STREAM = 0x6e657477;
 const DISK_STREAM = 0x6469736b;
 /** Chance and largest delay of a late completion. */
@@ -344,7 +347,7 @@ export class SimulatedCluster {
     for (const disk of this.#allDisks.splice(0)) disk.discard();
   }
 
-  /** Closes a node in any state and ends its process. */
+  /** Closes a node, whether it serves or not, and ends its process. */
   close(replica: ReplicaId, done: () => void): void {
     const process = this.#processes[replica];
     assert(process?.node !== null && process?.node !== undefined, "only a node that was opened can be closed");
@@ -358,7 +361,7 @@ export class SimulatedCluster {
     return this.#processes[replica] !== null;
   }
 
-  /** The node in any state, or null if it is not open. */
+  /** The node, whether it serves or not. Null if it is not open. */
   opened(replica: ReplicaId): ReplicaNode | null {
     return this.#processes[replica]?.node ?? null;
   }

@@ -21,16 +21,16 @@ export interface Flight<End> {
 /** `End` is the transport of either process. */
 export class Connection<End> {
   readonly ends: readonly [End, End];
-  // Each of these has one item per direction.
-  /** Arrival of the last frame in order. The next one does not arrive earlier. */
+  // Each of the following fields has one element per direction.
+  /** Arrival time of the last frame that was sent without reordering. The next such frame does not arrive earlier. */
   readonly lastUs: [number, number] = [0, 0];
   /** Bytes sent and not yet read. */
   readonly queuedBytes: [number, number] = [0, 0];
   /** Highest sequence read. */
   readonly seen: [number, number] = [0, 0];
-  /** Frames that wait for the end of a stalled cut. */
+  /** Frames that wait until a network cut of the mode "stalled" ends. */
   readonly held: readonly [Flight<End>[], Flight<End>[]] = [[], []];
-  /** A lossy cut dropped frames, so the connection must be reset. */
+  /** A network cut of the mode "lossy" dropped frames, so the connection must be reset. */
   readonly broken: [boolean, boolean] = [false, false];
   readonly #sent: [number, number] = [0, 0];
 
@@ -60,7 +60,7 @@ export class Connection<End> {
 
 /**
  * Flips one bit of the frame that carries `payload`, and parses the frame as the real transport does. Returns null if
- * the parser refuses it. `trusts` skips the check, for a mutant.
+ * the parser refuses it. `trusts` skips the parser's check, for a mutant (a deliberately broken variant).
  */
 export function flipAndParse(payload: Uint8Array, random: Random, trusts: boolean): Uint8Array | null {
   const frame = encodeFrame(FRAME_DATA, payload);
@@ -77,8 +77,8 @@ export function flipAndParse(payload: Uint8Array, random: Random, trusts: boolea
     },
     payload.length,
   );
-  // A flipped bit in the length can make the parser wait for more bytes. It would refuse the next frame, so null is
-  // right.
+  // A flipped bit in the length can make the parser wait for more bytes. On a real connection, it would then fail when
+  // the next frame arrives, so null is the right result here too.
   parser.push(frame);
   return taken;
 }

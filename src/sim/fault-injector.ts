@@ -1,7 +1,7 @@
 /**
  * Injects faults into a simulated cluster and ends each after a while. One seed determines the kind of each fault, its
- * replica, its start and its duration. This serves tests of applications: except for "kill-all", at most one replica
- * has a fault at a time, so a majority is alive most of the time.
+ * replica, its start and its duration. The faults are mild, because they are meant for tests of applications: except
+ * for "kill-all", at most one replica has a fault at a time, so a majority is alive most of the time.
  */
 import { assert } from "../base/assert.js";
 import type { Random } from "../base/random.js";

@@ -1,6 +1,7 @@
 /**
- * The faults of a simulated cluster, and a counter of those that had an effect: a frame was lost, a running process was
- * killed. A run over many seeds fails if a requested kind has a count of zero, because then the test does not cover it.
+ * The faults of a simulated cluster, and a counter of the faults that had an effect, such as a lost frame or a killed
+ * process. A run over many seeds fails if a requested kind has a count of zero, because then the test does not cover
+ * that kind.
  */
 
 export const FAULT_KINDS = [

@@ -1,6 +1,7 @@
 /**
  * The service of one replica, across restarts of its process. Requests are refused while the replica does not serve. If
- * the process dies during a write, the outcome is unknown. As with a node, no outcome arrives during the call.
+ * the process dies during a write, the outcome is unknown. As with a real node, an outcome is never reported
+ * synchronously.
  */
 import { assert } from "../base/assert.js";
 import { SLOTS } from "../base/hash-slot.js";
@@ -23,7 +24,7 @@ export class LastingService implements KeyService {
   readonly holds = (): boolean => true;
   readonly #cluster: SimulatedCluster;
   readonly #replica: ReplicaId;
-  /** Called after every answer, because a caller may continue now. */
+  /** Called after every answer, so that the simulation lets the waiting caller continue. */
   readonly #onAnswer: () => void;
   readonly #pending = new Set<Call>();
   #lastStats: NodeStats | null = null;
@@ -99,7 +100,7 @@ export class LastingService implements KeyService {
     return this.#cluster.node(this.#replica)?.now() ?? { wallMs: wallMsAt(this.#cluster.time.nowUs), refusal };
   }
 
-  /** While no process runs: the statistics of the last call. */
+  /** While the replica's process is down, returns the same statistics as the previous call. */
   stats(): NodeStats {
     this.#lastStats = this.#cluster.opened(this.#replica)?.stats() ?? this.#lastStats;
     assert(this.#lastStats !== null, "a replica has statistics after its first start");

@@ -1,7 +1,7 @@
 /**
- * The disks of a simulated cluster and the stores on them, as the cluster sees them. The package has one medium, in
- * memory (memory-medium.ts). The verification code of this repository has another one: the native engine on simulated
- * devices.
+ * The disks of a simulated cluster and the stores on them, as the cluster sees them. A medium is an implementation of
+ * both. The published package has one medium, in memory (memory-medium.ts). The verification code of this repository
+ * has another one: the native engine on simulated devices.
  */
 import type { ReplicaId } from "../paxos/ballot.js";
 import type { Store, StoreSink } from "../storage/store.js";
@@ -10,14 +10,17 @@ import type { Store, StoreSink } from "../storage/store.js";
 export interface SimulatedDisk {
   /** True while a store is open on the disk. */
   readonly locked: boolean;
-  /** The power failed during a call of the disk, and killed the process that used it. `losePower` turns it on again. */
+  /**
+   * The power failed during a call of the disk, and killed the process that used it. The power returns with the next
+   * call of `losePower`, which completes the power failure.
+   */
   readonly powerIsOff: boolean;
   /**
-   * The power fails and returns while no process uses the disk. Any sectors of each write since the last flush survive,
-   * as the seed says. Absent: the disk has no cache, so a power failure costs nothing.
+   * The power fails and returns while no process uses the disk. The seed determines which sectors of the unflushed
+   * writes survive. A disk without a cache does not have this method, because a power failure loses nothing there.
    */
   losePower?(seed: number): void;
-  /** The content of a backup taken at this moment, to replace the disk later. Never locked. */
+  /** A copy of the disk's present content, which can replace the disk later. The copy is not locked. */
   copy(): SimulatedDisk;
   /** A hash of the content: equal for equal runs. */
   fingerprint(): string;
@@ -28,8 +31,8 @@ export interface SimulatedDisk {
 /** The store of a simulated replica. */
 export interface SimulatedStore extends Store {
   /**
-   * The process dies: the store calls nobody any more, and its disk can be opened again. A store without a simulated
-   * device applies its first `unreported` unfinished batches, as if they had reached the disk.
+   * The process dies: the store makes no further callbacks, and its disk can be opened again. A store without a
+   * simulated device applies its first `unreported` unfinished batches, as if they had reached the disk.
    */
   crash(unreported: number): void;
   /** Merges everything that may be merged. */

@@ -1,4 +1,4 @@
-/** The medium of the package: disks and stores in memory, without blocks, caches or device faults. */
+/** The default Medium: disks and stores in memory, without blocks, caches or device faults. */
 import { assert } from "../base/assert.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import type { Medium } from "./medium.js";

@@ -40,7 +40,7 @@ interface Cut {
   readonly kind: FaultKind;
 }
 
-/** The places where a mutant changes frames. */
+/** Hooks with which a mutant, a deliberately broken variant of the cluster, changes frames. */
 export interface FrameTamper {
   /** Receivers do not check the checksums of frames. */
   readonly trustsBytes?: boolean;
@@ -112,7 +112,7 @@ export class SimulatedNetwork implements NetworkAccess {
     this.#cuts.set(pair(from, to), { mode, kind });
   }
 
-  /** Frames that waited arrive. A connection that lost frames is reset. */
+  /** Ends a cut. Frames that were held back now arrive. A connection that lost frames is reset. */
   endCut(from: ReplicaId, to: ReplicaId): void {
     if (!this.#cuts.delete(pair(from, to))) return;
     const connection = this.#ends[from]?.connectionWith(to) ?? this.#ends[to]?.connectionWith(from);

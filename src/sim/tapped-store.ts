@@ -1,6 +1,6 @@
 /**
- * A Store that passes all calls to another one and reports them to a watch. So checkers see the writes of a replica
- * with every kind of store, and mutants can change them.
+ * A Store that passes all calls to another one and reports them to a StoreWatch. So checkers see a replica's writes,
+ * whichever kind of store it uses. Mutants, which are deliberately broken variants, can change the writes.
  */
 import { type Key, NODE_NAMESPACE } from "../base/key.js";
 import type { ReplicaId } from "../paxos/ballot.js";
@@ -25,7 +25,7 @@ export interface StoreWatch {
   onDrop(replica: ReplicaId, key: Key): void;
   /** All calls since the last `onSubmit` belong to the batch `token`. */
   onSubmit(replica: ReplicaId, token: number): void;
-  /** Called before the node learns it. */
+  /** Called when a batch completes, before the node gets the completion. */
   onDurable(replica: ReplicaId, token: number, status: StoreStatus): void;
   onDamaged(replica: ReplicaId, key: Key): void;
 }

@@ -25,7 +25,10 @@ export interface NetworkAccess {
   detach(replica: ReplicaId): void;
 }
 
-/** The network numbers the machines. Until one is replaced, a machine has the number of the replica that runs on it. */
+/**
+ * The network addresses machines by number, while the node addresses replicas. A machine has the number of the replica
+ * that runs on it, unless it has replaced another machine.
+ */
 export class SimulatedTransport implements Transport {
   /** Number of this machine. */
   readonly replica: ReplicaId;
@@ -74,7 +77,7 @@ export class SimulatedTransport implements Transport {
     for (const machine of this.#machines) if (machine !== this.replica) this.#network.connect(this, machine);
   }
 
-  /** The port is the number of the machine. */
+  /** In the simulation, `port` holds the number of the new machine. */
   replacePeer({ replica, port }: PeerAddress): void {
     if (this.#machines[replica] === port) return;
     this.disconnect(replica, "another machine has replaced this one");
@@ -111,7 +114,7 @@ export class SimulatedTransport implements Transport {
     done();
   }
 
-  /** Ends the transport without closing its connections, and returns these. */
+  /** Ends the transport without closing its connections, and returns the connections. */
   kill(): TransportConnection[] {
     this.isDead = true;
     const ended = [...this.#connections.values()];

@@ -1,6 +1,6 @@
 /**
- * The errors of the wall clocks of a simulated cluster. The clocks of a minority can show any time. Checkers compare
- * deadlines with the range of the other clocks.
+ * The errors of the wall clocks of a simulated cluster. The clocks of a minority, the `wrongClocks`, can show any time.
+ * Checkers compare deadlines with the earliest and the latest time that the remaining clocks can show.
  */
 import type { Random } from "../base/random.js";
 import type { ReplicaId } from "../paxos/ballot.js";
@@ -13,7 +13,7 @@ const WRONG_MS = 864_000_000;
 const ERROR_MS = 10;
 /** Longest time between two measurements. Meanwhile the node's own monotonic clock can run fast or slow. */
 const UNMEASURED_MS = 10_000;
-/** A node follows a step of most clocks after 3 s. */
+/** When most clocks jump, a node takes 3 s to adopt the new time. */
 const STEP_MS = 3100;
 
 export class WallClocks {
@@ -48,7 +48,7 @@ export class WallClocks {
     return ERROR_MS + (this.#parameters.rateSkew ?? 0) * UNMEASURED_MS;
   }
 
-  /** The latest time that a node can take for the present. */
+  /** The latest time that any node can believe it is now. */
   latestWallMs(): number {
     return wallMsAt(this.#time.nowUs) + this.#mostOffsetMs + this.#errorMs;
   }
@@ -59,8 +59,8 @@ export class WallClocks {
   }
 
   /**
-   * All nodes treat deadlines up to this time as expired at `atUs`. 0 with wrong clocks: nodes keep values while the
-   * time is uncertain.
+   * At the virtual time `atUs`, all nodes treat deadlines up to the returned time as expired. Returns 0 if the cluster
+   * has `wrongClocks`, because nodes keep values while the time is uncertain.
    */
   expiredWallMs(atUs: number): number {
     return this.#wrong.length > 0 ? 0 : wallMsAt(atUs) + this.#leastOffsetMs - this.#errorMs - STEP_MS;

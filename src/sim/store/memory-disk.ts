@@ -9,7 +9,7 @@ import type { SimulatedDisk } from "../medium.js";
 
 export interface MemoryRecord {
   readonly position: number;
-  /** Durable floor and header. */
+  /** The floor (the key's lowest retained position) and the header, as they are on the disk. */
   floor: number;
   header: Uint8Array;
   readonly lsn: number;
@@ -54,8 +54,8 @@ export class MemoryDisk implements SimulatedDisk {
   }
 
   /**
-   * Makes a record durable and adds the records that it replaces to `dead` (D5). Returns null if the record is below
-   * the floor of the key, and therefore obsolete.
+   * Makes a record durable and adds the records that it replaces to `dead` (D5). Returns null if the record is
+   * obsolete, because it is below the key's floor (its lowest retained position).
    */
   write(
     key: Key,

@@ -43,7 +43,7 @@ export class MemoryCursor implements Cursor {
   }
 }
 
-/** As in the engine, the namespace is in the top bits. */
+/** The 32-bit hash that orders the key in an iteration. As in the engine, the namespace is in its top bits. */
 function placeOf(key: Key): number {
   const namespace = namespaceOf(key);
   if (namespace < 0) return hashKey(key);
