@@ -1,5 +1,6 @@
-// The portable version processes 8 bytes at a time with 8 tables (slicing-by-8). The other version uses the processor's
-// instruction on three stretches in parallel: its latency is three cycles, but one can start in each cycle.
+// The portable version processes 8 bytes at a time with 8 tables (slicing-by-8). The hardware version runs the
+// processor's CRC instruction on three stretches of the input in parallel. The instruction takes three cycles, but a
+// new one can start in each cycle.
 #include "base/crc32c.h"
 
 #include <array>

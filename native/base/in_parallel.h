@@ -1,4 +1,5 @@
-// Distributes numbered tasks over a few temporary threads. Only openings use it; an open store has permanent threads.
+// Distributes numbered tasks over a few temporary threads. The engine uses it only while it opens a store; an open
+// store has permanent threads.
 #pragma once
 
 #include <atomic>

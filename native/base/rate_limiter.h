@@ -14,8 +14,8 @@ class RateLimiter {
 
   void SetRate(uint64_t units_per_second) { rate_ = units_per_second; }
 
-  // Takes `units` and returns true, or returns the time of the next attempt in `*again_us`. With rate 0, that is
-  // UINT64_MAX.
+  // Takes `units` and returns true if they are available. Otherwise returns false and sets `*again_us` to the time of
+  // the next attempt, or to UINT64_MAX if the rate is 0.
   bool Take(uint64_t units, uint64_t now_us, uint64_t* again_us) {
     *again_us = UINT64_MAX;
     if (rate_ == 0) return false;

@@ -13,7 +13,7 @@
 
 namespace plogdb {
 
-// Signal: any thread. Wait: one thread.
+// Any thread may call Signal, but only one thread may call Wait.
 class WakeEvent {
  public:
   void Signal() {
@@ -48,7 +48,7 @@ class WakeEvent {
   std::condition_variable wake_;
 };
 
-// Calls step(&due_us) until `stop` is set. When that returns false, sleeps until `due_us` or the next signal.
+// Calls step(&due_us) until `stop` is set. When `step` returns false, sleeps until `due_us` or the next signal.
 template <typename Step>
 void StepUntil(const std::atomic<bool>& stop, const Clock& clock, WakeEvent* wake_event, const Step& step) {
   while (!stop) {

@@ -18,8 +18,8 @@ enum class IoMode : uint8_t {
   kMemory = 2,    // tmpfs, or simulated: a restart of the machine loses the data
 };
 
-// Whether the file system has allocated the blocks of a range, and whether they were written. kMissing: some are not
-// allocated, or that is unknown. kReserved: all are allocated, but some were never written.
+// Whether the file system has allocated the blocks of a range, and whether they were written. kMissing: some blocks are
+// not allocated, or their state is unknown. kReserved: all blocks are allocated, but some were never written.
 enum class SpaceState : uint8_t { kMissing = 0, kReserved = 1, kWritten = 2 };
 
 // Read is thread-safe, also during a Write or Flush. Only one thread at a time may call Write, Flush or Allocate.

@@ -1,6 +1,7 @@
 // The interface of the storage engine: durable records for up to two positions per key, written in batches. Headers and
 // values are opaque; ballots, quorums and JavaScript are unknown here. Callers see a write only after its flush, so
-// whatever Load returns survives a power loss (D6). docs/engine.md explains the rules.
+// whatever Load returns survives a power loss (D6). docs/engine.md explains the rules. A record is "live" while it is
+// current, and "dead" once it is obsolete.
 #pragma once
 
 #include <array>
@@ -21,21 +22,23 @@ inline constexpr size_t kHeaderBytes = 64;
 inline constexpr size_t kMaxKeyBytes = 65535;
 inline constexpr size_t kMaxVolumes = 16;
 inline constexpr size_t kMaxNodeIdBytes = 64;
-// Batches without a longer value (tombstones and promises of a node) may use extents that are reserved for them (D12).
+// A batch whose values have at most this size may use reserved extents. A node's tombstones and promises are such small
+// values (D12).
 inline constexpr size_t kSmallValueBytes = 1024;
 inline constexpr uint64_t kLargeValueBytes = 256 << 10;
 inline constexpr uint64_t kMinVolumeBytes = uint64_t{8} << 20;
 inline constexpr uint64_t kIterationEnd = UINT64_MAX;
 inline constexpr uint32_t kDigestBuckets = 65536;  // D20
 inline constexpr size_t kHashSlots = 16384;        // of Redis Cluster
-// Byte 0 of a record's header is its class, for statistics. CountLive counts the keys of this class.
+// Byte 0 of a record's header is its class, for statistics. CountLive counts the keys of class kLiveClass.
 inline constexpr uint8_t kLiveClass = 1;
 // If byte 2 of a record's header is kDeadlineFormat, the value has a deadline in bytes 8 to 11: an unsigned number in
 // the caller's unit of time, 0 = none (D24).
 inline constexpr size_t kHeaderFormatOffset = 2;
 inline constexpr uint8_t kDeadlineFormat = 2;
 inline constexpr size_t kDeadlineOffset = 8;
-// The caller's headers contain no record hash, so digests use the checksum of key and value (D20).
+// As digest_offset, this states that the caller's headers contain no record hash. Digests then use the checksum of key
+// and value (D20).
 inline constexpr uint32_t kNoDigestOffset = UINT32_MAX;
 
 enum class Durability : uint8_t {
@@ -68,7 +71,8 @@ struct StoreOptions {
   uint64_t cache_bytes = uint64_t{64} << 20;
   uint32_t max_value_bytes = uint32_t{16} << 20;  // a quarter of an extent is a second limit
   std::string node_id;                            // at most kMaxNodeIdBytes; stored when formatting, then checked (D9)
-  uint64_t large_value_bytes = kLargeValueBytes;  // small batches overtake batches with such a value (D14)
+  // Small batches overtake batches with a value of at least this size (D14).
+  uint64_t large_value_bytes = kLargeValueBytes;
   uint32_t reader_threads = 2;
   bool preallocate = false;  // files get all of their space at once, instead of in steps (D25)
   bool stepped = false;      // no threads: the caller drives the store with Step (D22)
@@ -113,7 +117,8 @@ struct OpenReport {
   uint64_t recovered_watermark = 0;  // D18
   uint64_t recovered_keys = 0;       // corrupt ones included
   uint64_t corrupt_keys = 0;
-  // Losses without a known key: the places below, and records that can be current only because a newer one is lost.
+  // Number of losses without a known key. It counts lost_places, and obsolete records that seem current because a newer
+  // record is lost.
   uint64_t unknown_losses = 0;
   std::vector<LostPlace> lost_places;
   uint64_t recovery_us = 0;
@@ -128,8 +133,8 @@ struct BatchOp {
   OpKind kind = OpKind::kPut;
   std::span<const uint8_t> key;  // 1 to kMaxKeyBytes bytes
   uint64_t position = 0;
-  // For a put: `position`, or one less if the record below is still needed. For a header update: `position` declares
-  // the record below superseded, and any lower number declares nothing (D5).
+  // For a put: `position`, or `position` - 1 if the key's previous record is still needed. For a header update: a value
+  // equal to `position` declares the record at `position` - 1 superseded, and a lower value has no effect (D5).
   uint64_t lowest_retained = 0;
   std::span<const uint8_t> header;  // kHeaderBytes
   std::span<const uint8_t> value;
@@ -156,9 +161,10 @@ struct SlotView {
 };
 
 struct LoadedKey {
-  uint32_t slots = 0;    // by position, ascending
-  bool corrupt = false;  // a live record is damaged, so the state of the key is unknown; slots have the intact ones
-  uint16_t bucket = 0;   // digest bucket of the key, also if it is absent (D20)
+  uint32_t slots = 0;  // number of records in `slot`, which is sorted by ascending position
+  // A live record is damaged, so the state of the key is unknown; `slot` has only the intact records.
+  bool corrupt = false;
+  uint16_t bucket = 0;  // digest bucket of the key, also if it is absent (D20)
   std::array<SlotView, 2> slot;
 };
 
@@ -178,10 +184,10 @@ struct StoreStats {
   uint64_t keys = 0;
   std::array<uint64_t, 256> keys_by_class{};  // by byte 0 of the newest record's header
   uint64_t bytes_used = 0;                    // of extents that are not free
-  uint64_t bytes_total = 0;      // that the store can use now: less than the limit if the file system is nearly full
-  uint64_t bytes_limit = 0;      // size of the volumes
-  uint64_t bytes_allocated = 0;  // that the volumes occupy on the disk
-  uint64_t live_bytes = 0;       // of live records, with their entries in directories and summaries
+  uint64_t bytes_total = 0;                   // usable now: less than the limit if the file system is nearly full
+  uint64_t bytes_limit = 0;                   // size of the volumes
+  uint64_t bytes_allocated = 0;               // that the volumes occupy on the disk
+  uint64_t live_bytes = 0;                    // of live records, with their entries in directories and summaries
   uint64_t flushes = 0;
   uint64_t runs = 0;
   uint64_t checkpoint_runs = 0;  // runs without records, seals included (D17)
@@ -235,17 +241,17 @@ class Store {
   Store(const Store&) = delete;
   Store& operator=(const Store&) = delete;
 
-  // Queues a batch. Tokens must increase. kOk: exactly one completion with the token will follow. Its status is kOk
-  // when all operations are durable, else kDiskFull, kFailed, kTooLarge or kClosed; after an error, nothing may be
-  // assumed about the batch. kInvalidArgument or kClosed as the return value: the batch was ignored and has no
-  // completion.
+  // Queues a batch. Tokens must increase. If the call returns kOk, exactly one completion with the token follows. The
+  // status of that completion is kOk when all operations are durable, else kDiskFull, kFailed, kTooLarge or kClosed.
+  // After such an error, nothing may be assumed about the batch. If the call returns kInvalidArgument or kClosed, the
+  // batch was ignored and has no completion.
   //
   // Operations on one key become durable in the order of submission, and those of one batch together (D6). A put below
   // the key's lowest retained position is skipped.
   //
-  // Batches complete in the order of their tokens, with two exceptions (D14). Batches with a large value, and batches
-  // that write to a key of such a batch in progress, complete in an order of their own. Rejected batches complete at
-  // once.
+  // Batches complete in the order of their tokens, with two exceptions (D14). First, large batches complete in order
+  // only among themselves. A batch is large if it has a large value, or writes to a key of a large batch in progress.
+  // Second, rejected batches complete at once.
   //
   // A header update changes the header in memory, in order with the puts and without I/O. It becomes durable only when
   // merge rewrites the record.
@@ -292,7 +298,7 @@ class Store {
   virtual Status Digests(uint32_t first, std::span<uint64_t> out) const = 0;
 
   // Writes the number of live keys in each hash slot of a database to `out`. The first character of a key names its
-  // database. Only the stores of replicas count their keys: those with a digest offset.
+  // database. Only a store with a digest offset, which is the store of a replica, keeps these counts.
   virtual void CountLive(uint8_t database, std::span<uint32_t, kHashSlots> out) const = 0;
 
   // Effective immediately.

@@ -22,7 +22,7 @@ struct ValueBlock {
   // The rest belongs to the value cache, under the lock of the key's shard.
   ValueBlock* newer;
   ValueBlock* older;
-  uint32_t tag;  // of the key
+  uint32_t tag;  // 32 bits of the key's hash, to find its index entry
   bool cached;
   bool visited;
 
@@ -49,7 +49,8 @@ class ValueRef {
     return Adopt(new (memory) ValueBlock{{1}, static_cast<uint32_t>(size), nullptr, nullptr, 0, false, false});
   }
 
-  // The allocation uses all bytes that the heap reserves for it. So a value of slightly different length can reuse it.
+  // The requested size includes the padding that the heap would add anyway. So a value of slightly different length can
+  // reuse the allocation.
   static size_t AllocatedBytes(size_t size) { return HeapBytes(sizeof(ValueBlock) + size) - kHeapHeadBytes; }
 
   static ValueRef Copy(std::span<const uint8_t> bytes) {
