@@ -39,7 +39,8 @@ class FileDescriptor {
 };
 
 // Allocates the whole file. Checks the free space first: ext4 allocates all that is left before it reports an error,
-// and does not release it. `blank`: the file has no data yet. If false, it may have data up to its present length.
+// and does not release it. `blank` states that the file has no data yet. Otherwise the file may have data up to its
+// present length.
 Status Preallocate(int fd, const std::string& path, uint64_t bytes, bool blank) {
   const Status no_space(StatusCode::kDiskFull,
                         "too little free space for the " + std::to_string(bytes) + " bytes of " + path);
@@ -162,8 +163,8 @@ class DirectDevice : public BlockDevice {
   bool wants_zero_fill() const override { return is_file_ && !is_written_ && !writes_zeros_; }
 
  private:
-  // On ext2 and ext3, a block gets its place when it is written. If the file system does not tell which blocks
-  // have one, only the write of a run shows that the disk is full.
+  // On ext2 and ext3, a block is allocated only when it is written, so this function fills the holes with zeros. If the
+  // file system does not report its holes, nothing is allocated. A full disk then shows only when a run is written.
   Status AllocateByWriting(uint64_t offset, uint64_t bytes) {
     const Status status = FillHoles(fd_.get(), path_, offset, offset + bytes);
     writes_zeros_ = status.code() != StatusCode::kInvalidArgument;
@@ -226,7 +227,8 @@ FileDescriptor OpenFile(const std::string& path, IoMode* mode) {
   return fd;
 }
 
-// Gives the file its size. Its space follows in steps (D25), unless the file system cannot allocate ranges.
+// Sets the length of the file. Disk space is allocated later, in steps (D25), unless `preallocate` is set or the file
+// system cannot allocate ranges.
 Status Create(int fd, const std::string& path, uint64_t bytes, bool preallocate) {
   const bool in_steps = !preallocate && (fallocate(fd, 0, 0, kBlockBytes) == 0 || errno != EOPNOTSUPP);
   if (!in_steps) {
@@ -257,7 +259,7 @@ Status DirectDeviceFactory::Open(const std::string& path, uint64_t bytes, std::u
   }
   Status status = Lock(fd.get(), path);
   if (!status.ok()) return status;
-  // Inspect it again: another process may have created the file before the lock was acquired.
+  // Inspect the file again: another process may have created the file before the lock was acquired.
   if (fstat(fd.get(), &facts) != 0) return SystemError("cannot inspect " + path, errno);
   uint64_t size = static_cast<uint64_t>(facts.st_size);
   if (!is_file && ioctl(fd.get(), BLKGETSIZE64, &size) != 0) return SystemError("cannot size " + path, errno);

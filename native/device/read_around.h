@@ -11,8 +11,8 @@ namespace plogdb {
 
 struct Unreadable {
   uint32_t blocks = 0;
-  uint32_t begin = 0;  // the first of them, counted from the first block of the range
-  uint32_t end = 0;    // one past the last of them
+  uint32_t begin = 0;  // the first unreadable block, counted from the first block of the range
+  uint32_t end = 0;    // one past the last unreadable block
 };
 
 // Fills unreadable blocks with bytes that match no checksum. After `most` unreadable blocks it reads no more, because a

@@ -42,7 +42,8 @@ int64_t FileSystemOf(int fd) {
   return fstatfs(fd, &facts) == 0 ? static_cast<int64_t>(facts.f_type) : 0;
 }
 
-// O_DIRECT can succeed and still use the page cache, as on ext4 with data=journal. Then a read leaves a cached page.
+// O_DIRECT can succeed and still use the page cache, as on ext4 with data=journal. This function detects that case by
+// reading a block and checking whether its page is cached afterwards.
 bool UsesPageCache(int fd) {
   AlignedBuffer block(kBlockBytes);
   posix_fadvise(fd, 0, kBlockBytes, POSIX_FADV_DONTNEED);
@@ -62,7 +63,7 @@ struct Range {
 
 struct Unwritten {
   std::vector<Range> holes;     // without a place on the disk
-  std::vector<Range> reserved;  // with one, but never recorded as written
+  std::vector<Range> reserved;  // with a place, but never recorded as written
 };
 
 // Lists the unwritten ranges of [begin, end).

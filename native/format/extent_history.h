@@ -10,7 +10,7 @@
 
 namespace plogdb {
 
-// A run that another run names. So it was durable, even if it cannot be read.
+// A run to which another run holds a reference. The reference proves that it was durable, even if it cannot be read.
 struct ReferencedRun {
   uint32_t volume = 0;
   RunReference run;
@@ -26,10 +26,11 @@ struct FoundRun {
   uint32_t next_extent = kNoExtent;
   uint64_t watermark = 0;
   std::vector<RunReference> newest_runs;
-  uint64_t lsns_follow = 0;  // the opening that wrote the run used only higher LSNs
+  uint64_t lsns_follow = 0;  // all new LSNs of the opening that wrote the run are above this value
 };
 
-// The newest run that names an extent as the next one. Older content of the extent is obsolete.
+// An extent that was named as the next extent, and the newest run that named it. Anything in the extent that is older
+// than this run is obsolete.
 struct NextExtent {
   uint64_t id = 0;              // block id of that run
   uint32_t extent = kNoExtent;  // the next extent

@@ -36,7 +36,8 @@ inline constexpr uint64_t kMostExtents = 262'144;  // per volume
 inline uint64_t g_min_extent_bytes = kMinExtentBytes;
 inline uint64_t MinExtentBytes() { return g_min_extent_bytes; }
 
-// Higher values on a disk are treated as damage: successors must not overflow, and an LSN must fit into a double (D21).
+// A block id or LSN above these limits is treated as damage. Incrementing either must not overflow, and an LSN must fit
+// into a double (D21).
 inline constexpr uint64_t kMaxBlockId = uint64_t{1} << 62;
 inline constexpr uint64_t kMaxLsn = (uint64_t{1} << 53) - 1;
 
@@ -106,8 +107,9 @@ static_assert(offsetof(RunHead, next_extent) == 24 && offsetof(RunHead, volume_c
 static_assert(offsetof(RunHead, kind) == 30 && offsetof(RunHead, flags) == 31);
 
 inline constexpr uint8_t kDirectoryComplete = 1;  // the directory lists all records of the preceding run
-// No record of this opening was durable yet. The watermark is the one that recovery found. All LSNs of this opening are
-// higher than the number in the 8 bytes after the references.
+// Flag of a run that was composed before any record of the same opening was durable. The run's watermark is then the
+// one that recovery found. The run has 8 more bytes after its references, with a number below all new LSNs of that
+// opening.
 inline constexpr uint8_t kNothingNew = 2;
 
 inline uint64_t RunHeadBytes(size_t volumes, bool nothing_new = false) {
@@ -205,9 +207,10 @@ struct ExtentPlace {
 
 uint32_t BlocksForStream(uint64_t stream_bytes);
 
-// Several groups of keys can share a store, each in its own namespace. Their keys begin with this byte and the number
-// of the namespace, which becomes the top bits of the hash. So the keys of a namespace are adjacent in iteration order
-// and have their own digest buckets. Their hashes do not depend on other namespaces in the store.
+// Several groups of keys can share a store, each in its own namespace. A key in a namespace begins with this byte,
+// followed by the number of the namespace. That number becomes the top bits of the key's hash. So the keys of a
+// namespace are adjacent in iteration order and have their own digest buckets. Their hashes do not depend on other
+// namespaces in the store.
 inline constexpr uint8_t kNamespacePrefix = 0xFF;
 inline constexpr unsigned kNamespaceBits = 4;
 

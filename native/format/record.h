@@ -1,4 +1,5 @@
-// A record as the parts of the engine exchange it. Its fields alone decide whether it is current (D5), never its place.
+// A record as the parts of the engine exchange it. Whether a record is current depends only on its fields, never on its
+// place on the disk (D5).
 #pragma once
 
 #include <array>

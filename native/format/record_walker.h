@@ -19,7 +19,7 @@ class RecordWalker {
   explicit RecordWalker(const VolumePlace& volume) : volume_(volume) {}
 
   // Takes block `number`, which follows the previous one. Calls visit(ParsedRecord) for each record that ends in it,
-  // damaged ones included. An invalid block has none (D16).
+  // damaged ones included. An invalid block yields no records (D16).
   template <typename Visit>
   void Take(uint32_t number, std::span<const uint8_t> block, Visit visit) {
     const auto header = ReadBlockHeader(block, volume_, number);

@@ -40,7 +40,7 @@ EncodedRecordHead EncodeRecordHead(const Record& record) {
 }
 
 void AppendDirectoryEntry(const Record& record, std::vector<uint8_t>* out) {
-  // Kind and (position - lowest retained position), which is 0 or 1 for a put, share a byte.
+  // One byte holds the kind and `above`, the distance from the lowest retained position, which is 0 or 1.
   const uint64_t above = record.kind == RecordKind::kPut ? record.position - record.lowest_retained : 0;
   PLOGDB_ASSERT(above <= 1, "D5");
   out->push_back(static_cast<uint8_t>(static_cast<uint64_t>(record.kind) | above << 1));

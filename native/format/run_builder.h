@@ -1,5 +1,5 @@
-// Composes a run in memory: a stream of a directory and records, divided into the payloads of consecutive blocks with
-// headers (D2, D3).
+// Composes a run in memory. The directory and the records form one stream of bytes. That stream is divided among
+// consecutive blocks, each with its own header (D2, D3).
 #pragma once
 
 #include <array>
@@ -28,13 +28,14 @@ EncodedRecordHead EncodeRecordHead(const Record& record);
 inline constexpr uint64_t DirectoryEntryBound(size_t key_bytes) { return 1 + 4 * 10 + 3 + key_bytes; }
 void AppendDirectoryEntry(const Record& record, std::vector<uint8_t>* out);
 
-// The state of the store that a run records. The sequencer issues it when the run is composed.
+// The ids and the store-wide state that are written into a run. The sequencer issues the ticket when the run is
+// composed.
 struct RunTicket {
   uint64_t first_id = 0;
   uint64_t first_lsn = 0;
   uint64_t watermark = 0;
   bool nothing_new = false;               // no record of this opening was durable yet
-  uint64_t lsns_follow = 0;               // this opening uses only higher LSNs
+  uint64_t lsns_follow = 0;               // all new LSNs of this opening are above this value
   std::vector<RunReference> newest_runs;  // per volume
 };
 

@@ -15,7 +15,7 @@ namespace plogdb {
 struct RunView {
   RunHead head;
   std::vector<RunReference> newest_runs;
-  uint64_t lsns_follow = 0;  // the opening that wrote the run used only higher LSNs
+  uint64_t lsns_follow = 0;  // all new LSNs of the opening that wrote the run are above this value
   std::span<const uint8_t> directory;
   uint64_t records_at = 0;  // offset in the stream
 };

@@ -1,5 +1,6 @@
-// The entries fill the blocks before the trailer, which has their number, length and checksum. An entry omits what the
-// preceding one implies: neighbours often have consecutive LSNs and places, and keys with a common prefix.
+// The entries fill the blocks before the trailer. The trailer holds the number, total length and checksum of the
+// entries. An entry omits what the preceding one implies: neighbours often have consecutive LSNs and places, and keys
+// with a common prefix.
 #include "format/summary.h"
 
 #include <algorithm>

@@ -20,15 +20,15 @@ namespace plogdb {
 
 inline constexpr uint32_t kSummaryMagic = 0x31534c50;     // "PLS1": a scan ignores such blocks
 inline constexpr uint64_t kSummaryStepBytes = 256 << 10;  // one step of writing
-inline constexpr size_t kMaxNextExtents = 64;             // an extent whose runs name more has no summary
+inline constexpr size_t kMaxNextExtents = 64;             // no summary if the runs name more next extents than this
 
-// The payload of the extent's last block begins with this struct. The newest runs of all volumes and the next extents
-// follow.
+// The payload of the extent's last block begins with this struct. Two arrays follow: a RunReference to the newest run
+// of each volume, and the NextExtent entries.
 struct SummaryTrailer {
   uint64_t stream_bytes;  // of the entries, in the blocks before this one
   uint32_t stream_crc;    // CRC32C of the entries
   uint32_t entries;
-  RunReference seal;    // the extent's last run; its first id is the block id of all blocks of the summary
+  RunReference seal;    // the extent's last run; all blocks of the summary use its first_id as their block id
   RunReference before;  // the run before the extent's first one; it has no records
   uint64_t first_watermark;
   uint64_t watermark;
@@ -68,8 +68,8 @@ class SummaryBuilder {
   void AddRun(const FoundRun& run);
   // Records must come in the order of their places.
   void AddRecord(const Record& record);
-  // The extent has damage, or was not read completely. It gets no summary; only the trailer of an earlier generation is
-  // erased.
+  // Call this if the extent has damage or was not read completely. The extent then gets no summary; only the trailer of
+  // an earlier generation is erased.
   void GiveUp();
 
   uint32_t extent() const { return place_.extent; }

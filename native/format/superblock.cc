@@ -1,5 +1,5 @@
-// Two equal copies of the superblock identify a volume, or one copy that the extents confirm. An interrupted creation
-// leaves the last two places zero.
+// Two equal copies of the superblock identify a volume, or one copy that the extents confirm. After an interrupted
+// creation, the places of the last two copies are still zero.
 #include "format/superblock.h"
 
 #include <algorithm>
@@ -13,7 +13,8 @@
 namespace plogdb {
 namespace {
 
-// Blocks per extent that are searched for a valid one, and extents that are enough to confirm a superblock.
+// To confirm a superblock, IsConfirmed searches the first kBlocksSearched data blocks of each extent for a valid block.
+// It stops after kConfirmations extents that have one.
 constexpr uint32_t kBlocksSearched = 8;
 constexpr uint32_t kConfirmations = 8;
 
@@ -76,7 +77,7 @@ bool IsConfirmed(BlockDevice* device, const Geometry& geometry, const Superblock
   return confirmations > 0;
 }
 
-// Returns the copy that agrees with most others, if one does.
+// Returns the copy that agrees with the most other copies, or null if no two copies agree.
 const Superblock* Vote(const Copies& copies) {
   const Superblock* best = nullptr;
   uint32_t most = 1;
@@ -104,7 +105,7 @@ bool LooksUsed(BlockDevice* device, const Geometry& geometry) {
   return false;
 }
 
-// Returns the copies that this geometry has, and describes the volume if they identify one.
+// Reads the copies at the places that `geometry` implies, and returns them. Fills `*out` if they identify a volume.
 Copies TryGeometry(BlockDevice* device, const Geometry& geometry, VolumeIdentity* out) {
   *out = VolumeIdentity{};
   const Copies copies = ReadCopies(device, geometry);
@@ -135,15 +136,17 @@ Status WriteCopy(BlockDevice* device, const Superblock& super, uint16_t copy) {
   return WriteCopyAt(device, PlaceOfCopy({super.volume_bytes, super.extent_bytes}, copy), super, copy);
 }
 
-// Programs that do not know growth compute the places of the copies from the size of the device. They find this one and
-// copy 0. It also serves when copy 0 is damaged (D26).
+// A grown volume has an extra copy at this place. Versions without support for growth compute the places of the copies
+// from the size of the device, so they find the extra copy and copy 0. The extra copy also gives the volume's size when
+// copy 0 is damaged (D26).
 uint64_t PlaceOfExtraCopy(uint64_t device_bytes) { return MakeGeometry(device_bytes).super_offset(kSuperCopies - 1); }
 
 bool IsFreePlace(uint64_t place, uint64_t volume_bytes, uint64_t extent_bytes) {
   return place >= volume_bytes || place % extent_bytes == 0;  // after the last extent, or the head of one
 }
 
-// Returns the size of a file for a volume of this size. Space after the volume costs nothing, as it is never written.
+// Returns the file size for a volume, padded until the extra copy has a place outside the data blocks. Space after the
+// volume costs nothing, as it is never written.
 uint64_t FileBytesFor(uint64_t volume_bytes, uint64_t extent_bytes) {
   uint64_t bytes = volume_bytes;
   while (!IsFreePlace(PlaceOfExtraCopy(bytes), volume_bytes, extent_bytes)) bytes += MinExtentBytes();
@@ -255,7 +258,8 @@ Status GrowVolume(BlockDevice* device, uint64_t bytes, Superblock* super) {
   Superblock larger = *super;
   larger.volume_bytes = extents * extent_bytes;
   larger.extents_before = static_cast<uint32_t>(super->volume_bytes / extent_bytes);
-  // Copy 0 decides. Until it is durable, enough copies with the earlier size are left.
+  // The write of copy 0 commits the new size. Until that write is durable, enough copies with the earlier size are
+  // left.
   for (uint16_t copy = 1; copy < kSuperCopies && status.ok(); ++copy) status = WriteCopy(device, larger, copy);
   if (status.ok()) status = WriteCopyAt(device, extra, larger, kSuperCopies - 1);
   if (status.ok()) status = device->Flush();
@@ -270,7 +274,7 @@ Status GrowVolume(BlockDevice* device, uint64_t bytes, Superblock* super) {
   return status.ok() ? EraseEarlierCopies(device, larger) : status;
 }
 
-// Otherwise the earlier copies could outvote the present ones if copy 0 is damaged.
+// If copies with the earlier size stayed and copy 0 were damaged, they could outvote the present copies.
 Status EraseEarlierCopies(BlockDevice* device, const Superblock& super) {
   if (super.extents_before == 0) return Status::Ok();
   const Geometry earlier{super.extents_before * super.extent_bytes, super.extent_bytes};

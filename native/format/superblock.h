@@ -23,8 +23,8 @@ struct VolumeIdentity {
   bool has_data = false;                    // at least one extent has data
 };
 
-// Two copies must agree, or one must be confirmed by blocks in the extents. Returns kCorrupt if neither is the case,
-// and kForeign if the device contains other data.
+// Identifies the volume by two superblock copies that agree, or by one copy that blocks in the extents confirm. Returns
+// kCorrupt if neither is the case, and kForeign if the device contains other data.
 Status ReadVolumeIdentity(BlockDevice* device, const std::string& path, uint64_t configured_bytes, VolumeIdentity* out);
 
 // Flushes the first two copies before it writes the others, so that an interrupted creation differs from damage.
@@ -33,11 +33,11 @@ Status WriteSuperblock(BlockDevice* device, const Superblock& super);
 // Writes the copies that are not intact. A place that cannot be written stays damaged, which is no error.
 Status RepairSuperblock(BlockDevice* device, const VolumeIdentity& identity);
 
-// Enlarges a volume to `bytes`, rounded down to whole extents, or to what the device has; never makes it smaller. The
-// extents keep their size. A crash leaves the old size or the new one (D26).
+// Enlarges a volume to `bytes`, rounded down to whole extents, or to the size of the device if that is less. A volume
+// never shrinks. The extents keep their size. A crash leaves the old size or the new one (D26).
 Status GrowVolume(BlockDevice* device, uint64_t bytes, Superblock* super);
 
-// Erases copies with an earlier size that an interrupted growth has left.
+// Erases superblock copies that still state the previous volume size. An interrupted growth can leave them behind.
 Status EraseEarlierCopies(BlockDevice* device, const Superblock& super);
 
 }  // namespace plogdb
