@@ -16,8 +16,8 @@ constexpr uint8_t kTombstone = 4;
 constexpr uint8_t kTombstoneCorrupt = 8;
 constexpr uint8_t kErasedBelow = 16;
 
-// The flags of a slot begin with the width of the position (3 bits) and the width of the value length less one (2
-// bits).
+// In the flags of a slot, bits 0 to 2 encode the width of the position. Bits 3 and 4 hold the width of the value's
+// length, minus one.
 constexpr unsigned kValueWidthShift = 3;
 constexpr uint16_t kWideLsn = 1 << 5;
 constexpr uint16_t kRetainsBelow = 1 << 6;

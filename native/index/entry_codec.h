@@ -1,10 +1,11 @@
 // The packed form of a key's entry in memory (D15). It is compact, because there may be a hundred million entries:
 // fields have the width that their values need, rare fields are optional, and headers lose their trailing zeros.
 //
-// flags (1), key bytes (2), key, [erased below (8)], [tombstone: block (4), offset (2), head bytes (1)], slots.
+// An entry, with sizes in bytes and optional fields in brackets: flags (1), key bytes (2), key, [erased below (8)],
+// [tombstone: block (4), offset (2), head bytes (1)], slots.
 //
-// A slot: widths and flags (2), header bytes (1), head bytes (1), position (0 to 8), LSN (6 or 8), block (4), offset
-// (2), value bytes (1 to 4), [payload CRC (4)], [cached value (8)], header.
+// A slot, which describes one current record: widths and flags (2), header bytes (1), head bytes (1), position (0 to
+// 8), LSN (6 or 8), block (4), offset (2), value bytes (1 to 4), [payload CRC (4)], [cached value (8)], header.
 //
 // This form is never written to a disk.
 #pragma once

@@ -1,7 +1,7 @@
-// For each position from the lowest retained one of the newest record on, the record with the highest LSN is current
-// (D5). Erased records are never current. A tombstone is current until a later record repeats its LSN in erased_below
-// (D13). Of two copies of a record, an undamaged one wins, then the later one by PlaceOrder. Without a PlaceOrder, the
-// copy at the lower address wins.
+// The newest record of a key gives the lowest retained position. At that position and above, the record with the
+// highest LSN is current (D5). Erased records are never current. A tombstone is current until a later record repeats
+// its LSN in erased_below (D13). Of two copies of a record, an undamaged one wins, then the later one by PlaceOrder.
+// Without a PlaceOrder, the copy at the lower address wins.
 #include "index/key_entry.h"
 
 #include "base/assert.h"

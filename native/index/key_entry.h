@@ -25,8 +25,8 @@ struct DeadRecord {
   bool twin = false;
 };
 
-// The superseded record below a decided one (D5). It is still current, but no longer needed. Merge removes it when it
-// reaches `upper`.
+// The lower of a key's two records, after a header update has declared it superseded (D5). It is still current, but no
+// longer needed. Merge removes it by rewriting the upper record, which is at the place `upper`.
 struct Superseded {
   RecordPlace upper;
   uint64_t bytes = 0;  // key and value; 0 = there is none
@@ -55,7 +55,7 @@ struct KeyEntry {
   std::string_view key;
   uint64_t hash = 0;
   uint64_t erased_below = 0;  // LSN of the latest deletion (D13)
-  uint32_t slots = 0;         // sorted by position
+  uint32_t slots = 0;         // number of records in `slot`, which is sorted by position
   bool tombstone = false;     // a current tombstone is at tombstone_place; then there are no slots
   bool tombstone_corrupt = false;
   RecordPlace tombstone_place;

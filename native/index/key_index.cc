@@ -111,8 +111,8 @@ void KeyIndex::LoadAnother(KeyShard* shard, uint64_t hash, const uint8_t* packed
   observer->OnDead(hash, dead);
 }
 
-// Evicts before the new value is cached, so it cannot evict itself. A small value takes space from its own shard if
-// that exceeds its share. Otherwise all shards take turns.
+// Frees cache space before `value` is cached, so that `value` itself cannot be evicted. A small value evicts from its
+// own shard if that shard exceeds its share of the budget. Otherwise all shards evict in turn.
 void KeyIndex::EvictFor(uint64_t hash, const ValueRef& value) {
   if (!value.present()) return;
   const uint64_t charge = CacheCharge(value.size());

@@ -32,7 +32,8 @@ struct ReadPlan : StoredRecord {
   ValueRef value{};  // if cached; otherwise the extent is pinned until the caller unpins it after the read
 };
 
-// The state of a record that merge has read. `slot.cached` and `upper.cached` are undefined.
+// What the index knows about a record that merge has read. Of a key's two records, "lower" and "upper" refer to their
+// positions. `slot.cached` and `upper.cached` are undefined.
 struct Verdict {
   bool live = false;       // this record is current, and at this place
   bool tombstone = false;  // then `slot` has only place, LSN, head bytes and corrupt
@@ -43,9 +44,10 @@ struct Verdict {
   Slot upper;
   ValueRef upper_value;  // if requested and cached
 
-  // The record is obsolete as soon as the upper one is durable with its own position as lowest retained position.
+  // True for a lower record that is no longer needed. It becomes obsolete once the upper record is durably rewritten
+  // with its own position as the lowest retained position.
   bool superseded() const { return lower && upper.decided && !upper.corrupt; }
-  // Only this one of the two records is needed.
+  // True for an upper record whose lower record is no longer needed.
   bool decided() const { return above && slot.decided && !corrupt; }
 };
 
@@ -63,21 +65,21 @@ class KeyIndex {
   explicit KeyIndex(uint64_t cache_bytes, uint32_t digest_offset = kNoDigestOffset);
   ~KeyIndex();
 
-  void Reserve(uint64_t keys);  // expects about so many keys
+  void Reserve(uint64_t keys);  // reserves memory for about this many keys
   void Fit();                   // frees reserved memory that was not used
 
-  // Load a key into the processor's caches before it is used: first its slot in the table, and a few operations later
-  // its entry.
+  // These two load a key into the processor's caches before it is used. Prefetch loads its slot in the table.
+  // PrefetchEntry, called a few operations later, loads its entry.
   void Prefetch(uint64_t hash) const;
   void PrefetchEntry(uint64_t hash) const;
 
-  // Returns true if the record is current. `push` caches its value even if others must be evicted; otherwise it is
-  // cached only if there is free space. `order`: see KeyEntry::Apply.
+  // Returns true if the record is current. With `push`, its value is cached even if other values must be evicted.
+  // Otherwise the value is cached only if there is free space. `order`: see KeyEntry::Apply.
   bool Apply(const Record& record, uint64_t hash, bool push, DeadRecords* dead, const PlaceOrder* order = nullptr);
 
-  // For KeyLoader: equals Apply for many records without values. PackItem writes a record as an item of at most
-  // LoadItemBound bytes. It returns 0 if the caller must use Apply instead. LoadItems takes consecutive items of one
-  // shard and returns their number.
+  // For KeyLoader: together, these two have the effect of Apply on many records without values. PackItem writes a
+  // record as an item of at most LoadItemBound bytes. It returns 0 if the caller must use Apply instead. LoadItems
+  // takes consecutive items of one shard and returns their number.
   size_t PackItem(const Record& record, uint64_t hash, uint8_t* to) const;
   uint64_t LoadItems(size_t shard, std::span<const uint8_t> items, LoadObserver* observer);
 
@@ -103,8 +105,9 @@ class KeyIndex {
   bool MarkCorrupt(std::span<const uint8_t> key, uint64_t hash, uint64_t position, uint64_t lsn);
 
   // Moves a record from `from` to merge's durable copy at `to` (D10). Returns false if the record is obsolete, damaged
-  // or no longer at `from`; then the copy is obsolete. `*head_bytes` is the length of the copy before its key, and
-  // becomes that of the original. They can differ, because the header or erased_below may have changed in between.
+  // or no longer at `from`; then the copy is obsolete. On entry, `*head_bytes` is the copy's length before its key.
+  // After a move, it is the original's. The two can differ, because the header or erased_below may have changed in
+  // between.
   bool Relocate(std::span<const uint8_t> key, uint64_t hash, uint64_t lsn, RecordPlace from, RecordPlace to,
                 uint32_t* head_bytes, SupersededChange* change = nullptr);
   Verdict Judge(std::span<const uint8_t> key, uint64_t hash, uint64_t lsn, RecordPlace place, bool want_value) const;

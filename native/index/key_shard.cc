@@ -116,7 +116,7 @@ uint32_t KeyShard::NextDueBucket(uint32_t bucket, uint32_t end, uint32_t now) co
   return bucket;
 }
 
-// Entries of neighbours in the table are anywhere in memory, so the next ones are prefetched.
+// Adjacent table slots point to entries that are scattered in memory, so the loop prefetches the entries ahead.
 size_t KeyShard::VisitDue(uint32_t bucket, uint32_t now, KeyVisitor visit, void* context) {
   constexpr size_t kAhead = 8;
   constexpr unsigned kTagShift = kTagBits - (16 - kShardBits);
@@ -197,7 +197,7 @@ void KeyShard::End(Edit* edit, Slot* fresh, const ValueRef& value) {
     const uint64_t charge = CacheCharge(value.size());
     if (budget_->Admits(charge) && budget_->Take(charge)) fresh->cached = cache_.Insert(value, TagOfHash(entry.hash));
   }
-  Count(entry.key, entry.hash, edit->before, ContributionOf(entry));  // first: Store can free the item with the key
+  Count(entry.key, entry.hash, edit->before, ContributionOf(entry));  // before Store, which can free the key's memory
   Store(edit);
   Compact();
 }

@@ -106,8 +106,9 @@ class KeyShard {
 
   // Like Get, but begins a change, which End must complete.
   bool Begin(std::string_view key, uint64_t hash, Edit* out);
-  // Stores the changed entry, or removes it if it is empty. Releases the cached values of removed slots. If `fresh` is
-  // not null, `value` becomes its cached value as far as the budget allows, possibly in the memory of a released one.
+  // Stores the changed entry, or removes it if it is empty. Releases the cached values of the records that the change
+  // removed. If `fresh` is not null and the budget allows it, caches `value` for that record. The new value may reuse
+  // the memory of a released one.
   void End(Edit* edit, Slot* fresh, const ValueRef& value);
   void End(Edit* edit) { End(edit, nullptr, ValueRef()); }
 
@@ -122,7 +123,8 @@ class KeyShard {
 
   // Returns the first bucket from `bucket` on that can have a key with a deadline at or before `now`, or `end`.
   uint32_t NextDueBucket(uint32_t bucket, uint32_t end, uint32_t now) const;
-  // Visits the newest records of the bucket with such a deadline. Returns the number of keys in the bucket, at least 1.
+  // Visits the newest record of each key in the bucket whose deadline is at or before `now`. Returns the number of keys
+  // in the bucket, at least 1.
   size_t VisitDue(uint32_t bucket, uint32_t now, KeyVisitor visit, void* context);
 
   void Reserve(size_t keys) { table_.Reserve(keys); }
@@ -154,7 +156,7 @@ class KeyShard {
   SieveQueue cache_;
   Sums sums_;
   std::unique_ptr<uint64_t[]> digests_;  // allocated with the first key
-  // By bucket, a time before which no deadline lies. Allocated with the first deadline.
+  // For each bucket, a lower bound on the deadlines of its keys. Allocated with the first deadline.
   std::unique_ptr<uint32_t[]> earliest_;
 };
 

@@ -19,8 +19,8 @@ constexpr uint32_t kOverflow = 64;
 // At most 4 of 5 buckets are used, and the table grows by a quarter.
 constexpr uint64_t BucketsFor(uint64_t count) { return count + count / 4 + 1; }
 
-// Tags are spread evenly, so every page is used soon. One call for all of them replaces a page fault for each. Fit
-// frees unused memory later.
+// Faults in the table's memory pages with one system call, instead of one page fault each. Every page is needed soon,
+// because tags are spread evenly. Fit frees unused memory later.
 void Populate([[maybe_unused]] TableSlot* slots, [[maybe_unused]] size_t count) {
 #ifdef MADV_POPULATE_WRITE  // since Linux 5.14; without it, pages fault in one by one
   constexpr uintptr_t kPageBytes = 4096;

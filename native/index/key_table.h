@@ -1,6 +1,6 @@
-// The hash table of one shard maps 32 bits of a key's hash, the tag, to its entry, with 8 bytes per slot. It uses
-// linear probing and keeps all slots sorted by tag. So it can grow by a quarter instead of doubling, without access to
-// keys, and iteration follows the order of hashes.
+// The hash table of one shard. It maps a tag, which is 32 bits of a key's hash, to the key's entry, with 8 bytes per
+// slot. It uses linear probing and keeps all slots sorted by tag. So it can grow by a quarter instead of doubling,
+// without access to keys, and iteration follows the order of hashes.
 #pragma once
 
 #include <atomic>
@@ -23,8 +23,8 @@ class KeyTable {
   KeyTable(const KeyTable&) = delete;
   KeyTable& operator=(const KeyTable&) = delete;
 
-  // Returns the first slot with this tag; others with it follow directly. Without one, returns the slot where it would
-  // be inserted.
+  // Returns the first slot with this tag. Other slots with the same tag follow directly. If the tag is absent, returns
+  // the slot where it would be inserted.
   size_t Find(uint32_t tag) const {
     size_t at = Home(tag);
     while (slots_[at].ref != 0 && slots_[at].tag < tag) ++at;

@@ -18,7 +18,8 @@ constexpr uint64_t kSmallChunks = 16;
 constexpr size_t kSmallPageBytes = 4096;
 constexpr size_t kAlignment = 16;
 
-// The kernel aligns a mapping only to small pages. So this function maps twice the size and returns the rest.
+// The kernel aligns a mapping only to small pages. So this function maps twice the size, and unmaps everything outside
+// the aligned chunk.
 uint8_t* MapChunk() {
   void* const mapped = mmap(nullptr, 2 * kChunkBytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (mapped == MAP_FAILED) std::abort();

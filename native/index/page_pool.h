@@ -18,7 +18,7 @@ class PagePool {
   PagePool& operator=(const PagePool&) = delete;
   ~PagePool();  // all pages must have been returned
 
-  // Announces that about this many bytes are needed soon. If they are many, they all use huge pages.
+  // Announces that about this many bytes are needed soon. If the amount is large, even the first chunks use huge pages.
   void Expect(uint64_t bytes);
 
   uint8_t* Take();  // never null; aligned to 16 bytes
@@ -39,7 +39,7 @@ class PagePool {
   const size_t stride_;
   mutable std::mutex mutex_;    // guards all below
   Chunk* available_ = nullptr;  // chunks with free pages
-  Chunk* spare_ = nullptr;      // one of them, huge and without pages in use
+  Chunk* spare_ = nullptr;      // a huge chunk in available_ with no page in use
   uint64_t chunks_ = 0;
   uint64_t small_chunks_;  // number of chunks with normal pages before huge ones are used
   uint64_t touched_bytes_ = 0;

@@ -1,4 +1,4 @@
-// Allocates memory for the entries of one shard. Items of equal size share a page, in size classes of 8 bytes. They
+// Allocates memory for the entries of one shard. Items of equal size share a page, in size classes of 8 bytes. Items
 // have no header, so the caller passes the size when freeing them. If an eighth of a class is unused, Compact empties
 // its emptiest page, so a change of sizes does not strand memory. Items above 256 bytes come from the heap.
 #pragma once
@@ -105,7 +105,7 @@ class SlabArena {
   PagePool* const pool_;
   std::vector<uint8_t*> memory_;  // by page; null = returned to the pool
   std::vector<Page> pages_;
-  std::vector<uint32_t> idle_pages_;  // numbers without memory
+  std::vector<uint32_t> idle_pages_;  // page numbers whose memory was returned, for reuse
   std::array<Class, kLargestUnits + 1> classes_;
   uint32_t wasteful_ = 0;  // a class with too much idle memory, or 0
   std::vector<uint8_t*> large_;

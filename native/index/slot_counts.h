@@ -13,7 +13,7 @@
 
 namespace plogdb {
 
-// The slot of a key without the prefix of its namespace and without the character of its database.
+// Returns the hash slot of a key. `name` is the key without its namespace prefix and its database character.
 uint32_t SlotOfKey(std::string_view name);
 
 // Thread-safe.

@@ -1,7 +1,7 @@
 // The value cache (D15) evicts by SIEVE (Zhang et al., 2024). Each shard has one queue in order of arrival, and a hit
-// only sets a bit. The hand moves from the oldest to the newest value, clears bits, and evicts the first value without
-// one. So reused values survive a scan, and hits are cheap. All shards share one budget, which includes the overhead of
-// each value.
+// only sets a bit. To evict, a pointer called the hand moves from the oldest value towards the newest. It clears each
+// set bit, and evicts the first value whose bit is already clear. So reused values survive a scan, and hits are cheap.
+// All shards share one budget, which includes the overhead of each value.
 #pragma once
 
 #include <atomic>

@@ -14,7 +14,7 @@ constexpr uint64_t kMaxAheadBlocks = (uint64_t{32} << 20) / kBlockBytes;
 constexpr uint64_t kMaxPeakBlocks = (uint64_t{128} << 20) / kBlockBytes;
 constexpr uint64_t kMaxStepBlocks = (uint64_t{4} << 20) / kBlockBytes;
 // If the live records would fill n extents, the file grows until kUsedPerLive * n + kUsedBesides extents are in use.
-// Only then does merge free dead space instead. The factor keeps the cost of copying low.
+// Beyond that, merge frees dead space instead of letting the file grow. The factor keeps the cost of copying low.
 constexpr uint64_t kUsedPerLive = 3;
 constexpr uint64_t kUsedBesides = 2;
 
@@ -51,7 +51,8 @@ uint32_t ExtentMap::ChooseNext(uint32_t present) {
   return best;
 }
 
-// Free extents, as far as the file system has space for them.
+// Returns the number of free extents. An extent that is not fully allocated counts only if the file system has space
+// for it.
 uint32_t ExtentMap::FreeLocked() const {
   const uint64_t possible = std::min<uint64_t>(incomplete_, spare_bytes_ / geometry_.extent_bytes);
   return free_ - incomplete_ + static_cast<uint32_t>(possible);
@@ -79,13 +80,14 @@ bool ExtentMap::FitsOpenExtent(const SpaceNeed& need) const {
 bool ExtentMap::FitsAllocated(const SpaceNeed& need) const {
   if (incomplete_ == 0 && (open_ == kNoExtent || IsComplete(extents_[open_]))) return true;
   if (FitsOpenExtent(need)) return true;
-  // The extent in use must be allocated to its end. For later ones, the writer can choose extents that are.
+  // The extent in use must be allocated to its end. After it, the writer can choose among the fully allocated free
+  // extents.
   const uint32_t in_use = open_ == kNoExtent ? next_ : open_;
   if (in_use == kNoExtent || !IsComplete(extents_[in_use])) return false;
   return FitsInto(need, free_blocks_, free_ - incomplete_);
 }
 
-// The open extent cannot be allocated to its end, but another one is complete.
+// True if the file system has no space for the rest of the open extent, but a free extent is fully allocated.
 bool ExtentMap::IsOpenExtentStuck() const {
   return spare_bytes_ == 0 && open_ != kNoExtent && !IsComplete(extents_[open_]) && free_ > incomplete_;
 }

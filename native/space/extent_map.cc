@@ -25,9 +25,9 @@ constexpr uint32_t ReservedFor(SpaceClass space_class) {
 
 }  // namespace
 
-// Merge keeps few extents free, because more free space means less dead space in the others, and so higher copying
-// cost. One more than IsLowOnSpace requires gives merge the time of a whole extent to empty the next one. Volumes with
-// very few extents do without that one, or merge would never rest.
+// Merge keeps only a few extents free. More free extents would leave less dead space in the used ones, which raises the
+// cost of copying. The target is one extent more than IsLowOnSpace requires, so merge can empty an extent while callers
+// fill that spare one. Volumes with very few extents have no spare one, because merge would never rest.
 uint32_t ExtentMap::WantedFree(const Geometry& geometry) {
   return kReservedExtents + std::min(2 + geometry.extents() / 64, geometry.extents() / 8);
 }
@@ -92,7 +92,8 @@ void ExtentMap::Open(uint32_t extent) {
   open_ = extent;
   next_ = kNoExtent;
   CountFree(it, -1);
-  // All blocks but the trailer. Without this, the store would be low on space until the first run is durable.
+  // All blocks but the summary's trailer are free. Without this early update, the store would be low on space until the
+  // first run is durable.
   free_blocks_ = geometry_.data_blocks() - 1;
 }
 
@@ -229,14 +230,14 @@ bool ExtentMap::FitsManyAhead() const {
   return FitsAhead(geometry_.data_blocks() / 4, bytes);
 }
 
-// True before a batch is rejected. Callers query this before they submit, so whatever they have decided to write by
-// then (the largest record and a batch of small ones) must still fit, at once or after merge.
+// Becomes true early, before any batch is rejected, because callers query it before they submit. What they have already
+// decided to write must still fit, at once or after merge. That can be the largest record and a batch of small ones.
 bool ExtentMap::IsOutOfSpace() const {
   const std::lock_guard<std::mutex> lock(mutex_);
   return (!FitsManyAhead() || IsLowOnSpaceLocked()) && !CanReclaimLocked();
 }
 
-// True when two of the largest records of one key and 1/16 of an extent do not fit at once.
+// True when the free space cannot hold two of the largest records of one key plus 1/16 of an extent.
 bool ExtentMap::IsLowOnSpaceLocked() const {
   return !FitsAhead(geometry_.data_blocks() / 2, geometry_.extent_bytes / 16);
 }

@@ -1,6 +1,7 @@
 // The extents of one volume: their states, live records and readers, the space reserved for queued batches (D12), and
 // the choice of the extent that merge empties next (D10). A sealed extent becomes free when it has neither a live
-// record nor a reader. Before the writer reuses it, a durable run must name it as the next extent (D3).
+// record nor a reader. Before the writer reuses it, a durable run must name it as the next extent (D3). A "unit" is a
+// part of a batch, or a group of merge's copies, that is written in one run.
 #pragma once
 
 #include <algorithm>
@@ -16,27 +17,29 @@
 
 namespace plogdb {
 
-// In this order, then free again. Runs are written to the open extent, and name the next one.
+// An extent passes through these states in order, and then becomes free again. Runs are written to the open extent, and
+// name the next one.
 enum class ExtentState : uint8_t { kFree, kNext, kOpen, kSealed };
 
-// What callers may have decided to write before they see that IsOutOfSpace has become true.
+// The number of bytes that callers may have decided to write before they see that IsOutOfSpace has become true.
 inline constexpr uint64_t kAheadBytes = uint64_t{1} << 20;
 
 // Each class must leave some free extents to the classes after it, so that deletions and merge can always free space
 // (D12).
 enum class SpaceClass : uint8_t { kOrdinary = 0, kSmall = 1, kDeletions = 2, kMerge = 3 };
-inline constexpr uint32_t kReservedExtents = 4;       // left by ordinary writes
-inline constexpr uint32_t kReservedForDeletions = 2;  // left by small values
-inline constexpr uint32_t kReservedForMerge = 1;      // left by deletions
+inline constexpr uint32_t kReservedExtents = 4;       // free extents that ordinary writes must leave
+inline constexpr uint32_t kReservedForDeletions = 2;  // free extents that small values must leave
+inline constexpr uint32_t kReservedForMerge = 1;      // free extents that deletions must leave
 
-// On disk besides the record itself: entries in a directory and a summary, and a share of block headers.
+// The disk space that each record needs in addition to its own bytes: entries in a directory and a summary, and a share
+// of block headers.
 inline constexpr uint64_t kRecordOverheadBytes = 64;
 constexpr uint64_t Footprint(uint64_t records, uint64_t bytes) { return bytes + records * kRecordOverheadBytes; }
 
 // The space that a batch takes on a volume in the worst case.
 struct SpaceNeed {
   uint64_t blocks = 0;
-  uint64_t largest_unit_blocks = 0;  // a unit is never split, so as many blocks can stay unused at the end of an extent
+  uint64_t largest_unit_blocks = 0;  // a unit is never split, so this many blocks can stay unused at an extent's end
   uint64_t directory_bytes = 0;
   uint64_t summary_bytes = 0;
   uint64_t units = 1;
@@ -74,22 +77,23 @@ struct LiveChange {
 // Thread-safe.
 class ExtentMap {
  public:
-  // `tombstones`: of the whole store with `volumes` volumes. Null: they are not considered. `grows`: the volume is a
-  // file whose space is allocated in steps (D25).
+  // `tombstones`: the totals of the whole store, which has `volumes` volumes; null ignores tombstones. `grows`: the
+  // volume is a file whose space is allocated in steps (D25).
   explicit ExtentMap(const Geometry& geometry, const TombstoneTotal* tombstones = nullptr, size_t volumes = 1,
                      bool grows = false);
 
   // For recovery. `kept`: the extent contains evidence of a loss and is never freed.
   void Restore(uint32_t extent, ExtentState state, bool kept);
   void SetGeneration(uint32_t extent, uint64_t generation, uint64_t watermark);
-  // Nothing is known of the extent's contents, and they may be readable again at the next opening. So until it is
-  // reused, no tombstone can be dropped (D13), and merge does not try to.
+  // Marks an extent whose contents are unknown, but may be readable again at the next opening. Until the extent is
+  // reused, no tombstone can be dropped, and merge does not try to remove any (D13).
   void SetUnreadable(uint32_t extent);
   bool IsOpen(uint32_t extent) const;
   bool IsSealed(uint32_t extent, uint64_t generation) const;
-  // Turns the free extent with the oldest generation into the next one, so that old leftovers do not keep tombstones
-  // alive (D13); extents that were never written come last. kNoExtent: none is free. Keeps `present`, if there is one,
-  // unless it lacks space on the file system and another extent has it.
+  // Chooses the next extent, or returns kNoExtent if none is free. The free extent with the oldest generation comes
+  // first, because its obsolete records prevent tombstones from being dropped (D13). Extents that were never written
+  // come last. `present` is the next extent so far, if any. It is replaced only if it is not fully allocated and
+  // another free extent is.
   uint32_t ChooseNext(uint32_t present = kNoExtent);
   void Open(uint32_t extent);
   void Seal(uint32_t extent);
@@ -111,7 +115,8 @@ class ExtentMap {
   // Whatever Reserve accepts will fit, however the writer arranges it in runs (D12).
   bool Reserve(const SpaceNeed& need);
   void Unreserve(const SpaceNeed& need);
-  // For the writer: free blocks of the open extent, without its summary, and the directory for the next run.
+  // The writer reports the free blocks of the open extent, excluding those for its summary. It also reports the size of
+  // the directory that the next run must contain.
   void SetFreeBlocks(uint32_t free_blocks, uint64_t next_directory_bytes);
   // True when `need` fits, or may fit after merge has freed space.
   bool CouldFit(const SpaceNeed& need) const;
@@ -124,7 +129,8 @@ class ExtentMap {
   bool IsAllocated(uint32_t extent) const { return AllocatedBlocks(extent) == geometry_.extent_blocks(); }
   // Free space of the file system.
   void SetSpare(uint64_t bytes);
-  // Returns what to allocate next, or nothing while enough is ahead of the writer. `always`: even then.
+  // Returns the blocks to allocate next. Returns nothing if enough is allocated ahead of the writer, unless `always` is
+  // set.
   std::optional<AllocationStep> NextAllocation(bool always);
   // True if some extent can be opened and written to its end.
   bool HasCompleteFree() const;
@@ -141,7 +147,7 @@ class ExtentMap {
   SpaceLevel Level() const;
   // Returns the extent with the best ratio of gain to cost. It counts as being read until EndVictim.
   Victim PickVictim();
-  // The same for the oldest extent: for a store with enough space, but too many tombstones (D13).
+  // Like PickVictim, but returns the oldest extent. Used when a store has enough space, but too many tombstones (D13).
   Victim PickOldest();
   bool IsShortOfExtents() const;
   // `stuck`: live records could not be moved. The extent is not picked again until it has fewer of them.
@@ -149,24 +155,27 @@ class ExtentMap {
   // True when the open extent should be sealed early: merge needs its records to free space, or free extents must be
   // reused soon, or the file system has no space for the rest of the extent.
   bool SealWanted() const;
-  // Records that died because of callers, not of merge.
+  // Counts records that became obsolete because a key was written again or deleted, not because merge copied them.
   void NoteDead(uint64_t records, uint64_t bytes);
-  // Changes of superseded bytes, by extent of the upper record: merge frees them when it rewrites that record (D5).
+  // Adjusts the bytes of superseded records per extent. A superseded record counts for the extent of the key's upper
+  // record, because merge frees it by rewriting that upper record (D5).
   void ChangeSuperseded(const std::unordered_map<uint32_t, int64_t>& changes);
   // A batch was rejected after merge could not free enough space.
   void NoteRejected();
 
   uint32_t LiveRecords(uint32_t extent) const;
-  // True when the extent has live records. It then counts as being read until EndScrub, but merge may empty it.
+  // True when the extent has live records. Scrub then counts as a reader of the extent until EndScrub, but merge may
+  // still empty the extent.
   bool BeginScrub(uint32_t extent);
   void EndScrub(uint32_t extent);
 
-  // Returns the lowest watermark of any generation that is still on the disk. A tombstone with a lower LSN can be
-  // dropped (D13).
+  // Returns the lowest watermark of any generation that is still on the disk. A tombstone with an LSN up to this
+  // watermark can be dropped (D13).
   uint64_t OldestWatermark() const;
   // Number of generations begun since the store was opened.
   uint64_t generations() const;
-  // True if it is worth visiting all keys to drop tombstones. `generations`: the number when this was done last.
+  // True if it is worth visiting all keys to drop tombstones. `generations` is the value of generations() at the last
+  // such visit.
   bool SweepPays(uint64_t generations) const;
 
   void AddStats(StoreStats* stats) const;
@@ -185,12 +194,12 @@ class ExtentMap {
     uint64_t superseded_bytes = 0;  // see ChangeSuperseded
     uint64_t generation = 0;        // 0: never written, or unreadable
     bool unreadable = false;
-    uint64_t watermark = 0;         // of its first run: records that merge did not copy have higher LSNs (D13)
+    uint64_t watermark = 0;         // of its first run; all its records but merge's copies have higher LSNs (D13)
     uint32_t allocated_blocks = 0;  // from the start
   };
 
-  // The oldest extent. Emptying it brings tombstones closer to their removal. `gain` is the value of that, as a share
-  // of an extent, in addition to the extent's own dead space.
+  // The oldest extent. Emptying it brings tombstones closer to their removal. `gain` is the credit for this progress,
+  // as a share of an extent. It is added to the gain from the extent's own dead space.
   struct Renewal {
     uint32_t extent = kNoExtent;
     double gain = 0;
@@ -243,17 +252,18 @@ class ExtentMap {
   mutable std::mutex mutex_;  // guards all below
   std::vector<Extent> extents_;
   uint32_t free_ = 0;        // in state kFree or kNext
-  uint32_t incomplete_ = 0;  // of these, not allocated completely
+  uint32_t incomplete_ = 0;  // extents in free_ that are not fully allocated
   uint32_t open_ = kNoExtent;
   uint32_t next_ = kNoExtent;
   uint64_t spare_bytes_ = UINT64_MAX;
-  std::optional<SpaceNeed> awaited_;  // refused only because too little is allocated
-  uint64_t peak_blocks_ = 0;          // twice the most that callers ever reserved at once; allocated ahead
+  std::optional<SpaceNeed> awaited_;  // a reservation that was refused only because too little is allocated
+  uint64_t peak_blocks_ = 0;          // blocks to allocate ahead: twice the peak of the callers' reservations
   uint32_t writable_ = 0;             // in state kOpen or kNext; without one, no run can name a next extent any more
   uint32_t victims_ = 0;
   uint64_t generations_ = 0;
-  // Merge gives up when it only moves records without a benefit: after `futile_limit_` extents since callers last got
-  // space. Each rejected batch halves the limit, and enough dead records restore it.
+  // Merge gives up when it only moves records without a benefit. `futile_` counts the extents that merge has worked on
+  // since a caller last got space, and merge stops when this count exceeds `futile_limit_`. Each rejected batch halves
+  // the limit, and enough newly dead records restore it.
   uint64_t futile_ = 0;
   uint64_t futile_limit_;
   uint64_t died_bytes_ = 0;

@@ -1,4 +1,5 @@
-// The part of the extent map that decides for merge: what it could free, whether it must work, and on which extent.
+// The part of the extent map that guides merge. It computes how much space merge could free, whether merge must work,
+// and which extent it empties next.
 //
 // A "decided" record is the upper one of a key's two records, after a header update has declared the lower one
 // superseded (D5). Merge rewrites the decided record, and the lower one is then dead.
@@ -10,11 +11,11 @@
 namespace plogdb {
 namespace {
 
-// Merge works on an extent only if it frees at least these shares of one: by copying live records, or by rewriting
-// decided ones.
+// Merge picks an extent only if it frees enough space, measured as a share of one extent. kMinGain applies to copying
+// live records, and kMinSuperseded to rewriting decided records.
 constexpr double kMinGain = 1.0 / 32;
 constexpr double kMinSuperseded = 1.0 / 8;
-constexpr uint32_t kMinFreeForSuperseded = kReservedForMerge + 1;  // free extents left by such rewriting
+constexpr uint32_t kMinFreeForSuperseded = kReservedForMerge + 1;  // free extents that this rewriting must leave
 
 // Tombstones need memory. If they exceed both this many bytes on the disk and 1/8 of the live data, merge removes them
 // even if there is enough space.
@@ -33,8 +34,8 @@ double ExtentMap::Share(uint64_t records, uint64_t bytes) const {
   return std::min(1.0, static_cast<double>(Footprint(records, bytes)) / static_cast<double>(geometry_.extent_bytes));
 }
 
-// Share of an extent that is freed by copying its live records. About the length of a record stays unused at the end of
-// any extent, so that part is no gain.
+// Share of an extent that is freed by copying its live records. Every extent has an unused tail of about one record's
+// length, which does not count as gain.
 double ExtentMap::Gain(const Extent& extent) const {
   const uint64_t tail = extent.live_records == 0 ? 0 : extent.live_bytes / extent.live_records;
   return 1 - Share(extent.live_records, extent.live_bytes + tail);
@@ -71,9 +72,9 @@ uint32_t ExtentMap::OldestExtent() const {
   return oldest;
 }
 
-// Tombstones can be dropped only after all older generations are gone (D13), even if these contain only live records.
-// So merge empties the extents from the oldest one on, and the space of all tombstones counts as a gain. Each extent
-// gets an equal share of it.
+// Tombstones can be dropped only after all older generations are gone (D13), even if those generations contain only
+// live records. So merge empties the extents in order of age, and the space of all tombstones counts as a gain. Each
+// sealed extent is credited with an equal share of that gain.
 ExtentMap::Renewal ExtentMap::FindRenewal() const {
   const uint64_t tombstones = TombstoneBytes();
   const uint32_t free = FreeLocked();
@@ -133,8 +134,9 @@ bool ExtentMap::CanReclaimLocked() const {
          });
 }
 
-// Free extents with old leftovers keep tombstones alive, too. If there are too many tombstones and enough free space,
-// each extent is used only in part, so that all leftovers are soon overwritten.
+// Obsolete records in free extents also prevent tombstones from being dropped. If there are too many tombstones and
+// enough free space, the writer seals each extent early. It then reuses the free extents sooner, which overwrites those
+// records.
 bool ExtentMap::EarlySealWanted() const {
   if (IsShortLocked() || MissingForReuse() > 0 || !HasTooManyTombstones()) return false;
   const uint32_t oldest = OldestExtent();
@@ -158,7 +160,7 @@ bool ExtentMap::SealWanted() const {
   return !Futile() && free_ > incomplete_ && (SealWantedLocked() || EarlySealWanted());
 }
 
-// What merge could free.
+// Returns the number of bytes that merge could free.
 uint64_t ExtentMap::DeadBytesLocked() const {
   uint64_t dead = FindRenewal().extent == kNoExtent ? 0 : TombstoneBytes();
   for (const Extent& extent : extents_) {
@@ -171,7 +173,8 @@ uint64_t ExtentMap::DeadBytesLocked() const {
 
 uint32_t ExtentMap::Deficit() const {
   const std::lock_guard<std::mutex> lock(mutex_);
-  // If callers may have to wait soon, merge works as long as it can free a whole extent, however many are free.
+  // If callers may have to wait soon, merge works while it can free a whole extent, regardless of the number of free
+  // extents.
   const bool tight = !FitsManyAhead() || IsLowOnSpaceLocked();
   const bool worth = tight ? DeadBytesLocked() >= geometry_.extent_bytes : HasTooManyTombstones();
   const uint32_t least = worth ? 1 : 0;
@@ -210,8 +213,8 @@ Victim ExtentMap::PickVictim() {
     best = {extent, live};
   }
   // Rewriting decided records frees space only in a second step, and many superseded records would soon die without it.
-  // So it is considered only if callers have to wait, or if there is no other gain. It may need slightly more than one
-  // free extent.
+  // So rewriting is considered only if callers have to wait, or if there is no other gain. The rewritten records may
+  // need slightly more than one free extent.
   double most = best.extent == kNoExtent ? kMinSuperseded : std::max(kMinSuperseded, 4 * most_gain);
   const bool may_pay = FreeLocked() > kMinFreeForSuperseded && (best.extent == kNoExtent || IsLowOnSpaceLocked());
   for (uint32_t extent = 0; may_pay && extent < extents_.size(); ++extent) {

@@ -1,5 +1,5 @@
-// The tombstones that a store keeps (D13). The index counts them, and the extent maps decide by their number what merge
-// can gain.
+// The tombstones that a store keeps (D13). The index counts them. The extent maps use the totals to estimate how much
+// space merge can free.
 #pragma once
 
 #include <atomic>
