@@ -37,7 +37,7 @@ void Reader::Add(ReadRequest request) {
   wake_.notify_one();
 }
 
-// Takes 1 / `share` of the waiting requests, in the order of addresses.
+// Takes the fraction 1/`share` of the waiting requests, in the order of addresses.
 std::vector<ReadRequest> Reader::Take(size_t share) {
   std::vector<ReadRequest> taken;
   std::sort(waiting_.begin(), waiting_.end(), [](const ReadRequest& a, const ReadRequest& b) {
@@ -100,7 +100,7 @@ void Reader::Serve(std::vector<ReadRequest> requests, AlignedBuffer* buffer) {
   }
 }
 
-// If merge has moved the record meanwhile, reads it at its new place.
+// Reads the record. If the read fails and merge has moved the record meanwhile, tries again at the new place.
 bool Reader::ReadMoving(ReadRequest* request, AlignedBuffer* buffer, ValueRef* value) {
   ExtentMap* extents = volumes_[request->volume].extents;
   const auto key = AsBytes(request->key);

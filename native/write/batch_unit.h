@@ -1,5 +1,5 @@
-// A unit is written in one run of one volume (D6). It is a part of a batch, with all operations of the batch on its
-// keys, or it consists of records that merge copies.
+// A unit is written in one run of one volume (D6). It is either a part of a batch or a group of records that merge
+// copies. All operations of a batch on one key are in the same unit.
 #pragma once
 
 #include <cstdint>
@@ -17,8 +17,8 @@ namespace plogdb {
 
 struct BatchState;
 
-// The last two are merge's: kCopy moves a live record unchanged, kRewrite writes a decided record with its updated
-// header and drops the record below it (D5).
+// Only merge uses the last two kinds. kCopy moves a live record unchanged. kRewrite writes a record with its updated
+// header, which drops the superseded record below it (D5).
 enum class UnitOpKind : uint8_t { kPut, kUpdateHeader, kDrop, kCopy, kRewrite };
 
 // One operation. A copy keeps its LSN, all other records get a new one.
@@ -29,8 +29,9 @@ struct UnitOp : StoredRecord {
   bool written = false;  // set by the writer
   uint32_t key_at = 0;   // offset in the unit's keys
   uint32_t key_bytes = 0;
-  uint32_t erased_in_run = 0;  // 1 + index of the LSN of a deletion of the key in the same run; 0 = none
-  RecordPlace from;            // kCopy, kRewrite: the old place
+  // If the same run deletes the key: 1 + the index of that deletion among the run's new LSNs. Otherwise 0.
+  uint32_t erased_in_run = 0;
+  RecordPlace from;  // kCopy, kRewrite: the old place
   uint64_t hash = 0;
   uint64_t erased_below = 0;
   uint64_t replaces = 0;  // kRewrite: the old LSN
@@ -40,7 +41,7 @@ struct UnitOp : StoredRecord {
 // Upper bounds for what records need, in bytes.
 struct RunSize {
   uint64_t stream = 0;     // of their run
-  uint64_t directory = 0;  // the next run contains it
+  uint64_t directory = 0;  // of their directory entries, which the next run contains
   uint64_t summary = 0;    // their share of the extent's summary
 
   void AddRecord(size_t key_bytes, uint64_t value_bytes) {

@@ -1,5 +1,6 @@
-// Completions for the caller. Small batches complete in token order, large ones in an order of their own (D14), and
-// reads in any order. There is one wake-up until the queue is drained (D21).
+// Completions for the caller. Small batches complete in token order, and so do large ones, but there is no order
+// between the two classes (D14). Reads complete in any order. The queue wakes the caller once, and not again until it
+// has been drained (D21).
 #pragma once
 
 #include <algorithm>
@@ -21,7 +22,7 @@ enum class BatchClass : uint8_t { kSmall, kLarge };
 // A batch in progress. Guarded by the queue's lock.
 struct BatchState {
   uint64_t token = 0;
-  uint32_t parts = 0;  // that have not ended
+  uint32_t parts = 0;  // number of its parts that have not ended
   BatchClass order = BatchClass::kSmall;
   StatusCode status = StatusCode::kOk;
   bool rejected = false;
@@ -32,7 +33,7 @@ class CompletionQueue {
  public:
   CompletionQueue(void (*wake)(void*), void* context) : wake_(wake), context_(context) {}
 
-  // Adds a batch at the end of its order.
+  // Appends a batch to the completion order of its class.
   std::shared_ptr<BatchState> Begin(uint64_t token, uint32_t parts, BatchClass order) {
     auto batch = std::make_shared<BatchState>(BatchState{token, parts, order, StatusCode::kOk, false});
     const std::lock_guard<std::mutex> lock(mutex_);

@@ -1,5 +1,5 @@
-// A thread that writes and flushes one run at a time. Meanwhile the writer composes the next run and applies the last
-// one. The two thread switches pay off only for large runs.
+// A thread that writes and flushes one run at a time. Meanwhile the writer composes the next run and applies the
+// previous one to the index. The two thread switches pay off only for large runs.
 #pragma once
 
 #include <atomic>

@@ -84,8 +84,9 @@ class Resolver {
     if (op->written) ++run_->records;
   }
 
-  // A decided record is rewritten only if nobody has written the key meanwhile. It gets its present header, a new LSN,
-  // and its own position as the lowest retained one.
+  // Rewrites a "decided" record, which is one whose header update has superseded the record below it. The rewrite is
+  // skipped if the key was written meanwhile. The record gets its present header, a new LSN, and its own position as
+  // the lowest retained one.
   void ResolveRewrite(const BatchUnit& unit, UnitOp* op) {
     const std::string_view key = AsText(unit.KeyOf(*op));
     const Verdict verdict = index_.Judge(unit.KeyOf(*op), op->hash, op->lsn, op->from, false);
@@ -192,7 +193,7 @@ class Applier {
   SummaryWriter* const summaries_;
   std::vector<LiveChange> released_;
   std::unordered_map<uint32_t, int64_t> superseded_;  // bytes by extent
-  uint64_t died_records_ = 0;                         // obsolete because of callers, not of merge
+  uint64_t died_records_ = 0;                         // made obsolete by newer records, not by merge's copies
   uint64_t died_bytes_ = 0;
 };
 
@@ -261,8 +262,8 @@ void Run::AppendRecords(uint64_t first_lsn, std::vector<uint8_t>* directory) {
     }
   }
   PLOGDB_ASSERT(lsn == first_lsn + lsns, "D18: an LSN without a record would look like a loss");
-  // The next run may be resolved against these states, so they must name the LSN itself instead of its place in this
-  // run.
+  // The next run may be resolved against these states, so they must hold the LSN of a deletion instead of its index in
+  // this run.
   keys.ForEach([first_lsn](KeyState* state) {
     if (state->erased_in_run != 0) state->erased_below = first_lsn + state->erased_in_run - 1;
     state->erased_in_run = 0;
@@ -278,7 +279,7 @@ bool Run::Apply(KeyIndex* index, const VolumeParts& volume, SummaryWriter* summa
       added.bytes += RecordBytes(op.head_bytes, op.key_bytes, op.value.size());
     }
   }
-  // Before the index shows the records: a reader must find their extent in use.
+  // Count the records as live before the index shows them, because a reader must find their extent in use.
   if (added.records > 0) {
     added.extent = volume.geometry.extent_of(found.reference.block);
     volume.extents->AddLive(added);

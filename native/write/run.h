@@ -1,5 +1,5 @@
-// One run of a volume, from its composition until it is durable: the units in it, and what of each operation reaches
-// the disk (D5, D13).
+// One run of a volume, from its composition until it is durable. It holds the units (batch_unit.h), and decides which
+// of their operations are written, and with which fields (D5, D13).
 #pragma once
 
 #include <cstdint>

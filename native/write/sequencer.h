@@ -55,8 +55,8 @@ class Sequencer {
     newest_runs_[volume] = reference;
   }
 
-  // Never higher than what an opening would find now: peers remember this value, and a lower one after a restart counts
-  // as a loss.
+  // The result is never higher than the watermark that recovery would find now. Peers remember this value, and a lower
+  // one after a restart counts as a loss.
   uint64_t Watermark() const {
     if (MutantOn(Mutant::kWatermarkStuck)) return 0;
     const std::lock_guard<std::mutex> lock(mutex_);

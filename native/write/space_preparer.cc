@@ -1,4 +1,5 @@
-// Allocation asks the extent map what comes next. Filling follows the writer's position.
+// The extent map decides which blocks are allocated next. The writer's position decides which blocks are filled with
+// zeros.
 #include "write/space_preparer.h"
 
 #include <algorithm>
@@ -96,7 +97,8 @@ Status SpacePreparer::ZeroFill(const WritePosition& at, bool idle, uint64_t* byt
   return status;
 }
 
-// Keeps a little ahead of small runs. Large ones hardly notice the slower flush.
+// Fills only a little ahead of the writer, which is enough for small runs. Large runs can overtake the zeros, but the
+// slower flush hardly matters for them.
 Status SpacePreparer::FillOpenExtent(const WritePosition& at, bool idle, uint64_t* bytes) {
   const uint64_t used = uint64_t{at.next_block - at.extent * volume_.geometry.extent_blocks()} * kBlockBytes;
   const uint64_t allocated = uint64_t{volume_.extents->AllocatedBlocks(at.extent)} * kBlockBytes;

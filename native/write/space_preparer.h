@@ -25,19 +25,19 @@ class SpacePreparer {
   // `untouched`: by extent, true if nothing was ever written there.
   SpacePreparer(const VolumeParts& volume, const WritePosition& start, std::vector<bool> untouched);
 
-  // Allocates the next step if too little is allocated ahead of the writer. `*changed`: batches that wait for space may
-  // fit now, or must be rejected because the file system is full. A full file system is no error: later calls try
-  // again, once a second.
+  // Allocates the next step if too little is allocated ahead of the writer. Sets `*changed` if batches that wait for
+  // space must be checked again: they may fit now, or the file system has become full. A full file system is no error:
+  // later calls try again, once a second.
   Status Allocate(uint64_t now_us, bool* changed);
-  // The time from which a further Allocate has something to do, even if nothing is written until then.
+  // Returns the time at which Allocate must be called again, even if nothing is written until then.
   uint64_t due_us() const { return volume_.device->grows() ? look_us_ : UINT64_MAX; }
   // Allocates the blocks up to `end` for a run without reserved space. False: the file system is full.
   bool Ensure(uint32_t extent, uint32_t end);
 
-  // True if the next extent must be filled before a run starts.
+  // True if the next extent must be filled with zeros before a run starts.
   bool ZeroFillWanted(const WritePosition& at) const;
-  // Fills the next part: without limit when idle, else about twice as fast as the open extent is used. Adds its length
-  // to `*bytes`, if there is one.
+  // Writes the next portion of zeros, if one is due, and adds its length to `*bytes`. When `idle`, the pace is
+  // unlimited. Otherwise filling advances about twice as fast as the writer uses the open extent.
   Status ZeroFill(const WritePosition& at, bool idle, uint64_t* bytes);
 
   void OnOpened(uint32_t extent);
@@ -49,12 +49,12 @@ class SpacePreparer {
 
   const VolumeParts volume_;
   std::vector<bool> untouched_;
-  uint64_t filled_bytes_ = 0;  // of the next extent
-  // Of the open extent, if that was opened before it was allocated completely.
+  uint64_t filled_bytes_ = 0;  // zero-filled bytes of the next extent
+  // Zero-filled bytes of the open extent. Relevant only if the extent was opened before it was fully allocated.
   uint64_t open_filled_bytes_;
   AlignedBuffer zeros_;
   bool blocked_ = false;  // the file system was full at the latest attempt
-  uint64_t look_us_ = 0;  // next look at its free space
+  uint64_t look_us_ = 0;  // time of the next check of the file system's free space
 };
 
 }  // namespace plogdb

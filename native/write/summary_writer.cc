@@ -1,4 +1,4 @@
-// A summary needs no flush and no order of its own: a reader accepts it only if it is complete.
+// A summary needs neither a flush nor a particular order of writes: a reader accepts it only if it is complete.
 #include "write/summary_writer.h"
 
 #include <utility>
@@ -26,7 +26,7 @@ void SummaryWriter::AddRun(const FoundRun& run, uint64_t generation) {
 Status SummaryWriter::Step(uint64_t* bytes) {
   if (sealed_.empty()) return Status::Ok();
   SummaryBuilder& summary = *sealed_.front();
-  // The end of an extent that was sealed on a full file system may have no space.
+  // The end of an extent that was sealed on a full file system may not be allocated.
   const bool kept = volume_.extents->IsSealed(summary.extent(), summary.generation()) &&
                     volume_.extents->IsAllocated(summary.extent());
   if (kept && next_block_ == 0) summary.Finish();

@@ -12,7 +12,8 @@
 
 namespace plogdb {
 
-// Summaries that recovery has built: of the open extent (null if it has damage), and of sealed extents without one.
+// The summaries that recovery has built. `open` is that of the open extent, or null if the extent has damage. `sealed`
+// has those of sealed extents that lack a summary on the disk.
 struct SummaryStart {
   std::unique_ptr<SummaryBuilder> open;
   std::vector<std::unique_ptr<SummaryBuilder>> sealed;

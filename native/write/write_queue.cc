@@ -1,4 +1,5 @@
-// What the next run contains: callers' units first, then as many of merge's copies as hardly delay them.
+// Selects the units of the next run. Callers' units come first. Merge's copies are added in amounts that hardly delay
+// the callers.
 #include "write/write_queue.h"
 
 #include <algorithm>
@@ -10,17 +11,18 @@
 namespace plogdb {
 namespace {
 
-// How long merge's copies wait for a run of the callers to share: in flushes, with limits.
+// Merge's copies wait for a callers' run that they can join. They wait for the duration of kDelayFlushes flushes,
+// within the two limits below.
 constexpr uint64_t kDelayFlushes = 4;
 constexpr uint64_t kMinDelayUs = 2 * kCopyPollUs;
 constexpr uint64_t kMaxDelayUs = 50'000;
-// A run with few bytes of callers gets copies in proportion to the time that its flush takes anyway, because composing
-// them delays the callers.
+// Adding copies to a run delays the callers. So if callers write little, the amount of copies is proportional to the
+// time that the flush takes anyway.
 constexpr uint64_t kCopiedBytesPerFlushUs = 50;
 constexpr uint64_t kMinCopiedBytes = 16 << 10;
 constexpr uint64_t kMaxCopiedBytesForFew = 64 << 10;
 constexpr uint32_t kMaxRunsWithoutCopies = 16;
-// Small units, or copies, that may follow in a run that is otherwise full.
+// Bytes of small units, or of copies, that may be added to a run that is otherwise full.
 constexpr uint64_t kExtraBytes = 256 << 10;
 
 }  // namespace
@@ -80,8 +82,8 @@ std::vector<BatchUnit> WriteQueue::Close() {
   return units;
 }
 
-// Takes units with a number below `before` until the run has about `max_bytes`. False: the next one does not fit into
-// the extent.
+// Takes units with a number below `before` until the run has about `max_bytes`. Returns false if the next unit does not
+// fit into the extent.
 bool WriteQueue::TakeFrom(std::deque<BatchUnit>* queue, uint64_t before, uint64_t max_bytes, const RunRequest& request,
                           RunSize* size, std::vector<BatchUnit>* units) {
   while (!queue->empty() && queue->front().number < before) {
@@ -127,8 +129,8 @@ bool WriteQueue::MustDelayCopies(const RunRequest& request) const {
   return request.now_us < last_caller_us_ + delay;
 }
 
-// Takes copies of up to four times the callers' bytes, because a nearly full store needs so many to free the space that
-// callers use. Takes more only if callers wait for space, or if no caller writes.
+// Takes copies of up to four times the callers' bytes, because a nearly full store needs that much copying to free the
+// space that callers use. Takes more only if callers wait for space, or if no caller writes.
 bool WriteQueue::TakeCopies(const RunRequest& request, uint64_t callers_bytes, RunSize* size,
                             std::vector<BatchUnit>* units) {
   uint64_t most = kMaxCopiedBytes;

@@ -1,5 +1,6 @@
-// The units that wait for one volume's writer: small batches, large batches (D14), and the records that merge copies
-// (D11). The writer decides when it composes a run; this class decides what the run contains.
+// The units that wait for one volume's writer: small batches, large batches (D14), and the records that merge
+// copies (D11). A unit is a group of operations that is written in one run. The writer decides when it composes a run;
+// this class decides what the run contains.
 #pragma once
 
 #include <atomic>
@@ -16,9 +17,9 @@ namespace plogdb {
 
 inline constexpr uint64_t kMaxRunBytes = uint64_t{4} << 20;     // a single unit may be larger
 inline constexpr uint64_t kMaxCopiedBytes = uint64_t{1} << 20;  // of merge's copies in a run
-inline constexpr uint64_t kCopyPollUs = 1'000;                  // how often the writer asks for delayed copies
+inline constexpr uint64_t kCopyPollUs = 1'000;                  // how often the writer polls for delayed copies
 
-// What the writer states when it asks for the content of the next run.
+// The limits and timings that the writer passes to Take, which selects the units of the next run.
 struct RunRequest {
   uint32_t free_blocks = 0;  // in the open extent
   uint64_t run_head_bytes = 0;
@@ -44,7 +45,7 @@ enum class TakeResult : uint8_t {
   kNeedsNextExtent,  // the next unit does not fit into the open extent
 };
 
-// Thread-safe, except Take: one thread.
+// Thread-safe, but only one thread may call Take.
 class WriteQueue {
  public:
   // False after Close. A small unit may overtake large ones, unless it shares a key with one that waits (D14).
@@ -56,8 +57,8 @@ class WriteQueue {
   // Bytes of copies that are queued or being written.
   uint64_t copied_bytes() const { return copied_bytes_.load(std::memory_order_acquire); }
   void EndCopies(const BatchUnit& unit) { copied_bytes_.fetch_sub(unit.size.stream, std::memory_order_release); }
-  // `urgent`: callers wait for the space that merge frees, so copies are not delayed. Returns true if it was not set
-  // before.
+  // `urgent`: callers wait for the space that merge frees, so copies are not delayed. Returns true if the flag changed
+  // from false to true.
   bool SetUrgent(bool urgent) { return urgent_.exchange(urgent, std::memory_order_relaxed) != urgent && urgent; }
 
   bool HasCallers() const;
@@ -78,7 +79,7 @@ class WriteQueue {
 
   mutable std::mutex mutex_;  // guards all up to closed_
   std::deque<BatchUnit> small_;
-  std::deque<BatchUnit> large_;                        // also small units that share a key with one of them
+  std::deque<BatchUnit> large_;                        // also small units that share a key with a large one
   std::unordered_map<uint64_t, uint32_t> large_keys_;  // number of operations in large_, by hash of the key
   std::deque<BatchUnit> copies_;
   uint64_t last_number_ = 0;

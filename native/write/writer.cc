@@ -49,7 +49,7 @@ bool VolumeWriter::Step(uint64_t* due_us) {
   if (phase_ != Phase::kFailed && volume_.extents->AwaitsAllocation() && AllocateAhead()) return true;
   if (phase_ == Phase::kFailed) return false;
   if (phase_ == Phase::kOnIoThread) {
-    // Half the size of the present run: so runs stay large where a flush is slow.
+    // Wait for at least half the size of the present run, so that runs stay large on disks with a slow flush.
     if (ComposeAhead(std::max<uint64_t>(kMinAheadBytes, run_->bytes.size() / 2))) return true;
     if (io_thread_->busy()) return false;
     FinishRun();
@@ -71,7 +71,7 @@ bool VolumeWriter::Step(uint64_t* due_us) {
       StartRun();
       return true;
     case TakeResult::kNothing:
-      // The request may be about an earlier extent, so the extent map decides.
+      // A seal request may refer to an extent that is sealed by now, so the extent map must confirm it.
       seal = seal_requested_.exchange(false, std::memory_order_relaxed) && at_.extent != kNoExtent &&
              next_extent_usable() && volume_.extents->SealWanted();
       if (!seal) return Idle(due_us);
@@ -133,7 +133,7 @@ void VolumeWriter::Compose(RunKind kind, Run* run) {
   PLOGDB_ASSERT(blocks <= FreeBlocks(), "D3");
   composed_summary_bytes_ += run->summary_bytes;
   RunTicket ticket = shared_->sequencer->Begin(volume_.number, blocks, run->lsns, nothing_new);
-  // The previous run may not be durable yet, but it is before this one is written.
+  // The previous run may not be durable yet, but it will be durable before this run is written.
   if (last_reference_.first_id != 0) ticket.newest_runs[volume_.number] = last_reference_;
   run->first_of_generation = std::exchange(fresh_extent_, false);
   if (run->first_of_generation) at_.generation = ticket.first_id;
@@ -205,8 +205,8 @@ void VolumeWriter::WriteEmptyRun(RunKind kind) {
   Write(run_);
 }
 
-// Writes a seal run if a checkpoint does not fit into the extent, because both have the same references. Writes neither
-// if the file system has no space for it.
+// Writes a checkpoint run. If that does not fit into the extent, writes a seal run instead, which has the same
+// references. Writes neither if the file system has no space.
 void VolumeWriter::WriteCheckpoint() {
   const RunRequest request = MakeRequest();
   const uint64_t stream = request.run_head_bytes + request.directory_bytes;
@@ -383,8 +383,8 @@ bool VolumeWriter::WriteSummary() {
   return true;
 }
 
-// Writes up to two bytes of summaries per byte of runs. So callers rarely wait for a part, and a summary is complete
-// long before the next seal.
+// Writes up to two bytes of summaries per byte of runs. So callers rarely wait for the write of a summary part, and a
+// summary is complete long before the next seal.
 void VolumeWriter::WriteSummariesInStep(const Run& run) {
   const uint64_t run_bytes = uint64_t{run.found.reference.blocks} * kBlockBytes;
   summary_allowance_ = summaries_.waiting() ? summary_allowance_ + 2 * run_bytes : 0;

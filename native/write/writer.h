@@ -1,9 +1,10 @@
 // The writer of one volume. It composes a run from the waiting units, writes and flushes it, and only then updates the
 // index and completes the batches (D6). While one run is being written, it composes the next one if enough is waiting.
 //
-// write_queue.h decides what a run contains; run.h what of it reaches the disk, and what changes in memory afterwards.
-// The writer is a state machine of small steps, driven by a thread or by the caller (D22). Writers of several volumes
-// share only the sequencer.
+// A unit is a part of a batch, or a group of merge's copies (batch_unit.h). write_queue.h decides which units a run
+// contains. run.h decides which of their operations reach the disk, and what changes in memory afterwards. The writer
+// is a state machine of small steps, driven by a thread or by the caller (D22). Writers of several volumes share only
+// the sequencer.
 #pragma once
 
 #include <array>
@@ -32,8 +33,8 @@
 namespace plogdb {
 
 inline constexpr uint64_t kIdleCheckpointUs = 50'000;  // after the last run with records (D17)
-// While the writer's own thread writes a run, the next run is composed only if callers' units of at least this size are
-// waiting. Only crash tests use a lower value.
+// If the writer writes a run without the I/O thread, it composes the next run before the flush only if at least this
+// many bytes from callers are waiting. Only crash tests use a lower value.
 inline uint64_t g_ahead_bytes = kMaxRunBytes;
 
 // Where and how writing continues.
@@ -49,7 +50,7 @@ struct WriteState {
   bool has_hidden = false;  // the volume can hold records of unknown keys, in places that are unreadable or damaged
 };
 
-// What recovery finds for the writer.
+// The state from which the writer starts, as found by recovery.
 struct WriterStart : WriteState {
   SummaryStart summaries;
   std::vector<bool> untouched;  // by extent: nothing was ever written there
@@ -98,15 +99,16 @@ class VolumeWriter {
  public:
   VolumeWriter(const WriterShared* shared, const VolumeParts& volume, WriterStart start);
 
-  // From now on, a thread of their own writes large runs. `wake_event` wakes the thread that drives the writer.
+  // Starts a separate thread that writes the large runs from now on. `wake_event` wakes the thread that drives the
+  // writer.
   void StartIoThread(WakeEvent* wake_event) { io_thread_ = std::make_unique<IoThread>(volume_.device, wake_event); }
 
   // False when the store has failed.
   bool Enqueue(BatchUnit unit, bool large) { return queue_.Add(std::move(unit), large); }
   bool WaitsForLarge(const BatchUnit& unit) const { return queue_.WaitsForLarge(unit); }
 
-  // Merge's copies share runs with callers' records, or get their own when no caller writes. False when the store has
-  // failed.
+  // Merge's copies share runs with callers' records, or get runs of their own when no caller writes. False when the
+  // store has failed.
   bool EnqueueCopies(BatchUnit unit) {
     if (!queue_.AddCopies(std::move(unit))) return false;
     Wake();
@@ -114,17 +116,17 @@ class VolumeWriter {
   }
   // Bytes of copies that are not durable yet.
   uint64_t copies_waiting() const { return queue_.copied_bytes(); }
-  // Callers wait for the space that merge frees.
+  // `urgent`: callers wait for the space that merge frees, so copies are written without delay.
   void SetUrgent(bool urgent) {
     if (queue_.SetUrgent(urgent)) Wake();
   }
-  // Merge needs records in the open extent: seal it as soon as nothing else is waiting.
+  // Asks the writer to seal the open extent as soon as nothing else is waiting, so that merge can work on its records.
   void RequestSeal() {
     seal_requested_.store(true, std::memory_order_relaxed);
     Wake();
   }
 
-  // Merge's copies wait for allocated space (D25).
+  // Wakes the writer to allocate space, because merge's copies wait for it (D25).
   void RequestAllocation() const { Wake(); }
 
   // Ends all waiting units with `status` and accepts no more.
@@ -133,11 +135,12 @@ class VolumeWriter {
   WriterStats stats() const;
   const VolumeParts& volume() const { return volume_; }
 
-  // Writes a run that refers to what recovery found, and flushes it. A store without free space has no such run.
+  // Writes and flushes the opening run: the first run after recovery, with references to the runs that recovery found.
+  // A store without free space has no such run.
   Status WriteOpeningRun();
 
-  // One step. False when there is nothing to do before *due_us. UINT64_MAX: until something is queued, or the I/O
-  // thread is done.
+  // Does one step. Returns false if there is nothing to do before *due_us. A time of UINT64_MAX means that the writer
+  // has no work until something is queued or the I/O thread is done.
   bool Step(uint64_t* due_us);
 
   // Writes everything that is queued, and a checkpoint.
@@ -202,7 +205,7 @@ class VolumeWriter {
 
   SummaryWriter summaries_;
   uint64_t composed_summary_bytes_ = 0;  // of runs that are not durable yet
-  uint64_t summary_allowance_ = 0;       // bytes that may be written between runs
+  uint64_t summary_allowance_ = 0;       // bytes of summaries that may be written between runs
   SpacePreparer preparer_;
   bool checkpoint_wanted_ = false;
   uint64_t last_run_us_ = 0;
