@@ -12,7 +12,7 @@
 namespace plogdb {
 namespace {
 
-constexpr uint64_t kUnitBytes = 8 << 10;  // copies in one unit
+constexpr uint64_t kUnitBytes = 8 << 10;  // bytes of copies that are passed to the writer together
 constexpr uint64_t kChunkBytes = 256 << 10;
 // On a rotating disk, a read of this size delays a waiting run by one rotation, seeks included. If callers wait for
 // space, merge reads up to kMostSeekingChunkBytes at a time to save seeks.
@@ -22,9 +22,9 @@ constexpr uint64_t kSeekingFlushUs = 2'000;
 // Each walk visits all keys of the volume for one extent. With more extents, reading is cheaper.
 constexpr uint32_t kMaxWalkedExtents = 512;
 constexpr uint64_t kWalkEntries = 4096;    // visited in one step
-constexpr uint32_t kReadsBeforeWalk = 16;  // after too many values were not cached
+constexpr uint32_t kReadsBeforeWalk = 16;  // extents to read after a walk found too many uncached values
 constexpr uint32_t kMostUnreadable = 16;   // blocks per chunk; records after them stay in place
-constexpr uint64_t kIdleUs = 100'000;      // without writes, until callers count as idle
+constexpr uint64_t kIdleUs = 100'000;      // callers count as idle after this time without writes
 constexpr uint64_t kPollUs = 5'000;
 constexpr uint64_t kSealPollUs = 100'000;  // no event shows that the open extent can be sealed early
 
@@ -36,7 +36,8 @@ void Merger::SetOptions(const MergeOptions& options, uint64_t now_us) {
   if (last_caller_us_ == 0) last_caller_us_ = now_us;
 }
 
-// On a rotating disk, the chunk is as large as the credit, because large runs hide large reads.
+// On a rotating disk, the chunk grows with the credit (see UpdateCredit). Much credit means large runs, and next to
+// those a large read adds little delay.
 uint64_t Merger::ChunkBytes() const {
   uint64_t bytes = kChunkBytes;
   if (seeks_ && urgent_) bytes = kMostSeekingChunkBytes;
@@ -47,8 +48,9 @@ uint64_t Merger::ChunkBytes() const {
   return std::min(bytes, volume_.geometry.extent_bytes / 4);
 }
 
-// Every write of a caller earns credit: merge may read as much as frees the same space again, and up to twice that when
-// free extents are missing. On a rotating disk, little credit accumulates, because many reads in a row delay the runs.
+// Every write of a caller earns credit, which is the number of bytes that merge may read. The credit is enough to free
+// the space that the write used, and up to twice that if too few extents are free. On a rotating disk, the credit has a
+// low cap, because many reads in a row delay the runs.
 void Merger::UpdateCredit(uint64_t now_us) {
   const WriterStats writer = writer_->stats();
   const uint64_t callers = writer.caller_bytes;
@@ -86,8 +88,9 @@ uint64_t Merger::OldestWatermark() const {
   return MutantOn(Mutant::kTombstoneDroppedEarly) ? UINT64_MAX : volume_.extents->OldestWatermark();
 }
 
-// Copies a live record. A decided record is rewritten instead, without the one below it (D5). A tombstone is dropped
-// when no older record of its key can be on the disk (D13).
+// Copies a live record. If a header update has superseded the key's lower record, the upper ("decided") record is
+// rewritten instead, which drops the lower one (D5). A tombstone is dropped when no older record of its key can be on
+// the disk (D13).
 void Merger::Take(const ParsedRecord& record) {
   if (record.corrupt || volume_.geometry.extent_of(record.place.block) != victim_.extent) return;
   const uint64_t hash = KeyHash(AsBytes(record.key));
@@ -203,7 +206,8 @@ bool Merger::HandOver() {
   return true;
 }
 
-// All copies are durable. If records are still live, the extent is read again. What remains after that cannot be moved.
+// Called when all copies are durable. If records are still live, the extent is read again. What remains after that
+// cannot be moved.
 void Merger::End() {
   const uint32_t extent = victim_.extent;
   const bool left = volume_.extents->LiveRecords(extent) > 0;
@@ -252,7 +256,8 @@ bool Merger::Step(uint64_t now_us, bool allowed, bool waiting, uint64_t* due_us)
   *due_us = UINT64_MAX;
   if (!copies_.empty()) {
     if (HandOver()) return true;
-    // Copies that are being written may free space. Without any, this extent must wait until there is more.
+    // Copies that are being written may free space. If there are no such copies, merge releases the extent until more
+    // space is free.
     if (writer_->copies_waiting() == 0) Stop();
     return victim_.extent == kNoExtent;
   }

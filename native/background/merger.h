@@ -1,6 +1,6 @@
 // Frees extents of one volume (D10, D11). It takes the extent with the highest gain for its cost, and passes the live
-// records to the writer, which copies them in the runs of the callers. The extent becomes free by the ordinary
-// accounting when no record in it is live, so only after all copies are durable.
+// records to the writer, which copies them in the runs of the callers. The extent becomes free like any other, when no
+// record in it is live. That happens only after all copies are durable.
 //
 // Merge reads in proportion to what callers write, within the limits of the options, or without limits when callers
 // wait for space.
@@ -39,8 +39,8 @@ class Merger {
   // Returns an extent whose remaining records must be checked one by one, or kNoExtent.
   uint32_t TakeDamaged() { return std::exchange(damaged_, kNoExtent); }
 
-  // Reads at most one chunk. `allowed`: the options permit merge now; a store that is low on space ignores that.
-  // `waiting`: callers wait for space. False when there is nothing to do before *due_us.
+  // Reads at most one chunk. `allowed`: the options permit merge now; a store that is low on space merges even if they
+  // do not. `waiting`: callers wait for space. False when there is nothing to do before *due_us.
   bool Step(uint64_t now_us, bool allowed, bool waiting, uint64_t* due_us);
 
   // Releases the present extent.
@@ -75,7 +75,7 @@ class Merger {
   uint32_t next_block_ = 0;
   bool second_pass_ = false;
   std::deque<BatchUnit> copies_;  // copies that the writer does not have yet
-  bool walking_ = false;          // through the index, for cached values
+  bool walking_ = false;          // merge is walking the index to copy cached values
   uint64_t cursor_ = 0;
   uint64_t walked_cached_ = 0;
   uint64_t walked_uncached_ = 0;

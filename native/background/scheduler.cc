@@ -106,7 +106,7 @@ bool BackgroundScheduler::Step(uint64_t* due_us) {
   bool worked = false;
   bool awaits = false;
   *due_us = UINT64_MAX;
-  // Set before the writers are queried: copies that become durable later wake this thread.
+  // The flag is set before the writers are queried, so that copies that become durable afterwards wake this thread.
   awaits_copies_.store(
       std::any_of(volumes_.begin(), volumes_.end(), [](const Volume& it) { return it.merger.busy(); }));
   for (Volume& volume : volumes_) {
@@ -127,7 +127,7 @@ bool BackgroundScheduler::Step(uint64_t* due_us) {
     on_idle_();
     *due_us = std::min(*due_us, now + kWaitingUs);
   }
-  // The same holds for events that make a store low on space, or an extent worth merging.
+  // Events that make a store low on space, or make an extent worth merging, can also come without a wake-up.
   const bool low_on_space =
       std::any_of(volumes_.begin(), volumes_.end(), [](const Volume& it) { return it.parts.extents->IsLowOnSpace(); });
   if (low_on_space && !worked) *due_us = std::min(*due_us, now + kLowOnSpaceUs);
@@ -139,7 +139,7 @@ bool BackgroundScheduler::Step(uint64_t* due_us) {
 
 void BackgroundScheduler::Sample(uint64_t now_us) {
   BackgroundTotals totals;
-  totals.merge_rate = totals_.merge_rate;  // only this thread changes them
+  totals.merge_rate = totals_.merge_rate;  // no lock: only this thread changes the two rates
   totals.live_growth_rate = totals_.live_growth_rate;
   for (const Volume& volume : volumes_) {
     const MergeStats& merge = volume.merger.stats();

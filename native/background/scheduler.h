@@ -1,5 +1,5 @@
-// Runs merge and scrub of all volumes, on one thread or by the caller's steps (D22). It decides when each of them may
-// work.
+// Runs merge and scrub of all volumes, on its own thread, or in stepped mode when the caller calls Step (D22). It
+// decides when each of them may work.
 #pragma once
 
 #include <atomic>
@@ -26,7 +26,7 @@ struct BackgroundTotals {
   uint64_t live_growth_rate = 0;  // bytes per second, moving average
 };
 
-// Thread-safe, except Start and Stop, and Step, which is for stepped mode.
+// Thread-safe, except for Start, Stop and Step. Callers use Step only in stepped mode.
 class BackgroundScheduler {
  public:
   // `on_idle` is called when batches wait for space and merge has nothing to do.
@@ -39,11 +39,11 @@ class BackgroundScheduler {
 
   void SetMerge(const MergeOptions& options);
   void SetScrub(const ScrubOptions& options);
-  // Batches wait for space on some volume.
+  // Sets whether batches wait for space on any volume.
   void SetWaiting(bool waiting);
   // Merge may have work: copies are durable, or the free space has changed.
   void Wake() { wake_event_.Signal(); }
-  // Merge waits until copies are durable.
+  // True while merge waits for its copies to become durable.
   bool awaits_copies() const { return awaits_copies_.load(std::memory_order_relaxed); }
 
   // One step of every merger and scrubber. False when there is nothing to do before *due_us.

@@ -42,7 +42,8 @@ void Scrubber::ReadChunk() {
   }
   for (uint32_t i = 0; read && i < blocks; ++i) {
     const auto block = std::span<const uint8_t>(buffer_.first(bytes)).subspan(size_t{i} * kBlockBytes, kBlockBytes);
-    // An invalid block may be one that is just being written. If it had live records, the count shows that at the end.
+    // An invalid block may be one that is just being written. If it held live records, End notices that they are
+    // missing.
     walker_.Take(next_block_ + i, block, [this](const ParsedRecord& record) {
       const auto key = AsBytes(record.key);
       if (record.corrupt || !index_->Judge(key, KeyHash(key), record.lsn, record.place, false).live) return;

@@ -1,5 +1,5 @@
 // Reads all extents with live records again and again, at a limited rate, and checks blocks and live records (D19). It
-// reports an extent with missing records, and the scheduler checks that one record by record.
+// reports an extent with missing records, and the scheduler then checks each record of that extent.
 #pragma once
 
 #include <cstdint>

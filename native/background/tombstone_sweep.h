@@ -1,5 +1,6 @@
-// Drops the tombstones of one volume whose older records are all gone from the disk (D13). It walks the index, so it
-// neither reads nor writes the disk. The extents of these tombstones then have less live data for merge to copy.
+// Drops the tombstones of one volume for which no older record of the key is left on the disk (D13). The sweep walks
+// the index, so it neither reads nor writes the disk. The extents of these tombstones then have less live data for
+// merge to copy.
 #pragma once
 
 #include <cstdint>
@@ -31,7 +32,7 @@ class TombstoneSweep {
   KeyIndex* const index_;
   uint64_t cursor_ = kIterationEnd;
   uint64_t oldest_watermark_ = 0;  // of the present or latest sweep
-  uint64_t generations_ = 0;       // begun before that sweep
+  uint64_t generations_ = 0;       // number of extent generations begun before that sweep
   std::vector<std::pair<std::string, uint64_t>> dropped_;
 };
 

@@ -15,7 +15,7 @@
 namespace plogdb {
 namespace {
 
-constexpr uint64_t kProbeBytes = 64 << 10;  // an extent that begins with this many zeros was never written
+constexpr uint64_t kProbeBytes = 64 << 10;  // an extent that begins with this many zero bytes was never written
 constexpr uint64_t kScanChunkBytes = uint64_t{1} << 20;
 constexpr int kMostTailReads = 4;            // until two reads agree
 constexpr uint32_t kMaxSealedSummaries = 4;  // missing summaries that one opening rebuilds
@@ -226,8 +226,8 @@ bool ExtentReader::TailChanged(const ExtentPlace& place, const ExtentScan& scan,
 ExtentFinding ExtentReader::Scan(uint32_t volume, uint32_t extent, bool whole, uint64_t least_generation) {
   const ExtentPlace place = PlaceOf(volume, extent);
   std::span<uint8_t> bytes = ReadExtent(volume, extent, whole);
-  // ReadEnds found a first block. If this read misses it, the extent looks empty or like an older generation, so read
-  // it again.
+  // If ReadEnds found a valid first block, this read must find it too. Otherwise the extent would look empty or like an
+  // older generation, so the read is repeated.
   const auto begins = [&] {
     const auto first = ReadBlockHeader(bytes.first(kBlockBytes), place.volume, place.first_block());
     return first && first->generation >= least_generation;
@@ -257,8 +257,8 @@ ExtentFinding ExtentReader::Scan(uint32_t volume, uint32_t extent, bool whole, u
   found.salvaged = std::move(damage.salvaged);
   for (const FoundRun& run : scan.runs()) found.history.Add(run);
   const bool sealed = !scan.runs().empty() && found.history.newest.kind == RunKind::kSeal;
-  // Unreadable blocks after the last complete run can hide a durable run that no reference names. Only a seal run
-  // excludes this.
+  // Unreadable blocks after the last complete run can hide a durable run that no reference names. That is impossible
+  // only if the last complete run is a seal run.
   if (unreadable_.to > found.end && !sealed) {
     found.damaged = true;
     found.tail_unreadable = true;

@@ -33,8 +33,8 @@ class GenerationTable {
  public:
   explicit GenerationTable(const std::vector<VolumeParts>& volumes);
 
-  // Relaxed accesses are enough: the lock of the index shard orders the thread that finds a record after the one that
-  // added it.
+  // Relaxed accesses are enough. A thread sets the generation before it adds a record to the index, and the shard's
+  // lock makes both visible to any thread that finds the record.
   void Set(uint32_t volume, uint32_t extent, uint64_t generation) {
     generations_[volume][extent].store(generation, std::memory_order_relaxed);
   }
@@ -108,7 +108,7 @@ struct ExtentFinding {
   bool touched = false;     // not all zeros
   bool unfinished = false;  // an unfinished write follows the last complete run
   bool damaged = false;
-  bool tail_unreadable = false;     // after the last complete run, which is not a seal run
+  bool tail_unreadable = false;     // the extent is not sealed, and has unreadable blocks after its last complete run
   BlockRange unreadable{0, 0};      // from the first to the last unreadable block
   std::vector<BlockRange> unknown;  // lost blocks whose keys are not all known
   std::vector<SalvagedRecord> salvaged;
@@ -134,7 +134,8 @@ struct ReadContext {
   std::atomic<bool> unreadable{false};  // relaxed: read after all threads have ended
   bool force_scan = false;
   uint32_t reads_at_once = 1;  // for an extent that is read to its end
-  // Limits the memory for missing summaries of sealed extents. Relaxed, because an approximate limit is enough.
+  // Counts the missing summaries of sealed extents that scans rebuild, to limit their memory. Relaxed, because an
+  // approximate limit is enough.
   std::atomic<uint32_t> sealed_summaries{0};
 };
 

@@ -30,7 +30,7 @@ struct SalvagedRecord {
 
 struct Damage {
   uint64_t places = 0;              // damaged areas that held acknowledged data
-  std::vector<BlockRange> unknown;  // parts of them whose keys are not all known
+  std::vector<BlockRange> unknown;  // parts of these areas whose keys are not all known
   std::vector<SalvagedRecord> salvaged;
 };
 
@@ -66,8 +66,8 @@ class ExtentScan {
     }
   }
 
-  // Finds damage before end() if `elsewhere` is empty, otherwise after it. These references must name runs of the
-  // extent's present generation.
+  // If `elsewhere` is empty, finds the damage before end(). Otherwise finds the damage after end(), using the
+  // references in `elsewhere`. They must name runs of the extent's present generation.
   Damage FindDamage(std::span<const ReferencedRun> elsewhere);
 
   static RecordPlace PlaceOf(uint32_t first_block, uint64_t stream_offset) {

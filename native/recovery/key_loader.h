@@ -1,7 +1,7 @@
 // Loads millions of records into the index during an opening (D17). It batches them by shard, so one lock covers
 // hundreds of records. Meanwhile the next entries are prefetched, and the shard's table and digests stay in the
-// processor's cache. Most keys have one record, so each record waits as the packed entry of a key with one record. A
-// new key takes over that entry unchanged. The order of records does not matter (D5).
+// processor's cache. Most keys have only one record. So each record is buffered as a packed index entry with just that
+// record. If the key is new, the index stores that entry unchanged. The order of records does not matter (D5).
 #pragma once
 
 #include <array>

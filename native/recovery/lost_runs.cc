@@ -1,4 +1,5 @@
-// The part of recovery that finds lost runs by what other runs say about them: references (D17), and the next extent.
+// The part of recovery that finds lost runs from two kinds of evidence in other runs: their run references (D17), and
+// the next extent that they name.
 #include <algorithm>
 #include <utility>
 
@@ -7,8 +8,8 @@
 
 namespace plogdb {
 
-// A reference names a run of a later generation than all readable blocks of an extent. So that whole generation is
-// lost, and what was found is older.
+// Marks the present generation of an extent as lost. This applies when a reference names a run of a later generation
+// than all readable blocks of the extent. The data that were found there are older.
 void Recovery::LoseGeneration(uint32_t first_block, uint64_t most, ExtentFacts* facts) {
   facts->generation = std::min(std::max(facts->dead_before, facts->newest().reference.first_id + 1), most);
   facts->generation_lost = true;
@@ -45,8 +46,8 @@ void Recovery::FollowReferenced() {
 }
 
 // After a seal run, the writer continues in the extent that this run names. If that extent has no newer data, and its
-// first data block is unreadable, then its whole generation may be unreadable. Without this rule, it would look
-// obsolete.
+// first data block is unreadable, then its whole generation may be unreadable. Without this rule, the extent would seem
+// to hold only obsolete data.
 void Recovery::FindUnreadableGenerations(uint32_t volume) {
   auto& extents = facts_[volume].extents;
   for (ExtentFacts& sealed : extents) {

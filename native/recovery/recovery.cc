@@ -12,16 +12,16 @@ namespace plogdb {
 namespace {
 
 constexpr uint64_t kLsnJump = uint64_t{1} << 24;  // beyond what unfinished runs may have used
-// Added to new block ids and LSNs if blocks are unreadable. Should these become readable again, their content is older
-// than everything written since.
+// Added to new block ids and LSNs if blocks are unreadable. Should those blocks become readable again, their content is
+// older than everything written since.
 constexpr uint64_t kUnreadableJump = uint64_t{1} << 36;
 
 constexpr uint32_t kReadsAtOnce = 4;                       // for an extent that is read to its end
 constexpr uint64_t kMostReservedKeys = uint64_t{1} << 22;  // 40 MiB of tables
 
 // Returns the highest LSN up to which nothing acknowledged is missing (D18). `known` is the highest watermark of any
-// run. The latest opening used only LSNs above `follow`, and nothing used those between the two. `lsns` has the LSNs
-// above `known` of all records found, in any order.
+// run. The latest opening used only LSNs above `follow`, and the LSNs between `known` and `follow` were never used.
+// `lsns` has the LSNs above `known` of all records found, in any order.
 uint64_t FoundWatermark(uint64_t known, uint64_t follow, std::vector<uint64_t> lsns) {
   std::sort(lsns.begin(), lsns.end());
   uint64_t found = known;
@@ -88,8 +88,8 @@ std::vector<size_t> Recovery::NewestFirst(std::vector<ExtentTask>* tasks, size_t
 }
 
 // Reserves the index tables at their final size, as if each record had a key of its own. The summaries give the number
-// of records; the open extent of each volume counts like an average one. The number is bounded, because there may be
-// far fewer keys. Fit releases what is not needed.
+// of records; the open extent of each volume counts like an average one. The reservation is capped, because there may
+// be far fewer keys. Fit releases what is not needed.
 void Recovery::ReserveKeys(const std::vector<ExtentTask>& tasks) {
   uint64_t records = 0;
   uint64_t extents = 0;
@@ -175,8 +175,8 @@ uint32_t Recovery::NewestExtent(uint32_t volume) const {
   return newest;
 }
 
-// True if a run may have been written to a next extent. The writer opens that only after it has sealed the extent that
-// names it.
+// True if a run may have been written to `extent`, which was named as a next extent. The writer opens a next extent
+// only after it has sealed the extent that names it.
 bool Recovery::MayBeOpened(uint32_t volume, uint32_t extent, uint32_t newest) const {
   if (newest == kNoExtent) return true;
   const ExtentFacts& facts = facts_[volume].extents[newest];
@@ -241,8 +241,8 @@ void Recovery::ApplySalvaged() {
 }
 
 // Returns the extent to write next. `wanted` was named by a durable run, so a write torn over its old contents is not
-// mistaken for damage (D3). `must`: if `wanted` is not usable, returns any extent without live records. Those in which
-// a torn write cannot be mistaken for anything else come first.
+// mistaken for damage (D3). If `wanted` is not usable and `must` is set, returns any extent without live records. It
+// then prefers an extent in which a torn write cannot be misread.
 uint32_t Recovery::PickNextExtent(uint32_t volume, uint32_t wanted, bool must) const {
   const auto& extents = facts_[volume].extents;
   const auto usable = [&](uint32_t extent) {
@@ -277,8 +277,8 @@ void Recovery::FindStart(uint32_t volume, WriterStart* start, RunReference* refe
   }
   const FoundRun& run = extents[newest].newest();
   const bool tail_lost = reference->first_id > run.reference.first_id || !extents[newest].tail.empty();
-  // Nothing more is written to this generation if its end is unreadable. Otherwise the same lost place would cover
-  // other records.
+  // Nothing more is written to this generation if its end is unreadable. Otherwise new records would lie in blocks that
+  // were already reported as lost.
   if (tail_lost || extents[newest].tail_unreadable || run.kind == RunKind::kSeal) {
     start->next_extent = PickNextExtent(volume, run.next_extent, true);
   } else {
@@ -354,8 +354,8 @@ uint64_t Recovery::OldestWatermark(uint32_t volume) const {
 }
 
 // The records in a next extent are obsolete, because newer ones were durable. If such a record is current now, the
-// newer one is lost, and the key becomes corrupt. Tombstones that merge may have dropped are an exception: no older
-// copy of their key was left (D13), so they are dropped again.
+// newer one is lost, and the key becomes corrupt. The exception is a tombstone that merge may have dropped because no
+// older record of its key was left (D13). Recovery drops such a tombstone again.
 void Recovery::CondemnResurrected() {
   bool any = false;
   for (uint32_t volume = 0; volume < volumes_.size(); ++volume) {
@@ -402,9 +402,10 @@ void Recovery::CondemnResurrected() {
 }
 
 // A volume loses runs only from its end. So with one volume, the highest LSN found is the watermark. With several, one
-// volume can lose runs that are older than the last runs of another, which leaves a gap in the LSNs. Records above the
-// known watermark are in the newest extents, unless one volume was idle while another filled an extent. Then a gap
-// cannot be told from overwritten records.
+// volume can lose runs that are older than the last runs of another, which leaves a gap in the LSNs. The search for a
+// gap needs all records above the known watermark. These records are in the newest extents, unless one volume was idle
+// while another filled an extent. In that case a gap looks the same as overwritten records, so the highest LSN found is
+// reported.
 uint64_t Recovery::ReportedWatermark() const {
   if (volumes_.size() == 1) return result_.watermark;
   std::vector<uint64_t> lsns;

@@ -47,8 +47,8 @@ class Recovery {
     std::vector<ReferencedRun> tail;  // references from elsewhere to runs after `end`
 
     bool dead() const { return dead_before > generation; }
-    // The data found are of an earlier generation than the present one. Either a run names the extent as the next one,
-    // or an unfinished write began the new generation.
+    // True if the data found are older than the extent's present generation. Either a run names the extent as the next
+    // one, or an unfinished write began the new generation.
     bool leftovers() const { return dead() || (newest().reference.first_id == 0 && !damaged && !generation_lost); }
     // The watermark of the generation's first run, or 0 if that run was not found.
     uint64_t FirstWatermark() const { return history.first_id == generation ? history.first_watermark : 0; }
