@@ -47,7 +47,8 @@ std::span<const uint8_t> ValueOf(const Completion& completion) {
   return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
 }
 
-// Includes values in the order of keys and slots, up to the byte limit. The caller reads the remaining ones separately.
+// Returns whether the slot's value is copied to the slab, and if so adds its size to `*total`. Cached values are copied
+// in the order of keys and slots, up to kMaxInlineBytes. JavaScript reads the remaining values separately.
 bool Inlined(const SlotView& slot, size_t* total) {
   if (!slot.value.present()) return false;
   const size_t bytes = AlignUp(slot.value.size(), kSlabAlign);

@@ -48,8 +48,9 @@ int32_t EncodeNewest(NewestValue newest);
 // Writes kLoadedBytes per key into `result`. Precondition: result and slab are large enough.
 void EncodeLoaded(std::span<const LoadedKey> keys, std::span<uint8_t> result, Slab* slab);
 
-// Encodes completions until `events` or the slab is full, then stores the end of the used part of the slab. Returns
-// their number. If not even the first value fits, returns 0 and sets `*needed` to the bytes that it needs.
+// Encodes completions until `events` or the slab is full, then stores the end of the used part of the slab. Returns the
+// number of encoded completions. If not even the first value fits, returns 0 and sets `*needed` to the bytes that it
+// needs.
 size_t EncodeEvents(std::span<const Completion> completions, std::span<uint8_t> events, Slab* slab, size_t* needed);
 
 void EncodeStats(const StoreStats& stats, std::span<double, layout::kStatCount> out);

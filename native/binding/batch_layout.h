@@ -1,6 +1,7 @@
 // The packed buffers between TypeScript and C++ (D21). The addon exports every constant below by name, and
 // src/storage/native/layout.ts compares its own copies with them before it uses the addon. All numbers are
-// little-endian. A TypeScript number is passed as a double that must hold a safe integer.
+// little-endian. A TypeScript number is passed as a double that must hold a safe integer. A "slab" is a JavaScript
+// buffer into which the addon copies values.
 #pragma once
 
 #include <cmath>
@@ -54,19 +55,19 @@ inline constexpr size_t kSlotHeader = 40;
 inline constexpr size_t kLoadedSlotBytes = kSlotHeader + kHeaderBytes;
 inline constexpr size_t kLoadedBytes = kLoadedFirst + 2 * kLoadedSlotBytes;
 
-// One load returns at most this many bytes of values. The others must be read like values on disk.
+// One load returns at most this many bytes of values. The remaining values must be read like values on disk.
 inline constexpr size_t kMaxInlineBytes = size_t{32} << 20;
 
 // Get: the key is at the start of the slab, and values begin at kGetFirst or later. The result is the length of the
-// value or one of the codes below. If the value does not fit, it is kGetNoRoom minus the value's length.
+// value or one of the codes below. If the value does not fit, the result is kGetNoRoom minus the value's length.
 inline constexpr size_t kGetFirst = 1024;  // the longest key of a get
 inline constexpr int32_t kGetAbsent = -1;
 inline constexpr int32_t kGetOnDisk = -2;  // the value must be read
 inline constexpr int32_t kGetCorrupt = -3;
 inline constexpr int32_t kGetNoRoom = -4;
 
-// Result of drain: kEventsFirst bytes with the end of the used part of the slab (f64), then events. The value of a
-// failure is its message in UTF-8, and that of a damage report is the key.
+// Result of drain: the first kEventsFirst bytes hold the offset at which the used part of the slab ends (f64). The
+// events follow. The value of a failure event is its message in UTF-8, and the value of a damage event is the key.
 inline constexpr size_t kEventsSlabEnd = 0;
 inline constexpr size_t kEventsFirst = 8;
 inline constexpr size_t kEventKind = 0;         // u32: CompletionKind

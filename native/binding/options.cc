@@ -43,7 +43,7 @@ bool ReadBoolean(Napi::Object from, const char* name, bool* out) {
   return true;
 }
 
-// Absent: false.
+// Reads an optional boolean. If the property is absent, `*out` keeps its default, which is false.
 bool ReadFlag(Napi::Object from, const char* name, bool* out) {
   return from.Get(name).IsUndefined() || ReadBoolean(from, name, out);
 }

@@ -1,6 +1,6 @@
 // The JavaScript calls on an open store, with packed buffers as arguments and results. The store objects of the product
-// and of the simulator share them, and add opening, closing and wake-ups. All methods run on the thread of the
-// JavaScript environment.
+// and of the simulator share these calls, and add opening, closing and wake-ups. A "slab" is a JavaScript buffer into
+// which the calls copy values. All methods run on the thread of the JavaScript environment.
 #pragma once
 
 #include <napi.h>
@@ -42,8 +42,8 @@ class StoreCalls {
   Napi::Value IsLowOnSpace(const Napi::CallbackInfo& info);
   // stats(buffer of a Float64Array)
   Napi::Value Stats(const Napi::CallbackInfo& info);
-  // iterate(cursor, keys) returns an ArrayBuffer with about that many keys, and advances the cursor. With a time as
-  // third argument, it examines about that many keys and returns those whose deadline has passed then (IterateDue).
+  // iterate(cursor, keys) returns an ArrayBuffer with about `keys` keys, and advances the cursor. With a time as third
+  // argument, it examines about `keys` keys and returns those whose deadline is at or before that time (IterateDue).
   Napi::Value Iterate(const Napi::CallbackInfo& info);
   // digests(first, count, buffer) writes eight bytes per bucket.
   Napi::Value Digests(const Napi::CallbackInfo& info);

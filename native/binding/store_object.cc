@@ -73,7 +73,7 @@ StoreObject::~StoreObject() {
   if (wake_ == nullptr) return;
   if (!environment_ended_) napi_remove_env_cleanup_hook(env_, OnEnvironmentEnd, this);
   Shutdown();
-  // Abort drops queued wake-ups, because their object no longer exists. At its end, the environment has already
+  // Abort drops queued wake-ups, because their object no longer exists. If the environment has ended, it has already
   // released the function.
   if (!environment_ended_) (void)napi_release_threadsafe_function(wake_, napi_tsfn_abort);
 }

@@ -1,6 +1,7 @@
 // The JavaScript object around one plogdb::Store. It owns the store, the thread that opens or closes it, and the
 // wake-up function. Only Wake can be called from any thread; all other methods run on the thread of the JavaScript
-// environment. Shutdown runs before the environment or the object ends, so no thread can call into a destroyed one.
+// environment. Shutdown runs before the environment or the object ends, so no thread can call into either after its
+// destruction.
 #pragma once
 
 #include <napi.h>
@@ -52,7 +53,8 @@ class StoreObject : public Napi::ObjectWrap<StoreObject> {
   napi_env env_;
   Phase phase_ = Phase::kIdle;
   std::unique_ptr<Store> store_;
-  // Ends after one call of Store::Open or Store::Close. Its results below are valid after the join.
+  // This thread makes one call of Store::Open or Store::Close and then ends. report_ and open_status_ are valid after
+  // it was joined.
   std::thread helper_;
   OpenReport report_;
   Status open_status_;

@@ -21,11 +21,12 @@ void StoreImpl::Queue(Split* split, const std::shared_ptr<BatchState>& batch) {
     }
     if (!split->units[volume].empty()) OnWriterWork(volume);
   }
-  completions_.EndParts({batch}, StatusCode::kOk);  // the part that SubmitBatch has added
+  completions_.EndParts({batch}, StatusCode::kOk);  // ends the extra part that SubmitBatch counted for itself
 }
 
-// A batch that writes to a key of a waiting large batch waits for it, so it completes in the order of the large ones
-// (D14). Batches that are stalled for space are not considered: behind them, everything waits.
+// A batch that shares a key with a waiting large batch must wait for that batch. So it completes in the order of the
+// large ones (D14). Batches that are stalled for space need no check, because all later batches wait behind them
+// anyway.
 BatchClass StoreImpl::ClassOf(const Split& split) const {
   bool waits = split.large;
   for (size_t volume = 0; volume < volumes_.size() && !waits; ++volume) {
@@ -53,7 +54,8 @@ Status StoreImpl::SubmitBatch(std::span<const BatchOp> ops, uint64_t token) {
   const bool waits = code == StatusCode::kOk && !reserved && MayWait(split);
   if (waits && !stuck_keys_.empty()) AddStuck(&split);
   if (code == StatusCode::kOk && !reserved && !waits) code = StatusCode::kDiskFull;
-  uint32_t parts = 1;  // for this call, so that the batch cannot complete before all its units are queued
+  // One extra part for this call, so that the batch cannot complete before all its units are queued.
+  uint32_t parts = 1;
   for (const auto& units : split.units) parts += static_cast<uint32_t>(units.size());
   const std::shared_ptr<BatchState> batch = completions_.Begin(token, parts, ClassOf(split));
   if (waits) {
@@ -115,7 +117,7 @@ void StoreImpl::ServeOvertaking() {
   stalled_ = std::move(left);
 }
 
-// Queues stalled batches in order, as far as there is space, and ends those for which no more can be freed.
+// Queues stalled batches in order while there is space. Rejects a batch if merge cannot free enough space for it.
 void StoreImpl::ServeStalled() {
   const std::lock_guard<std::mutex> lock(submit_mutex_);
   stuck_keys_.clear();

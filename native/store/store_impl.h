@@ -105,7 +105,7 @@ class StoreImpl : public Store, private WriterObserver {
   BatchClass ClassOf(const Split& split) const;
   bool MayWait(const Split& split) const;
   void AwaitSpace();
-  // Whether the answer is true for any volume.
+  // True if `question` returns true for the extent map of any volume.
   bool Any(bool (ExtentMap::*question)() const) const {
     return std::any_of(volumes_.begin(), volumes_.end(), [&](const auto& it) { return (*it->extents.*question)(); });
   }
@@ -137,7 +137,8 @@ class StoreImpl : public Store, private WriterObserver {
   uint64_t last_token_ = 0;
   std::deque<Stalled> stalled_;
   uint64_t stalls_ = 0;
-  // Hashes of the keys of all stalled batches, while the first one waits for a full file system. Else empty.
+  // The key hashes of all stalled batches. The set is empty unless the first of these batches waits because the file
+  // system is full.
   std::unordered_set<uint64_t> stuck_keys_;
   std::atomic<bool> any_stalled_{false};  // changed under submit_mutex_; a hint for other readers
   std::atomic<bool> failed_{false};       // stays true in state kClosed

@@ -40,9 +40,9 @@ bool IsWholeRun(std::span<const uint8_t> bytes, const VolumeParts& volume, const
   return true;
 }
 
-// Writes the newest run once more. If its flush failed, the device may return its bytes, report success for later
-// flushes, and still lose it. Only a new write makes a later flush reliable (docs/decisions/0006). Earlier runs were
-// durable already.
+// Writes the newest run once more. If its flush had failed, the device may still return the run's bytes and report
+// success for later flushes, yet lose the run. Only a new write makes a later flush reliable (docs/decisions/0006).
+// Earlier runs were durable already.
 Status Rewrite(const VolumeParts& volume, const RunReference& reference) {
   const uint64_t offset = uint64_t{reference.block} * kBlockBytes;
   const uint64_t bytes = uint64_t{reference.blocks} * kBlockBytes;
@@ -222,7 +222,8 @@ Status StoreImpl::Recover(OpenReport* report) {
       std::make_unique<Sequencer>(recovered.next_id, recovered.next_lsn, recovered.watermark, recovered.newest_runs);
   shared_.sequencer = sequencer_.get();
   // Data that a killed process left in a device's cache are readable, but not durable yet. All volumes are flushed
-  // before the first opening run, because that run states what is durable on each of them.
+  // before the first opening run, because that run, the first one after recovery, states what is durable on each of
+  // them.
   for (const VolumeParts& volume : parts) {
     Status status = Rewrite(volume, recovered.newest_runs[volume.number]);
     if (status.ok()) status = volume.device->Flush();

@@ -12,7 +12,7 @@ namespace {
 
 // Units with several keys are small, so that little space is wasted at the end of an extent.
 uint64_t MaxSharedUnitBytes(const Geometry& geometry) { return geometry.extent_bytes / 8; }
-// All operations on one key: two of the largest values, and some more.
+// The limit for all operations of a batch on one key. It allows two of the largest values, plus a margin.
 uint64_t MaxKeyUnitBytes(const Geometry& geometry) { return geometry.extent_bytes / 8 * 5; }
 
 }  // namespace
