@@ -30,7 +30,7 @@ add_library(plogdb_core STATIC ${CORE_SOURCES})
 target_include_directories(plogdb_core PUBLIC .)
 target_link_libraries(plogdb_core PUBLIC Threads::Threads)
 
-# run has all test cases, crash is the crash explorer, fuzz the fuzzer.
+# Three test programs: `run` has all test cases, `crash` is the crash explorer, and `fuzz` is the fuzzer.
 set(CASE_SOURCES ${TEST_SOURCES})
 list(FILTER CASE_SOURCES INCLUDE REGEX "_test\\.cc$")
 list(REMOVE_ITEM TEST_SOURCES ${CASE_SOURCES})

@@ -1,5 +1,5 @@
-// Creates and deletes names that are never used again, next to live data that never change. Prints the throughput, the
-// memory of the index and the bytes that merge copies, once per part of the run: all of them must stay constant.
+// Creates and deletes keys whose names are never used again, next to live data that never change. After each tenth of
+// the run, prints the throughput, the memory of the index and the bytes that merge copies. All must stay constant.
 // Usage: deleted_names FILE [names] [MiB] [percent of live data] [volumes] [value bytes]
 #include <unistd.h>
 

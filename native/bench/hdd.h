@@ -1,5 +1,5 @@
-// Shared parts of the HDD benchmark: the disk model, the placement of data, and the report of a measurement. One half
-// runs the engine, and the other replays the recorded I/O of another database.
+// Shared parts of the HDD benchmark: the disk model, the placement of data, and the report of a measurement. The
+// benchmark either runs the engine or replays the recorded I/O of another database.
 #pragma once
 
 #include <cstdint>

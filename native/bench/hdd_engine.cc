@@ -1,8 +1,8 @@
-// Runs the engine on the disk model in stepped mode, with one thread and a virtual clock, so results are repeatable.
-// The aged store was overwritten until merge reached a steady state. It gives the saturation with a closed loop of
-// callers, then the latency at half that rate with Poisson arrivals. The fresh store has the same data, enough free
-// space for the whole run, and paused merge, for comparison. Callers react to a completion at once. The engine's CPU
-// time counts as zero.
+// Runs the engine on the disk model in stepped mode, with one thread and a virtual clock, so results are repeatable. It
+// measures two stores. The aged store is first overwritten until merge reaches a steady state. A closed loop of callers
+// then measures its maximum throughput (saturation), and Poisson arrivals at half that rate measure its latency. The
+// fresh store serves as a comparison: it has the same data, enough free space for the whole run, and merge is paused.
+// Callers react to a completion at once. The engine's CPU time counts as zero.
 #include <algorithm>
 #include <cinttypes>
 #include <cmath>
@@ -252,7 +252,7 @@ int RunEngine(const HddOptions& options) {
     store.Fill();
     if (aged) store.Age();
     const char* state = aged ? "aged, merge on" : "fresh, merge paused";
-    // The free space of the fresh store serves the latency measurement first, and its saturation is measured last.
+    // On the fresh store, latency is measured before saturation, which could use up the free space.
     if (aged) saturation = Measure("saturation", state, &store, 0, options);
     if (saturation > 0) Measure("latency", state, &store, saturation / 2, options);
     if (!aged) {

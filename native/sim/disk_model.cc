@@ -78,8 +78,8 @@ bool DiskModel::ContinuesReading(const Access& access) const {
          access.ready_ns <= free_ns_ + kReadAheadRotations * rotation_ns_;
 }
 
-// Returns the time at which the caller has its data, or the platter has them. Sets free_ns_ to the time at which the
-// head is free again.
+// Returns the time at which a read has delivered its data, or a write has reached the platter. Sets free_ns_ to the
+// time at which the head is free again.
 uint64_t DiskModel::Serve(uint64_t start_ns, const Access& access) {
   const uint64_t transfer = TransferNs(access);
   const uint64_t last_track = TrackOf(access.address + access.bytes - 1);

@@ -10,9 +10,9 @@
 
 namespace plogdb {
 
-// A data centre disk with 7,200 rpm. The seek time over distance d, as a share of the stroke, is track_to_track + b *
-// sqrt(d) + c * d. The values b and c follow from the given average and full-stroke times: for two uniform random
-// places, E[sqrt d] = 8/15 and E[d] = 1/3.
+// A data centre disk with 7,200 rpm. For a distance d, given as a share of the full stroke, the seek time is
+// track_to_track + b * sqrt(d) + c * d. The values b and c follow from the given average and full-stroke times: for two
+// uniform random places, E[sqrt d] = 8/15 and E[d] = 1/3.
 struct DiskModelOptions {
   uint64_t disk_bytes = uint64_t{4} << 40;
   uint32_t rpm = 7200;

@@ -15,8 +15,8 @@ namespace {
 constexpr napi_type_tag kTag = {0x9f1c3a5e7b2d4c60ull, 0x8e4d2b6a1c3f5d70ull};
 constexpr uint64_t kMaxVolumesOfDisk = 2;
 constexpr uint64_t kMaxVolumeBytes = uint64_t{4} << 30;
-// The weight of a disk for the garbage collector. It is a constant, because measuring the pages at each write would be
-// expensive.
+// The external memory that each disk reports to the garbage collector. It is a constant, because measuring the pages at
+// each write would be expensive.
 constexpr int64_t kWeightBytes = 1 << 20;
 
 // In the order of DISK_FAULTS (test/verification/swarm/engine-disk.ts).

@@ -1,5 +1,5 @@
 // The JavaScript object for the disk of one simulated replica: one or two volumes with a common power switch. It
-// outlives the stores that are opened on it one after another. SimDisk implements the faults, which have the numbers of
+// outlives the stores that are opened on it one after another. SimDisk implements the faults. They are numbered as in
 // test/verification/swarm/engine-disk.ts.
 #pragma once
 

@@ -152,7 +152,8 @@ void SimDisk::CopyIn(uint64_t offset, std::span<const uint8_t> data) {
   }
 }
 
-// Returns the older content of some blocks. If none differs, the fault is postponed to the next read.
+// Replaces some blocks in `out` by their older content. If no block of the range was ever written, the fault is
+// postponed to the next read.
 void SimDisk::ReadStale(uint64_t offset, std::span<uint8_t> out) {
   std::vector<uint64_t> changed;
   for (size_t at = 0; at < out.size(); at += kBlockBytes) {
@@ -262,7 +263,7 @@ Status SimDisk::Write(uint64_t offset, std::span<const uint8_t> data) {
   return Status::Ok();
 }
 
-// A power loss destroys the unflushed writes, even if later flushes succeed.
+// Marks the unflushed writes so that a power loss destroys them, even if later flushes succeed.
 void SimDisk::Doom() {
   for (const Unflushed& write : unflushed_) {
     for (size_t i = 0; i < write.before.size(); ++i) doomed_.try_emplace(write.first + i, write.before[i]);

@@ -22,7 +22,7 @@ namespace plogdb {
 
 inline constexpr uint32_t kSectorBytes = 512;
 
-// The next faults. Each counter decreases with every call: 0 = never, 1 = the next call.
+// The scheduled faults. Each counter gives the number of calls until its fault occurs: 0 = never, 1 = the next call.
 struct SimFaults {
   uint64_t fail_read_in = 0;
   uint64_t fail_write_in = 0;
@@ -54,8 +54,8 @@ struct SimFaultHits {
   uint64_t bits_flipped = 0;
   uint64_t stretches_bad = 0;  // ranges of unreadable blocks
   uint64_t beyond_end = 0;     // calls beyond the end of a truncated disk
-  // Effects of power losses: writes with lost sectors; writes with lost and surviving sectors; writes with a surviving
-  // block after a lost part of an earlier one.
+  // These three count the writes that power losses affected. Lost: the write lost sectors. Torn: it lost some sectors
+  // and kept others. Reordered: one of its blocks survived although part of an earlier block was lost.
   uint64_t unflushed_lost = 0;
   uint64_t writes_torn = 0;
   uint64_t writes_reordered = 0;
@@ -95,8 +95,8 @@ class SimPower {
   std::atomic<uint64_t> cuts_{0};
 };
 
-// The storage medium. It outlives the stores that are opened on it. Callable from any thread. Copies share their pages
-// until one is written.
+// The storage medium. It outlives the stores that are opened on it. Callable from any thread. Copies of a disk share
+// each page until that page is written.
 class SimDisk {
  public:
   explicit SimDisk(uint64_t bytes);
@@ -122,22 +122,23 @@ class SimDisk {
   void SetFaults(const SimFaults& faults);
   SimFaults faults() const;
   SimFaultHits hits() const;
-  // From now on, the disk is a file that grows (D25), on a file system with so many free bytes. Copies have their own.
+  // From now on, the disk is a file that grows (D25), on a file system with `bytes` of free space. Each copy of the
+  // disk has its own free space.
   void SetSpare(uint64_t bytes);
   bool grows() const;
   uint64_t spare_bytes() const;
   Status Allocate(uint64_t offset, uint64_t bytes);
   SpaceState StateOf(uint64_t offset, uint64_t bytes) const;
-  // Blocks that were written before they were allocated. Only superblocks are allowed to.
+  // Blocks that were written before they were allocated. Only superblocks may be written that way.
   uint64_t unallocated_writes() const;
-  // A power loss keeps completed writes, as with Durability::kDevice. But the file system forgets the first write to a
-  // block that no flush has followed yet, and returns zeros.
+  // From now on, completed writes survive a power loss, as Durability::kDevice assumes. The exception is the first
+  // write to a block: until a flush follows it, a power loss turns the block into zeros, as on a real file system.
   void ProtectCache();
   void FlipBits(uint64_t offset, uint8_t mask);
   // All reads of the block fail until it is written.
   void MakeUnreadable(uint64_t block);
   void MakeReadable(uint64_t block);
-  // Reads without faults, and writes whole sectors durably, to build crash images.
+  // For building crash images. ReadSectors reads without faults, and WriteSectors writes whole sectors durably.
   std::vector<uint8_t> ReadSectors(uint64_t offset, size_t bytes = kBlockBytes) const;
   void WriteSectors(uint64_t offset, std::span<const uint8_t> data);
   // Returns the sorted offsets of all occurrences of `wanted` that do not cross blocks.
@@ -188,7 +189,7 @@ class SimDisk {
   uint64_t unallocated_writes_ = 0;
   bool protects_cache_ = false;
   std::set<uint64_t> unrecorded_;  // pages whose first write was not flushed yet
-  uint64_t end_;                   // the end of the remaining disk
+  uint64_t end_;                   // the end of the disk; below bytes_ after a truncation
   SimFaults faults_;
   SimFaultHits hits_;
   std::set<uint64_t> unreadable_;  // blocks
