@@ -57,6 +57,10 @@ export default tseslint.config(
         forbid("TSEnumDeclaration", "No enums: use a union of literals."),
         forbid("TSModuleDeclaration", "No namespaces: use a module."),
         forbid("TSParameterProperty", "No parameter properties: declare the field."),
+        forbid(
+          "MethodDefinition[kind=/^[gs]et$/] > PrivateIdentifier",
+          "No private accessors: V8 leaves optimized code for each use. Write a private method.",
+        ),
       ],
       "@typescript-eslint/no-unused-vars": ["error", { ignoreRestSiblings: true }],
       "@typescript-eslint/switch-exhaustiveness-check": ["error", { considerDefaultExhaustiveForUnions: true }],

@@ -104,7 +104,7 @@ export class ReplicaNode implements KeyService, StoreSink {
     this.#inspections = new Inspections(context, clock, identity);
     this.#input = this.#newInput();
     const [save, leave] = [this.#saveIdentity.bind(this), this.#leave.bind(this)];
-    followMap({ parts, sessions: this.#sessions, isOver: () => this.#isOver, save, leave });
+    followMap({ parts, sessions: this.#sessions, isOver: () => this.#isOver(), save, leave });
     this.moves = new RangeMoves({ parts, turns, repair: this.#repair, isServing: () => this.isServing });
   }
 
@@ -280,10 +280,10 @@ export class ReplicaNode implements KeyService, StoreSink {
   }
 
   inspect(key: Key, done: (views: readonly PLogView[]) => void): void {
-    this.#inspections.ask(key, this.#turns, this.#isOver, done);
+    this.#inspections.ask(key, this.#turns, this.#isOver(), done);
   }
 
-  get #isOver(): boolean {
+  #isOver(): boolean {
     return this.#state === "failed" || this.#state === "closed";
   }
 
@@ -305,7 +305,7 @@ export class ReplicaNode implements KeyService, StoreSink {
   }
 
   scanKeys(cursor: bigint, limit: number, visit: (key: Key) => void): bigint {
-    return this.#isOver ? 0n : scanLiveKeys(this.#parts.store, cursor, limit, this.#context.wallMs, visit);
+    return this.#isOver() ? 0n : scanLiveKeys(this.#parts.store, cursor, limit, this.#context.wallMs, visit);
   }
 
   groupKeys(group: number): GroupKeys | null {
@@ -334,7 +334,7 @@ export class ReplicaNode implements KeyService, StoreSink {
   }
 
   sendRelay(peer: ReplicaId, message: RelayMessage): boolean {
-    return !this.#isOver && this.#sessions.sendRelay(peer, message);
+    return !this.#isOver() && this.#sessions.sendRelay(peer, message);
   }
 
   isReachable(nodeId: string): boolean {
@@ -382,7 +382,7 @@ export class ReplicaNode implements KeyService, StoreSink {
   }
 
   onDamaged(key: Key, position: number): void {
-    if (this.#isOver) return;
+    if (this.#isOver()) return;
     const [parts, turns, losses, isServing] = [this.#parts, this.#turns, this.#losses, this.isServing];
     const [save, read, onAlarm] = [this.#saveIdentity.bind(this), this.read.bind(this), this.#alarm.bind(this)];
     repairDamaged({ parts, turns, losses, isServing, save, read, onAlarm }, key, position);
@@ -403,7 +403,7 @@ export class ReplicaNode implements KeyService, StoreSink {
 
   /** This disk cannot be trusted. So all work on it ends, and the peers are asked what they remember of it (P29). */
   #onLostState(reason: string): void {
-    if (this.#isOver) return;
+    if (this.#isOver()) return;
     this.#alarm(`this disk lost state: ${reason}; each key gets its vote back when it is restored`);
     this.#parts.identity.pendingLoss = reason;
     if (this.#state === "serving") {
@@ -478,7 +478,7 @@ export class ReplicaNode implements KeyService, StoreSink {
   }
 
   #fail(error: NodeError): void {
-    if (this.#isOver) return;
+    if (this.#isOver()) return;
     this.#stop("failed", error.message);
     if (this.#starting === null) this.#parts.events.onFatal(error);
     else this.#started(error);

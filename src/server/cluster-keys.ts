@@ -105,7 +105,7 @@ export class ClusterKeys {
    * number, so the removal of a group does not change the places of the others. If any number is too large for a
    * cursor, each group's place is its index in the list of groups instead.
    */
-  get #groups(): readonly PlacedGroup[] {
+  #groups(): readonly PlacedGroup[] {
     const { groups, ranges } = this.#host.layout;
     const holders = new Set(ranges.map(({ group }) => group));
     const areSmall = groups.every(({ number }) => number < Number(PLACE_UNIT));
@@ -128,7 +128,7 @@ export class ClusterKeys {
   async page(cursor: bigint, { database, pattern, count }: WantedKeys): Promise<KeyPage | string> {
     const keys: Key[] = [];
     const first = Number(cursor % PLACE_UNIT);
-    const groups = this.#groups.filter(({ place }) => place >= first);
+    const groups = this.#groups().filter(({ place }) => place >= first);
     let within = groups[0]?.place === first ? cursor - BigInt(first) : 0n;
     let left = count;
     for (const [at, { number, place }] of groups.entries()) {
@@ -146,7 +146,7 @@ export class ClusterKeys {
 
   /** The number of keys in the databases, or the text of an error. */
   async count(databases: readonly number[]): Promise<number | string> {
-    const orders = this.#groups.map(({ number }) => ({ group: number, databases, list: null }));
+    const orders = this.#groups().map(({ number }) => ({ group: number, databases, list: null }));
     let sum = 0;
     for (const counted of await Promise.all(orders.map((order) => this.#ask(order, countedShape)))) {
       if (typeof counted === "string") return counted;

@@ -48,17 +48,17 @@ export class KeyRemoval {
       cursor = this.#service.scanKeys(cursor, KEYS_PER_SCAN, (key) => {
         if (isWanted(key)) keys.push(key);
       });
-      await Promise.all(Array.from({ length: this.#window }, () => this.#removeEach(keys)));
+      await Promise.all(Array.from({ length: this.#window() }, () => this.#removeEach(keys)));
       await setImmediate();
-    } while (cursor !== 0n && this.#failure === null);
-    return this.#failure;
+    } while (cursor !== 0n && this.#failure() === null);
+    return this.#failure();
   }
 
-  get #window(): number {
+  #window(): number {
     return Math.max(1, Math.min(WINDOW, Math.floor(WINDOW_BYTES / (this.#largest + 1))));
   }
 
-  get #failure(): string | null {
+  #failure(): string | null {
     return this.#closing.aborted ? "the node is closing" : this.#problem;
   }
 
@@ -68,7 +68,7 @@ export class KeyRemoval {
    */
   async #removeEach(keys: Key[]): Promise<void> {
     this.#active++;
-    while (this.#active <= this.#window && this.#failure === null) {
+    while (this.#active <= this.#window() && this.#failure() === null) {
       const key = keys.pop();
       if (key === undefined) break;
       await this.#remove(key);
@@ -88,7 +88,7 @@ export class KeyRemoval {
       if (nowMs - this.#progressMs > STANDSTILL_MS || nowMs - sinceMs > GIVE_UP_MS) {
         this.#problem ??= problem ?? "BUSY too many requests are under way";
       }
-      if (this.#failure !== null) return;
+      if (this.#failure() !== null) return;
       await setTimeout(RETRY_MS);
     }
   }

@@ -44,18 +44,18 @@ export class WallClocks {
     this.#leastOffsetMs = Math.min(this.#leastOffsetMs, offsetMs);
   }
 
-  get #errorMs(): number {
+  #errorMs(): number {
     return ERROR_MS + (this.#parameters.rateSkew ?? 0) * UNMEASURED_MS;
   }
 
   /** The latest time that any node can believe it is now. */
   latestWallMs(): number {
-    return wallMsAt(this.#time.nowUs) + this.#mostOffsetMs + this.#errorMs;
+    return wallMsAt(this.#time.nowUs) + this.#mostOffsetMs + this.#errorMs();
   }
 
   /** The earliest time from which a node can count deadlines. */
   earliestWallMs(): number {
-    return wallMsAt(this.#time.nowUs) + this.#leastOffsetMs - this.#errorMs;
+    return wallMsAt(this.#time.nowUs) + this.#leastOffsetMs - this.#errorMs();
   }
 
   /**
@@ -63,6 +63,6 @@ export class WallClocks {
    * has `wrongClocks`, because nodes keep values while the time is uncertain.
    */
   expiredWallMs(atUs: number): number {
-    return this.#wrong.length > 0 ? 0 : wallMsAt(atUs) + this.#leastOffsetMs - this.#errorMs - STEP_MS;
+    return this.#wrong.length > 0 ? 0 : wallMsAt(atUs) + this.#leastOffsetMs - this.#errorMs() - STEP_MS;
   }
 }

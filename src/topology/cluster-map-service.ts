@@ -127,7 +127,7 @@ export class ClusterMapService {
     if (this.#replacing !== null) clearTimeout(this.#replacing);
   }
 
-  get #isHolder(): boolean {
+  #isHolder(): boolean {
     return holdsMap(this.map, this.#parts.nodeId);
   }
 
@@ -246,7 +246,7 @@ export class ClusterMapService {
   }
 
   async #refreshPeriodically(): Promise<void> {
-    const isKnown = !this.#isHolder || (await this.#refresh());
+    const isKnown = !this.#isHolder() || (await this.#refresh());
     if (this.#isClosed) return;
     this.#timer = setTimeout(() => void this.#refreshPeriodically(), isKnown ? REFRESH_MS : RETRY_MS);
     this.#timer.unref();
@@ -257,7 +257,7 @@ export class ClusterMapService {
     const home = homeOf(this.map);
     if (home === this.#home) return;
     this.#home = home;
-    if (this.#isHolder && !this.#isClosed) void this.#refresh();
+    if (this.#isHolder() && !this.#isClosed) void this.#refresh();
   }
 
   /** Returns false if the map is still unknown. */
@@ -288,7 +288,7 @@ export class ClusterMapService {
    */
   async #read(): Promise<StoredMap | string> {
     for (let tries = 0; tries < MAX_TRIES; tries++) {
-      if (!this.#isHolder) {
+      if (!this.#isHolder()) {
         throw new MapError(`the cluster map is held by ${mapHolders(this.map).join(", ")}; ask one of them`, true);
       }
       const found = await this.#find(homeOf(this.map));

@@ -102,7 +102,7 @@ export class GroupReader {
   }
 
   async #compare(first: number, end: number, turn: number): Promise<Comparison> {
-    const majority = this.#majority;
+    const majority = this.#majority();
     let members = await this.#members(first, end);
     const found = agreementOf(members, majority, turn);
     for (let count = 1; count < MOST_COMPARISONS && found.isAgreed.includes(false); count++) {
@@ -112,7 +112,7 @@ export class GroupReader {
     return { ...found, majority: members.slice(0, majority) };
   }
 
-  get #majority(): number {
+  #majority(): number {
     return Math.floor(this.#group.members.length / 2) + 1;
   }
 
@@ -132,11 +132,11 @@ export class GroupReader {
     });
     const all = Promise.all(asked);
     // A node that hangs must not delay the others.
-    while (members.length < this.#majority && members.length + problems.length < asked.length) {
+    while (members.length < this.#majority() && members.length + problems.length < asked.length) {
       await Promise.race([all, sleep(GRACE_MS)]);
     }
     if (members.length + problems.length < asked.length) await Promise.race([all, sleep(GRACE_MS)]);
-    if (members.length >= this.#majority) return [...members];
+    if (members.length >= this.#majority()) return [...members];
     throw new NotNow(`no majority of ${this.#group.members.join(", ")} answers (${problems.join("; ")})`);
   }
 

@@ -67,7 +67,7 @@ export class Collection {
       collected: this.#participant.keysCollected,
       succeeded: this.#succeeded,
       failed: this.#failed,
-      problem: waiting === 0 ? "" : this.#obstacle(this.#pace) || this.#problem,
+      problem: waiting === 0 ? "" : this.#obstacle(this.#pace()) || this.#problem,
       frozen: this.#ranges.frozen().length,
       longestFrozenTicks: this.#participant.longestFrozenTicks,
     };
@@ -90,7 +90,7 @@ export class Collection {
     }
   }
 
-  get #pace(): Pace {
+  #pace(): Pace {
     return paceOf(this.#options, this.#host.store.stats(), this.#host.expiredValues());
   }
 
@@ -163,7 +163,7 @@ export class Collection {
     const { context, store, slots } = this.#host;
     if (context.tick < this.#lookTick || slots.isEmpty || this.#host.mustYield()) return;
     this.#lookTick = context.tick + LOOK_TICKS;
-    const pace = this.#pace;
+    const pace = this.#pace();
     if (this.#obstacle(pace) !== "") return;
     const cutoff = cutoffAt(context.wallMs);
     while (this.#collector.running < pace.atOnce) {

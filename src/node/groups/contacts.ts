@@ -67,12 +67,12 @@ export class Contacts implements NodeLinksSink, RelayLink {
       // The map's home is the group that keeps it. Its members write the map and send each version to all contacts,
       // including the version that moves the map to another home. All other nodes send the map only to spares, and only
       // in a cluster in which not all nodes are connected with each other.
-      const isWriter = this.#wasHolder || this.#isHolder;
-      this.#wasHolder = this.#isHolder;
+      const isWriter = this.#wasHolder || this.#isHolder();
+      this.#wasHolder = this.#isHolder();
       const isReceiver = (id: string): boolean => isWriter || (!layout.areAllConnected && !layout.hasReplica(id));
       this.#maps.sendTo(this.nodeIds.filter(isReceiver), this.#movingNodes());
     });
-    this.#wasHolder = this.#isHolder;
+    this.#wasHolder = this.#isHolder();
     const findHolders = (): readonly string[] => layout.groups.flatMap(({ replicas }) => replicas);
     this.#leaving = new LeavingNodes({ layout, findHolders, nowMs: () => clock.tick() });
     layout.onChange(this.#dial);
@@ -98,7 +98,7 @@ export class Contacts implements NodeLinksSink, RelayLink {
     });
   }
 
-  get #needsMap(): boolean {
+  #needsMap(): boolean {
     const { layout, self } = this.#parts;
     return this.#isCutOff || !layout.isMember(self.id);
   }
@@ -112,14 +112,14 @@ export class Contacts implements NodeLinksSink, RelayLink {
     const { layout, self, join } = this.#parts;
     const { nodes, nodeIds, areAllConnected } = layout;
     const earlier = areAllConnected ? nodes.slice(0, nodeIds.indexOf(self.id)) : [];
-    const wanted = this.#needsMap ? nodes.filter(({ id }) => id !== self.id) : earlier;
+    const wanted = this.#needsMap() ? nodes.filter(({ id }) => id !== self.id) : earlier;
     const leaving = this.#leaving.ids;
     const others = wanted.filter(({ id }) => layout.hasReplica(id) || leaving.includes(id)).map(({ peer }) => peer);
-    this.#links.dial(this.#needsMap ? [...join, ...others] : others);
+    this.#links.dial(this.#needsMap() ? [...join, ...others] : others);
   };
 
   /** True if this node has a replica of the group that keeps the map. */
-  get #isHolder(): boolean {
+  #isHolder(): boolean {
     const { layout, self } = this.#parts;
     return layout.group(layout.home)?.replicas.includes(self.id) === true;
   }
@@ -180,7 +180,7 @@ export class Contacts implements NodeLinksSink, RelayLink {
         return;
       }
       case "map":
-        if (!this.#needsMap) this.#parts.map.offerOfContact(message.bytes);
+        if (!this.#needsMap()) this.#parts.map.offerOfContact(message.bytes);
         else if (!this.#parts.map.offer(message.bytes)) this.#parts.onPeer(`${nodeId} sent an unreadable cluster map`);
         return;
       case "relay":

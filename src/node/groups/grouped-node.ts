@@ -93,7 +93,7 @@ export class GroupedNode implements KeyService {
     const { layout, nodeId } = this.#parts;
     if (layout.holdsAllKeys(nodeId)) return true;
     if (this.#isClosing) return false;
-    const holding = this.#holding;
+    const holding = this.#holding();
     if (holding.length === 0) return layout.memberIds.some((id) => id !== nodeId && this.isReachable(id));
     return holding.every(([, { facts }]) => facts.level >= REMOTE_LEVEL);
   }
@@ -102,18 +102,18 @@ export class GroupedNode implements KeyService {
    * The replicas that clients need: those of groups with slots or with the cluster map. A group that was just added
    * gets slots only when all its members run. Until then, its state says nothing about what this node can serve.
    */
-  get #holding(): readonly (readonly [group: number, replica: ReplicaNode])[] {
+  #holding(): readonly (readonly [group: number, replica: ReplicaNode])[] {
     return this.#replicas.all.filter(([group]) => this.#holders.has(group));
   }
 
-  get #all(): readonly ReplicaNode[] {
+  #all(): readonly ReplicaNode[] {
     return this.#replicas.all.map(([, replica]) => replica);
   }
 
   /** This node's replica if the cluster has only one group, else null. */
-  get #only(): ReplicaNode | null {
+  #only(): ReplicaNode | null {
     const { layout, nodeId } = this.#parts;
-    const [first = null] = this.#all;
+    const [first = null] = this.#all();
     return layout.groups.length === 1 && layout.isMember(nodeId) ? first : null;
   }
 
@@ -208,7 +208,7 @@ export class GroupedNode implements KeyService {
     const { layout, nodeId, clusterId, store, time } = this.#parts;
     if (this.#replicas.size === 0) return statisticsOfSpare({ nodeId, clusterId, store, time });
     return (
-      this.#only?.stats() ??
+      this.#only()?.stats() ??
       mergeStatistics(
         this.groupStats().map(({ stats }) => stats),
         layout.nodeIds,
@@ -218,14 +218,14 @@ export class GroupedNode implements KeyService {
 
   /** Covers this node's groups that have slots or the cluster map. If it has no such group, covers all its groups. */
   groupStats(): readonly GroupStats[] {
-    const holding = this.#holding;
+    const holding = this.#holding();
     const shown = holding.length > 0 ? holding : this.#replicas.all;
     return shown.map(([group, replica]) => ({ group, stats: replica.stats() }));
   }
 
   listen(listener: ChangeListener | null): void {
     this.#listener = listener;
-    for (const replica of this.#all) replica.listen(listener);
+    for (const replica of this.#all()) replica.listen(listener);
   }
 
   isReachable(nodeId: string): boolean {
@@ -233,7 +233,7 @@ export class GroupedNode implements KeyService {
   }
 
   setLearner(on: boolean, done: () => void): void {
-    const all = this.#all;
+    const all = this.#all();
     let left = all.length;
     if (left === 0) this.#parts.clock.defer(done);
     for (const replica of all) {
@@ -244,7 +244,7 @@ export class GroupedNode implements KeyService {
   }
 
   verifyNow(done: (found: Readonly<PassFindings>) => void): void {
-    const all = this.#all;
+    const all = this.#all();
     const findings: Readonly<PassFindings>[] = [];
     if (all.length === 0) {
       this.#parts.clock.defer(() => {
@@ -261,7 +261,7 @@ export class GroupedNode implements KeyService {
 
   acceptLoss(): boolean {
     const isAccepted = this.#replicas.acceptLoss();
-    return this.#all.filter((replica) => replica.acceptLoss()).length > 0 || isAccepted;
+    return this.#all().filter((replica) => replica.acceptLoss()).length > 0 || isAccepted;
   }
 
   countKeys(): number {
@@ -274,10 +274,10 @@ export class GroupedNode implements KeyService {
 
   /** Scans the keys of all groups in one walk of the store. */
   scanKeys(cursor: bigint, limit: number, visit: (key: Key) => void): bigint {
-    const only = this.#only;
+    const only = this.#only();
     if (only !== null) return only.scanKeys(cursor, limit, visit);
     const { store, layout } = this.#parts;
-    const serving = this.#all.find((replica) => replica.isServing);
+    const serving = this.#all().find((replica) => replica.isServing);
     if (serving === undefined) return 0n;
     const nameOf = layout.groups.some(({ isAdded }) => isAdded === true) ? this.#nameHere : keyInNamespace;
     return scanLiveKeys(store, cursor, limit, serving.facts.wallMs, visit, nameOf);

@@ -61,7 +61,7 @@ export class RecordWriter {
   /**
    * True if record headers name deadlines. All replicas of the group must run a release that reads such headers (P34).
    */
-  get #writesDeadlines(): boolean {
+  #writesDeadlines(): boolean {
     return this.#context.level >= DEADLINE_LEVEL;
   }
 
@@ -100,9 +100,9 @@ export class RecordWriter {
       store.updateHeader(key, record.index, record.index, this.#header); // the entry is chosen: no older one is needed
     }
     if (erase) store.drop(key); // in one run with the records that follow (D6)
-    if (persist.length > 0) slot.namesDeadline = this.#writesDeadlines;
+    if (persist.length > 0) slot.namesDeadline = this.#writesDeadlines();
     for (const write of persist) {
-      encodeHeader(write, this.#header, this.#writesDeadlines);
+      encodeHeader(write, this.#header, this.#writesDeadlines());
       const value = recordValue(write);
       store.put(key, write.index, write.floor, this.#header, value);
       this.#batchBytes += key.length + RECORD_HEADER_BYTES + value.length;

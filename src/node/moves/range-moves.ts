@@ -98,9 +98,9 @@ export class RangeMoves implements MovingReplica {
       ...{ group, gate, notes, schedule },
       held: this.#held,
       reads: this.reads,
-      map: () => this.#map,
+      map: () => this.#map(),
       isFrozen: ({ first, last }) => this.#digestOfFrozen({ first, last }) !== null,
-      isWhole: () => this.#isWhole,
+      isWhole: () => this.#isWhole(),
       tick: () => context.tick,
       send: this.#send.bind(this),
     });
@@ -111,14 +111,14 @@ export class RangeMoves implements MovingReplica {
   }
 
   /** The newest map. Null if no slots have moved, or if the replica has already acted on a newer one. */
-  get #map(): SlotMap | null {
+  #map(): SlotMap | null {
     const { map, slotNotes } = this.#host.parts;
     const newest = map?.slots ?? null;
     return newest === null || slotNotes.isOutdated(newest) ? null : newest;
   }
 
   /** True if this replica serves, and has a vote for every key of its slots. */
-  get #isWhole(): boolean {
+  #isWhole(): boolean {
     const { parts, repair, isServing } = this.#host;
     const { mayVote, storeWorks, lossOpen, level } = parts.context;
     // Below MOVES_LEVEL, some replica may run a release that cannot move slots.
@@ -149,7 +149,7 @@ export class RangeMoves implements MovingReplica {
     if (!this.#gate.isOn) return false;
     const isLeaving = ({ group, stage }: SlotRange): boolean =>
       group === parts.group && (stage === "close" || stage === "take");
-    return this.#imports.length > 0 || (this.#map?.ranges.some(isLeaving) ?? false);
+    return this.#imports.length > 0 || (this.#map()?.ranges.some(isLeaving) ?? false);
   }
 
   /**
@@ -158,14 +158,14 @@ export class RangeMoves implements MovingReplica {
   get hasImports(): boolean {
     const { group } = this.#host.parts;
     return (
-      this.#copies.length > 0 && (this.#map?.ranges.some((range) => this.#missing(range, group).length > 0) ?? false)
+      this.#copies.length > 0 && (this.#map()?.ranges.some((range) => this.#missing(range, group).length > 0) ?? false)
     );
   }
 
   /** Acts on the newest map, during the call that brings it. */
   follow(): void {
     const { turns, parts } = this.#host;
-    const map = this.#map;
+    const map = this.#map();
     this.#gate.isOn ||= (map !== null && hasMoves(map)) || parts.slotNotes.leastVersion > 0;
     if (!this.#gate.isOn) return;
     // Most versions change the slots of other groups only.
@@ -193,8 +193,8 @@ export class RangeMoves implements MovingReplica {
     const { turns } = this.#host;
     // Without a map, this replica does not know which slots it has a part in. So it counts as frozen, and lists no keys
     // for anti-entropy.
-    this.#gate.isFrozen = this.#map?.ranges.some((range) => this.#isFrozen(range)) ?? true;
-    this.#gate.update(this.#map);
+    this.#gate.isFrozen = this.#map()?.ranges.some((range) => this.#isFrozen(range)) ?? true;
+    this.#gate.update(this.#map());
     for (const { key, input } of this.#gate.takeWaiting()) turns.enqueue(key, input);
   }
 
@@ -295,13 +295,13 @@ export class RangeMoves implements MovingReplica {
     for (const one of this.#imports) {
       if (one.isWritten) continue;
       one.isWritten = true;
-      const apply = one.horizons.map((horizon) => notes.import(horizon, this.#map?.version ?? 0, context.lossAll));
+      const apply = one.horizons.map((horizon) => notes.import(horizon, this.#map()?.version ?? 0, context.lossAll));
       ranges.whenDurable(turns.nextToken, () => {
         if (!this.#imports.includes(one)) return;
         this.#imports = this.#imports.filter((other) => other !== one);
         for (const run of apply) run();
         for (const slots of one.horizons) this.#gate.index.forget(slots);
-        if (this.#map !== null) this.#followCopies(this.#map);
+        if (this.#map() !== null) this.#followCopies(this.#map());
         this.#update();
       });
       turns.schedule();
@@ -352,8 +352,8 @@ export class RangeMoves implements MovingReplica {
   moveProgress({ mayFreeze, token, version, ...slots }: ProgressQuery): MemberProgress {
     const { parts, turns } = this.#host;
     const { group, ranges } = parts;
-    const isWhole = this.#isWhole;
-    const map = this.#map;
+    const isWhole = this.#isWhole();
+    const map = this.#map();
     const range = map === null ? null : rangeOfSlot(map, slots.first);
     const isLeaving = this.#gate.isOn && range?.group === group && range.stage !== "held";
     const isClosed = isLeaving && range.stage === "close" && range.first === slots.first && range.last === slots.last;
@@ -372,7 +372,7 @@ export class RangeMoves implements MovingReplica {
       hasImported: this.#gate.isOn && this.#gate.isOpenIn(slots),
       // The next two fields take time, so they are computed only for the queries that need them.
       keys: token === 0 && (range === null || range.group === group) ? this.#countKeys(slots) : 0,
-      freeBytes: version > 0 ? 0 : this.#freeBytes,
+      freeBytes: version > 0 ? 0 : this.#freeBytes(),
       mapVersion: map?.version ?? 0,
     };
   }
@@ -382,13 +382,13 @@ export class RangeMoves implements MovingReplica {
     return index.isComplete(slots) ? index.count(slots) : countIn(this.#host.parts.store, slots);
   }
 
-  get #freeBytes(): number {
+  #freeBytes(): number {
     const { space } = this.#host.parts.store.stats();
     return Math.max(0, space.usableBytes - space.liveBytes);
   }
 
   hasMoveNews({ first, mayFreeze, version }: ProgressQuery, progress: MemberProgress): boolean {
-    const map = this.#map;
+    const map = this.#map();
     if (map === null || map.version < version) return false;
     const { stage, group, to } = rangeOfSlot(map, first);
     if (stage === "take") return to !== this.#host.parts.group || progress.hasImported;
@@ -425,7 +425,7 @@ export class RangeMoves implements MovingReplica {
   #expectFreeze({ ranges }: SlotMap): void {
     const closing = ranges.filter(({ group, stage }) => group === this.#host.parts.group && stage === "close");
     const [range] = closing;
-    if (range === undefined || closing.length > 1 || !this.#isWhole || !this.#gate.isOpenIn(range)) return;
+    if (range === undefined || closing.length > 1 || !this.#isWhole() || !this.#gate.isOpenIn(range)) return;
     this.#noteFreeze({ first: range.first, last: range.last, token: range.token ?? 0 });
   }
 
@@ -435,7 +435,7 @@ export class RangeMoves implements MovingReplica {
     const { token } = slots;
     if (this.#freezeNote?.token === token) return this.#freezeNote;
     const isOld = notes.frozen?.token === token; // from before a restart
-    const apply = isOld ? () => undefined : notes.freeze(slots, this.#map?.version ?? 0, context.lossAll);
+    const apply = isOld ? () => undefined : notes.freeze(slots, this.#map()?.version ?? 0, context.lossAll);
     const note = { token, apply, isDurable: isOld };
     this.#freezeNote = note;
     if (!isOld) {

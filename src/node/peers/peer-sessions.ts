@@ -149,12 +149,12 @@ export class PeerSessions {
 
   /** The highest loss number of this node that all peers have bound; -1 = unknown (P31). */
   get fencedLoss(): number {
-    if (!knowsMembers(this.peers, this.#mapVersion)) return -1;
+    if (!knowsMembers(this.peers, this.#mapVersion())) return -1;
     return this.peers.reduce((least, peer) => Math.min(least, peer.fencedLoss), Number.MAX_SAFE_INTEGER);
   }
 
   /** After a start, the cache may have no map yet. The identity then has the version that named its members. */
-  get #mapVersion(): number {
+  #mapVersion(): number {
     const { map, identity } = this.#host;
     return Math.max(map?.version ?? 0, identity.members?.version ?? 0);
   }
@@ -304,7 +304,7 @@ export class PeerSessions {
   #replyTo({ replica, version }: Peer, sentTick: number): void {
     const { clock, reachability } = this.#host;
     const flushUs = this.#host.flushUs();
-    const reply = { sentTick, flushUs, reaches: reachability?.mask() ?? 0, mapVersion: this.#mapVersion };
+    const reply = { sentTick, flushUs, reaches: reachability?.mask() ?? 0, mapVersion: this.#mapVersion() };
     if (version < CLOCKS_VERSION) this.#sendControl(replica, { type: "heartbeat-reply", ...reply });
     else this.#sendControl(replica, { type: "timed-reply", ...reply, wallMs: Math.max(0, clock.wallMs()) });
   }
@@ -353,7 +353,7 @@ export class PeerSessions {
   /** Reports the highest remembered numbers when all peers have answered (P29). */
   #reportRemembered(): void {
     if (this.#host.identity.pendingLoss === "" || this.#isRecordingLoss) return;
-    if (this.#remembered.size < this.peers.length || !knowsMembers(this.peers, this.#mapVersion)) return;
+    if (this.#remembered.size < this.peers.length || !knowsMembers(this.peers, this.#mapVersion())) return;
     const all = [...this.#remembered.values()];
     const incarnation = Math.max(0, ...all.map((remembered) => remembered.incarnation));
     const loss = Math.max(0, ...all.map((remembered) => remembered.loss));

@@ -24,10 +24,10 @@ class Bucket {
 
   constructor(perSecond: number) {
     this.#perTick = perSecond / 1000;
-    this.#level = this.#most;
+    this.#level = this.#most();
   }
 
-  get #most(): number {
+  #most(): number {
     return Math.max(1, this.#perTick * BURST_TICKS);
   }
 
@@ -36,7 +36,7 @@ class Bucket {
   }
 
   fill(ticks: number, share: number): void {
-    this.#level = Math.min(Math.max(1, this.#most * share), this.#level + ticks * this.#perTick * share);
+    this.#level = Math.min(Math.max(1, this.#most() * share), this.#level + ticks * this.#perTick * share);
   }
 
   take(amount: number): void {

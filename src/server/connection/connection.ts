@@ -188,7 +188,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     const nowUs = this.#context.nowUs();
     if (this.#isStopped) {
       this.#backlog.onInput(nowUs);
-      this.#pause(!this.#readsAhead);
+      this.#pause(!this.#readsAhead());
     } else if (this.#context.inputShare.take(this, nowUs)) this.release();
     else {
       this.#isHeld = true;
@@ -224,7 +224,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     context.admission.adapt(pipeline.arrivedUs);
     let isBlocked = false;
     while (this.#phase === "open") {
-      isBlocked = this.#isBlocked;
+      isBlocked = this.#isBlocked();
       if (isBlocked) break;
       if (!pipeline.isWaiting) {
         const result = parser.next();
@@ -243,7 +243,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     this.#accountInput();
     this.#isStopped = (isBlocked || pipeline.isWaiting) && this.#phase === "open";
     if (pipeline.isQueued) this.#backlog.begin(pipeline.arrivedUs);
-    this.#pause(this.#isStopped && !this.#readsAhead);
+    this.#pause(this.#isStopped && !this.#readsAhead());
   }
 
   /** All commands that have arrived were begun. */
@@ -254,7 +254,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   }
 
   /** The connection waits for its turn at the node and may read ahead. */
-  get #readsAhead(): boolean {
+  #readsAhead(): boolean {
     const most = Math.min(READ_AHEAD_BYTES, ALL_READ_AHEAD_BYTES / Math.max(1, this.#context.admission.waiting));
     return this.#pipeline.isQueued && !this.#isInputOver && this.#parser.pendingBytes < most;
   }
@@ -268,7 +268,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   }
 
   /** Pending commands or unsent replies block further commands. */
-  get #isBlocked(): boolean {
+  #isBlocked(): boolean {
     const { limits, out } = this.#context;
     const { isFull, hasBarrier } = this.#pipeline;
     return isFull || hasBarrier || this.pendingOutputBytes + out.length > limits.softOutputBytes;
@@ -372,7 +372,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     const pipeline = this.#pipeline;
     if (pipeline.isReady) return this.#socket.writableLength < this.#context.limits.softOutputBytes;
     if (!this.#isStopped || this.#isHeld || this.#phase !== "open" || pipeline.isWaiting) return false;
-    return !this.#isBlocked;
+    return !this.#isBlocked();
   }
 
   // ---- the end

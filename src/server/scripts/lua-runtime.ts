@@ -154,7 +154,7 @@ export class LuaRuntime {
       throw LONG_JUMP;
     },
     emscripten_memcpy_js: (to = 0, from = 0, bytes = 0) => {
-      this.#bytes.copyWithin(to, from, from + bytes);
+      this.#bytes().copyWithin(to, from, from + bytes);
       return 0;
     },
     emscripten_resize_heap: (wanted = 0) => {
@@ -171,7 +171,7 @@ export class LuaRuntime {
     },
   };
 
-  get #bytes(): Uint8Array {
+  #bytes(): Uint8Array {
     return new Uint8Array(this.#lua.memory.buffer);
   }
 
@@ -208,7 +208,7 @@ export class LuaRuntime {
   /** Compiles a text and pushes it as a function. False: it pushed the error instead. */
   load(state: LuaState, text: Uint8Array, name: string): boolean {
     const at = this.#store(text);
-    this.#bytes.set(Buffer.from(`${name}\0`, "latin1").subarray(0, SCRATCH_BYTES), this.#scratch);
+    this.#bytes().set(Buffer.from(`${name}\0`, "latin1").subarray(0, SCRATCH_BYTES), this.#scratch);
     const status = this.#lua.luaL_loadbuffer(state, at, text.length, this.#scratch);
     this.#lua.free(at);
     return status === 0;
@@ -337,7 +337,7 @@ export class LuaRuntime {
   #store(bytes: Uint8Array): number {
     const at = this.#lua.malloc(Math.max(1, bytes.length));
     if (at === 0) throw new LuaBroken("no memory for a value");
-    this.#bytes.set(bytes, at);
+    this.#bytes().set(bytes, at);
     return at;
   }
 }

@@ -25,11 +25,11 @@ export class MemoryCursor implements Cursor {
   }
 
   get position(): bigint {
-    return this.#keys[this.#next]?.[0] ?? this.#past;
+    return this.#keys[this.#next]?.[0] ?? this.#past();
   }
 
   /** The position after the last key. */
-  get #past(): bigint {
+  #past(): bigint {
     return (this.#keys.at(-1)?.[0] ?? 0n) + PLACE_UNIT;
   }
 
