@@ -96,7 +96,7 @@ export class ByteWriter {
   /** An integer below 2^53 in 8 bytes. */
   u53(value: number): void {
     assert(value >= 0 && value <= MAX_SAFE, "an integer below 2^53");
-    this.u32(value % 0x1_0000_0000);
+    this.u32(value >>> 0);
     this.u32(Math.floor(value / 0x1_0000_0000));
   }
 
@@ -104,11 +104,14 @@ export class ByteWriter {
   varint(value: number): void {
     assert(value >= 0 && value <= MAX_SAFE, "an integer below 2^53");
     this.#reserve(8);
+    const bytes = this.#bytes;
+    let at = this.#length;
     while (value >= 0x80) {
-      this.#bytes[this.#length++] = (value % 0x80) | 0x80;
-      value = Math.floor(value / 0x80);
+      bytes[at++] = value | 0x80; // the lowest bits survive the conversion to 32 bits
+      value = value > 0x7fff_ffff ? Math.floor(value / 0x80) : value >> 7;
     }
-    this.#bytes[this.#length++] = value;
+    bytes[at++] = value;
+    this.#length = at;
   }
 
   bytes(value: Uint8Array): void {
@@ -141,7 +144,10 @@ export class ByteWriter {
   latin1(value: string): void {
     this.varint(value.length);
     this.#reserve(value.length);
-    for (let i = 0; i < value.length; i++) this.#bytes[this.#length++] = value.charCodeAt(i);
+    const bytes = this.#bytes;
+    const at = this.#length;
+    for (let i = 0; i < value.length; i++) bytes[at + i] = value.charCodeAt(i);
+    this.#length = at + value.length;
   }
 
   /** Overwrites four bytes at `offset`. */
@@ -167,6 +173,9 @@ const EMPTY = new Uint8Array(0);
 
 /** net/framing.ts fills a buffer of this size or more only once, so views of it may be kept. */
 export const OWN_BUFFER_BYTES = 1 << 20;
+
+/** A varint of up to this length is read with integer arithmetic. */
+const SMALL_VARINT_BYTES = 4;
 
 export class ByteReader {
   #bytes: Uint8Array;
@@ -233,10 +242,17 @@ export class ByteReader {
   }
 
   varint(): number {
-    const first = this.#at < this.#end && !this.failed ? (this.#bytes[this.#at] ?? 0) : 0x80;
-    if (first >= 0x80) return this.#longVarint();
-    this.#at++;
-    return first;
+    const bytes = this.#bytes;
+    const end = this.failed ? 0 : Math.min(this.#end, this.#at + SMALL_VARINT_BYTES);
+    let value = 0;
+    for (let at = this.#at, shift = 0; at < end; shift += 7) {
+      const byte = bytes[at++] ?? 0;
+      value |= (byte & 0x7f) << shift;
+      if (byte >= 0x80) continue;
+      this.#at = at;
+      return value;
+    }
+    return this.#longVarint();
   }
 
   #longVarint(): number {

@@ -56,8 +56,14 @@ const AT_PROPOSER = 3;
 const AT_LEADER = 4;
 const AT_LOSS = 5;
 const AT_DEADLINE = 8;
-const BALLOTS_1: BallotLayout = { promised: 8, accepted: 24, replica: 7, roundHigh: 2 ** 24, incarnationHigh: 2 ** 32 };
-const BALLOTS_2: BallotLayout = { promised: 12, accepted: 25, replica: 5, roundHigh: 2 ** 8, incarnationHigh: 2 ** 24 };
+const BALLOTS_1: BallotLayout = {
+  promised: 8,
+  accepted: 24,
+  replica: 7,
+  roundMask: 0xff_ffff,
+  incarnationMask: 0xffff_ffff,
+};
+const BALLOTS_2: BallotLayout = { promised: 12, accepted: 25, replica: 5, roundMask: 0xff, incarnationMask: 0xff_ffff };
 const AT_ENTRY_HASH = 40;
 const AT_BASE_HASH = 48;
 const AT_VOTES_FROM = 56;
@@ -69,15 +75,16 @@ const MAX_U32 = 0xffff_ffff;
 /** Format 2 has 40 bits for round + 1. */
 const MAX_ROUND_2 = 2 ** 40 - 2;
 const NO_BYTES = new Uint8Array(0);
+const ZERO_HEADER = new Uint8Array(RECORD_HEADER_BYTES);
 
 interface BallotLayout {
   readonly promised: number;
   readonly accepted: number;
   /** Offset of the replica within a ballot: after the round, and before the incarnation. */
   readonly replica: number;
-  /** Exclusive upper bounds for the high parts of round and incarnation: the bytes above the lowest four. */
-  readonly roundHigh: number;
-  readonly incarnationHigh: number;
+  /** Masks for the high parts of round and incarnation: the bytes above the lowest four. */
+  readonly roundMask: number;
+  readonly incarnationMask: number;
 }
 
 /** Writes the header of a record into `header`, which has RECORD_HEADER_BYTES. `withDeadline` allows format 2. */
@@ -87,7 +94,7 @@ export function encodeHeader(write: RecordWrite, header: Uint8Array, withDeadlin
   assert(entry === null || entry.index === write.index, "an entry is recorded at its own position");
   assert(entry !== null || !write.chosen, "a chosen record has an entry");
   assert(write.chosen || isBallot(write.accepted) === (entry !== null), "an undecided entry was accepted at a ballot");
-  header.fill(0);
+  header.set(ZERO_HEADER); // quicker than `fill`
   header[AT_CLASS] = classOf(write);
   header[AT_FLAGS] =
     (write.chosen ? FLAG_CHOSEN : 0) | (write.learner ? FLAG_LEARNER : 0) | (entry === null ? 0 : FLAG_ENTRY);
@@ -203,7 +210,7 @@ function putU53(bytes: Uint8Array, at: number, value: number): void {
     return;
   }
   assert(Number.isSafeInteger(value) && value >= 0, "an integer below 2^53");
-  putU32(bytes, at, value % TWO_32);
+  putU32(bytes, at, value >>> 0);
   putU32(bytes, at + 4, Math.floor(value / TWO_32));
 }
 
@@ -227,8 +234,8 @@ function putBallot(header: Uint8Array, { replica }: BallotLayout, at: number, ba
 function ballotAt(header: Uint8Array, layout: BallotLayout, at: number, replicas: number): Ballot | null {
   const replica = header[at + layout.replica] ?? 0;
   const incarnationAt = at + layout.replica + 1;
-  const roundHigh = u32At(header, at + 4) % layout.roundHigh;
-  const incarnationHigh = u32At(header, incarnationAt + 4) % layout.incarnationHigh;
+  const roundHigh = (u32At(header, at + 4) & layout.roundMask) >>> 0;
+  const incarnationHigh = (u32At(header, incarnationAt + 4) & layout.incarnationMask) >>> 0;
   if (replica >= replicas || roundHigh > 0x1f_ffff || incarnationHigh > 0x1f_ffff) return null;
   const round = joinHalves(roundHigh, u32At(header, at)) - 1;
   const incarnation = joinHalves(incarnationHigh, u32At(header, incarnationAt));

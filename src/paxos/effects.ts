@@ -3,6 +3,7 @@
  * all records that this key instance has asked to write are durable, those of the current step included (P2). If a
  * message is addressed to this replica itself, the host passes it back as an input. One object is reused for all steps.
  */
+import { empty } from "../base/lists.js";
 import type { Ballot, ReplicaId } from "./ballot.js";
 import type { Entry } from "./entry.js";
 import type { Message } from "./message.js";
@@ -85,9 +86,4 @@ export class Effects {
     this.restored = false;
     this.alarm = null;
   }
-}
-
-/** Setting the length to 0 would release the array's memory, which the next step needs again. */
-function empty(list: unknown[]): void {
-  while (list.length > 0) list.pop();
 }

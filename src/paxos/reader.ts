@@ -84,13 +84,16 @@ function nextQuery(context: Context): number {
   return (context.incarnation % QUERY_INCARNATIONS) * QUERIES_PER_INCARNATION + context.lastQuery;
 }
 
-function newReadRound(context: Context): ReadRound {
+/** The round takes over the lists of what waits for the next query. */
+function newReadRound(context: Context, instance: KeyInstance): ReadRound {
+  const states: (StateReplyMessage | null)[] = [];
+  while (states.length < context.replicas) states.push(null);
   return {
     query: nextQuery(context),
     turn: context.turn,
-    readers: [],
-    confirming: [],
-    states: new Array<StateReplyMessage | null>(context.replicas).fill(null),
+    readers: instance.nextReads,
+    confirming: instance.nextConfirms,
+    states,
     asked: 0,
     readPosition: -1,
     readPositionBallot: NO_BALLOT,
@@ -122,9 +125,7 @@ export function askWhetherDecided(context: Context, instance: KeyInstance, effec
 }
 
 function startRead(context: Context, instance: KeyInstance, effects: Effects): void {
-  const round = newReadRound(context);
-  round.readers.push(...instance.nextReads);
-  round.confirming.push(...instance.nextConfirms);
+  const round = newReadRound(context, instance);
   instance.nextReads = [];
   instance.nextConfirms = [];
   instance.read = round;

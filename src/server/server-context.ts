@@ -1,4 +1,5 @@
 /** State that all connections of one server share. It is created once per server. */
+import { empty } from "../base/lists.js";
 import { Random } from "../base/random.js";
 import type { ServerConfig } from "../config/index.js";
 import { ClusterLayout, type LeavingNodes } from "../node/index.js";
@@ -170,6 +171,6 @@ export class ServerContext {
     this.#dirty = this.#spare;
     this.#spare = ready;
     for (const connection of ready) connection.flush();
-    ready.length = 0;
+    empty(ready);
   };
 }

@@ -11,6 +11,7 @@
  */
 import { assert } from "../base/assert.js";
 import type { Key } from "../base/key.js";
+import { empty } from "../base/lists.js";
 import { TransientMap } from "../base/transient-map.js";
 import {
   keyInNamespace,
@@ -213,7 +214,7 @@ class NamespacedStore implements Store {
       this.#store.load(keys, results);
       return;
     }
-    this.#keys.length = 0;
+    empty(this.#keys);
     for (const key of keys) this.#keys.push(this.#inStore(key));
     this.#store.load(this.#keys, results);
     for (let i = 0; i < keys.length; i++) {
@@ -251,7 +252,7 @@ class NamespacedStore implements Store {
     for (const { tag, key, position } of this.#nextReads) {
       this.#store.read(this.#shared.tagOf(this, tag), key, position);
     }
-    this.#nextReads.length = 0;
+    empty(this.#nextReads);
     this.#shared.submit(this.#store);
     const batches = this.#batches;
     if (batches.length === 0) return 0;

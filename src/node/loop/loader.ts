@@ -59,7 +59,7 @@ export class Loader {
 
   /** Returns true if the key's value is being read. The input then waits for it. */
   enqueue(key: Key, input: Input): boolean {
-    const waiting = this.#waiting.get(key);
+    const waiting = this.#waiting.size === 0 ? undefined : this.#waiting.get(key);
     if (waiting === undefined) return false;
     if (input.type !== "message" || waiting.inputs.length < MAX_WAITING_INPUTS) waiting.inputs.push(input);
     return true;
@@ -115,7 +115,7 @@ export class Loader {
       this.#host.store.read(this.#lastTag, key, outcome.position);
       return;
     }
-    this.#waiting.delete(key);
+    if (this.#waiting.size > 0) this.#waiting.delete(key);
     if (outcome.kind === "damaged") this.#host.onDamaged(key, outcome.reason);
     this.#host.onInstance(newKeyInstance(key, outcome.plog, outcome.kind === "damaged"), range, waiting.inputs);
   }

@@ -8,6 +8,7 @@
 import { assert } from "../../base/assert.js";
 import { SLOTS } from "../../base/hash-slot.js";
 import { type Key, rawKey } from "../../base/key.js";
+import { empty } from "../../base/lists.js";
 import type { HandleOwner, OpenHandle } from "./addon.js";
 import { LAYOUT } from "./layout.js";
 import { resultAt } from "../loaded-key.js";
@@ -79,7 +80,8 @@ export class NativeStore implements ReleasedStore, HandleOwner {
   #outstanding = 0;
 
   #result = new ArrayBuffer(LAYOUT.loadedBytes * 64);
-  #resultU8 = new Uint8Array(this.#result);
+  /** Views of the headers in `#result`, by offset divided by their size. Each is made at its first use. */
+  #headers: (Uint8Array | undefined)[] = [];
   #resultU16 = new Uint16Array(this.#result);
   #resultU32 = new Uint32Array(this.#result);
   #resultF64 = new Float64Array(this.#result);
@@ -135,7 +137,7 @@ export class NativeStore implements ReleasedStore, HandleOwner {
     let capacity = this.#result.byteLength;
     while (capacity < bytes) capacity *= 2;
     this.#result = new ArrayBuffer(capacity);
-    this.#resultU8 = new Uint8Array(this.#result);
+    this.#headers = [];
     this.#resultU16 = new Uint16Array(this.#result);
     this.#resultU32 = new Uint32Array(this.#result);
     this.#resultF64 = new Float64Array(this.#result);
@@ -155,8 +157,7 @@ export class NativeStore implements ReleasedStore, HandleOwner {
     into.position = this.#resultF64[(at + LAYOUT.slotPosition) >>> 3] ?? 0;
     into.floor = this.#resultF64[(at + LAYOUT.slotFloor) >>> 3] ?? 0;
     into.lsn = this.#resultF64[(at + LAYOUT.slotLsn) >>> 3] ?? 0;
-    const from = at + LAYOUT.slotHeader;
-    for (let i = 0; i < HEADER_BYTES; i++) into.header[i] = this.#resultU8[from + i] ?? 0;
+    into.header.set(this.#headerAt(at + LAYOUT.slotHeader));
     if (this.#resultU32[(at + LAYOUT.slotInSlab) >>> 2] === 1) {
       const offset = this.#resultU32[(at + LAYOUT.slotOffset) >>> 2] ?? 0;
       into.value = viewOf(this.#slab.buffer, offset, this.#resultU32[(at + LAYOUT.slotBytes) >>> 2] ?? 0);
@@ -164,6 +165,10 @@ export class NativeStore implements ReleasedStore, HandleOwner {
       into.value = null;
     }
     into.valueBytes = this.#resultU32[(at + LAYOUT.slotBytes) >>> 2] ?? 0;
+  }
+
+  #headerAt(offset: number): Uint8Array {
+    return (this.#headers[Math.floor(offset / HEADER_BYTES)] ??= new Uint8Array(this.#result, offset, HEADER_BYTES));
   }
 
   newest(key: Key): Uint8Array | null | "on-disk" | "corrupt" {
@@ -239,7 +244,7 @@ export class NativeStore implements ReleasedStore, HandleOwner {
   #clearBatch(): void {
     this.#batch.reset();
     this.#changes = 0;
-    this.#tags.length = 0;
+    empty(this.#tags);
   }
 
   /** After `close` the engine no longer answers. */

@@ -47,7 +47,7 @@ export class RequestWriter {
 
   #reserve(count: number): void {
     const need = this.length + count;
-    if (need <= this.buffer.byteLength) return;
+    if (need <= this.#u8.length) return;
     assert(need <= MAX_REQUEST_BYTES, "a batch has at most 1 GiB (D21)");
     let capacity = this.buffer.byteLength * 2;
     while (capacity < need) capacity *= 2;
@@ -96,10 +96,7 @@ export class RequestWriter {
     this.#u32[word + (LAYOUT.opValueBytes >>> 2)] = valueBytes;
     this.#f64[(at + LAYOUT.opPosition) >>> 3] = position;
     this.#f64[(at + LAYOUT.opFloor) >>> 3] = floorOrTag;
-    if (header !== null) {
-      const to = at + LAYOUT.opHeader;
-      for (let i = 0; i < HEADER_BYTES; i++) this.#u8[to + i] = header[i] ?? 0;
-    }
+    if (header !== null) this.#u8.set(header, at + LAYOUT.opHeader);
     writeKey(this.#u8, at + LAYOUT.opFixedBytes, key);
     this.length = at + LAYOUT.opFixedBytes + key.length;
   }
