@@ -68,8 +68,8 @@ class SummaryBuilder {
   void AddRun(const FoundRun& run);
   // Records must come in the order of their places.
   void AddRecord(const Record& record);
-  // Call this if the extent has damage or was not read completely. The extent then gets no summary; only the trailer of
-  // an earlier generation is erased.
+  // Call this if the extent has damage or was not read completely. The extent then gets no summary. Its last block is
+  // still written, with zeros, to erase any trailer that an earlier generation left there.
   void GiveUp();
 
   uint32_t extent() const { return place_.extent; }

@@ -73,8 +73,8 @@ uint32_t ExtentMap::OldestExtent() const {
 }
 
 // Tombstones can be dropped only after all older generations are gone (D13), even if those generations contain only
-// live records. So merge empties the extents in order of age, and the space of all tombstones counts as a gain. Each
-// sealed extent is credited with an equal share of that gain.
+// live records. So merge empties the extents in order of age, and the space of all tombstones counts as a gain. That
+// gain is divided by the number of sealed extents, and the oldest one is credited with the result.
 ExtentMap::Renewal ExtentMap::FindRenewal() const {
   const uint64_t tombstones = TombstoneBytes();
   const uint32_t free = FreeLocked();

@@ -19,8 +19,8 @@ export interface HeartbeatReplyMessage {
   /** Recent duration of a write with its flush at the sender, in microseconds, 0 = unknown (P17). */
   readonly flushUs: number;
   /**
-   * The nodes that the sender can reach, one bit for each node number. 0 in a cluster of one group. It is used only to
-   * advise clients which nodes to use.
+   * The nodes that the sender can reach, one bit for each node number. 0 if all nodes are connected directly, as in a
+   * cluster of one group. It is used only to advise clients which nodes to use.
    */
   readonly reaches: number;
   /** Version of the sender's cluster map, 0 = none. A node with an older map asks for the new one. */

@@ -2,7 +2,7 @@
 import { type AppliedRequest, type Entry, requestBytes, requestsOf } from "./entry.js";
 import { type RequestId, sameRequest, type WriteOutcome } from "./operation.js";
 
-/** The list covers at most this many positions, and has at most this many bytes (P14). */
+/** The list covers at most this many positions. Those before the entry's own take at most this many bytes (P14). */
 export const WINDOW_INDEXES = 8;
 export const WINDOW_BYTES = 512;
 

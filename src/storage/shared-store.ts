@@ -378,7 +378,10 @@ class NamespacedStore implements Store {
     return result;
   }
 
-  /** The counts of the whole store are right for each caller: two groups of a node have no slot in common. */
+  /**
+   * Counts the live keys of the whole store by hash slot. The counts of the caller's slots are right, because each slot
+   * belongs to one group. While a slot moves between two groups of this node, its keys can be counted twice.
+   */
   countLive(namespace: string): Uint32Array {
     return this.#store.countLive(namespace);
   }

@@ -35,7 +35,8 @@ export class Relay {
   }
 
   /**
-   * The cluster has these nodes from now on. They keep their places in the list, except for those that have left.
+   * Sets the present nodes of the cluster. A node keeps its place in the list while it is in the cluster. A new node
+   * can take the place of one that has left.
    * `groups`: the members of each group of the cluster.
    */
   follow(nodeIds: readonly string[], groups: readonly (readonly string[])[]): void {

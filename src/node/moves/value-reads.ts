@@ -1,4 +1,4 @@
-/** Reads of single values from the disk, beside those of the turn loop. */
+/** Reads single values from the disk. The turn loop reads from the same store, with other tags. */
 import type { Key } from "../../base/key.js";
 import type { Store, StoreStatus } from "../../storage/store.js";
 

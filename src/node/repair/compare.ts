@@ -45,7 +45,7 @@ export type Action =
   | { readonly kind: "open-instance" }
   /** The position above the chosen one is undecided and this replica has no vote there, so a peer recovers it (P31). */
   | { readonly kind: "recover"; readonly from: ReplicaId; readonly index: number }
-  /** No replica holds an entry to replace a damaged record. The record is replaced by one that says "learner" (P30). */
+  /** The record is damaged, and no peer holds a chosen entry. A record that says "learner" replaces it (P30). */
   | { readonly kind: "record-learner" }
   /** This replica votes again from this position on (P31). */
   | { readonly kind: "restore"; readonly votesFrom: number; readonly from: ReplicaId; readonly index: number }
