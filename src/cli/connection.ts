@@ -56,7 +56,7 @@ export class Connection {
       if (this.pending === 0) this.#heardMs = performance.now();
       else if (performance.now() - this.#heardMs > SILENCE_MS) this.close(`no reply in ${SILENCE_MS / 1000} s`);
     }, CHECK_MS);
-    socket.on("error", (error) => this.close(error.message === "" ? error.name : error.message));
+    socket.on("error", (error) => this.close(reasonOf(error)));
     socket.on("close", () => this.close());
     socket.on("data", (chunk) => this.#receive(chunk));
   }
@@ -148,6 +148,12 @@ export class Connection {
     this.#calls.length = 0;
     this.#first = 0;
   }
+}
+
+/** If all addresses of a host name fail, Node.js reports an AggregateError without a message. */
+function reasonOf(error: unknown): string {
+  if (error instanceof AggregateError) return error.errors.map(reasonOf).join("; ");
+  return error instanceof Error && error.message !== "" ? error.message : String(error);
 }
 
 function latin1Of(bytes: Uint8Array): string {

@@ -3,7 +3,6 @@
  * `replace`. They find the nodes of a running cluster in the configuration of any one node.
  */
 import { existsSync, renameSync, statSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
 import { formatAddress, formatSize, loadConfig, type NodeEntry } from "../../config/index.js";
 import { CommandError, EXIT, type ExitCode } from "../exit.js";
 import { type Access, askNode } from "../node-client.js";
@@ -12,12 +11,11 @@ import { runServer } from "../server-command.js";
 import { accessOf, type AdminOptions } from "./access.js";
 import { clusterNodes, runningCluster } from "./cluster-nodes.js";
 import { currentMoves, moveProgress } from "./move-progress.js";
+import { type Ask, stopNode } from "./stop-node.js";
 
 const ASK_MS = 5000;
 /** A full comparison has a limited speed, so it can take long. */
 const VERIFY_MS = 3_600_000;
-const STOP_MS = 30_000;
-const POLL_MS = 100;
 
 /** The used fields of REPLICA STATUS. */
 export interface Status {
@@ -272,26 +270,14 @@ export async function clusterReplace(options: AdminOptions, id: string, output: 
     if (problem !== "")
       throw new CommandError(EXIT.failed, `${other.id} ${problem}: replace ${id} when all others vote`);
   }
-  await stopNode(nodeIn(nodes, id), access, output);
+  const ask: Ask = (address, command) => askNode(address, [command], ASK_MS, access);
+  await stopNode({ id, client: nodeIn(nodes, id).client, listen: own.listen }, ask, output);
   for (const path of own.data) setAside(path, output);
   output.event("replaced", { node: id });
   output.line(
     `${id} starts on an empty disk. It serves at once, and votes for each key when all other nodes have reported theirs`,
   );
   return await runServer({ config, stopWithStdin: false, flags: {} });
-}
-
-async function stopNode({ id, client }: NodeEntry, access: Access, output: Output): Promise<void> {
-  const first = await askNode(client, ["SHUTDOWN"], ASK_MS, access);
-  if (first.kind === "silent" && first.text !== "the connection was closed") return; // the node is not running
-  output.line(`${id} is stopped`);
-  const endMs = performance.now() + STOP_MS;
-  while (performance.now() < endMs) {
-    const answer = await askNode(client, ["PING"], ASK_MS, access);
-    if (answer.kind === "silent" && answer.text.includes("ECONNREFUSED")) return;
-    await sleep(POLL_MS);
-  }
-  throw new CommandError(EXIT.failed, `${id} at ${formatAddress(client)} does not stop`);
 }
 
 function setAside(path: string, output: Output): void {
