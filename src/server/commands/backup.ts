@@ -29,7 +29,7 @@ interface Buckets {
 }
 
 function bucketsAt(args: Arguments): Buckets | ErrorPlan {
-  const [group, first, end] = [digitsAt(args, 2), digitsAt(args, 3), digitsAt(args, 4)].map(Number);
+  const [group, first, end] = [2, 3, 4].map((at) => Number(digitsAt(args, at) ?? Number.NaN));
   if (group === undefined || first === undefined || end === undefined || Number.isNaN(group + first + end)) {
     return NOT_INTEGER;
   }

@@ -180,6 +180,13 @@ const SESSIONS: Sessions = {
     ["MSETNX m 1 n 2", error("CROSSKEY all keys of MSETNX must be one key")],
     ["MSETNX m 1 n", arity("msetnx")],
   ],
+  "the group and the buckets of a backup are integers": [
+    ["REPLICA DIGESTS x 0 1", NOT_INTEGER],
+    ["REPLICA DIGESTS 0 0.5 1", NOT_INTEGER],
+    ["REPLICA DIGESTS 0 0 x", NOT_INTEGER],
+    ['REPLICA EXPORT 0 "" 1 0', NOT_INTEGER],
+    ["REPLICA DIGESTS 0 1 1", error("ERR there are 65536 buckets, and the first one must lie before the end")],
+  ],
   diagnostics: [
     ["CONFIG SET slowlog-log-slower-than -1", OK],
     ["CONFIG GET slowlog-log-slower-than", [bulk("slowlog-log-slower-than"), bulk("-1")]],
