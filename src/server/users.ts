@@ -50,6 +50,11 @@ export class Users {
     return this.#entries.size > 0;
   }
 
+  /** True if the configuration names this user. */
+  has(name: string): boolean {
+    return this.#entries.has(name);
+  }
+
   /** The user of a new connection. Null: it must authenticate first. */
   get initial(): User | null {
     return this.areConfigured ? null : DEFAULT_USER;

@@ -80,6 +80,36 @@ describe("an unauthenticated connection", () => {
   });
 });
 
+describe("CLIENT KILL USER", () => {
+  it("closes only the connections that CLIENT LIST shows with that user", async () => {
+    const { connect } = await start();
+    const [admin, reader, writer, unauthenticated] = [connect(), connect(), connect(), connect()];
+    await admin.ask("AUTH", "root", "s3cret");
+    await reader.ask("AUTH", "look");
+    await writer.ask("AUTH", "app", "pass word");
+    expect(await unauthenticated.ask("PING")).toEqual(NO_AUTH);
+    const listed = async () => JSON.stringify(await admin.ask("CLIENT", "LIST")).match(/(?<=user=)\w+/g);
+    // As in Redis, a connection belongs to "default" until it authenticates.
+    expect((await listed())?.toSorted()).toEqual(["app", "default", "default", "root"]);
+    expect(await admin.ask("CLIENT", "KILL", "USER", "default")).toBe(2);
+    await Promise.all([reader.untilEnded(), unauthenticated.untilEnded()]);
+    expect(await writer.ask("SET", "k", "v")).toEqual(OK);
+    expect(await admin.ask("CLIENT", "KILL", "USER", "app")).toBe(1);
+    await writer.untilEnded();
+    expect(await admin.ask("CLIENT", "KILL", "USER", "app")).toBe(0);
+    expect(await admin.ask("CLIENT", "KILL", "USER", "nobody")).toEqual({ error: "ERR No such user 'nobody'" });
+  });
+
+  it("knows only the default user if no users are configured", async () => {
+    const { connect, client } = await startTestServer();
+    const other = connect();
+    await other.ask("PING");
+    expect(await client.ask("CLIENT", "KILL", "USER", "app")).toEqual({ error: "ERR No such user 'app'" });
+    expect(await client.ask("CLIENT", "KILL", "USER", "default")).toBe(1);
+    await other.untilEnded();
+  });
+});
+
 describe("a user", () => {
   it("may do what its role allows", async () => {
     const { client } = await start();

@@ -3,7 +3,7 @@ import type { Client, ClientFacts } from "../connection/client.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import { BAD_NAME, cString, digitsAt, isPlain, SYNTAX_ERROR } from "./arguments.js";
 import { ADMIN, ANY_TIME, entries, flags, help, VARYING } from "./command-entry.js";
-import { change, type ErrorPlan, error, type Handler, OK, reply } from "./plan.js";
+import { change, type ErrorPlan, error, type Handler, OK, reply, type ServerFacts } from "./plan.js";
 
 const getName: Handler = (_args, { name }) =>
   reply((out) => {
@@ -53,6 +53,11 @@ function secondsSince(nowMs: number, thenMs: number): string {
   return String(Math.max(0, Math.floor((nowMs - thenMs) / 1000)));
 }
 
+/** As in Redis, a connection belongs to "default" until it authenticates. */
+function userNameOf({ user }: ClientFacts): string {
+  return user?.name ?? "default";
+}
+
 function describe(client: ClientFacts): string {
   const nowMs = Date.now();
   const flags =
@@ -64,7 +69,7 @@ function describe(client: ClientFacts): string {
     `flags=${flags || "N"} db=${client.database} sub=${channels} psub=${client.patterns} ssub=0 multi=${client.queuedCommands ?? -1} ` +
     `qbuf=${client.pendingInputBytes} qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 ` +
     `oll=${client.pendingReplies} omem=${client.pendingOutputBytes} tot-mem=0 events=r ` +
-    `cmd=${client.lastCommand} user=${client.user?.name ?? "default"} redir=-1 resp=${client.resp3 ? "3" : "2"} ` +
+    `cmd=${client.lastCommand} user=${userNameOf(client)} redir=-1 resp=${client.resp3 ? "3" : "2"} ` +
     `lib-name=${client.libName} lib-ver=${client.libVersion}\n`
   );
 }
@@ -103,7 +108,7 @@ function listFilter(args: Arguments): Filter | ErrorPlan {
 }
 
 /** CLIENT KILL address, or CLIENT KILL with filters, which returns the number of closed connections. */
-const kill: Handler = (args, self) => {
+const kill: Handler = (args, self, server) => {
   if (args.argc === 3) {
     const address = args.latin1(2);
     return change((out, client, { clients }) => {
@@ -113,7 +118,7 @@ const kill: Handler = (args, self) => {
       closeAll(found, client);
     });
   }
-  const filters = killFilters(args, self);
+  const filters = killFilters(args, self, server);
   if ("kind" in filters) return filters;
   return change((out, client, { clients }) => {
     const found = [...clients].filter((one) => filters.every((matches) => matches(one)));
@@ -130,7 +135,7 @@ function closeAll(found: readonly Client[], self: Client): void {
   }
 }
 
-function killFilters(args: Arguments, self: ClientFacts): readonly Filter[] | ErrorPlan {
+function killFilters(args: Arguments, self: ClientFacts, server: ServerFacts): readonly Filter[] | ErrorPlan {
   const filters: Filter[] = [];
   let skipsSelf = true;
   for (let at = 2; at < args.argc; at += 2) {
@@ -139,7 +144,7 @@ function killFilters(args: Arguments, self: ClientFacts): readonly Filter[] | Er
       skipsSelf = args.is(at + 1, "yes");
       continue;
     }
-    const filter = killFilter(args, at);
+    const filter = killFilter(args, at, server);
     if (typeof filter !== "function") return filter;
     filters.push(filter);
   }
@@ -147,7 +152,7 @@ function killFilters(args: Arguments, self: ClientFacts): readonly Filter[] | Er
   return filters;
 }
 
-function killFilter(args: Arguments, at: number): Filter | ErrorPlan {
+function killFilter(args: Arguments, at: number, { users }: ServerFacts): Filter | ErrorPlan {
   const value = args.latin1(at + 1);
   if (args.is(at, "id")) {
     const id = Number(digitsAt(args, at + 1) ?? 0);
@@ -156,7 +161,10 @@ function killFilter(args: Arguments, at: number): Filter | ErrorPlan {
   if (args.is(at, "addr")) return ({ remoteAddress }) => remoteAddress === value;
   if (args.is(at, "laddr")) return ({ localAddress }) => localAddress === value;
   if (args.is(at, "type")) return typeFilter(value);
-  if (args.is(at, "user")) return value === "default" ? () => true : error(`ERR No such user '${cString(value)}'`);
+  if (args.is(at, "user")) {
+    if (value !== "default" && !users.has(value)) return error(`ERR No such user '${cString(value)}'`);
+    return (one) => userNameOf(one) === value;
+  }
   return SYNTAX_ERROR;
 }
 

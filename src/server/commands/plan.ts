@@ -21,7 +21,7 @@ export interface ServerFacts {
   readonly limits: ServerLimits;
   /** For commands whose plan depends on the other nodes; null in a script. */
   readonly cluster: ClusterFacts | null;
-  readonly users: Pick<Users, "areConfigured">;
+  readonly users: Pick<Users, "areConfigured" | "has">;
   /** The index of the keys that this node holds; null during recovery. */
   readonly service: Pick<KeyService, "countKeys" | "countBySlot" | "groupKeys" | "scanKeys" | "stats"> | null;
   /** The time from which deadlines count. */

@@ -147,6 +147,6 @@ export class ScriptEnvironment {
 
   constructor({ limits, commands }: WorkerSettings) {
     this.names = new Set(commands);
-    this.facts = { limits, users: { areConfigured: false }, cluster: null, service: null };
+    this.facts = { limits, users: { areConfigured: false, has: () => false }, cluster: null, service: null };
   }
 }
