@@ -166,10 +166,8 @@ function rounded(value: number): number {
 function bits(name: string, least: number, compute: (first: number, ...others: readonly number[]) => number | string) {
   return (lua: LuaRuntime, state: LuaState): void => {
     const values = Array.from({ length: Math.max(least, lua.top(state)) }, (_, index) => {
-      const type = lua.typeOf(state, index + 1);
-      const value = type === "number" || type === "string" ? lua.toNumber(state, index + 1) : Number.NaN;
-      if (type === "number" || (type === "string" && value !== 0)) return rounded(value) | 0;
-      const given = index < lua.top(state) ? type : "no value";
+      if (lua.isNumber(state, index + 1)) return rounded(lua.toNumber(state, index + 1)) | 0;
+      const given = index < lua.top(state) ? lua.typeOf(state, index + 1) : "no value";
       throw new LibraryError(`bad argument #${index + 1} to '${name}' (number expected, got ${given})`);
     });
     const result = compute(values[0] ?? 0, ...values.slice(1));

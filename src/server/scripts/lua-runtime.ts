@@ -61,6 +61,7 @@ interface LuaExports {
   lua_gettop(state: LuaState): number;
   lua_settop(state: LuaState, top: number): void;
   lua_type(state: LuaState, index: number): number;
+  lua_isnumber(state: LuaState, index: number): number;
   lua_toboolean(state: LuaState, index: number): number;
   lua_tonumber(state: LuaState, index: number): number;
   lua_tolstring(state: LuaState, index: number, lengthAt: number): number;
@@ -239,6 +240,11 @@ export class LuaRuntime {
 
   typeOf(state: LuaState, index: number): LuaType {
     return TYPES[this.#lua.lua_type(state, index)] ?? "nil";
+  }
+
+  /** True for a number, and for a string that Lua can convert to one. */
+  isNumber(state: LuaState, index: number): boolean {
+    return this.#lua.lua_isnumber(state, index) !== 0;
   }
 
   toBoolean(state: LuaState, index: number): boolean {

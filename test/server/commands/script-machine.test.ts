@@ -85,6 +85,7 @@ describe("a script", () => {
       "return {bit.band(12, 10), bit.bnot(0), bit.lshift(1, 31), bit.tobit(2^32 + 2.5), bit.tohex(255, -4)}",
       "*5 :8 :-1 :-2147483648 :2 $4 00FF",
     ],
+    ["return {bit.bor('0', '5'), bit.bnot('0x0'), bit.lshift(1, ' 0.0 ')}", "*3 :5 :-1 :1"],
   ])("%s", (text, reply) => {
     expect(replyOf(text)).toBe(reply);
   });
