@@ -22,6 +22,7 @@ import { layoutOf, type MapNode } from "../topology/index.js";
 import { scriptMemoryBytes, type ServerLimits } from "./limits.js";
 import { Rates } from "./monitoring/rates.js";
 import { ReplyWriter } from "./resp/reply-writer.js";
+import type { WorkerSettings } from "./scripts/protocol.js";
 import { Scripts } from "./scripts/scripts.js";
 import { Settings } from "./settings.js";
 import type { SlotSizes } from "./slot-sizes.js";
@@ -134,12 +135,13 @@ export class ServerContext {
       nowUs: () => this.nowUs(),
     });
     const names = commands.all.map(({ spec }) => spec.name);
-    const settings = {
-      limits,
+    // Opening the store can lower the limit for values. The thread for scripts starts later, and reads the limits then.
+    const settings = (): WorkerSettings => ({
+      limits: this.limits,
       commands: names,
       redisVersion: REDIS_VERSION,
       maxMemoryBytes: scriptMemoryBytes(limits),
-    };
+    });
     this.scripts = new Scripts(settings, config.timeouts.requestMs, this.admission);
   }
 

@@ -27,7 +27,7 @@ interface Waiting {
 }
 
 export class ScriptThread {
-  readonly #settings: WorkerSettings;
+  readonly #settings: () => WorkerSettings;
   readonly #waiting: Waiting[] = [];
   #worker: Worker | null = null;
   #isReady = false;
@@ -37,8 +37,8 @@ export class ScriptThread {
   readonly #maxWaitMs: number;
   #readyMs = 0;
 
-  /** A run that waits for more than `maxWaitMs` does not begin. */
-  constructor(settings: WorkerSettings, maxWaitMs: number) {
+  /** A run that waits for more than `maxWaitMs` does not begin. Each start of the thread calls `settings`. */
+  constructor(settings: () => WorkerSettings, maxWaitMs: number) {
     this.#maxWaitMs = maxWaitMs;
     this.#settings = settings;
   }
@@ -103,7 +103,7 @@ export class ScriptThread {
 
   #start(): Worker {
     const worker = new Worker(new URL("./worker.js", import.meta.url), {
-      workerData: this.#settings,
+      workerData: this.#settings(),
       resourceLimits: RESOURCE_LIMITS,
     });
     // An idle thread does not keep the process running.

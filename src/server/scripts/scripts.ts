@@ -32,7 +32,7 @@ export class Scripts {
   readonly #operations: OperationCount;
   readonly #queues = new Map<Key, KeyQueue>();
 
-  constructor(settings: WorkerSettings, requestMs: number, operations: OperationCount) {
+  constructor(settings: () => WorkerSettings, requestMs: number, operations: OperationCount) {
     this.#operations = operations;
     this.#thread = new ScriptThread(settings, requestMs);
   }

@@ -1,8 +1,10 @@
 // Goal: a script is one atomic change of one key, also among other writers. No script blocks the others or the node. A
 // script whose write may have been applied is not run again. Method: servers over a service in memory, with real script
 // threads.
-import { describe, expect, it, vi } from "vitest";
-import { startTestServer, userEntry } from "../harness.js";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { startServer } from "../../../src/server/server.js";
+import { naiveReplica, openClient, silent, startTestServer, testConfig, userEntry } from "../harness.js";
+import { NaiveService } from "../naive-service.js";
 import { bulk, error, errorLike, OK, playSessions, type Sessions } from "../sessions.js";
 
 const INCR = "return redis.call('INCR', KEYS[1])";
@@ -172,6 +174,22 @@ describe("scripts on one key", () => {
     expect(await client.ask("EVAL", second, "2", "a", "b")).toEqual(errorLike(/^CROSSKEY .*only one key/));
     expect(await client.ask("EVAL", "return redis.call('GET', 'b')", "1", "a")).toEqual(errorLike(/^CROSSKEY /));
     expect(await client.ask("EXISTS", "a", "b")).toBe(0);
+  });
+});
+
+describe("a store whose limit for values is below the configured one", () => {
+  it("limits scripts like other commands", async () => {
+    const config = testConfig();
+    const replica = { ...naiveReplica(new NaiveService(1), config), maxValueBytes: 100 };
+    const server = await startServer(config, silent, () => Promise.resolve(replica));
+    onTestFinished(() => server.close());
+    const client = openClient(server.client.port);
+    const set = "return redis.pcall('SET', KEYS[1], string.rep('v', ARGV[1]))";
+    expect(await client.ask("EVAL", set, "1", "k", "100")).toEqual(OK);
+    const refusal = error("ERR value is too long (101 bytes; the limit is 100)");
+    expect(await client.ask("SET", "k", "v".repeat(101))).toEqual(refusal);
+    expect(await client.ask("EVAL", set, "1", "k", "101")).toEqual(refusal);
+    expect(await client.ask("STRLEN", "k")).toBe(100);
   });
 });
 
