@@ -35,4 +35,5 @@ export const CONFIG_NAMES: OptionNames<ServerConfig> = {
   timeouts: { requestMs: true },
   limits: { maxClients: true, maxPending: true, maxOutputBytes: true },
   logLevel: true,
+  protectedMode: true,
 };

@@ -201,5 +201,6 @@ function assemble(file: ConfigFile, baseDir: string): ServerConfig {
       maxOutputBytes: file.limits?.maxOutput ?? 64 * 2 ** 20,
     },
     logLevel: file.logLevel ?? "info",
+    protectedMode: file.protectedMode ?? true,
   };
 }

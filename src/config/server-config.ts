@@ -120,6 +120,11 @@ export interface ServerConfig {
     readonly maxOutputBytes: number;
   };
   readonly logLevel: LogLevel;
+  /**
+   * True: the file was checked for ports that other machines can reach without protection. The server only reports this
+   * in CONFIG GET. If the field is absent, it reports whether `listen` is a loopback address.
+   */
+  readonly protectedMode?: boolean;
 }
 
 /** "host:port", with brackets around IPv6. */

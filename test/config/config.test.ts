@@ -85,6 +85,7 @@ describe("a good file", () => {
       timeouts: { requestMs: 3000 },
       limits: { maxClients: 10_000, maxPending: 16_384, maxOutputBytes: 64 * 2 ** 20 },
       logLevel: "info",
+      protectedMode: true,
     });
     expect(config.nodes.map((node) => [node.id, node.replica, node.zone])).toEqual([
       ["n1", 0, "a"],
@@ -321,7 +322,7 @@ describe("an error names file, line, key and the remedy", () => {
 
   it("opens a port without a password only if the file calls the network trusted", () => {
     const text = withLine("listen: 0.0.0.0:7001");
-    expect(parse(`${text}protectedMode: false\n`).listen.host).toBe("0.0.0.0");
+    expect(parse(`${text}protectedMode: false\n`)).toMatchObject({ listen: { host: "0.0.0.0" }, protectedMode: false });
     expect(refusal(`${text}protectedMode: perhaps\n`)[0]).toMatch(/"perhaps" is neither true nor false/);
   });
 

@@ -70,7 +70,9 @@ const PARAMETERS: readonly Parameter[] = [
   parameter("notify-keyspace-events", ({ settings }) => settings.notifyEvents, readEvents),
   parameter("port", ({ port }) => String(port)),
   parameter("proto-max-bulk-len", ({ limits }) => String(limits.maxValueBytes)),
-  parameter("protected-mode", ({ config }) => (isLoopback(config.listen.host) ? "yes" : "no")),
+  parameter("protected-mode", ({ config }) =>
+    (config.protectedMode ?? isLoopback(config.listen.host)) ? "yes" : "no",
+  ),
   parameter("save", () => ""),
   parameter(
     "slowlog-log-slower-than",

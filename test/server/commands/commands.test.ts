@@ -194,6 +194,17 @@ const SESSIONS: Sessions = {
 
 playSessions("commands answer as Redis does", SESSIONS);
 
+describe("CONFIG GET protected-mode", () => {
+  it.each([
+    [{ protectedMode: true }, "yes"],
+    [{ protectedMode: false }, "no"],
+    [{}, "yes"],
+  ])("on loopback with %j is %s", async (change, value) => {
+    const { client } = await startTestServer(change);
+    expect(await client.ask("CONFIG", "GET", "protected-mode")).toEqual([bulk("protected-mode"), bulk(value)]);
+  });
+});
+
 describe("RESP3", () => {
   it("begins with HELLO 3 and ends with HELLO 2 or RESET", async () => {
     const { client } = await startTestServer();
