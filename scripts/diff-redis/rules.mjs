@@ -38,7 +38,8 @@ export const RULES = [
   {
     name: "figures",
     commands: "INFO, CONFIG GET, SLOWLOG GET/LEN, DBSIZE",
-    reason: "The values describe another program. DBSIZE counts the keys that this node holds.",
+    reason:
+      "The values describe another program. In a cluster of one group, DBSIZE counts the keys that this node holds.",
     applies: names("INFO", "CONFIG GET", "SLOWLOG GET", "SLOWLOG LEN", "DBSIZE"),
     allows: (reply) => bothFine(reply) && reply.ours[0] === reply.theirs[0],
   },
@@ -114,7 +115,7 @@ export const RULES = [
     name: "learned-later",
     commands: "SCAN, KEYS, DBSIZE",
     reason:
-      "They list the keys that this node holds. The node can learn of a new key a moment after a majority has acknowledged it.",
+      "They list the keys that this node holds; with several groups, they can also ask other nodes. A node can learn of a new key a moment after a majority has acknowledged it.",
     applies: () => true,
     allows: null,
   },

@@ -50,7 +50,7 @@ export interface NodeParts {
   readonly ranges: HashRanges;
   readonly slotNotes: SlotNotes;
   readonly collection: CollectionOptions;
-  /** Null in a cluster of one group. */
+  /** Null in simulations. A real node has it with any number of groups. */
   readonly reachability: Reachability | null;
   /** Null in simulations. */
   readonly map: ClusterMapCache | null;

@@ -3,7 +3,7 @@
  * commands/dispatch.ts finds the handler of a command, which turns its arguments into a plan (commands/plan.ts). There
  * is one file per family of commands. connection/pipeline.ts carries out the plans: it hands operations to the node,
  * and renders the outcomes as replies in the order of the commands. The pipeline creates no promise for an operation.
- * All limits are in limits.ts.
+ * limits.ts has the limits of connections, keys and values. Other limits are defined beside the code that applies them.
  *
  * Clients can rely on this: `-UNKNOWN` means that the outcome of a write is unknown; every other error means that it
  * was not applied and never will be. MSET and DEL are not atomic across keys; MULTI to EXEC is atomic, on one key.

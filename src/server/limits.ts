@@ -1,4 +1,7 @@
-/** All limits of the server, and what happens beyond them. Some come from the configuration, the others are fixed. */
+/**
+ * The limits of connections, keys and values, and what happens beyond them. Some come from the configuration, the
+ * others are fixed.
+ */
 import type { ServerConfig } from "../config/index.js";
 import type { ParserLimits } from "./resp/resp-parser.js";
 

@@ -1,7 +1,7 @@
 /**
  * Users of the RESP port and their rights. Without configured users, every connection has the default user, who may do
- * everything. Such a port listens on loopback only. With configured users, each connection must authenticate (AUTH, or
- * HELLO ... AUTH).
+ * everything. A configuration file must then keep the port on loopback, unless it sets `tls.clientCa` or
+ * `protectedMode: false`. With configured users, each connection must authenticate (AUTH, or HELLO ... AUTH).
  */
 import { createHmac, randomBytes } from "node:crypto";
 import { type Role, type UserEntry, verifyPassword } from "../config/index.js";

@@ -21,12 +21,15 @@ export const DEADLINE_AT = 8;
 /** The highest second that `iterateDue` accepts. */
 export const MAX_DUE_SECOND = 0xffff_fffe;
 
-/** The results that an operation can have. After anything but "ok", assume that no part of the batch was stored. */
+/** The results that an operation can have. Only "ok" confirms that a batch is stored. */
 export type StoreStatus =
   | "ok"
   /** There was no space, and nothing was written (D12). */
   | "disk-full"
-  /** A write or flush failed. The store rejects all writes until it is opened again (D8). */
+  /**
+   * A write or flush failed, so it is unknown whether the batch is durable. The store rejects all writes until it is
+   * opened again (D8).
+   */
   | "failed"
   /** A record has a wrong checksum, address, id or key (D16). */
   | "corrupt"

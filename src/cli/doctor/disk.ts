@@ -156,7 +156,7 @@ export function judgeFlush(path: string, durations: readonly number[]): Finding 
   const [median, worst] = [at(0.5), at(0.99)];
   const text = `a durable write takes ${milliseconds(median)} (99th percentile: ${milliseconds(worst)})`;
   if (median > LATE_US)
-    return problem(path, text, "use another disk: every write of the cluster waits for two such flushes");
+    return problem(path, text, "use another disk: every write of the cluster waits for at least one such flush");
   if (median > SLOW_US || worst > LATE_US) return note(path, text, "look for other load on the disk, or use an SSD");
   return ok(path, text);
 }

@@ -159,7 +159,7 @@ export interface PlogReport {
     readonly answered: boolean;
     /** This field and the following ones are null if the replica did not answer. */
     readonly votes: boolean | null;
-    /** The newest position that this replica knows as decided; the version of the value. 0: none. */
+    /** The newest position that this replica knows as decided. It can differ from the value's version. 0: none. */
     readonly chosenIndex: number | null;
     /** The node that may write the next position in one round trip. */
     readonly leader: string | null;
