@@ -95,7 +95,7 @@ struct RunHead {
   uint32_t directory_bytes;
   uint32_t directory_entries;
   uint32_t stream_bytes;  // length of the stream, including this head
-  uint64_t watermark;     // highest durable LSN when the run was composed (D18)
+  uint64_t watermark;     // all LSNs up to this were durable or never acknowledged when the run was composed (D18)
   uint32_t next_extent;   // next extent of this volume, without current records; or kNoExtent
   uint16_t volume_count;
   uint8_t kind;
@@ -169,7 +169,7 @@ static_assert(offsetof(Superblock, generation) == 56 && offsetof(Superblock, nod
 static_assert(offsetof(Superblock, node_id) == 72);
 
 // Computes addresses in a volume. Block 0 of every extent is its head. Four heads contain copies of the superblock, and
-// the others are zero.
+// the others are zero. A grown volume can have a fifth copy in one of them (D26).
 struct Geometry {
   uint64_t volume_bytes = 0;
   uint64_t extent_bytes = 0;

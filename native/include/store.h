@@ -274,7 +274,8 @@ class Store {
 
   virtual void Stats(StoreStats* out) const = 0;
 
-  // True when a batch with an ordinary put would fail for lack of space (D12).
+  // True when space is running out and merge can free nothing. It becomes true before any batch is rejected, so the
+  // batches that a caller has already decided to write still fit (D12).
   virtual bool IsOutOfSpace() const = 0;
 
   // True when a batch with values may have to wait for merge or fail. For callers whose batches must not be rejected.

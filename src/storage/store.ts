@@ -307,7 +307,7 @@ export interface Store {
 
   stats(): StoreStats;
 
-  /** True if a batch would be rejected for lack of space (D12). */
+  /** True if space is running out and merge can free nothing. It becomes true before any batch is rejected (D12). */
   isOutOfSpace(): boolean;
 
   /**
