@@ -36,8 +36,8 @@ void Merger::SetOptions(const MergeOptions& options, uint64_t now_us) {
   if (last_caller_us_ == 0) last_caller_us_ = now_us;
 }
 
-// On a rotating disk, the chunk grows with the credit (see UpdateCredit). Much credit means large runs, and next to
-// those a large read adds little delay.
+// On a rotating disk, the chunk grows with the credit (see UpdateCredit). The credit is high when callers write
+// large runs. Such runs take long anyway, so a large read adds little to their time.
 uint64_t Merger::ChunkBytes() const {
   uint64_t bytes = kChunkBytes;
   if (seeks_ && urgent_) bytes = kMostSeekingChunkBytes;

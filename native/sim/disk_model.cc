@@ -25,7 +25,8 @@ DiskModel::DiskModel(const DiskModelOptions& options)
   PLOGDB_ASSERT(options.queue_depth > 0 && track_bytes_ > 0, "a disk turns and takes commands");
   const double shortest = options.track_to_track_us;
   const double rest = options.full_seek_us - shortest;
-  // shortest + 8/15 root + 1/3 linear = average, root + linear = rest.
+  // The seek curve (see DiskModelOptions) has two coefficients, root and linear. They solve these equations:
+  // shortest + 8/15 root + 1/3 linear = average seek time, and root + linear = rest.
   const double root = 5 * (options.average_seek_us - shortest - rest / 3);
   seek_root_ns_ = root * static_cast<double>(kNsPerUs);
   seek_linear_ns_ = (rest - root) * static_cast<double>(kNsPerUs);

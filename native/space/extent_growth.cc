@@ -68,15 +68,15 @@ uint64_t ExtentMap::FreeInOpenExtent() const {
   return grows_ ? std::min(free_blocks_, AllocatedInOpenExtent() + spare_bytes_ / kBlockBytes) : free_blocks_;
 }
 
-// True if all reserved units and this one fit into the allocated part of the open extent. A checkpoint and the seal run
-// must fit too, each with a directory.
+// True if `need` and all earlier reservations fit into the allocated part of the open extent. A checkpoint and the seal
+// run must fit too, each with a directory.
 bool ExtentMap::FitsOpenExtent(const SpaceNeed& need) const {
   const uint64_t summaries = BlocksForStream(reserved_.summary_bytes + need.summary_bytes);
   const uint64_t blocks = reserved_.blocks + need.blocks + summaries + 2 * DirectoryBlocks(need) + 6;
   return blocks <= AllocatedInOpenExtent();
 }
 
-// True if the units fit into allocated space, however the writer arranges them.
+// True if `need` and all earlier reservations fit into allocated space, however the writer arranges them in runs.
 bool ExtentMap::FitsAllocated(const SpaceNeed& need) const {
   if (incomplete_ == 0 && (open_ == kNoExtent || IsComplete(extents_[open_]))) return true;
   if (FitsOpenExtent(need)) return true;

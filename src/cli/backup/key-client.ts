@@ -1,6 +1,6 @@
 /**
- * Sends commands on keys to a cluster: each to a node that holds the key, and to another one if that node refuses or fails.
- * So a command can take effect twice, and callers send only commands for which that is harmless.
+ * Sends commands on keys to a cluster: each to a node that holds the key, and to another one if that node refuses or
+ * fails. So a command can take effect twice, and callers send only commands for which that is harmless.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { slotOfName } from "../../base/hash-slot.js";
@@ -58,7 +58,7 @@ export class KeyClient {
     this.#onProblem = onProblem;
   }
 
-  /** `key` and the words have one character per byte. Throws a CommandError. */
+  /** `key` and all other strings have one character per byte (Latin-1). Throws a CommandError. */
   async call(database: number, key: string, name: string, ...rest: readonly (string | Uint8Array)[]): Promise<Reply> {
     const slot = slotOfName(databaseKey(database, key));
     for (;;) {

@@ -1,6 +1,6 @@
 /**
- * `plogdb export`: writes all keys of a cluster to a Redis server, or into a file for `redis-cli --pipe`. Both get the same
- * commands, which carry keys and values with their lengths, so no content can become a command.
+ * `plogdb export`: writes all keys of a cluster to a Redis server, or into a file for `redis-cli --pipe`. Both get the
+ * same commands, which carry keys and values with their lengths, so no content can become a command.
  */
 import { existsSync } from "node:fs";
 import { open, rename } from "node:fs/promises";

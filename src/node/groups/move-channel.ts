@@ -15,8 +15,8 @@ import type { Relay } from "./relay.js";
 /** A replica that has not reported its progress after this time counts as down. */
 const SILENCE_TICKS = 500;
 /**
- * A replica without news delays its answer by up to this time. So the coordinator gets news at once, without many
- * queries.
+ * A replica holds a query for up to this time, and answers as soon as it has news (long polling). So the coordinator
+ * learns of progress at once, without many queries.
  */
 const NEWS_TICKS = 25;
 

@@ -29,9 +29,9 @@ export function digestBytes(store: Store, first: number, count: number): Uint8Ar
 }
 
 /**
- * Clears all marks in `picked`, which covers the buckets from `first` on, except for the bucket of the cluster map.
- * This is for a group without slots, in which no other key matters. If such a group began as the cluster's only group,
- * its digests cover the keys of all groups of the node, and so always differ from those of its peers.
+ * `picked` marks the buckets to compare, from bucket `first` on. This clears every mark but that of the cluster map's
+ * bucket. It is for a group without slots, in which no other key matters. If such a group began as the cluster's only
+ * group, its digests cover the keys of all groups of the node, and so always differ from those of its peers.
  */
 export function keepClusterMap(store: Store, group: number, first: number, picked: Uint8Array): void {
   const results: LoadedKey[] = [];

@@ -64,7 +64,7 @@ function shardMember({ id, host, port, health }: Member, place: number): ReplyDa
   return { id, port, ip: host, endpoint: host, role, "replication-offset": 0, health };
 }
 
-/** One line per node, with the slots for which it is the first to ask. */
+/** One line per node, with the slots for which clients should ask this node first. */
 const nodes = reply((out, context) => {
   const all = members(context);
   const ranges = slotRanges(context, all);
