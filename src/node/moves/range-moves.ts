@@ -301,7 +301,8 @@ export class RangeMoves implements MovingReplica {
         this.#imports = this.#imports.filter((other) => other !== one);
         for (const run of apply) run();
         for (const slots of one.horizons) this.#gate.index.forget(slots);
-        if (this.#map() !== null) this.#followCopies(this.#map());
+        const map = this.#map();
+        if (map !== null) this.#followCopies(map);
         this.#update();
       });
       turns.schedule();
