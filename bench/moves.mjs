@@ -1,11 +1,13 @@
 // Measures how long clients wait while machines are added and removed. Unmodified Redis clients send at a fixed rate, whatever
 // the answers are, and each wait counts from the moment at which the operation was due.
 //
-// npm run bench:moves -- [--rate 400] [--keys 20000] [--seconds 10] [--runs 1] [--json]
+// npm run bench:moves -- [--nodes 3,6,3] [--rate 400] [--keys 20000] [--seconds 10] [--runs 1] [--json]
 //
 // bench/README.md explains the columns and has the newest results.
-import { tmpdir } from "node:os";
+import { appendFileSync } from "node:fs";
+import { cpus, tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
+import { positiveNumber } from "../scripts/options.mjs";
 import { Cluster, runCommand } from "../test/support/cluster.mjs";
 import { until } from "../test/support/processes.mjs";
 import { startSpare } from "../test/support/spare.mjs";
@@ -19,13 +21,12 @@ import { printResult, quantile } from "./lib/table.mjs";
 const VALUE_BYTES = 120;
 const WARMUP_MS = 3000;
 const LONG_MS = 50;
-const MOVED_WITHIN_MS = 150_000;
-const ADDED = ["n4", "n5", "n6"];
+const MOVED_WITHIN_MS = 600_000;
 
-const { rate, keys, seconds, runs, size, dir, json } = readBenchOptions(
+const { nodes, rate, keys, seconds, runs, size, dir, json } = readBenchOptions(
   "bench:moves",
   "How long clients wait while machines are added and removed.",
-  { rate: 400, keys: 20_000, seconds: 10, runs: 1, size: "128MiB", dir: tmpdir() },
+  { nodes: [[3, 6, 3], (text) => text.split(",").map(positiveNumber)], rate: 400, keys: 20_000, seconds: 10, runs: 1, size: "128MiB", dir: tmpdir() },
 );
 
 /** Sends operations at a fixed rate through all clients in turn. */
@@ -69,7 +70,7 @@ class Load {
 
   /** Begins another phase. Returns the figures of the last one. */
   next() {
-    const { waits, errors, ownStallMs } = this.#phase;
+    const { waits, errors, ownStallMs, times } = this.#phase;
     this.#phase = newPhase();
     const sorted = Float64Array.from(waits).sort();
     const ms = (value) => Number(value.toFixed(1));
@@ -82,6 +83,7 @@ class Load {
       longestMs: ms(sorted.at(-1) ?? 0),
       over50Ms: sorted.filter((wait) => wait > LONG_MS).length,
       ownStallMs: ms(ownStallMs),
+      busy: busyShare(times, this.#phase.times),
     };
   }
 
@@ -92,12 +94,22 @@ class Load {
 }
 
 function newPhase() {
-  return { waits: [], errors: [], ownStallMs: 0 };
+  return { waits: [], errors: [], ownStallMs: 0, times: processorTimes() };
+}
+
+function processorTimes() {
+  const sum = (name) => cpus().reduce((total, { times }) => total + times[name], 0);
+  return { ms: performance.now() * cpus().length, busyMs: sum("user") + sum("nice") + sum("sys") + sum("irq") };
+}
+
+/** The share of the machine's processors that was in use between two readings. */
+function busyShare(before, after) {
+  return Number(((after.busyMs - before.busyMs) / (after.ms - before.ms)).toFixed(2));
 }
 
 /** Runs `plogdb cluster add` or `remove` to its end. Repeats the command until the new nodes are connected. */
-async function order(cluster, action) {
-  const words = ["cluster", action, ...ADDED, "--wait", "--config", cluster.node(0).plan.configFile];
+async function order(cluster, action, ids) {
+  const words = ["cluster", action, ...ids, "--wait", "--config", cluster.node(0).plan.configFile];
   const isDone = async () => {
     const { exitCode, stderr } = await runCommand(words, cluster.dir, MOVED_WITHIN_MS);
     if (exitCode !== 0 && !stderr.includes("not connected")) throw new Error(stderr);
@@ -106,12 +118,23 @@ async function order(cluster, action) {
   await until(`plogdb cluster ${action} ends`, isDone, MOVED_WITHIN_MS);
 }
 
+/** Starts the nodes that will be added. They have no keys until then. */
+async function startSpares(cluster, storage) {
+  const peers = [];
+  for (let i = cluster.nodes.length; i < Math.max(...nodes); i++) {
+    const { plan } = await startSpare(cluster, `n${i + 1}`, "abc"[i % 3], storage);
+    peers.push(`127.0.0.1:${plan.peerPort}`);
+  }
+  // A single node may grow only if its file says where the others are.
+  if (cluster.nodes.length === 1) appendFileSync(cluster.node(0).plan.configFile, `\njoin: [${peers.join(", ")}]\n`);
+}
+
 async function once(home, report) {
   const storage = `{ size: ${size}, durability: flush }`;
-  const cluster = await Cluster.start({ parent: home, storage, extra: "logLevel: warn" });
+  const cluster = await Cluster.start({ nodes: nodes[0], parent: home, storage, extra: "logLevel: warn" });
   const ports = cluster.nodes.map(({ plan }) => plan.clientPort);
   await fillSystem({ protocol: "resp", ports }, keys, VALUE_BYTES);
-  for (const [i, id] of ADDED.entries()) await startSpare(cluster, id, "abc"[i], storage);
+  await startSpares(cluster, storage);
   const load = new Load(await connectRedisClients(ports));
   const phase = async (name, body) => {
     load.next();
@@ -119,12 +142,13 @@ async function once(home, report) {
     await body();
     report({ phase: name, seconds: Number(((performance.now() - beganMs) / 1000).toFixed(1)), ...load.next() });
   };
-  const rest = () => sleep(seconds * 1000);
   await sleep(WARMUP_MS);
-  await phase("3 nodes", rest);
-  await phase("3 to 6", () => order(cluster, "add"));
-  await phase("6 nodes", rest);
-  await phase("6 to 3", () => order(cluster, "remove"));
+  for (const [i, count] of nodes.entries()) {
+    const before = nodes[i - 1] ?? count;
+    const ids = Array.from({ length: Math.abs(count - before) }, (_, n) => `n${Math.min(count, before) + n + 1}`);
+    if (ids.length > 0) await phase(`${before} to ${count}`, () => order(cluster, count > before ? "add" : "remove", ids));
+    await phase(count === 1 ? "1 node" : `${count} nodes`, () => sleep(seconds * 1000));
+  }
   load.end();
 }
 
