@@ -196,3 +196,18 @@ export type Message =
   | StateQueryMessage
   | StateReplyMessage
   | FetchMessage;
+
+/** True if the sender waits for the receiver to act on the message. Only silence after such a message counts (P10). */
+export function needsAnswer({ type }: Message): boolean {
+  switch (type) {
+    case "prepare":
+    case "accept":
+    case "submit":
+    case "forward":
+    case "state-query":
+    case "fetch":
+      return true;
+    default:
+      return false;
+  }
+}

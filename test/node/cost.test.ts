@@ -3,7 +3,7 @@
 import { describe, expect, it } from "vitest";
 import { userKey } from "../../src/base/key.js";
 import { QUIET, type SimulatedCluster } from "../../src/sim/cluster.js";
-import { set, started, write } from "./harness.js";
+import { runUntil, set, started, statsOf, write } from "./harness.js";
 
 const KEY = userKey("steady");
 const WRITES = 100;
@@ -82,5 +82,28 @@ describe("a steady write", () => {
     expect(cost.records).toBeGreaterThanOrEqual(3);
     expect(cost.records).toBeLessThan(3 + NOTES_PER_WRITE);
     expect(cost.slowestUs).toBeLessThan(FLUSH_US + 3 * HOP_US + TURNS_US);
+  });
+});
+
+describe("heartbeats", () => {
+  it("do not follow each vote and commit notice of occasional writes (P10)", () => {
+    const cluster = started(1);
+    cluster.run(500);
+    const frames = (): number => [0, 1, 2].reduce((sum, replica) => sum + statsOf(cluster, replica).framesSent, 0);
+    const before = frames();
+    for (let i = 0; i < WRITES; i++) {
+      expect(write(cluster, 0, KEY, set(`v${i}`)).status).toBe("ok");
+      cluster.run(20);
+    }
+    // Four frames for the write. In its 20 ms, each of six directions has a fifth of a heartbeat and of its answer.
+    expect((frames() - before) / WRITES).toBeLessThan(7);
+  });
+
+  it("find a peer that has stopped, although no write waits for it (P10)", () => {
+    const cluster = started(1);
+    expect(write(cluster, 0, KEY, set("v")).status).toBe("ok");
+    cluster.run(10);
+    cluster.pause(2);
+    expect(runUntil(cluster, 150, () => cluster.node(0)?.reaches(2) === false)).toBe(true);
   });
 });

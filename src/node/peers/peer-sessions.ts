@@ -11,7 +11,7 @@ import { type Hello, PROTOCOL_VERSION, type Transport } from "../../net/transpor
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
 import { HandoffLog } from "../../paxos/handoffs.js";
-import type { Message } from "../../paxos/message.js";
+import { type Message, needsAnswer } from "../../paxos/message.js";
 import type { Clock } from "../clock.js";
 import type { ClusterTime } from "../cluster-time.js";
 import { judgeHello, judgeRefusals, refusalTo } from "./binding-rules.js";
@@ -397,20 +397,20 @@ export class PeerSessions {
   send(replica: ReplicaId, message: Message, watermark: number): void {
     if (!isReady(this.peer(replica))) return;
     this.#outboxOf(replica).add(message, watermark, this.#host.context.tick);
-    this.#expectAnswer(replica);
+    this.#noteWork(needsAnswer(message) ? replica : null);
   }
 
   /** Sends at once. Returns false if the peer is not ready or its queue is full. */
   sendAntiEntropy(replica: ReplicaId, message: AntiEntropyMessage): boolean {
     if (!isReady(this.peer(replica))) return false;
-    this.#expectAnswer(replica);
+    this.#noteWork(replica);
     return this.#outboxOf(replica).antiEntropy(message, this.#host.watermark());
   }
 
   /** Sends at once, if the peer is ready. */
   sendCollection(replica: ReplicaId, message: CollectionMessage): void {
     if (!isReady(this.peer(replica))) return;
-    this.#expectAnswer(replica);
+    this.#noteWork(replica);
     this.#outboxOf(replica).collection(message, this.#host.watermark());
   }
 
@@ -432,11 +432,12 @@ export class PeerSessions {
     return isWaiting;
   }
 
-  #expectAnswer(replica: ReplicaId): void {
+  /** `awaited`: the peer that has to answer, if any. */
+  #noteWork(awaited: ReplicaId | null): void {
     const { tick } = this.#host.context;
     this.#lastWorkTick = tick;
-    noteSent(this.peer(replica), tick);
-    // Not every message has an answer. A heartbeat follows soon, or the silence would look like a failure.
+    if (awaited !== null) noteSent(this.peer(awaited), tick);
+    // An answer can be late or go to another replica. A heartbeat then shows that the peer is running.
     this.#nextBeatTick = Math.min(this.#nextBeatTick, tick + HEARTBEAT.busy);
   }
 
