@@ -26,7 +26,15 @@ const MOVED_WITHIN_MS = 600_000;
 const { nodes, rate, keys, seconds, runs, size, dir, json } = readBenchOptions(
   "bench:moves",
   "How long clients wait while machines are added and removed.",
-  { nodes: [[3, 6, 3], (text) => text.split(",").map(positiveNumber)], rate: 400, keys: 20_000, seconds: 10, runs: 1, size: "128MiB", dir: tmpdir() },
+  {
+    nodes: [[3, 6, 3], (text) => text.split(",").map(positiveNumber)],
+    rate: 400,
+    keys: 20_000,
+    seconds: 10,
+    runs: 1,
+    size: "128MiB",
+    dir: tmpdir(),
+  },
 );
 
 /** Sends operations at a fixed rate through all clients in turn. */
@@ -146,7 +154,8 @@ async function once(home, report) {
   for (const [i, count] of nodes.entries()) {
     const before = nodes[i - 1] ?? count;
     const ids = Array.from({ length: Math.abs(count - before) }, (_, n) => `n${Math.min(count, before) + n + 1}`);
-    if (ids.length > 0) await phase(`${before} to ${count}`, () => order(cluster, count > before ? "add" : "remove", ids));
+    if (ids.length > 0)
+      await phase(`${before} to ${count}`, () => order(cluster, count > before ? "add" : "remove", ids));
     await phase(count === 1 ? "1 node" : `${count} nodes`, () => sleep(seconds * 1000));
   }
   load.end();
