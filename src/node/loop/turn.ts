@@ -244,6 +244,7 @@ export class TurnLoop {
     removeMessagesFrom(this.#inputs, replica, ({ input }) => input);
     this.#loader.fencePeer(replica);
     this.#host.ranges.fencePeer(replica);
+    this.slots.early.fencePeer(replica);
   }
 
   #drop(slot: InstanceSlot): void {

@@ -33,5 +33,5 @@ export function newSlotGate({ store, slotNotes, context, ranges }: GateParts, tu
   // Another replica may still ask for a page of a key list from an earlier start. So each start numbers the editions of
   // its lists differently.
   const index = new SlotIndex(host, context.incarnation + 1);
-  return new SlotGate(slotNotes, index, (inputs) => turns.pauses.sendElsewhere(inputs));
+  return new SlotGate(slotNotes, index, context, (inputs) => turns.pauses.sendElsewhere(inputs));
 }

@@ -1,21 +1,24 @@
 /**
  * Decides which inputs reach the key instances while slots move. An input passes only if the state of its slot allows
- * it (SlotStates). Otherwise requests of clients wait here or are sent elsewhere, and messages of other replicas are
- * dropped, as if the network had lost them. While slots have never moved, `isOn` is false and nothing else here is
- * used.
+ * it (SlotStates). Otherwise requests of clients wait here or are sent elsewhere, and messages of other replicas wait for
+ * a short time (early-messages.ts). While slots have never moved, `isOn` is false and nothing else here is used.
  */
 import { hashBytes } from "../../base/hash.js";
 import { SLOTS, slotOfName } from "../../base/hash-slot.js";
 import { isUserKey, type Key } from "../../base/key.js";
 import type { SlotInterval, SlotMap } from "../../moves/slot-map.js";
 import { ELSEWHERE, HOLDS, type OwnSlots, OPEN, SlotStates } from "../../moves/slot-states.js";
+import type { Context } from "../../paxos/context.js";
 import type { Input } from "../../paxos/replica.js";
 import type { WaitingInput } from "../collection/hash-range.js";
+import { EarlyMessages } from "./early-messages.js";
 import type { SlotIndex } from "./slot-index.js";
 
 export class SlotGate {
   isOn = false;
   readonly index: SlotIndex;
+  readonly early = new EarlyMessages();
+  readonly #clock: Pick<Context, "tick">;
   readonly #states: SlotStates;
   #openSlots: number | null = null;
   /** True while this replica takes no part in some slots that its group still holds. */
@@ -28,7 +31,13 @@ export class SlotGate {
   readonly #sendElsewhere: (inputs: readonly WaitingInput[]) => void;
   #waiting: WaitingInput[] = [];
 
-  constructor(own: OwnSlots, index: SlotIndex, sendElsewhere: (inputs: readonly WaitingInput[]) => void) {
+  constructor(
+    own: OwnSlots,
+    index: SlotIndex,
+    clock: Pick<Context, "tick">,
+    sendElsewhere: (inputs: readonly WaitingInput[]) => void,
+  ) {
+    this.#clock = clock;
     this.index = index;
     this.group = own.group;
     this.#states = new SlotStates(own);
@@ -79,7 +88,7 @@ export class SlotGate {
     if (input.type === "write" || input.type === "read") {
       if (state === ELSEWHERE) this.#sendElsewhere([{ key, input }]);
       else this.#waiting.push({ key, input });
-    }
+    } else if (input.type === "message") this.early.add({ key, input, tick: this.#clock.tick });
     return true;
   }
 
@@ -91,18 +100,20 @@ export class SlotGate {
     return this.#waiting.length > 0;
   }
 
-  /** Removes and returns all inputs that wait. The caller tries them again, and some may have to wait once more. */
+  /** Removes and returns the inputs that are worth another try. Some requests may have to wait once more. */
   takeWaiting(): WaitingInput[] {
-    return this.#waiting.splice(0);
+    return [...this.early.take((key) => this.isOpen(key)), ...this.#waiting.splice(0)];
   }
 
-  /** Forgets the requests that wait, because their clients were answered. */
+  /** Forgets all that waits. The clients of the requests were answered already. */
   clear(): void {
+    this.early.clear();
     this.#waiting = [];
   }
 
-  /** Removes and returns the requests whose deadline has passed. */
+  /** Removes and returns the requests whose deadline has passed. Also drops old messages. */
   takeOverdue(tick: number): WaitingInput[] {
+    this.early.dropOld(tick);
     const isOverdue = ({ input }: WaitingInput): boolean =>
       (input.type === "write" || input.type === "read") && tick >= input.deadlineTick;
     if (!this.#waiting.some(isOverdue)) return [];

@@ -68,6 +68,8 @@ export class MovingGroups {
   readonly uninformed = new Set<string>();
   /** Chance that a message between groups is lost. */
   lossChance = 0;
+  /** Chance that such a message takes up to 20 ms. */
+  slowChance = 0.02;
   /** The newest version of the map: the value of one key, which is decided elsewhere in this simulation. */
   map: SlotMap;
   #before: SlotMap;
@@ -143,7 +145,7 @@ export class MovingGroups {
   }
 
   #delayUs(): number {
-    return 50 + this.random.below(this.random.chance(0.02) ? 20_000 : 150);
+    return 50 + this.random.below(this.random.chance(this.slowChance) ? 20_000 : 150);
   }
 
   /** Runs something at this replica, as an event of its process. */

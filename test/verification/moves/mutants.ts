@@ -40,7 +40,7 @@ export const MOVE_MUTANTS: readonly MoveMutant[] = [
   {
     name: "move_frozen_serves",
     rule: "a frozen replica continues to vote and to serve",
-    seed: 2,
+    seed: 1,
     apply: () =>
       replaced(
         SlotStates.prototype,
@@ -104,7 +104,7 @@ export const MOVE_MUTANTS: readonly MoveMutant[] = [
   {
     name: "move_reverted",
     rule: "a range that is being taken over returns to the old group",
-    seed: 4,
+    seed: 2,
     apply: () => switched("revertsTake"),
   },
   {

@@ -1,11 +1,11 @@
 // Goal: moves of slots also end well in cases that random walks do not reach: a replica that was away all the time, large values,
 // new disks without space, and keys that the old group has forgotten. Method: two groups of real replicas on virtual time.
 import { expect, it, onTestFinished, vi } from "vitest";
-import { clusterKey, userKey } from "../../../src/base/key.js";
-import type { Operation } from "../../../src/paxos/operation.js";
+import { clusterKey, type Key, userKey } from "../../../src/base/key.js";
+import type { Operation, WriteOutcome } from "../../../src/paxos/operation.js";
 import type { ClusterOptions, SimulatedCluster } from "../../../src/sim/cluster.js";
 import { MemoryStore } from "../../../src/sim/store/memory-store.js";
-import { memoryDisk, read, set, textOf, write } from "../../node/harness.js";
+import { keysOf, memoryDisk, read, set, textOf, write } from "../../node/harness.js";
 import { MovingGroups } from "./groups.js";
 
 const STEP_MS = 20;
@@ -65,8 +65,8 @@ it("a replica that was stopped during the whole move neither serves nor keeps th
   expect(old.runUntilServing(3000)).toBe(true);
   expect(read(old, 2, key)).toMatchObject({ status: "refused" });
   expect(write(old, 2, key, set("wrong"))).toMatchObject({ status: "not-applied" });
-  const keysOf = (replica: number): number => old.nodeStore(replica)?.stats().keysByClass[1] ?? -1;
-  expect(run(groups, 30_000, () => [0, 1, 2].every((replica) => keysOf(replica) === 0))).toBe(true);
+  const liveKeysAt = (replica: number): number => old.nodeStore(replica)?.stats().keysByClass[1] ?? -1;
+  expect(run(groups, 30_000, () => [0, 1, 2].every((replica) => liveKeysAt(replica) === 0))).toBe(true);
   expect(textOf(read(fresh, 2, key))).toBe("after");
 });
 
@@ -124,4 +124,62 @@ it("a move waits while the new disks have no space, and the old group serves", (
   for (const disk of disks) Object.assign(disk, { capacityBytes });
   expect(moveAll(groups)).toBe(true);
   expect(textOf(read(fresh, 0, key))).toBe("newer");
+});
+
+it("no write waits longer than 50 ms for a move on flash, if every node has processor time", () => {
+  const { groups } = started({ leastFlushUs: 300, mostFlushUs: 600 });
+  const { time, random } = groups;
+  groups.slowChance = 0;
+  const anyKey = (): Key => userKey(`k${random.below(300)}`);
+  const writesByGroup = [0, 0];
+  let longestUs = 0;
+  /** One client. It repeats a refused write at the group that the map names, as a node does for its clients (M12). */
+  const send = (key: Key, sinceUs: number): void => {
+    const group = groups.groupOf(key);
+    const onWrite = (_: number, outcome: WriteOutcome): void => {
+      if (outcome.status !== "ok") {
+        expect(outcome).toMatchObject({ status: "not-applied", code: "ELSEWHERE" });
+        time.after(200, () => send(key, sinceUs));
+        return;
+      }
+      writesByGroup[group] = (writesByGroup[group] ?? 0) + 1;
+      longestUs = Math.max(longestUs, time.nowUs - sinceUs);
+      time.after(2000, () => send(anyKey(), time.nowUs));
+    };
+    const sink = { onWrite, onRead: () => undefined };
+    groups.enter({ group, replica: random.below(3) }, (node) => node.write(key, set("v"), sink, 0));
+  };
+  for (let client = 0; client < 8; client++) send(anyKey(), time.nowUs);
+  time.runUntil(time.nowUs + 100_000);
+  expect(moveAll(groups)).toBe(true);
+  time.runUntil(time.nowUs + 100_000);
+  expect(Math.min(...writesByGroup)).toBeGreaterThan(100);
+  expect(longestUs).toBeLessThan(50_000);
+});
+
+it("writes do not wait for a repetition when one replica imports the range a moment later than the others (M12)", () => {
+  const { groups, fresh } = started();
+  const { time } = groups;
+  const hasImported = (replica: number): boolean =>
+    fresh.node(replica)?.moves.moveProgress({ first: 0, last: 0, token: 0, mayFreeze: false, version: 0 })
+      .hasImported === true;
+  groups.slowChance = 0;
+  let isOver = false;
+  groups.coordinate(() => isOver);
+  const untilUs = time.nowUs + 5_000_000;
+  time.runUntil(untilUs, () => groups.map.ranges[0]?.stage === "take");
+  isOver = true;
+  groups.uninformed.add("1/2");
+  time.runUntil(untilUs, () => hasImported(0) && hasImported(1));
+  expect([0, 1, 2].map(hasImported)).toEqual([true, true, false]);
+
+  // The late replica leads about a third of these keys.
+  const outcomes: WriteOutcome[] = [];
+  for (const key of keysOf(12)) fresh.write(0, key, set("v"), (outcome) => outcomes.push(outcome));
+  fresh.run(2);
+  expect(outcomes.length).toBeLessThan(12);
+  groups.uninformed.clear();
+  groups.inform(1, 2);
+  fresh.run(3);
+  expect(outcomes.map(({ status }) => status)).toEqual(Array(12).fill("ok"));
 });
