@@ -1,13 +1,13 @@
 // Measures how long clients wait while machines are added and removed. Unmodified Redis clients send at a fixed rate, whatever
 // the answers are, and each wait counts from the moment at which the operation was due.
 //
-// npm run bench:moves -- [--nodes 3,6,3] [--rate 400] [--keys 20000] [--seconds 10] [--runs 1] [--json]
+// npm run bench:moves -- [--nodes 3,6,3] [--rate 400] [--keys 20000] [--seconds 10] [--slow-clock 1] [--json]
 //
 // bench/README.md explains the columns and has the newest results.
 import { appendFileSync } from "node:fs";
 import { cpus, tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import { positiveNumber } from "../scripts/options.mjs";
+import { wholeNumber } from "../scripts/options.mjs";
 import { Cluster, runCommand } from "../test/support/cluster.mjs";
 import { until } from "../test/support/processes.mjs";
 import { startSpare } from "../test/support/spare.mjs";
@@ -16,6 +16,7 @@ import { fillSystem } from "./lib/load-job.mjs";
 import { liveKey } from "./lib/live-key.mjs";
 import { readBenchOptions } from "./lib/options.mjs";
 import { connectRedisClients } from "./lib/redis-clients.mjs";
+import { useSlowClock } from "./lib/slow-clock.mjs";
 import { printResult, quantile } from "./lib/table.mjs";
 
 const VALUE_BYTES = 120;
@@ -23,11 +24,12 @@ const WARMUP_MS = 3000;
 const LONG_MS = 50;
 const MOVED_WITHIN_MS = 600_000;
 
-const { nodes, rate, keys, seconds, runs, size, dir, json } = readBenchOptions(
+const { nodes, rate, keys, seconds, runs, size, dir, slowClock, json } = readBenchOptions(
   "bench:moves",
   "How long clients wait while machines are added and removed.",
   {
-    nodes: [[3, 6, 3], (text) => text.split(",").map(positiveNumber)],
+    nodes: [[3, 6, 3], (text) => text.split(",").map(wholeNumber())],
+    "slow-clock": [1, wholeNumber()],
     rate: 400,
     keys: 20_000,
     seconds: 10,
@@ -36,6 +38,7 @@ const { nodes, rate, keys, seconds, runs, size, dir, json } = readBenchOptions(
     dir: tmpdir(),
   },
 );
+useSlowClock(slowClock);
 
 /** Sends operations at a fixed rate through all clients in turn. */
 class Load {
@@ -107,7 +110,10 @@ function newPhase() {
 
 function processorTimes() {
   const sum = (name) => cpus().reduce((total, { times }) => total + times[name], 0);
-  return { ms: performance.now() * cpus().length, busyMs: sum("user") + sum("nice") + sum("sys") + sum("irq") };
+  return {
+    ms: performance.now() * slowClock * cpus().length,
+    busyMs: sum("user") + sum("nice") + sum("sys") + sum("irq"),
+  };
 }
 
 /** The share of the machine's processors that was in use between two readings. */
