@@ -4,13 +4,14 @@
 import { spawnSync } from "node:child_process";
 import { chmodSync, cpSync, existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { recordSource, sourceHash } from "./dist.mjs";
+import { isDistCurrent, recordSource, sourceHash } from "./dist.mjs";
 import { npmScript } from "./options.mjs";
 import { shipLocal } from "./shipped.mjs";
 import { root, secondsSince, tool } from "./steps.mjs";
 
-const { json, dist } = npmScript("build", "Compiles the native addon and dist/.")
+const { json, dist, ifChanged } = npmScript("build", "Compiles the native addon and dist/.")
   .option("--dist", "compile dist/ only")
+  .option("--if-changed", "leave dist/ alone if it was compiled from the present sources")
   .parse()
   .opts();
 const started = performance.now();
@@ -44,14 +45,18 @@ function removeOrphans() {
   }
 }
 
+function compileDist() {
+  const source = sourceHash();
+  run("dist", "the TypeScript compiler", [...tool("typescript/bin/tsc"), "-p", "tsconfig.json"]);
+  removeOrphans();
+  // The console's files run in browsers as they are.
+  rmSync(join(root, "dist/console"), { recursive: true, force: true });
+  cpSync(join(root, "src/console"), join(root, "dist/console"), { recursive: true });
+  chmodSync(join(root, "dist/cli/main.js"), 0o755);
+  recordSource(source);
+}
+
 if (!dist) run("addon", "the native addon", [process.execPath, "scripts/build-addon.mjs"]);
-const source = sourceHash();
-run("dist", "the TypeScript compiler", [...tool("typescript/bin/tsc"), "-p", "tsconfig.json"]);
-removeOrphans();
-// The console's files run in browsers as they are.
-rmSync(join(root, "dist/console"), { recursive: true, force: true });
-cpSync(join(root, "src/console"), join(root, "dist/console"), { recursive: true });
-chmodSync(join(root, "dist/cli/main.js"), 0o755);
-recordSource(source);
+if (!ifChanged || !isDistCurrent()) compileDist();
 if (!dist) await shipLocal();
 report({ summary: "build", ok: true, seconds: secondsSince(started) });

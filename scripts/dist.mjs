@@ -31,7 +31,12 @@ export function recordSource(hash, folder = root) {
 /** Throws unless dist/ is what src/ compiles to. */
 export function requireCurrentDist(folder = root) {
   if (!existsSync(join(folder, "dist"))) throw new Error("dist/ is missing: npm run build");
+  if (!isDistCurrent(folder)) throw new Error("dist/ is older than src/: npm run build");
+}
+
+/** True if dist/ was compiled from the present sources. */
+export function isDistCurrent(folder = root) {
   const record = join(folder, RECORD);
-  const recorded = existsSync(record) ? readFileSync(record, "utf8").trim() : "";
-  if (recorded !== sourceHash(folder)) throw new Error("dist/ is older than src/: npm run build");
+  if (!existsSync(join(folder, "dist")) || !existsSync(record)) return false;
+  return readFileSync(record, "utf8").trim() === sourceHash(folder);
 }

@@ -21,7 +21,7 @@ const isLong = process.env["PLOGDB_LONG"] === "1";
 const tools = canBuildNative() ? "" : ` (${NATIVE_TOOLS})`;
 const isPart = words.length > 0;
 
-const results = [await run("build", [process.execPath, "scripts/build.mjs"], show)];
+const results = [await run("build", [process.execPath, "scripts/build.mjs", "--if-changed"], show)];
 if (results[0]?.ok) {
   results.push(await runVitest("tests", words, { ...show, quick: !isPart && !isLong }));
   if (isLong && !isPart && canBuildNative()) results.push(await runNative("native", [], show));

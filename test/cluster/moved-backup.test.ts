@@ -50,7 +50,10 @@ async function expectValues(nodes: readonly ClusterNode[], values: ReadonlyMap<s
   for (const one of clients) one.close();
 }
 
-it("is complete after slots have moved, in full and incrementally", { timeout: 3 * MOVED_WITHIN_MS }, async () => {
+it("is complete after slots have moved, in full and incrementally", {
+  tags: "slow",
+  timeout: 3 * MOVED_WITHIN_MS,
+}, async () => {
   const dir = tempDir();
   const [full, next] = [join(dir, "full"), join(dir, "next")];
   const values = new Map(Array.from({ length: KEYS }, (_, i) => [`key:${String(i)}`, `first ${String(i)}`]));

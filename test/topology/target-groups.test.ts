@@ -49,7 +49,7 @@ describe("the groups of a cluster", () => {
     expect(targetGroups(nodesOf(501, OWN_ZONE), 3, [])).toBe("have 501 nodes; at most 500");
   });
 
-  it("have different members, in as many zones as possible, and no node is in too many", () => {
+  it("have different members, in as many zones as possible, and no node is in too many", { tags: "slow" }, () => {
     const cluster = fc.record({
       copies: fc.constantFrom(3, 5),
       // Up to seven zones of any size.

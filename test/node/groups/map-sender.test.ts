@@ -38,7 +38,7 @@ function world() {
 }
 
 describe("the cluster map", () => {
-  it("reaches all nodes, and those between which slots move with every version", () => {
+  it("reaches all nodes, and those between which slots move with every version", { tags: "slow" }, () => {
     const { time, map, received, sender } = world();
     const first = largeMap();
     const moving = new Set(IDS.slice(0, 6));

@@ -29,7 +29,7 @@ describe("a search", () => {
     });
   }
 
-  it("completes a finite scope, with the same result each time", () => {
+  it("completes a finite scope, with the same result each time", { tags: "slow" }, () => {
     const [once, again] = [runScope("duel", 100_000, "", 100), runScope("duel", 100_000, "", 1000)];
     expect(once.exhausted).toBe(true);
     expect(again.states).toBe(once.states);

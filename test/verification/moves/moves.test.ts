@@ -15,7 +15,7 @@ const WALKS: readonly (Omit<MoveWalkOptions, "seed"> & { readonly name: string; 
   { name: "from a single node", seeds: 1, isShort: true, sizes: [1, 3] },
 ];
 
-const SLOW = ["through three groups", "of few keys, under many faults"];
+const SLOW = ["through three groups", "with collections", "of few keys, under many faults"];
 
 describe("moving slots loses nothing in random walks", () => {
   for (const { name, seeds, ...options } of WALKS) {

@@ -126,7 +126,7 @@ it("a move waits while the new disks have no space, and the old group serves", (
   expect(textOf(read(fresh, 0, key))).toBe("newer");
 });
 
-it("no write waits longer than 50 ms for a move on flash, if every node has processor time", () => {
+it("no write waits longer than 50 ms for a move on flash, if every node has processor time", { tags: "slow" }, () => {
   const { groups } = started({ leastFlushUs: 300, mostFlushUs: 600 });
   const { time, random } = groups;
   groups.slowChance = 0;

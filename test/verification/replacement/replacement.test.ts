@@ -14,7 +14,7 @@ import { ReplacementWalk, walkReplacements } from "./walk.js";
 const SEEDS = 8;
 
 describe("replaced machines", () => {
-  it(`lose nothing and contradict nobody, in ${SEEDS} random walks`, () => {
+  it(`lose nothing and contradict nobody, in ${SEEDS} random walks`, { tags: "slow" }, () => {
     const counts: Record<string, number> = {};
     for (let seed = 1; seed <= SEEDS; seed++) {
       const result = walkReplacements({ seed });

@@ -38,7 +38,7 @@ describe("the swarm", () => {
     }
   });
 
-  it("finds nothing while dead keys are collected", () => {
+  it("finds nothing while dead keys are collected", { tags: "slow" }, () => {
     const runs = [
       { seed: 1, profile: "swarm" },
       { seed: 2, profile: "losses" },
