@@ -14,10 +14,10 @@ namespace plogdb {
 struct ReferencedRun {
   uint32_t volume = 0;
   RunReference run;
-  uint32_t holder = kNoExtent;  // extent of this volume that contains the naming run, or kNoExtent
+  uint32_t holder = kNoExtent;  // extent of `volume` with the run that holds the reference, or kNoExtent
   bool directory_known = false;
   uint32_t directory_entries = 0;
-  std::vector<uint8_t> directory;  // from the naming run; lists the records of this one
+  std::vector<uint8_t> directory;  // from the run that holds the reference; lists the records of `run`
 };
 
 struct FoundRun {

@@ -24,7 +24,7 @@ struct BlockRange {
 
 // A record from a damaged run, or one known from metadata only (a directory entry). It owns its key.
 struct SalvagedRecord {
-  Record record;  // key is a view of `key`
+  Record record;  // record.key points into the string below
   std::string key;
 };
 

@@ -23,7 +23,7 @@ struct DiskModelOptions {
   // track_to_track_us, with a matching skew.
   uint64_t bytes_per_second = 180'000'000;
   uint64_t interface_bytes_per_second = 500'000'000;
-  uint32_t command_us = 100;  // host, bus and controller; once per command that delays the head
+  uint32_t command_us = 100;  // time in host, bus and controller before the disk can begin a command
   uint32_t queue_depth = 32;  // NCQ: the disk serves the nearest of these commands first, by seek and rotation
   // A write returns when it is in the cache, and a flush when everything is on the platter. The cache writes back
   // immediately, nearest blocks first.
@@ -106,7 +106,7 @@ class DiskModel {
   uint64_t now_ns_ = 0;
   uint64_t free_ns_ = 0;  // end of the head's present or last access
   uint64_t head_track_ = 0;
-  // The last access was a read that ended here at free_ns_, and the disk continues to read ahead.
+  // True if the last access was a read. It ended at address read_end_ and time free_ns_, and the disk reads on.
   bool reads_ahead_ = false;
   uint64_t read_end_ = 0;
   std::vector<Access> cache_;  // dirty data, sorted by address, with adjacent ranges merged

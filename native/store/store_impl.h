@@ -61,7 +61,7 @@ class StoreImpl : public Store, private WriterObserver {
   void Close() override;
 
  private:
-  friend class StoreProbe;  // lets tests check the accounts (native/test/search/store_probe.h)
+  friend class StoreProbe;  // lets tests check the extent map's counters (native/test/search/store_probe.h)
 
   // In this order, each member outlives those that use it.
   struct Volume {

@@ -1,6 +1,7 @@
 /**
- * The answers of the steps of one operation, encoded as that operation's result. The evaluation writes them, the server
- * reads them. This file does not know the commands behind the steps.
+ * An operation of kind "steps" runs several reads and writes on one key as a single entry, as for MULTI. Its result
+ * holds the answer of each step, in the encoding of this file. The evaluation writes the answers, and the server reads
+ * them. This file does not know the commands behind the steps.
  */
 import { ByteReader, ByteWriter } from "../base/cursor.js";
 import {

@@ -87,7 +87,10 @@ function withDamage(store: Store, states: readonly KeyState[]): readonly KeyStat
     : states.map((state) => (damaged.has(state.key) ? { ...state, votes: false } : state));
 }
 
-/** Returns the keys with a damaged record, which an iteration does not show. Without any damage it costs nothing. */
+/**
+ * Returns those of `keys` that have a damaged record. An iteration does not report damage, so this loads the keys. If
+ * the store has no damage, nothing is loaded.
+ */
 export function damagedKeys(store: Store, keys: readonly Key[]): ReadonlySet<Key> {
   if (keys.length === 0 || store.stats().corruptKeys === 0) return NONE;
   const results: LoadedKey[] = [emptyLoadedKey()];
