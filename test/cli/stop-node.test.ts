@@ -3,10 +3,12 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, Socket } from "node:net";
 import { expect, it, onTestFinished } from "vitest";
+import { openStore } from "../../src/api/storage.js";
 import { type Ask, stopNode } from "../../src/cli/admin/stop-node.js";
 import { Connection } from "../../src/cli/connection.js";
 import { askNode } from "../../src/cli/node-client.js";
 import { startTestServer, userEntry } from "../server/harness.js";
+import { temporaryDirectory } from "../support/temporary-directory.js";
 
 const REPLY_MS = 60_000;
 const REFUSED = "connect ECONNREFUSED 127.0.0.1:1";
@@ -23,14 +25,18 @@ const failing =
   () =>
     Promise.resolve({ kind: "silent", text: texts.shift() ?? "unexpected call" });
 
-function stop(port: number, ask: Ask): { readonly lines: readonly string[]; readonly done: Promise<void> } {
+function stop(
+  port: number,
+  ask: Ask,
+  data: readonly string[] = [],
+): { readonly lines: readonly string[]; readonly done: Promise<void> } {
   const lines: string[] = [];
   const line = (text: string): void => {
     lines.push(text);
   };
   const output = { json: false, event: () => undefined, line, bold: String, dim: String };
   const address = { host: "127.0.0.1", port };
-  return { lines, done: stopNode({ id: "n2", client: address, listen: address }, ask, output) };
+  return { lines, done: stopNode({ id: "n2", client: address, listen: address, data }, ask, output) };
 }
 
 it("reports a running node as stopped only when its port is closed", async () => {
@@ -41,6 +47,19 @@ it("reports a running node as stopped only when its port is closed", async () =>
   await server.close();
   await done;
   expect(lines).toEqual(["n2 is stopped"]);
+});
+
+it("waits until the store is closed too, and fails if it is open behind a closed port", async () => {
+  const dir = temporaryDirectory();
+  const store = await openStore({ path: dir, size: "16MiB" });
+  await expect(stop(1, failing(REFUSED), [dir]).done).rejects.toThrow("but its data are in use");
+  let asked = 0;
+  const closesLate: Ask = async () => {
+    if (++asked === 3) await store.close();
+    return { kind: "silent", text: asked === 1 ? "read ECONNRESET" : REFUSED };
+  };
+  await stop(1, closesLate, [dir]).done;
+  expect(asked).toBe(3);
 });
 
 it("fails for a node that hangs", async () => {

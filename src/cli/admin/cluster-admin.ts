@@ -271,7 +271,7 @@ export async function clusterReplace(options: AdminOptions, id: string, output: 
       throw new CommandError(EXIT.failed, `${other.id} ${problem}: replace ${id} when all others vote`);
   }
   const ask: Ask = (address, command) => askNode(address, [command], ASK_MS, access);
-  await stopNode({ id, client: nodeIn(nodes, id).client, listen: own.listen }, ask, output);
+  await stopNode({ id, client: nodeIn(nodes, id).client, listen: own.listen, data: own.data }, ask, output);
   for (const path of own.data) setAside(path, output);
   output.event("replaced", { node: id });
   output.line(

@@ -1,6 +1,7 @@
-/** Stops a node of this machine, so that `plogdb cluster replace` never renames data that a process still uses. */
+/** Stops a node of this machine, so that `plogdb cluster replace` does not rename data that are still in use. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Address, formatAddress } from "../../config/index.js";
+import { isLocked } from "../../storage/locks.js";
 import { CommandError, EXIT } from "../exit.js";
 import type { Answer } from "../node-client.js";
 import type { Output } from "../output.js";
@@ -19,12 +20,17 @@ export interface LocalNode {
   readonly client: Address;
   /** The address on which the node listens. */
   readonly listen: Address;
+  /** Its data directories. */
+  readonly data: readonly string[];
 }
 
 export type Ask = (address: Address, command: string) => Promise<Answer>;
 
-/** Resolves when nothing listens on the node's port. Silence is no proof of that: a node that hangs is silent too. */
-export async function stopNode({ id, client, listen }: LocalNode, ask: Ask, output: Output): Promise<void> {
+/**
+ * Resolves when nothing listens on the node's port, and its store is closed. A node closes the port first. Silence on the
+ * port proves nothing: a node that hangs is silent too.
+ */
+export async function stopNode({ id, client, listen, data }: LocalNode, ask: Ask, output: Output): Promise<void> {
   const notStopped = (why: string, fix = "end its process, then repeat the command"): CommandError =>
     new CommandError(
       EXIT.failed,
@@ -33,6 +39,7 @@ export async function stopNode({ id, client, listen }: LocalNode, ask: Ask, outp
   const first = await ask(client, "SHUTDOWN");
   if (first.kind === "error") throw notStopped(first.text, "name an admin with --user, or end the node's process");
   if (hasNoListener(first)) {
+    if (data.some(isLocked)) throw notStopped(`${first.text}, but its data are in use`);
     // The name of a stopped node may not resolve. Then only the local port shows whether the node runs.
     if (first.text.includes("ECONNREFUSED") || hasNoListener(await ask(listen, "PING"))) return;
     throw notStopped(`${first.text}, but ${formatAddress(listen)} is in use`);
@@ -41,7 +48,7 @@ export async function stopNode({ id, client, listen }: LocalNode, ask: Ask, outp
   const endMs = performance.now() + STOP_MS;
   while (performance.now() < endMs) {
     const answer = await ask(client, "PING");
-    if (hasNoListener(answer) && answer.text.includes("ECONNREFUSED")) {
+    if (hasNoListener(answer) && answer.text.includes("ECONNREFUSED") && !data.some(isLocked)) {
       output.line(`${id} is stopped`);
       return;
     }
