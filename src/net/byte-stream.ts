@@ -1,7 +1,7 @@
 /**
  * Reads and writes the bytes of a socket, at a lower cost than Node's streams. Those allocate 64 KiB for each read, and
  * a request object for each write. Here all sockets read into one buffer, and a write goes straight to the kernel while
- * nothing waits before it. Everything else, such as pausing, ending and errors, stays with `socket`.
+ * nothing waits before it. Closing and errors stay with `socket`.
  *
  * A TLS socket works too, through Node's streams.
  */
@@ -19,19 +19,32 @@ interface HandleOwner {
 /** All sockets of a thread share it, because each read is handled completely before the next one. */
 const READ_BUFFER = Buffer.allocUnsafeSlow(64 << 10);
 const NO_DESCRIPTOR = -1;
+/** A paused stream still reads this much. Only reading shows that the other side has ended or reset the connection. */
+const PAUSED_BYTES = 16 << 10;
 
 export class ByteStream {
   readonly socket: Socket;
   /** Set it before the event loop continues. */
   onBytes: BytesReceiver = () => undefined;
+  /** Called after the last bytes, when the other side has ended. */
+  onEnd: () => void = () => undefined;
   #descriptor = NO_DESCRIPTOR;
+  #isPaused = false;
+  /** What has arrived during a pause. */
+  #held: Buffer[] = [];
+  #heldBytes = 0;
+  #isEndHeld = false;
 
   private constructor(open: (onread: OnReadOpts) => Socket) {
     const callback = (length: number): boolean => {
-      this.onBytes(READ_BUFFER.subarray(0, length), true);
+      this.#receive(READ_BUFFER.subarray(0, length), true);
       return !this.socket.isPaused();
     };
     this.socket = open({ buffer: READ_BUFFER, callback });
+    this.socket.on("end", () => {
+      this.#isEndHeld = this.#held.length > 0;
+      if (!this.#isEndHeld) this.onEnd();
+    });
   }
 
   /** Connects without TLS. */
@@ -50,8 +63,9 @@ export class ByteStream {
     const handle = owner._handle;
     if (typeof handle?.useUserBuffer !== "function") return ByteStream.over(accepted.resume());
     owner._handle = null;
-    const { allowHalfOpen } = accepted;
-    const stream = new ByteStream((onread) => new Socket({ handle, onread, allowHalfOpen } as SocketConstructorOpts));
+    const { allowHalfOpen, writableHighWaterMark } = accepted;
+    const options = { handle, allowHalfOpen, writableHighWaterMark };
+    const stream = new ByteStream((onread) => new Socket({ ...options, onread } as SocketConstructorOpts));
     // The server counts the connection until the accepted socket is destroyed.
     stream.socket.once("close", () => accepted.destroy());
     stream.#findDescriptor();
@@ -61,12 +75,50 @@ export class ByteStream {
   /** Uses any socket through Node's streams. */
   static over(socket: Socket): ByteStream {
     const stream = new ByteStream(() => socket);
-    socket.on("data", (bytes: Buffer) => stream.onBytes(bytes, false));
+    socket.on("data", (bytes: Buffer) => stream.#receive(bytes, false));
     return stream;
   }
 
   #findDescriptor(): void {
     this.#descriptor = (this.socket as HandleOwner)._handle?.fd ?? NO_DESCRIPTOR;
+  }
+
+  #receive(bytes: Buffer, isBorrowed: boolean): void {
+    if (!this.#isPaused && this.#held.length === 0) {
+      this.onBytes(bytes, isBorrowed);
+      return;
+    }
+    // Not a copy in Node's pool, where each piece could keep 8 KiB in memory.
+    const own = Buffer.allocUnsafeSlow(bytes.length);
+    own.set(bytes);
+    this.#held.push(own);
+    this.#heldBytes += own.length;
+    if (this.#heldBytes >= PAUSED_BYTES) this.socket.pause();
+  }
+
+  /** `onBytes` is not called until `resume`. */
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  /** What has arrived meanwhile is delivered after the present callback. */
+  resume(): void {
+    this.#isPaused = false;
+    if (this.#held.length > 0) process.nextTick(() => this.#deliverHeld());
+  }
+
+  #deliverHeld(): void {
+    while (!this.#isPaused) {
+      const bytes = this.#held.shift();
+      if (bytes === undefined) break;
+      this.#heldBytes -= bytes.length;
+      this.onBytes(bytes, false);
+    }
+    if (this.#held.length > 0) return;
+    if (this.socket.isPaused()) this.socket.resume();
+    if (!this.#isEndHeld) return;
+    this.#isEndHeld = false;
+    this.onEnd();
   }
 
   /** Bytes that the kernel has not taken yet. */

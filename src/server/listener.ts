@@ -19,6 +19,11 @@ const BACKLOG = 1024;
 const MAX_HANDSHAKES = 256;
 const CHECK_MS = 1000;
 const KEEP_ALIVE_MS = 300_000;
+/**
+ * A socket emits "drain" only if this much output has waited. It must be below every limit for output at which a
+ * connection waits for that event. Node's default depends on its version.
+ */
+const DRAIN_BYTES = 16 << 10;
 /** When the server stops, unfinished requests get this much time beyond their own timeout. */
 const CLOSE_GRACE_MS = 1000;
 /** When the server stops, it waits only briefly for clients that keep their side open. */
@@ -65,7 +70,13 @@ export class RespListener {
   #portFor(audience: Audience, address: Address, key: string): ClientPort {
     const context = this.#context;
     const { tls } = context.config;
-    const options = { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS };
+    const options = {
+      allowHalfOpen: true,
+      noDelay: true,
+      keepAlive: true,
+      keepAliveInitialDelay: KEEP_ALIVE_MS,
+      highWaterMark: DRAIN_BYTES,
+    };
     if (tls === null) {
       const server = createServer({ ...options, pauseOnConnect: true });
       server.on("connection", (socket) => this.#accept(ByteStream.accept(socket), audience));

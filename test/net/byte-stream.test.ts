@@ -9,7 +9,10 @@ import { ByteStream } from "../../src/net/byte-stream.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 
 async function connected(take = (socket: Socket) => ByteStream.accept(socket)) {
-  const server = createServer({ pauseOnConnect: true, allowHalfOpen: true }).listen(0, "127.0.0.1");
+  const server = createServer({ pauseOnConnect: true, allowHalfOpen: true, highWaterMark: 1234 }).listen(
+    0,
+    "127.0.0.1",
+  );
   await once(server, "listening");
   const client = ByteStream.dial("127.0.0.1", (server.address() as AddressInfo).port);
   const [[socket]] = await Promise.all([once(server, "connection"), once(client.socket, "connect")]);
@@ -25,7 +28,7 @@ async function connected(take = (socket: Socket) => ByteStream.accept(socket)) {
 async function received(stream: ByteStream): Promise<Buffer> {
   const pieces: Buffer[] = [];
   stream.onBytes = (bytes) => pieces.push(Buffer.from(bytes));
-  await once(stream.socket, "end");
+  await new Promise<void>((resolve) => (stream.onEnd = resolve));
   return Buffer.concat(pieces);
 }
 
@@ -48,14 +51,14 @@ it.each([
 ])("keeps the order of bytes while the reader is paused and the kernel is full, with %s", async (_, take) => {
   const { client, accepted } = await connected(take);
   const all = received(accepted);
-  accepted.socket.pause();
+  accepted.pause();
   const sent: Buffer[] = [];
   const next = (length: number): Buffer => sent[sent.push(Buffer.alloc(length, sent.length)) - 1] ?? Buffer.alloc(0);
   while (client.waitingBytes === 0) client.write(next(100_003));
   client.write(next(5));
   client.writeAll([next(7), next(70_000)]);
   client.socket.end();
-  accepted.socket.resume();
+  accepted.resume();
   expect((await all).equals(Buffer.concat(sent))).toBe(true);
 });
 
@@ -64,7 +67,7 @@ it("delivers nothing more after its receiver has paused it", async () => {
   let pieces = 0;
   accepted.onBytes = () => {
     pieces++;
-    accepted.socket.pause();
+    accepted.pause();
   };
   client.write(Buffer.alloc(1 << 20));
   await vi.waitUntil(() => pieces > 0, { timeout: 60_000 });
@@ -73,6 +76,30 @@ it("delivers nothing more after its receiver has paused it", async () => {
   accepted.write(Buffer.from("x"));
   await answered;
   expect(pieces).toBe(1);
+  expect(accepted.socket.bytesRead).toBeLessThan(200_000);
+});
+
+it("notices during a pause that the client has reset the connection", async () => {
+  const { client, accepted } = await connected();
+  accepted.pause();
+  client.write(Buffer.from("unread"));
+  await vi.waitUntil(() => accepted.socket.bytesRead > 0, { timeout: 60_000 });
+  client.socket.resetAndDestroy();
+  expect((await once(accepted.socket, "error"))[0]).toMatchObject({ code: "ECONNRESET" });
+});
+
+it("reports the end only after the bytes that arrived during a pause", async () => {
+  const { client, accepted } = await connected();
+  const all = received(accepted);
+  accepted.pause();
+  client.socket.end("last words");
+  await once(accepted.socket, "end");
+  accepted.resume();
+  expect(String(await all)).toBe("last words");
+});
+
+it("asks for a drain event at the mark of its server", async () => {
+  expect((await connected()).accepted.socket.writableHighWaterMark).toBe(1234);
 });
 
 it("can answer after the client has ended its side", async () => {

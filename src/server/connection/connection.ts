@@ -102,7 +102,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     this.#pipeline = new Pipeline(context, this);
     this.#backlog = new Backlog(context.config.timeouts.requestMs);
     stream.onBytes = (chunk, isBorrowed) => this.#receive(chunk, isBorrowed);
-    socket.on("end", () => this.end());
+    stream.onEnd = () => this.end();
     socket.on("drain", () => this.flush());
     socket.on("error", () => {
       // "close" follows and cleans up; the reason changes nothing.
@@ -317,8 +317,8 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   #pause(wanted: boolean): void {
     if (wanted === this.#isPaused) return;
     this.#isPaused = wanted;
-    if (wanted) this.#socket.pause();
-    else this.#socket.resume();
+    if (wanted) this.#stream.pause();
+    else this.#stream.resume();
   }
 
   // ---- output
