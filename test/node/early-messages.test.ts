@@ -4,9 +4,11 @@ import { userKey } from "../../src/base/key.js";
 import {
   type EarlyMessage,
   EarlyMessages,
+  MAX_EARLY_BYTES,
   MAX_EARLY_MESSAGES,
   MAX_EARLY_TICKS,
 } from "../../src/node/moves/early-messages.js";
+import { GENESIS } from "../../src/paxos/entry.js";
 
 function early(name: string, from = 1, tick = 1): EarlyMessage {
   const key = userKey(name);
@@ -35,4 +37,14 @@ it("drops old messages, and those beyond the limit", () => {
   const held = holding(early("old"), ...Array.from({ length: MAX_EARLY_MESSAGES }, () => early("new", 1, 2)));
   held.dropOld(2 + MAX_EARLY_TICKS);
   expect(held.take(() => true)).toEqual(Array.from({ length: MAX_EARLY_MESSAGES - 1 }, () => early("new", 1, 2)));
+});
+
+it("keeps no large entries", () => {
+  const key = userKey("k");
+  const learn = (bytes: number): EarlyMessage => {
+    const entry = { ...GENESIS, bytes: new Uint8Array(bytes) };
+    return { key, tick: bytes, input: { type: "message", from: 1, message: { type: "learn", key, entry } } };
+  };
+  const held = holding(learn(MAX_EARLY_BYTES), learn(MAX_EARLY_BYTES + 1));
+  expect(held.take(() => true).map(({ tick }) => tick)).toEqual([MAX_EARLY_BYTES]);
 });

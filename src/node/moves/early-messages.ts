@@ -5,11 +5,15 @@
  */
 import type { Key } from "../../base/key.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
+import type { Message } from "../../paxos/message.js";
+import { valueBytes } from "../../paxos/operation.js";
 import type { Input } from "../../paxos/replica.js";
 
 /** Further messages are dropped, and so are older ones. Their senders repeat them. */
 export const MAX_EARLY_MESSAGES = 1024;
 export const MAX_EARLY_TICKS = 500;
+/** Messages with more bytes of values are dropped too, so that the waiting ones take little memory. */
+export const MAX_EARLY_BYTES = 16 << 10;
 
 export interface EarlyMessage {
   readonly key: Key;
@@ -22,7 +26,8 @@ export class EarlyMessages {
   #messages: EarlyMessage[] = [];
 
   add(message: EarlyMessage): void {
-    if (this.#messages.length < MAX_EARLY_MESSAGES) this.#messages.push(message);
+    if (this.#messages.length >= MAX_EARLY_MESSAGES || bytesOf(message.input.message) > MAX_EARLY_BYTES) return;
+    this.#messages.push(message);
   }
 
   /** Removes and returns the messages about keys that are open now, in the order of their arrival. */
@@ -45,4 +50,11 @@ export class EarlyMessages {
   clear(): void {
     this.#messages = [];
   }
+}
+
+function bytesOf(message: Message): number {
+  if (message.type === "forward") return valueBytes(message.operation);
+  const entry = "entry" in message ? message.entry : null;
+  const base = "base" in message ? message.base : null;
+  return (entry?.bytes.length ?? 0) + (base?.bytes.length ?? 0);
 }
