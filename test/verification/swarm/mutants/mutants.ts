@@ -17,7 +17,7 @@ import type { ClusterTamper, SimulatedCluster } from "../../../../src/sim/cluste
 import type { FaultKind } from "../../../../src/sim/fault-kinds.js";
 import { MemoryDisk } from "../../../../src/sim/store/memory-disk.js";
 import { CLOCK_MUTANTS } from "./clock-mutants.js";
-import { LOSS_MUTANTS } from "./loss-mutants.js";
+import { LOSS_MUTANTS, loseAcknowledged } from "./loss-mutants.js";
 import { drawPlan, type Plan } from "../plan.js";
 import { type RunResult, runPlan } from "../run.js";
 import { forge, forgetfulBinding, onMessage, rewritten } from "./tampered-frames.js";
@@ -281,6 +281,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     name: "cluster_wiped_votes",
     rule: "P29",
     needs: ["disk-lost", "isolation", "overload"],
+    scenario: (tamper) => loseAcknowledged("down", tamper),
     make: wipedVotes,
   },
   {
