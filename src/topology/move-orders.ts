@@ -23,7 +23,7 @@ const USUAL_COPIES = 3;
 
 /** What the first order adds to the map. */
 export interface FirstOrder extends ConfiguredCluster {
-  /** Tells this cluster's maps from those of an older cluster with the same name. See SlotMap. */
+  /** Distinguishes this cluster's maps from those of an older cluster with the same name. See SlotMap. */
   readonly lineage: string;
 }
 

@@ -55,7 +55,7 @@ function changeMembers(parts: NodeParts, sessions: PeerSessions, members: KnownM
   const others = members.nodes.filter((member) => member.replica !== context.self && !changed.includes(member));
   for (const member of others) transport.replacePeer(member); // its address may have changed
   for (const member of changed) {
-    sessions.sendMap(member.replica); // the last message tells the old machine that it was replaced
+    sessions.sendMap(member.replica); // the old machine learns from this last message that it was replaced
     transport.replacePeer(member);
   }
   replacePeers(identity, after);
