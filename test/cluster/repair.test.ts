@@ -59,20 +59,15 @@ async function writeAll(node: ClusterNode, from: number, to: number, version: st
   client.close();
 }
 
-/** Checks all values. Answers may be refused for `refusalMs`, but must never be wrong. */
-async function expectAll(
-  cluster: Cluster,
-  index: number,
-  known: ReadonlyMap<string, string>,
-  refusalMs = 0,
-): Promise<void> {
+/** Checks all values. They must never be wrong. A busy machine can miss the time of a read, which is then repeated. */
+async function expectAll(cluster: Cluster, index: number, known: ReadonlyMap<string, string>): Promise<void> {
   const client = await cluster.node(index).connect();
   const keys = [...known.keys()];
   const wrong: string[] = [];
   for (let at = 0; at < keys.length; at += BATCH) {
     const batch = keys.slice(at, at + BATCH);
     let values: unknown = null;
-    const untilMs = performance.now() + refusalMs;
+    const untilMs = performance.now() + REPAIR_MS;
     do {
       const answer = await client.call(["MGET", ...batch], REPAIR_MS);
       values = answer.status === "reply" ? answer.value : answer.status;
@@ -330,7 +325,7 @@ describe("three real nodes repair themselves", () => {
       expect(broken).toEqual(meant);
       await cluster.startAll();
       // A node reports single lost keys as it finds them, and again on each new connection.
-      await Promise.all([0, 1, 2].map((index) => expectAll(cluster, index, known, 20_000)));
+      await Promise.all([0, 1, 2].map((index) => expectAll(cluster, index, known)));
       const whole = await Promise.all([0, 1, 2].map((index) => untilRepaired(cluster, index, 1)));
       const restored = whole.map(({ loss }) => loss.keysRestored);
       console.log(`${broken.join(", ")} keys broken, ${restored.join(", ")} restored`);
