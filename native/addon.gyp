@@ -1,6 +1,6 @@
 # The build of both addons, for node-gyp. This file is not called binding.gyp, because some package managers compile every
 # package that has one, even if it contains the binaries. scripts/build-addon.mjs copies it to where node-gyp expects
-# binding.gyp, and provides Node's headers.
+# binding.gyp, provides Node's headers, and writes the files in build/units, each of which includes several sources.
 #
 # plogdb.node is the product: the engine, and native/binding, the only code that includes Node's headers. plogdb_sim.node
 # runs the same engine on simulated disks, for the tests of this repository. The package contains no native/sim, so an
@@ -45,11 +45,7 @@
       "target_name": "plogdb_shared",
       "type": "static_library",
       "sources": [
-        "<!@(cd native && find base format device space index write read background recovery store binding -name '*.cc' -printf 'native/%p\\n' | sort)"
-      ],
-      "sources!": [
-        "native/binding/addon.cc",
-        "native/binding/store_object.cc"
+        "<!@(ls build/units/shared_*.cc)"
       ]
     },
     {
@@ -58,8 +54,7 @@
         "plogdb_shared"
       ],
       "sources": [
-        "native/binding/addon.cc",
-        "native/binding/store_object.cc"
+        "build/units/addon.cc"
       ],
       "libraries": [
         "-pthread"
@@ -77,7 +72,7 @@
               "plogdb_shared"
             ],
             "sources": [
-              "<!@(ls native/sim/*.cc)"
+              "build/units/sim.cc"
             ],
             "libraries": [
               "-pthread"

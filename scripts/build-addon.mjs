@@ -3,7 +3,7 @@
 // contain its sources. Nothing is downloaded: the Node-API headers come from the running Node's installation, or else from
 // the package node-api-headers.
 import { spawn, spawnSync } from "node:child_process";
-import { copyFileSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { availableParallelism } from "node:os";
 import { dirname, join } from "node:path";
@@ -11,6 +11,16 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 
 const APT_LINE = `${process.getuid?.() === 0 ? "" : "sudo "}apt-get install -y g++ make python3`;
+
+/** Folders of native/ whose sources are compiled together. */
+const ENGINE_UNITS = [
+  ["base", "format", "device"],
+  ["index", "space"],
+  ["write", "read"],
+  ["background"],
+  ["recovery"],
+  ["store"],
+];
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const require = createRequire(import.meta.url);
@@ -85,15 +95,44 @@ function nodeGyp() {
   }
 }
 
-/** Compiling takes a minute: a line that counts files on a terminal, some lines elsewhere. */
-function progress() {
-  const files = readdirSync(join(root, "native"), { recursive: true, encoding: "utf8" });
-  const all = files.filter((name) => /^(?!test|bench|build).*\.cc$/.test(name)).length;
+/** The sources of a folder of native/. The package has no folder sim. */
+function sourcesOf(folder) {
+  const path = join(root, "native", folder);
+  const names = existsSync(path) ? readdirSync(path).filter((name) => name.endsWith(".cc")) : [];
+  return names.sort().map((name) => `${folder}/${name}`);
+}
+
+/**
+ * Writes the files that the compiler reads, and returns their number. Each includes several sources, because most of
+ * the compiler's time goes into the headers that they share.
+ */
+function writeUnits() {
+  const addon = ["binding/addon.cc", "binding/store_object.cc"];
+  const units = new Map([
+    ["addon.cc", addon],
+    ["shared_binding.cc", sourcesOf("binding").filter((name) => !addon.includes(name))],
+    ...ENGINE_UNITS.map((folders) => [`shared_${folders[0]}.cc`, folders.flatMap(sourcesOf)]),
+  ]);
+  if (sourcesOf("sim").length > 0) units.set("sim.cc", sourcesOf("sim"));
+  const folder = join(root, "build", "units");
+  mkdirSync(folder, { recursive: true });
+  for (const name of readdirSync(folder)) if (!units.has(name)) rmSync(join(folder, name));
+  for (const [name, sources] of units) {
+    const path = join(folder, name);
+    const text = sources.map((source) => `#include "${source}"\n`).join("");
+    // A newer file would be compiled again.
+    if (!existsSync(path) || readFileSync(path, "utf8") !== text) writeFileSync(path, text);
+  }
+  return units.size;
+}
+
+/** Compiling can take a minute: a line that counts parts on a terminal, some lines elsewhere. */
+function progress(all) {
   let done = 0;
   const show = () => {
-    const text = `build: compiling the native engine, ${Math.min(done, all)} of ${all} files`;
+    const text = `build: compiling the native engine, ${Math.min(done, all)} of ${all} parts`;
     if (process.stderr.isTTY) process.stderr.write(`\r${text}${done >= all ? "\n" : ""}`);
-    else if (done % 20 === 0) console.error(text);
+    else if (done % 4 === 0) console.error(text);
   };
   return (line) => {
     if (!/^\s*CXX\(target\)/.test(line)) return;
@@ -103,13 +142,13 @@ function progress() {
   };
 }
 
-function gyp(words) {
+function gyp(words, units) {
   const isVerbose = process.argv.includes("--verbose");
   const child = spawn(process.execPath, words, {
     cwd: root,
     stdio: ["ignore", isVerbose ? "inherit" : "pipe", "inherit"],
   });
-  if (child.stdout !== null) createInterface(child.stdout).on("line", progress());
+  if (child.stdout !== null) createInterface(child.stdout).on("line", progress(units));
   return new Promise((resolve) => child.on("close", (code) => resolve(code === 0)));
 }
 
@@ -125,9 +164,10 @@ const jobs = Math.max(1, availableParallelism());
 const common = ["--release", `--nodedir=${headersPrefix()}`, "--loglevel=error"];
 const recipe = join(root, "binding.gyp");
 copyFileSync(join(root, "native/addon.gyp"), recipe);
+const units = writeUnits();
 let failed = "";
 for (const step of [["configure"], ["build", `--jobs=${jobs}`]]) {
-  if (failed === "" && !(await gyp([program, ...step, ...common]))) failed = step[0];
+  if (failed === "" && !(await gyp([program, ...step, ...common], units))) failed = step[0];
 }
 rmSync(recipe);
 if (failed !== "") stop(`node-gyp ${failed} failed; the errors are above`);

@@ -10,7 +10,7 @@ namespace {
 
 using layout::kMaxSafeInteger;
 
-bool Refuse(Napi::Env env, const std::string& text) {
+bool RefuseOption(Napi::Env env, const std::string& text) {
   Napi::TypeError::New(env, text).ThrowAsJavaScriptException();
   return false;
 }
@@ -20,7 +20,7 @@ bool ReadInteger(Napi::Object from, const char* name, uint64_t max, Number* out)
   const Napi::Value value = from.Get(name);
   uint64_t integer = 0;
   if (!value.IsNumber() || !ToSafeInteger(value.As<Napi::Number>().DoubleValue(), &integer) || integer > max) {
-    return Refuse(from.Env(), std::string(name) + " must be an integer within its range");
+    return RefuseOption(from.Env(), std::string(name) + " must be an integer within its range");
   }
   *out = static_cast<Number>(integer);
   return true;
@@ -28,17 +28,17 @@ bool ReadInteger(Napi::Object from, const char* name, uint64_t max, Number* out)
 
 bool ReadString(Napi::Object from, const char* name, std::string* out) {
   const Napi::Value value = from.Get(name);
-  if (!value.IsString()) return Refuse(from.Env(), std::string(name) + " must be a string");
+  if (!value.IsString()) return RefuseOption(from.Env(), std::string(name) + " must be a string");
   *out = value.As<Napi::String>().Utf8Value();
   if (out->find('\0') != std::string::npos) {
-    return Refuse(from.Env(), std::string(name) + " must not contain a zero byte");
+    return RefuseOption(from.Env(), std::string(name) + " must not contain a zero byte");
   }
   return true;
 }
 
 bool ReadBoolean(Napi::Object from, const char* name, bool* out) {
   const Napi::Value value = from.Get(name);
-  if (!value.IsBoolean()) return Refuse(from.Env(), std::string(name) + " must be a boolean");
+  if (!value.IsBoolean()) return RefuseOption(from.Env(), std::string(name) + " must be a boolean");
   *out = value.As<Napi::Boolean>().Value();
   return true;
 }
@@ -56,18 +56,18 @@ bool ReadDigestOffset(Napi::Object from, uint32_t* out) {
     return true;
   }
   if (!ReadInteger(from, "digestOffset", kHeaderBytes - 8, out)) return false;
-  return *out % 8 == 0 || Refuse(from.Env(), "digestOffset must be a multiple of 8");
+  return *out % 8 == 0 || RefuseOption(from.Env(), "digestOffset must be a multiple of 8");
 }
 
 bool ReadVolumes(Napi::Object from, StoreOptions* out) {
   const Napi::Value value = from.Get("volumes");
-  if (!value.IsArray()) return Refuse(from.Env(), "volumes must be an array");
+  if (!value.IsArray()) return RefuseOption(from.Env(), "volumes must be an array");
   const Napi::Array volumes = value.As<Napi::Array>();
   const uint32_t count = volumes.Length();
-  if (count < 1 || count > kMaxVolumes) return Refuse(from.Env(), "volumes must have 1 to 16 entries");
+  if (count < 1 || count > kMaxVolumes) return RefuseOption(from.Env(), "volumes must have 1 to 16 entries");
   for (uint32_t i = 0; i < count; i++) {
     const Napi::Value item = volumes.Get(i);
-    if (!item.IsObject()) return Refuse(from.Env(), "a volume must be an object");
+    if (!item.IsObject()) return RefuseOption(from.Env(), "a volume must be an object");
     VolumeOptions volume;
     const Napi::Object object = item.As<Napi::Object>();
     if (!ReadString(object, "path", &volume.path)) return false;
@@ -81,7 +81,7 @@ bool ReadVolumes(Napi::Object from, StoreOptions* out) {
 }  // namespace
 
 bool ReadMerge(Napi::Env env, Napi::Value from, MergeOptions* out) {
-  if (!from.IsObject()) return Refuse(env, "merge must be an object");
+  if (!from.IsObject()) return RefuseOption(env, "merge must be an object");
   const Napi::Object object = from.As<Napi::Object>();
   if (!ReadInteger(object, "bytesPerSecond", kMaxSafeInteger, &out->bytes_per_second)) return false;
   if (!ReadInteger(object, "operationsPerSecond", kMaxSafeInteger, &out->operations_per_second)) return false;
@@ -90,12 +90,12 @@ bool ReadMerge(Napi::Env env, Napi::Value from, MergeOptions* out) {
 }
 
 bool ReadScrub(Napi::Env env, Napi::Value from, ScrubOptions* out) {
-  if (!from.IsObject()) return Refuse(env, "scrub must be an object");
+  if (!from.IsObject()) return RefuseOption(env, "scrub must be an object");
   return ReadInteger(from.As<Napi::Object>(), "bytesPerSecond", kMaxSafeInteger, &out->bytes_per_second);
 }
 
 bool ReadOptions(Napi::Env env, Napi::Value from, StoreOptions* out) {
-  if (!from.IsObject()) return Refuse(env, "open takes an object");
+  if (!from.IsObject()) return RefuseOption(env, "open takes an object");
   const Napi::Object object = from.As<Napi::Object>();
   if (!ReadVolumes(object, out)) return false;
   if (!ReadInteger(object, "durability", static_cast<uint64_t>(Durability::kNone), &out->durability)) return false;
@@ -106,7 +106,7 @@ bool ReadOptions(Napi::Env env, Napi::Value from, StoreOptions* out) {
   if (!ReadFlag(object, "preallocate", &out->preallocate)) return false;
   if (!ReadString(object, "nodeId", &out->node_id)) return false;
   if (out->node_id.empty() || out->node_id.size() > kMaxNodeIdBytes)
-    return Refuse(env, "nodeId must have 1 to 64 bytes");
+    return RefuseOption(env, "nodeId must have 1 to 64 bytes");
   if (!ReadMerge(env, object.Get("merge"), &out->merge)) return false;
   if (!ReadScrub(env, object.Get("scrub"), &out->scrub)) return false;
   return ReadDigestOffset(object, &out->digest_offset);
