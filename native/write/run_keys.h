@@ -15,9 +15,9 @@ class RunKeys {
  public:
   // Removes all keys and reserves space for `keys` new ones.
   void Clear(size_t keys) {
-    size_t size = 16;
-    while (size < keys * 2) size *= 2;
-    if (size > slots_.size()) slots_.assign(size, Slot{});
+    size_ = 16;
+    while (size_ < keys * 2) size_ *= 2;
+    if (size_ > slots_.size()) slots_.assign(size_, Slot{});
     if (++round_ == 0) {
       slots_.assign(slots_.size(), Slot{});
       round_ = 1;
@@ -38,10 +38,13 @@ class RunKeys {
 
   template <typename Visit>
   void ForEach(Visit visit) {
-    for (Slot& slot : slots_) {
-      if (slot.round == round_) visit(&slot.state);
+    for (size_t at = 0; at < size_; ++at) {
+      if (slots_[at].round == round_) visit(&slots_[at].state);
     }
   }
+
+  // The slots that this run uses. A small run must not pay for the table of an earlier large one.
+  size_t size() const { return size_; }
 
  private:
   struct Slot {
@@ -52,13 +55,14 @@ class RunKeys {
   };
 
   Slot& SlotFor(std::string_view key, uint64_t hash) {
-    const size_t mask = slots_.size() - 1;
+    const size_t mask = size_ - 1;
     size_t at = (hash >> 20) & mask;
     while (slots_[at].round == round_ && (slots_[at].hash != hash || slots_[at].key != key)) at = (at + 1) & mask;
     return slots_[at];
   }
 
   std::vector<Slot> slots_;
+  size_t size_ = 0;
   uint32_t round_ = 0;
 };
 

@@ -16,6 +16,7 @@
 #include "space/extent_map.h"
 #include "test/fixture.h"
 #include "test/harness.h"
+#include "write/run_keys.h"
 
 namespace plogdb::test {
 namespace {
@@ -25,6 +26,23 @@ CASE("hash slots: match known ones, and only a hash tag counts") {
   CHECK(SlotOfKey("foo") == 12'182 && SlotOfKey("") == 0);
   CHECK(SlotOfKey("{user1000}.following") == SlotOfKey("user1000"));
   CHECK(SlotOfKey("foo{}{bar}") != SlotOfKey("bar") && SlotOfKey("foo{{bar}}zap") == SlotOfKey("{bar"));
+}
+
+CASE("run keys: a small run after a large one uses few slots, and holds only its own keys") {
+  const std::vector<std::string> names = MakeKeys(10'000);
+  RunKeys keys;
+  for (const size_t count : {size_t{10'000}, size_t{3}, size_t{500}}) {
+    keys.Clear(count);
+    CHECK(keys.size() <= std::max<size_t>(16, 4 * count));
+    for (size_t i = 0; i < count; ++i) keys.Add(names[i], KeyHash(AsBytes(names[i])), {.lowest_retained = i});
+    size_t visited = 0;
+    keys.ForEach([&visited](KeyState*) { ++visited; });
+    CHECK(visited == count);
+    for (size_t i = 0; i < names.size(); ++i) {
+      const KeyState* state = keys.Find(names[i], KeyHash(AsBytes(names[i])));
+      REQUIRE(i < count ? state != nullptr && state->lowest_retained == i : state == nullptr);
+    }
+  }
 }
 
 CASE("slot counts: keep databases apart, and ignore the prefix of a group's namespace") {
