@@ -167,9 +167,9 @@ void VolumeWriter::Compose(RunKind kind, Run* run) {
 // Writes run_, or applies it at once if it consists of header updates and skipped operations.
 void VolumeWriter::StartRun() {
   if (run_->records > 0) return Write(run_);
-  run_->Apply(shared_->index, volume_, &summaries_);
+  const bool freed = run_->Apply(shared_->index, volume_, &summaries_);
   EndUnits(run_, StatusCode::kOk);
-  shared_->observer->OnRunEnded(true);
+  shared_->observer->OnRunEnded(freed || volume_.extents->IsLowOnSpace());
 }
 
 void VolumeWriter::Write(Run* run) {
