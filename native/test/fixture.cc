@@ -1,6 +1,7 @@
 // Runs a stepped store on simulated disks.
 #include "test/fixture.h"
 
+#include <cstring>
 #include <utility>
 
 #include "base/crc32c.h"
@@ -16,11 +17,13 @@ std::vector<std::string> MakeKeys(size_t count) {
 
 std::string MakeValue(uint64_t seed, size_t bytes) {
   SimRandom random(seed + 77);
-  std::string value(bytes, '\0');
+  std::string value(bytes + 7, '\0');  // whole words are much faster under sanitizers
+  char* const text = value.data();
   for (size_t i = 0; i < bytes; i += 8) {
     const uint64_t word = random.Next();
-    for (size_t j = i; j < bytes && j < i + 8; ++j) value[j] = static_cast<char>(word >> (8 * (j - i)));
+    std::memcpy(text + i, &word, sizeof(word));
   }
+  value.resize(bytes);
   return value;
 }
 
