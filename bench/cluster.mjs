@@ -2,7 +2,7 @@
 // in turns.
 //
 // npm run bench:cluster -- [--clients 16,64,256] [--seconds 5] [--runs 1] [--points mixed,write,read]
-//                          [--peer etcd,redis,tls] [--against DIR] [--isolated] [--json]
+//                          [--peer etcd,redis,tls,six] [--against DIR] [--isolated] [--json]
 //
 // bench/README.md explains the columns and has the newest results.
 import { spawnSync } from "node:child_process";
@@ -13,6 +13,7 @@ import { canMakeCertificates } from "../test/support/certificates.mjs";
 import { hasRedis } from "../test/support/redis-server.mjs";
 import { etcdVersion, startEtcd } from "./lib/etcd-system.mjs";
 import { withHome } from "./lib/home.mjs";
+import { measureLeastWrite } from "./lib/least-write.mjs";
 import { fillSystem, runJob } from "./lib/load-job.mjs";
 import { startPlogdb } from "./lib/plogdb-system.mjs";
 import { startRedis } from "./lib/redis-system.mjs";
@@ -22,7 +23,7 @@ import { readBenchOptions } from "./lib/options.mjs";
 const LOAD = "load.mjs";
 /** Shares of reads. `mixed` has 3.3 reads per write, like the workload that plogdb was designed for. */
 const READ_SHARES = { mixed: 3.3 / 4.3, write: 0, read: 1 };
-const PEERS = ["etcd", "redis", "tls"];
+const PEERS = ["etcd", "redis", "tls", "six"];
 /** A directory whose files are in memory. */
 const MEMORY_DIR = "/dev/shm";
 
@@ -144,6 +145,15 @@ function summarise(medians, options) {
   return { summary: "bench:cluster", results: medians.length, errors, ...ratios };
 }
 
+/** Compares the writes of a single client with the least time that they can take. */
+function summariseOneClient(medians, leastWrites) {
+  const write = medians.find(({ point, clients, peer }) => point === "write" && clients === 1 && peer === "plogdb");
+  if (write === undefined) return {};
+  const { flushUs, roundTripUs } = medianRow(leastWrites);
+  const ratio = Number((write.p50Us / (flushUs + roundTripUs)).toFixed(1));
+  return { flushUs, roundTripUs, write1TimeVsLeast: ratio };
+}
+
 async function startSystems(home, options) {
   const systems = [await startPlogdb(home, options)];
   if (options.peer.includes("etcd")) {
@@ -157,6 +167,10 @@ async function startSystems(home, options) {
   if (options.peer.includes("tls")) {
     if (!canMakeCertificates) throw new Error("openssl is not installed (Debian: apt-get install openssl)");
     systems.push(await startPlogdb(home, { ...options, tls: true }));
+  }
+  if (options.peer.includes("six")) {
+    const six = await startPlogdb(home, { ...options, nodes: 6 });
+    systems.push(Object.assign(six, { name: "six" }));
   }
   if (options.against !== "") {
     const command = resolve(options.against, "dist/cli/main.js");
@@ -175,7 +189,9 @@ async function compare(home, options) {
   if (!options.json) printRow(Object.fromEntries(COLUMNS.map(([name]) => [name, name])));
   /** Results of all runs, for each point, number of clients and system. */
   const results = new Map();
+  const leastWrites = [];
   for (let run = 0; run < options.runs; run++) {
+    if (options.clients.includes(1)) leastWrites.push(await measureLeastWrite(home, systems[0].ports[0]));
     for (const [point, clients] of options.points.flatMap((one) => options.clients.map((count) => [one, count]))) {
       for (const system of systems) {
         const result = await measure(system, point, clients, options);
@@ -190,10 +206,10 @@ async function compare(home, options) {
     if (!options.json) console.log(`\nmedians of ${options.runs} runs`);
     for (const result of medians) print(options.json ? { ...result, runs: options.runs } : result);
   }
-  const summary = summarise(medians, options);
+  const summary = { ...summarise(medians, options), ...summariseOneClient(medians, leastWrites) };
   if (options.json) console.log(JSON.stringify(summary));
   else {
-    const ratios = Object.entries(summary).filter(([name]) => name.includes("Vs"));
+    const ratios = Object.entries(summary).filter(([name]) => name.includes("Vs") || name.endsWith("Us"));
     for (const [name, ratio] of ratios) console.log(`${name}: ${ratio}`);
   }
   return summary.errors === 0 ? 0 : 1;

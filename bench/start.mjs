@@ -1,6 +1,8 @@
-// How fast a new cluster answers while V8 still compiles its code: writes in each half second after the start.
+// How fast a new cluster answers while V8 still compiles its code: writes in each half second after the start. With
+// --rest, also what a node costs when the clients are gone.
 //
-// npm run bench:start -- [--seconds 12] [--clients 64] [--runs 1] [--node-flags "..."] [--against DIR] [--json]
+// npm run bench:start -- [--seconds 12] [--clients 64] [--runs 1] [--rest 0] [--node-flags "..."] [--against DIR]
+//                        [--json]
 //
 // bench/README.md explains the columns and has the newest results.
 import { resolve } from "node:path";
@@ -18,6 +20,7 @@ const options = readBenchOptions("bench:start", "Writes of a new cluster in each
   seconds: 12,
   clients: 64,
   runs: 1,
+  rest: 0,
   keys: 10_000,
   size: "64MiB",
   dir: tmpdir(),
@@ -25,6 +28,18 @@ const options = readBenchOptions("bench:start", "Writes of a new cluster in each
   "node-flags": "",
   against: "",
 });
+
+/** Waits for `seconds`, and measures for as long again. The figures are those of the most expensive node. */
+async function measureRest({ processes }, seconds) {
+  await sleep(seconds * 1000);
+  const before = processes.map((node) => node.cpuSeconds());
+  await sleep(seconds * 1000);
+  const cpuSeconds = Math.max(...processes.map((node, i) => node.cpuSeconds() - before[i]));
+  return {
+    restCpuPercent: Number(((100 * cpuSeconds) / seconds).toFixed(2)),
+    restMemoryMib: Math.max(...processes.map((node) => node.memoryMib())),
+  };
+}
 
 async function once(command) {
   return withHome(options.dir, async (home) => {
@@ -58,6 +73,7 @@ async function once(command) {
       errors,
       steadyOpsPerSec: Math.round(steady),
       halfRateAfterSeconds: ((half + 1) * SLICE_MS) / 1000,
+      ...(options.rest > 0 ? await measureRest(system, options.rest) : {}),
       opsPerSec: rates.map(Math.round),
       p99Ms: slices.map(({ p99Us }) => Math.round(p99Us / 1000)),
       cpuUsPerOp: slices.map(({ operations }, i) => Math.round(((cpuAt[i + 1] - cpuAt[i]) * 1e6) / operations)),

@@ -1,10 +1,18 @@
-// A new plogdb cluster of three real nodes, with the interface that the benchmarks use.
+// A new plogdb cluster of real nodes, with the interface that the benchmarks use.
 import { Cluster } from "../../test/support/cluster.mjs";
 
 /** With `tls`, clients and nodes use TLS. `command`: the plogdb command of another checkout. */
-export async function startPlogdb(dir, { size, nodeFlags = [], tls = false, command }) {
+export async function startPlogdb(dir, { size, nodes = 3, nodeFlags = [], tls = false, command }) {
   const storage = `{ size: ${size}, durability: flush }`;
-  const cluster = await Cluster.start({ parent: dir, storage, extra: "logLevel: warn", nodeFlags, tls, command });
+  const cluster = await Cluster.start({
+    parent: dir,
+    nodes,
+    storage,
+    extra: "logLevel: warn",
+    nodeFlags,
+    tls,
+    command,
+  });
   return {
     name: command !== undefined ? "other" : tls ? "plogdb-tls" : "plogdb",
     protocol: "resp",
