@@ -28,6 +28,11 @@ export class ByteStream {
   onBytes: BytesReceiver = () => undefined;
   /** Called after the last bytes, when the other side has ended. */
   onEnd: () => void = () => undefined;
+  /**
+   * Called when bytes have waited, and the kernel has taken the last of them. The socket's event "drain" follows only
+   * if many bytes have waited.
+   */
+  onSent: () => void = () => undefined;
   #descriptor = NO_DESCRIPTOR;
   #isPaused = false;
   /** What has arrived during a pause. */
@@ -63,8 +68,7 @@ export class ByteStream {
     const handle = owner._handle;
     if (typeof handle?.useUserBuffer !== "function") return ByteStream.over(accepted.resume());
     owner._handle = null;
-    const { allowHalfOpen, writableHighWaterMark } = accepted;
-    const options = { handle, allowHalfOpen, writableHighWaterMark };
+    const options = { handle, allowHalfOpen: accepted.allowHalfOpen };
     const stream = new ByteStream((onread) => new Socket({ ...options, onread } as SocketConstructorOpts));
     // The server counts the connection until the accepted socket is destroyed.
     stream.socket.once("close", () => accepted.destroy());
@@ -132,7 +136,7 @@ export class ByteStream {
     // This check also protects the descriptor: after the socket is destroyed, its number may belong to another file.
     if (!socket.writable) return;
     const written = this.#descriptor >= 0 && socket.writableLength === 0 ? this.#writeNow(bytes) : 0;
-    if (written < bytes.length) socket.write(written === 0 ? bytes : bytes.subarray(written));
+    if (written < bytes.length) socket.write(written === 0 ? bytes : bytes.subarray(written), this.#afterWrite);
   }
 
   /** Like `write`, with one system call for all parts. */
@@ -142,10 +146,14 @@ export class ByteStream {
     if (parts.length === 1 && first !== undefined) this.write(first);
     else if (socket.writable) {
       socket.cork();
-      for (const part of parts) socket.write(part);
+      for (const part of parts) socket.write(part, this.#afterWrite);
       socket.uncork();
     }
   }
+
+  readonly #afterWrite = (): void => {
+    if (this.socket.writable && this.socket.writableLength === 0) this.onSent();
+  };
 
   /** Returns the number of bytes that the kernel took. */
   #writeNow(bytes: Uint8Array): number {

@@ -19,11 +19,6 @@ const BACKLOG = 1024;
 const MAX_HANDSHAKES = 256;
 const CHECK_MS = 1000;
 const KEEP_ALIVE_MS = 300_000;
-/**
- * A socket emits "drain" only if this much output has waited. It must be below every limit for output at which a
- * connection waits for that event. Node's default depends on its version.
- */
-const DRAIN_BYTES = 16 << 10;
 /** When the server stops, unfinished requests get this much time beyond their own timeout. */
 const CLOSE_GRACE_MS = 1000;
 /** When the server stops, it waits only briefly for clients that keep their side open. */
@@ -75,7 +70,6 @@ export class RespListener {
       noDelay: true,
       keepAlive: true,
       keepAliveInitialDelay: KEEP_ALIVE_MS,
-      highWaterMark: DRAIN_BYTES,
     };
     if (tls === null) {
       const server = createServer({ ...options, pauseOnConnect: true });

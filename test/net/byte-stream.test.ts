@@ -9,10 +9,7 @@ import { ByteStream } from "../../src/net/byte-stream.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 
 async function connected(take = (socket: Socket) => ByteStream.accept(socket)) {
-  const server = createServer({ pauseOnConnect: true, allowHalfOpen: true, highWaterMark: 1234 }).listen(
-    0,
-    "127.0.0.1",
-  );
+  const server = createServer({ pauseOnConnect: true, allowHalfOpen: true }).listen(0, "127.0.0.1");
   await once(server, "listening");
   const client = ByteStream.dial("127.0.0.1", (server.address() as AddressInfo).port);
   const [[socket]] = await Promise.all([once(server, "connection"), once(client.socket, "connect")]);
@@ -98,8 +95,15 @@ it("reports the end only after the bytes that arrived during a pause", async () 
   expect(String(await all)).toBe("last words");
 });
 
-it("asks for a drain event at the mark of its server", async () => {
-  expect((await connected()).accepted.socket.writableHighWaterMark).toBe(1234);
+it("reports that waiting bytes were sent, even a few", async () => {
+  const { client, accepted } = await connected();
+  client.pause();
+  const piece = Buffer.alloc(1000);
+  while (accepted.waitingBytes === 0) accepted.write(piece);
+  expect(accepted.waitingBytes).toBeLessThanOrEqual(piece.length);
+  const waitingAfterwards = new Promise((resolve) => (accepted.onSent = () => resolve(accepted.waitingBytes)));
+  client.resume();
+  expect(await waitingAfterwards).toBe(0);
 });
 
 it("can answer after the client has ended its side", async () => {

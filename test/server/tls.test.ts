@@ -66,6 +66,15 @@ describe.runIf(canMakeCertificates)("TLS for clients", () => {
     expect(await isServed(connect({ ca: bytes("ca.crt") }))).toBe(true);
   });
 
+  it("continues a pipeline that its output limit has stopped, however few bytes waited", async () => {
+    const { connect } = await startTestServer({ tls: files("node") }, { softOutputBytes: 1000 });
+    const client = connect({ ca: bytes("ca.crt") });
+    const value = "v".repeat(2000);
+    await client.ask("SET", "k", value);
+    client.send(...Array.from({ length: 50 }, () => ["GET", "k"]));
+    expect(await client.receiveMany(50)).toEqual(Array.from({ length: 50 }, () => ({ bulk: value })));
+  });
+
   it("needs a client certificate of its authority, and rejects foreign, expired and missing ones", async () => {
     const { connect } = await startTestServer({ tls: files("node", "ca") });
     const as = (name: string) => ({ ca: bytes("ca.crt"), cert: bytes(`${name}.crt`), key: bytes(`${name}.key`) });

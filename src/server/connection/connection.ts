@@ -103,7 +103,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     this.#backlog = new Backlog(context.config.timeouts.requestMs);
     stream.onBytes = (chunk, isBorrowed) => this.#receive(chunk, isBorrowed);
     stream.onEnd = () => this.end();
-    socket.on("drain", () => this.flush());
+    stream.onSent = () => this.flush();
     socket.on("error", () => {
       // "close" follows and cleans up; the reason changes nothing.
     });
@@ -365,7 +365,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   }
 
   /**
-   * True if the output limit no longer blocks the connection. The check is needed because no "drain" event follows when
+   * True if the output limit no longer blocks the connection. The check is needed because `onSent` is not called when
    * the kernel takes all bytes at once.
    */
   #canContinue(): boolean {
