@@ -167,9 +167,9 @@ void VolumeWriter::Compose(RunKind kind, Run* run) {
 // Writes run_, or applies it at once if it consists of header updates and skipped operations.
 void VolumeWriter::StartRun() {
   if (run_->records > 0) return Write(run_);
-  const bool freed = run_->Apply(shared_->index, volume_, &summaries_);
+  run_->Apply(shared_->index, volume_, &summaries_);
   EndUnits(run_, StatusCode::kOk);
-  shared_->observer->OnRunEnded(freed || volume_.extents->IsLowOnSpace());
+  shared_->observer->OnRunEnded(true);
 }
 
 void VolumeWriter::Write(Run* run) {
