@@ -111,10 +111,12 @@ bool BackgroundScheduler::Step(uint64_t* due_us) {
       std::any_of(volumes_.begin(), volumes_.end(), [](const Volume& it) { return it.merger.busy(); }));
   for (Volume& volume : volumes_) {
     uint64_t due = UINT64_MAX;
+    // Copies can become durable after merge has decided to wait for them. The writer must still find the flag set.
+    const bool had_copies = volume.writer->copies_waiting() > 0;
     worked |= volume.merger.Step(now, allowed, waiting, &due);
     *due_us = std::min(*due_us, due);
     if (volume.parts.extents->AwaitsAllocation()) volume.writer->RequestAllocation();
-    awaits |= volume.merger.busy() && volume.writer->copies_waiting() > 0;
+    awaits |= volume.merger.busy() && (had_copies || volume.writer->copies_waiting() > 0);
     worked |= volume.sweep.Step();
     worked |= volume.scrubber.Step(now, &due);
     *due_us = std::min(*due_us, due);
