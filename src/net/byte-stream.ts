@@ -29,8 +29,8 @@ export class ByteStream {
   /** Called after the last bytes, when the other side has ended. */
   onEnd: () => void = () => undefined;
   /**
-   * Called when bytes have waited, and the kernel has taken the last of them. The socket's event "drain" follows only
-   * if many bytes have waited.
+   * Called when no bytes wait any more, however few have waited. It need not follow a write after which `waitingBytes`
+   * is 0.
    */
   onSent: () => void = () => undefined;
   #descriptor = NO_DESCRIPTOR;
@@ -146,7 +146,8 @@ export class ByteStream {
     if (parts.length === 1 && first !== undefined) this.write(first);
     else if (socket.writable) {
       socket.cork();
-      for (const part of parts) socket.write(part, this.#afterWrite);
+      const last = parts.length - 1;
+      for (const [i, part] of parts.entries()) socket.write(part, i === last ? this.#afterWrite : undefined);
       socket.uncork();
     }
   }

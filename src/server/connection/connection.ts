@@ -365,8 +365,8 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   }
 
   /**
-   * True if the output limit no longer blocks the connection. The check is needed because `onSent` is not called when
-   * the kernel takes all bytes at once.
+   * True if the output limit no longer blocks the connection. The check is needed because `onSent` may not be called
+   * when the kernel takes all bytes at once.
    */
   #canContinue(): boolean {
     const pipeline = this.#pipeline;
