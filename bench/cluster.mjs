@@ -145,12 +145,12 @@ function summarise(medians, options) {
   return { summary: "bench:cluster", results: medians.length, errors, ...ratios };
 }
 
-/** Compares the writes of a single client with the least time that they can take. */
+/** Compares the writes of a single client with one flush and two round trips: to the node, and on to its peer. */
 function summariseOneClient(medians, leastWrites) {
   const write = medians.find(({ point, clients, peer }) => point === "write" && clients === 1 && peer === "plogdb");
   if (write === undefined) return {};
   const { flushUs, roundTripUs } = medianRow(leastWrites);
-  const ratio = Number((write.p50Us / (flushUs + roundTripUs)).toFixed(1));
+  const ratio = Number((write.p50Us / (flushUs + 2 * roundTripUs)).toFixed(1));
   return { flushUs, roundTripUs, write1TimeVsLeast: ratio };
 }
 

@@ -12,7 +12,7 @@ import { fileURLToPath } from "node:url";
 
 const APT_LINE = `${process.getuid?.() === 0 ? "" : "sudo "}apt-get install -y g++ make python3`;
 
-/** Folders of native/ whose sources are compiled together. */
+/** Folders of native/ whose sources are compiled together. Names that are local to a file must differ among them. */
 const ENGINE_UNITS = [
   ["base", "format", "device"],
   ["index", "space"],
@@ -120,7 +120,7 @@ function writeUnits() {
   for (const [name, sources] of units) {
     const path = join(folder, name);
     const text = sources.map((source) => `#include "${source}"\n`).join("");
-    // A newer file would be compiled again.
+    // An unchanged file keeps its time, so that make does not compile it again.
     if (!existsSync(path) || readFileSync(path, "utf8") !== text) writeFileSync(path, text);
   }
   return units.size;

@@ -1,4 +1,4 @@
-// The least time that a replicated write can take on this machine: one flush and one round trip.
+// The parts of a replicated write that no program can avoid: the time of a flush, and that of a round trip.
 import { closeSync, fdatasyncSync, openSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { RespClient } from "../../test/support/resp-client.mjs";
@@ -36,7 +36,9 @@ async function flushUs(dir) {
 /** `port`: a RESP server on this machine. The time of a PING stands for a round trip. */
 export async function measureLeastWrite(dir, port) {
   const client = await RespClient.connect(port);
-  const roundTripUs = await medianUs(() => client.must("PING"));
+  const ping = () => client.must("PING");
+  await medianUs(ping); // V8 compiles both sides meanwhile
+  const roundTripUs = await medianUs(ping);
   client.close();
   return { flushUs: await flushUs(dir), roundTripUs };
 }

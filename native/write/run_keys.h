@@ -43,8 +43,8 @@ class RunKeys {
     }
   }
 
-  // The slots that this run uses. A small run must not pay for the table of an earlier large one.
-  size_t size() const { return size_; }
+  // The number of slots that this run uses. A small run must not pay for the table of an earlier large one.
+  size_t used_slots() const { return size_; }
 
  private:
   struct Slot {

@@ -59,7 +59,7 @@ async function writeAll(node: ClusterNode, from: number, to: number, version: st
   client.close();
 }
 
-/** Checks all values. They must never be wrong. A busy machine can miss the time of a read, which is then repeated. */
+/** Checks all values. They must never be wrong. A read can time out on a busy machine, and is then repeated. */
 async function expectAll(cluster: Cluster, index: number, known: ReadonlyMap<string, string>): Promise<void> {
   const client = await cluster.node(index).connect();
   const keys = [...known.keys()];
@@ -157,7 +157,7 @@ describe("three real nodes repair themselves", () => {
       await cluster.node(2).start();
       const started = performance.now();
       const own = new Map([...known].slice(0, 200));
-      await expectAll(cluster, 2, own); // reads are linearizable at once
+      await expectAll(cluster, 2, own); // reads are linearizable before the node has caught up
       await until(
         "a verification is complete",
         async () => {

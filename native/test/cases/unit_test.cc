@@ -33,7 +33,7 @@ CASE("run keys: a small run after a large one uses few slots, and holds only its
   RunKeys keys;
   for (const size_t count : {size_t{10'000}, size_t{3}, size_t{500}}) {
     keys.Clear(count);
-    CHECK(keys.size() <= std::max<size_t>(16, 4 * count));
+    CHECK(keys.used_slots() <= std::max<size_t>(16, 4 * count));
     for (size_t i = 0; i < count; ++i) keys.Add(names[i], KeyHash(AsBytes(names[i])), {.lowest_retained = i});
     size_t visited = 0;
     keys.ForEach([&visited](KeyState*) { ++visited; });
