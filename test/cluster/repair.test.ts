@@ -59,15 +59,20 @@ async function writeAll(node: ClusterNode, from: number, to: number, version: st
   client.close();
 }
 
-/** Checks all values. They must never be wrong. A read can time out on a busy machine, and is then repeated. */
-async function expectAll(cluster: Cluster, index: number, known: ReadonlyMap<string, string>): Promise<void> {
+/** Checks all values. Answers may be refused for `refusalMs`, but must never be wrong. */
+async function expectAll(
+  cluster: Cluster,
+  index: number,
+  known: ReadonlyMap<string, string>,
+  refusalMs = 0,
+): Promise<void> {
   const client = await cluster.node(index).connect();
   const keys = [...known.keys()];
   const wrong: string[] = [];
   for (let at = 0; at < keys.length; at += BATCH) {
     const batch = keys.slice(at, at + BATCH);
     let values: unknown = null;
-    const untilMs = performance.now() + REPAIR_MS;
+    const untilMs = performance.now() + refusalMs;
     do {
       const answer = await client.call(["MGET", ...batch], REPAIR_MS);
       values = answer.status === "reply" ? answer.value : answer.status;
@@ -157,7 +162,7 @@ describe("three real nodes repair themselves", () => {
       await cluster.node(2).start();
       const started = performance.now();
       const own = new Map([...known].slice(0, 200));
-      await expectAll(cluster, 2, own); // reads are linearizable before the node has caught up
+      await expectAll(cluster, 2, own); // reads are linearizable at once
       await until(
         "a verification is complete",
         async () => {
@@ -295,7 +300,7 @@ describe("three real nodes repair themselves", () => {
         await cluster.node(index).kill();
         flipBits(volumeOf(cluster, index), 1 + index, 3);
         await cluster.node(index).start();
-        await expectAll(cluster, index, known);
+        await expectAll(cluster, index, known, 20_000); // a read can time out while the node finds its damage
         await untilRepaired(cluster, index);
       }
       for (const index of [0, 1, 2]) await expectAll(cluster, index, known);
@@ -325,7 +330,7 @@ describe("three real nodes repair themselves", () => {
       expect(broken).toEqual(meant);
       await cluster.startAll();
       // A node reports single lost keys as it finds them, and again on each new connection.
-      await Promise.all([0, 1, 2].map((index) => expectAll(cluster, index, known)));
+      await Promise.all([0, 1, 2].map((index) => expectAll(cluster, index, known, 20_000)));
       const whole = await Promise.all([0, 1, 2].map((index) => untilRepaired(cluster, index, 1)));
       const restored = whole.map(({ loss }) => loss.keysRestored);
       console.log(`${broken.join(", ")} keys broken, ${restored.join(", ")} restored`);
