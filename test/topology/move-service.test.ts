@@ -4,7 +4,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import type { MemberProgress, ProgressQuery } from "../../src/moves/agreement.js";
 import { type MapNode, overlaps, type SlotMap } from "../../src/moves/slot-map.js";
 import { ClusterMapCache } from "../../src/node/groups/cluster-map-cache.js";
-import { decodeMap, placementOf } from "../../src/topology/index.js";
+import { decodeMap, mapHolders, placementOf } from "../../src/topology/index.js";
 import { ClusterMapService } from "../../src/topology/cluster-map-service.js";
 import { withAddedNodes, withPause } from "../../src/topology/move-orders.js";
 import { plannedMoves } from "../../src/topology/move-plan.js";
@@ -27,14 +27,15 @@ class Cluster {
   reports: Partial<MemberProgress> = {};
   /** Called before each report. */
   beforeReport = (): void => undefined;
-  /** The second node does not reach the first one, so both act. */
-  areAllFirst = false;
+  /** Pairs such as "n2 n1": the node n2 considers n1 unreachable. */
+  readonly cuts = new Set<string>();
 
   constructor() {
     const nodes = NODES.slice(0, 3);
     const placement = placementOf(nodes);
     if (typeof placement === "string") throw new Error(placement);
-    for (const { id: nodeId } of nodes) {
+    // The added nodes coordinate too, because the map can move to them.
+    for (const { id: nodeId } of NODES) {
       const mapCache = new ClusterMapCache(decodeMap);
       mapCache.listen(() => {
         for (const other of this.#caches) other.offer(mapCache.bytes);
@@ -54,7 +55,7 @@ class Cluster {
     const mover = new MoveService({
       map: this.mapOf(nodeId),
       nodeId,
-      isReachable: (id) => !this.down.has(id) && !(this.areAllFirst && id === "n1"),
+      isReachable: (id) => !this.down.has(id) && !this.cuts.has(`${nodeId} ${id}`),
       askProgress: (id, group, query, done) => {
         setImmediate(() => {
           this.beforeReport();
@@ -134,9 +135,19 @@ describe("the move service", () => {
     await cluster.ends();
   });
 
+  it("continues at the added nodes after the map has moved to them (M13)", async () => {
+    const cluster = new Cluster();
+    cluster.down.add("n2");
+    await cluster.add();
+    await expect.poll(() => mapHolders(cluster.map), { timeout: 10_000 }).toEqual(["n4", "n5", "n6"]);
+    cluster.down.delete("n2");
+    await cluster.ends();
+  });
+
   it("does no harm when several nodes act at once", async () => {
     const cluster = new Cluster();
-    cluster.areAllFirst = true;
+    // In each group that can keep the map, the second member does not reach the first one. So both act.
+    cluster.cuts.add("n2 n1").add("n5 n4");
     await cluster.add();
     await cluster.ends();
   });
