@@ -15,7 +15,9 @@ const CHANGED = MILLION ? 100_000 : KEYS / 4;
 const REPAIR_MS = MILLION ? 600_000 : 60_000;
 const STORAGE = MILLION ? "{ size: 2GiB, durability: flush }" : "{ size: 128MiB, durability: flush }";
 const BATCH = 500;
-const OPTIONS = { storage: STORAGE, extra: "repair: { verifySeconds: 2 }" };
+const VERIFY_OFTEN = "repair: { verifySeconds: 2 }";
+/** On a busy machine, a node that has just started can need more than the usual 3 s to read 500 keys. */
+const OPTIONS = { storage: STORAGE, extra: `${VERIFY_OFTEN}\ntimeouts: { requestMs: 15000 }` };
 
 interface Status {
   readonly state: string;
@@ -300,7 +302,7 @@ describe("three real nodes repair themselves", () => {
         await cluster.node(index).kill();
         flipBits(volumeOf(cluster, index), 1 + index, 3);
         await cluster.node(index).start();
-        await expectAll(cluster, index, known, 20_000); // a read can time out while the node finds its damage
+        await expectAll(cluster, index, known);
         await untilRepaired(cluster, index);
       }
       for (const index of [0, 1, 2]) await expectAll(cluster, index, known);
@@ -341,7 +343,7 @@ describe("three real nodes repair themselves", () => {
   });
 
   it("keys lost on two disks wait for the operator's decision, which the command makes (P31)", SLOW, async () => {
-    await withCluster(OPTIONS, async (cluster) => {
+    await withCluster({ storage: STORAGE, extra: VERIFY_OFTEN }, async (cluster) => {
       const known = new Map<string, string>();
       const client = await cluster.node(0).connect();
       await writeAll(cluster.node(0), 0, 500, "first", known);

@@ -25,10 +25,11 @@ export interface WorkloadOptions {
   readonly pinned?: boolean;
 }
 
-/** A successful read or write, with its time on the clock of performance.now(). */
+/** A successful read or write, with its times on the clock of performance.now(). */
 export interface Success {
   readonly node: number;
   readonly isWrite: boolean;
+  readonly sentMs: number;
   readonly atMs: number;
 }
 
@@ -170,6 +171,7 @@ export class Workload {
         }
       }
       const { key, call } = this.#draw(random);
+      const sentMs = performance.now();
       const outcome = await this.#perform(client, id, key, call);
       const nowMs = performance.now();
       const waitedMs = nowMs - lastUsefulMs;
@@ -180,7 +182,7 @@ export class Workload {
       if (outcome.status === "replied") {
         lastUsefulMs = nowMs;
         const isWrite = call.kind !== "read" && call.kind !== "read-version";
-        this.successes.push({ node: target, isWrite, atMs: nowMs });
+        this.successes.push({ node: target, isWrite, sentMs, atMs: nowMs });
       } else if (!client.ended) await pause(RECONNECT_PAUSE_MS);
       if (client.ended && this.#options.pinned !== true) target = (target + 1) % this.#cluster.nodes.length;
     }

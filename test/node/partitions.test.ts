@@ -1,0 +1,63 @@
+// Goal: while links are cut, each node with a majority answers each request within 100 ms, whichever node leads the key
+// (P10). Method: the simulated cluster, whose virtual time does not depend on the load of the machine. The cuts are
+// those of test/cluster/partitions.test.ts.
+import { describe, expect, it } from "vitest";
+import type { CutMode } from "../../src/sim/network.js";
+import { keyLedBy } from "../verification/model/keys.js";
+import { read, set, started, textOf, write } from "./harness.js";
+
+const WITHIN_MS = 100;
+/** Longer than the time after which a silent connection ends. */
+const CUT_MS = 6000;
+const PAUSE_MS = 250;
+const ALL = [0, 1, 2];
+
+interface Scenario {
+  readonly name: string;
+  /** Directions in which nothing arrives, such as "02" for 0 to 2. */
+  readonly cuts: readonly string[];
+  readonly available: readonly number[];
+}
+
+const SCENARIOS: readonly Scenario[] = [
+  { name: "0 and 2 cannot reach each other", cuts: ["02", "20"], available: ALL },
+  { name: "0 is isolated", cuts: ["01", "10", "02", "20"], available: [1, 2] },
+  { name: "1 is isolated", cuts: ["10", "01", "12", "21"], available: [0, 2] },
+  { name: "2 is isolated", cuts: ["20", "02", "21", "12"], available: [0, 1] },
+  { name: "1 receives nothing from 0", cuts: ["01"], available: ALL },
+  { name: "no node receives anything from 2", cuts: ["20", "21"], available: [0, 1] },
+  { name: "0 receives nothing", cuts: ["10", "20"], available: [1, 2] },
+];
+
+/** Uses one key through all available nodes in turn, beginning with `first`. Returns the longest request in ms. */
+function longestRequestMs({ cuts, available }: Scenario, mode: CutMode, leader: number, first: number): number {
+  const cluster = started(1 + leader);
+  const key = keyLedBy(leader);
+  for (const [from, to] of cuts) cluster.network.cut(Number(from), Number(to), mode);
+  const endUs = cluster.time.nowUs + CUT_MS * 1000;
+  let longestUs = 0;
+  const timed = <T>(request: () => T): T => {
+    const beganUs = cluster.time.nowUs;
+    const outcome = request();
+    longestUs = Math.max(longestUs, cluster.time.nowUs - beganUs);
+    return outcome;
+  };
+  const nodeAt = (turn: number): number => available[turn % available.length] ?? -1;
+  for (let turn = first; cluster.time.nowUs < endUs; turn++) {
+    const value = String(turn);
+    expect(timed(() => write(cluster, nodeAt(turn), key, set(value)))).toMatchObject({ status: "ok" });
+    expect(textOf(timed(() => read(cluster, nodeAt(turn + 1), key)))).toBe(value);
+    cluster.run(PAUSE_MS);
+  }
+  return longestUs / 1000;
+}
+
+describe.each(["lossy", "stalled"] as const)("nodes with a majority answer within 100 ms, with %s links", (mode) => {
+  it.each(SCENARIOS)("while $name", (scenario) => {
+    for (const leader of ALL) {
+      for (const first of scenario.available.keys()) {
+        expect(longestRequestMs(scenario, mode, leader, first)).toBeLessThan(WITHIN_MS);
+      }
+    }
+  });
+});
