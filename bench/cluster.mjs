@@ -2,7 +2,7 @@
 // in turns.
 //
 // npm run bench:cluster -- [--clients 16,64,256] [--seconds 5] [--runs 1] [--points mixed,write,read]
-//                          [--peer etcd,redis,tls,six] [--against DIR] [--isolated] [--json]
+//                          [--peer etcd,redis,bare,tls,six] [--against DIR] [--isolated] [--json]
 //
 // bench/README.md explains the columns and has the newest results.
 import { spawnSync } from "node:child_process";
@@ -11,6 +11,7 @@ import { resolve } from "node:path";
 import { namesFrom, positiveNumber } from "../scripts/options.mjs";
 import { canMakeCertificates } from "../test/support/certificates.mjs";
 import { hasRedis } from "../test/support/redis-server.mjs";
+import { startBare } from "./lib/bare-system.mjs";
 import { etcdVersion, startEtcd } from "./lib/etcd-system.mjs";
 import { withHome } from "./lib/home.mjs";
 import { measureLeastWrite } from "./lib/least-write.mjs";
@@ -23,7 +24,7 @@ import { readBenchOptions } from "./lib/options.mjs";
 const LOAD = "load.mjs";
 /** Shares of reads. `mixed` has 3.3 reads per write, like the workload that plogdb was designed for. */
 const READ_SHARES = { mixed: 3.3 / 4.3, write: 0, read: 1 };
-const PEERS = ["etcd", "redis", "tls", "six"];
+const PEERS = ["etcd", "redis", "bare", "tls", "six"];
 /** A directory whose files are in memory. */
 const MEMORY_DIR = "/dev/shm";
 
@@ -147,11 +148,15 @@ function summarise(medians, options) {
 
 /** Compares the writes of a single client with one flush and two round trips: to the node, and on to its peer. */
 function summariseOneClient(medians, leastWrites) {
-  const write = medians.find(({ point, clients, peer }) => point === "write" && clients === 1 && peer === "plogdb");
-  if (write === undefined) return {};
+  const writes = medians.filter(({ point, clients }) => point === "write" && clients === 1);
+  if (writes.length === 0) return {};
   const { flushUs, roundTripUs } = medianRow(leastWrites);
-  const ratio = Number((write.p50Us / (flushUs + 2 * roundTripUs)).toFixed(1));
-  return { flushUs, roundTripUs, write1TimeVsLeast: ratio };
+  const ratioOf = (name) => {
+    const write = writes.find(({ peer }) => peer === name);
+    return Number((write.p50Us / (flushUs + 2 * roundTripUs)).toFixed(1));
+  };
+  const bare = writes.some(({ peer }) => peer === "bare") ? { bareWrite1TimeVsLeast: ratioOf("bare") } : {};
+  return { flushUs, roundTripUs, write1TimeVsLeast: ratioOf("plogdb"), ...bare };
 }
 
 async function startSystems(home, options) {
@@ -164,6 +169,7 @@ async function startSystems(home, options) {
     if (!hasRedis) throw new Error("redis-server is not installed (Debian: apt-get install redis-server)");
     systems.push(await startRedis(home));
   }
+  if (options.peer.includes("bare")) systems.push(await startBare(home));
   if (options.peer.includes("tls")) {
     if (!canMakeCertificates) throw new Error("openssl is not installed (Debian: apt-get install openssl)");
     systems.push(await startPlogdb(home, { ...options, tls: true }));
