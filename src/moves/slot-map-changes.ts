@@ -5,6 +5,7 @@
  */
 import { SLOTS } from "../base/hash-slot.js";
 import {
+  BOOTSTRAP_GROUP,
   groupOf,
   heldRange,
   homeOf,
@@ -100,9 +101,8 @@ export function complete(map: SlotMap, slots: SlotInterval): SlotMap | string {
 /** The group `to` keeps the map from now on. This version is the last one that is written in the old group (M13). */
 export function moveHome(map: SlotMap, to: number): SlotMap | string {
   if (groupOf(map, to) === undefined) return `there is no group ${String(to)}`;
-  return homeOf(map) === to
-    ? `group ${String(to)} keeps the cluster map`
-    : { ...map, version: map.version + 1, home: to };
+  if (homeOf(map) === to) return `group ${String(to)} keeps the cluster map`;
+  return { ...map, version: map.version + 1, home: to === BOOTSTRAP_GROUP ? undefined : to };
 }
 
 /** Changes the part of each range that lies in `slots`. All these ranges must be in one of the `stages`. */

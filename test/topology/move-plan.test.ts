@@ -179,6 +179,14 @@ describe("the plan", () => {
     expectDone(more.map);
   });
 
+  it("stores a map without loss that has returned to the first group (M13)", () => {
+    const { map, first } = begun(6);
+    const away = changed(moveHome(changed(withAddedNodes(map, first, nodesFrom(7, 9))), 1));
+    const back = changed(moveHome(away, 0));
+    expect([homeOf(away), homeOf(back)]).toEqual([1, 0]);
+    expect(parseSlotMap(slotMapText(back))).toEqual(back);
+  });
+
   it("reaches every order, however the orders change in between", () => {
     const kinds = fc.constantFrom("add", "add", "remove", "exchange", "pin", "copies", "bytes", "rebalance", "pause");
     const orders = fc.array(fc.record({ kind: kinds, seed: fc.nat(1e9), steps: fc.nat(12) }), { maxLength: 8 });
