@@ -38,7 +38,7 @@ const small = fc
   )
   .map((value) => value.replace(/[^ -~]|[.a-z]/gi, "?"));
 const expiryMs = fc.constantFrom(0, 1, WALL - 1, WALL, WALL + 1, 5000);
-/** Whole numbers only, so that the model can add them exactly. */
+/** Whole numbers only, so that the model can add them as integers. */
 const floatDelta = fc.integer({ min: -8, max: 8 }).map((n) => exactText(parseLongDouble(String(n)) ?? "infinite"));
 const single = fc.oneof(
   fc.record({
@@ -100,6 +100,13 @@ function later<T extends Operation | Step>(one: T): T {
 }
 
 describe("evaluating operations", () => {
+  it("rounds a sum of floats to 64 bits, as Redis and the model do", () => {
+    const [before, after] = ["79223372036854775807", "79223372036854775808"];
+    const addZero: Operation = { kind: "add-float", delta: "0x0p-16445", maxBytes: 99 };
+    expect(evaluate(addZero, live(before), WALL)).toMatchObject({ next: { value: bytes(after) } });
+    expect(modelEvaluate(addZero, { text: before, version: 3, expiryMs: 0 }, WALL).next.text).toBe(after);
+  });
+
   it("agrees with an independent model", () => {
     fc.assert(
       fc.property(value, operation, (before, what) => {

@@ -213,12 +213,21 @@ function modelConditional(operation: Conditional, value: ModelValue, wallMs: num
     case "add-float": {
       const before = value.text ?? "0";
       if (!/^[+-]?\d+$/.test(before)) return refuse("not-float");
-      const sum = String(BigInt(before.replace("+", "")) + wholeDelta(operation.delta));
+      const sum = String(asLongDouble(asLongDouble(BigInt(before.replace("+", ""))) + wholeDelta(operation.delta)));
       return put(sum, value.expiryMs, sum);
     }
     case "steps":
       return modelSteps(operation, value, wallMs);
   }
+}
+
+/** Rounds to the 64 significant bits of a long double. A tie goes to the even neighbour. */
+function asLongDouble(whole: bigint): bigint {
+  if (whole < 0n) return -asLongDouble(-whole);
+  const unit = 1n << BigInt(Math.max(0, whole.toString(2).length - 64));
+  const [units, twiceRest] = [whole / unit, 2n * (whole % unit)];
+  const isUp = twiceRest > unit || (twiceRest === unit && units % 2n === 1n);
+  return (isUp ? units + 1n : units) * unit;
 }
 
 /** The value at this time. An expired one is absent, and its tombstone raises the version by one. */
