@@ -77,7 +77,7 @@ function execute(bytes, from, to) {
 }
 
 /** Executes a command, and lets this turn flush it if it is a write. */
-function vote(bytes, from, to) {
+function replicate(bytes, from, to) {
   if (!isScheduled) setImmediate(turn);
   isScheduled = true;
   const reply = execute(bytes, from, to);
@@ -107,21 +107,21 @@ async function connect(port) {
   }
 }
 
-await listen(own.copy, execute);
+await listen(own.third, execute);
 const [, next, third] = await Promise.all([
-  listen(own.vote, (bytes, from, to, stream) => {
-    vote(bytes, from, to);
+  listen(own.next, (bytes, from, to, stream) => {
+    replicate(bytes, from, to);
     previous.stream = stream;
     previous.commands++;
   }),
-  connect(dial.vote),
-  connect(dial.copy),
+  connect(dial.next),
+  connect(dial.third),
 ]);
 next.onBytes = ({ length }) => {
   for (const { client, reply } of waiting.splice(0, length)) client.write(reply);
 };
 await listen(own.client, (bytes, from, to, client) => {
-  const reply = vote(bytes, from, to);
+  const reply = replicate(bytes, from, to);
   waiting.push({ client, reply });
   toNext.add(bytes, from, to);
   if (reply === OK) toThird.add(bytes, from, to);

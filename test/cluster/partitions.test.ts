@@ -13,7 +13,7 @@ const SEED = Number(process.env["PLOGDB_SEED"] ?? Math.floor(Math.random() * 1e6
 const SECONDS = 10;
 /**
  * Nodes must continue before a request times out (3 s) and before a silent connection ends (5 s). A busy machine allows
- * no closer limit. test/node/partitions.test.ts checks 100 ms on virtual time.
+ * no closer limit. test/node/partitions.test.ts checks 250 ms on virtual time.
  */
 const WITHIN_MS = 2500;
 const UNDER_LOSS_MS = 10_000;

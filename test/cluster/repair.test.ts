@@ -15,9 +15,8 @@ const CHANGED = MILLION ? 100_000 : KEYS / 4;
 const REPAIR_MS = MILLION ? 600_000 : 60_000;
 const STORAGE = MILLION ? "{ size: 2GiB, durability: flush }" : "{ size: 128MiB, durability: flush }";
 const BATCH = 500;
-const VERIFY_OFTEN = "repair: { verifySeconds: 2 }";
 /** On a busy machine, a node that has just started can need more than the usual 3 s to read 500 keys. */
-const OPTIONS = { storage: STORAGE, extra: `${VERIFY_OFTEN}\ntimeouts: { requestMs: 15000 }` };
+const OPTIONS = { storage: STORAGE, extra: "repair: { verifySeconds: 2 }\ntimeouts: { requestMs: 15000 }" };
 
 interface Status {
   readonly state: string;
@@ -343,7 +342,7 @@ describe("three real nodes repair themselves", () => {
   });
 
   it("keys lost on two disks wait for the operator's decision, which the command makes (P31)", SLOW, async () => {
-    await withCluster({ storage: STORAGE, extra: VERIFY_OFTEN }, async (cluster) => {
+    await withCluster(OPTIONS, async (cluster) => {
       const known = new Map<string, string>();
       const client = await cluster.node(0).connect();
       await writeAll(cluster.node(0), 0, 500, "first", known);
@@ -354,8 +353,8 @@ describe("three real nodes repair themselves", () => {
         (await Promise.all([1, 2].map((index) => statusOf(cluster, index)))).every(({ loss }) => loss.needsDecision);
       // No key has a majority, so neither node serves.
       await until("both ask for a decision", () => needsDecision().catch(() => false));
-      const refused = await client.call(["GET", keyOf(1)]);
-      expect(refused.status !== "reply" || refused.value instanceof RespFailure).toBe(true);
+      const refused = await client.call(["GET", keyOf(1)], REPAIR_MS);
+      expect(refused).toMatchObject({ status: "reply", value: expect.any(RespFailure) });
       client.close();
       const order = ["cluster", "accept-loss", "n2", "--config", cluster.node(0).plan.configFile];
       const done = await runCommand(order, cluster.dir);

@@ -1,7 +1,10 @@
-// Goal: while links are cut, each node with a majority answers each request within 100 ms, whichever node leads the key
-// (P10). Method: the simulated cluster, whose virtual time does not depend on the load of the machine. The cuts are
-// those of test/cluster/partitions.test.ts.
+// Goal: while links are cut, each node with a majority continues (P10). A single request takes less than 100 ms,
+// whichever node leads the key. Under load, no such node is without a write for 250 ms. Method: the simulated cluster,
+// whose virtual time does not depend on the machine. The cuts are those of test/cluster/partitions.test.ts.
 import { describe, expect, it } from "vitest";
+import { userKey } from "../../src/base/key.js";
+import { Random } from "../../src/base/random.js";
+import type { WriteOutcome } from "../../src/paxos/operation.js";
 import type { CutMode } from "../../src/sim/network.js";
 import { keyLedBy } from "../verification/model/keys.js";
 import { read, set, started, textOf, write } from "./harness.js";
@@ -52,6 +55,45 @@ function longestRequestMs({ cuts, available }: Scenario, mode: CutMode, leader: 
   return longestUs / 1000;
 }
 
+const BUSY_KEYS = 50;
+const READ_SHARE = 0.4;
+const THINK_US = 10_000;
+const CLIENTS_PER_NODE = 3;
+const BUSY_CUT_MS = 1500;
+/** Far below the second after which a replica recovers any undecided position (P27). */
+const GAP_MS = 250;
+
+/**
+ * Clients of all nodes use the same few keys, also at a node that loses its majority. So the cut leaves positions
+ * undecided. Returns the longest time in ms for which an available node completed no write.
+ */
+function longestGapMs({ cuts, available }: Scenario, seed: number): number {
+  const cluster = started(seed);
+  const random = new Random(seed);
+  const lastUs = ALL.map(() => cluster.time.nowUs);
+  let longestUs = 0;
+  const noteGap = (node: number): void => {
+    if (available.includes(node)) longestUs = Math.max(longestUs, cluster.time.nowUs - (lastUs[node] ?? 0));
+    lastUs[node] = cluster.time.nowUs;
+  };
+  const request = (node: number): void => {
+    const key = userKey(`key:${String(random.below(BUSY_KEYS))}`);
+    const next = (): void => void cluster.time.after(random.below(THINK_US), () => request(node));
+    const onWrite = ({ status }: WriteOutcome): void => {
+      if (status === "ok") noteGap(node);
+      next();
+    };
+    if (random.chance(READ_SHARE)) cluster.read(node, key, next);
+    else cluster.write(node, key, set("v"), onWrite);
+  };
+  for (const node of ALL) for (let i = 0; i < CLIENTS_PER_NODE; i++) request(node);
+  cluster.run(100);
+  for (const [from, to] of cuts) cluster.network.cut(Number(from), Number(to), "stalled");
+  cluster.run(BUSY_CUT_MS);
+  available.forEach(noteGap);
+  return longestUs / 1000;
+}
+
 describe.each(["lossy", "stalled"] as const)("nodes with a majority answer within 100 ms, with %s links", (mode) => {
   it.each(SCENARIOS)("while $name", (scenario) => {
     for (const leader of ALL) {
@@ -59,5 +101,11 @@ describe.each(["lossy", "stalled"] as const)("nodes with a majority answer withi
         expect(longestRequestMs(scenario, mode, leader, first)).toBeLessThan(WITHIN_MS);
       }
     }
+  });
+});
+
+describe("nodes with a majority continue within 250 ms after a cut under load", () => {
+  it.each(SCENARIOS)("while $name", (scenario) => {
+    for (const seed of [1, 2]) expect(longestGapMs(scenario, seed)).toBeLessThan(GAP_MS);
   });
 });

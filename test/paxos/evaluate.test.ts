@@ -100,11 +100,15 @@ function later<T extends Operation | Step>(one: T): T {
 }
 
 describe("evaluating operations", () => {
-  it("rounds a sum of floats to 64 bits, as Redis and the model do", () => {
-    const [before, after] = ["79223372036854775807", "79223372036854775808"];
-    const addZero: Operation = { kind: "add-float", delta: "0x0p-16445", maxBytes: 99 };
-    expect(evaluate(addZero, live(before), WALL)).toMatchObject({ next: { value: bytes(after) } });
-    expect(modelEvaluate(addZero, { text: before, version: 3, expiryMs: 0 }, WALL).next.text).toBe(after);
+  it.each([
+    ["the value", "79223372036854775807", "0", "79223372036854775808"],
+    ["a tie in the sum down", "18446744073709551615", "2", "18446744073709551616"],
+    ["a tie in the sum up", "18446744073709551615", "4", "18446744073709551620"],
+  ])("rounds %s to the 64 bits of a long double, as the model does", (_, before, added, after) => {
+    const delta = exactText(parseLongDouble(added) ?? "infinite");
+    const add: Operation = { kind: "add-float", delta, maxBytes: 99 };
+    expect(evaluate(add, live(before), WALL)).toMatchObject({ next: { value: bytes(after) } });
+    expect(modelEvaluate(add, { text: before, version: 3, expiryMs: 0 }, WALL).next.text).toBe(after);
   });
 
   it("agrees with an independent model", () => {

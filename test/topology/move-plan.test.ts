@@ -179,7 +179,7 @@ describe("the plan", () => {
     expectDone(more.map);
   });
 
-  it("stores a map without loss that has returned to the first group (M13)", () => {
+  it("leaves a map whose home returns to the first group in the form that is stored (M13)", () => {
     const { map, first } = begun(6);
     const away = changed(moveHome(changed(withAddedNodes(map, first, nodesFrom(7, 9))), 1));
     const back = changed(moveHome(away, 0));
