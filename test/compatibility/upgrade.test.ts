@@ -139,7 +139,9 @@ describe.each(releases)("a cluster of %s", (name) => {
       workload.start();
       await deleteKeys(cluster);
       const acknowledged = new Map<string, string>();
-      for (const [index, to] of LONG ? COMPLETE : SHORT) {
+      const steps = LONG ? COMPLETE : SHORT;
+      for (const [step, [index, to]] of steps.entries()) {
+        workload.usesVersions = step < steps.length - 1; // after the last step, the nodes forget deleted keys
         const writes = await replace(cluster, index, to === "new" ? COMMAND : old, bySlot);
         for (const [key, value] of writes) acknowledged.set(key, value);
         if (cluster.nodes.some((node) => node.command === old)) await expectDeadKeysKept(cluster);
