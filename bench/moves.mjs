@@ -136,7 +136,7 @@ async function order(cluster, action, ids) {
 async function startSpares(cluster, storage) {
   const peers = [];
   for (let i = cluster.nodes.length; i < Math.max(...nodes); i++) {
-    const { plan } = await startSpare(cluster, `n${i + 1}`, "abc"[i % 3], { storage });
+    const { plan } = await startSpare(cluster, `n${i + 1}`, "abc"[i % 3], storage);
     peers.push(`127.0.0.1:${plan.peerPort}`);
   }
   // A single node may grow only if its file says where the others are.

@@ -16,8 +16,7 @@ import type { RespClient } from "../support/resp-client.mjs";
 const SEED = Number(process.env["PLOGDB_SEED"] ?? Math.floor(Math.random() * 1e6));
 const OPTIONS = {
   storage: "{ size: 128MiB, durability: flush, cache: 16MiB }",
-  // False peers displace the true connections. On a busy machine, a write can then need more than the usual 3 s.
-  extra: "limits: { maxClients: 300, maxOutput: 4MiB }\ntimeouts: { requestMs: 20000 }",
+  extra: "limits: { maxClients: 300, maxOutput: 4MiB }",
 };
 /** Limit for the growth of memory during a scenario. */
 const MOST_GROWTH_MIB = 400;

@@ -228,10 +228,7 @@ describe.each(LONG ? [3, 6] : [6])("cluster clients of %d nodes", { tags: "slow"
       const writer = await cluster.node(3 % nodes).connect();
       let written = 0;
       await until("all nodes send the changes of their keys", async () => {
-        // On a busy machine, some of these writes can time out. The next round repeats them.
-        await writer.must("MSET", ...names.flatMap((name) => [name, "1"])).catch((error: unknown) => {
-          if (!/: (UNKNOWN|NOQUORUM) /.test(String(error))) throw error;
-        });
+        await writer.must("MSET", ...names.flatMap((name) => [name, "1"]));
         written += KEYS;
         return new Set(atOne).size === KEYS && new Set(atMasters).size > KEYS / 2;
       });

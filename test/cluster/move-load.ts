@@ -9,8 +9,6 @@ const KEYS = 500;
 const WRITERS = 4;
 /** Long, because the test machine can be busy. */
 export const MOVED_WITHIN_MS = 300_000;
-/** For all nodes of a test in which no request may fail, also on a busy machine. */
-export const LONG_TIMEOUT = { extra: "timeouts: { requestMs: 60000 }" };
 
 /** Clients of one kind, which count up numbers. Each has its own keys. */
 class Counting {

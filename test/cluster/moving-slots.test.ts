@@ -5,8 +5,10 @@
 import { Cluster as RedisCluster } from "ioredis";
 import { expect, it } from "vitest";
 import { type Cluster, LONG, runCommand, withCluster } from "../support/cluster.mjs";
-import { countDuring, LONG_TIMEOUT, MOVED_WITHIN_MS, order, Rising, valuesAt } from "./move-load.js";
+import { countDuring, MOVED_WITHIN_MS, order, Rising, valuesAt } from "./move-load.js";
 import { startSpare } from "../support/spare.mjs";
+
+const EXTRA = "timeouts: { requestMs: 60000 }";
 
 /** Runs `body` with clients that count up numbers, and then compares each number through another node. */
 async function withCounting(
@@ -14,8 +16,8 @@ async function withCounting(
   spareZones: readonly string[],
   body: (run: (...words: string[]) => Promise<void>, cluster: Cluster) => Promise<void>,
 ): Promise<void> {
-  await withCluster({ nodes, ...LONG_TIMEOUT }, async (cluster) => {
-    const start = (zone: string, i: number) => startSpare(cluster, `n${String(nodes + i + 1)}`, zone, LONG_TIMEOUT);
+  await withCluster({ nodes, extra: EXTRA }, async (cluster) => {
+    const start = (zone: string, i: number) => startSpare(cluster, `n${String(nodes + i + 1)}`, zone);
     const spares = await Promise.all(spareZones.map(start));
     try {
       const sums = await countDuring(cluster, (run) => body(run, cluster));

@@ -10,7 +10,7 @@ import { parseSlotMap } from "../../src/moves/slot-map-text.js";
 import { holderOf, rangeOfSlot } from "../../src/moves/slot-map.js";
 import { type Cluster, type ClusterNode, LONG, runCommand, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
-import { countDuring, LONG_TIMEOUT, MOVED_WITHIN_MS, order, Rising, valuesAt } from "./move-load.js";
+import { countDuring, MOVED_WITHIN_MS, order, Rising, valuesAt } from "./move-load.js";
 import { startSpare } from "../support/spare.mjs";
 
 /** Does what `cluster add` demands when it refuses: adds the line that its error names to the configuration. */
@@ -52,10 +52,10 @@ it("grows from one node, which then comes back on an empty disk", {
   tags: "slow",
   timeout: 3 * MOVED_WITHIN_MS,
 }, async () => {
-  await withCluster({ nodes: 1, ...LONG_TIMEOUT }, async (cluster) => {
+  await withCluster({ nodes: 1, extra: "timeouts: { requestMs: 60000 }" }, async (cluster) => {
     const spares = await Promise.all(
       Array.from({ length: LONG ? 5 : 2 }, (_, i) =>
-        startSpare(cluster, `n${String(i + 2)}`, "abc".charAt((i + 1) % 3), LONG_TIMEOUT),
+        startSpare(cluster, `n${String(i + 2)}`, "abc".charAt((i + 1) % 3)),
       ),
     );
     try {

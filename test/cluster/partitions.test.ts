@@ -11,12 +11,10 @@ import { Workload } from "./workload.js";
 
 const SEED = Number(process.env["PLOGDB_SEED"] ?? Math.floor(Math.random() * 1e6));
 const SECONDS = 10;
-/**
- * Nodes must continue before a request times out (3 s) and before a silent connection ends (5 s). A busy machine allows
- * no closer limit. test/node/partitions.test.ts checks 250 ms on virtual time.
- */
-const WITHIN_MS = 2500;
+const WITHIN_MS = 1000;
 const UNDER_LOSS_MS = 10_000;
+/** Requests that were in progress at the cut can still be answered during this time. */
+const LATE_ANSWERS_MS = 50;
 const CLIENTS = 18;
 
 interface Scenario {
@@ -139,9 +137,9 @@ describe.skipIf(why !== "")(`three real nodes on hosts of their own${why === "" 
             group: nodes.map((node) => `n${String(node + 1)}`).join("+"),
             ms: longestGap(writesOf(nodes), fromMs, toMs),
           }));
-          // A request that was sent before the cut can still be answered.
           const answers = workload.successes.filter(
-            ({ node, sentMs, atMs }) => silent.includes(node) && sentMs > fromMs && atMs < toMs,
+            ({ node, sentMs, atMs }) =>
+              silent.includes(node) && (sentMs > fromMs || atMs > fromMs + LATE_ANSWERS_MS) && atMs < toMs,
           ).length;
           const counts = all.map((node) => writesOf([node]).filter((at) => at > fromMs && at < toMs).length);
           network.heal();

@@ -9,13 +9,11 @@ import { freePorts } from "./processes.mjs";
  * @param {import("./cluster.mjs").Cluster} cluster
  * @param {string} id
  * @param {string} zone
- * @param {{ storage?: string, extra?: string }} options as for a cluster
  */
-export async function startSpare(cluster, id, zone, options = {}) {
+export async function startSpare(cluster, id, zone, storage = "{ size: 256MiB, durability: flush }") {
   const plan = newPlan(cluster.dir, id, zone, await freePorts(3));
   const known = cluster.nodes.map((node) => `127.0.0.1:${node.plan.peerPort}`);
-  const extra = `${options.extra ?? ""}\njoin: [${known.join(", ")}]`;
-  writeFileSync(plan.configFile, configText(plan, [plan], { ...options, extra }));
+  writeFileSync(plan.configFile, configText(plan, [plan], { storage, extra: `join: [${known.join(", ")}]` }));
   const node = new ClusterNode(plan, cluster.dir, [], null);
   node.spawn();
   return node;
