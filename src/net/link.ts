@@ -148,6 +148,11 @@ export class Link implements FrameReceiver {
     return this.#wasStable;
   }
 
+  /** True if the peer has missed a keepalive. A running peer can be silent for one whole interval, but not for two. */
+  get isSilent(): boolean {
+    return this.#silentIntervals >= 2 && !this.#hasReceived;
+  }
+
   /** Queues a frame. Returns false if it was dropped: not open, too large, or too many bytes wait. */
   send(payload: Pieces, mostWaiting = Number.POSITIVE_INFINITY): boolean {
     const { limits } = this.#setup;

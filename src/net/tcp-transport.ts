@@ -183,7 +183,7 @@ export class TcpTransport implements Transport, GroupTransport {
       judgeHello(greeting.hello, started.hello, this.#nodes(), link.dialled) ??
       judgeVersion(greeting.hello, this.#requiredVersion);
     const foreign = this.#port.tls === null ? null : judgeCertificate(link.socket, greeting.hello);
-    return refusal ?? foreign ?? this.#staleness(greeting);
+    return refusal ?? foreign ?? this.#conflict(greeting);
   }
 
   #nodes(): PeerAddress[] {
@@ -191,23 +191,27 @@ export class TcpTransport implements Transport, GroupTransport {
   }
 
   /**
-   * Returns why a link is outdated, or null. An attempt to connect that a peer has given up may arrive after the peer's
-   * next attempt. It must not replace the newer connection. The peer may also have been replaced during the handshake.
+   * Returns why a link must not replace the current connection with its peer, or null. An attempt to connect that a
+   * peer has given up may arrive after the peer's next attempt. Another process may claim to be a peer that still runs.
+   * The peer may also have been replaced during the handshake.
    */
-  #staleness(greeting: Greeting): string | null {
-    const peer = this.#peers.get(greeting.hello.replica);
-    if (peer !== undefined && peer.address.nodeId !== greeting.hello.nodeId) return "this node was replaced";
-    const present = peer?.link?.greeting ?? null;
-    if (present === null || present.hello.nonce !== greeting.hello.nonce) return null;
-    return present.attempt > greeting.attempt ? "an older attempt than the current connection" : null;
+  #conflict({ hello, attempt }: Greeting): string | null {
+    const peer = this.#peers.get(hello.replica);
+    if (peer !== undefined && peer.address.nodeId !== hello.nodeId) return "this node was replaced";
+    const current = peer?.link ?? null;
+    if (current === null || current.greeting === null) return null;
+    if (current.greeting.hello.nonce !== hello.nonce) {
+      return current.isSilent ? null : `another process is connected as ${hello.nodeId}`;
+    }
+    return current.greeting.attempt > attempt ? "an older attempt than the current connection" : null;
   }
 
   onOpen(link: Link, hello: Hello): void {
     const peer = this.#peers.get(hello.replica);
     assert(peer !== undefined && link.greeting !== null && this.#started !== null, "an open link was judged");
-    const stale = this.#staleness(link.greeting);
-    if (stale !== null) {
-      link.cut(stale);
+    const conflict = this.#conflict(link.greeting);
+    if (conflict !== null) {
+      link.cut(conflict);
       return;
     }
     if (link.dialled !== null) peer.dial = null;

@@ -175,11 +175,11 @@ describe("three nodes", () => {
 });
 
 describe("a peer that connects again", () => {
-  it("replaces its older connection, which ends first", async () => {
+  it("replaces an older connection of the same process, which ends first", async () => {
     const low = await start(0);
     const old = await join(low.port, helloOf(1), 1);
     await low.sink.event("connected 1");
-    const young = await join(low.port, helloOf(1, { incarnation: 2, nonce: 77 }), 1);
+    const young = await join(low.port, helloOf(1), 2);
     await low.sink.until(() => low.sink.count("connected 1") === 2);
     expect(low.sink.events).toEqual([
       "connected 1",
@@ -189,6 +189,28 @@ describe("a peer that connects again", () => {
     await old.end();
     young.socket.write(encodeFrame(FRAME_DATA, Buffer.from("young")));
     await low.sink.until(() => low.sink.frames.length === 1);
+  });
+
+  it("does not replace the connection of another process that still runs", async () => {
+    const low = await start(0);
+    const running = await join(low.port, helloOf(1), 1);
+    await low.sink.event("connected 1");
+    const other = await connectRaw(low.port);
+    other.socket.write(encodeFrame(FRAME_HELLO, encodeGreeting(helloOf(1, { incarnation: 2, nonce: 77 }), 9)));
+    expect(String(await other.end())).toContain("another process is connected as n1");
+    running.socket.write(encodeFrame(FRAME_DATA, Buffer.from("still here")));
+    await low.sink.until(() => low.sink.frames.length === 1);
+    expect(low.sink.count("closed")).toBe(0);
+  });
+
+  it("replaces the connection of another process that is silent, as after a power cut", async () => {
+    const low = await start(0, {}, { limits: { keepaliveMs: 20, silentIntervals: 1_000_000 } });
+    const dead = await join(low.port, helloOf(1), 1);
+    await low.sink.event("connected 1");
+    await start(1, { 0: low.port }, { hello: { incarnation: 2, nonce: 77 } });
+    await low.sink.until(() => low.sink.count("connected 1") === 2);
+    expect(low.sink.events).toContain("closed 1: replaced by a newer connection of the same peer");
+    await dead.end();
   });
 
   it("does not replace a later connection of the same process", async () => {
@@ -206,7 +228,7 @@ describe("a peer that connects again", () => {
     await join(low.port, helloOf(1), 1);
     await low.sink.event("connected 1");
     const half = await connectRaw(low.port);
-    half.socket.write(encodeFrame(FRAME_HELLO, encodeGreeting(helloOf(1, { nonce: 5 }), 1)));
+    half.socket.write(encodeFrame(FRAME_HELLO, encodeGreeting(helloOf(1), 2)));
     await half.until(() => half.received.length > 0);
     half.socket.destroy();
     await half.end();
