@@ -86,8 +86,6 @@ export class Workload {
   /** The longest time in ms that a client waited between two definite replies. */
   longestWaitMs = 0;
   longestWait = "";
-  /** Turn it off before deleted keys can be forgotten. Their versions jump then (F1), which the checker does not know. */
-  usesVersions = true;
   readonly #cluster: Cluster;
   readonly #options: WorkloadOptions;
   readonly #versions = new Map<string, number>();
@@ -205,7 +203,7 @@ export class Workload {
     }
     const key = `register:${String(place - counters)}`;
     const value = `v${String(this.#serial++)}`;
-    const draw = random.below(this.usesVersions ? 100 : 72);
+    const draw = random.below(100);
     if (draw < 30) return { key, call: { kind: "read" } };
     if (draw < 50) return { key, call: { kind: "set", value } };
     if (draw < 60) return { key, call: { kind: "delete" } };

@@ -10,11 +10,11 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import { PROTOCOL_VERSION } from "../../src/net/transport.js";
 import { listed, lost, SlotLoad } from "../cluster/slot-load.js";
-import { Workload } from "../cluster/workload.js";
+import { nowUs, Workload } from "../cluster/workload.js";
 import { COMMAND } from "../support/built.mjs";
 import { type Cluster, type ClusterNode, LONG, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
-import { checkHistory, describeFailures } from "../verification/swarm/linearizability.js";
+import { checkHistory, describeFailures, MAX_CONFIGURATIONS } from "../verification/swarm/linearizability.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
@@ -140,8 +140,9 @@ describe.each(releases)("a cluster of %s", (name) => {
       await deleteKeys(cluster);
       const acknowledged = new Map<string, string>();
       const steps = LONG ? COMPLETE : SHORT;
+      let forgettingFrom = Infinity;
       for (const [step, [index, to]] of steps.entries()) {
-        workload.usesVersions = step < steps.length - 1; // after the last step, the nodes forget deleted keys
+        if (step === steps.length - 1) forgettingFrom = nowUs(); // no version may jump before the last step (F18)
         const writes = await replace(cluster, index, to === "new" ? COMMAND : old, bySlot);
         for (const [key, value] of writes) acknowledged.set(key, value);
         if (cluster.nodes.some((node) => node.command === old)) await expectDeadKeysKept(cluster);
@@ -150,7 +151,7 @@ describe.each(releases)("a cluster of %s", (name) => {
       await expectDeadKeysForgotten(cluster);
       await workload.readAll();
       console.log(`${acknowledged.size} writes; ${workload.summary()}`);
-      expect(describeFailures(checkHistory(workload.history))).toBe("");
+      expect(describeFailures(checkHistory(workload.history, MAX_CONFIGURATIONS, forgettingFrom))).toBe("");
       expect(await lost(cluster, bySlot, acknowledged)).toEqual([]);
       await until("all nodes use the new protocol", async () => {
         return (await infos(cluster)).every((info) => info.get("protocol_version") === String(PROTOCOL_VERSION));

@@ -49,6 +49,18 @@ export interface KeyState {
 
 export const NEVER_WRITTEN: KeyState = { value: null, version: 0 };
 
+/** A forgotten key has this version times the horizon of its hash range (F1). */
+export const VERSIONS_PER_POSITION = 128;
+
+/**
+ * The state of a key after the replicas forget it at a horizon. Null if they cannot: the key must be absent, and the new
+ * version must be above the old one (F1, F17). Replies show that version only after the next write.
+ */
+export function forget(state: KeyState, horizon: number): KeyState | null {
+  const version = horizon * VERSIONS_PER_POSITION;
+  return state.value === null && version > state.version ? { value: null, version } : null;
+}
+
 export interface Step {
   readonly state: KeyState;
   readonly reply: Reply;

@@ -4,7 +4,14 @@
  * need not try them in each configuration.
  */
 import { assert } from "../../../src/base/assert.js";
-import { safeInteger, type Call, type HistoryOperation, type KeyState, type Reply } from "./history.js";
+import {
+  safeInteger,
+  type Call,
+  type HistoryOperation,
+  type KeyState,
+  type Reply,
+  VERSIONS_PER_POSITION,
+} from "./history.js";
 
 /** An operation that must have a place in the order. */
 export interface Required {
@@ -159,6 +166,32 @@ function countMakers(operations: readonly HistoryOperation[], initial: KeyState)
     makers.set(call.value, (makers.get(call.value) ?? 0) + 1);
   }
   return makers;
+}
+
+/**
+ * The horizons at which the search tries to forget a key, lowest first. For each version in a call or reply, these are
+ * the horizons from which the writes can reach that version, and the next higher one. Any other horizon leads only to
+ * versions that no operation names. A lower horizon of this list, or no jump at all, then gives the same replies.
+ */
+export function horizonsToTry(operations: readonly HistoryOperation[]): number[] {
+  const versions = new Set<number>();
+  let writes = 0;
+  for (const { call, outcome } of operations) {
+    if (outcome.status === "not-applied") continue;
+    if (call.kind !== "read" && call.kind !== "read-version") writes++;
+    if (call.kind === "set-version") versions.add(call.version);
+    const reply = outcome.status === "replied" ? outcome.reply : null;
+    if (call.kind === "set-version" && typeof reply === "number") versions.add(reply);
+    if (typeof reply === "object" && reply !== null) versions.add(reply[0]);
+  }
+  const horizons = new Set<number>();
+  for (const version of versions) {
+    const lowest = Math.max(1, Math.ceil((version - writes) / VERSIONS_PER_POSITION));
+    const highest = Math.floor(version / VERSIONS_PER_POSITION) + 1;
+    assert(Number.isSafeInteger(highest), "a version is within the range of integers");
+    for (let horizon = lowest; horizon <= highest; horizon++) horizons.add(horizon);
+  }
+  return [...horizons].sort((a, b) => a - b);
 }
 
 /** The version of the key just before the operation, if the reply shows it, else Infinity. */

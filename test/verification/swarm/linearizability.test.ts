@@ -12,7 +12,7 @@ import {
   type KeyState,
   type Reply,
 } from "./history.js";
-import { checkHistory, checkKey, describeFailures } from "./linearizability.js";
+import { checkHistory, checkKey, describeFailures, MAX_CONFIGURATIONS } from "./linearizability.js";
 import { mutateHistory, registerHistory } from "./register-history.js";
 
 const SEED = Number(process.env["PLOGDB_SEED"] ?? 20260101);
@@ -46,22 +46,25 @@ const set = (value: string): Call => ({ kind: "set", value });
 const setAbsent = (value: string): Call => ({ kind: "set-absent", value });
 const vset = (value: string, version: number): Call => ({ kind: "set-version", value, version });
 
-/** Tries every order, without any of the checker's rules. */
-function plainSearch(operations: readonly HistoryOperation[], state: KeyState = NEVER_WRITTEN): boolean {
+/** Tries every order, without any of the checker's rules. A write to an absent key may start from any higher of `bases`. */
+function plainSearch(
+  operations: readonly HistoryOperation[],
+  state: KeyState = NEVER_WRITTEN,
+  bases: readonly number[] = [],
+): boolean {
   const left = operations.filter(({ outcome }) => outcome.status !== "not-applied");
   if (left.every(({ outcome }) => outcome.status === "unknown")) return true;
   return left.some((operation) => {
     const { start, call, outcome } = operation;
     if (left.some((other) => other.outcome.status !== "unknown" && other.end < start)) return false;
-    const step = applyCall(state, call);
     const rest = left.filter((other) => other !== operation);
-    if (outcome.status === "unknown") return step !== null && step.state !== state && plainSearch(rest, step.state);
-    return (
-      outcome.status === "replied" &&
-      step !== null &&
-      sameReply(step.reply, outcome.reply) &&
-      plainSearch(rest, step.state)
-    );
+    const jumps = bases.filter((version) => state.value === null && version > state.version);
+    return [state, ...jumps.map((version) => ({ value: null, version }))].some((before) => {
+      const step = applyCall(before, call);
+      if (step === null || (before !== state && step.state === before)) return false;
+      const fits = outcome.status === "replied" ? sameReply(step.reply, outcome.reply) : step.state !== before;
+      return fits && plainSearch(rest, step.state, bases);
+    });
   });
 }
 
@@ -196,6 +199,110 @@ describe("agrees with an exhaustive search", () => {
       { seed: SEED, numRuns: 3000 },
     );
     expect(bad).toBeGreaterThan(1000);
+  });
+});
+
+describe("with forgetting", () => {
+  const check = (operations: readonly HistoryOperation[], from = 0): string | undefined =>
+    checkHistory(operations, MAX_CONFIGURATIONS, from)[0]?.verdict;
+  /** The history of one client. Operation i runs from time 2i to 2i + 1. */
+  const sequence = (...calls: readonly Exchange[]): HistoryOperation[] =>
+    history(...calls.map(([call, reply], i): Line => [1, call, 2 * i, 2 * i + 1, reply]));
+  type Exchange = readonly [call: Call, reply: Reply | "?"];
+  const sets = (value: string): Exchange => [set(value), 1];
+  const creates = (value: string, version: number): Exchange => [vset(value, 0), version];
+  const sees = (value: string, version: number): Exchange => [VGET, [version, value]];
+  const fails = (version: number): Exchange => [vset("x", version), null];
+  const writes = (count: number): Exchange[] => Array.from({ length: count }, (_, i) => sets(`w${i}`));
+  const DELETES: Exchange = [DEL, 1];
+  /** The key is absent, at version 2. */
+  const DEAD = [sets("a"), DELETES];
+
+  it.each<[string, Exchange[]]>([
+    ["in the reply of VSET", [...DEAD, creates("b", 17_921), [vset("c", 17_921), 17_922]]],
+    ["before SET NX", [...DEAD, [setAbsent("b"), 1], sees("b", 257)]],
+    ["before INCR", [...DEAD, [INCR, 1], sees("1", 257)]],
+    ["before an UNKNOWN write", [...DEAD, [set("b"), "?"], sets("c"), sees("c", 258)]],
+    ["of a key that was never written", [creates("a", 129)]],
+    ["after an absent key has reported no version", [...DEAD, [VGET, null], fails(256), creates("b", 257)]],
+    ["that a reply shows only 200 writes later", [...DEAD, ...writes(200), sees("w199", 456)]],
+    ["that a reply shows only after the next delete", [...DEAD, sets("b"), DELETES, creates("c", 259)]],
+    ["that only failed VSETs show", [...DEAD, sets("b"), fails(3), fails(129), fails(257)]],
+    ["that only an UNKNOWN VSET shows", [...DEAD, sets("b"), [vset("c", 641), "?"], [READ, "c"]]],
+    ["after another jump", [...DEAD, creates("b", 257), DELETES, creates("c", 2 ** 40 + 1)]],
+  ])("accepts a jump %s, and refuses it without forgetting", (_, calls) => {
+    expect(check(sequence(...calls))).toBe("linearizable");
+    expect(checkHistory(sequence(...calls))[0]?.verdict).toBe("not-linearizable");
+  });
+
+  it("accepts a deleted key that was not forgotten", () => {
+    expect(check(sequence(...DEAD, creates("b", 3)))).toBe("linearizable");
+  });
+
+  it.each<[string, Exchange[]]>([
+    ["a jump of a live key at a write", [creates("a", 1), sets("b"), sees("b", 257)]],
+    ["a jump of a live key at a VSET", [creates("a", 1), [vset("b", 1), 257]]],
+    ["a jump of a live key between two reads", [sets("a"), sees("a", 257), sees("a", 513)]],
+    ["a jump downwards", [creates("a", 513), DELETES, creates("b", 257)]],
+    ["a jump downwards to version 1", [creates("a", 513), DELETES, sets("b"), sees("b", 1)]],
+    ["a jump below versions that no reply showed", [...writes(300), DELETES, creates("b", 257)]],
+    ["a jump to 128 x H", [...DEAD, creates("b", 256)]],
+    ["a jump to 128 x H + 2", [...DEAD, sets("b"), sees("b", 258)]],
+    ["a jump to 128 x H + 65", [...DEAD, creates("b", 321)]],
+    ["a jump that does not count a later write", [...DEAD, sets("b"), sets("c"), sees("c", 257)]],
+    ["a reused version", [creates("a", 257), DELETES, creates("b", 257)]],
+    ["a reused version without a jump", [creates("a", 1), DELETES, creates("b", 1)]],
+    ["a VSET with a version from before the delete", [creates("a", 257), DELETES, sets("b"), [vset("c", 257), 258]]],
+    ["a VSET with the version of a forgotten key", [...DEAD, [vset("b", 256), 257]]],
+    ["a failed VSET with version 0 on an absent key", [...DEAD, fails(0)]],
+    ["a failed VSET with the version that a later read shows", [...DEAD, sets("b"), fails(257), sees("b", 257)]],
+  ])("refuses %s", (_, calls) => {
+    expect(check(sequence(...calls))).toBe("not-linearizable");
+  });
+
+  it("refuses a jump at a write that ends before forgetting begins", () => {
+    const operations = sequence(...DEAD, sets("b"), sees("b", 257));
+    expect(check(operations, 5)).toBe("linearizable");
+    expect(check(operations, 6)).toBe("not-linearizable");
+  });
+
+  it("agrees with an exhaustive search on small histories, correct and mutated", () => {
+    const bases = Array.from({ length: 16 }, (_, i) => 128 * (i + 1));
+    const kinds = [...ALL, "delete", "read-version", "set-version"] as const;
+    let jumped = 0;
+    let bad = 0;
+    for (let seed = SEED; seed < SEED + 1000; seed++) {
+      const correct = registerHistory({
+        seed,
+        clients: 1 + (seed % 3),
+        operations: 6,
+        unknown: 0.2,
+        kinds,
+        forgets: 0.5,
+      });
+      expect(check(correct), `seed ${seed}`).toBe("linearizable");
+      if (!plainSearch(correct)) jumped++;
+      const mutated = mutateHistory(correct, seed) ?? correct;
+      const expected = plainSearch(mutated, NEVER_WRITTEN, bases);
+      if (!expected) bad++;
+      expect(check(mutated), `seed ${seed}`).toBe(expected ? "linearizable" : "not-linearizable");
+    }
+    expect(jumped).toBeGreaterThan(200);
+    expect(bad).toBeGreaterThan(500);
+  });
+
+  it("accepts 2,000 operations of 4 clients, some of them UNKNOWN", () => {
+    for (let seed = SEED; seed < SEED + 5; seed++) {
+      const operations = registerHistory({
+        seed,
+        clients: 4,
+        operations: 2000,
+        unknown: 0.005,
+        kinds: ALL,
+        forgets: 0.2,
+      });
+      expect(check(operations), `seed ${seed}`).toBe("linearizable");
+    }
   });
 });
 

@@ -16,11 +16,16 @@
  *    holds only if the key is never deleted and no reply contains a version. Then no reply distinguishes the two
  *    values.
  * 7. Versions only grow. So the search never passes a version that a remaining operation saw.
+ *
+ * Each change raises the version by exactly one. Only if the caller passes `forgettingFrom`, the replicas may also forget
+ * an absent key at or after that time, which makes its version jump (F1). No client sees this step or its horizon, so the
+ * search tries it like an UNKNOWN write.
  */
 import { assert } from "../../../src/base/assert.js";
 import {
   applyCall,
   describeOperation,
+  forget,
   NEVER_WRITTEN,
   safeInteger,
   sameReply,
@@ -28,10 +33,13 @@ import {
   type HistoryOperation,
   type KeyState,
 } from "./history.js";
-import { prepare, versionBefore, type Problem, type Required } from "./linearizability-problem.js";
+import { horizonsToTry, prepare, versionBefore, type Problem, type Required } from "./linearizability-problem.js";
 
 /** Configurations of one key until the search gives up with the verdict "undecided". */
-const MAX_CONFIGURATIONS = 2_000_000;
+export const MAX_CONFIGURATIONS = 2_000_000;
+
+/** The default of `forgettingFrom`: no key is forgotten. */
+const NEVER = Infinity;
 
 export type KeyVerdict =
   | { readonly key: string; readonly verdict: "linearizable"; readonly explored: number }
@@ -50,6 +58,7 @@ export type KeyVerdict =
 export function checkHistory(
   history: Iterable<HistoryOperation>,
   maxConfigurations: number = MAX_CONFIGURATIONS,
+  forgettingFrom: number = NEVER,
 ): KeyVerdict[] {
   const keys = new Map<string, HistoryOperation[]>();
   for (const operation of history) {
@@ -57,7 +66,7 @@ export function checkHistory(
     if (list === undefined) keys.set(operation.key, [operation]);
     else list.push(operation);
   }
-  return [...keys.values()].map((operations) => checkKey(operations, NEVER_WRITTEN, maxConfigurations));
+  return [...keys.values()].map((operations) => checkKey(operations, NEVER_WRITTEN, maxConfigurations, forgettingFrom));
 }
 
 /** Verdict of the operations of one key, which started from `initial`. */
@@ -65,13 +74,15 @@ export function checkKey(
   operations: readonly HistoryOperation[],
   initial: KeyState = NEVER_WRITTEN,
   maxConfigurations: number = MAX_CONFIGURATIONS,
+  forgettingFrom: number = NEVER,
 ): KeyVerdict {
   const key = operations[0]?.key ?? "";
   assert(
     operations.every((operation) => operation.key === key),
     "a key is checked by itself",
   );
-  return new Search(prepare(operations, initial), initial, maxConfigurations).run(key);
+  const forgetting = { from: forgettingFrom, horizons: forgettingFrom === NEVER ? [] : horizonsToTry(operations) };
+  return new Search(prepare(operations, initial), initial, maxConfigurations, forgetting).run(key);
 }
 
 /** Describes all failures as text. Empty if every verdict is "linearizable". */
@@ -90,22 +101,32 @@ export function describeFailures(verdicts: readonly KeyVerdict[]): string {
   return lines.join("\n");
 }
 
+/** The earliest time at which the key can be forgotten, and the horizons to try, lowest first. */
+interface Forgetting {
+  readonly from: number;
+  readonly horizons: readonly number[];
+}
+
 /** One configuration on the present path of the search. */
 interface Frame {
   readonly state: KeyState;
   /** Candidates, tried from the end: an index of `required`, or -1 - an index of `optional`. */
   readonly candidates: number[];
+  /** States after the key is forgotten, tried from the end when no candidate is left. */
+  readonly jumps: KeyState[];
   /** The candidate that led here, and the previous value of #low, for going back. */
   readonly via: number;
   readonly lowBefore: number;
 }
 
-const ROOT = Number.MIN_SAFE_INTEGER;
+/** The `via` of a configuration that no operation led to: the first one, and each one after a jump. */
+const NO_OPERATION = Number.MIN_SAFE_INTEGER;
 
 class Search {
   readonly #problem: Problem;
   readonly #initial: KeyState;
   readonly #maxConfigurations: number;
+  readonly #forgetting: Forgetting;
   /** For each required operation, whether it has its place. All below #low have it. */
   readonly #done: Uint8Array;
   #low = 0;
@@ -123,10 +144,11 @@ class Search {
   readonly #path: Frame[] = [];
   #best: { prefix: HistoryOperation[]; state: KeyState; stuck: HistoryOperation[]; done: number } | null = null;
 
-  constructor(problem: Problem, initial: KeyState, maxConfigurations: number) {
+  constructor(problem: Problem, initial: KeyState, maxConfigurations: number, forgetting: Forgetting) {
     this.#problem = problem;
     this.#initial = initial;
     this.#maxConfigurations = maxConfigurations;
+    this.#forgetting = forgetting;
     this.#done = new Uint8Array(problem.required.length);
     this.#used = problem.optional.map(() => 0);
     for (const { sees } of problem.required) this.#countReader(sees, 1);
@@ -150,13 +172,15 @@ class Search {
         stuck: [contradiction],
       };
     }
-    this.#enter(this.#initial, ROOT, 0);
+    this.#enter(this.#initial, NO_OPERATION, 0);
     while (this.#doneCount < total) {
       const frame = this.#path.at(-1);
       if (frame === undefined) return this.#failure(key, "not-linearizable");
       const candidate = frame.candidates.pop();
-      if (candidate === undefined) this.#leave();
-      else this.#take(frame.state, candidate);
+      const jump = candidate === undefined ? frame.jumps.pop() : undefined;
+      if (candidate !== undefined) this.#take(frame.state, candidate);
+      else if (jump !== undefined) this.#enter(jump, NO_OPERATION, this.#low);
+      else this.#leave();
       if (this.#entered.size > this.#maxConfigurations) return this.#failure(key, "undecided");
     }
     return { key, verdict: "linearizable", explored: this.#entered.size };
@@ -195,16 +219,16 @@ class Search {
   /** A configuration that was entered before has no candidates, because it has failed. */
   #enter(state: KeyState, via: number, lowBefore: number): void {
     const name = this.#nameOf(state);
-    const frame: Frame = { state, candidates: [], via, lowBefore };
+    const frame: Frame = { state, candidates: [], jumps: [], via, lowBefore };
     this.#path.push(frame);
     if (this.#entered.has(name)) return;
     this.#entered.add(name);
-    frame.candidates.push(...this.#candidates(state, via));
+    frame.candidates.push(...this.#candidates(frame));
   }
 
   #leave(): void {
     const frame = this.#path.pop();
-    if (frame === undefined || frame.via === ROOT) return;
+    if (frame === undefined || frame.via === NO_OPERATION) return;
     if (frame.via < 0) {
       const place = -1 - frame.via;
       this.#used[place] = (this.#used[place] ?? 0) - 1;
@@ -230,8 +254,9 @@ class Search {
     }
   }
 
-  /** The candidates for the next place, the most promising one last. */
-  #candidates(state: KeyState, via: number): number[] {
+  /** The candidates for the next place, the most promising one last. Also adds the jumps to the frame. */
+  #candidates(frame: Frame): number[] {
+    const { state, via } = frame;
     const { required, versioned, transient } = this.#problem;
     const waiting = state.value === null ? 0 : (this.#readers.get(state.value) ?? 0);
     const held = state.value !== null && waiting > 0 && transient.has(state.value);
@@ -256,11 +281,24 @@ class Search {
       if (!fits) misfit = true;
     }
     if (passed) return this.#dead(state, open);
+    this.#addJumps(frame, firstEnd);
     fitting.sort((a, b) => (required[b]?.due ?? 0) - (required[a]?.due ?? 0));
     const optional =
-      !held && (versioned || misfit) ? this.#optionalCandidates(state, firstEnd, via < 0 && via !== ROOT) : [];
+      !held && (versioned || misfit) ? this.#optionalCandidates(state, firstEnd, via < 0 && via !== NO_OPERATION) : [];
     if (fitting.length === 0 && optional.length === 0) return this.#dead(state, open);
     return [...optional, ...fitting];
+  }
+
+  /** A jump precedes all operations without a place, so none of them may end before forgetting begins. */
+  #addJumps({ state, via, jumps }: Frame, firstEnd: number): void {
+    const { from, horizons } = this.#forgetting;
+    const afterJump = via === NO_OPERATION && this.#path.length > 1; // two jumps in a row equal one
+    if (firstEnd < from || afterJump) return;
+    const limit = this.#lowestUnplacedVersion();
+    for (const horizon of horizons) {
+      const next = forget(state, horizon);
+      if (next !== null && next.version <= limit) jumps.push(next);
+    }
   }
 
   /** Rule 6. */
@@ -293,7 +331,7 @@ class Search {
     const used = this.#problem.optional.map(() => 0);
     const prefix: HistoryOperation[] = [];
     for (const { via } of this.#path) {
-      if (via !== ROOT) prefix.push(this.#sourceOf(via, used));
+      if (via !== NO_OPERATION) prefix.push(this.#sourceOf(via, used));
     }
     this.#best = { prefix, state, stuck: open.map((required) => required.source), done: this.#doneCount };
     return [];

@@ -2,7 +2,16 @@
 // instant between its start and its end. UNKNOWN ones take effect at any later instant, or never. So the history is
 // linearizable by construction.
 import { Random } from "../../../src/base/random.js";
-import { applyCall, NEVER_WRITTEN, type Call, type HistoryOperation, type Reply, type CallOutcome } from "./history.js";
+import {
+  applyCall,
+  forget,
+  NEVER_WRITTEN,
+  VERSIONS_PER_POSITION,
+  type Call,
+  type HistoryOperation,
+  type Reply,
+  type CallOutcome,
+} from "./history.js";
 
 export interface RegisterOptions {
   readonly seed: number;
@@ -12,6 +21,8 @@ export interface RegisterOptions {
   readonly unknown: number;
   /** Kinds to draw from, repeated for weight. */
   readonly kinds: readonly Call["kind"][];
+  /** Chance that an absent key is forgotten before an operation. */
+  readonly forgets?: number;
 }
 
 interface Planned {
@@ -52,7 +63,7 @@ export function registerHistory(options: RegisterOptions): HistoryOperation[] {
       now = end;
     }
   }
-  return perform(plan, random);
+  return perform(plan, random, options.forgets ?? 0);
 }
 
 function generateOperation(options: RegisterOptions, random: Random, serial: number, version: number): Call {
@@ -73,10 +84,13 @@ function generateOperation(options: RegisterOptions, random: Random, serial: num
   }
 }
 
-function perform(plan: readonly Planned[], random: Random): HistoryOperation[] {
+function perform(plan: readonly Planned[], random: Random, forgets: number): HistoryOperation[] {
   let state = NEVER_WRITTEN;
   const history: HistoryOperation[] = [];
   for (const item of [...plan].sort((a, b) => a.instant - b.instant)) {
+    if (forgets > 0 && random.chance(forgets)) {
+      state = forget(state, Math.floor(state.version / VERSIONS_PER_POSITION) + 1 + random.below(3)) ?? state;
+    }
     // A random version is usually wrong, so replace half of them by the right one.
     const guess = item.call.kind === "set-version" && random.chance(0.5);
     const call = guess ? { ...item.call, version: state.value === null ? 0 : state.version } : item.call;
