@@ -1,11 +1,12 @@
 // Measures what clients notice when a node is killed. plogdb and etcd run three nodes each, one system after the other
 // in every run.
 //
-// npm run bench:outage -- [--seconds 10] [--runs 5] [--clients 32] [--json]
+// npm run bench:outage -- [--seconds 10] [--runs 5] [--clients 32] [--against DIR] [--json]
 //
 // Each client waits for its reply before it sends the next request. After an error or a lost connection it uses the
 // next node at once, as client libraries do. bench/README.md explains the columns and has the newest results.
 import { tmpdir } from "node:os";
+import { resolve as resolvePath } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { etcdVersion, startEtcd } from "./lib/etcd-system.mjs";
 import { GrpcConnection } from "./lib/grpc-connection.mjs";
@@ -21,14 +22,15 @@ const KEYS = 10_000;
 const VALUE = "v".repeat(120);
 const WARMUP_MS = 2000;
 const BEFORE_MS = 5000;
-const AFTER_MS = 5000;
+/** Long enough for the start of the node, and for the comparison that the others begin 5 s later. */
+const AFTER_MS = 15_000;
 /** A client does not connect to a lost node again before this time has passed. */
 const RECONNECT_MS = 100;
 
-const { seconds, runs, clients, dir, json } = readBenchOptions(
+const { seconds, runs, clients, dir, against, json } = readBenchOptions(
   "bench:outage",
   "What clients notice when a node is killed.",
-  { seconds: 10, runs: 5, clients: 32, dir: tmpdir() },
+  { seconds: 10, runs: 5, clients: 32, dir: tmpdir(), against: "" },
 );
 
 /**
@@ -114,6 +116,17 @@ function p99(attempts) {
   return Number(quantile(sorted, 0.99).toFixed(1));
 }
 
+/** The highest p99 of any one second. A short disturbance disappears in the p99 of a longer time. */
+function worstSecondP99(attempts, fromMs) {
+  const bySecond = [];
+  for (const attempt of attempts) {
+    const second = Math.floor((attempt.startMs - fromMs) / 1000);
+    bySecond[second] ??= [];
+    bySecond[second].push(attempt);
+  }
+  return Math.max(...Object.values(bySecond).map(p99));
+}
+
 function longestWait(attempts) {
   return Math.round(attempts.reduce((worst, one) => Math.max(worst, (one.servedMs ?? one.endMs) - one.startMs), 0));
 }
@@ -161,6 +174,8 @@ async function once(name, system, victim) {
     p99Before: p99(before),
     p99During: p99(during),
     p99After: p99(after),
+    worstSecondBefore: worstSecondP99(before, beginMs),
+    worstSecondAfter: worstSecondP99(after, restartMs),
   };
 }
 
@@ -169,6 +184,10 @@ if (etcd === null) console.error("bench:outage: etcd is not installed (Debian: a
 const rows = [];
 for (let run = 0; run < runs; run++) {
   const stories = [["plogdb", (home) => startPlogdb(home, { size: "1GiB", nodeFlags: [] }), () => run % 3]];
+  if (against !== "") {
+    const command = resolvePath(against, "dist/cli/main.js");
+    stories.push(["other", (home) => startPlogdb(home, { size: "1GiB", command }), () => run % 3]);
+  }
   if (etcd !== null) {
     stories.push(["etcd, its leader", startEtcd, (system) => system.leader()]);
     stories.push(["etcd, another", startEtcd, async (system) => ((await system.leader()) + 1) % 3]);
