@@ -14,17 +14,16 @@ import type { ReplicaId } from "../../paxos/ballot.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
 import { answerDigests, answerList, digestBytes, keepClusterMap } from "./answers.js";
 import { Contact } from "./contact.js";
+import { type BucketRange, pickDifferences, rangesOf, SlowStart } from "./differences.js";
 import { Findings, needsDecision, noFindings, type PassFindings } from "./findings.js";
 import type { AntiEntropyHost } from "./host.js";
 import { LearnerSearch } from "./learner-search.js";
 import { RangeJob } from "./range-job.js";
 
 /** A store with up to this many keys is compared in one chunk. */
-const SMALL_KEYS = 20_000;
+const SMALL_KEYS = 2000;
 const CHUNK_BUCKETS = 4096;
-/** Approximate number of keys per job. */
-const RANGE_KEYS = 1000;
-const MAX_JOBS = 4;
+const MAX_JOBS = 16;
 const ANSWER_TICKS = 2000;
 /** Pause after a pass that was given up or left keys unrestored. It doubles after each pass of the second kind. */
 const RETRY_TICKS = 500;
@@ -71,7 +70,9 @@ interface Pass {
   /** The search for keys that this replica is a learner for. It begins when the peers' digests have arrived. */
   search: LearnerSearch | null;
   /** Ranges of the chunk without a job; null while they are not known yet. */
-  ranges: (readonly [number, number])[] | null;
+  ranges: BucketRange[] | null;
+  /** Null for a pass that restores keys, because the group has less redundancy until that pass ends. */
+  readonly slowStart: SlowStart | null;
   unrestored: number;
   needsLoss: boolean;
   isComplete: boolean;
@@ -309,12 +310,13 @@ export class AntiEntropy {
     const isPoll = ready.length === this.#peers.length && this.#host.isFenced();
     // After a short wait all peers may have confirmed the loss. Then every key is written once instead of twice (P31).
     if (context.lossOpen && !isPoll && context.tick < this.#contact.firstTick + FENCE_TIMEOUT_TICKS) return;
+    const includesLearners = this.#mayHaveLearners || context.lossOpen;
     this.#pass = {
       findings: new Findings(),
       startedTick: context.tick,
       loss: context.loss,
       isPoll,
-      includesLearners: this.#mayHaveLearners || context.lossOpen,
+      includesLearners,
       chunk: 0,
       chunkEnd: 0,
       digests: new Map(),
@@ -322,6 +324,7 @@ export class AntiEntropy {
       askedTick: 0,
       search: null,
       ranges: null,
+      slowStart: includesLearners ? null : new SlowStart(context.tick),
       unrestored: 0,
       needsLoss: false,
       isComplete: true,
@@ -375,27 +378,14 @@ export class AntiEntropy {
       pass.search = new LearnerSearch(store, context, pass.chunk, picked, keys / DIGEST_BUCKETS);
       return;
     }
-    this.#setRanges(pass, picked);
-  }
-
-  #setRanges(pass: Pass, picked: Uint8Array): void {
-    const count = picked.length;
-    const most = Math.max(1, Math.floor((RANGE_KEYS * DIGEST_BUCKETS) / Math.max(1, this.#mostKeys)));
-    pass.ranges = [];
-    for (let at = picked.indexOf(1); at >= 0; at = picked.indexOf(1, at)) {
-      let end = at + 1;
-      // A range may span buckets without a difference: listing them costs less than a further query.
-      for (let next = end; next < count && next < at + most; next++) if (picked[next] === 1) end = next + 1;
-      pass.ranges.push([pass.chunk + at, pass.chunk + end]);
-      at = end;
-    }
+    pass.ranges = rangesOf(picked, pass.chunk, this.#mostKeys);
   }
 
   #advance(pass: Pass): void {
     const { context } = this.#host;
     if (pass.search !== null) {
       if (!pass.search.step()) return;
-      this.#setRanges(pass, pass.search.picked);
+      pass.ranges = rangesOf(pass.search.picked, pass.chunk, this.#mostKeys);
       pass.search = null;
     }
     if (pass.ranges === null) {
@@ -406,9 +396,11 @@ export class AntiEntropy {
       else this.#divide(pass);
       return;
     }
-    while (this.#jobs.length < MAX_JOBS && pass.ranges.length > 0) {
-      const range = pass.ranges.shift();
-      if (range !== undefined) this.#startJob(pass, range);
+    while (this.#jobs.length < MAX_JOBS) {
+      const range = pass.ranges[0];
+      if (range === undefined || pass.slowStart?.take(range.keys, context.tick) === false) break;
+      pass.ranges.shift();
+      this.#startJob(pass, range);
     }
     this.#collectFinished(pass);
     if (this.#jobs.length > 0 || pass.ranges.length > 0) return;
@@ -416,7 +408,7 @@ export class AntiEntropy {
     else this.#endPass(true);
   }
 
-  #startJob(pass: Pass, [first, end]: readonly [number, number]): void {
+  #startJob(pass: Pass, { first, end }: BucketRange): void {
     this.#query++;
     const peers = this.#peers.filter((peer) => this.#host.isReady(peer));
     // Only a job that asks all peers, after all have confirmed the loss, restores keys (P31).
@@ -476,23 +468,4 @@ export class AntiEntropy {
       if (isRestored && pass.isPoll && pass.loss === context.loss) this.#host.closeLoss();
     } else if (isRestored) this.#mayHaveLearners = false;
   }
-}
-
-/** Marks the buckets whose digests differ. Usually none does, and one comparison of bytes shows it. */
-function pickDifferences(own: Uint8Array, other: Uint8Array, picked: Uint8Array): void {
-  const [a, b] = [
-    Buffer.from(own.buffer, own.byteOffset, own.length),
-    Buffer.from(other.buffer, other.byteOffset, other.length),
-  ];
-  const pick = (from: number, to: number): void => {
-    if (a.compare(b, from * DIGEST_BYTES, to * DIGEST_BYTES, from * DIGEST_BYTES, to * DIGEST_BYTES) === 0) return;
-    if (to - from === 1) {
-      picked[from] = 1;
-      return;
-    }
-    const middle = (from + to) >> 1;
-    pick(from, middle);
-    pick(middle, to);
-  };
-  pick(0, picked.length);
 }

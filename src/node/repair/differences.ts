@@ -1,0 +1,66 @@
+/** Finds the buckets whose digests differ, and hands them out as ranges that are compared key by key (P28). */
+import { DIGEST_BYTES } from "../../codec/anti-entropy.js";
+import { DIGEST_BUCKETS } from "../../storage/store.js";
+
+/** Approximate number of keys per range. The event loop does nothing else while it lists or compares one range. */
+const RANGE_KEYS = 250;
+/**
+ * A pass begins with this many keys per second, and the rate doubles every DOUBLING_TICKS. Under load almost every range
+ * has a key in flight. Without a slow start, a small store would be listed in one burst, by code that V8 has not
+ * optimised, and clients would wait for that.
+ */
+const FIRST_KEYS_PER_SECOND = 2000;
+const DOUBLING_TICKS = 1000;
+
+/** The buckets from `first` up to, but not including, `end`. */
+export interface BucketRange {
+  readonly first: number;
+  readonly end: number;
+  /** Estimated number of keys in the range. */
+  readonly keys: number;
+}
+
+/** Marks the buckets whose digests differ. Usually none does, and one comparison of bytes shows it. */
+export function pickDifferences(own: Uint8Array, other: Uint8Array, picked: Uint8Array): void {
+  if (Buffer.compare(own, other) === 0) return;
+  const [a, b] = [wordsOf(own), wordsOf(other)];
+  const wordsPerDigest = DIGEST_BYTES / a.BYTES_PER_ELEMENT;
+  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) picked[Math.floor(i / wordsPerDigest)] = 1;
+}
+
+/** Digests always begin at the start of a buffer, so their offset is aligned. */
+function wordsOf(bytes: Uint8Array): Int32Array {
+  return new Int32Array(bytes.buffer, bytes.byteOffset, bytes.length / Int32Array.BYTES_PER_ELEMENT);
+}
+
+/** Covers the marked buckets with ranges. `picked` begins at bucket `first`. `storeKeys`: keys in all buckets. */
+export function rangesOf(picked: Uint8Array, first: number, storeKeys: number): BucketRange[] {
+  const keysPerBucket = Math.max(1, storeKeys) / DIGEST_BUCKETS;
+  const most = Math.max(1, Math.floor(RANGE_KEYS / keysPerBucket));
+  const ranges: BucketRange[] = [];
+  for (let at = picked.indexOf(1); at >= 0; at = picked.indexOf(1, at)) {
+    // A range may span buckets without a difference: listing them costs less than a further query.
+    const end = picked.lastIndexOf(1, at + most - 1) + 1;
+    ranges.push({ first: first + at, end: first + end, keys: (end - at) * keysPerBucket });
+    at = end;
+  }
+  return ranges;
+}
+
+/** Limits how fast one pass lists keys in its first seconds. */
+export class SlowStart {
+  readonly #startedTick: number;
+  #freeTick: number;
+
+  constructor(tick: number) {
+    this.#startedTick = this.#freeTick = tick;
+  }
+
+  /** Returns true if a range with this many keys may be listed now, and then counts the keys. */
+  take(keys: number, tick: number): boolean {
+    if (this.#freeTick >= tick + 1) return false;
+    const keysPerSecond = FIRST_KEYS_PER_SECOND * 2 ** ((tick - this.#startedTick) / DOUBLING_TICKS);
+    this.#freeTick = Math.max(this.#freeTick, tick) + (1000 * keys) / keysPerSecond;
+    return true;
+  }
+}
