@@ -59,8 +59,8 @@ export interface Context {
    */
   nextLeader: ReplicaId;
   /**
-   * Indexed by replica: true if its disk is slow or its node is drained. Where such a replica is the leader, writes
-   * bypass it and use two phases (P17).
+   * Indexed by replica: true if its disk is slow, it answers late, or its node is drained or was just restarted. Where
+   * such a replica is the leader, writes bypass it and use two phases (P17).
    */
   readonly avoided: boolean[];
   /** Indexed by replica: the tick since which its disk has been slow, 0 = not slow. For reports only. */
@@ -99,6 +99,10 @@ export interface Context {
 
 export function isSuspected(context: Context, replica: ReplicaId | -1): boolean {
   return context.suspected[replica] ?? false;
+}
+
+export function isSuspectedOrAvoided(context: Context, replica: ReplicaId): boolean {
+  return isSuspected(context, replica) || context.avoided[replica] === true;
 }
 
 /** Number for the next Submit or Forward to that peer. */

@@ -4,7 +4,7 @@
  */
 import { isUntouched, mayVote } from "./acceptor.js";
 import { isBallot, type ReplicaId } from "./ballot.js";
-import { type Context, isSuspected } from "./context.js";
+import { type Context, isSuspected, isSuspectedOrAvoided } from "./context.js";
 import type { Effects } from "./effects.js";
 import type { Entry } from "./entry.js";
 import { proposeTombstone } from "./expiry.js";
@@ -122,8 +122,8 @@ function endLateRound(context: Context, instance: KeyInstance, effects: Effects)
   const { round } = instance;
   if (round === null) return;
   const leader = leaderOf(instance.key, instance.plog.chosen, context.replicas);
-  if (round.phase === "submit" && isSuspected(context, leader)) {
-    // Change to two phases at once (P10).
+  if (round.phase === "submit" && isSuspectedOrAvoided(context, leader)) {
+    // Change to two phases at once (P10, P17).
     instance.round = null;
     return;
   }
@@ -174,8 +174,7 @@ function startWrite(context: Context, instance: KeyInstance, effects: Effects): 
 function isPassedOver(context: Context, instance: KeyInstance, leader: ReplicaId): boolean {
   return (
     leader === context.self ||
-    isSuspected(context, leader) ||
-    (context.avoided[leader] ?? false) ||
+    isSuspectedOrAvoided(context, leader) ||
     instance.attempts >= MAX_SILENT_SUBMITS || // the leader is up but does not answer
     (instance.operations[0]?.proposeHere ?? false)
   );

@@ -5,7 +5,7 @@
 import { assert } from "../base/assert.js";
 import { accept, answerAccept, isUntouched, mayVote, sendAccept } from "./acceptor.js";
 import { type Ballot, fastBallot, NO_BALLOT, type ReplicaId } from "./ballot.js";
-import { type Context, isFirstDelivery, isSuspected } from "./context.js";
+import { type Context, isFirstDelivery, isSuspectedOrAvoided } from "./context.js";
 import type { Effects } from "./effects.js";
 import type { Entry } from "./entry.js";
 import type { KeyInstance } from "./key-instance.js";
@@ -41,7 +41,7 @@ export function firstVoters(context: Context, proposer: ReplicaId, entry: Entry)
 }
 
 function isQuick(context: Context, replica: ReplicaId): boolean {
-  return !isSuspected(context, replica) && context.avoided[replica] !== true && !hasVote(context.lateVoters, replica);
+  return !isSuspectedOrAvoided(context, replica) && !hasVote(context.lateVoters, replica);
 }
 
 /**

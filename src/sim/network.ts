@@ -70,6 +70,7 @@ export class SimulatedNetwork implements NetworkAccess {
   readonly #tamper: FrameTamper | null;
   readonly #ends: (SimulatedTransport | null)[];
   readonly #cuts = new Map<number, Cut>();
+  readonly #lagsUs: number[] = [];
   frames = 0;
   framesLost = 0;
 
@@ -124,6 +125,11 @@ export class SimulatedNetwork implements NetworkAccess {
       }
       for (const flight of connection.held[direction].splice(0)) this.#arrive(flight);
     }
+  }
+
+  /** All frames to the replica arrive this much later, as if its process were behind with its input. 0 ends that. */
+  lag(replica: ReplicaId, lagUs: number): void {
+    this.#lagsUs[replica] = lagUs;
   }
 
   heal(): void {
@@ -223,7 +229,7 @@ export class SimulatedNetwork implements NetworkAccess {
     const { faults, hits } = this;
     this.frames++;
     const aboutKeys = payload[0] === KEY_FRAME;
-    let delayUs = this.delayUs();
+    let delayUs = this.delayUs() + (this.#lagsUs[connection.ends[direction === 0 ? 1 : 0].replica] ?? 0);
     if (faults.delay > 0 && this.#random.chance(faults.delay)) {
       delayUs += this.#random.below(faults.delayUs);
       hits.hit("delay");

@@ -7,6 +7,8 @@ import {
   judgePeers,
   needsHeartbeat,
   newPeer,
+  noteHeartbeat,
+  noteOwnStall,
   noteReceived,
   noteRoundTrip,
   noteSent,
@@ -47,12 +49,42 @@ function judged(peers: [Peer, Peer], tick = 1, flushUs = 0): PeerJudgement {
   return judgement;
 }
 
+describe("a peer that lags", () => {
+  function peersWith(...roundTripsUs: readonly [number, number]): [Peer, Peer] {
+    const peers = readyPeers();
+    for (const [i, peer] of peers.entries()) peer.roundTripUs = peer.worstRoundTripUs = roundTripsUs[i] ?? 0;
+    return peers;
+  }
+
+  it("is avoided, and does not lengthen the retry timeout (P17)", () => {
+    expect(judged(peersWith(54_000, 1000))).toMatchObject({ avoided: [false, false, false], retryTimeoutTicks: 216 });
+    expect(judged(peersWith(54_001, 1000))).toMatchObject({ avoided: [false, true, false], retryTimeoutTicks: 10 });
+  });
+
+  it("is waited for if no majority is quicker", () => {
+    const waits = { avoided: [false, false, false], retryTimeoutTicks: 250 };
+    expect(judged(peersWith(200_000, 100_000))).toMatchObject(waits);
+    const peers = peersWith(200_000, 1000);
+    peers[1].connected = false;
+    expect(judged(peers)).toMatchObject(waits);
+  });
+
+  it("is noticed by its unanswered heartbeat, unless this node was blocked itself", () => {
+    const peers = peersWith(1000, 1000);
+    noteHeartbeat(peers[0], 100);
+    noteReceived(peers[0]);
+    expect([154, 155].map((tick) => judged(peers, tick).avoided[1])).toEqual([false, true]);
+    noteOwnStall(peers[0], 155);
+    expect(judged(peers, 155).avoided[1]).toBe(false);
+  });
+});
+
 describe("a leader with a slow disk", () => {
   function avoided(own: number, theirs: number, before = false): boolean {
     const peers = readyPeers();
     peers[0].flushUs = theirs;
     peers[1].flushUs = 400;
-    const judgement = { ...judgementAt(1), avoided: [false, before, false] };
+    const judgement = { ...judgementAt(1), slowSinceTick: [0, before ? 1 : 0, 0] };
     judgePeers(judgement, peers, { flushUs: own, isDrained: false });
     return judgement.avoided[1] ?? false;
   }
@@ -226,16 +258,17 @@ describe("peer order and retry timeout", () => {
   });
 
   it("are four times the round trip plus flush, within bounds, and ignore suspected peers", () => {
-    const retryTimeoutFor = (roundTripUs: number, flushUs: number, connected: boolean): number => {
+    const retryTimeoutFor = (roundTripUs: number, flushUs: number, connected: boolean, otherUs = 500): number => {
       const peers = readyPeers();
       peers[0].connected = connected;
       for (let i = 0; i < 200; i++) noteRoundTrip(peers[0], roundTripUs);
+      for (let i = 0; i < 200; i++) noteRoundTrip(peers[1], otherUs);
       return judged(peers, 1, flushUs).retryTimeoutTicks;
     };
     expect(retryTimeoutFor(100, 100, true), "least").toBe(10);
     expect(retryTimeoutFor(8000, 2000, true)).toBe(40);
     expect(retryTimeoutFor(8000, 2000, false)).toBe(10);
-    expect(retryTimeoutFor(200_000, 0, true), "most").toBe(250);
+    expect(retryTimeoutFor(200_000, 0, true, 100_000), "most").toBe(250);
   });
 });
 

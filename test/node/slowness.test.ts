@@ -1,10 +1,11 @@
-// Goal: how a node handles event-loop stalls and slow disks (P12, P17). Method: scripted scenarios on the simulated
-// cluster, in virtual time.
+// Goal: how a node handles event-loop stalls, slow disks and lagging peers (P12, P17). Method: scripted scenarios on
+// the simulated cluster, in virtual time.
 import { describe, expect, it } from "vitest";
-import { userKey } from "../../src/base/key.js";
+import { type Key, userKey } from "../../src/base/key.js";
+import type { SimulatedCluster } from "../../src/sim/cluster.js";
 import { keyLedBy } from "../verification/model/keys.js";
 import { engineMedium, MEDIA } from "../verification/swarm/engine-medium.js";
-import { read, set, started, textOf, viewsOf, write } from "./harness.js";
+import { keysOf, read, set, started, statsOf, textOf, viewsOf, write } from "./harness.js";
 
 const KEY = userKey("k");
 
@@ -129,5 +130,60 @@ describe("a node with a slow disk", () => {
     cluster.run(500);
     rewrite();
     expect(new Set(leaders())).toEqual(new Set([1]));
+  });
+});
+
+describe("a node that answers late, but is never silent", () => {
+  const LAG_US = 600_000;
+
+  /** Replica 1 leads the keys. Its own clients keep it sending, so its peers do not suspect it. */
+  function busyLeaderOf(seed: number, keys: readonly Key[]): SimulatedCluster {
+    const cluster = started(seed);
+    for (const key of keys) write(cluster, 1, key, set("v"));
+    let count = 0;
+    const next = (): void => {
+      cluster.write(1, userKey(`own${count++}`), set("v"), () => undefined);
+      cluster.time.after(5000, next);
+    };
+    next();
+    cluster.run(200);
+    return cluster;
+  }
+
+  function writeMs(cluster: SimulatedCluster, key: Key): number {
+    const startUs = cluster.time.nowUs;
+    expect(write(cluster, 0, key, set("w"))).toMatchObject({ status: "ok" });
+    return (cluster.time.nowUs - startUs) / 1000;
+  }
+
+  it.each([1, 2, 3])("delays writes at the others only until they notice it (P17), seed %i", (seed) => {
+    const keys = keysOf(60);
+    const cluster = busyLeaderOf(seed, keys);
+    cluster.network.lag(1, LAG_US);
+    const times = keys.map((key) => {
+      cluster.run(25);
+      return writeMs(cluster, key);
+    });
+    expect(Math.max(...times), "one heartbeat interval, and the tolerated lag").toBeLessThan(200);
+    expect(Math.max(...times.slice(30))).toBeLessThan(20);
+    for (const key of keys) expect(textOf(read(cluster, 2, key))).toBe("w");
+  });
+
+  it("gets Submits again when it has caught up (P17)", () => {
+    const cluster = busyLeaderOf(4, [KEY]);
+    cluster.network.lag(1, LAG_US);
+    cluster.run(2000);
+    cluster.network.lag(1, 0);
+    cluster.run(4000);
+    writeMs(cluster, KEY);
+    expect(statsOf(cluster, 0).twoPhaseRounds).toBe(0);
+  });
+
+  it("serves its own clients meanwhile", () => {
+    const cluster = busyLeaderOf(5, [KEY]);
+    cluster.network.lag(1, LAG_US);
+    cluster.run(2000);
+    writeMs(cluster, KEY);
+    expect(write(cluster, 1, KEY, set("late"))).toMatchObject({ status: "ok" });
   });
 });

@@ -30,6 +30,8 @@ import {
   knowsMembers,
   newPeer,
   noteConnected,
+  noteHeartbeat,
+  noteOwnStall,
   noteReceived,
   noteReturned,
   noteRoundTrip,
@@ -260,6 +262,7 @@ export class PeerSessions {
       case "timed-reply":
       case "heartbeat-reply": {
         if (message.type === "timed-reply") this.#host.time.onClock(peer.nodeId, message.wallMs, message.sentTick);
+        peer.unansweredBeatTick = 0;
         peer.flushUs = message.flushUs;
         peer.mapVersion = message.mapVersion;
         this.#host.reachability?.note(peer.nodeId, message.reaches);
@@ -454,9 +457,8 @@ export class PeerSessions {
         if (!peer.connected) continue; // even a peer that is not ready gets one: the reply names its map
         // A peer that answers other messages needs no heartbeat, except for a periodic measurement.
         if (busy && !isSilent(peer, now) && now < peer.lastBeatTick + HEARTBEAT.idle) continue;
-        peer.lastBeatTick = now;
         this.#sendControl(peer.replica, { type: "heartbeat", sentTick: this.#host.clock.microseconds() });
-        noteSent(peer, now);
+        noteHeartbeat(peer, now);
       }
     }
     if (now >= this.#nextNoteTick) {
@@ -465,7 +467,7 @@ export class PeerSessions {
     }
   }
 
-  /** Updates suspicion, order and leadership (peers.ts). Returns true if suspicion changed. */
+  /** Updates suspicion, order and leadership (peers.ts). Returns true if waiting rounds are affected. */
   judge(flushUs: number): boolean {
     const { context, identity, map } = this.#host;
     for (const peer of this.peers) peer.isDrained = map?.isDrained(peer.nodeId) ?? false;
@@ -475,7 +477,7 @@ export class PeerSessions {
   /** After a stall of this node, the silence of its peers proves nothing: their messages were not read yet. */
   restartSilence(): void {
     this.#stallEndedUs = this.#host.clock.microseconds();
-    for (const peer of this.peers) if (peer.awaitedSinceTick !== 0) peer.awaitedSinceTick = this.#host.context.tick;
+    for (const peer of this.peers) noteOwnStall(peer, this.#host.context.tick);
   }
 
   /**

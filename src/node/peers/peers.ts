@@ -6,7 +6,7 @@
 import { OLDEST_PROTOCOL_VERSION } from "../../net/transport.js";
 import type { Context } from "../../paxos/context.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
-import { hasVote } from "../../paxos/quorum.js";
+import { hasVote, majorityOf } from "../../paxos/quorum.js";
 
 /** No peer is suspected for a shorter silence (P10). */
 export const MIN_SILENCE_TICKS = 20;
@@ -35,6 +35,12 @@ const WORST_ROUND_TRIP_DECAY = 0.97;
  */
 const SLOW_DISK_FACTOR = 4;
 const SLOW_DISK_US = 1000;
+/**
+ * A peer lags if its round trip takes this many times as long as a vote of the quickest majority, plus a constant. The
+ * constant is high, because the keys of a lagging peer cost an extra round (P17).
+ */
+const LAG_FACTOR = 4;
+const LAG_US = 50_000;
 /** Clients are advised to avoid a node only after its disk was slow for this long. */
 const LASTING_TICKS = 5000;
 /** Upper bound for one measurement, because a peer that was stopped answers very late. */
@@ -84,6 +90,10 @@ export interface Peer {
   awaitedSinceTick: number;
   /** Tick of the last heartbeat to the peer. */
   lastBeatTick: number;
+  /** Tick of the first heartbeat to the peer since its last reply to one, 0 = none. */
+  unansweredBeatTick: number;
+  /** The peer answers much later than a majority does. So it is avoided, and does not lengthen the retry timeout. */
+  isLagging: boolean;
   /** The peer's time for a write with its flush; 0 = unknown. */
   flushUs: number;
   /** Highest watermark that the peer reported in this incarnation. */
@@ -111,6 +121,8 @@ export function newPeer(replica: ReplicaId, nodeId: string): Peer {
     worstRoundTripUs: 500,
     awaitedSinceTick: 0,
     lastBeatTick: 0,
+    unansweredBeatTick: 0,
+    isLagging: false,
     flushUs: 0,
     watermark: 0,
     isDrained: false,
@@ -157,6 +169,7 @@ export function noteConnected(peer: Peer, version: number): void {
   peer.boundHere = false;
   peer.boundThere = false;
   peer.awaitedSinceTick = 0;
+  peer.unansweredBeatTick = 0;
   // The peer reports the version of its map when it answers the first heartbeat. A peer with an older release gets that
   // heartbeat only later, so this node does not wait for its version.
   peer.mapVersion = version < CLOCKS_VERSION ? 0 : Number.POSITIVE_INFINITY;
@@ -168,6 +181,18 @@ export function noteReceived(peer: Peer): void {
 
 export function noteSent(peer: Peer, tick: number): void {
   if (peer.awaitedSinceTick === 0) peer.awaitedSinceTick = tick;
+}
+
+export function noteHeartbeat(peer: Peer, tick: number): void {
+  peer.lastBeatTick = tick;
+  if (peer.unansweredBeatTick === 0) peer.unansweredBeatTick = tick;
+  noteSent(peer, tick);
+}
+
+/** This node's event loop was blocked until `tick`. The peer may have answered meanwhile. */
+export function noteOwnStall(peer: Peer, tick: number): void {
+  if (peer.awaitedSinceTick !== 0) peer.awaitedSinceTick = tick;
+  if (peer.unansweredBeatTick !== 0) peer.unansweredBeatTick = tick;
 }
 
 /** The peer was restarted while this node ran on. Until it answers quickly, reads ask the others first. */
@@ -205,11 +230,13 @@ export interface OwnState {
   readonly isDrained: boolean;
 }
 
-/** Updates suspicion, peer order, retry timeout and leadership in `context`. Returns true if suspicion changed. */
+/**
+ * Updates suspicion, peer order, retry timeout and leadership in `context`. Returns true if rounds that wait for a peer
+ * have to be examined: suspicion has changed, or a further leader is avoided.
+ */
 export function judgePeers(context: PeerJudgement, peers: readonly Peer[], own: OwnState): boolean {
   const { flushUs } = own;
   let changed = false;
-  let slowest = 0;
   for (const peer of peers) {
     const expectedTicks = (peer.worstRoundTripUs + flushUs) / 1000;
     const silenceTicks = Math.max(MIN_SILENCE_TICKS, SILENCE_FACTOR * expectedTicks);
@@ -219,13 +246,18 @@ export function judgePeers(context: PeerJudgement, peers: readonly Peer[], own: 
       context.suspected[peer.replica] = suspected;
       changed = true;
     }
-    if (!suspected) slowest = Math.max(slowest, peer.worstRoundTripUs);
+  }
+  const mostLagUs = LAG_FACTOR * (majorityRoundTripUs(context, peers) + flushUs) + LAG_US;
+  let slowest = 0;
+  for (const peer of peers) {
+    peer.isLagging = presentRoundTripUs(peer, context.tick) > mostLagUs;
+    if (context.suspected[peer.replica] === true || peer.isLagging) continue;
+    slowest = Math.max(slowest, peer.worstRoundTripUs);
   }
   context.retryTimeoutTicks = timeoutFor(slowest + flushUs);
   orderPeers(context, peers, flushUs);
   context.nextLeader = nextLeader(context, peers, own);
-  noteSlowness(context, judgeLeaders(context, peers, own), own);
-  return changed;
+  return judgeLeaders(context, peers, own) || changed;
 }
 
 /** Several times the usual time, within the bounds of the retry timeout. */
@@ -248,16 +280,9 @@ function orderPeers(context: PeerJudgement, peers: readonly Peer[], flushUs: num
   context.lateTicks = timeoutFor(roundTrip(peerOrder[0] ?? context.self) + flushUs);
 }
 
-function noteSlowness(
-  { self, tick, nextLeader, slowSinceTick }: PeerJudgement,
-  slow: readonly ReplicaId[],
-  { isDrained }: OwnState,
-): void {
-  for (let replica = 0; replica < slowSinceTick.length; replica++) {
-    const isSlow = replica === self ? nextLeader !== self && !isDrained : slow.includes(replica);
-    if (!isSlow) slowSinceTick[replica] = 0;
-    else if (slowSinceTick[replica] === 0) slowSinceTick[replica] = tick;
-  }
+function noteSlowness({ tick, slowSinceTick }: PeerJudgement, replica: ReplicaId, isSlow: boolean): void {
+  if (!isSlow) slowSinceTick[replica] = 0;
+  else if (slowSinceTick[replica] === 0) slowSinceTick[replica] = tick;
 }
 
 /** The replica's disk has been slow for a while (P17). */
@@ -270,21 +295,46 @@ export function isLastinglySlow(
 }
 
 /**
- * Returns the replicas with slow disks, and updates which leaders are avoided. The keys of a slow, drained or returning
- * leader are taken over: their next write runs in two phases, as if the leader were suspected. That costs one extra
- * round, once per key (P17).
+ * Updates which disks are slow, and which leaders are avoided. Returns true if a further leader is avoided. The keys of
+ * such a leader are taken over: their next write runs in two phases, as if the leader were suspected. That costs one
+ * extra round, once per key (P17).
  */
-function judgeLeaders(context: PeerJudgement, peers: readonly Peer[], { flushUs }: OwnState): ReplicaId[] {
-  const { avoided, self, nextLeader, tick } = context;
-  const slow: ReplicaId[] = [];
-  for (const { replica, isDrained, flushUs: theirs, returnedTick } of peers) {
+function judgeLeaders(context: PeerJudgement, peers: readonly Peer[], own: OwnState): boolean {
+  const { avoided, slowSinceTick, self, nextLeader, tick } = context;
+  const mayLead = nextLeader === self;
+  let hasFurther = false;
+  noteSlowness(context, self, !mayLead && !own.isDrained);
+  for (const peer of peers) {
+    const { replica, returnedTick } = peer;
+    const factor = slowSinceTick[replica] === 0 ? SLOW_DISK_FACTOR : SLOW_DISK_FACTOR / 2;
+    const isSlow = mayLead && peer.flushUs > factor * own.flushUs + SLOW_DISK_US;
+    noteSlowness(context, replica, isSlow);
     const isReturning = returnedTick !== null && tick - returnedTick < RETURNING_TICKS;
-    const factor = avoided[replica] === true && !isDrained && !isReturning ? SLOW_DISK_FACTOR / 2 : SLOW_DISK_FACTOR;
-    const isSlow = theirs > factor * flushUs + SLOW_DISK_US;
-    avoided[replica] = nextLeader === self && (isDrained || isReturning || isSlow);
-    if (isSlow && nextLeader === self) slow.push(replica);
+    const isAvoided = mayLead && (isSlow || peer.isDrained || isReturning || peer.isLagging);
+    hasFurther ||= isAvoided && avoided[replica] !== true;
+    avoided[replica] = isAvoided;
   }
-  return slow;
+  return hasFurther;
+}
+
+/** The mean round trip, or the age of an unanswered heartbeat if that is greater. */
+function presentRoundTripUs({ roundTripUs, unansweredBeatTick }: Peer, tick: number): number {
+  return Math.max(roundTripUs, unansweredBeatTick === 0 ? 0 : (tick - unansweredBeatTick) * 1000);
+}
+
+/** Time in which this node gets answers from a majority. It is infinite if too many peers are suspected. */
+function majorityRoundTripUs({ suspected, tick }: PeerJudgement, peers: readonly Peer[]): number {
+  const needed = majorityOf(peers.length + 1) - 1;
+  let least = Number.POSITIVE_INFINITY;
+  for (const peer of peers) {
+    const limitUs = presentRoundTripUs(peer, tick);
+    let answers = 0;
+    for (const other of peers) {
+      if (suspected[other.replica] !== true && presentRoundTripUs(other, tick) <= limitUs) answers++;
+    }
+    if (answers >= needed) least = Math.min(least, limitUs);
+  }
+  return least;
 }
 
 /**
