@@ -2,6 +2,7 @@
 #include "index/key_index.h"
 
 #include <algorithm>
+#include <bit>
 #include <cstring>
 #include <new>
 
@@ -379,7 +380,12 @@ void KeyIndex::AddStats(StoreStats* stats) const {
     stats->cache_misses += sums.misses;
     stats->cache_bytes += shard->cache_bytes();
     stats->index_bytes += HeapBytes(sizeof(LockedShard)) + shard->index_bytes();
-    for (size_t i = 0; i < sums.by_class.size(); ++i) stats->keys_by_class[i] += sums.by_class[i];
+    for (size_t word = 0; word < sums.classes_seen.size(); ++word) {
+      for (uint64_t bits = sums.classes_seen[word]; bits != 0; bits &= bits - 1) {
+        const size_t header_class = word * 64 + static_cast<size_t>(std::countr_zero(bits));
+        stats->keys_by_class[header_class] += sums.by_class[header_class];
+      }
+    }
   }
 }
 

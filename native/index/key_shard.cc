@@ -96,6 +96,7 @@ void KeyShard::Count(std::string_view key, uint64_t hash, const Contribution& be
   sums_.corrupt_keys += uint64_t{after.corrupt} - before.corrupt;
   sums_.by_class[before.header_class] -= before.live;
   sums_.by_class[after.header_class] += after.live;
+  sums_.classes_seen[after.header_class / 64] |= uint64_t{1} << (after.header_class % 64);
   if (after.deadline != kNoDeadline) NoteDeadline(BucketInShard(hash), after.deadline);
   if (before.digest == after.digest) return;
   if (digests_ == nullptr) digests_ = std::make_unique<uint64_t[]>(kShardBuckets);

@@ -74,6 +74,7 @@ class KeyShard {
     uint64_t live_keys = 0;
     uint64_t corrupt_keys = 0;
     std::array<uint64_t, 256> by_class{};
+    std::array<uint64_t, 4> classes_seen{};  // one bit per class; most stores use only a few
     uint64_t hits = 0;
     uint64_t misses = 0;
   };
