@@ -327,6 +327,7 @@ function newContext(
     mergeFreesSpace: false,
     suspected: Array.from({ length: replicas }, (_, replica) => replica !== self),
     nextLeader: self,
+    lagging: new Array<boolean>(replicas).fill(false),
     avoided: new Array<boolean>(replicas).fill(false),
     slowSinceTick: new Array<number>(replicas).fill(0),
     peerOrder,

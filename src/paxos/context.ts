@@ -53,13 +53,15 @@ export interface Context {
   mergeFreesSpace: boolean;
   /** Indexed by replica: true if that replica is suspected to have failed (P10). A replica never suspects itself. */
   readonly suspected: boolean[];
+  /** Indexed by replica: true if it answers much later than a majority does, so that no client waits for it (P17). */
+  readonly lagging: boolean[];
   /**
    * The replica that new entries name as the next leader: this one, unless its disk is slow or its node is drained
    * (P17).
    */
   nextLeader: ReplicaId;
   /**
-   * Indexed by replica: true if its disk is slow, it answers late, or its node is drained or was just restarted. Where
+   * Indexed by replica: true if its disk is slow, it lags, or its node is drained or was just restarted. Where
    * such a replica is the leader, writes bypass it and use two phases (P17).
    */
   readonly avoided: boolean[];

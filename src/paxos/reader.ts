@@ -229,14 +229,14 @@ function findReadPosition(context: Context, instance: KeyInstance, round: ReadRo
 }
 
 /**
- * True if no proposer is at work on the accepted entry: the proposer or the ballot's owner is suspected, or the owner
- * has restarted since (P20).
+ * True if no proposer is at work on the accepted entry: the proposer or the ballot's owner is suspected or lags, or the
+ * owner has restarted since (P20).
  */
 function isProposerGone(context: Context, holder: VoterState): boolean {
   const { replica: owner, incarnation } = holder.accepted;
   const present = owner === context.self ? context.incarnation : (context.peerIncarnations[owner] ?? 0);
   if (incarnation < present) return true;
-  return isSuspected(context, owner) || isSuspected(context, holder.proposer);
+  return [owner, holder.proposer].some((replica) => isSuspected(context, replica) || context.lagging[replica] === true);
 }
 
 /**

@@ -1,6 +1,7 @@
 // Goal: while links are cut, each node with a majority continues (P10). A single request takes less than 100 ms,
-// whichever node leads the key. Under load, no such node is without a write for 250 ms. Method: the simulated cluster,
-// whose virtual time does not depend on the machine. The cuts are those of test/cluster/partitions.test.ts.
+// whichever node leads the key. Under load, no such node is without a write for 250 ms, and no request takes 150 ms.
+// Method: the simulated cluster, whose virtual time does not depend on the machine. The cuts are those of
+// test/cluster/partitions.test.ts.
 import { describe, expect, it } from "vitest";
 import { userKey } from "../../src/base/key.js";
 import { Random } from "../../src/base/random.js";
@@ -62,23 +63,30 @@ const CLIENTS_PER_NODE = 3;
 const BUSY_CUT_MS = 1500;
 /** Far below the second after which a replica recovers any undecided position (P27). */
 const GAP_MS = 250;
+/** A peer that still sends is avoided after one heartbeat interval and the tolerated lag (P17). */
+const BUSY_WITHIN_MS = 150;
 
 /**
  * Clients of all nodes use the same few keys, also at a node that loses its majority. So the cut leaves positions
- * undecided. Returns the longest time in ms for which an available node completed no write.
+ * undecided. Returns the longest time for which an available node completed no write, and its longest request.
  */
-function longestGapMs({ cuts, available }: Scenario, seed: number): number {
+function longestUnderLoad({ cuts, available }: Scenario, seed: number): { gapMs: number; requestMs: number } {
   const cluster = started(seed);
   const random = new Random(seed);
   const lastUs = ALL.map(() => cluster.time.nowUs);
   let longestUs = 0;
+  let longestRequestUs = 0;
   const noteGap = (node: number): void => {
     if (available.includes(node)) longestUs = Math.max(longestUs, cluster.time.nowUs - (lastUs[node] ?? 0));
     lastUs[node] = cluster.time.nowUs;
   };
   const request = (node: number): void => {
     const key = userKey(`key:${String(random.below(BUSY_KEYS))}`);
-    const next = (): void => void cluster.time.after(random.below(THINK_US), () => request(node));
+    const beganUs = cluster.time.nowUs;
+    const next = (): void => {
+      if (available.includes(node)) longestRequestUs = Math.max(longestRequestUs, cluster.time.nowUs - beganUs);
+      cluster.time.after(random.below(THINK_US), () => request(node));
+    };
     const onWrite = ({ status }: WriteOutcome): void => {
       if (status === "ok") noteGap(node);
       next();
@@ -91,7 +99,7 @@ function longestGapMs({ cuts, available }: Scenario, seed: number): number {
   for (const [from, to] of cuts) cluster.network.cut(Number(from), Number(to), "stalled");
   cluster.run(BUSY_CUT_MS);
   available.forEach(noteGap);
-  return longestUs / 1000;
+  return { gapMs: longestUs / 1000, requestMs: longestRequestUs / 1000 };
 }
 
 describe.each(["lossy", "stalled"] as const)("nodes with a majority answer within 100 ms, with %s links", (mode) => {
@@ -106,6 +114,10 @@ describe.each(["lossy", "stalled"] as const)("nodes with a majority answer withi
 
 describe("nodes with a majority continue within 250 ms after a cut under load", () => {
   it.each(SCENARIOS)("while $name", (scenario) => {
-    for (const seed of [1, 2]) expect(longestGapMs(scenario, seed)).toBeLessThan(GAP_MS);
+    for (const seed of [1, 2]) {
+      const { gapMs, requestMs } = longestUnderLoad(scenario, seed);
+      expect(gapMs).toBeLessThan(GAP_MS);
+      expect(requestMs).toBeLessThan(BUSY_WITHIN_MS);
+    }
   });
 });

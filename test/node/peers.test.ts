@@ -27,6 +27,7 @@ function judgementAt(tick: number): PeerJudgement {
     lateTicks: 30,
     lateVoters: 0,
     nextLeader: 0,
+    lagging: [false, false, false],
     avoided: [false, false, false],
     slowSinceTick: [0, 0, 0],
   };

@@ -92,8 +92,6 @@ export interface Peer {
   lastBeatTick: number;
   /** Tick of the first heartbeat to the peer since its last reply to one, 0 = none. */
   unansweredBeatTick: number;
-  /** The peer answers much later than a majority does. So it is avoided, and does not lengthen the retry timeout. */
-  isLagging: boolean;
   /** The peer's time for a write with its flush; 0 = unknown. */
   flushUs: number;
   /** Highest watermark that the peer reported in this incarnation. */
@@ -122,7 +120,6 @@ export function newPeer(replica: ReplicaId, nodeId: string): Peer {
     awaitedSinceTick: 0,
     lastBeatTick: 0,
     unansweredBeatTick: 0,
-    isLagging: false,
     flushUs: 0,
     watermark: 0,
     isDrained: false,
@@ -219,6 +216,7 @@ export type PeerJudgement = Pick<
   | "lateTicks"
   | "lateVoters"
   | "nextLeader"
+  | "lagging"
   | "avoided"
   | "slowSinceTick"
 >;
@@ -250,9 +248,9 @@ export function judgePeers(context: PeerJudgement, peers: readonly Peer[], own: 
   const mostLagUs = LAG_FACTOR * (majorityRoundTripUs(context, peers) + flushUs) + LAG_US;
   let slowest = 0;
   for (const peer of peers) {
-    peer.isLagging = presentRoundTripUs(peer, context.tick) > mostLagUs;
-    if (context.suspected[peer.replica] === true || peer.isLagging) continue;
-    slowest = Math.max(slowest, peer.worstRoundTripUs);
+    const isLagging = presentRoundTripUs(peer, context.tick) > mostLagUs;
+    context.lagging[peer.replica] = isLagging;
+    if (!isLagging && context.suspected[peer.replica] !== true) slowest = Math.max(slowest, peer.worstRoundTripUs);
   }
   context.retryTimeoutTicks = timeoutFor(slowest + flushUs);
   orderPeers(context, peers, flushUs);
@@ -300,7 +298,7 @@ export function isLastinglySlow(
  * extra round, once per key (P17).
  */
 function judgeLeaders(context: PeerJudgement, peers: readonly Peer[], own: OwnState): boolean {
-  const { avoided, slowSinceTick, self, nextLeader, tick } = context;
+  const { avoided, lagging, slowSinceTick, self, nextLeader, tick } = context;
   const mayLead = nextLeader === self;
   let hasFurther = false;
   noteSlowness(context, self, !mayLead && !own.isDrained);
@@ -310,7 +308,7 @@ function judgeLeaders(context: PeerJudgement, peers: readonly Peer[], own: OwnSt
     const isSlow = mayLead && peer.flushUs > factor * own.flushUs + SLOW_DISK_US;
     noteSlowness(context, replica, isSlow);
     const isReturning = returnedTick !== null && tick - returnedTick < RETURNING_TICKS;
-    const isAvoided = mayLead && (isSlow || peer.isDrained || isReturning || peer.isLagging);
+    const isAvoided = mayLead && (isSlow || peer.isDrained || isReturning || lagging[replica] === true);
     hasFurther ||= isAvoided && avoided[replica] !== true;
     avoided[replica] = isAvoided;
   }

@@ -148,6 +148,7 @@ export class ModelCluster {
       mergeFreesSpace: false,
       suspected: new Array<boolean>(replicas).fill(false),
       nextLeader: self,
+      lagging: new Array<boolean>(replicas).fill(false),
       avoided: new Array<boolean>(replicas).fill(false),
       slowSinceTick: new Array<number>(replicas).fill(0),
       peerOrder: others,
