@@ -201,7 +201,8 @@ export class TcpTransport implements Transport, GroupTransport {
     const current = peer?.link ?? null;
     if (current === null || current.greeting === null) return null;
     if (current.greeting.hello.nonce !== hello.nonce) {
-      return current.isSilent ? null : `another process is connected as ${hello.nodeId}`;
+      const givesWay = current.isSilent || this.#started?.sink.distrusts(hello.replica) === true;
+      return givesWay ? null : `another process is connected as ${hello.nodeId}`;
     }
     return current.greeting.attempt > attempt ? "an older attempt than the current connection" : null;
   }

@@ -50,6 +50,8 @@ export interface TransportSink {
   onFrame(peer: ReplicaId, payload: Uint8Array): void;
   /** This node refused a peer or was refused by one. -1: an unauthenticated client. */
   onRefused(peer: ReplicaId | -1, reason: string): void;
+  /** True if the node refuses to bind the connected peer, such as an old copy of a disk (P29). */
+  distrusts(peer: ReplicaId): boolean;
 }
 
 export interface Transport {

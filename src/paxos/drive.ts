@@ -4,7 +4,7 @@
  */
 import { isUntouched, mayVote } from "./acceptor.js";
 import { isBallot, type ReplicaId } from "./ballot.js";
-import { type Context, isSuspected, isSuspectedOrAvoided } from "./context.js";
+import { type Context, isSuspectedOrAvoided, isSuspectedOrLagging } from "./context.js";
 import type { Effects } from "./effects.js";
 import type { Entry } from "./entry.js";
 import { proposeTombstone } from "./expiry.js";
@@ -258,7 +258,7 @@ function isLeftToItsProposer(context: Context, instance: KeyInstance): boolean {
   if (context.tick >= instance.undecidedSinceTick + context.retryTimeoutTicks * OTHER_PROPOSER_RETRY_TIMEOUTS)
     return false;
   const proposer = isBallot(plog.accepted) ? plog.acceptedProposer : plog.promised.replica;
-  return proposer !== context.self && !isSuspected(context, proposer);
+  return proposer !== context.self && !isSuspectedOrLagging(context, proposer);
 }
 
 /** The earliest tick at which time alone changes something for this key, 0 = never. */

@@ -5,7 +5,7 @@
  */
 import { mayVote } from "./acceptor.js";
 import { type Ballot, isBallot, isFastBallot, NO_BALLOT, type ReplicaId, sameBallot } from "./ballot.js";
-import { type Context, isSuspected } from "./context.js";
+import { type Context, isSuspected, isSuspectedOrLagging } from "./context.js";
 import type { Effects } from "./effects.js";
 import { isExpired } from "./evaluate.js";
 import {
@@ -220,12 +220,14 @@ function findReadPosition(context: Context, instance: KeyInstance, round: ReadRo
       return;
     }
   }
-  if (countVotes(round.asked) < context.replicas - 1) {
-    ask(context, instance, round, context.replicas, effects);
-    return;
+  if (countVotes(round.asked) < context.replicas - 1) ask(context, instance, round, context.replicas, effects);
+  else if (holders.some((holder) => isProposerGone(context, holder))) {
+    recoverFor(context, instance, round, top + 1, effects);
   }
-  if (!holders.some((holder) => isProposerGone(context, holder))) return; // asked again at retryTick
-  recoverFor(context, instance, round, top + 1, effects);
+  // The query is repeated at retryTick. A majority has answered, so that need not wait for a lagging peer.
+  if (context.lagging.includes(true)) {
+    round.retryTick = Math.min(round.retryTick, context.tick + (context.lateTicks >> 1));
+  }
 }
 
 /**
@@ -236,7 +238,7 @@ function isProposerGone(context: Context, holder: VoterState): boolean {
   const { replica: owner, incarnation } = holder.accepted;
   const present = owner === context.self ? context.incarnation : (context.peerIncarnations[owner] ?? 0);
   if (incarnation < present) return true;
-  return [owner, holder.proposer].some((replica) => isSuspected(context, replica) || context.lagging[replica] === true);
+  return [owner, holder.proposer].some((replica) => isSuspectedOrLagging(context, replica));
 }
 
 /**

@@ -46,6 +46,7 @@ class Waits {
 
 /** Records what a transport reports to its sink. */
 class SinkRecorder extends Waits implements TransportSink {
+  readonly distrusted = new Set<number>();
   readonly events: string[] = [];
   readonly frames: { readonly peer: number; readonly payload: Buffer }[] = [];
   readonly hellos: Hello[] = [];
@@ -65,6 +66,10 @@ class SinkRecorder extends Waits implements TransportSink {
     this.onEachFrame?.(peer, payload);
     this.frames.push({ peer, payload: Buffer.from(payload) });
     this.wake();
+  }
+
+  distrusts(peer: number): boolean {
+    return this.distrusted.has(peer);
   }
 
   onRefused(peer: number, reason: string): void {

@@ -213,6 +213,16 @@ describe("a peer that connects again", () => {
     await dead.end();
   });
 
+  it("replaces the connection of another process that the node distrusts", async () => {
+    const low = await start(0);
+    const copy = await join(low.port, helloOf(1), 1);
+    await low.sink.event("connected 1");
+    low.sink.distrusted.add(1);
+    await join(low.port, helloOf(1, { incarnation: 2, nonce: 77 }), 1);
+    await low.sink.until(() => low.sink.count("connected 1") === 2);
+    await copy.end();
+  });
+
   it("does not replace a later connection of the same process", async () => {
     const low = await start(0);
     await join(low.port, helloOf(1), 5);

@@ -57,17 +57,29 @@ describe("a peer that lags", () => {
     return peers;
   }
 
-  it("is avoided, and does not lengthen the retry timeout (P17)", () => {
-    expect(judged(peersWith(54_000, 1000))).toMatchObject({ avoided: [false, false, false], retryTimeoutTicks: 216 });
-    expect(judged(peersWith(54_001, 1000))).toMatchObject({ avoided: [false, true, false], retryTimeoutTicks: 10 });
+  it("is avoided (P17)", () => {
+    expect(judged(peersWith(54_000, 1000)).avoided).toEqual([false, false, false]);
+    expect(judged(peersWith(54_001, 1000)).avoided).toEqual([false, true, false]);
   });
 
-  it("is waited for if no majority is quicker", () => {
-    const waits = { avoided: [false, false, false], retryTimeoutTicks: 250 };
-    expect(judged(peersWith(200_000, 100_000))).toMatchObject(waits);
+  it("still sets the retry timeout, because collections and keys with a learner need its answers", () => {
+    expect(judged(peersWith(80_000, 1000))).toMatchObject({ lagging: [false, true, false], retryTimeoutTicks: 250 });
+  });
+
+  it("is not avoided if no majority is quicker", () => {
+    expect(judged(peersWith(200_000, 100_000)).avoided).toEqual([false, false, false]);
     const peers = peersWith(200_000, 1000);
     peers[1].connected = false;
-    expect(judged(peers)).toMatchObject(waits);
+    expect(judged(peers).avoided).toEqual([false, false, false]);
+  });
+
+  it("is not named as the next leader by a drained replica, although its disk is the quickest", () => {
+    const peers = peersWith(80_000, 1000);
+    peers[0].flushUs = 300;
+    peers[1].flushUs = 400;
+    const judgement = judgementAt(1);
+    judgePeers(judgement, peers, { flushUs: 400, isDrained: true });
+    expect(judgement.nextLeader).toBe(2);
   });
 
   it("is noticed by its unanswered heartbeat, unless this node was blocked itself", () => {
@@ -259,17 +271,16 @@ describe("peer order and retry timeout", () => {
   });
 
   it("are four times the round trip plus flush, within bounds, and ignore suspected peers", () => {
-    const retryTimeoutFor = (roundTripUs: number, flushUs: number, connected: boolean, otherUs = 500): number => {
+    const retryTimeoutFor = (roundTripUs: number, flushUs: number, connected: boolean): number => {
       const peers = readyPeers();
       peers[0].connected = connected;
       for (let i = 0; i < 200; i++) noteRoundTrip(peers[0], roundTripUs);
-      for (let i = 0; i < 200; i++) noteRoundTrip(peers[1], otherUs);
       return judged(peers, 1, flushUs).retryTimeoutTicks;
     };
     expect(retryTimeoutFor(100, 100, true), "least").toBe(10);
     expect(retryTimeoutFor(8000, 2000, true)).toBe(40);
     expect(retryTimeoutFor(8000, 2000, false)).toBe(10);
-    expect(retryTimeoutFor(200_000, 0, true, 100_000), "most").toBe(250);
+    expect(retryTimeoutFor(200_000, 0, true), "most").toBe(250);
   });
 });
 

@@ -5,7 +5,7 @@ import { type Key, userKey } from "../../src/base/key.js";
 import type { SimulatedCluster } from "../../src/sim/cluster.js";
 import { keyLedBy } from "../verification/model/keys.js";
 import { engineMedium, MEDIA } from "../verification/swarm/engine-medium.js";
-import { keysOf, read, set, started, statsOf, textOf, viewsOf, write } from "./harness.js";
+import { answered, keysOf, read, set, started, statsOf, textOf, viewsOf, write } from "./harness.js";
 
 const KEY = userKey("k");
 
@@ -177,6 +177,16 @@ describe("a node that answers late, but is never silent", () => {
     cluster.run(4000);
     writeMs(cluster, KEY);
     expect(statsOf(cluster, 0).twoPhaseRounds).toBe(0);
+  });
+
+  it("is waited for when the quick peer has no vote", () => {
+    const cluster = busyLeaderOf(6, [KEY]);
+    cluster.network.lag(1, 80_000);
+    answered<true>(cluster, (done) => cluster.opened(2)?.setLearner(true, () => done(true)));
+    cluster.run(2000);
+    expect(textOf(read(cluster, 0, KEY))).toBe("v");
+    writeMs(cluster, KEY);
+    expect(textOf(read(cluster, 2, KEY))).toBe("w");
   });
 
   it("serves its own clients meanwhile", () => {

@@ -60,6 +60,10 @@ export class PeerInput implements TransportSink {
     this.#host.onPeer(`refused connection with ${who}: ${reason}`);
   }
 
+  distrusts(peer: ReplicaId): boolean {
+    return this.#host.sessions.peer(peer).refused !== "";
+  }
+
   onFrame(peer: ReplicaId, payload: Uint8Array): void {
     this.#host.sessions.onFrame(peer);
     readFrame(payload, this.#host.context.replicas, (this.#visitors[peer] ??= this.#visitorFor(peer)));

@@ -36,8 +36,8 @@ const WORST_ROUND_TRIP_DECAY = 0.97;
 const SLOW_DISK_FACTOR = 4;
 const SLOW_DISK_US = 1000;
 /**
- * A peer lags if its round trip takes this many times as long as a vote of the quickest majority, plus a constant. The
- * constant is high, because the keys of a lagging peer cost an extra round (P17).
+ * A peer lags if its round trip exceeds this multiple of the quickest majority's round trip and a flush, plus a
+ * constant. The constant is high, because the keys of a lagging peer cost an extra round (P17).
  */
 const LAG_FACTOR = 4;
 const LAG_US = 50_000;
@@ -230,11 +230,12 @@ export interface OwnState {
 
 /**
  * Updates suspicion, peer order, retry timeout and leadership in `context`. Returns true if rounds that wait for a peer
- * have to be examined: suspicion has changed, or a further leader is avoided.
+ * have to be examined: suspicion has changed, or a leader has become avoided.
  */
 export function judgePeers(context: PeerJudgement, peers: readonly Peer[], own: OwnState): boolean {
   const { flushUs } = own;
   let changed = false;
+  let slowest = 0;
   for (const peer of peers) {
     const expectedTicks = (peer.worstRoundTripUs + flushUs) / 1000;
     const silenceTicks = Math.max(MIN_SILENCE_TICKS, SILENCE_FACTOR * expectedTicks);
@@ -244,14 +245,11 @@ export function judgePeers(context: PeerJudgement, peers: readonly Peer[], own: 
       context.suspected[peer.replica] = suspected;
       changed = true;
     }
+    if (!suspected) slowest = Math.max(slowest, peer.worstRoundTripUs);
   }
   const mostLagUs = LAG_FACTOR * (majorityRoundTripUs(context, peers) + flushUs) + LAG_US;
-  let slowest = 0;
-  for (const peer of peers) {
-    const isLagging = presentRoundTripUs(peer, context.tick) > mostLagUs;
-    context.lagging[peer.replica] = isLagging;
-    if (!isLagging && context.suspected[peer.replica] !== true) slowest = Math.max(slowest, peer.worstRoundTripUs);
-  }
+  for (const peer of peers) context.lagging[peer.replica] = presentRoundTripUs(peer, context.tick) > mostLagUs;
+  // The retry timeout includes lagging peers. Collections need them, and so does a key for which a quick peer is a learner.
   context.retryTimeoutTicks = timeoutFor(slowest + flushUs);
   orderPeers(context, peers, flushUs);
   context.nextLeader = nextLeader(context, peers, own);
@@ -293,14 +291,14 @@ export function isLastinglySlow(
 }
 
 /**
- * Updates which disks are slow, and which leaders are avoided. Returns true if a further leader is avoided. The keys of
+ * Updates which disks are slow, and which leaders are avoided. Returns true if a leader has become avoided. The keys of
  * such a leader are taken over: their next write runs in two phases, as if the leader were suspected. That costs one
- * extra round, once per key (P17).
+ * extra round (P17).
  */
 function judgeLeaders(context: PeerJudgement, peers: readonly Peer[], own: OwnState): boolean {
   const { avoided, lagging, slowSinceTick, self, nextLeader, tick } = context;
   const mayLead = nextLeader === self;
-  let hasFurther = false;
+  let hasChanged = false;
   noteSlowness(context, self, !mayLead && !own.isDrained);
   for (const peer of peers) {
     const { replica, returnedTick } = peer;
@@ -309,10 +307,10 @@ function judgeLeaders(context: PeerJudgement, peers: readonly Peer[], own: OwnSt
     noteSlowness(context, replica, isSlow);
     const isReturning = returnedTick !== null && tick - returnedTick < RETURNING_TICKS;
     const isAvoided = mayLead && (isSlow || peer.isDrained || isReturning || lagging[replica] === true);
-    hasFurther ||= isAvoided && avoided[replica] !== true;
+    hasChanged ||= isAvoided && avoided[replica] !== true;
     avoided[replica] = isAvoided;
   }
-  return hasFurther;
+  return hasChanged;
 }
 
 /** The mean round trip, or the age of an unanswered heartbeat if that is greater. */
@@ -341,10 +339,11 @@ function majorityRoundTripUs({ suspected, tick }: PeerJudgement, peers: readonly
  * peer and need not wait for its disk (P17).
  */
 function nextLeader(context: PeerJudgement, peers: readonly Peer[], { flushUs, isDrained }: OwnState): ReplicaId {
-  const { self, suspected } = context;
+  const { self, suspected, lagging } = context;
   let quickest: Peer | null = null;
   for (const peer of peers) {
     if (peer.flushUs === 0 || peer.isDrained || suspected[peer.replica] === true) continue;
+    if (lagging[peer.replica] === true) continue;
     if (quickest === null || peer.flushUs < quickest.flushUs) quickest = peer;
   }
   if (quickest === null) return self;
