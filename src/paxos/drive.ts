@@ -4,7 +4,7 @@
  */
 import { isUntouched, mayVote } from "./acceptor.js";
 import { isBallot, type ReplicaId } from "./ballot.js";
-import { type Context, isSuspectedOrAvoided, isSuspectedOrLagging } from "./context.js";
+import { type Context, isSuspected, isSuspectedOrAvoided } from "./context.js";
 import type { Effects } from "./effects.js";
 import type { Entry } from "./entry.js";
 import { proposeTombstone } from "./expiry.js";
@@ -258,7 +258,7 @@ function isLeftToItsProposer(context: Context, instance: KeyInstance): boolean {
   if (context.tick >= instance.undecidedSinceTick + context.retryTimeoutTicks * OTHER_PROPOSER_RETRY_TIMEOUTS)
     return false;
   const proposer = isBallot(plog.accepted) ? plog.acceptedProposer : plog.promised.replica;
-  return proposer !== context.self && !isSuspectedOrLagging(context, proposer);
+  return proposer !== context.self && !isSuspected(context, proposer);
 }
 
 /** The earliest tick at which time alone changes something for this key, 0 = never. */
@@ -277,7 +277,7 @@ function nextWake(context: Context, instance: KeyInstance): number {
   const firstForward = instance.forwarded[0];
   if (firstForward !== undefined) wake = Math.min(wake, firstForward.forwardUntilTick);
   if (instance.nextCheckTick > 0 && round === null) wake = Math.min(wake, instance.nextCheckTick);
-  if (read !== null) wake = Math.min(wake, read.retryTick);
+  if (read !== null) wake = Math.min(wake, read.retryTick, read.refreshTick > 0 ? read.refreshTick : wake);
   if (instance.nextReads.length + instance.expiredReads.length + (read?.readers.length ?? 0) > 0) {
     wake = Math.min(wake, instance.nextReadDeadlineTick);
   }

@@ -148,6 +148,8 @@ export interface ReadRound {
   readonly startedTick: number;
   /** Tick at which the replica asks again. */
   retryTick: number;
+  /** While the read waits for a lagging peer: the tick at which the other peers are queried again. Otherwise 0. */
+  refreshTick: number;
 }
 
 /** An accept that is being written. State replies show an accept only when it is durable (P18). */

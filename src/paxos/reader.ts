@@ -99,6 +99,7 @@ function newReadRound(context: Context, instance: KeyInstance): ReadRound {
     readPositionBallot: NO_BALLOT,
     startedTick: context.tick,
     retryTick: 0,
+    refreshTick: 0,
   };
 }
 
@@ -135,18 +136,21 @@ function startRead(context: Context, instance: KeyInstance, effects: Effects): v
 
 /** Queries the `count` quickest peers that were not asked yet. Suspected ones come last. */
 function ask(context: Context, instance: KeyInstance, round: ReadRound, count: number, effects: Effects): void {
-  const knownIndex = instance.plog.chosen.index;
   let left = count;
   for (const wantSuspected of [false, true]) {
     for (const to of context.peerOrder) {
       if (left <= 0) break;
       if (hasVote(round.asked, to) || isSuspected(context, to) !== wantSuspected) continue;
       round.asked = addVote(round.asked, to);
-      effects.send.push({ to, message: { type: "state-query", key: instance.key, query: round.query, knownIndex } });
+      sendQuery(instance, round, to, effects);
       if (!wantSuspected) left--; // a suspected peer is asked in addition, as it may not answer
     }
   }
   round.retryTick = context.tick + Math.max(2, context.retryTimeoutTicks >> 1);
+}
+
+function sendQuery({ key, plog }: KeyInstance, { query }: ReadRound, to: ReplicaId, effects: Effects): void {
+  effects.send.push({ to, message: { type: "state-query", key, query, knownIndex: plog.chosen.index } });
 }
 
 export function onStateReply(
@@ -221,20 +225,38 @@ function findReadPosition(context: Context, instance: KeyInstance, round: ReadRo
     }
   }
   if (countVotes(round.asked) < context.replicas - 1) ask(context, instance, round, context.replicas, effects);
-  else if (holders.some((holder) => isProposerGone(context, holder))) {
+  else if (holders.some((holder) => isStuck(context, holder))) {
     recoverFor(context, instance, round, top + 1, effects);
   }
-  // The query is repeated at retryTick. A majority has answered, so that need not wait for a lagging peer.
-  if (context.lagging.includes(true)) {
-    round.retryTick = Math.min(round.retryTick, context.tick + (context.lateTicks >> 1));
+  if (round.refreshTick === 0 && hasClients(round) && awaitsLaggingPeer(context, round)) {
+    const { tick, lateTicks } = context;
+    round.refreshTick = tick + (Math.max(lateTicks, tick - round.startedTick) >> 1);
   }
 }
 
+function hasClients({ readers, confirming }: ReadRound): boolean {
+  return readers.length > 0 || confirming.some((pending) => !pending.done);
+}
+
+function awaitsLaggingPeer(context: Context, { states }: ReadRound): boolean {
+  return context.lagging.some((lags, peer) => lags && !isSuspected(context, peer) && states[peer] === null);
+}
+
 /**
- * True if no proposer is at work on the accepted entry: the proposer or the ballot's owner is suspected or lags, or the
+ * Repeats the query to the peers that have answered, because the position may be decided by now. The query keeps its
+ * number, so the answer of the lagging peer still counts (P18).
+ */
+function refreshStates(context: Context, instance: KeyInstance, round: ReadRound, effects: Effects): void {
+  round.refreshTick = 0;
+  if (round.readPosition >= 0) return;
+  for (const to of context.peerOrder) if (round.states[to] !== null) sendQuery(instance, round, to, effects);
+}
+
+/**
+ * True if the accepted entry will not be decided soon: the proposer or the ballot's owner is suspected or lags, or the
  * owner has restarted since (P20).
  */
-function isProposerGone(context: Context, holder: VoterState): boolean {
+function isStuck(context: Context, holder: VoterState): boolean {
   const { replica: owner, incarnation } = holder.accepted;
   const present = owner === context.self ? context.incarnation : (context.peerIncarnations[owner] ?? 0);
   if (incarnation < present) return true;
@@ -315,8 +337,11 @@ export function driveReads(context: Context, instance: KeyInstance, effects: Eff
   answerExpired(context, instance, effects);
   completeRead(context, instance, effects);
   const round = instance.read;
+  if (round !== null && round.refreshTick > 0 && context.tick >= round.refreshTick) {
+    refreshStates(context, instance, round, effects);
+  }
   if (round !== null && context.tick >= round.retryTick) {
-    if (round.readers.length > 0 || round.confirming.some((pending) => !pending.done)) {
+    if (hasClients(round)) {
       // The peer that was to send the entry may be gone, so ask again even if the read position is known.
       askAgain(context, instance, round, effects);
       return;

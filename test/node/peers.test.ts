@@ -53,7 +53,10 @@ function judged(peers: [Peer, Peer], tick = 1, flushUs = 0): PeerJudgement {
 describe("a peer that lags", () => {
   function peersWith(...roundTripsUs: readonly [number, number]): [Peer, Peer] {
     const peers = readyPeers();
-    for (const [i, peer] of peers.entries()) peer.roundTripUs = peer.worstRoundTripUs = roundTripsUs[i] ?? 0;
+    for (const [i, peer] of peers.entries()) {
+      noteRoundTrip(peer, 500);
+      peer.roundTripUs = peer.worstRoundTripUs = roundTripsUs[i] ?? 0;
+    }
     return peers;
   }
 
@@ -64,6 +67,12 @@ describe("a peer that lags", () => {
 
   it("still sets the retry timeout, because collections and keys with a learner need its answers", () => {
     expect(judged(peersWith(80_000, 1000))).toMatchObject({ lagging: [false, true, false], retryTimeoutTicks: 250 });
+  });
+
+  it("is not confused with a distant one, which never answered quickly", () => {
+    const peers = readyPeers();
+    for (let i = 0; i < 200; i++) noteRoundTrip(peers[0], 80_000);
+    expect(judged(peers).lagging).toEqual([false, false, false]);
   });
 
   it("is not avoided if no majority is quicker", () => {

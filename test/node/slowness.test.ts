@@ -2,7 +2,7 @@
 // the simulated cluster, in virtual time.
 import { describe, expect, it } from "vitest";
 import { type Key, userKey } from "../../src/base/key.js";
-import type { SimulatedCluster } from "../../src/sim/cluster.js";
+import { QUIET, SimulatedCluster } from "../../src/sim/cluster.js";
 import { keyLedBy } from "../verification/model/keys.js";
 import { engineMedium, MEDIA } from "../verification/swarm/engine-medium.js";
 import { answered, keysOf, read, set, started, statsOf, textOf, viewsOf, write } from "./harness.js";
@@ -187,6 +187,50 @@ describe("a node that answers late, but is never silent", () => {
     expect(textOf(read(cluster, 0, KEY))).toBe("v");
     writeMs(cluster, KEY);
     expect(textOf(read(cluster, 2, KEY))).toBe("w");
+  });
+
+  /** Writes the key through the replica again and again. Returns the list to which the statuses are added. */
+  function keepWriting(cluster: SimulatedCluster, replica: number, pauseUs: number): string[] {
+    const statuses: string[] = [];
+    const next = (): void => {
+      cluster.write(replica, KEY, set("hot"), ({ status }) => {
+        statuses.push(status);
+        cluster.time.after(pauseUs, next);
+      });
+    };
+    next();
+    return statuses;
+  }
+
+  it("decides the reads of a hot key when the disk of the quick peer hangs (P18)", () => {
+    const cluster = busyLeaderOf(7, [KEY]);
+    cluster.network.lag(1, 80_000);
+    cluster.run(2000);
+    cluster.slowDisk(2, 100_000);
+    keepWriting(cluster, 0, 0);
+    cluster.run(500);
+    for (let i = 0; i < 10; i++) {
+      const startUs = cluster.time.nowUs;
+      expect(textOf(read(cluster, 0, KEY))).toBe("hot");
+      expect(cluster.time.nowUs - startUs).toBeLessThan(2 * 80_000);
+      cluster.run(17);
+    }
+  });
+
+  it.each([1000, 100_000])("keeps a hot key if it is only distant; a near writer pauses for %i us", (pauseUs) => {
+    const cluster = new SimulatedCluster({ ...QUIET, seed: 8 });
+    cluster.network.lag(1, 80_000);
+    cluster.startAll();
+    expect(cluster.runUntilServing(5000)).toBe(true);
+    cluster.run(2000);
+    write(cluster, 1, KEY, set("v"));
+    cluster.run(500);
+    const writers = [keepWriting(cluster, 0, pauseUs), keepWriting(cluster, 1, 1000)];
+    cluster.run(6000);
+    for (const statuses of writers) {
+      expect(new Set(statuses)).toEqual(new Set(["ok"]));
+      expect(statuses.length).toBeGreaterThan(10);
+    }
   });
 
   it("serves its own clients meanwhile", () => {

@@ -36,8 +36,8 @@ const WORST_ROUND_TRIP_DECAY = 0.97;
 const SLOW_DISK_FACTOR = 4;
 const SLOW_DISK_US = 1000;
 /**
- * A peer lags if its round trip exceeds this multiple of the quickest majority's round trip and a flush, plus a
- * constant. The constant is high, because the keys of a lagging peer cost an extra round (P17).
+ * A peer lags if its round trip exceeds this multiple of a usual round trip and a flush, plus a constant. The constant
+ * is high, because the keys of a lagging peer cost an extra round (P17).
  */
 const LAG_FACTOR = 4;
 const LAG_US = 50_000;
@@ -86,6 +86,8 @@ export interface Peer {
   version: number;
   roundTripUs: number;
   worstRoundTripUs: number;
+  /** The shortest round trip ever measured, which shows the distance to the peer. Infinite = none yet. */
+  leastRoundTripUs: number;
   /** Tick of the first frame that this node has sent since it last received one from the peer, 0 = none. */
   awaitedSinceTick: number;
   /** Tick of the last heartbeat to the peer. */
@@ -117,6 +119,7 @@ export function newPeer(replica: ReplicaId, nodeId: string): Peer {
     version: OLDEST_PROTOCOL_VERSION,
     roundTripUs: 500,
     worstRoundTripUs: 500,
+    leastRoundTripUs: Number.POSITIVE_INFINITY,
     awaitedSinceTick: 0,
     lastBeatTick: 0,
     unansweredBeatTick: 0,
@@ -201,6 +204,7 @@ export function noteReturned(peer: Peer, tick: number): void {
 export function noteRoundTrip(peer: Peer, microseconds: number): void {
   const measured = Math.min(microseconds, MAX_ROUND_TRIP_US);
   peer.roundTripUs += (measured - peer.roundTripUs) * ROUND_TRIP_GAIN;
+  peer.leastRoundTripUs = Math.min(peer.leastRoundTripUs, measured);
   peer.worstRoundTripUs = Math.max(measured, peer.worstRoundTripUs * WORST_ROUND_TRIP_DECAY);
 }
 
@@ -247,9 +251,8 @@ export function judgePeers(context: PeerJudgement, peers: readonly Peer[], own: 
     }
     if (!suspected) slowest = Math.max(slowest, peer.worstRoundTripUs);
   }
-  const mostLagUs = LAG_FACTOR * (majorityRoundTripUs(context, peers) + flushUs) + LAG_US;
-  for (const peer of peers) context.lagging[peer.replica] = presentRoundTripUs(peer, context.tick) > mostLagUs;
-  // The retry timeout includes lagging peers. Collections need them, and so does a key for which a quick peer is a learner.
+  judgeLag(context, peers, flushUs);
+  // The retry timeout includes lagging peers. Collections need their answers, and so do keys that have a learner.
   context.retryTimeoutTicks = timeoutFor(slowest + flushUs);
   orderPeers(context, peers, flushUs);
   context.nextLeader = nextLeader(context, peers, own);
@@ -311,6 +314,18 @@ function judgeLeaders(context: PeerJudgement, peers: readonly Peer[], own: OwnSt
     avoided[replica] = isAvoided;
   }
   return hasChanged;
+}
+
+/**
+ * Updates which peers lag. A peer that is merely distant does not: if the others took its keys over, its clients could
+ * not write a key that theirs write too.
+ */
+function judgeLag(context: PeerJudgement, peers: readonly Peer[], flushUs: number): void {
+  const majorityUs = majorityRoundTripUs(context, peers);
+  for (const peer of peers) {
+    const usualUs = Math.max(majorityUs, peer.leastRoundTripUs) + flushUs;
+    context.lagging[peer.replica] = presentRoundTripUs(peer, context.tick) > LAG_FACTOR * usualUs + LAG_US;
+  }
 }
 
 /** The mean round trip, or the age of an unanswered heartbeat if that is greater. */

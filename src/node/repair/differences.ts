@@ -5,8 +5,8 @@ import { DIGEST_BUCKETS } from "../../storage/store.js";
 /** Approximate number of keys per range. The event loop does nothing else while it lists or compares one range. */
 const RANGE_KEYS = 250;
 /**
- * A pass begins with this many keys per second, and the rate doubles every DOUBLING_TICKS. Under load almost every range
- * has a key in flight. Without a slow start, a small store would be listed in one burst, by code that V8 has not
+ * A pass begins with this many keys per second, and the rate doubles every DOUBLING_TICKS. Under load almost every
+ * range has a key in flight. Without a slow start, a small store would be listed in one burst, by code that V8 has not
  * optimised, and clients would wait for that.
  */
 const FIRST_KEYS_PER_SECOND = 2000;
