@@ -53,7 +53,7 @@ export interface Context {
   mergeFreesSpace: boolean;
   /** Indexed by replica: true if that replica is suspected to have failed (P10). A replica never suspects itself. */
   readonly suspected: boolean[];
-  /** Indexed by replica: true if it answers much later than usual, and than a majority does (P17). */
+  /** Indexed by replica: true if it answers much later than usual, while a majority is quick (P17). */
   readonly lagging: boolean[];
   /**
    * The replica that new entries name as the next leader: this one, unless its disk is slow or its node is drained

@@ -317,8 +317,8 @@ function judgeLeaders(context: PeerJudgement, peers: readonly Peer[], own: OwnSt
 }
 
 /**
- * Updates which peers lag. A peer that is merely distant does not: if the others took its keys over, its clients could
- * not write a key that theirs write too.
+ * Updates which peers lag. A peer that is merely distant does not lag. Otherwise the near nodes would take its keys
+ * over, and its writes to a shared hot key would always come too late.
  */
 function judgeLag(context: PeerJudgement, peers: readonly Peer[], flushUs: number): void {
   const majorityUs = majorityRoundTripUs(context, peers);
