@@ -110,6 +110,7 @@ function readOptions() {
     .option("--clients <n>", "clients", wholeNumber())
     .option("--keys <n>", "keys", wholeNumber())
     .option("--faulty-ms <n>", "virtual milliseconds with faults", wholeNumber())
+    .option("--distant-ms <n>", "additional delay of all frames to one replica", wholeNumber())
     .option("--without <faults>", "kinds of faults to leave out", namesFrom(swarm.FAULT_KINDS))
     .option("--in-namespace", "store records in a namespace of a shared store, as in a cluster of many groups")
     .option("--collects", "collect dead keys at a high rate")
@@ -120,8 +121,8 @@ function readOptions() {
   alsoNamed(command, "--in-space", "inNamespace");
   alsoNamed(command, "--story", "log");
   const { seed: first, replicas, ops: operations, ...given } = command.parse().opts();
-  const { engine, profile, clients, keys, faultyMs, without, inNamespace, collects } = given;
-  const plan = { engine, profile, operations, clients, keys, faultyMs, without, inNamespace, collects };
+  const { engine, profile, clients, keys, faultyMs, distantMs, without, inNamespace, collects } = given;
+  const plan = { engine, profile, operations, clients, keys, faultyMs, distantMs, without, inNamespace, collects };
   const drawn = Object.entries({ ...plan, replicas: replicas && Number(replicas) }).filter(
     ([, value]) => value !== undefined,
   );

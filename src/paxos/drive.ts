@@ -9,7 +9,7 @@ import type { Effects } from "./effects.js";
 import type { Entry } from "./entry.js";
 import { proposeTombstone } from "./expiry.js";
 import { buildFold } from "./fold.js";
-import { forward, forwardToVoter, takeBackForwards } from "./forwarding.js";
+import { awaitsReply, forward, forwardToVoter, isOutrun, returnForeign, takeBackForwards } from "./forwarding.js";
 import type { Folded, KeyInstance, PendingOperation } from "./key-instance.js";
 import { mayUseFastBallot } from "./leader.js";
 import { hasSpaceToAccept, hasSpaceToPromise, isSmallOfCluster } from "./learner.js";
@@ -53,7 +53,6 @@ export function drive(context: Context, instance: KeyInstance, effects: Effects)
   }
   endDecided(context, instance, effects);
   if (context.tick >= instance.nextDeadlineTick) endOverdue(context, instance, effects);
-  if (instance.forwarded.length > 0) takeBackForwards(context, instance);
   driveRestore(context, instance, effects);
   checkUndecided(context, instance, effects);
   endDecided(context, instance, effects);
@@ -75,6 +74,9 @@ export function drive(context: Context, instance: KeyInstance, effects: Effects)
 function endDecided(context: Context, instance: KeyInstance, effects: Effects): void {
   concludeRound(context, instance, effects);
   if (instance.testedIndex !== instance.plog.chosen.index) testWaiting(context, instance, effects);
+  if (instance.forwarded.length === 0) return;
+  takeBackForwards(context, instance, effects);
+  if (instance.forwarded.length === 0) testWaiting(context, instance, effects);
 }
 
 /** Refuses everything for a key that diverged (P6). Operations that were proposed may still be applied. */
@@ -148,19 +150,14 @@ function startNext(context: Context, instance: KeyInstance, effects: Effects): v
 
 /** Takes the first path of the table in section 3 of protocol.md that applies. */
 function startWrite(context: Context, instance: KeyInstance, effects: Effects): void {
-  const last = instance.forwarded.at(-1);
-  if (last !== undefined && last.forwardedTo !== -1) {
-    // Later writes follow the forwarded ones to the same target, so that they do not overtake them (P16).
-    forward(context, instance, last.forwardedTo, effects);
-    if (instance.operations.length === 0) return;
-  }
   if (mayUseFastBallot(context, instance)) {
     propose(context, instance, startFastRound, effects);
     return;
   }
   const leader = leaderOf(instance.key, instance.plog.chosen, context.replicas);
   if (!isPassedOver(context, instance, leader)) {
-    if (isUntouched(instance) && instance.submitRefusedAt !== instance.plog.chosen.index + 1) {
+    if (isOutrun(instance)) returnForeign(context, instance, effects);
+    else if (isUntouched(instance) && instance.submitRefusedAt !== instance.plog.chosen.index + 1) {
       propose(context, instance, startSubmit, effects);
       return;
     }
@@ -274,7 +271,7 @@ function nextWake(context: Context, instance: KeyInstance): number {
     }
     if (!mayVote(context, instance)) wake = Math.min(wake, context.tick + context.retryTimeoutTicks);
   }
-  const firstForward = instance.forwarded[0];
+  const firstForward = instance.forwarded.length > 0 ? instance.forwarded.find(awaitsReply) : undefined;
   if (firstForward !== undefined) wake = Math.min(wake, firstForward.forwardUntilTick);
   if (instance.nextCheckTick > 0 && round === null) wake = Math.min(wake, instance.nextCheckTick);
   if (read !== null) wake = Math.min(wake, read.retryTick, read.refreshTick > 0 ? read.refreshTick : wake);

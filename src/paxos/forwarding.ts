@@ -10,7 +10,17 @@ import type { Effects } from "./effects.js";
 import { type KeyInstance, MAX_INSTANCE_OPERATIONS, newPending, type PendingOperation } from "./key-instance.js";
 import type { ForwardMessage, ForwardReplyMessage } from "./message.js";
 import { sameRequest, valueBytes, type WriteOutcome } from "./operation.js";
-import { addOperation, BEHIND_CODE, finish, refusal, TOO_MANY_WRITES } from "./outcome.js";
+import {
+  addOperation,
+  BEHIND_CODE,
+  finish,
+  isOnlyHere,
+  noteOvertaken,
+  ORIGIN_BEHIND,
+  refusal,
+  TOO_MANY_WRITES,
+  UNKNOWN_TIME,
+} from "./outcome.js";
 import { leaderOf } from "./plog.js";
 import { ticksToPass } from "./round.js";
 
@@ -22,44 +32,95 @@ const FORWARD_RETRY_TIMEOUTS = 8;
  */
 const FORWARD_PASSES = 4;
 
+/** After Submits at this many positions without success, other replicas write the key faster than a Submit travels. */
+const MAX_SUBMITS = 3;
+
+/** True if the oldest waiting operation has to be forwarded, because its Submits come too late (P16). */
+export function isOutrun({ operations: [first] }: KeyInstance): boolean {
+  return first !== undefined && (first.submits >= MAX_SUBMITS || first.handsOver);
+}
+
 /**
- * Forwards the waiting operations of this replica's own clients. The tombstone of an expired value stays here if this
- * replica can propose it. A learner has to forward the tombstone, because the other replicas may never notice the
- * expired value.
+ * Returns the operations of other replicas to their senders. This replica may not forward them, and its Submits come
+ * too late.
  */
+export function returnForeign(context: Context, instance: KeyInstance, effects: Effects): void {
+  instance.operations = instance.operations.filter((pending) => {
+    if (pending.origin === context.self || !isOnlyHere(instance, pending)) return true;
+    finish(context, instance, pending, ORIGIN_BEHIND, effects);
+    return false;
+  });
+}
+
+/**
+ * True for the operations of this replica's own clients. The tombstone of an expired value stays here if this replica
+ * can propose it. A learner has to forward the tombstone, because the other replicas may never notice the expired value.
+ */
+export function isForwardable(context: Context, instance: KeyInstance, pending: PendingOperation): boolean {
+  return pending.origin === context.self && (pending.operation.kind !== "expire-due" || !mayVote(context, instance));
+}
+
 export function forward(context: Context, instance: KeyInstance, to: ReplicaId, effects: Effects): void {
-  const stay: PendingOperation[] = [];
-  const canPropose = mayVote(context, instance);
-  for (const pending of instance.operations) {
-    const isOwnTombstone = canPropose && pending.operation.kind === "expire-due";
-    if (pending.origin !== context.self || pending.proposeHere || isOwnTombstone) {
-      stay.push(pending);
-      continue;
-    }
-    // From now on the target may propose the operation. This key instance may too, after it has taken it back (P14).
-    if (pending.since === 0) pending.since = instance.plog.chosen.index + 1;
-    const sequence = nextHandoff(context, to);
-    effects.send.push({
-      to,
-      message: {
-        type: "forward",
-        key: instance.key,
-        request: pending.request,
-        operation: pending.operation,
-        since: pending.since,
-        remainingTicks: Math.max(0, pending.deadlineTick - context.tick),
-        targetIncarnation: context.peerIncarnations[to] ?? 0,
-        sequence,
-      },
-    });
-    pending.forwardedTo = to;
-    pending.forwardSequence = sequence;
-    const value = ticksToPass(valueBytes(pending.operation));
-    pending.forwardUntilTick =
-      context.tick + context.retryTimeoutTicks * FORWARD_RETRY_TIMEOUTS + value * FORWARD_PASSES;
-    instance.forwarded.push(pending);
+  const isOwn = (pending: PendingOperation): boolean => isForwardable(context, instance, pending);
+  const own = instance.operations.filter(isOwn);
+  // The operations leave together or not at all, so that they stay in order.
+  if (own.length === 0 || own.some(({ proposeHere }) => proposeHere)) return;
+  const handsOver = own.some((pending) => pending.handsOver) && own.every((pending) => isOnlyHere(instance, pending));
+  for (const pending of own) {
+    pending.handsOver = handsOver;
+    sendForward(context, instance, pending, to, effects);
   }
-  instance.operations = stay;
+  instance.operations = instance.operations.filter((pending) => !isOwn(pending));
+  instance.forwarded = [...own, ...instance.forwarded];
+  instance.forwardedAt = instance.plog.chosen.index;
+}
+
+/**
+ * Adds a write behind the forwarded ones. It leaves at once only if it has the same `since`. Otherwise the target could
+ * return the earlier writes for its short list of requests, and apply this one before them (P16).
+ */
+export function follow(context: Context, instance: KeyInstance, pending: PendingOperation, effects: Effects): void {
+  const last = instance.forwarded.at(-1);
+  addOperation(instance, pending, instance.forwarded);
+  if (last !== undefined && last.forwardedTo !== -1 && instance.forwardedAt === instance.plog.chosen.index) {
+    pending.handsOver = last.handsOver;
+    sendForward(context, instance, pending, last.forwardedTo, effects);
+  } else pending.submits = MAX_SUBMITS; // it is forwarded too when its turn has come
+}
+
+function sendForward(
+  context: Context,
+  instance: KeyInstance,
+  pending: PendingOperation,
+  to: ReplicaId,
+  effects: Effects,
+): void {
+  // From now on the target may propose the operation. This key instance may too, after it has taken it back (P14).
+  if (pending.since === 0) pending.since = instance.plog.chosen.index + 1;
+  const sequence = nextHandoff(context, to);
+  effects.send.push({
+    to,
+    message: {
+      type: "forward",
+      key: instance.key,
+      request: pending.request,
+      operation: pending.operation,
+      // Only the target proposes an operation that is handed over. So it need not look the request up first.
+      since: pending.handsOver ? 0 : pending.since,
+      remainingTicks: Math.max(0, pending.deadlineTick - context.tick),
+      targetIncarnation: context.peerIncarnations[to] ?? 0,
+      sequence,
+    },
+  });
+  pending.forwardedTo = to;
+  pending.forwardSequence = sequence;
+  const value = ticksToPass(valueBytes(pending.operation));
+  pending.forwardUntilTick = context.tick + context.retryTimeoutTicks * FORWARD_RETRY_TIMEOUTS + value * FORWARD_PASSES;
+}
+
+/** True while the target of a Forward has not answered. */
+export function awaitsReply({ forwardedTo }: PendingOperation): boolean {
+  return forwardedTo !== -1;
 }
 
 /**
@@ -67,28 +128,35 @@ export function forward(context: Context, instance: KeyInstance, to: ReplicaId, 
  * leader first, then the next peer after each refusal. After a refusal from each of them it pauses.
  */
 export function forwardToVoter(context: Context, instance: KeyInstance, effects: Effects): void {
-  if (instance.operations.length === 0) return;
+  const own = instance.operations.filter(({ origin }) => origin === context.self);
+  // An operation whose Forward got no answer may still be applied, so it cannot be forwarded again. It waits for the
+  // answer until its deadline, unless it holds up later writes for too long.
+  const unanswered = own.filter(awaitsReply);
+  if (unanswered.length === own.length || unanswered.some((pending) => context.tick < pending.forwardUntilTick)) return;
   const leader = leaderOf(instance.key, instance.plog.chosen, context.replicas);
   const others = [leader, ...context.peerOrder.filter((replica) => replica !== leader)];
   const usable = others.filter((replica) => replica !== context.self && !isSuspected(context, replica));
   const to = usable[instance.forwardRefusals % usable.length];
   if (to === undefined) return;
-  // A refused operation can be forwarded again. An operation whose Forward got no answer may still be applied, so it
-  // waits here for its deadline.
-  for (const pending of instance.operations) if (pending.forwardedTo === -1) pending.proposeHere = false;
+  for (const pending of unanswered) finish(context, instance, pending, UNKNOWN_TIME, effects);
+  instance.operations = instance.operations.filter(({ done }) => !done);
+  for (const pending of own) pending.proposeHere = false;
   forward(context, instance, to, effects);
 }
 
-/** Takes operations back when the target does not answer in time or is suspected. The target may still apply them. */
-export function takeBackForwards(context: Context, instance: KeyInstance): void {
-  const first = instance.forwarded[0];
-  if (first === undefined) return;
-  const isBack = (pending: PendingOperation): boolean =>
-    context.tick >= pending.forwardUntilTick || isSuspected(context, pending.forwardedTo);
-  if (!isBack(first)) return;
+/**
+ * Returns the writes in `forwarded` to the queue when all replies are there. That also happens when the target does not
+ * answer in time or is suspected. Then the target may still apply them.
+ */
+export function takeBackForwards(context: Context, instance: KeyInstance, effects: Effects): void {
+  const first = instance.forwarded.find(awaitsReply);
+  if (first !== undefined && context.tick < first.forwardUntilTick && !isSuspected(context, first.forwardedTo)) return;
+  for (const pending of instance.forwarded.filter(awaitsReply)) {
+    if (pending.handsOver) finish(context, instance, pending, UNKNOWN_TIME, effects);
+    else pending.proposeHere = true;
+  }
   // All of them come back together, so that the writes of one client stay in order.
-  for (const pending of instance.forwarded) pending.proposeHere = true;
-  instance.operations = [...instance.forwarded, ...instance.operations];
+  instance.operations = [...instance.forwarded.filter(({ done }) => !done), ...instance.operations];
   instance.forwarded = [];
   // Look the operations up again in the chosen entry's list of requests. While they were forwarded, the result
   // "unknown" of that look-up did not end them (P14).
@@ -159,25 +227,31 @@ export function onForwardReply(
     outcome.status === "ok" ||
     outcome.status === "unknown" ||
     (outcome.status === "failed" && pending.lastProposed <= message.index);
-  if (final) finish(context, instance, pending, outcome, effects);
-  instance.forwarded = instance.forwarded.filter((other) => other !== pending);
   // The target's clock says that the value has not expired yet. Pause before asking again.
   if (pending.operation.kind === "expire-due") instance.retryTick = context.tick + context.retryTimeoutTicks;
-  if (final) {
-    instance.operations = instance.operations.filter((other) => other !== pending);
+  if (!final) {
+    noteReturned(context, instance, pending, outcome.status === "not-applied" && outcome.code === BEHIND_CODE);
     return;
   }
-  // The target will never propose the operation, so this key instance may.
+  const index = outcome.status === "ok" ? outcome.index : message.index;
+  if (outcome.status !== "unknown" && noteOvertaken(instance, pending, index)) instance.testedIndex = -1;
+  finish(context, instance, pending, outcome, effects);
+  instance.forwarded = instance.forwarded.filter((other) => other !== pending);
+  instance.operations = instance.operations.filter((other) => other !== pending);
+}
+
+/** The target will never propose the operation, so this key instance may. It keeps its place in the order. */
+function noteReturned(context: Context, instance: KeyInstance, pending: PendingOperation, wasBehind: boolean): void {
   pending.forwardedTo = -1;
-  // If it was not proposed here either, no replica ever did.
-  if (pending.lastProposed === 0) pending.since = 0;
+  instance.forwardedAt = -1;
+  // Each position at which this replica proposed the operation is decided without it. So it is as good as new.
+  if (pending.lastProposed < pending.since) pending.since = pending.lastProposed = 0;
   // Look the operation up again in the chosen entry's list of requests. While it was forwarded, the result "unknown" of
   // that look-up did not end it (P14).
   instance.testedIndex = -1;
-  if (!pending.proposeHere) instance.operations.push(pending);
-  if (!mayVote(context, instance)) {
-    instance.forwardRefusals = (instance.forwardRefusals + 1) % (context.replicas - 1);
-    if (instance.forwardRefusals === 0) instance.retryTick = context.tick + context.retryTimeoutTicks;
-  }
-  pending.proposeHere = outcome.status !== "not-applied" || outcome.code !== BEHIND_CODE;
+  pending.proposeHere = !wasBehind;
+  pending.handsOver = wasBehind;
+  if (mayVote(context, instance)) return;
+  instance.forwardRefusals = (instance.forwardRefusals + 1) % (context.replicas - 1);
+  if (instance.forwardRefusals === 0) instance.retryTick = context.tick + context.retryTimeoutTicks;
 }

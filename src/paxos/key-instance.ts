@@ -45,6 +45,15 @@ export interface PendingOperation {
    * again.
    */
   proposeHere: boolean;
+  /** Number of positions at which this key instance submitted it to a leader. */
+  submits: number;
+  /**
+   * The operation is handed over, or will be with its next Forward. Then only the target may propose it, and this
+   * replica never takes it back (P16).
+   */
+  handsOver: boolean;
+  /** Position at which a later write of this replica was decided, 0 = none. It must not be applied above that (P15). */
+  overtakenAt: number;
   done: boolean;
 }
 
@@ -69,6 +78,9 @@ export function newPending(
     forwardSequence: 0,
     forwardUntilTick: 0,
     proposeHere: false,
+    submits: 0,
+    handsOver: false,
+    overtakenAt: 0,
     done: false,
   };
 }
@@ -186,7 +198,10 @@ export interface KeyInstance {
   operations: PendingOperation[];
   /** At or before the earliest deadline of all operations here. */
   nextDeadlineTick: number;
+  /** Writes whose Forward awaits its reply, and the writes that wait for them, all in their order (P16). */
   forwarded: PendingOperation[];
+  /** The chosen position when the first of them was forwarded. -1 = later writes have to wait in any case. */
+  forwardedAt: number;
   round: Round | null;
   /** No round starts before this tick. */
   retryTick: number;
@@ -271,6 +286,7 @@ export function newKeyInstance(key: Key, plog: PLog, damaged = false): KeyInstan
     operations: [],
     nextDeadlineTick: Number.MAX_SAFE_INTEGER,
     forwarded: [],
+    forwardedAt: -1,
     round: null,
     retryTick: 0,
     attempts: 0,

@@ -34,7 +34,7 @@ export const WRITE_NOT_DECIDED: WriteOutcome = {
  */
 export const BEHIND_CODE = "LOADING";
 
-const ORIGIN_BEHIND: WriteOutcome = {
+export const ORIGIN_BEHIND: WriteOutcome = {
   status: "not-applied",
   code: BEHIND_CODE,
   message: "the sender was behind; it gets the newest entry and may try again",
@@ -49,6 +49,19 @@ export const TOO_MANY_WRITES = refusal(
   "BUSY",
   "too many writes wait for this key; this one was not applied and never will be; repeat it later",
 );
+
+const OVERTAKEN = refusal(
+  "BUSY",
+  "a later write of the key took effect first; this one was not applied and never will be; repeat it if it is still needed",
+);
+
+/**
+ * True if the operation was not applied, and cannot be unless this key instance proposes or forwards it again. Valid
+ * after the operation was looked up in the list of the chosen entry (P14).
+ */
+export function isOnlyHere({ plog }: KeyInstance, { forwardedTo, lastProposed }: PendingOperation): boolean {
+  return forwardedTo === -1 && lastProposed <= plog.chosen.index;
+}
 
 /** Answers an operation. The caller removes it from its list. */
 export function finish(
@@ -87,6 +100,43 @@ export function testWaiting(context: Context, instance: KeyInstance, effects: Ef
   if (isAnyListed(instance.operations, index) || isAnyListed(instance.forwarded, index)) {
     testAll(context, instance, effects);
   }
+  if (instance.operations.some(isOvertaken)) endOvertaken(context, instance, effects);
+}
+
+/**
+ * `later` was decided at position `index`. Marks the earlier writes of this replica that have not ended, for example
+ * because their Forward was lost or refused. Returns true if there are any.
+ */
+export function noteOvertaken(instance: KeyInstance, later: PendingOperation, index: number): boolean {
+  if (!isOrdered(later)) return false;
+  let found = false;
+  for (const list of [instance.operations, instance.forwarded]) {
+    for (const pending of list) {
+      if (!isOrdered(pending) || pending.done) continue;
+      if (pending.request.counter >= later.request.counter) break;
+      if (pending.overtakenAt === 0 || index < pending.overtakenAt) pending.overtakenAt = Math.max(index, 1);
+      found = true;
+    }
+  }
+  return found;
+}
+
+/** True for the writes of this replica's own clients. */
+function isOrdered({ client, operation }: PendingOperation): boolean {
+  return client >= 0 && operation.kind !== "expire-due";
+}
+
+function isOvertaken({ overtakenAt }: PendingOperation): boolean {
+  return overtakenAt > 0;
+}
+
+/** Ends the writes that could only be applied after a later one (P15). */
+function endOvertaken(context: Context, instance: KeyInstance, effects: Effects): void {
+  instance.operations = instance.operations.filter((pending) => {
+    if (!isOvertaken(pending) || pending.overtakenAt > instance.plog.chosen.index) return true;
+    finish(context, instance, pending, isOnlyHere(instance, pending) ? OVERTAKEN : UNKNOWN_TIME, effects);
+    return false;
+  });
 }
 
 /**
@@ -115,6 +165,7 @@ function testAll(context: Context, instance: KeyInstance, effects: Effects): voi
       finish(context, instance, pending, ORIGIN_BEHIND, effects);
       return false;
     }
+    if (verdict.kind === "decided") noteOvertaken(instance, pending, chosen.index);
     finish(context, instance, pending, verdict.kind === "decided" ? verdict.outcome : UNKNOWN_LOST, effects);
     return false;
   };
@@ -142,9 +193,8 @@ const OUT_OF_SPACE: WriteOutcome = {
 export function endOverdue(context: Context, instance: KeyInstance, effects: Effects): void {
   const due = (pending: PendingOperation): boolean => {
     if (context.tick < pending.deadlineTick) return true;
-    const never = pending.forwardedTo === -1 && pending.lastProposed <= instance.plog.chosen.index;
     const refused = context.diskFull && pending.lastProposed === 0 ? OUT_OF_SPACE : WRITE_NOT_DECIDED;
-    finish(context, instance, pending, never ? refused : UNKNOWN_TIME, effects);
+    finish(context, instance, pending, isOnlyHere(instance, pending) ? refused : UNKNOWN_TIME, effects);
     return false;
   };
   if (instance.operations.length > 0) instance.operations = instance.operations.filter(due);
@@ -156,7 +206,7 @@ export function endOverdue(context: Context, instance: KeyInstance, effects: Eff
 }
 
 /** Adds an operation and takes note of its deadline. */
-export function addOperation(instance: KeyInstance, pending: PendingOperation): void {
-  instance.operations.push(pending);
+export function addOperation(instance: KeyInstance, pending: PendingOperation, list = instance.operations): void {
+  list.push(pending);
   instance.nextDeadlineTick = Math.min(instance.nextDeadlineTick, pending.deadlineTick);
 }

@@ -74,6 +74,7 @@ export function startSubmit(
   round.entry = entry;
   round.folded = folded;
   round.before = folded.map(({ pending }) => ({ pending, since: pending.since, lastProposed: pending.lastProposed }));
+  for (const { pending } of folded) if (pending.lastProposed < round.index) pending.submits++;
   noteProposed(folded, round.index);
   instance.round = round;
   sendSubmit(context, instance, round, entry, null, effects);

@@ -13,7 +13,7 @@ import type { Context } from "./context.js";
 import { drive } from "./drive.js";
 import type { Effects } from "./effects.js";
 import { answerNothingDue } from "./expiry.js";
-import { onForward, onForwardReply } from "./forwarding.js";
+import { follow, isForwardable, onForward, onForwardReply } from "./forwarding.js";
 import { type KeyInstance, MAX_INSTANCE_OPERATIONS, newPending } from "./key-instance.js";
 import { onSubmit } from "./leader.js";
 import { learn, onChosen, onPersisted } from "./learner.js";
@@ -88,7 +88,9 @@ function onWrite(instance: KeyInstance, input: WriteInput, context: Context, eff
     }
   }
   const pending = newPending(client, context.self, request, operation, deadlineTick);
-  addOperation(instance, pending);
+  if (instance.forwarded.length > 0 && isForwardable(context, instance, pending))
+    follow(context, instance, pending, effects);
+  else addOperation(instance, pending);
 }
 
 function onMessage(context: Context, instance: KeyInstance, from: ReplicaId, message: Message, effects: Effects): void {

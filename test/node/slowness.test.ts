@@ -233,6 +233,26 @@ describe("a node that answers late, but is never silent", () => {
     }
   });
 
+  // Each of its Submits came too late, so its writes waited until the key was quiet, or ended as UNKNOWN.
+  it.each([2000, 20_000, 80_000])("writes a hot key that a near node leads, from a distance of %i us", (lagUs) => {
+    const cluster = new SimulatedCluster({ ...QUIET, seed: 8 });
+    cluster.network.lag(1, lagUs);
+    cluster.startAll();
+    expect(cluster.runUntilServing(5000)).toBe(true);
+    cluster.run(2000);
+    write(cluster, 0, KEY, set("v"));
+    const near = [keepWriting(cluster, 0, 300), keepWriting(cluster, 2, 500)];
+    cluster.run(100);
+    for (let i = 0; i < 3; i++) {
+      const startUs = cluster.time.nowUs;
+      expect(write(cluster, 1, KEY, set("far"))).toMatchObject({ status: "ok" });
+      expect(cluster.time.nowUs - startUs, "a Forward, a handover, and some positions").toBeLessThan(
+        2 * lagUs + 10_000,
+      );
+    }
+    expect(new Set(near.flat())).toEqual(new Set(["ok"]));
+  });
+
   it("serves its own clients meanwhile", () => {
     const cluster = busyLeaderOf(5, [KEY]);
     cluster.network.lag(1, LAG_US);

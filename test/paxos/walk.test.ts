@@ -5,6 +5,7 @@
  * (2,000 take about four seconds on an idle core).
  */
 import { expect, it, describe } from "vitest";
+import { alwaysHandsOver } from "../verification/model/mutant-hooks.js";
 import { FRESH_TICKS, REST_TICKS, runWalk } from "../verification/model/walk.js";
 
 const only = process.env["PLOGDB_WALK_SEED"];
@@ -52,4 +53,15 @@ describe("random walks", () => {
       120_000 + walks * 20,
     );
   }
+
+  it(
+    "break no rule when every Forward hands its operation over (P16)",
+    () => {
+      for (let seed = 1; seed <= walks / 5; seed++) {
+        const replicas = seed % 4 === 0 ? 5 : 3;
+        expect(runWalk({ seed, replicas, hooks: alwaysHandsOver() }).violation, `seed ${String(seed)}`).toBeNull();
+      }
+    },
+    120_000 + walks * 20,
+  );
 });

@@ -318,7 +318,7 @@ function judgeLeaders(context: PeerJudgement, peers: readonly Peer[], own: OwnSt
 
 /**
  * Updates which peers lag. A peer that is merely distant does not lag. Otherwise the near nodes would take its keys
- * over, and its writes to a shared hot key would always come too late.
+ * over, and each of its writes to a shared key would need a second round trip.
  */
 function judgeLag(context: PeerJudgement, peers: readonly Peer[], flushUs: number): void {
   const majorityUs = majorityRoundTripUs(context, peers);

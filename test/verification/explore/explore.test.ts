@@ -6,10 +6,12 @@ import { describe, expect, it } from "vitest";
 import { TransitionCache, ACTIONS } from "./transition-cache.js";
 import { nameOf } from "./replica-copy.js";
 import { runScope } from "./run-scope.js";
+import type { Scope } from "./scope.js";
 import { SCOPES } from "./scopes.js";
 import { Search } from "./search.js";
 import { keyLedBy } from "../model/keys.js";
 import type { MutantHooks } from "../model/model-cluster.js";
+import { alwaysHandsOver } from "../model/mutant-hooks.js";
 
 const SHARE = process.env["PLOGDB_LONG"] === "1" ? 3000 : 1000;
 
@@ -17,6 +19,15 @@ function scopeNamed(name: string): (typeof SCOPES)[number] {
   const scope = SCOPES.find((one) => one.name === name);
   if (scope === undefined) throw new Error(`no scope ${name}`);
   return scope;
+}
+
+function takesHandoversBack(): MutantHooks {
+  return {
+    ...alwaysHandsOver(),
+    afterStep: (_cluster, _replica, { forwarded }) => {
+      for (const pending of forwarded) pending.handsOver = false;
+    },
+  };
 }
 
 describe("a search", () => {
@@ -34,6 +45,20 @@ describe("a search", () => {
     expect(once.exhausted).toBe(true);
     expect(again.states).toBe(once.states);
     expect(again.depth).toBe(once.depth);
+  });
+
+  it("finds nothing wrong when operations are handed over, unless their sender takes them back (P16)", () => {
+    const scope: Scope = {
+      name: "handover",
+      aims: "P16",
+      operations: "a1 a0",
+      wakes: [0, 2, 0],
+      cut: "1>2 2>1 0>2 2>0",
+    };
+    const search = (hooks: MutantHooks): string | null =>
+      new Search({ scope, maxStates: 30_000, hooks }).run().violation;
+    expect(search(alwaysHandsOver())).toBeNull();
+    expect(search(takesHandoversBack())).toMatch(/APPLIED TWICE/);
   });
 
   it("prints the shortest path to the violation of a mutant", () => {

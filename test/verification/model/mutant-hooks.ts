@@ -83,3 +83,16 @@ export function ownState(replica: Replica, instance: KeyInstance, query: number)
     entry: null,
   };
 }
+
+/**
+ * Not a mutant: every Forward hands its operation over where P16 allows that. Without this hook, a handover needs more
+ * positions than a search reaches.
+ */
+export function alwaysHandsOver(): MutantHooks {
+  return onInstance(({ operations }, replica, input) => {
+    for (const pending of operations) {
+      const isNew = pending.origin === replica.id && pending.forwardedTo === -1;
+      if (isNew && input.type === "message" && input.from !== replica.id) pending.handsOver = true;
+    }
+  });
+}

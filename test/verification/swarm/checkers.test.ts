@@ -219,6 +219,17 @@ describe("the ledger", () => {
     expect(bench.found).toEqual(["order"]);
   });
 
+  it("call-order: reports writes through one node that took effect in the wrong order", () => {
+    const bench = new Bench();
+    const [earlier, later] = [bench.operation(set("a")), bench.operation(set("b"))];
+    const first = bench.choose(entry(1, "b", 1, [request(2, 1, 1)]));
+    bench.choose(entry(2, "a", 2, [request(1, 2, 2), request(2, 1, 1)]), first.hash);
+    bench.ledger.onWriteAnswer(later, { status: "ok", index: 1, version: 1, result: null });
+    expect(bench.found).toEqual([]);
+    bench.ledger.onWriteAnswer(earlier, { status: "ok", index: 2, version: 2, result: null });
+    expect(bench.found).toEqual(["call-order"]);
+  });
+
   it("reads: reports an answer that differs from the entry", () => {
     const bench = new Bench();
     bench.choose(entry(1, "a", 1, [request(1, 1, 1)]));

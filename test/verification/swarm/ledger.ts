@@ -65,6 +65,8 @@ export class Ledger {
   readonly #oracle: Oracle;
   readonly #clocks: WallClocks;
   readonly #keys = new Map<Key, KeyLedger>();
+  /** False if the network reorders frames. TCP does not, so writes through one node keep their order (P15). */
+  checksCallOrder = true;
 
   constructor(report: Report, oracle: Oracle, clocks: WallClocks) {
     this.#report = report;
@@ -163,9 +165,19 @@ export class Ledger {
           this.#report("order", text);
         }
         if (ledger.byVersion.has(outcome.version)) this.#report("order", `${what} got the version of another write`);
+        if (this.checksCallOrder) this.#inCallOrder(ledger, operation, outcome.version);
         ledger.byVersion.set(outcome.version, operation);
         ledger.acknowledged = Math.max(ledger.acknowledged, outcome.index);
       }
+    }
+  }
+
+  /** Writes of a key through one node take effect in the order of their calls, as pipelines need it (P15, P16). */
+  #inCallOrder({ byVersion }: KeyLedger, write: ClientOperation, version: number): void {
+    for (const [otherVersion, other] of byVersion) {
+      if (other.replica !== write.replica || other.id < write.id === otherVersion <= version) continue;
+      this.#report("call-order", `${describe(write)} and ${describe(other)} took effect in the wrong order`);
+      return;
     }
   }
 

@@ -26,6 +26,8 @@ export interface PlanOptions {
   readonly inNamespace?: boolean;
   /** Dead keys are collected at a high rate. */
   readonly collects?: boolean;
+  /** Frames to one replica take this much longer, so that others can write a key many times within its round trip. */
+  readonly distantMs?: number;
 }
 
 /** Number of keys of each sort (see operation-generator.ts). */
@@ -58,6 +60,7 @@ export interface Plan {
   readonly mostValueBytes: number;
   readonly requestMs: number;
   readonly network: { leastDelayUs: number; mostDelayUs: number; slowChance: number; slowUs: number };
+  readonly distantMs: number;
   readonly leastFlushUs: number;
   readonly mostFlushUs: number;
   readonly cacheBytes: number;
@@ -218,6 +221,7 @@ export function drawPlan(seed: number, options: PlanOptions = {}): Plan {
       slowChance: rough ? 0.02 : 0.002,
       slowUs: 40_000,
     },
+    distantMs: options.distantMs ?? 0,
     leastFlushUs: 30 + random.below(100),
     mostFlushUs: random.chance(0.3) ? 8000 : 400,
     cacheBytes: random.chance(0.4) ? 64 + random.below(400) : 1 << 20,
@@ -298,6 +302,7 @@ export function planWords(options: PlanOptions): string[] {
   if (options.clients !== undefined) words.push(`--clients ${options.clients}`);
   if (options.keys !== undefined) words.push(`--keys ${options.keys}`);
   if (options.faultyMs !== undefined) words.push(`--faulty-ms ${options.faultyMs}`);
+  if (options.distantMs !== undefined) words.push(`--distant-ms ${options.distantMs}`);
   if (options.inNamespace === true) words.push("--in-namespace");
   if (options.collects === true) words.push("--collects");
   if (options.without !== undefined && options.without.length > 0) words.push(`--without ${options.without.join(",")}`);

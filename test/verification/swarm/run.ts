@@ -87,6 +87,8 @@ class Run {
     this.#oracle = new Oracle(plan.replicas, report, onChosen, isPast);
     this.#cluster = this.#newCluster(options);
     this.#ledger = new Ledger(report, this.#oracle, this.#cluster.clocks);
+    // A duplicate of a lost frame is late, too.
+    this.#ledger.checksCallOrder = !plan.kinds.has("reorder") && !plan.kinds.has("duplicate");
     this.#workload = new Workload(this.#cluster, plan, this.#ledger, new Random(plan.seed ^ WORKLOAD_STREAM));
     this.#nemesis = new Nemesis(this.#cluster, plan, new Random(plan.seed ^ NEMESIS_STREAM), report, this.#oracle);
   }
@@ -184,6 +186,8 @@ class Run {
   }
 
   #faultyPhase(): void {
+    const { seed, replicas, distantMs } = this.#plan;
+    this.#cluster.network.lag(seed % replicas, distantMs * 1000);
     this.#workload.start();
     this.#nemesis.begin();
     this.#runUntil(() => this.#workload.isDone && this.#workload.open === 0, this.#plan.faultyMs);

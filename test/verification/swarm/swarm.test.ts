@@ -3,7 +3,7 @@
  * all seeds that once failed, and several seeds run twice. Each failure prints the command that replays it.
  */
 import { describe, expect, it } from "vitest";
-import { drawPlan, type Plan } from "./plan.js";
+import { drawPlan, type Plan, planWords } from "./plan.js";
 import { runPlan } from "./run.js";
 import { loseAcknowledged } from "./mutants/loss-mutants.js";
 import { CLUSTER_MUTANTS, huntMutant, runMutant } from "./mutants/mutants.js";
@@ -35,6 +35,21 @@ describe("the swarm", () => {
     for (let seed = 1; seed <= FEW; seed++) {
       const { violations } = runPlan(drawPlan(seed, { engine: "native", inNamespace: true }));
       expect(violations, `npm run sim -- --seeds 1 --seed ${seed} --in-namespace`).toEqual([]);
+    }
+  });
+
+  // Pipelined writes took effect in the wrong order when a Forward was lost or came back.
+  it.each([33, 41, 47, 49, 50])("finds the writes of a hot key in the order of their calls, seed %i", (seed) => {
+    const options = { engine: "memory", clients: 20, keys: 2, without: ["reorder", "duplicate"] } as const;
+    const { violations } = runPlan(drawPlan(seed, options));
+    expect(violations, `npm run sim -- --seeds 1 --seed ${seed} ${planWords(options).join(" ")}`).toEqual([]);
+  });
+
+  it(`finds nothing in ${FEW} seeds with a distant replica and a hot key`, () => {
+    const options = { engine: "memory", clients: 20, keys: 1, distantMs: 8 } as const;
+    for (let seed = 1; seed <= FEW; seed++) {
+      const { violations } = runPlan(drawPlan(seed, options));
+      expect(violations, `npm run sim -- --seeds 1 --seed ${seed} ${planWords(options).join(" ")}`).toEqual([]);
     }
   });
 

@@ -1,0 +1,132 @@
+/**
+ * The sender of forwarded operations: their order, and the handover of those that come too late (P15, P16). One replica
+ * runs alone and receives made-up messages (unit.ts).
+ */
+import { describe, expect, it } from "vitest";
+import { fastBallot } from "../../src/paxos/ballot.js";
+import type { ForwardMessage, Message } from "../../src/paxos/message.js";
+import type { WriteOutcome } from "../../src/paxos/operation.js";
+import { ORIGIN_BEHIND, refusal } from "../../src/paxos/outcome.js";
+import { RETRY_TIMEOUT, set } from "../verification/model/scenario.js";
+import { entryAt, Unit } from "./unit.js";
+
+/** Replica 1, which knows that position 1 is in use at its leader, replica 0. */
+function behindBusyLeader(): Unit {
+  const unit = new Unit(1);
+  unit.receiveAndFlush(0, unit.accept(fastBallot(0, 1), entryAt(1, "a"), { proposer: 0 }));
+  return unit;
+}
+
+function forwardsIn(messages: readonly Message[]): ForwardMessage[] {
+  return messages.filter((message) => message.type === "forward");
+}
+
+function onlyForwardIn(messages: readonly Message[]): ForwardMessage {
+  const [first, ...others] = forwardsIn(messages);
+  if (first === undefined || others.length > 0) return expect.fail("not exactly one Forward");
+  return first;
+}
+
+function reply(unit: Unit, { request, sequence }: ForwardMessage, outcome: WriteOutcome): Message[] {
+  return unit.receive(0, { type: "forward-reply", key: unit.key, request, outcome, index: 0, sequence });
+}
+
+function learn(unit: Unit, index: number): Message[] {
+  return unit.receiveAndFlush(0, { type: "learn", key: unit.key, entry: entryAt(index, "a") });
+}
+
+const okAt = (index: number): WriteOutcome => ({ status: "ok", index, version: index, result: null });
+const summaryOf = (messages: readonly Message[]): number[][] =>
+  forwardsIn(messages).map(({ request, since }) => [request.counter, since]);
+
+describe("later writes", () => {
+  it("follow a Forward at once while the chosen position is the same", () => {
+    const unit = behindBusyLeader();
+    expect(summaryOf([...unit.ask(set("b")), ...unit.ask(set("c"))])).toEqual([
+      [1, 1],
+      [2, 1],
+    ]);
+  });
+
+  it("wait for the reply otherwise, and stay behind a write that comes back", () => {
+    const unit = behindBusyLeader();
+    const first = onlyForwardIn(unit.ask(set("b")));
+    learn(unit, 1);
+    expect(unit.ask(set("c"))).toEqual([]);
+    expect(forwardsIn(reply(unit, first, ORIGIN_BEHIND)).map(({ request }) => request.counter)).toEqual([1, 2]);
+  });
+
+  it("end an earlier write that was refused while they were applied", () => {
+    const unit = behindBusyLeader();
+    const [first, second] = [onlyForwardIn(unit.ask(set("b"))), onlyForwardIn(unit.ask(set("c")))];
+    expect(reply(unit, first, refusal("BUSY", "too many writes"))).toEqual([]);
+    learn(unit, 2);
+    expect(reply(unit, second, okAt(2))).toEqual([]);
+    expect(unit.writes).toMatchObject([{ status: "ok" }, { status: "not-applied", code: "BUSY" }]);
+  });
+
+  it("end an earlier write whose Forward was lost as UNKNOWN", () => {
+    const unit = behindBusyLeader();
+    unit.ask(set("b"));
+    reply(unit, onlyForwardIn(unit.ask(set("c"))), okAt(2));
+    learn(unit, 2);
+    expect(unit.pass(20 * RETRY_TIMEOUT)).toEqual([]);
+    expect(unit.writes).toMatchObject([{ status: "ok" }, { status: "unknown" }]);
+  });
+
+  it("at a learner go to another voter only after an unanswered write has ended", () => {
+    const unit = new Unit(1);
+    unit.self.context.mayVote = false;
+    onlyForwardIn(unit.ask(set("b")));
+    unit.cluster.setSuspected(unit.self, 0, true);
+    expect(unit.ask(set("c"))).toEqual([]);
+    expect(onlyForwardIn(unit.pass(10 * RETRY_TIMEOUT)).request.counter).toBe(2);
+    expect(unit.writes).toMatchObject([{ status: "unknown" }]);
+  });
+});
+
+describe("a write whose Submits come too late", () => {
+  /** Other replicas take three positions. Returns the messages after each of them. */
+  const outrun = (unit: Unit): Message[][] => [1, 2, 3].map((index) => learn(unit, index));
+
+  function handedOver(): { unit: Unit; forward: ForwardMessage } {
+    const unit = behindBusyLeader();
+    const first = onlyForwardIn(unit.ask(set("b")));
+    learn(unit, 20);
+    return { unit, forward: onlyForwardIn(reply(unit, first, ORIGIN_BEHIND)) };
+  }
+
+  it("is forwarded after three positions", () => {
+    const unit = new Unit(1);
+    unit.ask(set("b"));
+    expect(outrun(unit)).toMatchObject([[{ type: "submit" }], [{ type: "submit" }], [{ type: "forward", since: 4 }]]);
+  });
+
+  it("returns to its sender if it came by Forward", () => {
+    const unit = new Unit(1);
+    const request = { replica: 2, incarnation: 1, counter: 1 };
+    const fields = { key: unit.key, request, since: 1, remainingTicks: 100, targetIncarnation: 1, sequence: 1 };
+    unit.receive(2, { type: "forward", operation: set("b"), ...fields });
+    expect(outrun(unit).at(-1)).toMatchObject([{ type: "forward-reply", outcome: ORIGIN_BEHIND }]);
+  });
+
+  it("is handed over when its Forward came too late, too", () => {
+    const { unit, forward } = handedOver();
+    expect(forward.since).toBe(0);
+    reply(unit, forward, okAt(40));
+    expect(unit.writes).toEqual([okAt(40)]);
+  });
+
+  it("is never proposed by its sender after the handover", () => {
+    const { unit } = handedOver();
+    unit.cluster.setSuspected(unit.self, 0, true);
+    expect(unit.pass(20 * RETRY_TIMEOUT)).toEqual([]);
+    expect(unit.writes).toMatchObject([{ status: "unknown" }]);
+  });
+
+  it("is proposed by its sender if the target refuses the handover", () => {
+    const { unit, forward } = handedOver();
+    const types = reply(unit, forward, refusal("BUSY", "no vote")).map(({ type }) => type);
+    expect(types).toEqual(["prepare", "prepare"]);
+  });
+});
