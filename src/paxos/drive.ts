@@ -9,7 +9,7 @@ import type { Effects } from "./effects.js";
 import type { Entry } from "./entry.js";
 import { proposeTombstone } from "./expiry.js";
 import { buildFold } from "./fold.js";
-import { awaitsReply, forward, forwardToVoter, isOutrun, returnForeign, takeBackForwards } from "./forwarding.js";
+import { awaitsReply, forward, forwardToVoter, passOnOutrun, takeBackForwards } from "./forwarding.js";
 import type { Folded, KeyInstance, PendingOperation } from "./key-instance.js";
 import { mayUseFastBallot } from "./leader.js";
 import { hasSpaceToAccept, hasSpaceToPromise, isSmallOfCluster } from "./learner.js";
@@ -156,8 +156,9 @@ function startWrite(context: Context, instance: KeyInstance, effects: Effects): 
   }
   const leader = leaderOf(instance.key, instance.plog.chosen, context.replicas);
   if (!isPassedOver(context, instance, leader)) {
-    if (isOutrun(instance)) returnForeign(context, instance, effects);
-    else if (isUntouched(instance) && instance.submitRefusedAt !== instance.plog.chosen.index + 1) {
+    passOnOutrun(context, instance, leader, effects);
+    if (instance.operations.length === 0) return;
+    if (isUntouched(instance) && instance.submitRefusedAt !== instance.plog.chosen.index + 1) {
       propose(context, instance, startSubmit, effects);
       return;
     }

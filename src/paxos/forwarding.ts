@@ -35,16 +35,28 @@ const FORWARD_PASSES = 4;
 /** After Submits at this many positions without success, other replicas write the key faster than a Submit travels. */
 const MAX_SUBMITS = 3;
 
-/** True if the oldest waiting operation has to be forwarded, because its Submits come too late (P16). */
-export function isOutrun({ operations: [first] }: KeyInstance): boolean {
-  return first !== undefined && (first.submits >= MAX_SUBMITS || first.handsOver);
-}
+/**
+ * The same for an operation of another replica. The number is higher, so that the writes that followed the operation
+ * have arrived, and return with it.
+ */
+const MAX_FOREIGN_SUBMITS = 8;
 
 /**
- * Returns the operations of other replicas to their senders. This replica may not forward them, and its Submits come
- * too late.
+ * Gives up operations whose Submits come too late. Those of this replica go to the leader, and those of other replicas
+ * return to their senders (P16).
  */
-export function returnForeign(context: Context, instance: KeyInstance, effects: Effects): void {
+export function passOnOutrun(context: Context, instance: KeyInstance, leader: ReplicaId, effects: Effects): void {
+  const [first] = instance.operations;
+  if (first === undefined) return;
+  if (first.origin !== context.self && first.submits >= MAX_FOREIGN_SUBMITS) returnForeign(context, instance, effects);
+  if (instance.operations.some(isOutrun)) forward(context, instance, leader, effects);
+}
+
+function isOutrun({ client, submits, handsOver }: PendingOperation): boolean {
+  return client >= 0 && (submits >= MAX_SUBMITS || handsOver);
+}
+
+function returnForeign(context: Context, instance: KeyInstance, effects: Effects): void {
   instance.operations = instance.operations.filter((pending) => {
     if (pending.origin === context.self || !isOnlyHere(instance, pending)) return true;
     finish(context, instance, pending, ORIGIN_BEHIND, effects);
@@ -233,8 +245,7 @@ export function onForwardReply(
     noteReturned(context, instance, pending, outcome.status === "not-applied" && outcome.code === BEHIND_CODE);
     return;
   }
-  const index = outcome.status === "ok" ? outcome.index : message.index;
-  if (outcome.status !== "unknown" && noteOvertaken(instance, pending, index)) instance.testedIndex = -1;
+  if (outcome.status !== "unknown" && noteOvertaken(instance, pending)) instance.testedIndex = -1;
   finish(context, instance, pending, outcome, effects);
   instance.forwarded = instance.forwarded.filter((other) => other !== pending);
   instance.operations = instance.operations.filter((other) => other !== pending);

@@ -52,8 +52,8 @@ export interface PendingOperation {
    * replica never takes it back (P16).
    */
   handsOver: boolean;
-  /** Position at which a later write of this replica was decided, 0 = none. It must not be applied above that (P15). */
-  overtakenAt: number;
+  /** A later write of this replica was decided. So this one is not proposed or forwarded any more (P15). */
+  isOvertaken: boolean;
   done: boolean;
 }
 
@@ -80,7 +80,7 @@ export function newPending(
     proposeHere: false,
     submits: 0,
     handsOver: false,
-    overtakenAt: 0,
+    isOvertaken: false,
     done: false,
   };
 }

@@ -104,17 +104,17 @@ export function testWaiting(context: Context, instance: KeyInstance, effects: Ef
 }
 
 /**
- * `later` was decided at position `index`. Marks the earlier writes of this replica that have not ended, for example
- * because their Forward was lost or refused. Returns true if there are any.
+ * `later` was decided. Marks the earlier writes of this replica that have not ended, for example because their Forward
+ * was lost or refused. Returns true if there are any.
  */
-export function noteOvertaken(instance: KeyInstance, later: PendingOperation, index: number): boolean {
+export function noteOvertaken(instance: KeyInstance, later: PendingOperation): boolean {
   if (!isOrdered(later)) return false;
   let found = false;
   for (const list of [instance.operations, instance.forwarded]) {
     for (const pending of list) {
       if (!isOrdered(pending) || pending.done) continue;
       if (pending.request.counter >= later.request.counter) break;
-      if (pending.overtakenAt === 0 || index < pending.overtakenAt) pending.overtakenAt = Math.max(index, 1);
+      pending.isOvertaken = true;
       found = true;
     }
   }
@@ -126,14 +126,14 @@ function isOrdered({ client, operation }: PendingOperation): boolean {
   return client >= 0 && operation.kind !== "expire-due";
 }
 
-function isOvertaken({ overtakenAt }: PendingOperation): boolean {
-  return overtakenAt > 0;
+function isOvertaken(pending: PendingOperation): boolean {
+  return pending.isOvertaken;
 }
 
 /** Ends the writes that could only be applied after a later one (P15). */
 function endOvertaken(context: Context, instance: KeyInstance, effects: Effects): void {
   instance.operations = instance.operations.filter((pending) => {
-    if (!isOvertaken(pending) || pending.overtakenAt > instance.plog.chosen.index) return true;
+    if (!pending.isOvertaken) return true;
     finish(context, instance, pending, isOnlyHere(instance, pending) ? OVERTAKEN : UNKNOWN_TIME, effects);
     return false;
   });
@@ -165,7 +165,7 @@ function testAll(context: Context, instance: KeyInstance, effects: Effects): voi
       finish(context, instance, pending, ORIGIN_BEHIND, effects);
       return false;
     }
-    if (verdict.kind === "decided") noteOvertaken(instance, pending, chosen.index);
+    if (verdict.kind === "decided") noteOvertaken(instance, pending);
     finish(context, instance, pending, verdict.kind === "decided" ? verdict.outcome : UNKNOWN_LOST, effects);
     return false;
   };

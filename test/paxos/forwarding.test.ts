@@ -60,7 +60,6 @@ describe("later writes", () => {
     const unit = behindBusyLeader();
     const [first, second] = [onlyForwardIn(unit.ask(set("b"))), onlyForwardIn(unit.ask(set("c")))];
     expect(reply(unit, first, refusal("BUSY", "too many writes"))).toEqual([]);
-    learn(unit, 2);
     expect(reply(unit, second, okAt(2))).toEqual([]);
     expect(unit.writes).toMatchObject([{ status: "ok" }, { status: "not-applied", code: "BUSY" }]);
   });
@@ -86,8 +85,8 @@ describe("later writes", () => {
 });
 
 describe("a write whose Submits come too late", () => {
-  /** Other replicas take three positions. Returns the messages after each of them. */
-  const outrun = (unit: Unit): Message[][] => [1, 2, 3].map((index) => learn(unit, index));
+  /** Other replicas take some positions. Returns the messages after each of them. */
+  const outrun = (unit: Unit, length: number): Message[][] => Array.from({ length }, (_, at) => learn(unit, at + 1));
 
   function handedOver(): { unit: Unit; forward: ForwardMessage } {
     const unit = behindBusyLeader();
@@ -99,7 +98,11 @@ describe("a write whose Submits come too late", () => {
   it("is forwarded after three positions", () => {
     const unit = new Unit(1);
     unit.ask(set("b"));
-    expect(outrun(unit)).toMatchObject([[{ type: "submit" }], [{ type: "submit" }], [{ type: "forward", since: 4 }]]);
+    expect(outrun(unit, 3)).toMatchObject([
+      [{ type: "submit" }],
+      [{ type: "submit" }],
+      [{ type: "forward", since: 4 }],
+    ]);
   });
 
   it("returns to its sender if it came by Forward", () => {
@@ -107,7 +110,7 @@ describe("a write whose Submits come too late", () => {
     const request = { replica: 2, incarnation: 1, counter: 1 };
     const fields = { key: unit.key, request, since: 1, remainingTicks: 100, targetIncarnation: 1, sequence: 1 };
     unit.receive(2, { type: "forward", operation: set("b"), ...fields });
-    expect(outrun(unit).at(-1)).toMatchObject([{ type: "forward-reply", outcome: ORIGIN_BEHIND }]);
+    expect(outrun(unit, 8).at(-1)).toMatchObject([{ type: "forward-reply", outcome: ORIGIN_BEHIND }]);
   });
 
   it("is handed over when its Forward came too late, too", () => {

@@ -39,7 +39,7 @@ describe("the swarm", () => {
   });
 
   // Pipelined writes took effect in the wrong order when a Forward was lost or came back.
-  it.each([33, 41, 47, 49, 50])("finds the writes of a hot key in the order of their calls, seed %i", (seed) => {
+  it.each([33, 41, 47, 49, 106])("finds the writes of a hot key in the order of their calls, seed %i", (seed) => {
     const options = { engine: "memory", clients: 20, keys: 2, without: ["reorder", "duplicate"] } as const;
     const { violations } = runPlan(drawPlan(seed, options));
     expect(violations, `npm run sim -- --seeds 1 --seed ${seed} ${planWords(options).join(" ")}`).toEqual([]);
