@@ -84,7 +84,7 @@ export function forward(context: Context, instance: KeyInstance, to: ReplicaId, 
   }
   instance.operations = instance.operations.filter((pending) => !isOwn(pending));
   instance.forwarded = [...own, ...instance.forwarded];
-  instance.forwardedAt = instance.plog.chosen.index;
+  instance.forwardedAt = handsOver ? -1 : instance.plog.chosen.index;
 }
 
 /**
@@ -95,7 +95,6 @@ export function follow(context: Context, instance: KeyInstance, pending: Pending
   const last = instance.forwarded.at(-1);
   addOperation(instance, pending, instance.forwarded);
   if (last !== undefined && last.forwardedTo !== -1 && instance.forwardedAt === instance.plog.chosen.index) {
-    pending.handsOver = last.handsOver;
     sendForward(context, instance, pending, last.forwardedTo, effects);
   } else pending.submits = MAX_SUBMITS; // it is forwarded too when its turn has come
 }
@@ -127,7 +126,10 @@ function sendForward(
   pending.forwardedTo = to;
   pending.forwardSequence = sequence;
   const value = ticksToPass(valueBytes(pending.operation));
-  pending.forwardUntilTick = context.tick + context.retryTimeoutTicks * FORWARD_RETRY_TIMEOUTS + value * FORWARD_PASSES;
+  const waitTicks = context.retryTimeoutTicks * FORWARD_RETRY_TIMEOUTS + value * FORWARD_PASSES;
+  // An operation that is handed over ends as UNKNOWN when its time is up. So a slow target gets more time for it.
+  const halfTicks = pending.handsOver ? Math.floor((pending.deadlineTick - context.tick) / 2) : 0;
+  pending.forwardUntilTick = context.tick + Math.max(waitTicks, halfTicks);
 }
 
 /** True while the target of a Forward has not answered. */

@@ -29,15 +29,15 @@ export const WRITE_NOT_DECIDED: WriteOutcome = {
 };
 
 /**
- * The target of a Forward returns the operation with this code if the sender was behind. The target sends its newest
- * entry first, so the sender can try again.
+ * The target of a Forward returns the operation with this code if the key changes too fast: the sender was behind, or
+ * the target's own Submits came too late. The sender tries again (P16).
  */
 export const BEHIND_CODE = "LOADING";
 
 export const ORIGIN_BEHIND: WriteOutcome = {
   status: "not-applied",
   code: BEHIND_CODE,
-  message: "the sender was behind; it gets the newest entry and may try again",
+  message: "the key has changed too often meanwhile; the sender may try again",
 };
 
 export function refusal(code: RefuseCode, message: string): WriteOutcome {
@@ -56,11 +56,12 @@ const OVERTAKEN = refusal(
 );
 
 /**
- * True if the operation was not applied, and cannot be unless this key instance proposes or forwards it again. Valid
- * after the operation was looked up in the list of the chosen entry (P14).
+ * True if the operation was not applied, and cannot be unless this key instance proposes or forwards it again. The
+ * look-up in the list of the chosen entry raises `since` above that entry if the request was not applied (P14).
  */
-export function isOnlyHere({ plog }: KeyInstance, { forwardedTo, lastProposed }: PendingOperation): boolean {
-  return forwardedTo === -1 && lastProposed <= plog.chosen.index;
+export function isOnlyHere({ plog }: KeyInstance, { forwardedTo, lastProposed, since }: PendingOperation): boolean {
+  const { index } = plog.chosen;
+  return forwardedTo === -1 && lastProposed <= index && (since === 0 || since > index);
 }
 
 /** Answers an operation. The caller removes it from its list. */

@@ -60,7 +60,9 @@ function isAtRest(instance: KeyInstance): boolean {
   );
 }
 
-function isUnproposed({ client, operation, since, lastProposed, forwardedTo }: PendingOperation): boolean {
+function isUnproposed(pending: PendingOperation): boolean {
+  const { client, operation, since, lastProposed, forwardedTo } = pending;
+  if (pending.isOvertaken) return false; // it must not begin again (P15)
   const isOwn = client >= 0 || operation.kind === "expire-due";
   return isOwn && since === 0 && lastProposed === 0 && forwardedTo === -1;
 }

@@ -4,9 +4,11 @@
  */
 import { describe, expect, it } from "vitest";
 import { fastBallot } from "../../src/paxos/ballot.js";
+import { makeEntry } from "../../src/paxos/entry.js";
 import type { ForwardMessage, Message } from "../../src/paxos/message.js";
 import type { WriteOutcome } from "../../src/paxos/operation.js";
 import { ORIGIN_BEHIND, refusal } from "../../src/paxos/outcome.js";
+import { cutRequests } from "../../src/paxos/pause.js";
 import { RETRY_TIMEOUT, set } from "../verification/model/scenario.js";
 import { entryAt, Unit } from "./unit.js";
 
@@ -62,6 +64,16 @@ describe("later writes", () => {
     expect(reply(unit, first, refusal("BUSY", "too many writes"))).toEqual([]);
     expect(reply(unit, second, okAt(2))).toEqual([]);
     expect(unit.writes).toMatchObject([{ status: "ok" }, { status: "not-applied", code: "BUSY" }]);
+  });
+
+  it("keep an earlier write that they have overtaken from beginning again in another group", () => {
+    const unit = behindBusyLeader();
+    const [first, second] = [onlyForwardIn(unit.ask(set("b"))), onlyForwardIn(unit.ask(set("c")))];
+    unit.ask(set("d"));
+    reply(unit, first, ORIGIN_BEHIND);
+    expect(cutRequests(unit.instance).unproposed).toHaveLength(1);
+    reply(unit, second, okAt(2));
+    expect(cutRequests(unit.instance).unproposed).toEqual([]);
   });
 
   it("end an earlier write whose Forward was lost as UNKNOWN", () => {
@@ -124,6 +136,28 @@ describe("a write whose Submits come too late", () => {
     const { unit } = handedOver();
     unit.cluster.setSuspected(unit.self, 0, true);
     expect(unit.pass(20 * RETRY_TIMEOUT)).toEqual([]);
+    expect(unit.writes).toMatchObject([{ status: "unknown" }]);
+  });
+
+  it("waits for a slow target for half of its time, and holds back later writes", () => {
+    const { unit } = handedOver();
+    expect([...unit.ask(set("c")), ...unit.pass(490)]).toEqual([]);
+    expect(unit.writes).toEqual([]);
+    expect(onlyForwardIn(unit.pass(20))).toMatchObject({ request: { counter: 2 }, since: 21 });
+    expect(unit.writes).toMatchObject([{ status: "unknown" }]);
+  });
+
+  it("ends as UNKNOWN if it came back, but its Submit may have been chosen", () => {
+    const unit = new Unit(1);
+    unit.ask(set("b"), 7 * RETRY_TIMEOUT);
+    unit.ask(set("c"));
+    unit.receiveAndFlush(0, unit.accept(fastBallot(0, 1), entryAt(1, "b")));
+    const [first, ...others] = forwardsIn(unit.pass(5 * RETRY_TIMEOUT));
+    expect(others).toHaveLength(1);
+    const entry = entryAt(20, "a");
+    unit.learn(makeEntry({ ...entry, coveredFrom: 13 }, []));
+    reply(unit, first ?? expect.fail("no Forward"), ORIGIN_BEHIND);
+    unit.pass(3 * RETRY_TIMEOUT);
     expect(unit.writes).toMatchObject([{ status: "unknown" }]);
   });
 

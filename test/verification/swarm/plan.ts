@@ -155,6 +155,8 @@ const SMALL_DISK_BYTES = 12 * SMALL_EXTENT_BYTES;
 const KEYS_THAT_FILL_IT = 60;
 /** Additional request timeout on small disks, because many large values are in flight. */
 const EXTRA_FOR_LARGE_MS = 60;
+/** Additional request timeout with a distant replica. Without it, no request there could succeed in some seeds. */
+const DISTANT_ROUND_TRIPS = 3;
 const PLENTY_BYTES = 16 << 20;
 /** A value has at most a quarter of an extent (D1), and an entry is a little longer than its value. */
 const MOST_VALUE_BYTES = 30_000;
@@ -212,9 +214,9 @@ export function drawPlan(seed: number, options: PlanOptions = {}): Plan {
       large || small
         ? (2000 + random.below(MOST_VALUE_BYTES - 2000)) * (small ? LARGER : 1)
         : 4 + random.below(random.chance(0.3) ? 1500 : 60),
-    requestMs: kinds.has("overload")
-      ? 10 + random.below(60) + (small ? EXTRA_FOR_LARGE_MS : 0)
-      : 300 + random.below(1200),
+    requestMs:
+      (kinds.has("overload") ? 10 + random.below(60) + (small ? EXTRA_FOR_LARGE_MS : 0) : 300 + random.below(1200)) +
+      DISTANT_ROUND_TRIPS * (options.distantMs ?? 0),
     network: {
       leastDelayUs: 20 + random.below(60),
       mostDelayUs: rough ? 3000 : 300,
