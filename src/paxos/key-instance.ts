@@ -145,7 +145,7 @@ export interface PendingRead {
 
 /** One question to the voters about their state of the key, and the answers (P18). */
 export interface ReadRound {
-  query: number;
+  readonly query: number;
   /** The turn (`Context.turn`) in which the query was sent. Reads of later turns need a new query (P18). */
   turn: number;
   readonly readers: PendingRead[];

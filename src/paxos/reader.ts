@@ -354,11 +354,13 @@ export function driveReads(context: Context, instance: KeyInstance, effects: Eff
   completeRead(context, instance, effects);
 }
 
-/** Repeats the query to all peers, for the same readers. */
+/**
+ * Repeats the query to all peers, for the same readers. It keeps its number, so that late answers count. Otherwise no
+ * read would end whose round trip is longer than the pause between repetitions (P18).
+ */
 function askAgain(context: Context, instance: KeyInstance, round: ReadRound, effects: Effects): void {
   const undecided = instance.round === null && context.tick - round.startedTick >= context.recoverTicks;
   if (undecided) recoverFor(context, instance, round, instance.plog.chosen.index + 1, effects);
-  round.query = nextQuery(context);
   round.states.fill(null);
   round.asked = 0;
   round.readPosition = -1;

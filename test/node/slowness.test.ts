@@ -2,6 +2,7 @@
 // the simulated cluster, in virtual time.
 import { describe, expect, it } from "vitest";
 import { type Key, userKey } from "../../src/base/key.js";
+import type { Operation } from "../../src/paxos/operation.js";
 import { QUIET, SimulatedCluster } from "../../src/sim/cluster.js";
 import { keyLedBy } from "../verification/model/keys.js";
 import { engineMedium, MEDIA } from "../verification/swarm/engine-medium.js";
@@ -251,6 +252,18 @@ describe("a node that answers late, but is never silent", () => {
       );
     }
     expect(new Set(near.flat())).toEqual(new Set(["ok"]));
+  });
+
+  // Each repetition of the query voided the answers that were under way, so reads failed from 125 ms on.
+  it.each([140_000, 600_000])("answers reads and failed conditions after one round trip of %i us (P18)", (lagUs) => {
+    const cluster = busyLeaderOf(9, [KEY]);
+    cluster.network.lag(1, lagUs);
+    cluster.run(2000);
+    const startUs = cluster.time.nowUs;
+    expect(textOf(read(cluster, 1, KEY))).toBe("v");
+    expect(cluster.time.nowUs - startUs).toBeLessThan(lagUs + 5000);
+    const ifAbsent = { ...set("w"), condition: { kind: "absent" } } as Operation;
+    expect(write(cluster, 1, KEY, ifAbsent)).toMatchObject({ status: "failed" });
   });
 
   it("serves its own clients meanwhile", () => {

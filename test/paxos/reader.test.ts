@@ -20,6 +20,36 @@ describe("a strong read", () => {
     expect(unit.pass(RETRY_TIMEOUT).length).toBeGreaterThanOrEqual(2);
   });
 
+  it("counts an answer that comes after the query was repeated (P18)", () => {
+    const unit = reading();
+    const late = unit.state();
+    expect(unit.pass(3 * RETRY_TIMEOUT).length).toBeGreaterThan(4);
+    unit.receive(0, late);
+    expect(unit.reads).toMatchObject([{ status: "ok", index: 0 }]);
+  });
+
+  it("does not count that answer for a read that began later (P18)", () => {
+    const unit = reading();
+    const late = unit.state();
+    unit.pass(RETRY_TIMEOUT);
+    unit.ask(null);
+    unit.pass(RETRY_TIMEOUT);
+    unit.receive(0, late);
+    unit.receive(2, late);
+    expect(unit.reads).toHaveLength(1);
+  });
+
+  it("asks the quick peer again while it waits for a lagging one, whose answer still counts (P18)", () => {
+    const unit = reading();
+    unit.self.context.lagging[2] = true;
+    unit.self.context.retryTimeoutTicks = 250;
+    const late = unit.state();
+    unit.receive(0, unit.state({ accepted: fast }));
+    expect(unit.pass(unit.self.context.lateTicks).map(({ type }) => type)).toEqual(["state-query"]);
+    unit.receive(2, late);
+    expect(unit.reads).toMatchObject([{ status: "ok", index: 0 }]);
+  });
+
   it("returns the highest chosen entry when a majority has nothing accepted above it (P19)", () => {
     const unit = reading();
     unit.receive(0, unit.state({ chosenIndex: 4, entry: entryAt(4, "four") }));

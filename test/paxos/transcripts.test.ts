@@ -134,10 +134,10 @@ describe("the flow of", () => {
       2 -> 0: state-query #1
       0 -> 2: state-reply #1 chosen 0 accepted 0.0.1
       2 -> 1: state-query #1
-      2 -> 0: state-query #2
-      2 -> 1: state-query #2
-      0 -> 2: state-reply #2 chosen 0 accepted 0.0.1
-      1 -> 2: state-reply #2 chosen 0 accepted 0.0.1
+      2 -> 0: state-query #1
+      2 -> 1: state-query #1
+      0 -> 2: state-reply #1 chosen 0 accepted 0.0.1
+      1 -> 2: state-reply #1 chosen 0 accepted 0.0.1
       2 -> 0: chosen 1 0.0.1
       2 -> 0: fetch 1
       0 -> 1: chosen 1 0.0.1
