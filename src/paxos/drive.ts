@@ -155,9 +155,9 @@ function startWrite(context: Context, instance: KeyInstance, effects: Effects): 
     return;
   }
   const leader = leaderOf(instance.key, instance.plog.chosen, context.replicas);
+  passOnOutrun(context, instance, leader, effects);
+  if (instance.operations.length === 0) return;
   if (!isPassedOver(context, instance, leader)) {
-    passOnOutrun(context, instance, leader, effects);
-    if (instance.operations.length === 0) return;
     if (isUntouched(instance) && instance.submitRefusedAt !== instance.plog.chosen.index + 1) {
       propose(context, instance, startSubmit, effects);
       return;

@@ -32,28 +32,34 @@ const FORWARD_RETRY_TIMEOUTS = 8;
  */
 const FORWARD_PASSES = 4;
 
-/** After Submits at this many positions without success, other replicas write the key faster than a Submit travels. */
-const MAX_SUBMITS = 3;
-
+/** After rounds at this many positions without success, other replicas write the key faster than messages travel. */
+const MAX_LOST_POSITIONS = 3;
 /**
- * The same for an operation of another replica. The number is higher, so that the writes that followed the operation
- * have arrived, and return with it.
+ * An operation of another replica waits for this many positions at a replica that is not the leader. By then the writes
+ * that followed the operation have arrived, and return with it.
  */
-const MAX_FOREIGN_SUBMITS = 8;
+const MAX_FOREIGN_POSITIONS = 8;
 
 /**
- * Gives up operations whose Submits come too late. Those of this replica go to the leader, and those of other replicas
- * return to their senders (P16).
+ * Passes on operations whose rounds come too late, at a replica that is not the leader. Those of this replica go to the
+ * leader, even to one that is avoided. Those of other replicas return to their senders (P16).
  */
 export function passOnOutrun(context: Context, instance: KeyInstance, leader: ReplicaId, effects: Effects): void {
   const [first] = instance.operations;
-  if (first === undefined) return;
-  if (first.origin !== context.self && first.submits >= MAX_FOREIGN_SUBMITS) returnForeign(context, instance, effects);
+  if (first === undefined || leader === context.self) return;
+  const hasWaited = instance.plog.chosen.index >= first.arrivedAt + MAX_FOREIGN_POSITIONS;
+  if (first.origin !== context.self && hasWaited) returnForeign(context, instance, effects);
+  if (isSuspected(context, leader)) return;
+  const isOutrun = context.avoided[leader] === true ? hasLostPrepares : hasLostRounds;
   if (instance.operations.some(isOutrun)) forward(context, instance, leader, effects);
 }
 
-function isOutrun({ client, submits, handsOver }: PendingOperation): boolean {
-  return client >= 0 && (submits >= MAX_SUBMITS || handsOver);
+function hasLostPrepares({ client, prepares }: PendingOperation): boolean {
+  return client >= 0 && prepares >= MAX_LOST_POSITIONS;
+}
+
+function hasLostRounds({ client, submits, prepares, handsOver }: PendingOperation): boolean {
+  return client >= 0 && (Math.max(submits, prepares) >= MAX_LOST_POSITIONS || handsOver);
 }
 
 function returnForeign(context: Context, instance: KeyInstance, effects: Effects): void {
@@ -96,7 +102,7 @@ export function follow(context: Context, instance: KeyInstance, pending: Pending
   addOperation(instance, pending, instance.forwarded);
   if (last !== undefined && last.forwardedTo !== -1 && instance.forwardedAt === instance.plog.chosen.index) {
     sendForward(context, instance, pending, last.forwardedTo, effects);
-  } else pending.submits = MAX_SUBMITS; // it is forwarded too when its turn has come
+  } else pending.submits = MAX_LOST_POSITIONS; // it is forwarded too when its turn has come
 }
 
 function sendForward(
@@ -200,6 +206,7 @@ export function onForward(
   const pending = newPending(-1, from, request, message.operation, deadlineTick);
   pending.since = message.since;
   pending.forwardSequence = sequence;
+  pending.arrivedAt = instance.plog.chosen.index;
   addOperation(instance, pending);
   // The new operation was not looked up in the chosen entry's list of requests yet (P14).
   instance.testedIndex = -1;

@@ -40,6 +40,8 @@ export interface PendingOperation {
   /** Number of the Forward with which this replica sent the operation, or with which it received the operation. */
   forwardSequence: number;
   forwardUntilTick: number;
+  /** For an operation of another replica: the chosen position here when it arrived. */
+  arrivedAt: number;
   /**
    * A Forward got no answer, or its target returned the operation. The operation is proposed here and not forwarded
    * again.
@@ -47,6 +49,8 @@ export interface PendingOperation {
   proposeHere: boolean;
   /** Number of positions at which this key instance submitted it to a leader. */
   submits: number;
+  /** Number of positions at which this key instance began two phases while this was its oldest operation. */
+  prepares: number;
   /**
    * The operation is handed over, or will be with its next Forward. Then only the target may propose it, and this
    * replica never takes it back (P16).
@@ -77,8 +81,10 @@ export function newPending(
     forwardedTo: -1,
     forwardSequence: 0,
     forwardUntilTick: 0,
+    arrivedAt: 0,
     proposeHere: false,
     submits: 0,
+    prepares: 0,
     handsOver: false,
     isOvertaken: false,
     done: false,

@@ -122,6 +122,8 @@ export function startPrepare(context: Context, instance: KeyInstance, effects: E
   const seen = instance.highestRoundIndex === index ? instance.highestRound : 0;
   const round = Math.max(plog.promised.round, seen, 0) + 1;
   const ballot = ordinaryBallot(round, context.self, context.incarnation);
+  const [oldest] = instance.operations;
+  if (oldest !== undefined && instance.highestRoundIndex !== index) oldest.prepares++;
   instance.highestRoundIndex = index;
   instance.highestRound = round;
   instance.round = newRound(context, instance, "prepare", ballot);

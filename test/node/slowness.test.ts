@@ -254,6 +254,24 @@ describe("a node that answers late, but is never silent", () => {
     expect(new Set(near.flat())).toEqual(new Set(["ok"]));
   });
 
+  it("writes a hot key whose leader it avoids for a slow disk (P16, P17)", () => {
+    const cluster = new SimulatedCluster({ ...QUIET, seed: 8 });
+    cluster.network.lag(1, 40_000);
+    cluster.startAll();
+    expect(cluster.runUntilServing(5000)).toBe(true);
+    cluster.run(2000);
+    write(cluster, 0, KEY, set("v"));
+    for (const replica of [0, 2]) cluster.slowDisk(replica, 20);
+    const near = keepWriting(cluster, 0, 300);
+    cluster.run(1000);
+    for (let i = 0; i < 3; i++) {
+      const startUs = cluster.time.nowUs;
+      expect(write(cluster, 1, KEY, set("far"))).toMatchObject({ status: "ok" });
+      expect(cluster.time.nowUs - startUs).toBeLessThan(8 * 40_000);
+    }
+    expect(new Set(near)).toEqual(new Set(["ok"]));
+  });
+
   // Each repetition of the query voided the answers that were under way, so reads failed from 125 ms on.
   it.each([140_000, 600_000])("answers reads and failed conditions after one round trip of %i us (P18)", (lagUs) => {
     const cluster = busyLeaderOf(9, [KEY]);

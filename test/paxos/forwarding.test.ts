@@ -125,6 +125,20 @@ describe("a write whose Submits come too late", () => {
     expect(outrun(unit, 8).at(-1)).toMatchObject([{ type: "forward-reply", outcome: ORIGIN_BEHIND }]);
   });
 
+  it("returns to its sender too if every position is in use, so that it is never submitted", () => {
+    const unit = behindBusyLeader();
+    const request = { replica: 2, incarnation: 1, counter: 1 };
+    const fields = { key: unit.key, request, since: 0, remainingTicks: 100, targetIncarnation: 1, sequence: 1 };
+    const sent = unit.receive(2, { type: "forward", operation: set("b"), ...fields });
+    const ballot = fastBallot(0, 1);
+    for (let index = 2; index <= 9; index++) {
+      const accept = unit.accept(ballot, entryAt(index, "a"), { baseBallot: ballot, proposer: 0 });
+      sent.push(...unit.receiveAndFlush(0, accept));
+    }
+    const others = sent.filter(({ type }) => type !== "accepted");
+    expect(others).toMatchObject([{ type: "forward-reply", outcome: ORIGIN_BEHIND }]);
+  });
+
   it("is handed over when its Forward came too late, too", () => {
     const { unit, forward } = handedOver();
     expect(forward.since).toBe(0);
