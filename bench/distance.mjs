@@ -62,9 +62,13 @@ async function measure(node, words, roundTripMs) {
 async function whileHot(cluster, body) {
   let isOver = false;
   let writes = 0;
+  let failed = 0;
   const write = async (index) => {
     const client = await cluster.node(index).connect();
-    while (!isOver) if (succeeded(await client.call(["INCR", "hot"]))) writes++;
+    while (!isOver) {
+      if (succeeded(await client.call(["INCR", "hot"]))) writes++;
+      else failed++;
+    }
     client.close();
   };
   const writers = [0, 0, 1, 1].map(write);
@@ -79,7 +83,11 @@ async function whileHot(cluster, body) {
   const after = await rateDuring(() => sleep(ALONE_MS));
   isOver = true;
   await Promise.all(writers);
-  return { ...result, nearShare: Number(((2 * rate) / (before.rate + after.rate)).toFixed(2)) };
+  return {
+    ...result,
+    failed: result.failed + failed,
+    nearShare: Number(((2 * rate) / (before.rate + after.rate)).toFixed(2)),
+  };
 }
 
 async function once(roundTripMs, command) {

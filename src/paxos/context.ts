@@ -62,7 +62,7 @@ export interface Context {
   nextLeader: ReplicaId;
   /**
    * Indexed by replica: true if its disk is slow, it lags, or its node is drained or was just restarted. Where
-   * such a replica is the leader, writes bypass it and use two phases (P17).
+   * such a replica is the leader, writes bypass it and use two phases, until they have lost several positions (P17).
    */
   readonly avoided: boolean[];
   /** Indexed by replica: the tick since which its disk has been slow, 0 = not slow. For reports only. */

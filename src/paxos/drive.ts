@@ -9,7 +9,7 @@ import type { Effects } from "./effects.js";
 import type { Entry } from "./entry.js";
 import { proposeTombstone } from "./expiry.js";
 import { buildFold } from "./fold.js";
-import { awaitsReply, forward, forwardToVoter, passOnOutrun, takeBackForwards } from "./forwarding.js";
+import { awaitsReply, forward, forwardToVoter, hasWaitedLong, passOnOutrun, takeBackForwards } from "./forwarding.js";
 import type { Folded, KeyInstance, PendingOperation } from "./key-instance.js";
 import { mayUseFastBallot } from "./leader.js";
 import { hasSpaceToAccept, hasSpaceToPromise, isSmallOfCluster } from "./learner.js";
@@ -165,7 +165,9 @@ function startWrite(context: Context, instance: KeyInstance, effects: Effects): 
     forward(context, instance, leader, effects);
     if (instance.operations.length === 0) return;
   }
-  if (!isLeftToItsProposer(context, instance)) startTwoPhases(context, instance, effects);
+  // A busy leader leaves no position untouched, so the wait for other proposers must end (P12).
+  const mustInterrupt = leader !== context.self && hasWaitedLong(instance);
+  if (mustInterrupt || !isLeftToItsProposer(context, instance)) startTwoPhases(context, instance, effects);
 }
 
 /** True if the write bypasses the leader and uses two phases (P10, P12, P17). */

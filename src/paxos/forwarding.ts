@@ -35,10 +35,15 @@ const FORWARD_PASSES = 4;
 /** After rounds at this many positions without success, other replicas write the key faster than messages travel. */
 const MAX_LOST_POSITIONS = 3;
 /**
- * An operation of another replica waits for this many positions at a replica that is not the leader. By then the writes
- * that followed the operation have arrived, and return with it.
+ * An operation waits for this many positions at a replica that is not the leader. If it came by Forward, the writes
+ * that followed it have arrived by then, and return with it.
  */
-const MAX_FOREIGN_POSITIONS = 8;
+const MAX_WAITED_POSITIONS = 8;
+
+/** True if other replicas have decided many positions while the oldest operation waited. */
+export function hasWaitedLong({ operations: [first], plog }: KeyInstance): boolean {
+  return first !== undefined && plog.chosen.index >= first.waitsSince + MAX_WAITED_POSITIONS;
+}
 
 /**
  * Passes on operations whose rounds come too late, at a replica that is not the leader. Those of this replica go to the
@@ -47,8 +52,7 @@ const MAX_FOREIGN_POSITIONS = 8;
 export function passOnOutrun(context: Context, instance: KeyInstance, leader: ReplicaId, effects: Effects): void {
   const [first] = instance.operations;
   if (first === undefined || leader === context.self) return;
-  const hasWaited = instance.plog.chosen.index >= first.arrivedAt + MAX_FOREIGN_POSITIONS;
-  if (first.origin !== context.self && hasWaited) returnForeign(context, instance, effects);
+  if (first.origin !== context.self && hasWaitedLong(instance)) returnForeign(context, instance, effects);
   if (isSuspected(context, leader)) return;
   const isOutrun = context.avoided[leader] === true ? hasLostPrepares : hasLostRounds;
   if (instance.operations.some(isOutrun)) forward(context, instance, leader, effects);
@@ -72,7 +76,8 @@ function returnForeign(context: Context, instance: KeyInstance, effects: Effects
 
 /**
  * True for the operations of this replica's own clients. The tombstone of an expired value stays here if this replica
- * can propose it. A learner has to forward the tombstone, because the other replicas may never notice the expired value.
+ * can propose it. A learner has to forward the tombstone, because the other replicas may never notice the expired
+ * value.
  */
 export function isForwardable(context: Context, instance: KeyInstance, pending: PendingOperation): boolean {
   return pending.origin === context.self && (pending.operation.kind !== "expire-due" || !mayVote(context, instance));
@@ -206,7 +211,6 @@ export function onForward(
   const pending = newPending(-1, from, request, message.operation, deadlineTick);
   pending.since = message.since;
   pending.forwardSequence = sequence;
-  pending.arrivedAt = instance.plog.chosen.index;
   addOperation(instance, pending);
   // The new operation was not looked up in the chosen entry's list of requests yet (P14).
   instance.testedIndex = -1;

@@ -40,8 +40,8 @@ export interface PendingOperation {
   /** Number of the Forward with which this replica sent the operation, or with which it received the operation. */
   forwardSequence: number;
   forwardUntilTick: number;
-  /** For an operation of another replica: the chosen position here when it arrived. */
-  arrivedAt: number;
+  /** The chosen position when it arrived here, or when this key instance last began two phases for it. */
+  waitsSince: number;
   /**
    * A Forward got no answer, or its target returned the operation. The operation is proposed here and not forwarded
    * again.
@@ -81,7 +81,7 @@ export function newPending(
     forwardedTo: -1,
     forwardSequence: 0,
     forwardUntilTick: 0,
-    arrivedAt: 0,
+    waitsSince: 0,
     proposeHere: false,
     submits: 0,
     prepares: 0,

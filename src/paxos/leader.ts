@@ -91,7 +91,10 @@ export function onSubmit(
   }
   // After a long event-loop stall of this node, the sender has already given up or changed to two phases (P12).
   const isLate = context.stallTicks > context.retryTimeoutTicks;
-  if (mayUseFastBallot(context, instance) && !isLate) {
+  // A Submit can bring the commit notice that frees the position. Writes that waited here for that come first (P7).
+  const [waiting] = instance.operations;
+  const isOwnTurn = waiting !== undefined && waiting.waitsSince < plog.chosen.index;
+  if (mayUseFastBallot(context, instance) && !isLate && !isOwnTurn) {
     grantFastBallot(context, instance, entry, from, firstVoters(context, from, entry), effects);
     return;
   }

@@ -30,7 +30,7 @@ export const WRITE_NOT_DECIDED: WriteOutcome = {
 
 /**
  * The target of a Forward returns the operation with this code if the key changes too fast: the sender was behind, or
- * the target's own Submits came too late. The sender tries again (P16).
+ * the operation has waited there for many positions. The sender tries again (P16).
  */
 export const BEHIND_CODE = "LOADING";
 
@@ -52,7 +52,7 @@ export const TOO_MANY_WRITES = refusal(
 
 const OVERTAKEN = refusal(
   "BUSY",
-  "a later write of the key took effect first; this one was not applied and never will be; repeat it if it is still needed",
+  "a later write of the key took effect first; this one was not applied and never will be; repeat it",
 );
 
 /**
@@ -209,5 +209,6 @@ export function endOverdue(context: Context, instance: KeyInstance, effects: Eff
 /** Adds an operation and takes note of its deadline. */
 export function addOperation(instance: KeyInstance, pending: PendingOperation, list = instance.operations): void {
   list.push(pending);
+  pending.waitsSince = instance.plog.chosen.index;
   instance.nextDeadlineTick = Math.min(instance.nextDeadlineTick, pending.deadlineTick);
 }

@@ -123,7 +123,10 @@ export function startPrepare(context: Context, instance: KeyInstance, effects: E
   const round = Math.max(plog.promised.round, seen, 0) + 1;
   const ballot = ordinaryBallot(round, context.self, context.incarnation);
   const [oldest] = instance.operations;
-  if (oldest !== undefined && instance.highestRoundIndex !== index) oldest.prepares++;
+  if (oldest !== undefined && instance.highestRoundIndex !== index) {
+    oldest.prepares++;
+    if (oldest.origin === context.self) oldest.waitsSince = plog.chosen.index;
+  }
   instance.highestRoundIndex = index;
   instance.highestRound = round;
   instance.round = newRound(context, instance, "prepare", ballot);

@@ -254,22 +254,23 @@ describe("a node that answers late, but is never silent", () => {
     expect(new Set(near.flat())).toEqual(new Set(["ok"]));
   });
 
-  it("writes a hot key whose leader it avoids for a slow disk (P16, P17)", () => {
-    const cluster = new SimulatedCluster({ ...QUIET, seed: 8 });
-    cluster.network.lag(1, 40_000);
+  // Each Submit brought the commit notice of the one before, so the leader's own writes never found a free position.
+  it.each([0, 40_000])("writes a hot key that it leads for a node with a slow disk, from %i us away (P7)", (lagUs) => {
+    const cluster = new SimulatedCluster({ ...QUIET, seed: 8, medium: MEDIA.native });
+    cluster.network.lag(1, lagUs);
     cluster.startAll();
     expect(cluster.runUntilServing(5000)).toBe(true);
     cluster.run(2000);
-    write(cluster, 0, KEY, set("v"));
     for (const replica of [0, 2]) cluster.slowDisk(replica, 20);
-    const near = keepWriting(cluster, 0, 300);
+    const near = [keepWriting(cluster, 0, 300), keepWriting(cluster, 0, 500)];
     cluster.run(1000);
     for (let i = 0; i < 3; i++) {
+      expect(viewsOf(cluster, KEY)[0]?.leader).toBe(1);
       const startUs = cluster.time.nowUs;
-      expect(write(cluster, 1, KEY, set("far"))).toMatchObject({ status: "ok" });
-      expect(cluster.time.nowUs - startUs).toBeLessThan(8 * 40_000);
+      expect(write(cluster, 1, KEY, set("own"))).toMatchObject({ status: "ok" });
+      expect(cluster.time.nowUs - startUs).toBeLessThan(2 * lagUs + 30_000);
     }
-    expect(new Set(near)).toEqual(new Set(["ok"]));
+    expect(new Set(near.flat())).toEqual(new Set(["ok"]));
   });
 
   // Each repetition of the query voided the answers that were under way, so reads failed from 125 ms on.
@@ -282,6 +283,7 @@ describe("a node that answers late, but is never silent", () => {
     expect(cluster.time.nowUs - startUs).toBeLessThan(lagUs + 5000);
     const ifAbsent = { ...set("w"), condition: { kind: "absent" } } as Operation;
     expect(write(cluster, 1, KEY, ifAbsent)).toMatchObject({ status: "failed" });
+    expect(cluster.time.nowUs - startUs).toBeLessThan(2 * lagUs + 10_000);
   });
 
   it("serves its own clients meanwhile", () => {

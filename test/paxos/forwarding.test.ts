@@ -117,6 +117,14 @@ describe("a write whose Submits come too late", () => {
     ]);
   });
 
+  it("is forwarded to a leader that is avoided, after three positions of two phases (P17)", () => {
+    const unit = new Unit(1);
+    unit.self.context.avoided[0] = true;
+    unit.ask(set("b"));
+    const types = outrun(unit, 3).map((messages) => messages.map(({ type }) => type));
+    expect(types).toEqual([["prepare", "prepare"], ["prepare", "prepare"], ["forward"]]);
+  });
+
   it("returns to its sender if it came by Forward", () => {
     const unit = new Unit(1);
     const request = { replica: 2, incarnation: 1, counter: 1 };
@@ -137,6 +145,24 @@ describe("a write whose Submits come too late", () => {
     }
     const others = sent.filter(({ type }) => type !== "accepted");
     expect(others).toMatchObject([{ type: "forward-reply", outcome: ORIGIN_BEHIND }]);
+  });
+
+  // After the leader had died, a write that was taken back waited behind the new leader's writes until its deadline.
+  it("interrupts a busy leader if it was taken back and cannot be forwarded again (P12)", () => {
+    const unit = behindBusyLeader();
+    unit.ask(set("b"));
+    unit.cluster.setSuspected(unit.self, 0, true);
+    unit.learn(entryAt(1, "a", 2));
+    const ballot = fastBallot(2, 1);
+    unit.learn(entryAt(2, "a", 2));
+    const base = entryAt(3, "a", 2);
+    unit.receiveAndFlush(2, unit.accept(ballot, entryAt(4, "a", 2), { base, proposer: 2 }));
+    const prepared: number[] = [];
+    for (let index = 5; index <= 12; index++) {
+      const accept = unit.accept(ballot, entryAt(index, "a", 2), { baseBallot: ballot, proposer: 2 });
+      if (unit.receiveAndFlush(2, accept).some(({ type }) => type === "prepare")) prepared.push(index);
+    }
+    expect(prepared).toEqual([11]);
   });
 
   it("is handed over when its Forward came too late, too", () => {
