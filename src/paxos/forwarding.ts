@@ -275,7 +275,8 @@ function noteReturned(context: Context, instance: KeyInstance, pending: PendingO
   instance.testedIndex = -1;
   pending.proposeHere = !wasBehind;
   pending.handsOver = wasBehind;
-  if (mayVote(context, instance)) return;
+  // A learner tries another peer after a refusal. A target that has a vote but returns the operation did not refuse it.
+  if (wasBehind || mayVote(context, instance)) return;
   instance.forwardRefusals = (instance.forwardRefusals + 1) % (context.replicas - 1);
   if (instance.forwardRefusals === 0) instance.retryTick = context.tick + context.retryTimeoutTicks;
 }
