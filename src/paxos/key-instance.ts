@@ -40,7 +40,7 @@ export interface PendingOperation {
   /** Number of the Forward with which this replica sent the operation, or with which it received the operation. */
   forwardSequence: number;
   forwardUntilTick: number;
-  /** The chosen position when it arrived here, or when this key instance last began two phases for it. */
+  /** The chosen position when it arrived here, or when `prepares` last rose for a write of this replica. */
   waitsSince: number;
   /**
    * A Forward got no answer, or its target returned the operation. The operation is proposed here and not forwarded

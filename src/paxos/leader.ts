@@ -1,5 +1,5 @@
 /**
- * The leader of a position grants its fast ballot to the first entry that it gets (P7). It refuses later Submits, and
+ * The leader of a position grants its fast ballot to one entry (P7). It refuses other Submits, and
  * their senders forward the operations instead (P16).
  */
 import { assert } from "../base/assert.js";
@@ -93,13 +93,14 @@ export function onSubmit(
   const isLate = context.stallTicks > context.retryTimeoutTicks;
   // A Submit can bring the commit notice that frees the position. Writes that waited here for that come first (P7).
   const [waiting] = instance.operations;
-  const isOwnTurn = waiting !== undefined && waiting.waitsSince < plog.chosen.index;
+  const canStart = waiting !== undefined && !waiting.confirming && !context.diskFull;
+  const isOwnTurn = canStart && waiting.waitsSince < plog.chosen.index;
   if (mayUseFastBallot(context, instance) && !isLate && !isOwnTurn) {
     grantFastBallot(context, instance, entry, from, firstVoters(context, from, entry), effects);
     return;
   }
   const own = fastBallot(context.self, context.incarnation);
-  // The position is in use. A ballot in the refusal says that this leader is running.
+  // The position is in use, or is about to be. A ballot in the refusal says that this leader is running.
   refuseSubmit(instance, from, message, plog.promised.round < 0 ? own : plog.promised, effects);
 }
 

@@ -63,7 +63,7 @@ it.each(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
     };
     for (const replica of cluster.disks.keys()) {
       if (!cluster.isUp(replica)) continue;
-      const [writers, pauseUs] = [pick(random, [0, 1, 1, 4]), pick(random, [1, 500, 3000])];
+      const [writers, pauseUs] = [pick(random, [1, 1, 1, 4]), pick(random, [1, 500, 3000])];
       troubles.push(`${writers} at ${replica} pause for up to ${pauseUs} us`);
       for (let writer = 0; writer < writers; writer++) write(replica, pauseUs);
     }
@@ -73,5 +73,6 @@ it.each(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
     cluster.end();
     expect([...problems], troubles.join(", ")).toEqual([]);
     expect([open, versions.size]).toEqual([0, answers]);
+    expect(answers).toBeGreaterThan(20);
   },
 );

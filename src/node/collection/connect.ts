@@ -56,9 +56,7 @@ export function connectCollection(connected: ConnectedParts): Collection {
       },
       takeInstances: turns.pauses.take.bind(turns.pauses),
       isAtRest: turns.pauses.isAtRest.bind(turns.pauses),
-      enqueue: (inputs) => {
-        for (const { key, input } of inputs) turns.enqueue(key, input);
-      },
+      enqueue: turns.resume.bind(turns),
       refuse: turns.pauses.refuse.bind(turns.pauses),
       restore: turns.enqueue.bind(turns),
       onExpired: turns.reportExpired.bind(turns),

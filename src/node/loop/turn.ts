@@ -17,6 +17,7 @@ import { type Input, step } from "../../paxos/replica.js";
 import type { LoadedKey, Store } from "../../storage/store.js";
 import type { HashRanges } from "../collection/ranges.js";
 import { rangeOfBucket } from "../collection/survey.js";
+import { inCallOrder } from "./call-order.js";
 import type { ClientTable } from "./client-table.js";
 import type { Clock, TimerHandle } from "../clock.js";
 import type { ClusterTime } from "../cluster-time.js";
@@ -85,6 +86,8 @@ export class TurnLoop {
   readonly pauses: Pauses;
   readonly slots: SlotGate;
   #inputs: QueuedInput[] = [];
+  /** The queue has writes that were held back. Later writes must not overtake them (P15). */
+  #hasResumed = false;
   /** The watermark for outgoing frames, read once per turn and after each flush (D18). */
   #watermark = 0;
   #touched: InstanceSlot[] = [];
@@ -121,8 +124,13 @@ export class TurnLoop {
     const { slots } = this;
     const { key } = instance;
     // The key may have left this group while its value was read.
-    const passing = slots.isOn ? inputs.filter((input) => !slots.stops(key, input)) : inputs;
+    let passing = slots.isOn ? inputs.filter((input) => !slots.stops(key, input)) : inputs;
     if (slots.isOn && !slots.isOpen(key)) return;
+    // Earlier writes may wait in a hash range that is held.
+    const { ranges } = this.#host;
+    if (ranges.paused.size > 0)
+      passing = passing.filter((one) => one.type !== "write" || !ranges.stops(range, key, one));
+    if (passing.length > 1) passing = inCallOrder(passing, (input) => input);
     const slot = this.#instances.add(instance, range);
     // Only instances that had a step are dropped at the end of a turn. So an instance without input gets a tick.
     for (const input of passing.length === 0 ? [TICK] : passing) this.#step(slot, input);
@@ -174,6 +182,12 @@ export class TurnLoop {
     if (this.#stopped) return;
     this.#inputs.push({ key, input, only: null });
     this.schedule();
+  }
+
+  /** Queues inputs that a hash range or a slot has held back. */
+  resume(inputs: readonly { readonly key: Key; readonly input: Input }[]): void {
+    for (const { key, input } of inputs) this.enqueue(key, input);
+    this.#hasResumed ||= inputs.some(({ input }) => input.type === "write");
   }
 
   /** Queues a peer's message. It is dropped if too much waits already. */
@@ -315,8 +329,9 @@ export class TurnLoop {
   };
 
   #stepAll(): void {
-    const inputs = this.#inputs;
+    const inputs = this.#hasResumed ? inCallOrder(this.#inputs, ({ input }) => input) : this.#inputs;
     const { slots } = this;
+    this.#hasResumed = false;
     this.#inputs = [];
     const withoutInstance = new Map<Key, Input[]>();
     for (const { key, input, only } of inputs) {
@@ -357,8 +372,11 @@ export class TurnLoop {
     if (rest.length > 0) this.#loader.open(key, records, rest);
   }
 
-  #step(slot: InstanceSlot, input: Input): void {
+  #step(slot: InstanceSlot, given: Input): void {
     if (this.#stopped) return; // a client stopped the node during its callback
+    const mustWait = this.#hasResumed && given.type === "write";
+    if (mustWait) this.enqueue(slot.instance.key, given);
+    const input = mustWait ? TICK : given;
     const { context } = this.#host;
     const effects = this.#effects;
     effects.clear();

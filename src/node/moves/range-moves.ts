@@ -195,7 +195,7 @@ export class RangeMoves implements MovingReplica {
     // for anti-entropy.
     this.#gate.isFrozen = this.#map()?.ranges.some((range) => this.#isFrozen(range)) ?? true;
     this.#gate.update(this.#map());
-    for (const { key, input } of this.#gate.takeWaiting()) turns.enqueue(key, input);
+    turns.resume(this.#gate.takeWaiting());
   }
 
   /** True if this replica has frozen the range for its present attempt, also if that was before a restart. */

@@ -45,6 +45,13 @@ describe("the swarm", () => {
     expect(violations, `npm run sim -- --seeds 1 --seed ${seed} ${planWords(options).join(" ")}`).toEqual([]);
   });
 
+  // Writes that a collection had held back were queued behind newer ones.
+  it.each([6049, 6066])("finds the writes in that order during collections too, seed %i", (seed) => {
+    const options = { engine: "memory", profile: "repair", clients: 16, keys: 1, collects: true } as const;
+    const { violations } = runPlan(drawPlan(seed, options));
+    expect(violations, `npm run sim -- --seeds 1 --seed ${seed} ${planWords(options).join(" ")}`).toEqual([]);
+  });
+
   it(`finds nothing in ${FEW} seeds with a distant replica and a hot key`, () => {
     const options = { engine: "memory", clients: 20, keys: 1, distantMs: 8 } as const;
     for (let seed = 1; seed <= FEW; seed++) {
