@@ -47,7 +47,10 @@ export interface PendingOperation {
    * again.
    */
   proposeHere: boolean;
-  /** Number of positions at which this key instance submitted it to a leader. */
+  /**
+   * Number of positions at which this key instance submitted it to a leader. A write that waits behind forwarded ones
+   * begins at the limit, so that it is forwarded too.
+   */
   submits: number;
   /** Number of positions at which this key instance began two phases while this was its oldest operation. */
   prepares: number;

@@ -1,6 +1,6 @@
 /**
- * The leader of a position grants its fast ballot to one entry (P7). It refuses other Submits, and
- * their senders forward the operations instead (P16).
+ * The leader of a position grants its fast ballot to one entry (P7). It refuses other Submits, and their senders
+ * forward the operations instead (P16).
  */
 import { assert } from "../base/assert.js";
 import { accept, answerAccept, isUntouched, mayVote, sendAccept } from "./acceptor.js";

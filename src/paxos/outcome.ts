@@ -52,7 +52,8 @@ export const TOO_MANY_WRITES = refusal(
 
 const OVERTAKEN = refusal(
   "BUSY",
-  "a later write of the key took effect first; this one was not applied and never will be; repeat it",
+  "a later write of the key took effect first; this one was not applied and never will be; " +
+    "repeat it only if it may follow that write",
 );
 
 /**
