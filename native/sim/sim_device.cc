@@ -351,10 +351,13 @@ void SimDisk::LosePower(SimRandom* random) {
   }
 }
 
-void SimDisk::SetFaults(const SimFaults& faults) {
-  const std::lock_guard<std::mutex> lock(mutex_);
+void SimDisk::SetFaults(const SimFaults& faults) { StallWithFaults(faults).unlock(); }
+
+std::unique_lock<std::mutex> SimDisk::StallWithFaults(const SimFaults& faults) {
+  std::unique_lock<std::mutex> lock(mutex_);
   faults_ = faults;
   if (faults.seed != 0) random_ = SimRandom(faults.seed);
+  return lock;
 }
 
 SimFaults SimDisk::faults() const {

@@ -120,6 +120,8 @@ class SimDisk {
   void SetModel(DiskModel* model, const DiskPlacement& placement);
 
   void SetFaults(const SimFaults& faults);
+  // Like SetFaults. All calls to the disk wait until the returned lock is released.
+  [[nodiscard]] std::unique_lock<std::mutex> StallWithFaults(const SimFaults& faults);
   SimFaults faults() const;
   SimFaultHits hits() const;
   // From now on, the disk is a file that grows (D25), on a file system with `bytes` of free space. Each copy of the

@@ -240,8 +240,11 @@ CASE("threads: a failed large run fails all later ones, and acknowledged records
       sim.WaitForAll();
       SimFaults faults;
       (write ? faults.fail_write_in : faults.fail_flush_in) = nth;
-      sim.factory.Find("disk0")->SetFaults(faults);
-      for (uint64_t i = 1; i < kKeys; ++i) REQUIRE(sim.Put(i, 0, i, kValue));
+      {
+        // The fault must come after the last submission. A failed store rejects a batch at once, out of order (D14).
+        const auto stall = sim.factory.Find("disk0")->StallWithFaults(faults);
+        for (uint64_t i = 1; i < kKeys; ++i) REQUIRE(sim.Put(i, 0, i, kValue));
+      }
       std::vector<uint64_t> done;
       bool failed = false;
       // The additional completion reports the failure of the store.
