@@ -18,6 +18,7 @@ import { mergeStatistics } from "../stats/statistics.js";
 import type { ClusterLayout } from "./layout.js";
 import type { MoveChannel } from "./move-channel.js";
 import { LocalCall } from "./local-call.js";
+import { LocalWrites } from "./local-writes.js";
 import type { Reachability } from "./reachability.js";
 import type { Relay } from "./relay.js";
 import { RemoteKeys } from "./remote-keys.js";
@@ -53,6 +54,7 @@ export class GroupedNode implements KeyService {
   readonly #parts: GroupedParts;
   readonly #replicas: ReplicaSet;
   readonly #remote: RemoteKeys;
+  readonly #local = new LocalWrites();
   readonly #leaving: Once;
   #listener: ChangeListener | null = null;
   /** Another node is about to replace this one, so its clients' requests go to the other members already. */
@@ -85,6 +87,7 @@ export class GroupedNode implements KeyService {
     const membersOf = (key: Key): readonly string[] => this.#membersOf(parts.layout.groupOf(key));
     this.#remote = new RemoteKeys({ ...parts, keys, membersOf });
     parts.layout.onChange(() => {
+      this.#local.handOver(this.#remote, this.#isRerouted.bind(this));
       this.#remote.onLayout();
     });
   }
@@ -124,12 +127,14 @@ export class GroupedNode implements KeyService {
   write(key: Key, operation: Operation, sink: ReplySink, tag: number): void {
     const group = this.#parts.layout.groupOf(key);
     if (this.#isRemote(group, key)) this.#remote.begin(key, operation, sink, tag);
-    else if (!this.#mayMove(key)) this.#writeHere(key, operation, sink, tag);
-    else this.#writeHere(key, operation, new LocalCall(this.#remote, key, operation, sink, tag), 0);
+    else this.#writeAt(group, key, operation, this.#local, this.#local.add(group, key, operation, sink, tag));
   }
 
   #writeHere(key: Key, operation: Operation, sink: ReplySink, tag: number): void {
-    const group = this.#parts.layout.groupOf(key);
+    this.#writeAt(this.#parts.layout.groupOf(key), key, operation, sink, tag);
+  }
+
+  #writeAt(group: number, key: Key, operation: Operation, sink: ReplySink, tag: number): void {
     const replica = this.#replicas.get(group);
     if (replica !== undefined) {
       replica.write(key, operation, sink, tag);
@@ -144,7 +149,7 @@ export class GroupedNode implements KeyService {
     const group = this.#parts.layout.groupOf(key);
     if (this.#isRemote(group, key)) this.#remote.begin(key, null, sink, tag);
     else if (!this.#mayMove(key)) this.#readHere(key, sink, tag);
-    else this.#readHere(key, new LocalCall(this.#remote, key, null, sink, tag), 0);
+    else this.#readHere(key, new LocalCall(this.#remote, key, sink, tag), 0);
   }
 
   #readHere(key: Key, sink: ReplySink, tag: number): void {
@@ -164,12 +169,18 @@ export class GroupedNode implements KeyService {
    * there.
    */
   #isRemote(group: number, key: Key): boolean {
+    if (this.#remote.hasCallsOn(key)) return true;
     const isHere = this.#replicas.get(group) !== undefined && !this.#isLeaving;
-    if (isHere && !this.#parts.layout.isMoving(key) && !this.#remote.hasCallsOn(key)) return false;
+    if (isHere && !this.#parts.layout.isMoving(key)) return false;
     return isUserKey(key) && this.#membersOf(group).length > 0 && this.servesAllKeys;
   }
 
-  /** True if another group can take the key over while an operation on it waits at a replica of this node. */
+  /** True if a new write of the key would not go straight to this node's replica of `group`. */
+  #isRerouted(group: number, key: Key): boolean {
+    return isUserKey(key) && (this.#parts.layout.groupOf(key) !== group || this.#isRemote(group, key));
+  }
+
+  /** True if another group can take the key over while a read of it waits at a replica of this node. */
   #mayMove(key: Key): boolean {
     return this.#parts.layout.hasAddedGroups && isUserKey(key) && this.holds(key);
   }

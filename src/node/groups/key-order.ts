@@ -41,21 +41,33 @@ export class KeyOrder<Call extends OrderedCall> {
 
   /** Adds a call. `begin` may be called for it before this returns. */
   enter(call: Call): void {
-    let queue = this.#queues.get(call.key);
-    if (queue === undefined) {
-      queue = { active: 0, isWriting: false, waiting: [] };
-      this.#queues.set(call.key, queue);
-    }
+    const queue = this.#queueOf(call.key);
     queue.waiting.push(call);
     if (queue.waiting.length === 1) this.#next(queue);
   }
 
-  /** Records the end of a call that had begun. */
-  end(call: Call): void {
-    const queue = this.#queues.get(call.key);
+  /** Records a write of the key that has begun elsewhere. No call on the key begins until `end` follows. */
+  hold(key: Key): void {
+    const queue = this.#queueOf(key);
+    queue.active++;
+    queue.isWriting = true;
+  }
+
+  #queueOf(key: Key): Queue<Call> {
+    let queue = this.#queues.get(key);
+    if (queue === undefined) {
+      queue = { active: 0, isWriting: false, waiting: [] };
+      this.#queues.set(key, queue);
+    }
+    return queue;
+  }
+
+  /** Records the end of a call that had begun, or of a hold. */
+  end(key: Key): void {
+    const queue = this.#queues.get(key);
     if (queue === undefined) return;
     if (--queue.active === 0) queue.isWriting = false;
-    this.#continue(call.key, queue);
+    this.#continue(key, queue);
   }
 
   /** Removes a call that has not begun. */

@@ -1,39 +1,33 @@
 /**
- * An operation that has begun at a replica of this node. If another group takes the key over before the replica has
- * proposed the operation, the operation begins anew at that group. So the caller only waits longer.
+ * A read that has begun at a replica of this node. If another group takes the key over before the replica has answered,
+ * the read begins anew at that group. So the caller only waits longer. For writes, see local-writes.ts.
  */
+import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../../paxos/operation.js";
+import type { ReadOutcome } from "../../paxos/operation.js";
 import type { ReplySink } from "../service.js";
 import type { RemoteKeys } from "./remote-keys.js";
 
 export class LocalCall implements ReplySink {
   readonly #remote: RemoteKeys;
   readonly #key: Key;
-  /** Null: a read. */
-  readonly #operation: Operation | null;
   readonly #sink: ReplySink;
   readonly #tag: number;
 
-  constructor(remote: RemoteKeys, key: Key, operation: Operation | null, sink: ReplySink, tag: number) {
+  constructor(remote: RemoteKeys, key: Key, sink: ReplySink, tag: number) {
     this.#remote = remote;
     this.#key = key;
-    this.#operation = operation;
     this.#sink = sink;
     this.#tag = tag;
   }
 
-  onWrite(_tag: number, outcome: WriteOutcome): void {
-    if (outcome.status === "not-applied" && outcome.code === "ELSEWHERE") this.#beginAnew();
-    else this.#sink.onWrite(this.#tag, outcome);
+  onWrite(): void {
+    assert(false, "a read gets the outcome of a read");
   }
 
   onRead(_tag: number, outcome: ReadOutcome): void {
-    if (outcome.status === "refused" && outcome.code === "ELSEWHERE") this.#beginAnew();
+    const isElsewhere = outcome.status === "refused" && outcome.code === "ELSEWHERE";
+    if (isElsewhere) this.#remote.begin(this.#key, null, this.#sink, this.#tag);
     else this.#sink.onRead(this.#tag, outcome);
-  }
-
-  #beginAnew(): void {
-    this.#remote.begin(this.#key, this.#operation, this.#sink, this.#tag);
   }
 }

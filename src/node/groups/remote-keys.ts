@@ -10,9 +10,9 @@
 import { ByteReader, ByteWriter, joinPieces } from "../../base/cursor.js";
 import type { Key } from "../../base/key.js";
 import { decodeKeyCalls, encodeKeyCall, type KeyCall } from "../../codec/key-call.js";
-import type { Operation, RefuseCode } from "../../paxos/operation.js";
+import type { Operation, RefuseCode, WriteOutcome } from "../../paxos/operation.js";
 import type { TimerHandle } from "../clock.js";
-import type { ReplySink } from "../service.js";
+import { IGNORE_REPLIES, type ReplySink } from "../service.js";
 import { KeyHost, type KeyHostParts } from "./key-host.js";
 import { KeyOrder, type OrderedCall } from "./key-order.js";
 import type { Reachability } from "./reachability.js";
@@ -46,7 +46,7 @@ interface Call extends OrderedCall {
    * The call is not repeated after this tick. Otherwise members that refuse it, or do not answer, could hold it
    * permanently.
    */
-  readonly repeatUntilTick: number;
+  repeatUntilTick: number;
   deadlineTick: number;
 }
 
@@ -135,6 +135,30 @@ export class RemoteKeys {
 
   /** `operation`: null for a read. Calls the sink once, later. */
   begin(key: Key, operation: Operation | null, sink: ReplySink, tag: number): void {
+    this.#enter(key, operation, sink, tag);
+  }
+
+  /**
+   * Takes over a write that is at work at a replica of this node. Returns the sink for the replica's outcome. Later calls
+   * on the key wait for that outcome. If the key has moved, the write keeps its place before them and goes to the new
+   * group. A replica never answers ELSEWHERE for a write that a later one has overtaken (P15).
+   */
+  takeOver(key: Key, operation: Operation, sink: ReplySink, tag: number): ReplySink {
+    const { clock, requestTicks } = this.#parts;
+    this.#order.hold(key);
+    const call = this.#enter(key, operation, sink, tag);
+    // The replica answers by its own deadline, and only the replica can report that the write was not applied.
+    call.deadlineTick = Infinity;
+    const onWrite = (_tag: number, outcome: WriteOutcome): void => {
+      if (outcome.status === "not-applied" && outcome.code === "ELSEWHERE") {
+        call.deadlineTick = call.repeatUntilTick = clock.tick() + requestTicks;
+      } else this.#end(call, { type: "write-outcome", number: call.number, outcome });
+      this.#order.end(key);
+    };
+    return { ...IGNORE_REPLIES, onWrite };
+  }
+
+  #enter(key: Key, operation: Operation | null, sink: ReplySink, tag: number): Call {
     const { clock, requestTicks } = this.#parts;
     const number = ++this.#last;
     this.#writer.reset();
@@ -159,6 +183,7 @@ export class RemoteKeys {
     this.#calls.set(number, call);
     this.#order.enter(call);
     this.#watch();
+    return call;
   }
 
   #beginBatch(calls: readonly Call[]): void {
@@ -276,7 +301,7 @@ export class RemoteKeys {
       batch.refused.delete(call);
       batch.calls.delete(call);
       if (batch.calls.size === 0) this.#batches.delete(batch);
-      this.#order.end(call);
+      this.#order.end(call.key);
     }
     this.#endIfIdle();
   }

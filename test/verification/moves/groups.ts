@@ -39,6 +39,8 @@ export interface GroupsOptions {
   readonly ranges: number;
   readonly log: (text: string) => void;
   readonly cluster?: Partial<ClusterOptions>;
+  /** Called when a process gets a newer map, before its replica acts on it. */
+  readonly onMap?: (machine: number, map: SlotMap) => void;
 }
 
 /** The places where a mutant changes what a coordinator does. */
@@ -117,6 +119,7 @@ export class MovingGroups {
     cache.offer(stored.at(this.random.chance(0.3) ? -2 : -1) ?? encodeMap(this.map));
     cache.listen(() => {
       stored.push(cache.bytes);
+      if (cache.slots !== null) this.#options.onMap?.(machine, cache.slots);
     });
     (this.#caches[group] ?? [])[machine] = cache;
     return cache;
