@@ -17,7 +17,7 @@ import { statisticsOfSpare } from "../stats/spare-statistics.js";
 import { mergeStatistics } from "../stats/statistics.js";
 import type { ClusterLayout } from "./layout.js";
 import type { MoveChannel } from "./move-channel.js";
-import { LocalCall } from "./local-call.js";
+import { LocalRead } from "./local-read.js";
 import { LocalWrites } from "./local-writes.js";
 import type { Reachability } from "./reachability.js";
 import type { Relay } from "./relay.js";
@@ -149,7 +149,7 @@ export class GroupedNode implements KeyService {
     const group = this.#parts.layout.groupOf(key);
     if (this.#isRemote(group, key)) this.#remote.begin(key, null, sink, tag);
     else if (!this.#mayMove(key)) this.#readHere(key, sink, tag);
-    else this.#readHere(key, new LocalCall(this.#remote, key, sink, tag), 0);
+    else this.#readHere(key, new LocalRead(this.#remote, key, sink, tag), 0);
   }
 
   #readHere(key: Key, sink: ReplySink, tag: number): void {

@@ -8,7 +8,7 @@ import type { ReadOutcome } from "../../paxos/operation.js";
 import type { ReplySink } from "../service.js";
 import type { RemoteKeys } from "./remote-keys.js";
 
-export class LocalCall implements ReplySink {
+export class LocalRead implements ReplySink {
   readonly #remote: RemoteKeys;
   readonly #key: Key;
   readonly #sink: ReplySink;
