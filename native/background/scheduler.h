@@ -54,7 +54,7 @@ class BackgroundScheduler {
  private:
   struct Volume {
     Volume(VolumeWriter* of, KeyIndex* index)
-        : parts(of->volume()), writer(of), merger(of, index), sweep(parts, index), scrubber(parts, index) {}
+        : parts(of->volume()), writer(of), merger(of, index), sweep(parts, index), scrubber(of, index) {}
 
     const VolumeParts parts;
     VolumeWriter* const writer;

@@ -9,8 +9,21 @@ namespace {
 constexpr uint64_t kScrubChunkBytes = 256 << 10;
 // Pause between two passes, so that a small store is not read continuously.
 constexpr uint64_t kRestUs = 10'000'000;
+// A quiet volume gets a pass only at this interval. It is quiet if the last pass found no damage, and less than
+// kQuietBytes were written since that pass began.
+constexpr uint64_t kQuietUs = 600'000'000;
+constexpr uint64_t kQuietBytes = 1 << 20;
 
 }  // namespace
+
+// False if no pass is due.
+bool Scrubber::BeginPass(uint64_t now_us) {
+  const uint64_t written = writer_->stats().bytes;
+  if (written - bytes_before_pass_ < kQuietBytes && now_us < quiet_until_us_) return false;
+  bytes_before_pass_ = written;
+  quiet_until_us_ = now_us + kQuietUs;
+  return true;
+}
 
 bool Scrubber::NextExtent() {
   while (next_extent_ < volume_.geometry.extents()) {
@@ -58,7 +71,10 @@ void Scrubber::ReadChunk() {
 void Scrubber::End() {
   const uint32_t live_now = volume_.extents->LiveRecords(extent_);
   const bool grew = live_now > live_before_ || (volume_.extents->IsOpen(extent_) && live_now != live_before_);
-  if (bad_ || (found_ < live_now && !grew)) damaged_ = extent_;
+  if (bad_ || (found_ < live_now && !grew)) {
+    damaged_ = extent_;
+    quiet_until_us_ = 0;
+  }
   Stop();
 }
 
@@ -80,7 +96,8 @@ bool Scrubber::Step(uint64_t now_us, uint64_t* due_us) {
       *due_us = rest_until_us_;
       return false;
     }
-    if (!NextExtent()) {
+    const bool is_due = next_extent_ > 0 || BeginPass(now_us);
+    if (!is_due || !NextExtent()) {
       rest_until_us_ = now_us + kRestUs;
       *due_us = rest_until_us_;
       return false;

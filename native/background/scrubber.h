@@ -11,6 +11,7 @@
 #include "include/block_device.h"
 #include "index/key_index.h"
 #include "space/extent_map.h"
+#include "write/writer.h"
 
 namespace plogdb {
 
@@ -23,9 +24,11 @@ struct ScrubStats {
 // Not thread-safe.
 class Scrubber {
  public:
-  Scrubber(const VolumeParts& volume, KeyIndex* index) : volume_(volume), index_(index), walker_(volume) {}
+  Scrubber(const VolumeWriter* writer, KeyIndex* index)
+      : writer_(writer), volume_(writer->volume()), index_(index), walker_(volume_) {}
 
   void SetOptions(const ScrubOptions& options) {
+    if (rate_ != options.bytes_per_second) quiet_until_us_ = 0;
     rate_ = options.bytes_per_second;
     bytes_.SetRate(rate_);
   }
@@ -40,10 +43,12 @@ class Scrubber {
   const ScrubStats& stats() const { return stats_; }
 
  private:
+  bool BeginPass(uint64_t now_us);
   bool NextExtent();
   void ReadChunk();
   void End();
 
+  const VolumeWriter* const writer_;
   const VolumeParts volume_;
   KeyIndex* const index_;
   RecordWalker walker_;
@@ -58,6 +63,8 @@ class Scrubber {
   bool bad_ = false;  // a chunk was unreadable
   uint32_t damaged_ = kNoExtent;
   uint64_t rest_until_us_ = 0;
+  uint64_t bytes_before_pass_ = 0;  // written to the volume before the last pass began
+  uint64_t quiet_until_us_ = 0;     // if little is written, no pass begins before this time
   ScrubStats stats_;
 };
 

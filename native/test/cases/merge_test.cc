@@ -431,5 +431,35 @@ CASE("scrub reads everything at its rate and reports each damaged record once (D
   CHECK(fixture.Stats().scrub_bytes == stopped);
 }
 
+// Lets time pass, and returns the number of passes that scrub completes meanwhile.
+uint64_t ScrubPassesIn(Fixture* fixture, uint64_t seconds) {
+  const uint64_t before = fixture->Stats().scrub_passes;
+  for (uint64_t i = 0; i < seconds * 10; ++i) {
+    fixture->clock_us += 100'000;
+    fixture->StepAll();
+  }
+  return fixture->Stats().scrub_passes - before;
+}
+
+CASE("scrub reads a quiet volume every ten minutes, and sooner after many writes, a new rate or damage (D19)") {
+  UncachedFixture fixture;
+  fixture.options.scrub.bytes_per_second = 4 << 20;
+  REQUIRE(fixture.Open().ok());
+  for (uint64_t i = 0; i < 60; ++i) REQUIRE(fixture.Put(KeyOf(i), 0, 0, MakeValue(i, 2'000)) == StatusCode::kOk);
+  ScrubPassesIn(&fixture, 30);
+  CHECK(fixture.Stats().scrub_passes == 1);
+  REQUIRE(fixture.Put("more", 0, 0, "x") == StatusCode::kOk);
+  CHECK(ScrubPassesIn(&fixture, 500) == 0);
+  for (uint64_t i = 0; i < 11; ++i) REQUIRE(fixture.Put("more", 0, 0, MakeValue(i, 100'000)) == StatusCode::kOk);
+  CHECK(ScrubPassesIn(&fixture, 12) == 1);
+  CHECK(ScrubPassesIn(&fixture, 60) == 0);
+  fixture.store->SetScrub({8 << 20});
+  CHECK(ScrubPassesIn(&fixture, 12) == 1);
+  fixture.disk()->FlipBits((1 + 1 + 17) * kBlockBytes + 700, 8);
+  CHECK(ScrubPassesIn(&fixture, 580) == 0);
+  CHECK(ScrubPassesIn(&fixture, 35) >= 1 && fixture.Load(KeyOf(17)).corrupt);
+  CHECK(ScrubPassesIn(&fixture, 35) >= 3);
+}
+
 }  // namespace
 }  // namespace plogdb::test
