@@ -20,10 +20,10 @@ import { connectCollection } from "./collection/connect.js";
 import { Inspections } from "./inspect.js";
 import { countBySlot, countLiveKeys, scanLiveKeys } from "./key-scan.js";
 import { EventLoopStall } from "./loop/event-loop-stall.js";
-import { LATE_TICKS, Pulse } from "./loop/pulse.js";
+import { connectPulse } from "./loop/connect-pulse.js";
+import { LATE_TICKS, type Pulse } from "./loop/pulse.js";
 import { followMap, REPLACED } from "./peers/change-members.js";
 import { PeerSessions } from "./peers/peer-sessions.js";
-import { isAwaited, needsHeartbeat } from "./peers/peers.js";
 import { Losses } from "./peers/losses.js";
 import { RangeMoves } from "./moves/range-moves.js";
 import { Once } from "./once.js";
@@ -82,15 +82,6 @@ export class ReplicaNode implements KeyService, StoreSink {
     this.#leaving = new Once(parts.transport.close.bind(parts.transport));
     const { context, identity, store, clock, requestTicks } = parts;
     this.#stall = new EventLoopStall(clock.tick());
-    const hasWork = (): boolean =>
-      !this.isServing ||
-      context.stallTicks > 0 ||
-      this.#sessions.peers.some(needsHeartbeat) ||
-      this.#repair.needsBeats ||
-      this.#expiry.waiting > 0 ||
-      this.moves.isWorking;
-    const isAwaiting = (): boolean => this.#sessions.peers.some(isAwaited);
-    this.#pulse = new Pulse({ clock, stall: this.#stall, beat: this.#beat, hasWork, isAwaiting });
     this.#record = new IdentityRecord(store, identity, parts.identityPosition, parts.identityDamaged);
     this.#losses = this.#newLosses();
     this.#sessions = this.#newSessions();
@@ -102,10 +93,12 @@ export class ReplicaNode implements KeyService, StoreSink {
     this.#collection = this.#newCollection();
     this.#expiry = new Expiry({ context, store, clients, counters, requestTicks, turns });
     this.#inspections = new Inspections(context, clock, identity);
-    this.#input = this.#newInput();
     const [save, leave] = [this.#saveIdentity.bind(this), this.#leave.bind(this)];
     followMap({ parts, sessions: this.#sessions, isOver: () => this.#isOver(), save, leave });
     this.moves = new RangeMoves({ parts, turns, repair: this.#repair, isServing: () => this.isServing });
+    const workers = { turns, repair: this.#repair, expiry: this.#expiry, collection: this.#collection };
+    this.#pulse = connectPulse({ ...workers, node: this, clock, stall, sessions: this.#sessions, beat: this.#beat });
+    this.#input = this.#newInput();
   }
 
   #newRepair(): Repair {

@@ -73,6 +73,11 @@ export class Collection {
     };
   }
 
+  /** True while this replica leads a collection. */
+  get isRunning(): boolean {
+    return this.#collector.running > 0;
+  }
+
   /** Dead keys that are still held. */
   #countWaiting(): number {
     const dead = countDead(this.#host.store.stats(), this.#heldRegisters.count);

@@ -72,6 +72,11 @@ export class Expiry implements ReplySink {
     return this.#waiting;
   }
 
+  /** True during a walk over the keys. A walk advances only with `beat`. */
+  get isWalking(): boolean {
+    return this.#cursors.length > 0 || this.#found.length > 0 || this.#upgrade.isWalking;
+  }
+
   /** Runs while the node serves. `hasPressure`: clients wait longer than usual. */
   beat(hasPressure: boolean): void {
     const { context, store, turns } = this.#host;

@@ -50,6 +50,10 @@ export class DeadlineUpgrade implements ReplySink {
     this.#pace = new Pace(PACE, host.context.tick);
   }
 
+  get isWalking(): boolean {
+    return this.#cursor !== null && !this.#isDone;
+  }
+
   beat(hasPressure: boolean): void {
     const { context, store } = this.#host;
     if (this.#isDone || context.level < DEADLINE_LEVEL || !context.mayVote || !context.storeWorks) return;

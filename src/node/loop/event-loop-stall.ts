@@ -34,6 +34,16 @@ export class EventLoopStall {
     this.#idleUntilTick = tick;
   }
 
+  /** True while requests from the time of a stall may still be unread. */
+  get isRecent(): boolean {
+    return this.#stalls.length > 0;
+  }
+
+  /** Input has ended the sleep at `tick`. */
+  wake(tick: number): void {
+    this.#idleUntilTick = Math.min(this.#idleUntilTick, tick);
+  }
+
   /** Called whenever the event loop runs. Returns the greatest possible age of an arriving request, in ticks. */
   at(tick: number): number {
     const gap = tick - Math.max(this.#lastTick, Math.min(tick, this.#idleUntilTick));

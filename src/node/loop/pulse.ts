@@ -1,7 +1,7 @@
 /**
  * A beat is the periodic callback of a node. It sends heartbeats, decides which peers are suspected, and drives
- * background work. A beat every few milliseconds costs more than everything else that a node without clients does. So
- * such a node is "at rest": its beats are far apart. The first input ends the rest.
+ * background work. A beat every few milliseconds costs more than everything else that a node with few clients does. So
+ * a node without work rests: its beats are as far apart as its heartbeats. The first input ends the rest.
  */
 import type { Clock, TimerHandle } from "../clock.js";
 import { HEARTBEAT, MIN_SILENCE_TICKS } from "../peers/peers.js";
@@ -11,12 +11,12 @@ import type { EventLoopStall } from "./event-loop-stall.js";
 export const LATE_TICKS = 8;
 /** Interval while there is work. */
 const BEAT_TICKS = 4;
-/** Interval at rest. It equals the heartbeat interval at rest. */
-const REST_TICKS = HEARTBEAT.rest;
 /** Interval at rest while a peer has not answered, so that a silent peer is suspected in time (P10). */
 const JUDGE_TICKS = MIN_SILENCE_TICKS + 1;
-/** A node without input about keys for this long is at rest. */
-const REST_AFTER_TICKS = 2000;
+/** A node rests when it had no input about keys for this long, and is not active. */
+const REST_AFTER_TICKS = 50;
+/** After this time without such input, the node rests even if it is active, and beats more seldom. */
+const LONG_REST_AFTER_TICKS = 2000;
 
 export interface PulseHost {
   readonly clock: Clock;
@@ -25,16 +25,21 @@ export interface PulseHost {
   readonly beat: (lateTicks: number) => void;
   /** True if there is work that needs beats to continue. */
   readonly hasWork: () => boolean;
+  /** True while keys are in flight, or a background walk is under way. This delays the rest, but does not prevent it. */
+  readonly isActive: () => boolean;
   /** True while a peer has not answered. */
   readonly isAwaiting: () => boolean;
+  /** When the next heartbeat is due, if this node has had work recently. */
+  readonly heartbeatTick: () => number;
 }
+
+/** "judgement": the node rests, but its next beat comes early, because a peer has not answered yet. */
+type Mode = "work" | "rest" | "judgement";
 
 export class Pulse {
   readonly #host: PulseHost;
   #timer: TimerHandle | null = null;
-  #isResting = false;
-  /** The next beat comes early, because a peer has not answered yet. */
-  #isJudging = false;
+  #mode: Mode = "work";
   #isStopped = false;
   #dueTick = 0;
   /** When the last input came. */
@@ -67,37 +72,44 @@ export class Pulse {
    * a failure at the next beat.
    */
   beatSoon(tick: number): void {
-    if (!this.#isResting || this.#timer === null) return;
+    if (this.#mode === "work" || this.#timer === null) return;
     this.#timer.cancel();
-    this.#beatAfter(BEAT_TICKS, tick);
+    this.#host.stall.wake(tick);
+    this.#beatAfter("work", BEAT_TICKS, tick);
   }
 
   /** Called when a peer has sent something. */
   onAnswer(): void {
-    if (!this.#isJudging || this.#timer === null || this.#host.isAwaiting()) return;
+    if (this.#mode !== "judgement" || this.#timer === null || this.#host.isAwaiting()) return;
     this.#timer.cancel();
-    this.#rest(REST_TICKS, this.#host.clock.tick());
+    this.#rest(this.#host.clock.tick());
   }
 
   readonly #run = (): void => {
-    const { clock, beat, hasWork, isAwaiting } = this.#host;
+    const { clock, stall, beat, hasWork, isActive } = this.#host;
     const tick = clock.tick();
     this.#timer = null;
     beat(Math.max(0, tick - this.#dueTick));
     if (this.#isStopped) return;
-    const mayRest = tick > this.#inputTick + REST_AFTER_TICKS && !hasWork();
-    if (mayRest) this.#rest(isAwaiting() ? JUDGE_TICKS : REST_TICKS, tick);
-    else this.#beatAfter(BEAT_TICKS, tick);
+    const restTick = this.#inputTick + (isActive() ? LONG_REST_AFTER_TICKS : REST_AFTER_TICKS);
+    if (tick > restTick && !stall.isRecent && !hasWork()) this.#rest(tick);
+    else this.#beatAfter("work", BEAT_TICKS, tick);
   };
 
-  #rest(ticks: number, tick: number): void {
+  #rest(tick: number): void {
+    const isJudging = this.#host.isAwaiting();
+    const ticks = isJudging ? JUDGE_TICKS : this.#untilHeartbeat(tick);
     this.#host.stall.sleepUntil(tick + ticks);
-    this.#beatAfter(ticks, tick);
+    this.#beatAfter(isJudging ? "judgement" : "rest", ticks, tick);
   }
 
-  #beatAfter(ticks: number, tick: number): void {
-    this.#isResting = ticks !== BEAT_TICKS;
-    this.#isJudging = ticks === JUDGE_TICKS;
+  #untilHeartbeat(tick: number): number {
+    if (tick > this.#inputTick + LONG_REST_AFTER_TICKS) return HEARTBEAT.rest;
+    return Math.min(HEARTBEAT.idle, Math.max(BEAT_TICKS, this.#host.heartbeatTick() - tick));
+  }
+
+  #beatAfter(mode: Mode, ticks: number, tick: number): void {
+    this.#mode = mode;
     this.#dueTick = tick + ticks;
     this.#timer = this.#host.clock.after(ticks, this.#run);
   }

@@ -140,6 +140,11 @@ export class TurnLoop {
     return this.#instances.size;
   }
 
+  /** True while something about a key is in flight. */
+  get isActive(): boolean {
+    return this.#instances.size > 0 || this.#loader.waiting > 0;
+  }
+
   /** True while the key's state is in memory, whatever the disk holds. */
   hasInstance(key: Key): boolean {
     return this.#instances.get(key) !== undefined;

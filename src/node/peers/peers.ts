@@ -162,6 +162,13 @@ export function needsHeartbeat(peer: Peer): boolean {
   return isAwaited(peer) && peer.lastBeatTick < peer.awaitedSinceTick;
 }
 
+/** When the next periodic heartbeat is due, while the node has work or is idle. */
+export function nextHeartbeatTick(peers: readonly Peer[]): number {
+  let last = Number.POSITIVE_INFINITY;
+  for (const { connected, lastBeatTick } of peers) if (connected) last = Math.min(last, lastBeatTick);
+  return last + HEARTBEAT.idle;
+}
+
 /** A new connection. `version`: the newest protocol version that both sides support. */
 export function noteConnected(peer: Peer, version: number): void {
   peer.connected = true;

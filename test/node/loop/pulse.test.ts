@@ -13,12 +13,20 @@ function start() {
   const clock = new VirtualClock(time, gate, { wallOffsetMs: 0 });
   const stall = new EventLoopStall(clock.tick());
   const beats: number[] = [];
-  const work = { isLeft: false, isAwaiting: false, onBeat: (): void => undefined };
+  const work = { isLeft: false, isActive: true, isAwaiting: false, onBeat: (): void => undefined };
   const beat = (lateTicks: number): void => {
     beats.push(lateTicks);
     work.onBeat();
   };
-  const pulse = new Pulse({ clock, stall, beat, hasWork: () => work.isLeft, isAwaiting: () => work.isAwaiting });
+  const pulse = new Pulse({
+    clock,
+    stall,
+    beat,
+    hasWork: () => work.isLeft,
+    isActive: () => work.isActive,
+    isAwaiting: () => work.isAwaiting,
+    heartbeatTick: () => Number.POSITIVE_INFINITY,
+  });
   pulse.start();
   /** The beats of the next `ms`, as how late they were. */
   const beatsIn = (ms: number): number[] => {
@@ -37,6 +45,29 @@ it("a node at rest beats seldom, until input comes", () => {
   expect(stall.at(clock.tick())).toBe(0); // an idle event loop is no stall
   pulse.onInput(clock.tick());
   expect(beatsIn(1000)).toHaveLength(250);
+});
+
+it("a node with nothing in flight rests soon after an input, and beats as often as it sends heartbeats", () => {
+  const { pulse, clock, stall, work, beatsIn } = start();
+  work.isActive = false;
+  beatsIn(3000);
+  pulse.onInput(clock.tick());
+  expect(beatsIn(52)).toHaveLength(13);
+  expect(beatsIn(1000)).toHaveLength(10);
+  expect(stall.at(clock.tick())).toBe(0);
+  beatsIn(1500);
+  expect(beatsIn(1000)).toHaveLength(2);
+});
+
+it("a stall that follows the end of a rest counts in full", () => {
+  const { pulse, gate, clock, stall, beatsIn } = start();
+  beatsIn(2100);
+  stall.at(clock.tick());
+  pulse.onInput(clock.tick());
+  gate.close();
+  beatsIn(300);
+  gate.open();
+  expect(stall.at(clock.tick())).toBe(300);
 });
 
 it("nodes at rest suspect no healthy peer when they compare their data", () => {
