@@ -1,8 +1,8 @@
 // How fast a new cluster answers while V8 still compiles its code: writes in each half second after the start. With
-// --rest, also what a node costs when the clients are gone.
+// --rest, also what a node costs when the clients are gone. With --rest-writes, one client stays and writes a little.
 //
-// npm run bench:start -- [--seconds 12] [--clients 64] [--runs 1] [--rest 0] [--node-flags "..."] [--against DIR]
-//                        [--json]
+// npm run bench:start -- [--seconds 12] [--clients 64] [--runs 1] [--rest 0] [--rest-writes 0] [--node-flags "..."]
+//                        [--against DIR] [--json]
 //
 // bench/README.md explains the columns and has the newest results.
 import { resolve } from "node:path";
@@ -12,15 +12,18 @@ import { withHome } from "./lib/home.mjs";
 import { runJob } from "./lib/load-job.mjs";
 import { readBenchOptions } from "./lib/options.mjs";
 import { startPlogdb } from "./lib/plogdb-system.mjs";
+import { KEY_BYTES, RespConnection } from "./lib/resp-connection.mjs";
 import { medianOf } from "./lib/table.mjs";
 
 const SLICE_MS = 500;
+const VALUE_BYTES = 120;
 
 const options = readBenchOptions("bench:start", "Writes of a new cluster in each half second after its start.", {
   seconds: 12,
   clients: 64,
   runs: 1,
   rest: 0,
+  "rest-writes": 0,
   keys: 10_000,
   size: "64MiB",
   dir: tmpdir(),
@@ -29,11 +32,26 @@ const options = readBenchOptions("bench:start", "Writes of a new cluster in each
   against: "",
 });
 
+/** Waits for `seconds`. Meanwhile, one client writes to the first node at the rate of --rest-writes. */
+async function rest({ ports }, seconds) {
+  const untilMs = performance.now() + seconds * 1000;
+  if (options.restWrites === 0) return sleep(seconds * 1000);
+  const connection = new RespConnection("v".repeat(VALUE_BYTES));
+  await connection.open(ports[0]);
+  while (performance.now() < untilMs) {
+    const written = new Promise((done) => connection.set("r".repeat(KEY_BYTES), "0", done));
+    const [isOk] = await Promise.all([written, sleep(1000 / options.restWrites)]);
+    if (!isOk) throw new Error("a write to the resting cluster failed");
+  }
+  connection.close();
+}
+
 /** Waits for `seconds`, and measures for as long again. The figures are those of the most expensive node. */
-async function measureRest({ processes }, seconds) {
-  await sleep(seconds * 1000);
+async function measureRest(system, seconds) {
+  const { processes } = system;
+  await rest(system, seconds);
   const before = processes.map((node) => node.cpuSeconds());
-  await sleep(seconds * 1000);
+  await rest(system, seconds);
   const cpuSeconds = Math.max(...processes.map((node, i) => node.cpuSeconds() - before[i]));
   return {
     restCpuPercent: Number(((100 * cpuSeconds) / seconds).toFixed(2)),
@@ -53,7 +71,7 @@ async function once(command) {
       ports: system.ports,
       clients: options.clients,
       keys: options.keys,
-      valueBytes: 120,
+      valueBytes: VALUE_BYTES,
       readShare: options.readShare,
       warmupMs: 0,
       measureMs: options.seconds * 1000,
