@@ -9,8 +9,8 @@ namespace {
 constexpr uint64_t kScrubChunkBytes = 256 << 10;
 // Pause between two passes, so that a small store is not read continuously.
 constexpr uint64_t kRestUs = 10'000'000;
-// A quiet volume gets a pass only at this interval. It is quiet if the last pass found no damage, and less than
-// kQuietBytes were written since that pass began.
+// A quiet volume gets a pass only at this interval. It is quiet if the last pass found all records intact, and less
+// than kQuietBytes were written since that pass began.
 constexpr uint64_t kQuietUs = 600'000'000;
 constexpr uint64_t kQuietBytes = 1 << 20;
 
@@ -71,10 +71,8 @@ void Scrubber::ReadChunk() {
 void Scrubber::End() {
   const uint32_t live_now = volume_.extents->LiveRecords(extent_);
   const bool grew = live_now > live_before_ || (volume_.extents->IsOpen(extent_) && live_now != live_before_);
-  if (bad_ || (found_ < live_now && !grew)) {
-    damaged_ = extent_;
-    quiet_until_us_ = 0;
-  }
+  if (bad_ || (found_ < live_now && !grew)) damaged_ = extent_;
+  if (bad_ || found_ < live_now) quiet_until_us_ = 0;
   Stop();
 }
 
