@@ -74,6 +74,7 @@ export async function openRunningReplica(settings: ReplicaSettings, log: Logger)
   const layout = new ClusterLayout(layoutOf(nodes, placement));
   const relay = new Relay(layout.nodeIds, nodeId, layout.connections);
   layout.onChange(() => relay.follow(layout.nodeIds, layout.connections));
+  // This listener comes before those of the replicas: see `reroute` in node/groups/local-writes.ts.
   mapCache.listen(() => {
     const map = readMap(mapCache.bytes);
     const next = map === null ? null : layoutOfMap(map);

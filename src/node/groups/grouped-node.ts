@@ -87,7 +87,7 @@ export class GroupedNode implements KeyService {
     const membersOf = (key: Key): readonly string[] => this.#membersOf(parts.layout.groupOf(key));
     this.#remote = new RemoteKeys({ ...parts, keys, membersOf });
     parts.layout.onChange(() => {
-      this.#local.handOver(this.#remote, this.#isRerouted.bind(this));
+      this.#local.reroute(this.#remote, this.#isRerouted.bind(this));
       this.#remote.onLayout();
     });
   }

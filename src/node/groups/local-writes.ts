@@ -1,6 +1,6 @@
 /**
  * The writes that this node has passed to its own replicas, and that have no outcome yet. A new layout can change the
- * route of a key. Then RemoteKeys takes these writes over, so that later writes do not overtake them (P15).
+ * route of a key. Then RemoteKeys adopts these writes, so that later writes do not overtake them (P15).
  *
  * Every local write passes through here. So records are reused, and only a new layout searches them.
  */
@@ -17,7 +17,7 @@ class LocalWrite {
   number = 0;
   group = 0;
   key = NO_KEY;
-  /** Null if the record is free, or if RemoteKeys has taken the write over. */
+  /** Null if the record is free, or if RemoteKeys has adopted the write. */
   operation: Operation | null = null;
   sink = IGNORE_REPLIES;
   tag = 0;
@@ -57,12 +57,15 @@ export class LocalWrites implements ReplySink {
     assert(false, "a write gets the outcome of a write");
   }
 
-  /** Hands the writes whose keys have another route now to `remote`, in the order of their calls. */
-  handOver(remote: RemoteKeys, isRerouted: (group: number, key: Key) => boolean): void {
+  /**
+   * Lets `remote` adopt the writes whose keys have another route now, in the order of their calls. This must happen
+   * before the replicas follow the new map. Otherwise their ELSEWHERE would reach the client.
+   */
+  reroute(remote: RemoteKeys, isRerouted: (group: number, key: Key) => boolean): void {
     const rerouted = this.#writes.filter(({ group, key, operation }) => operation !== null && isRerouted(group, key));
     for (const write of rerouted.sort((a, b) => a.number - b.number)) {
       const { key, operation, sink, tag } = write;
-      if (operation !== null) write.sink = remote.takeOver(key, operation, sink, tag);
+      if (operation !== null) write.sink = remote.adopt(key, operation, sink, tag);
       write.operation = null;
     }
   }

@@ -139,11 +139,11 @@ export class RemoteKeys {
   }
 
   /**
-   * Takes over a write that is at work at a replica of this node. Returns the sink for the replica's outcome. Later calls
+   * Adopts a write that is in flight at a replica of this node. Returns the sink for the replica's outcome. Later calls
    * on the key wait for that outcome. If the key has moved, the write keeps its place before them and goes to the new
    * group. A replica never answers ELSEWHERE for a write that a later one has overtaken (P15).
    */
-  takeOver(key: Key, operation: Operation, sink: ReplySink, tag: number): ReplySink {
+  adopt(key: Key, operation: Operation, sink: ReplySink, tag: number): ReplySink {
     const { clock, requestTicks } = this.#parts;
     this.#order.hold(key);
     const call = this.#enter(key, operation, sink, tag);
@@ -206,7 +206,7 @@ export class RemoteKeys {
     this.#send(batch);
   }
 
-  /** `done` is called when all calls have ended. */
+  /** `done` is called when all calls have ended. So the callers must have stopped to begin new ones. */
   close(done: () => void): void {
     this.#onIdle = done;
     this.#endIfIdle();
