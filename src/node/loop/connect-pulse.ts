@@ -3,7 +3,7 @@ import type { Collection } from "../collection/collection.js";
 import type { Expiry } from "../expiry/expiry.js";
 import type { RangeMoves } from "../moves/range-moves.js";
 import type { PeerSessions } from "../peers/peer-sessions.js";
-import { isAwaited, needsHeartbeat, nextHeartbeatTick } from "../peers/peers.js";
+import { isAwaited, needsHeartbeat } from "../peers/peers.js";
 import type { Repair } from "../repair/repair.js";
 import { Pulse, type PulseHost } from "./pulse.js";
 import type { TurnLoop } from "./turn.js";
@@ -31,6 +31,6 @@ export function connectPulse(parts: PulseParts): Pulse {
       node.moves.isWorking,
     isActive: () => turns.isActive || expiry.isWalking || collection.isRunning,
     isAwaiting: () => sessions.peers.some(isAwaited),
-    heartbeatTick: () => nextHeartbeatTick(sessions.peers),
+    heartbeatTick: () => sessions.heartbeatTick,
   });
 }

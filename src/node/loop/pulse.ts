@@ -1,10 +1,11 @@
 /**
  * A beat is the periodic callback of a node. It sends heartbeats, decides which peers are suspected, and drives
  * background work. A beat every few milliseconds costs more than everything else that a node with few clients does. So
- * a node without work rests: its beats are as far apart as its heartbeats. The first input ends the rest.
+ * a node without work rests: it beats when a heartbeat is due, and at least twice a second. The first input ends the rest.
  */
 import type { Clock, TimerHandle } from "../clock.js";
-import { HEARTBEAT, MIN_SILENCE_TICKS } from "../peers/peers.js";
+import { HEARTBEAT } from "../peers/heartbeats.js";
+import { MIN_SILENCE_TICKS } from "../peers/peers.js";
 import type { EventLoopStall } from "./event-loop-stall.js";
 
 /** A beat that comes later than this follows a stall of the event loop. */
@@ -15,7 +16,7 @@ const BEAT_TICKS = 4;
 const JUDGE_TICKS = MIN_SILENCE_TICKS + 1;
 /** A node rests when it had no input about keys for this long, and is not active. */
 const REST_AFTER_TICKS = 50;
-/** After this time without such input, the node rests even if it is active, and beats more seldom. */
+/** After this time without such input, the node rests even if it is active, and beats less often. */
 const LONG_REST_AFTER_TICKS = 2000;
 
 export interface PulseHost {
@@ -25,11 +26,11 @@ export interface PulseHost {
   readonly beat: (lateTicks: number) => void;
   /** True if there is work that needs beats to continue. */
   readonly hasWork: () => boolean;
-  /** True while keys are in flight, or a background walk is under way. This delays the rest, but does not prevent it. */
+  /** True while keys are in flight, or a background walk is under way. Such work delays the rest by 2 s at most. */
   readonly isActive: () => boolean;
   /** True while a peer has not answered. */
   readonly isAwaiting: () => boolean;
-  /** When the next heartbeat is due, if this node has had work recently. */
+  /** When the next heartbeat is due. */
   readonly heartbeatTick: () => number;
 }
 
@@ -73,16 +74,19 @@ export class Pulse {
    */
   beatSoon(tick: number): void {
     if (this.#mode === "work" || this.#timer === null) return;
-    this.#timer.cancel();
     this.#host.stall.wake(tick);
+    if (this.#dueTick <= tick) return; // the late beat has to report how late it is
+    this.#timer.cancel();
     this.#beatAfter("work", BEAT_TICKS, tick);
   }
 
   /** Called when a peer has sent something. */
   onAnswer(): void {
     if (this.#mode !== "judgement" || this.#timer === null || this.#host.isAwaiting()) return;
+    const tick = this.#host.clock.tick();
+    if (this.#dueTick <= tick) return; // a new rest would hide the stall that has delayed the beat (P12)
     this.#timer.cancel();
-    this.#rest(this.#host.clock.tick());
+    this.#rest(tick);
   }
 
   readonly #run = (): void => {

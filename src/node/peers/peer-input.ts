@@ -65,9 +65,12 @@ export class PeerInput implements TransportSink {
   }
 
   onFrame(peer: ReplicaId, payload: Uint8Array): void {
-    this.#host.sessions.onFrame(peer);
-    readFrame(payload, this.#host.context.replicas, (this.#visitors[peer] ??= this.#visitorFor(peer)));
-    this.#host.pulse.onAnswer();
+    const { context, clock, pulse, sessions } = this.#host;
+    sessions.onFrame(peer);
+    readFrame(payload, context.replicas, (this.#visitors[peer] ??= this.#visitorFor(peer)));
+    // Only a beat ends a suspicion (P10).
+    if (context.suspected[peer] === true) pulse.beatSoon(clock.tick());
+    else pulse.onAnswer();
   }
 
   #visitorFor(peer: ReplicaId): FrameVisitor {

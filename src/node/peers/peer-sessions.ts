@@ -15,6 +15,7 @@ import { type Message, needsAnswer } from "../../paxos/message.js";
 import type { Clock } from "../clock.js";
 import type { ClusterTime } from "../cluster-time.js";
 import { judgeHello, judgeRefusals, refusalTo } from "./binding-rules.js";
+import { Heartbeats } from "./heartbeats.js";
 import { type Identity, judgeOwnDisk, takeWatermark } from "./identity.js";
 import { NodeError } from "../node-error.js";
 import type { ClusterMapCache } from "../groups/cluster-map-cache.js";
@@ -23,9 +24,7 @@ import type { Relay } from "../groups/relay.js";
 import { Outbox, type OutboxCounters } from "../loop/outbox.js";
 import {
   CLOCKS_VERSION,
-  HEARTBEAT,
   isReady,
-  isSilent,
   judgePeers,
   knowsMembers,
   newPeer,
@@ -100,9 +99,8 @@ export class PeerSessions {
   readonly #remembered = new Map<ReplicaId, { readonly incarnation: number; readonly loss: number }>();
   /** Connected peers with mutual refusal. */
   readonly #mutualRefusals = new Set<ReplicaId>();
-  #lastWorkTick = 0;
+  readonly #heartbeats = new Heartbeats();
   #lastNoteTick = 0;
-  #nextBeatTick = 0;
   #nextNoteTick = 0;
   #stallEndedUs = 0;
 
@@ -438,10 +436,13 @@ export class PeerSessions {
   /** `awaited`: the peer that has to answer, if any. */
   #noteWork(awaited: ReplicaId | null): void {
     const { tick } = this.#host.context;
-    this.#lastWorkTick = tick;
+    this.#heartbeats.onWork(tick);
     if (awaited !== null) noteSent(this.peer(awaited), tick);
-    // An answer can be late or go to another replica. A heartbeat then shows that the peer is running.
-    this.#nextBeatTick = Math.min(this.#nextBeatTick, tick + HEARTBEAT.busy);
+  }
+
+  /** When the next periodic heartbeat is due. */
+  get heartbeatTick(): number {
+    return this.#heartbeats.dueTick(this.peers);
   }
 
   /** Called every few ticks. */
@@ -449,17 +450,9 @@ export class PeerSessions {
     const now = this.#host.context.tick;
     this.#judgeFence();
     this.#reportRemembered();
-    if (now >= this.#nextBeatTick) {
-      const pause = HEARTBEAT.after(now - this.#lastWorkTick);
-      const busy = pause === HEARTBEAT.busy;
-      this.#nextBeatTick = now + pause;
-      for (const peer of this.peers) {
-        if (!peer.connected) continue; // even a peer that is not ready gets one: the reply names its map
-        // A peer that answers other messages needs no heartbeat, except for a periodic measurement.
-        if (busy && !isSilent(peer, now) && now < peer.lastBeatTick + HEARTBEAT.idle) continue;
-        this.#sendControl(peer.replica, { type: "heartbeat", sentTick: this.#host.clock.microseconds() });
-        noteHeartbeat(peer, now);
-      }
+    for (const peer of this.#heartbeats.takeDue(this.peers, now)) {
+      this.#sendControl(peer.replica, { type: "heartbeat", sentTick: this.#host.clock.microseconds() });
+      noteHeartbeat(peer, now);
     }
     if (now >= this.#nextNoteTick) {
       this.#nextNoteTick = now + NOTE_TICKS;
@@ -485,7 +478,7 @@ export class PeerSessions {
    * end this, an idle node ignores a small rise of a peer's watermark that such records alone explain.
    */
   #noteWatermarks(): void {
-    const slack = this.#lastWorkTick > this.#lastNoteTick ? 0 : UNNOTED_RECORDS;
+    const slack = this.#heartbeats.lastWorkTick > this.#lastNoteTick ? 0 : UNNOTED_RECORDS;
     const { identity } = this.#host;
     const changed = this.peers.filter((peer) => peer.boundHere && takeWatermark(identity, peer, slack));
     if (changed.length === 0) return;

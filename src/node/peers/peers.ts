@@ -54,21 +54,6 @@ export const CLOCKS_VERSION = 8;
  */
 const RETURNING_TICKS = 3000;
 
-const IDLE_AFTER_TICKS = 1000;
-const REST_AFTER_TICKS = 2000;
-
-/** Heartbeat intervals in ticks: while there is work, while idle, and after a longer idle time. */
-export const HEARTBEAT = {
-  busy: 8,
-  idle: 100,
-  rest: 500,
-  /** For a node that has exchanged no message about a key for `ticks`. */
-  after: (ticks: number): number => {
-    if (ticks < IDLE_AFTER_TICKS) return HEARTBEAT.busy;
-    return ticks < REST_AFTER_TICKS ? HEARTBEAT.idle : HEARTBEAT.rest;
-  },
-} as const;
-
 export interface Peer {
   readonly replica: ReplicaId;
   readonly nodeId: string;
@@ -160,13 +145,6 @@ export function isSilent({ awaitedSinceTick }: Peer, tick: number): boolean {
  */
 export function needsHeartbeat(peer: Peer): boolean {
   return isAwaited(peer) && peer.lastBeatTick < peer.awaitedSinceTick;
-}
-
-/** When the next periodic heartbeat is due, while the node has work or is idle. */
-export function nextHeartbeatTick(peers: readonly Peer[]): number {
-  let last = Number.POSITIVE_INFINITY;
-  for (const { connected, lastBeatTick } of peers) if (connected) last = Math.min(last, lastBeatTick);
-  return last + HEARTBEAT.idle;
 }
 
 /** A new connection. `version`: the newest protocol version that both sides support. */

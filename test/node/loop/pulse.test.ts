@@ -1,11 +1,13 @@
 // Goal: a node beats every few milliseconds while it has work, and seldom at rest; the first input ends the rest; a late beat
 // says how late it is. Method: virtual time.
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import { EventLoopStall } from "../../../src/node/loop/event-loop-stall.js";
 import { Pulse } from "../../../src/node/loop/pulse.js";
+import { Repair } from "../../../src/node/repair/repair.js";
 import { Gate } from "../../../src/sim/gate.js";
 import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.js";
-import { started } from "../harness.js";
+import { userKey } from "../../../src/base/key.js";
+import { runUntil, set, started, statsOf, write } from "../harness.js";
 
 function start() {
   const time = new VirtualTime();
@@ -126,4 +128,54 @@ it("a node at rest judges a silent peer soon after its heartbeat, and rests on w
   pulse.onAnswer();
   beatsIn(100);
   expect(beatsIn(1000)).toHaveLength(2);
+});
+
+it("an answer that is read after a stall does not hide the stall (P12)", () => {
+  const { pulse, gate, clock, stall, work, beats, beatsIn } = start();
+  beatsIn(3000);
+  work.isAwaiting = true;
+  beatsIn(600);
+  gate.close();
+  beatsIn(5000);
+  work.isAwaiting = false;
+  pulse.onAnswer();
+  expect(stall.at(clock.tick())).toBeGreaterThan(4900);
+  pulse.onInput(clock.tick());
+  gate.open();
+  expect(beats.at(-1)).toBeGreaterThan(4900);
+});
+
+it("a resting node stops to suspect a peer as soon as that answers (P10)", () => {
+  const cluster = started(1);
+  cluster.run(3000);
+  cluster.pause(2);
+  expect(runUntil(cluster, 600, () => cluster.node(0)?.reaches(2) === false)).toBe(true);
+  cluster.resume(2);
+  expect(runUntil(cluster, 10, () => cluster.node(0)?.reaches(2) === true)).toBe(true);
+  cluster.end();
+});
+
+it("with one write per second, every replica rests, also one that only receives", () => {
+  const cluster = started(1, { repair: { verifySeconds: 3600 } });
+  const beats = vi.spyOn(Repair.prototype, "beat");
+  for (let second = 0; second < 15; second++) {
+    if (second === 5) beats.mockClear();
+    expect(write(cluster, 0, userKey("key"), set("v")).status).toBe("ok");
+    cluster.run(1000);
+  }
+  const byReplica = [...new Set(beats.mock.contexts)].map((one) => beats.mock.contexts.filter((it) => it === one));
+  beats.mockRestore();
+  expect(byReplica).toHaveLength(3);
+  for (const { length } of byReplica) expect(length).toBeLessThan(500); // 2,500 without a rest
+  cluster.end();
+});
+
+it("after ten seconds without work, each node sends each peer a heartbeat per second (P10)", () => {
+  const cluster = started(1, { repair: { verifySeconds: 3600 } });
+  cluster.run(20_000);
+  const before = statsOf(cluster, 0).framesSent;
+  cluster.run(20_000);
+  const [peers, framesPerHeartbeat] = [2, 2];
+  expect((statsOf(cluster, 0).framesSent - before) / 20).toBeCloseTo(peers * framesPerHeartbeat, 0);
+  cluster.end();
 });
