@@ -40,7 +40,7 @@ export const MOVE_MUTANTS: readonly MoveMutant[] = [
   {
     name: "move_frozen_serves",
     rule: "a frozen replica continues to vote and to serve",
-    seed: 1,
+    seed: 6,
     apply: () =>
       replaced(
         SlotStates.prototype,
@@ -79,7 +79,7 @@ export const MOVE_MUTANTS: readonly MoveMutant[] = [
   {
     name: "move_undecided_ignored",
     rule: "undecided entries do not count",
-    seed: 1,
+    seed: 9,
     apply: () =>
       replaced(
         HeldKeys.prototype,
@@ -104,7 +104,7 @@ export const MOVE_MUTANTS: readonly MoveMutant[] = [
   {
     name: "move_reverted",
     rule: "a range that is being taken over returns to the old group",
-    seed: 2,
+    seed: 1,
     apply: () => switched("revertsTake"),
   },
   {
