@@ -1,11 +1,33 @@
 // How the TypeScript tests run. A timeout ends a test that hangs and asserts nothing, so it leaves room for a machine that is
 // busy with other work: tests wait for conditions.
-import { defineConfig } from "vitest/config";
+import { dirname, join, resolve } from "node:path";
+import { defineConfig, type Plugin } from "vitest/config";
+import { requireCurrentDist } from "./scripts/dist.mjs";
 
 const HANGS_MS = 300_000;
+const SOURCE = join(import.meta.dirname, "src/");
+const COMPILED = join(import.meta.dirname, "dist/");
+
+/**
+ * With PLOGDB_TEST_DIST=1, an import of src/ gets the compiled module, and Node loads that itself. Vitest turns every use
+ * of an import into the call of a getter, which slows simulated clusters down.
+ */
+const usesDist = process.env["PLOGDB_TEST_DIST"] === "1";
+if (usesDist) requireCurrentDist();
+
+const sourceToDist: Plugin = {
+  name: "source-to-dist",
+  enforce: "pre",
+  resolveId(id, importer) {
+    const path = importer !== undefined && id.startsWith(".") ? resolve(dirname(importer), id) : "";
+    return path.startsWith(SOURCE) ? COMPILED + path.slice(SOURCE.length) : null;
+  },
+};
 
 export default defineConfig({
+  plugins: usesDist ? [sourceToDist] : [],
   test: {
+    server: { deps: { external: [COMPILED] } },
     include: ["test/**/*.test.ts"],
     pool: "forks",
     execArgv: ["--import", new URL("./test/support/typescript-threads.mjs", import.meta.url).href],
