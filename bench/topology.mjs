@@ -11,7 +11,7 @@ import { ClusterMapCache } from "../dist/node/groups/cluster-map-cache.js";
 import { ClusterLayout } from "../dist/node/groups/layout.js";
 import { Reachability } from "../dist/node/groups/reachability.js";
 import { Relay } from "../dist/node/groups/relay.js";
-import { HEARTBEAT } from "../dist/node/peers/peers.js";
+import { HEARTBEAT } from "../dist/node/peers/heartbeats.js";
 import { DEFAULT_REPAIR } from "../dist/node/repair/options.js";
 import {
   completeReplacement,

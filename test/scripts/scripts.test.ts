@@ -37,6 +37,13 @@ describe("the npm scripts", () => {
     expect(stderr).toBe(`${name}: unknown option '--nonsense' (see npm run ${name} -- --help)\n`);
   });
 
+  // Most benchmarks import modules of dist/, and no compiler checks those imports.
+  it.each(Object.keys(scripts).filter((name) => name.startsWith("bench:")))("can be loaded: %s", (name) => {
+    const command = `${scripts[name] ?? ""} --help`;
+    const { status, stderr } = spawnSync(command, { cwd: ROOT, encoding: "utf8", shell: true });
+    expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
+  });
+
   it("take the earlier name of an option", () => {
     const command = npmScript("explore", "").option("--mutant <name>");
     alsoNamed(command, "--canary <name>", "mutant");
