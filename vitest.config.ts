@@ -27,7 +27,7 @@ const sourceToDist: Plugin = {
 export default defineConfig({
   plugins: usesDist ? [sourceToDist] : [],
   test: {
-    server: { deps: { external: [COMPILED] } },
+    server: { deps: { external: usesDist ? [new RegExp(`^${COMPILED.replaceAll(/\W/g, "\\$&")}`)] : [] } },
     include: ["test/**/*.test.ts"],
     pool: "forks",
     execArgv: ["--import", new URL("./test/support/typescript-threads.mjs", import.meta.url).href],
