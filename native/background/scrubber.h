@@ -28,7 +28,7 @@ class Scrubber {
       : writer_(writer), volume_(writer->volume()), index_(index), walker_(volume_) {}
 
   void SetOptions(const ScrubOptions& options) {
-    if (rate_ != options.bytes_per_second) quiet_until_us_ = 0;
+    quiet_until_us_ = 0;
     rate_ = options.bytes_per_second;
     bytes_.SetRate(rate_);
   }

@@ -45,8 +45,8 @@ import { Counters } from "./stats/counters.js";
 import type { PassFindings } from "./repair/findings.js";
 import { TurnLoop } from "./loop/turn.js";
 
-/** The flush time is read from the store once in this many beats. */
-const BEATS_PER_SAMPLE = 32;
+/** Interval for reading the flush time from the store, and for judging the clocks. */
+const SAMPLE_TICKS = 128;
 
 export class ReplicaNode implements KeyService, StoreSink {
   readonly servesAllKeys = true;
@@ -72,7 +72,7 @@ export class ReplicaNode implements KeyService, StoreSink {
   #starting: ((error: NodeError | null) => void) | null = null;
   readonly #leaving: Once;
   #failure = "";
-  #beats = 0;
+  #sampleTick = 0;
   #flushUs = 0;
 
   constructor(parts: NodeParts) {
@@ -431,7 +431,8 @@ export class ReplicaNode implements KeyService, StoreSink {
       events.onPeer(`the event loop was blocked for ${String(lateTicks)} ms; waiting writes are refused as BUSY`);
     }
     context.stallTicks = this.#stall.at(context.tick);
-    if (this.#beats++ % BEATS_PER_SAMPLE === 0) {
+    if (context.tick >= this.#sampleTick) {
+      this.#sampleTick = context.tick + SAMPLE_TICKS;
       this.#flushUs = store.stats().flushUs;
       time.judge();
     }

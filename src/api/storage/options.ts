@@ -27,7 +27,10 @@ export interface MergeSettings {
   readonly paused?: boolean;
 }
 
-/** Scrub reads all written data again and again, and reports damaged records. */
+/**
+ * Scrub reads all written data again and again, and reports damaged records. It reads a small store with few writes once
+ * in ten minutes.
+ */
 export interface ScrubSettings {
   /** Bytes per second. 0, the default, means no scrub. */
   readonly rate?: Size;

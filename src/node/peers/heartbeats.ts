@@ -2,18 +2,16 @@
 import { isSilent, type Peer } from "./peers.js";
 
 /** Intervals in ticks. `busy` applies only to a silent peer. */
-export const HEARTBEAT = { busy: 8, idle: 100, rest: 500, longRest: 1000 } as const;
+export const HEARTBEAT = { busy: 8, idle: 100, rest: 500 } as const;
 
 const IDLE_AFTER_TICKS = 1000;
-const REST_AFTER_TICKS = 2000;
-const LONG_REST_AFTER_TICKS = 10_000;
+const SLOW_AFTER_TICKS = 2000;
 
 const NOBODY: readonly Peer[] = [];
 
 function intervalAfter(ticksWithoutWork: number): number {
   if (ticksWithoutWork < IDLE_AFTER_TICKS) return HEARTBEAT.busy;
-  if (ticksWithoutWork < REST_AFTER_TICKS) return HEARTBEAT.idle;
-  return ticksWithoutWork < LONG_REST_AFTER_TICKS ? HEARTBEAT.rest : HEARTBEAT.longRest;
+  return ticksWithoutWork < SLOW_AFTER_TICKS ? HEARTBEAT.idle : HEARTBEAT.rest;
 }
 
 export class Heartbeats {

@@ -1,13 +1,14 @@
 // Goal: a node beats every few milliseconds while it has work, and seldom at rest; the first input ends the rest; a late beat
 // says how late it is. Method: virtual time.
 import { expect, it, vi } from "vitest";
+import { ClusterTime } from "../../../src/node/cluster-time.js";
 import { EventLoopStall } from "../../../src/node/loop/event-loop-stall.js";
 import { Pulse } from "../../../src/node/loop/pulse.js";
 import { Repair } from "../../../src/node/repair/repair.js";
 import { Gate } from "../../../src/sim/gate.js";
 import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.js";
 import { userKey } from "../../../src/base/key.js";
-import { runUntil, set, started, statsOf, write } from "../harness.js";
+import { runUntil, set, started, write } from "../harness.js";
 
 function start() {
   const time = new VirtualTime();
@@ -170,12 +171,13 @@ it("with one write per second, every replica rests, also one that only receives"
   cluster.end();
 });
 
-it("after ten seconds without work, each node sends each peer a heartbeat per second (P10)", () => {
-  const cluster = started(1, { repair: { verifySeconds: 3600 } });
-  cluster.run(20_000);
-  const before = statsOf(cluster, 0).framesSent;
-  cluster.run(20_000);
-  const [peers, framesPerHeartbeat] = [2, 2];
-  expect((statsOf(cluster, 0).framesSent - before) / 20).toBeCloseTo(peers * framesPerHeartbeat, 0);
+it("a resting node judges the clocks at least once a second (P25)", () => {
+  const cluster = started(1);
+  cluster.run(3000);
+  const judge = vi.spyOn(ClusterTime.prototype, "judge");
+  cluster.run(1000);
+  const judges = new Set(judge.mock.contexts).size;
+  judge.mockRestore();
+  expect(judges).toBe(3);
   cluster.end();
 });
