@@ -115,6 +115,13 @@ void Fixture::Idle() {
   StepAll();
 }
 
+void Fixture::RunFor(uint64_t seconds) {
+  for (uint64_t i = 0; i < seconds * 50; ++i) {
+    clock_us += 20'000;
+    StepAll();
+  }
+}
+
 StatusCode Fixture::Run(const std::vector<PutSpec>& ops) {
   const uint64_t token = Submit(ops);
   StepAll();

@@ -50,6 +50,8 @@ class Fixture {
   void StepAll();
   void Drain();
   void Idle();  // lets time pass until the idle checkpoint run
+  // Lets `seconds` pass, and steps the store every 20 ms.
+  void RunFor(uint64_t seconds);
 
   // Reads a value from cache or disk, or returns the error.
   StatusCode ReadValue(const std::string& key, uint64_t position, std::string* value = nullptr);

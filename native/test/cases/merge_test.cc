@@ -19,12 +19,7 @@ namespace {
 std::string KeyOf(uint64_t i) { return "key" + std::to_string(1000 + i); }
 
 // Steps until no work is left, and lets time pass while the rate limits delay it.
-void RunUntilIdle(Fixture* fixture) {
-  for (int i = 0; i < 400; ++i) {
-    fixture->clock_us += 20'000;
-    fixture->StepAll();
-  }
-}
+void RunUntilIdle(Fixture* fixture) { fixture->RunFor(8); }
 
 // Puts keys until current records take `percent` of the usable space.
 uint64_t FillTo(Fixture* fixture, uint64_t percent, size_t value_bytes) {
@@ -434,10 +429,7 @@ CASE("scrub reads everything at its rate and reports each damaged record once (D
 // Lets time pass, and returns the number of passes that scrub completes meanwhile.
 uint64_t ScrubPassesIn(Fixture* fixture, uint64_t seconds) {
   const uint64_t before = fixture->Stats().scrub_passes;
-  for (uint64_t i = 0; i < seconds * 10; ++i) {
-    fixture->clock_us += 100'000;
-    fixture->StepAll();
-  }
+  fixture->RunFor(seconds);
   return fixture->Stats().scrub_passes - before;
 }
 
@@ -446,7 +438,7 @@ CASE("scrub reads a quiet volume every ten minutes, and sooner after many writes
   fixture.options.scrub.bytes_per_second = 4 << 20;
   REQUIRE(fixture.Open().ok());
   for (uint64_t i = 0; i < 60; ++i) REQUIRE(fixture.Put(KeyOf(i), 0, 0, MakeValue(i, 2'000)) == StatusCode::kOk);
-  ScrubPassesIn(&fixture, 30);
+  fixture.RunFor(30);
   CHECK(fixture.Stats().scrub_passes == 1);
   REQUIRE(fixture.Put("more", 0, 0, "x") == StatusCode::kOk);
   CHECK(ScrubPassesIn(&fixture, 500) == 0);

@@ -66,10 +66,7 @@ bool FillWithDead(Fixture* fixture) {
 // Returns the bytes that merge reads in `seconds`.
 uint64_t MergedIn(Fixture* fixture, uint64_t seconds) {
   const uint64_t before = fixture->Stats().merge_bytes_read;
-  for (uint64_t i = 0; i < seconds * 50; ++i) {
-    fixture->clock_us += 20'000;
-    fixture->StepAll();
-  }
+  fixture->RunFor(seconds);
   return fixture->Stats().merge_bytes_read - before;
 }
 
