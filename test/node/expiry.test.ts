@@ -2,13 +2,15 @@
  * Goal: expired values disappear by themselves from every replica, once and soon, even while a node is away (P25).
  * Method: scripted scenarios on the simulated cluster, on both engines.
  */
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { type Key, userKey } from "../../src/base/key.js";
 import { deadlineOf } from "../../src/codec/record.js";
 import type { LoadedKey } from "../../src/storage/store.js";
 import type { SimulatedCluster } from "../../src/sim/cluster.js";
+import { NativeStore } from "../../src/storage/native/native-store.js";
 import { wallMsAt } from "../../src/sim/virtual-time.js";
 import { MEDIA } from "../verification/swarm/engine-medium.js";
+import { replaced } from "../verification/swarm/mutants/replaced.js";
 import {
   keysOf,
   read,
@@ -92,6 +94,24 @@ describe.each(ENGINES)("values with a deadline, on the %s engine", (engine) => {
     cluster.run(60_000);
     restart(cluster, 0, 1, 2);
     expect(isLeft(cluster, 0, 20_000)).toBe(true);
+  });
+});
+
+describe("a resting node with many keys", () => {
+  it("ends its walk at full pace when it has found an expired value", () => {
+    // With one header per call, a small store needs as many calls as a large one.
+    const putBack = replaced(
+      NativeStore.prototype,
+      "iterateDue",
+      (original) =>
+        function (this: NativeStore, cursor, _limit, second, visit) {
+          original.call(this, cursor, 1, second, visit);
+        },
+    );
+    onTestFinished(putBack);
+    const cluster = started(5, { medium: MEDIA.native, repair: { verifySeconds: 3600 } });
+    for (const key of keysOf(40, "brief")) writeFor(cluster, key, 10_000);
+    expect(isLeft(cluster, 0, 15_000)).toBe(true);
   });
 });
 

@@ -77,6 +77,13 @@ export class Expiry implements ReplySink {
     return this.#cursors.length > 0 || this.#found.length > 0 || this.#upgrade.isWalking;
   }
 
+  /** True while expired values wait. Their removal would take minutes with the beats of a resting node. */
+  get needsBeats(): boolean {
+    const { context, turns } = this.#host;
+    const mayWalk = context.mayVote && context.storeWorks && !turns.slots.isEmpty;
+    return this.#waiting > 0 || (this.#seen > 0 && mayWalk);
+  }
+
   /** Runs while the node serves. `hasPressure`: clients wait longer than usual. */
   beat(hasPressure: boolean): void {
     const { context, store, turns } = this.#host;

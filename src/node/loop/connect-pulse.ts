@@ -27,7 +27,7 @@ export function connectPulse(parts: PulseParts): Pulse {
       !node.isServing ||
       sessions.peers.some(needsHeartbeat) ||
       repair.needsBeats ||
-      expiry.waiting > 0 ||
+      expiry.needsBeats ||
       node.moves.isWorking,
     isActive: () => turns.isActive || expiry.isWalking || collection.isRunning,
     isAwaiting: () => sessions.peers.some(isAwaited),
