@@ -2,7 +2,7 @@
 // in turns.
 //
 // npm run bench:cluster -- [--clients 16,64,256] [--seconds 5] [--runs 1] [--points mixed,write,read]
-//                          [--peer etcd,redis,bare,tls,six] [--against DIR] [--isolated] [--json]
+//                          [--peer etcd,redis,bare,tls,six] [--against DIR] [--flush-ms 0] [--isolated] [--json]
 //
 // bench/README.md explains the columns and has the newest results.
 import { spawnSync } from "node:child_process";
@@ -18,6 +18,7 @@ import { measureLeastWrite } from "./lib/least-write.mjs";
 import { fillSystem, runJob } from "./lib/load-job.mjs";
 import { startPlogdb } from "./lib/plogdb-system.mjs";
 import { startRedis } from "./lib/redis-system.mjs";
+import { useSlowClock } from "./lib/slow-clock.mjs";
 import { medianRow } from "./lib/table.mjs";
 import { readBenchOptions } from "./lib/options.mjs";
 
@@ -40,6 +41,7 @@ function readOptions() {
     size: "1GiB",
     dir: "",
     against: "",
+    "flush-ms": 0,
     isolated: false,
     "node-flags": "",
   });
@@ -222,6 +224,11 @@ async function compare(home, options) {
 }
 
 const options = readOptions();
+if (options.flushMs > 0 && options.peer.includes("etcd")) {
+  console.error("bench:cluster: --flush-ms cannot slow etcd down, because etcd does not use the C library");
+  process.exit(2);
+}
+useSlowClock(1, Math.round(options.flushMs * 1000));
 if (options.isolated) takePriority();
 withHome(options.dir, (home) => compare(home, options)).then(
   (code) => process.exit(code),

@@ -1,5 +1,5 @@
 // A library for LD_PRELOAD that makes all clocks and timers of a process run SLOW_CLOCK_FACTOR times slower. To the
-// process, the processors then seem that much faster. Each flush takes 0.3 ms longer by the slow clock, as on flash.
+// process, the processors then seem that much faster. Each flush takes SLOW_CLOCK_FLUSH_US longer by the slow clock.
 // All processes that share SLOW_CLOCK_START, in seconds since 1970, agree on the time. slow-clock.mjs compiles it.
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -12,17 +12,18 @@
 #include <unistd.h>
 
 #define SECOND_NS INT64_C(1000000000)
-#define FLUSH_US 300
 // Declares `next`: the function of the C library that has this name.
 #define NEXT(name)               \
   static __typeof__(name)* next; \
   if (next == NULL) next = dlsym(RTLD_NEXT, #name)
 
 static int factor = 1;
+static int flush_us;
 static int64_t start_ns;
 
 __attribute__((constructor)) static void ReadSettings(void) {
   factor = atoi(getenv("SLOW_CLOCK_FACTOR"));
+  flush_us = atoi(getenv("SLOW_CLOCK_FLUSH_US"));
   start_ns = atoll(getenv("SLOW_CLOCK_START")) * SECOND_NS;
 }
 
@@ -71,6 +72,6 @@ int pthread_cond_timedwait(pthread_cond_t* signal, pthread_mutex_t* mutex, const
 
 int fdatasync(int file) {
   NEXT(fdatasync);
-  usleep(FLUSH_US * factor);
+  usleep(flush_us * factor);
   return next(file);
 }

@@ -1,6 +1,7 @@
 // @ts-check
 // Runs a benchmark, and all processes that it starts, with slow clocks (slow-clock.c). Waits for the processor shrink by
 // the factor, while timers and flushes keep their lengths. So a run shows which waits a faster machine would still have.
+// With a factor of 1, only the flushes take longer.
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,14 +14,19 @@ const SOURCE = fileURLToPath(new URL("slow-clock.c", import.meta.url));
  * Returns only if the clocks of this process are as slow as wanted. Otherwise it runs the same command line with slow
  * clocks, and exits with its code.
  * @param {number} factor
+ * @param {number} flushUs added to each flush, by the slow clock; the default is usual for flash
  */
-export function useSlowClock(factor) {
-  if (factor === 1 || process.env["SLOW_CLOCK_FACTOR"] !== undefined) return;
+export function useSlowClock(factor, flushUs = factor === 1 ? 0 : 300) {
+  if ((factor === 1 && flushUs === 0) || process.env["SLOW_CLOCK_FACTOR"] !== undefined) return;
   const dir = mkdtempSync(join(tmpdir(), "plogdb-clock-"));
   try {
     const library = join(dir, "slow-clock.so");
     execFileSync("cc", ["-O2", "-shared", "-fPIC", SOURCE, "-o", library, "-ldl"], { stdio: "inherit" });
-    const settings = { SLOW_CLOCK_FACTOR: String(factor), SLOW_CLOCK_START: String(Math.floor(Date.now() / 1000)) };
+    const settings = {
+      SLOW_CLOCK_FACTOR: String(factor),
+      SLOW_CLOCK_FLUSH_US: String(flushUs),
+      SLOW_CLOCK_START: String(Math.floor(Date.now() / 1000)),
+    };
     const env = { ...process.env, ...settings, LD_PRELOAD: library };
     process.exitCode = spawnSync(process.execPath, process.argv.slice(1), { env, stdio: "inherit" }).status ?? 1;
   } finally {
