@@ -40,6 +40,11 @@ export class SlotStates {
     return this.#states[slot] ?? ELSEWHERE;
   }
 
+  /** True if any slot is in this state. */
+  has(state: SlotState): boolean {
+    return this.#states.includes(state);
+  }
+
   /** Applies a newer map. `map` is null if no map is known, or only an outdated one. */
   update(map: SlotMap | null): void {
     if (map === null) {

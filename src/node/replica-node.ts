@@ -220,6 +220,7 @@ export class ReplicaNode implements KeyService, StoreSink {
         this.#alarm(`${JSON.stringify(key.slice(1))}: ${text}`);
       },
       onDamaged: this.#losses.markDamaged.bind(this.#losses),
+      flushUs: () => this.#flushUs,
       onBatchFailed: (status) => {
         this.#storeFailed(`a batch could not be written (${status})`);
       },

@@ -135,7 +135,7 @@ export class DeadlineUpgrade implements ReplySink {
       this.#isDone = true;
       return;
     }
-    if (this.#lastToken === 0) this.#lastToken = turns.nextToken;
+    if (this.#lastToken === 0) this.#lastToken = turns.putApart(() => undefined);
     if (turns.endedThrough < this.#lastToken - 1) return;
     store.put(DONE_KEY, 1, 1, new Uint8Array(HEADER_BYTES), new Uint8Array(0));
     this.#isDone = true;

@@ -34,6 +34,11 @@ export class HeldMessages {
     return this.#nextToken;
   }
 
+  /** True if the batch that is being filled has records of key instances, and no message waits for it. */
+  get isUnawaited(): boolean {
+    return this.#gathering.envelopes.length === 0 && this.#gathering.slots.length > 0;
+  }
+
   /** Number of submitted batches that are not complete. */
   get pending(): number {
     return this.#batches.size;

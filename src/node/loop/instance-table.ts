@@ -9,6 +9,7 @@ import { TransientMap } from "../../base/transient-map.js";
 import { HASH_RANGES } from "../../codec/collection.js";
 import type { SlotInterval } from "../../moves/slot-map.js";
 import type { KeyInstance } from "../../paxos/key-instance.js";
+import type { Input } from "../../paxos/replica.js";
 
 /** Some client keys: those of a hash range, by its number, or those of some slots. */
 export type KeyPart = number | SlotInterval;
@@ -106,5 +107,24 @@ export class InstanceTable {
 
   values(): IterableIterator<InstanceSlot> {
     return this.#slots.values();
+  }
+}
+
+/**
+ * True for inputs that answer a question of an instance. If the instance is gone, they have come too late and have no
+ * effect. That is usual for the third of three votes.
+ */
+export function isForCurrentInstance(input: Input): boolean {
+  if (input.type === "tick" || input.type === "persisted") return true;
+  if (input.type !== "message") return false;
+  switch (input.message.type) {
+    case "promise":
+    case "accepted":
+    case "submit-refused":
+    case "forward-reply":
+    case "state-reply":
+      return true;
+    default:
+      return false;
   }
 }

@@ -23,6 +23,7 @@ interface PausesParts {
   readonly wheel: TimingWheel<InstanceSlot>;
   /** Gives the replies to the clients. */
   readonly reply: (effects: Effects) => void;
+  readonly turns: { schedule(): void };
 }
 
 export class Pauses {
@@ -32,10 +33,15 @@ export class Pauses {
     this.#parts = parts;
   }
 
-  /** True if nothing about these client keys is in flight here, except for clients that wait. */
+  /**
+   * True if nothing about these client keys is in flight here, except for clients that wait. Otherwise the caller waits
+   * for their records, so a delayed batch is submitted.
+   */
   isAtRest(part: KeyPart): boolean {
-    const { loader, instances } = this.#parts;
-    return !loader.isReading(part) && instances.in(part).every(({ instance }) => waitingInputs(instance) !== null);
+    const { loader, instances, turns } = this.#parts;
+    const slots = instances.in(part);
+    if (slots.some(({ instance }) => instance.durable < instance.writes)) turns.schedule();
+    return !loader.isReading(part) && slots.every(({ instance }) => waitingInputs(instance) !== null);
   }
 
   /**

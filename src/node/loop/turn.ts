@@ -1,7 +1,8 @@
 /**
  * The turn loop. A turn takes all input that one poll of the event loop brought, steps the key instances with it, and
  * ends with one batch for the store and one frame for each peer. Messages that depend on the batch wait until it is
- * durable (P2). This file does not deal with handshakes or client protocols.
+ * durable (P2). A batch that nobody waits for can stay open for some more turns (batch-delay.ts). This file does not
+ * deal with handshakes or client protocols.
  */
 import { isUserKey, type Key } from "../../base/key.js";
 import { TimingWheel } from "../../base/timing-wheel.js";
@@ -17,13 +18,14 @@ import { type Input, step } from "../../paxos/replica.js";
 import type { LoadedKey, Store } from "../../storage/store.js";
 import type { HashRanges } from "../collection/ranges.js";
 import { rangeOfBucket } from "../collection/survey.js";
+import { BatchDelay, type BatchDelayHost } from "./batch-delay.js";
 import { inCallOrder } from "./call-order.js";
 import type { ClientTable } from "./client-table.js";
 import type { Clock, TimerHandle } from "../clock.js";
 import type { ClusterTime } from "../cluster-time.js";
 import { HeldMessages } from "./held-messages.js";
 import type { EventLoopStall } from "./event-loop-stall.js";
-import { type InstanceSlot, InstanceTable } from "./instance-table.js";
+import { type InstanceSlot, InstanceTable, isForCurrentInstance } from "./instance-table.js";
 import { removeMessagesFrom, Loader } from "./loader.js";
 import { NOTICE_DELAY_TICKS } from "./outbox.js";
 import { Pauses } from "./pauses.js";
@@ -41,7 +43,7 @@ const MAX_ROUNDS = 16;
 const MAX_PENDING_BATCHES = 1024;
 const MAX_QUEUED_INPUTS = 1 << 18;
 
-export interface TurnHost {
+export interface TurnHost extends BatchDelayHost {
   readonly clock: Clock;
   readonly time: ClusterTime;
   readonly context: Context;
@@ -80,6 +82,7 @@ export class TurnLoop {
   readonly #instances = new InstanceTable();
   readonly #loader: Loader;
   readonly #held = new HeldMessages();
+  readonly #delay: BatchDelay;
   readonly #effects = new Effects();
   readonly #records: RecordWriter;
   readonly #wheel: TimingWheel<InstanceSlot>;
@@ -105,6 +108,7 @@ export class TurnLoop {
     this.#wheel = new TimingWheel<InstanceSlot>(host.clock.tick());
     this.#watermark = host.store.watermark();
     this.#records = new RecordWriter(host.context, host.store, this.#held);
+    this.#delay = new BatchDelay(host, this.#held);
     this.#loader = new Loader({
       context: host.context,
       store: host.store,
@@ -117,7 +121,7 @@ export class TurnLoop {
     });
     const [instances, loader, wheel] = [this.#instances, this.#loader, this.#wheel];
     this.slots = newSlotGate(host, this);
-    this.pauses = new Pauses({ instances, loader, wheel, reply: this.#reply.bind(this) });
+    this.pauses = new Pauses({ instances, loader, wheel, reply: this.#reply.bind(this), turns: this });
   }
 
   #onInstance(instance: KeyInstance, range: number, inputs: readonly Input[]): void {
@@ -186,7 +190,7 @@ export class TurnLoop {
   enqueue(key: Key, input: Input): void {
     if (this.#stopped) return;
     this.#inputs.push({ key, input, only: null });
-    this.schedule();
+    this.#schedule();
   }
 
   /** Queues inputs that a hash range or a slot has held back. */
@@ -208,10 +212,16 @@ export class TurnLoop {
       return;
     }
     this.#atTurnEnd.push(run);
-    this.schedule();
+    this.#schedule();
   }
 
+  /** Schedules a turn that submits everything that was put into the store. */
   schedule(): void {
+    this.#delay.cancel();
+    this.#schedule();
+  }
+
+  #schedule(): void {
     if (this.#scheduled || this.#stopped) return;
     this.#scheduled = true;
     this.#host.clock.defer(this.#run);
@@ -254,7 +264,7 @@ export class TurnLoop {
   send(to: ReplicaId, message: Message): void {
     if (this.#stopped) return;
     this.#dispatch(to, message);
-    this.schedule();
+    this.#schedule();
   }
 
   /** Discards the votes and the queued messages that the peer sent before it lost state (P31). */
@@ -284,7 +294,7 @@ export class TurnLoop {
   onRead(...answer: Parameters<Loader["onRead"]>): void {
     if (this.#stopped) return; // the waiting client was already answered, and a closing store accepts no further reads
     this.#loader.onRead(...answer);
-    this.schedule();
+    this.#schedule();
   }
 
   /** The batch `token` is durable or has failed. */
@@ -303,7 +313,7 @@ export class TurnLoop {
       this.#inputs.push({ key: slot.instance.key, input: { type: "persisted", sequence }, only: slot });
     }
     for (const envelope of batch.envelopes) this.#dispatch(envelope.to, envelope.message);
-    this.schedule();
+    this.#schedule();
   }
 
   /** Ends the loop. Records that were put into the current batch are still submitted. */
@@ -330,7 +340,7 @@ export class TurnLoop {
     if (this.#inputs.length > 0) this.#host.onInput(context.tick);
     for (let round = 0; round < MAX_ROUNDS && this.#inputs.length > 0; round++) this.#stepAll();
     this.#endTurn();
-    if (this.#inputs.length > 0) this.schedule();
+    if (this.#inputs.length > 0) this.#schedule();
   };
 
   #stepAll(): void {
@@ -394,6 +404,7 @@ export class TurnLoop {
       this.#touched.push(slot);
     }
     this.#records.write(slot, effects);
+    if (slot.instance.restore !== null) this.#delay.cancel();
     if (this.slots.isOn && effects.persist.length > 0) this.slots.index.note(slot.instance.key, slot.lastToken);
     const token =
       slot.instance.durable === slot.instance.writes || this.#held.hasEnded(slot.lastToken) ? 0 : slot.lastToken;
@@ -455,14 +466,19 @@ export class TurnLoop {
   }
 
   #endTurn(): void {
-    this.#records.submit();
+    const { context, ranges } = this.#host;
+    // A batch also starts the reads of values. And clients of a paused key wait until its records are durable.
+    if (this.#loader.waiting > 0 || ranges.paused.size > 0 || this.slots.isHolding) this.#delay.cancel();
+    const submitTick = this.#delay.submitTick();
+    if (submitTick === 0) this.#records.submit();
+    else this.#wakeAt(submitTick);
     const noticesWait = this.#host.sessions.flush(this.#watermark);
     for (const slot of this.#touched) if (isIdle(slot.instance)) this.#drop(slot);
     this.#touched = [];
     const atTurnEnd = this.#atTurnEnd;
     this.#atTurnEnd = [];
     for (const run of atTurnEnd) run();
-    if (noticesWait) this.#wakeAt(this.#host.context.tick + NOTICE_DELAY_TICKS);
+    if (noticesWait) this.#wakeAt(context.tick + NOTICE_DELAY_TICKS);
     this.#wakeAt(this.#wheel.nextTick());
   }
 
@@ -473,26 +489,7 @@ export class TurnLoop {
     this.#timerTick = tick;
     this.#timer = this.#host.clock.after(Math.max(1, tick - this.#host.context.tick), () => {
       this.#timer = null;
-      this.schedule();
+      this.#schedule();
     });
-  }
-}
-
-/**
- * True for inputs that answer a question of an instance. If the instance is gone, they have come too late and have no
- * effect. That is usual for the third of three votes.
- */
-function isForCurrentInstance(input: Input): boolean {
-  if (input.type === "tick" || input.type === "persisted") return true;
-  if (input.type !== "message") return false;
-  switch (input.message.type) {
-    case "promise":
-    case "accepted":
-    case "submit-refused":
-    case "forward-reply":
-    case "state-reply":
-      return true;
-    default:
-      return false;
   }
 }

@@ -23,6 +23,8 @@ export class SlotGate {
   #openSlots: number | null = null;
   /** True while this replica takes no part in some slots that its group still holds. */
   isFrozen = false;
+  /** True while writes to some slots wait, because the slots are about to be frozen. */
+  isHolding = false;
   /** True if all slots have left the group. Only the cluster's own keys stay with it. */
   isEmpty = false;
   /** How often the open slots have changed. A comparison with other replicas is valid only while they stay the same. */
@@ -47,6 +49,7 @@ export class SlotGate {
   update(map: SlotMap | null): void {
     const before = this.openSlots;
     this.#states.update(map);
+    this.isHolding = this.#states.has(HOLDS);
     this.#openSlots = null;
     if (this.openSlots !== before) this.changes++;
   }

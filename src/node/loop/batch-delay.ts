@@ -1,0 +1,49 @@
+/**
+ * Delays a batch that nobody waits for: commit notices, and entries that are chosen already (P13). A disk flushes one
+ * batch at a time, so such a batch would make the next vote wait. With the delay, both usually share one flush.
+ */
+import type { Context } from "../../paxos/context.js";
+import type { HeldMessages } from "./held-messages.js";
+
+/** The delay is LEAST_TICKS plus the time of FLUSHES flushes, and at most MOST_TICKS. */
+const LEAST_TICKS = 2;
+const FLUSHES = 2;
+const MOST_TICKS = 20;
+
+export interface BatchDelayHost {
+  readonly context: Pick<Context, "tick" | "diskFull">;
+  /** Recent time of a write with its flush, in microseconds; 0 = unknown. */
+  flushUs(): number;
+}
+
+export class BatchDelay {
+  readonly #host: BatchDelayHost;
+  readonly #held: HeldMessages;
+  /** The batch that is delayed, and until when. */
+  #token = 0;
+  #untilTick = 0;
+  #isCancelled = false;
+
+  constructor(host: BatchDelayHost, held: HeldMessages) {
+    this.#host = host;
+    this.#held = held;
+  }
+
+  /** The next end of a turn submits the batch, whatever the batch contains. */
+  cancel(): void {
+    this.#isCancelled = true;
+  }
+
+  /** Called at the end of each turn. Returns the tick at which the batch is submitted, or 0 for now. */
+  submitTick(): number {
+    const { tick, diskFull } = this.#host.context;
+    const isCancelled = this.#isCancelled;
+    this.#isCancelled = false;
+    if (isCancelled || diskFull || !this.#held.isUnawaited) return 0;
+    if (this.#token !== this.#held.nextToken) {
+      this.#token = this.#held.nextToken;
+      this.#untilTick = tick + Math.min(MOST_TICKS, LEAST_TICKS + Math.floor((FLUSHES * this.#host.flushUs()) / 1000));
+    }
+    return tick < this.#untilTick ? this.#untilTick : 0;
+  }
+}
