@@ -47,7 +47,7 @@ function removeOrphans() {
 
 function compileDist() {
   const source = sourceHash();
-  run("dist", "the TypeScript compiler", [...tool("typescript/bin/tsc"), "-p", "tsconfig.json"]);
+  run("dist", "the TypeScript compiler", [...tool("typescript-native/bin/tsc"), "-p", "tsconfig.json"]);
   removeOrphans();
   // The console's files run in browsers as they are.
   rmSync(join(root, "dist/console"), { recursive: true, force: true });

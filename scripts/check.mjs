@@ -33,7 +33,7 @@ function nativeSources() {
 }
 
 const quiet = { show: false };
-const tsc = tool("typescript/bin/tsc");
+const tsc = tool("typescript-native/bin/tsc");
 const biome = [...tool("@biomejs/biome/bin/biome"), "format", ...(fix ? ["--write"] : [])];
 const clangFormat = ["clang-format", ...(fix ? ["-i"] : ["--dry-run", "-Werror"])];
 

@@ -136,7 +136,7 @@ export function canBuildNative() {
 
 /** Compiles test/verification, with the sources that it verifies, into build/verification. The gate checks their types. */
 export function buildVerification() {
-  const [node = "", ...tsc] = tool("typescript/bin/tsc");
+  const [node = "", ...tsc] = tool("typescript-native/bin/tsc");
   const built = spawnSync(node, [...tsc, "-p", "tsconfig.verification.json"], { cwd: root, stdio: ["ignore", 2, 2] });
   if (built.status !== 0) process.exit(3);
 }
