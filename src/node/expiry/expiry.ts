@@ -79,18 +79,18 @@ export class Expiry implements ReplySink {
 
   /** True while expired values wait. Their removal would take minutes with the beats of a resting node. */
   get needsBeats(): boolean {
-    const { context, turns } = this.#host;
-    const mayWalk = context.mayVote && context.storeWorks && !turns.slots.isEmpty;
-    return this.#waiting > 0 || (this.#seen > 0 && mayWalk);
+    return this.#waiting > 0 || this.#seen > 0;
   }
 
   /** Runs while the node serves. `hasPressure`: clients wait longer than usual. */
   beat(hasPressure: boolean): void {
     const { context, store, turns } = this.#host;
-    if (turns.slots.isEmpty) return;
-    this.#upgrade.beat(hasPressure);
     this.#fill(hasPressure);
-    if (!context.mayVote || !context.storeWorks) return;
+    if (turns.slots.isEmpty || !context.mayVote || !context.storeWorks) {
+      this.#waiting = this.#seen = 0; // this replica removes nothing, so its counts would never fall
+      return;
+    }
+    this.#upgrade.beat(hasPressure);
     if (this.#found.length < BURST) this.#walk(store);
     const count = Math.min(this.#found.length, BURST, MAX_IN_FLIGHT - this.#inFlight);
     const isComplete = this.#cursors.length === 0 || this.#found.length >= BURST;
