@@ -25,6 +25,9 @@ const SILENCE_MS = 10_000;
  */
 const MAJORITY_WITHIN_MS = 10_000;
 const REPEAT_MS = 100;
+/** A node stores the removals of other nodes a few milliseconds late (P13). Its report waits for that. */
+const COUNT_EVERY_MS = 2;
+const MOST_COUNTS = 20;
 
 /** The request to one node. */
 const orderShape = z.object({
@@ -144,9 +147,18 @@ export class Flush {
     const isWanted = (key: Key): boolean =>
       databases.includes(databaseOf(key)) && (owners === null || owners[slotOfName(key)] === nodeId);
     const problem = await new KeyRemoval(service, admission, this.#closing.signal).removeAll(isWanted);
+    if (among === null && problem === null) await this.#untilUncounted(databases);
     const after = this.#completeGroups();
     const groups = problem === null ? before.filter((group) => after.includes(group)) : [];
     return { groups, problem, map: layout.version === version ? version : null };
+  }
+
+  /** Waits until DBSIZE counts no key. The wait is limited, because clients may write new keys meanwhile. */
+  async #untilUncounted(databases: readonly number[]): Promise<void> {
+    const hasKeys = (database: number): boolean => this.#host.service.countBySlot(database).some((keys) => keys > 0);
+    for (let counts = 0; counts < MOST_COUNTS && !this.#closing.signal.aborted && databases.some(hasKeys); counts++) {
+      await setTimeout(COUNT_EVERY_MS);
+    }
   }
 
   /**

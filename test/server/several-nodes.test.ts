@@ -37,6 +37,21 @@ describe("FLUSHDB and FLUSHALL", () => {
     });
   });
 
+  it("reply only when no node counts the removed keys any more", async () => {
+    // The counts fall only after some queries, as at a node that stores the removals late.
+    const left = new Map<KeyService, number>();
+    const { connect } = await startNodes((service) => {
+      left.set(service, 2);
+      vi.spyOn(service, "countBySlot").mockImplementation(() => {
+        const calls = left.get(service) ?? 0;
+        left.set(service, Math.max(0, calls - 1));
+        return Uint32Array.of(calls);
+      });
+    });
+    expect(await connect(0).ask("FLUSHDB")).toEqual(OK);
+    expect([...left.values()]).toEqual([0, 0, 0]);
+  });
+
   it("wait for nodes that compare their data after a start", async () => {
     const left = new Map<KeyService, number>();
     const { connect } = await startNodes((service) => {
