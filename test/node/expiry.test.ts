@@ -2,9 +2,10 @@
  * Goal: expired values disappear by themselves from every replica, once and soon, even while a node is away (P25).
  * Method: scripted scenarios on the simulated cluster, on both engines.
  */
-import { describe, expect, it, onTestFinished } from "vitest";
-import { type Key, userKey } from "../../src/base/key.js";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { type Key, nodeKey, userKey } from "../../src/base/key.js";
 import { deadlineOf } from "../../src/codec/record.js";
+import { Expiry } from "../../src/node/expiry/expiry.js";
 import type { LoadedKey } from "../../src/storage/store.js";
 import type { SimulatedCluster } from "../../src/sim/cluster.js";
 import { NativeStore } from "../../src/storage/native/native-store.js";
@@ -94,6 +95,53 @@ describe.each(ENGINES)("values with a deadline, on the %s engine", (engine) => {
     cluster.run(60_000);
     restart(cluster, 0, 1, 2);
     expect(isLeft(cluster, 0, 20_000)).toBe(true);
+  });
+});
+
+describe("a node that becomes a learner while expired values wait", () => {
+  it("counts none of them any more, and rests", () => {
+    const cluster = started(5, { repair: { verifySeconds: 3600 } });
+    for (const key of keysOf(40)) writeFor(cluster, key, 1000);
+    expect(runUntil(cluster, 5000, () => statsOf(cluster, 1).expiredWaiting > 0)).toBe(true);
+    cluster.setLearner(1, true);
+    expect(isLeft(cluster, 0, 30_000)).toBe(true);
+    cluster.run(5000);
+    const beats = vi.spyOn(Expiry.prototype, "beat");
+    onTestFinished(() => beats.mockRestore());
+    cluster.run(1000);
+    expect(statsOf(cluster, 1).expiredWaiting).toBe(0);
+    expect(beats.mock.calls.length).toBeLessThan(30);
+  });
+});
+
+describe("the walk that gives older records their deadlines", () => {
+  it("is recorded as complete only when the new records are durable", () => {
+    const [leastFlushUs, mostFlushUs] = [5000, 5000];
+    const cluster = startedWithOldReplica(6, { medium: MEDIA.native, leastFlushUs, mostFlushUs });
+    const key = userKey("old");
+    writeFor(cluster, key, 600_000, 0, "v".repeat(1100));
+    cluster.run(1000);
+    const namesDeadline: boolean[] = [];
+    const putBack = replaced(
+      NativeStore.prototype,
+      "put",
+      (original) =>
+        function (this: NativeStore, ...record) {
+          if (record[0] === nodeKey("deadlines")) {
+            const records: LoadedKey[] = [];
+            this.load([key], records);
+            namesDeadline.push(
+              records.every(({ slot, slots }) => deadlineOf(slot[slots === 2 ? 1 : 0].header) !== null),
+            );
+          }
+          original.apply(this, record);
+        },
+    );
+    onTestFinished(putBack);
+    cluster.kill(2);
+    restart(cluster, 2);
+    cluster.run(5000);
+    expect(new Set(namesDeadline)).toEqual(new Set([true]));
   });
 });
 

@@ -1,6 +1,7 @@
 /**
- * Delays a batch that nobody waits for: commit notices, and entries that are chosen already (P13). A disk flushes one
- * batch at a time, so such a batch would make the next vote wait. With the delay, both usually share one flush.
+ * Delays a batch for which no message waits. Such a batch has mostly commit notices, and entries that are chosen already
+ * (P13). A disk flushes one batch at a time, so the batch would make the next vote wait. With the delay, both usually
+ * share one flush.
  */
 import type { Context } from "../../paxos/context.js";
 import type { HeldMessages } from "./held-messages.js";
@@ -9,6 +10,8 @@ import type { HeldMessages } from "./held-messages.js";
 const LEAST_TICKS = 2;
 const FLUSHES = 2;
 const MOST_TICKS = 20;
+/** An open batch has reserved no space, and the groups of a node share the margin of one store (D12). */
+const MOST_BYTES = 32 << 10;
 
 export interface BatchDelayHost {
   readonly context: Pick<Context, "tick" | "diskFull">;
@@ -35,11 +38,11 @@ export class BatchDelay {
   }
 
   /** Called at the end of each turn. Returns the tick at which the batch is submitted, or 0 for now. */
-  submitTick(): number {
+  submitTick(batchBytes: number): number {
     const { tick, diskFull } = this.#host.context;
     const isCancelled = this.#isCancelled;
     this.#isCancelled = false;
-    if (isCancelled || diskFull || !this.#held.isUnawaited) return 0;
+    if (isCancelled || diskFull || batchBytes > MOST_BYTES || !this.#held.isUnawaited) return 0;
     if (this.#token !== this.#held.nextToken) {
       this.#token = this.#held.nextToken;
       this.#untilTick = tick + Math.min(MOST_TICKS, LEAST_TICKS + Math.floor((FLUSHES * this.#host.flushUs()) / 1000));

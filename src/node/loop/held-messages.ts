@@ -1,6 +1,6 @@
 /**
- * Messages that may leave only when records are durable (P2). All records of a turn form one batch with a token. Under
- * that token, this class keeps the waiting messages, and the key instances to inform when the batch is durable.
+ * Messages that may leave only when records are durable (P2). Each batch of records has a token. Under that token, this
+ * class keeps the waiting messages, and the key instances to inform when the batch is durable.
  */
 import { assert } from "../../base/assert.js";
 import { TransientMap } from "../../base/transient-map.js";

@@ -1,6 +1,7 @@
 /**
- * Writes the records of key instances to the store. The records of a turn form one batch, except that a large batch is
- * submitted early, and a large value separately. The messages that wait for a batch are in held-messages.ts.
+ * Writes the records of key instances to the store. The records of a turn go into one batch, except that a large batch
+ * is submitted early, and a large value separately. held-messages.ts has the messages that wait for a batch, and
+ * batch-delay.ts decides whether a batch stays open for further turns.
  */
 import { DEADLINE_LEVEL, deadlineOf, encodeHeader, RECORD_HEADER_BYTES, recordValue } from "../../codec/record.js";
 import { NO_BALLOT } from "../../paxos/ballot.js";
@@ -125,6 +126,11 @@ export class RecordWriter {
     record.live = countsAsLive(instance, chosen);
     record.expiryMs = chosen.expiryMs;
     return record;
+  }
+
+  /** Size of the records in the open batch. */
+  get batchBytes(): number {
+    return this.#batchBytes;
   }
 
   /** Submits the batch if it has reached its largest size. */

@@ -467,9 +467,9 @@ export class TurnLoop {
 
   #endTurn(): void {
     const { context, ranges } = this.#host;
-    // A batch also starts the reads of values. And clients of a paused key wait until its records are durable.
+    // Reads of values start with the batch, and a freeze waits for the records. So neither allows a delay.
     if (this.#loader.waiting > 0 || ranges.paused.size > 0 || this.slots.isHolding) this.#delay.cancel();
-    const submitTick = this.#delay.submitTick();
+    const submitTick = this.#delay.submitTick(this.#records.batchBytes);
     if (submitTick === 0) this.#records.submit();
     else this.#wakeAt(submitTick);
     const noticesWait = this.#host.sessions.flush(this.#watermark);

@@ -51,6 +51,14 @@ describe("a chosen entry at the replica that did not vote", () => {
     expect(runUntil(cluster, 3, () => store?.newest(KEY) instanceof Uint8Array)).toBe(true);
   });
 
+  it("does not delay a record of the node itself", () => {
+    const cluster = quietCluster();
+    const replica = writeAndLearn(cluster);
+    const beganUs = cluster.time.nowUs;
+    answered(cluster, (done) => cluster.opened(replica)?.setLearner(true, () => done(true)));
+    expect(cluster.time.nowUs - beganUs).toBeLessThan(FLUSH_US + HOP_US);
+  });
+
   it("reaches the disk when the node is closed", () => {
     const cluster = quietCluster();
     const replica = writeAndLearn(cluster);
@@ -72,25 +80,29 @@ describe("the delay of a batch", () => {
     [1_000_000, 120],
   ])("with a flush of %i us ends at tick %i, however many turns pass", (flushUs, tick) => {
     const { context, delay } = withRecord(flushUs);
-    for (; context.tick < tick; context.tick++) expect(delay.submitTick()).toBe(tick);
-    expect(delay.submitTick()).toBe(0);
+    for (; context.tick < tick; context.tick++) expect(delay.submitTick(100)).toBe(tick);
+    expect(delay.submitTick(100)).toBe(0);
   });
 
   it("ends when a message waits for the batch", () => {
     const { held, delay } = withRecord(0);
     held.hold({ to: 1, message: { type: "fetch", key: KEY, index: 1, recover: false } }, held.nextToken);
-    expect(delay.submitTick()).toBe(0);
+    expect(delay.submitTick(100)).toBe(0);
   });
 
   it("ends when it is cancelled, which affects one turn only", () => {
     const { delay } = withRecord(0);
     delay.cancel();
-    expect([delay.submitTick(), delay.submitTick()]).toEqual([0, 102]);
+    expect([delay.submitTick(100), delay.submitTick(100)]).toEqual([0, 102]);
+  });
+
+  it("does not apply to a large batch", () => {
+    expect(withRecord(0).delay.submitTick(40_000)).toBe(0);
   });
 
   it("does not apply while the store is low on space", () => {
     const { context, delay } = withRecord(0);
     context.diskFull = true;
-    expect(delay.submitTick()).toBe(0);
+    expect(delay.submitTick(100)).toBe(0);
   });
 });
