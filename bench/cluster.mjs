@@ -225,7 +225,9 @@ async function compare(home, options) {
 
 const options = readOptions();
 if (options.flushMs > 0 && options.peer.includes("etcd")) {
-  console.error("bench:cluster: --flush-ms cannot slow etcd down, because etcd does not use the C library");
+  console.error(
+    "bench:cluster: --flush-ms cannot slow etcd down, which does not use the C library; remove it from --peer",
+  );
   process.exit(2);
 }
 useSlowClock(1, Math.round(options.flushMs * 1000));

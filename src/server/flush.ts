@@ -8,7 +8,7 @@
 import { setTimeout } from "node:timers/promises";
 import { z } from "zod";
 import { slotOfName } from "../base/hash-slot.js";
-import { databaseOf, type Key } from "../base/key.js";
+import { DATABASES, databaseOf, type Key } from "../base/key.js";
 import type { ClusterLayout } from "../node/index.js";
 import type { KeyService } from "../node/service.js";
 import type { Admission } from "./connection/admission.js";
@@ -25,13 +25,13 @@ const SILENCE_MS = 10_000;
  */
 const MAJORITY_WITHIN_MS = 10_000;
 const REPEAT_MS = 100;
-/** A node stores the removals of other nodes a few milliseconds late (P13). Its report waits for that. */
+/** A node stores the removals of other nodes a few milliseconds late (P13). Its report waits about 40 ms at most. */
 const COUNT_EVERY_MS = 2;
 const MOST_COUNTS = 20;
 
 /** The request to one node. */
 const orderShape = z.object({
-  databases: z.array(z.number()).readonly(),
+  databases: z.array(z.int().nonnegative().lt(DATABASES)).readonly(),
   /** The nodes that share the work; null: remove everything that is left. */
   among: z.array(z.string()).readonly().nullable(),
 });
@@ -155,7 +155,9 @@ export class Flush {
 
   /** Waits until DBSIZE counts no key. The wait is limited, because clients may write new keys meanwhile. */
   async #untilUncounted(databases: readonly number[]): Promise<void> {
-    const hasKeys = (database: number): boolean => this.#host.service.countBySlot(database).some((keys) => keys > 0);
+    const { service } = this.#host;
+    const hasKeys = (database: number): boolean =>
+      service.countKeys() > 0 && service.countBySlot(database).some((keys) => keys > 0);
     for (let counts = 0; counts < MOST_COUNTS && !this.#closing.signal.aborted && databases.some(hasKeys); counts++) {
       await setTimeout(COUNT_EVERY_MS);
     }
