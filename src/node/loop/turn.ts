@@ -404,7 +404,7 @@ export class TurnLoop {
       this.#touched.push(slot);
     }
     this.#records.write(slot, effects);
-    if (slot.instance.restore !== null) this.#delay.cancel();
+    if (slot.instance.restore !== null) this.#delay.cancel(); // only a durable record gives the vote back (P31)
     if (this.slots.isOn && effects.persist.length > 0) this.slots.index.note(slot.instance.key, slot.lastToken);
     const token =
       slot.instance.durable === slot.instance.writes || this.#held.hasEnded(slot.lastToken) ? 0 : slot.lastToken;
