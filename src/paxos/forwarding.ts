@@ -52,10 +52,19 @@ export function hasWaitedLong({ operations: [first], plog }: KeyInstance): boole
 export function passOnOutrun(context: Context, instance: KeyInstance, leader: ReplicaId, effects: Effects): void {
   const [first] = instance.operations;
   if (first === undefined || leader === context.self) return;
-  if (first.origin !== context.self && hasWaitedLong(instance)) returnForeign(context, instance, effects);
+  if (first.origin !== context.self && mustReturn(context, instance, first)) returnForeign(context, instance, effects);
   if (isSuspected(context, leader)) return;
   const isOutrun = context.avoided[leader] === true ? hasLostPrepares : hasLostRounds;
   if (instance.operations.some(isOutrun)) forward(context, instance, leader, effects);
+}
+
+/**
+ * Between distant replicas, each position takes a round trip, and MAX_WAITED_POSITIONS would take most of a client's
+ * time. Fewer positions are enough after a retry timeout, because the writes that followed have arrived by then too.
+ */
+function mustReturn(context: Context, instance: KeyInstance, { waitsSince, arrivedTick }: PendingOperation): boolean {
+  const isLate = context.tick >= arrivedTick + context.retryTimeoutTicks;
+  return hasWaitedLong(instance) || (isLate && instance.plog.chosen.index >= waitsSince + MAX_LOST_POSITIONS);
 }
 
 function hasLostPrepares({ client, prepares }: PendingOperation): boolean {
@@ -211,6 +220,7 @@ export function onForward(
   const pending = newPending(-1, from, request, message.operation, deadlineTick);
   pending.since = message.since;
   pending.forwardSequence = sequence;
+  pending.arrivedTick = context.tick;
   addOperation(instance, pending);
   // The new operation was not looked up in the chosen entry's list of requests yet (P14).
   instance.testedIndex = -1;

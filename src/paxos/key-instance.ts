@@ -42,6 +42,8 @@ export interface PendingOperation {
   forwardUntilTick: number;
   /** The chosen position when it arrived here, or when `prepares` last rose for a write of this replica. */
   waitsSince: number;
+  /** The tick at which it arrived by Forward, 0 for a write of this replica. */
+  arrivedTick: number;
   /**
    * A Forward got no answer, or its target returned the operation. The operation is proposed here and not forwarded
    * again.
@@ -85,6 +87,7 @@ export function newPending(
     forwardSequence: 0,
     forwardUntilTick: 0,
     waitsSince: 0,
+    arrivedTick: 0,
     proposeHere: false,
     submits: 0,
     prepares: 0,

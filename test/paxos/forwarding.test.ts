@@ -133,6 +133,19 @@ describe("a write whose Submits come too late", () => {
     expect(outrun(unit, 8).at(-1)).toMatchObject([{ type: "forward-reply", outcome: ORIGIN_BEHIND }]);
   });
 
+  it.each([
+    [RETRY_TIMEOUT - 1, 8],
+    [RETRY_TIMEOUT, 3],
+  ])("that came by Forward %i ticks ago returns after %i positions", (ticks, positions) => {
+    const unit = new Unit(1);
+    const request = { replica: 2, incarnation: 1, counter: 1 };
+    const fields = { key: unit.key, request, since: 1, remainingTicks: 100, targetIncarnation: 1, sequence: 1 };
+    unit.receive(2, { type: "forward", operation: set("b"), ...fields });
+    unit.pass(ticks);
+    const returns = outrun(unit, 8).map((messages) => messages.some(({ type }) => type === "forward-reply"));
+    expect(returns.indexOf(true) + 1).toBe(positions);
+  });
+
   it("returns to its sender too if every position is in use, so that it is never submitted", () => {
     const unit = behindBusyLeader();
     const request = { replica: 2, incarnation: 1, counter: 1 };
