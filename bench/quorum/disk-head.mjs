@@ -6,6 +6,8 @@ const SEEK_US = 2000;
 const TURN_US = 8333;
 
 export class DiskHead {
+  /** Recent time of a flush: the same moving average as the engine reports. 0 = none yet. */
+  flushUs = 0;
   #after;
   #random;
   #waiting = [];
@@ -31,7 +33,9 @@ export class DiskHead {
     this.#waiting = [];
     this.#isBusy = served.length > 0;
     if (!this.#isBusy) return;
-    this.#after(SEEK_US + this.#random.below(TURN_US), () => {
+    const tookUs = SEEK_US + this.#random.below(TURN_US);
+    this.#after(tookUs, () => {
+      this.flushUs = this.flushUs === 0 ? tookUs : (this.flushUs * 15 + tookUs) / 16;
       for (const done of served) done();
       this.#next();
     });

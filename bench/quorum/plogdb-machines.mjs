@@ -10,14 +10,29 @@ const SITES = 3;
 const VALUE = new Uint8Array(120).fill(0x76);
 const SET = { kind: "set", value: VALUE, expiryMs: 0, condition: { kind: "none" }, returnOld: false };
 
-/** The store in memory, which waits for a mechanical disk. */
+/** For the statistics of the store in memory, which visit every key and would take most of the benchmark's time. */
+function oncePerSecond(compute, nowUs) {
+  let [result, dueUs] = [null, 0];
+  return () => {
+    if (nowUs() >= dueUs) [result, dueUs] = [compute(), nowUs() + 1_000_000];
+    return result;
+  };
+}
+
+/**
+ * The store in memory, which waits for a mechanical disk. It reports the time of a flush, because a node decides by that
+ * time how many peers get Accept (P8).
+ */
 function mechanicalMedium(seed) {
   const memory = memoryMedium();
   return {
     newDisk: memory.newDisk,
     openStore: (disk, host, sink) => {
       const head = new DiskHead(host.after, new Random(seed + host.replica));
-      return memory.openStore(disk, { ...host, schedule: (run) => head.flush(run) }, sink);
+      const store = memory.openStore(disk, { ...host, schedule: (run) => head.flush(run) }, sink);
+      const stats = oncePerSecond(store.stats.bind(store), host.nowUs);
+      store.stats = () => ({ ...stats(), flushUs: head.flushUs });
+      return store;
     },
   };
 }
