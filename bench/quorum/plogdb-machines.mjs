@@ -10,7 +10,7 @@ const SITES = 3;
 const VALUE = new Uint8Array(120).fill(0x76);
 const SET = { kind: "set", value: VALUE, expiryMs: 0, condition: { kind: "none" }, returnOld: false };
 
-/** For the statistics of the store in memory, which visit every key and would take most of the benchmark's time. */
+/** Caches a result for a virtual second. Without it, the store's statistics take half of the benchmark's time. */
 function oncePerSecond(compute, nowUs) {
   let [result, dueUs] = [null, 0];
   return () => {

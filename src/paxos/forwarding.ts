@@ -35,10 +35,16 @@ const FORWARD_PASSES = 4;
 /** After rounds at this many positions without success, other replicas write the key faster than messages travel. */
 const MAX_LOST_POSITIONS = 3;
 /**
- * An operation waits for this many positions at a replica that is not the leader. If it came by Forward, the writes
- * that followed it have arrived by then, and return with it.
+ * An operation waits for at most this many positions at a replica that is not the leader. If it came by Forward, the
+ * writes that followed it have usually arrived by then, and return with it.
  */
 const MAX_WAITED_POSITIONS = 8;
+/**
+ * The limit for an operation that came by Forward at least a retry timeout ago. Between distant replicas each position
+ * takes a round trip, so MAX_WAITED_POSITIONS would take most of a client's time. If a write that followed arrives even
+ * later, it can be decided first. Then the returned one ends as NOT APPLIED (P15).
+ */
+const MAX_WAITED_POSITIONS_IF_LATE = 3;
 
 /** True if other replicas have decided many positions while the oldest operation waited. */
 export function hasWaitedLong({ operations: [first], plog }: KeyInstance): boolean {
@@ -58,13 +64,10 @@ export function passOnOutrun(context: Context, instance: KeyInstance, leader: Re
   if (instance.operations.some(isOutrun)) forward(context, instance, leader, effects);
 }
 
-/**
- * Between distant replicas, each position takes a round trip, and MAX_WAITED_POSITIONS would take most of a client's
- * time. Fewer positions are enough after a retry timeout, because the writes that followed have arrived by then too.
- */
+/** True if the oldest operation, which came by Forward, has waited long enough to return to its sender. */
 function mustReturn(context: Context, instance: KeyInstance, { waitsSince, arrivedTick }: PendingOperation): boolean {
   const isLate = context.tick >= arrivedTick + context.retryTimeoutTicks;
-  return hasWaitedLong(instance) || (isLate && instance.plog.chosen.index >= waitsSince + MAX_LOST_POSITIONS);
+  return hasWaitedLong(instance) || (isLate && instance.plog.chosen.index >= waitsSince + MAX_WAITED_POSITIONS_IF_LATE);
 }
 
 function hasLostPrepares({ client, prepares }: PendingOperation): boolean {

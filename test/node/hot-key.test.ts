@@ -11,7 +11,7 @@ const KEY = userKey("hot");
 const FIRST_SEED = Number(process.env["PLOGDB_SEED"] ?? 1);
 const SEEDS = Number(process.env["PLOGDB_SEEDS"] ?? 12);
 /** A learner's write waited at a replica that had lost the leadership to a distant one. */
-const REGRESSIONS = [156, 167];
+const REGRESSIONS = process.env["PLOGDB_SEED"] === undefined ? [156, 167] : [];
 /** The writers go on for twice the longest wait that is allowed. So a write that starves until they end is too slow. */
 const LONGEST_MS = 250;
 
@@ -42,7 +42,7 @@ function troubledCluster(random: Random, seed: number): { cluster: SimulatedClus
   return { cluster, troubles };
 }
 
-it.each([...Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at), ...REGRESSIONS])(
+it.each([...new Set([...Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at), ...REGRESSIONS])])(
   "every node gets its turn at a hot key, seed %i",
   (seed) => {
     const random = new Random(seed * 7919);
