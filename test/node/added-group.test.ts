@@ -36,17 +36,11 @@ async function follow(nodes: RealNodes, version: number, added: number): Promise
   );
 }
 
-function keysOf(nodes: RealNodes, id: string): string[] {
+const keysOf = (nodes: RealNodes, id: string): string[] => {
   const keys: string[] = [];
   nodes.get(id).service.scanKeys(0n, 10_000, (key) => keys.push(key.slice(1)));
   return keys.toSorted();
-}
-
-/** A node that did not vote for a write lists the key only after its next flush (P13). */
-async function keysAfterFlush(nodes: RealNodes, id: string, written: string): Promise<string[]> {
-  await until(`${id} lists ${written}`, () => keysOf(nodes, id).includes(written));
-  return keysOf(nodes, id);
-}
+};
 
 it("is opened and closed while the nodes run", async () => {
   const nodes = await newNodes();
@@ -59,7 +53,7 @@ it("is opened and closed while the nodes run", async () => {
   expect(await nodes.read("n2", HIGH)).toBeNull();
   await nodes.write("n1", HIGH, "1");
   expect([await nodes.read("n2", LOW), await nodes.read("n2", HIGH)]).toEqual(["0", "1"]);
-  expect(await keysAfterFlush(nodes, "n2", HIGH)).toEqual([LOW, HIGH]);
+  expect(keysOf(nodes, "n2")).toEqual([LOW, HIGH]);
 
   await nodes.stop("n3");
   await nodes.write("n1", HIGH, "2");
@@ -75,5 +69,5 @@ it("is opened and closed while the nodes run", async () => {
   for (const id of IDS) expect(await nodes.read(id, HIGH)).toBeNull();
   await nodes.write("n3", HIGH, "3");
   expect([await nodes.read("n1", LOW), await nodes.read("n1", HIGH)]).toEqual(["0", "3"]);
-  expect(await keysAfterFlush(nodes, "n1", HIGH)).toEqual([LOW, HIGH]);
+  expect(keysOf(nodes, "n1")).toEqual([LOW, HIGH]);
 });

@@ -50,8 +50,7 @@ describe("FLUSHDB and FLUSHALL", () => {
       });
     });
     expect(await connect(0).ask("FLUSHDB")).toEqual(OK);
-    // A node that is suspected on a busy machine gets no order, so a majority is enough.
-    expect([...left.values()].filter((calls) => calls === 0).length).toBeGreaterThanOrEqual(2);
+    expect([...left.values()]).toEqual([0, 0, 0]);
   });
 
   it("wait for nodes that compare their data after a start", async () => {
