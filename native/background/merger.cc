@@ -18,7 +18,6 @@ constexpr uint64_t kChunkBytes = 256 << 10;
 // space, merge reads up to kMostSeekingChunkBytes at a time to save seeks.
 constexpr uint64_t kSeekingChunkBytes = 384 << 10;
 constexpr uint64_t kMostSeekingChunkBytes = uint64_t{8} << 20;
-constexpr uint64_t kSeekingFlushUs = 2'000;
 // Each walk visits all keys of the volume for one extent. With more extents, reading is cheaper.
 constexpr uint32_t kMaxWalkedExtents = 512;
 constexpr uint64_t kWalkEntries = 4096;    // visited in one step

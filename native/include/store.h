@@ -214,8 +214,9 @@ struct StoreStats {
   uint64_t merge_bytes_read = 0;
   uint64_t merge_bytes_copied = 0;
   uint64_t merge_records_copied = 0;
-  uint64_t merge_extents = 0;  // emptied by merge
-  uint64_t merge_rate = 0;     // bytes per second, read and copied, moving average
+  uint64_t merge_records_filling = 0;  // copies that took the place of padding
+  uint64_t merge_extents = 0;          // emptied by merge
+  uint64_t merge_rate = 0;             // bytes per second, read and copied, moving average
   uint64_t zero_filled_bytes = 0;
   uint64_t scrub_passes = 0;
   uint64_t scrub_bytes = 0;

@@ -31,6 +31,9 @@ inline constexpr uint32_t kReservedExtents = 4;       // free extents that ordin
 inline constexpr uint32_t kReservedForDeletions = 2;  // free extents that small values must leave
 inline constexpr uint32_t kReservedForMerge = 1;      // free extents that deletions must leave
 
+// The pace of a merge that is on schedule: bytes of copies per byte that callers write (D11).
+inline constexpr uint64_t kCopiesPerCallerByte = 2;
+
 // The disk space that each record needs in addition to its own bytes: entries in a directory and a summary, and a share
 // of block headers.
 inline constexpr uint64_t kRecordOverheadBytes = 64;
@@ -150,6 +153,9 @@ class ExtentMap {
   // Like PickVictim, but returns the oldest extent. Used when a store has enough space, but too many tombstones (D13).
   Victim PickOldest();
   bool IsShortOfExtents() const;
+  // Returns the bytes that callers can write before merge's copies are due; negative if copies are overdue. Returns
+  // nothing if space is so short that merge must not wait.
+  std::optional<int64_t> MergeLead() const;
   // `stuck`: live records could not be moved. The extent is not picked again until it has fewer of them.
   void EndVictim(uint32_t extent, bool stuck);
   // True when the open extent should be sealed early: merge needs its records to free space, or free extents must be
@@ -259,7 +265,7 @@ class ExtentMap {
   std::optional<SpaceNeed> awaited_;  // a reservation that was refused only because too little is allocated
   uint64_t peak_blocks_ = 0;          // blocks to allocate ahead: twice the peak of the callers' reservations
   uint32_t writable_ = 0;             // in state kOpen or kNext; without one, no run can name a next extent any more
-  uint32_t victims_ = 0;
+  uint32_t victim_ = kNoExtent;       // the extent that merge is emptying
   uint64_t generations_ = 0;
   // Merge gives up when it only moves records without a benefit. `futile_` counts the extents that merge has worked on
   // since a caller last got space, and merge stops when this count exceeds `futile_limit_`. Each rejected batch halves

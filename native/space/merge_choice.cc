@@ -17,6 +17,11 @@ constexpr double kMinGain = 1.0 / 32;
 constexpr double kMinSuperseded = 1.0 / 8;
 constexpr uint32_t kMinFreeForSuperseded = kReservedForMerge + 1;  // free extents that this rewriting must leave
 
+// Copies wait only if the store can open another extent without becoming low on space. The last one is due when
+// 1/16 of the open extent is still free.
+constexpr uint32_t kMinFreeForWaiting = kReservedExtents + 2;
+constexpr uint64_t kSpareShare = 16;
+
 // Tombstones need memory. If they exceed both this many bytes on the disk and 1/8 of the live data, merge removes them
 // even if there is enough space.
 constexpr uint64_t kMostTombstoneBytes = uint64_t{16} << 20;
@@ -126,7 +131,8 @@ bool ExtentMap::CanReclaimLocked() const {
   if (writable_ == 0 || Futile()) return false;
   if (FindRenewal().extent != kNoExtent) return true;
   // A dead extent with a reader will be free soon.
-  return victims_ > 0 || SealWantedLocked() || std::any_of(extents_.begin(), extents_.end(), [this](const Extent& it) {
+  return victim_ != kNoExtent || SealWantedLocked() ||
+         std::any_of(extents_.begin(), extents_.end(), [this](const Extent& it) {
            const bool read = it.state == ExtentState::kSealed && it.live_records == 0 && !it.kept;
            const bool supersedes = FreeLocked() > kMinFreeForSuperseded && it.state == ExtentState::kSealed &&
                                    SupersededShare(it) > kMinSuperseded;
@@ -237,7 +243,7 @@ Victim ExtentMap::PickOldest() {
 
 Victim ExtentMap::BeginVictim(uint32_t extent) {
   ++extents_[extent].reads;
-  ++victims_;
+  victim_ = extent;
   return {extent, LiveShare(extents_[extent])};
 }
 
@@ -246,12 +252,25 @@ bool ExtentMap::IsShortOfExtents() const {
   return IsShortLocked() || MissingForReuse() > 0;
 }
 
+// If only one free extent is missing, merge need not finish before the open extent is nearly full. Later copies are
+// cheaper: more of them fit into padding, and more records become obsolete first. The open extent must still hold the
+// live records, and what callers write while these are copied.
+std::optional<int64_t> ExtentMap::MergeLead() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  const uint32_t free = FreeLocked();
+  const bool can_wait = free + 1 == wanted_free_ && free >= kMinFreeForWaiting && MissingForReuse() == 0;
+  if (victim_ == kNoExtent || !can_wait) return std::nullopt;
+  const uint64_t live = Footprint(extents_[victim_].live_records, extents_[victim_].live_bytes);
+  const uint64_t needed = live + live / kCopiesPerCallerByte + geometry_.extent_bytes / kSpareShare;
+  return static_cast<int64_t>(free_blocks_ * kPayloadBytes) - static_cast<int64_t>(needed);
+}
+
 void ExtentMap::EndVictim(uint32_t extent, bool stuck) {
   const std::lock_guard<std::mutex> lock(mutex_);
   Extent& it = extents_[extent];
-  PLOGDB_ASSERT(it.reads > 0 && victims_ > 0, "D10");
+  PLOGDB_ASSERT(it.reads > 0 && victim_ == extent, "D10");
   --it.reads;
-  --victims_;
+  victim_ = kNoExtent;
   ++futile_;
   if (stuck) it.stuck_at = it.live_records + 1;
   MaybeFree(&it);

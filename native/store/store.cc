@@ -234,6 +234,7 @@ void StoreImpl::AddWriterStats(const WriterStats& writer, StoreStats* out) {
   out->flush_us = std::max(out->flush_us, writer.flush_us);
   out->merge_bytes_copied += writer.copied_bytes;
   out->merge_records_copied += writer.copied_records;
+  out->merge_records_filling += writer.filling_records;
   out->zero_filled_bytes += writer.zero_filled_bytes;
   out->summary_bytes += writer.summary_bytes;
 }

@@ -2,7 +2,9 @@
 // copies. All operations of a batch on one key are in the same unit.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <iterator>
 #include <memory>
 #include <span>
 #include <vector>
@@ -52,6 +54,9 @@ struct RunSize {
   RunSize operator+(const RunSize& more) const {
     return {stream + more.stream, directory + more.directory, summary + more.summary};
   }
+  RunSize operator-(const RunSize& less) const {
+    return {stream - less.stream, directory - less.directory, summary - less.summary};
+  }
 };
 
 struct BatchUnit {
@@ -73,6 +78,19 @@ struct BatchUnit {
     op.key_bytes = static_cast<uint32_t>(key.size());
     keys.insert(keys.end(), key.begin(), key.end());
     return &op;
+  }
+
+  // Moves the first `count` copies into a new unit. The reserved space stays with this unit, which ends later.
+  BatchUnit SplitOff(size_t count) {
+    BatchUnit first;
+    first.need.units = 0;
+    first.keys.assign(keys.begin(), keys.begin() + ops[count].key_at);
+    const auto end = ops.begin() + static_cast<std::ptrdiff_t>(count);
+    first.ops.assign(std::make_move_iterator(ops.begin()), std::make_move_iterator(end));
+    ops.erase(ops.begin(), end);
+    for (const UnitOp& op : first.ops) first.size.AddRecord(op.key_bytes, op.value.size());
+    size = size - first.size;
+    return first;
   }
 
   // False if it contains only header updates.

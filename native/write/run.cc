@@ -216,6 +216,7 @@ void PrefetchAfter(const KeyIndex& index, const BatchUnit& unit, size_t at) {
 void Run::Resolve(const KeyIndex& index, bool has_hidden, Run* previous) {
   records = 0;
   lsns = 0;
+  filling_records = 0;
   size_t ops = 0;
   for (const BatchUnit& unit : units) ops += unit.ops.size();
   keys.Clear(ops);
@@ -225,6 +226,15 @@ void Run::Resolve(const KeyIndex& index, bool has_hidden, Run* previous) {
       PrefetchAfter(index, unit, i);
       resolver.Resolve(unit, &unit.ops[i]);
     }
+  }
+}
+
+void Run::AddFilling(BatchUnit copies, const KeyIndex& index, Run* previous) {
+  BatchUnit& unit = units.emplace_back(std::move(copies));
+  Resolver resolver(index, false, previous, this);
+  for (UnitOp& op : unit.ops) {
+    resolver.Resolve(unit, &op);
+    if (op.written) ++filling_records;
   }
 }
 

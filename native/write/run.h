@@ -25,8 +25,9 @@ struct Run {
   uint32_t lsns = 0;  // records with a new LSN: all but merge's copies
   uint64_t copied_records = 0;
   uint64_t copied_bytes = 0;
-  uint64_t summary_bytes = 0;  // upper bound
-  FoundRun found;              // as recovery would find it
+  uint64_t filling_records = 0;  // copies that take the place of padding
+  uint64_t summary_bytes = 0;    // upper bound
+  FoundRun found;                // as recovery would find it
   uint64_t generation = 0;
   bool first_of_generation = false;
   uint32_t free_blocks_after = 0;  // in the extent
@@ -39,6 +40,8 @@ struct Run {
   // or null: the index does not show its changes yet. `has_hidden`: the volume can hold records that the index does not
   // know, so deletions of absent keys are written, too.
   void Resolve(const KeyIndex& index, bool has_hidden, Run* previous);
+  // Adds copies that fit into the last block of a resolved run, and resolves them too.
+  void AddFilling(BatchUnit copies, const KeyIndex& index, Run* previous);
   // Returns the size of the records in the stream, and sets summary_bytes.
   uint64_t CountRecordBytes();
   // Appends the records to the stream, and their entries to the directory for the next run.

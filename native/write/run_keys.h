@@ -15,6 +15,7 @@ class RunKeys {
  public:
   // Removes all keys and reserves space for `keys` new ones.
   void Clear(size_t keys) {
+    count_ = 0;
     size_ = 16;
     while (size_ < keys * 2) size_ *= 2;
     if (size_ > slots_.size()) slots_.assign(size_, Slot{});
@@ -30,7 +31,10 @@ class RunKeys {
     return slot.round == round_ ? &slot.state : nullptr;
   }
 
+  // Earlier pointers to states can become invalid.
   KeyState* Add(std::string_view key, uint64_t hash, const KeyState& state) {
+    if (count_ * 2 >= size_) Grow();
+    ++count_;
     Slot& slot = SlotFor(key, hash);
     slot = Slot{hash, key, state, round_};
     return &slot.state;
@@ -54,6 +58,15 @@ class RunKeys {
     uint32_t round = 0;
   };
 
+  void Grow() {
+    std::vector<Slot> used;
+    for (size_t at = 0; at < size_; ++at) {
+      if (slots_[at].round == round_) used.push_back(slots_[at]);
+    }
+    Clear(used.size() + 1);
+    for (const Slot& slot : used) Add(slot.key, slot.hash, slot.state);
+  }
+
   Slot& SlotFor(std::string_view key, uint64_t hash) {
     const size_t mask = size_ - 1;
     size_t at = (hash >> 20) & mask;
@@ -63,6 +76,7 @@ class RunKeys {
 
   std::vector<Slot> slots_;
   size_t size_ = 0;
+  size_t count_ = 0;  // of keys
   uint32_t round_ = 0;
 };
 

@@ -25,6 +25,24 @@ constexpr uint32_t kMaxRunsWithoutCopies = 16;
 // Bytes of small units, or of copies, that may be added to a run that is otherwise full.
 constexpr uint64_t kExtraBytes = 256 << 10;
 
+// Returns how many bytes of copies may join a run of callers who do not wait for space. These are up to four times the
+// callers' bytes, because a nearly full store needs that much copying to free the space that callers use.
+uint64_t CopiedBytesBeside(uint64_t callers_bytes, const RunRequest& request) {
+  const uint64_t least = std::clamp(kCopiedBytesPerFlushUs * request.flush_us, kMinCopiedBytes, kMaxCopiedBytesForFew);
+  const uint64_t limit = std::clamp(2 * callers_bytes, kExtraBytes, kMaxCopiedBytes);
+  const uint64_t most = std::clamp(4 * callers_bytes, least, limit);
+  // On a rotating disk, merge reads too slowly to make up for a late start.
+  if (!request.merge_lead || request.flush_us > kSeekingFlushUs) return most;
+  const int64_t late = std::max<int64_t>(0, static_cast<int64_t>(callers_bytes) - *request.merge_lead);
+  return std::min(most, kCopiesPerCallerByte * static_cast<uint64_t>(late));
+}
+
+// A copy has a known length. The header of a rewritten record can still change, so it counts with its greatest length.
+uint64_t MostBytesOfCopy(const UnitOp& op) {
+  if (op.kind == UnitOpKind::kRewrite) return RecordBound(op.key_bytes, op.value.size());
+  return RecordBytes(RecordHeadBytes(op, op.erased_below != 0), op.key_bytes, op.value.size());
+}
+
 }  // namespace
 
 bool WriteQueue::SharesKeyWithLarge(const BatchUnit& unit) const {
@@ -129,15 +147,11 @@ bool WriteQueue::MustDelayCopies(const RunRequest& request) const {
   return request.now_us < last_caller_us_ + delay;
 }
 
-// Takes copies of up to four times the callers' bytes, because a nearly full store needs that much copying to free the
-// space that callers use. Takes more only if callers wait for space, or if no caller writes.
 bool WriteQueue::TakeCopies(const RunRequest& request, uint64_t callers_bytes, RunSize* size,
                             std::vector<BatchUnit>* units) {
-  uint64_t most = kMaxCopiedBytes;
+  uint64_t most = g_max_copied_bytes;
   if (!units->empty() && !urgent_.load(std::memory_order_relaxed)) {
-    const uint64_t least =
-        std::clamp(kCopiedBytesPerFlushUs * request.flush_us, kMinCopiedBytes, kMaxCopiedBytesForFew);
-    most = std::clamp(4 * callers_bytes, least, std::clamp(2 * callers_bytes, kExtraBytes, kMaxCopiedBytes));
+    most = std::min(most, CopiedBytesBeside(callers_bytes, request));
   }
   // A unit above the limit must not wait forever.
   if (++runs_without_copies_ > kMaxRunsWithoutCopies) most = std::max(most, copies_.front().size.stream);
@@ -167,6 +181,32 @@ TakeResult WriteQueue::Take(const RunRequest& request, std::vector<BatchUnit>* u
   const bool copies_fit = TakeCopies(request, size.stream - empty_bytes, &size, units);
   if (!units->empty()) return TakeResult::kUnits;
   return copies_fit ? TakeResult::kNothing : TakeResult::kNeedsNextExtent;
+}
+
+// The copies need no further block in this run. Their entries in the directory and the summary must fit as well.
+std::vector<BatchUnit> WriteQueue::TakeFilling(const RunRequest& request, std::span<const BatchUnit> units,
+                                               uint64_t stream_bytes) {
+  const uint64_t end = uint64_t{BlocksForStream(stream_bytes)} * kPayloadBytes;
+  RunSize size;
+  for (const BatchUnit& unit : units) size = size + unit.size;
+  const auto add = [&](const UnitOp& op) {
+    size.AddRecord(op.key_bytes, op.value.size());
+    size.stream = stream_bytes += MostBytesOfCopy(op);
+    return size.stream <= end && size.directory <= request.max_directory_bytes && request.Fits(size);
+  };
+  std::vector<BatchUnit> filling;
+  const std::lock_guard<std::mutex> lock(mutex_);
+  for (; !copies_.empty(); copies_.pop_front()) {
+    BatchUnit& unit = copies_.front();
+    size_t count = 0;
+    while (count < unit.ops.size() && add(unit.ops[count])) ++count;
+    if (count < unit.ops.size()) {
+      if (count > 0) filling.push_back(unit.SplitOff(count));
+      break;
+    }
+    filling.push_back(std::move(unit));
+  }
+  return filling;
 }
 
 }  // namespace plogdb

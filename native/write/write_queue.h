@@ -7,6 +7,8 @@
 #include <cstdint>
 #include <deque>
 #include <mutex>
+#include <optional>
+#include <span>
 #include <unordered_map>
 #include <vector>
 
@@ -18,6 +20,9 @@ namespace plogdb {
 inline constexpr uint64_t kMaxRunBytes = uint64_t{4} << 20;     // a single unit may be larger
 inline constexpr uint64_t kMaxCopiedBytes = uint64_t{1} << 20;  // of merge's copies in a run
 inline constexpr uint64_t kCopyPollUs = 1'000;                  // how often the writer polls for delayed copies
+inline constexpr uint64_t kSeekingFlushUs = 2'000;              // a disk that needs longer for a run counts as rotating
+// Only crash tests use a lower limit. Then most copies of a small store are left for TakeFilling.
+inline uint64_t g_max_copied_bytes = kMaxCopiedBytes;
 
 // The limits and timings that the writer passes to Take, which selects the units of the next run.
 struct RunRequest {
@@ -28,7 +33,8 @@ struct RunRequest {
   const SummaryWriter* summaries = nullptr;
   uint64_t composed_summary_bytes = 0;
   uint64_t now_us = 0;
-  uint64_t flush_us = 0;  // average duration of write and flush
+  uint64_t flush_us = 0;                // average duration of write and flush
+  std::optional<int64_t> merge_lead{};  // see ExtentMap::MergeLead
 
   // A run fits if the seal run and the summary still fit after it.
   bool Fits(const RunSize& size) const {
@@ -65,6 +71,11 @@ class WriteQueue {
   bool HasBytes(uint64_t bytes) const;  // of callers
 
   TakeResult Take(const RunRequest& request, std::vector<BatchUnit>* units);
+
+  // Returns copies that fit into the padding of a run's last block. The run consists of `units`, and its stream has
+  // exactly `stream_bytes`.
+  std::vector<BatchUnit> TakeFilling(const RunRequest& request, std::span<const BatchUnit> units,
+                                     uint64_t stream_bytes);
 
   // Returns all waiting units and accepts no more.
   std::vector<BatchUnit> Close();

@@ -41,7 +41,8 @@ RunRequest VolumeWriter::MakeRequest() const {
           .summaries = &summaries_,
           .composed_summary_bytes = composed_summary_bytes_,
           .now_us = Now(),
-          .flush_us = stats_.flush_us};
+          .flush_us = stats_.flush_us,
+          .merge_lead = queue_.copied_bytes() > 0 ? volume_.extents->MergeLead() : std::nullopt};
 }
 
 bool VolumeWriter::Step(uint64_t* due_us) {
@@ -95,7 +96,21 @@ bool VolumeWriter::Step(uint64_t* due_us) {
 
 void VolumeWriter::ComposeUnits(Run* run, Run* previous) {
   run->Resolve(*shared_->index, at_.has_hidden, previous);
-  if (run->records > 0) Compose(RunKind::kData, run);
+  if (run->records == 0) return;
+  if (queue_.copied_bytes() > 0) FillLastBlock(run, previous);
+  Compose(RunKind::kData, run);
+}
+
+// Merge's copies take the place of padding. So they cost no write, and the extent wastes less space (D11).
+void VolumeWriter::FillLastBlock(Run* run, Run* previous) {
+  const uint64_t stream = StreamBytes(run, shared_->sequencer->nothing_new());
+  for (BatchUnit& unit : queue_.TakeFilling(MakeRequest(), run->units, stream)) {
+    run->AddFilling(std::move(unit), *shared_->index, previous);
+  }
+}
+
+uint64_t VolumeWriter::StreamBytes(Run* run, bool nothing_new) const {
+  return RunHeadBytes(volume_.count, nothing_new) + at_.directory.size() + run->CountRecordBytes();
 }
 
 // Composes the next run while the present one is being written.
@@ -128,7 +143,7 @@ void VolumeWriter::Compose(RunKind kind, Run* run) {
     next_extent_durable_ = MutantOn(Mutant::kNextExtentNotNamed) && at_.next_extent != kNoExtent;
   }
   const bool nothing_new = shared_->sequencer->nothing_new();
-  const uint64_t stream = RunHeadBytes(volume_.count, nothing_new) + at_.directory.size() + run->CountRecordBytes();
+  const uint64_t stream = StreamBytes(run, nothing_new);
   const uint32_t blocks = BlocksForStream(stream);
   PLOGDB_ASSERT(blocks <= FreeBlocks(), "D3");
   composed_summary_bytes_ += run->summary_bytes;
@@ -201,6 +216,7 @@ bool VolumeWriter::StartAhead() {
 void VolumeWriter::WriteEmptyRun(RunKind kind) {
   run_->records = 0;
   run_->lsns = 0;
+  run_->filling_records = 0;
   Compose(kind, run_);
   Write(run_);
 }
@@ -271,6 +287,7 @@ void VolumeWriter::CountRun(const Run& run, uint64_t now) {
   stats_.bytes += bytes;
   stats_.copied_records += run.copied_records;
   stats_.copied_bytes += run.copied_bytes;
+  stats_.filling_records += run.filling_records;
   if (run.records > run.copied_records) stats_.caller_bytes += bytes - std::min(bytes, run.copied_bytes);
   stats_.flush_us = stats_.flush_us == 0 ? took : (stats_.flush_us * 15 + took) / 16;
 }

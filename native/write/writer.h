@@ -65,6 +65,7 @@ struct WriterStats {
   uint64_t flush_us = 0;  // write and flush, moving average
   uint64_t copied_records = 0;
   uint64_t copied_bytes = 0;
+  uint64_t filling_records = 0;
   uint64_t caller_bytes = 0;  // of runs with callers' records, without merge's copies
   uint64_t zero_filled_bytes = 0;
   uint64_t summary_bytes = 0;
@@ -159,6 +160,8 @@ class VolumeWriter {
   Status OpenNextExtent();
   void Compose(RunKind kind, Run* run);
   void ComposeUnits(Run* run, Run* previous);
+  void FillLastBlock(Run* run, Run* previous);
+  uint64_t StreamBytes(Run* run, bool nothing_new) const;
   void StartRun();
   void Write(Run* run);
   void WriteOnIoThread(Run* run);

@@ -45,6 +45,20 @@ CASE("run keys: a small run after a large one uses few slots, and holds only its
   }
 }
 
+CASE("run keys: more keys than reserved keep their states") {
+  const std::vector<std::string> names = MakeKeys(300);
+  RunKeys keys;
+  keys.Clear(1);
+  for (size_t i = 0; i < names.size(); ++i) keys.Add(names[i], KeyHash(AsBytes(names[i])), {.lowest_retained = i});
+  size_t visited = 0;
+  keys.ForEach([&visited](KeyState*) { ++visited; });
+  CHECK(visited == names.size());
+  for (size_t i = 0; i < names.size(); ++i) {
+    const KeyState* state = keys.Find(names[i], KeyHash(AsBytes(names[i])));
+    REQUIRE(state != nullptr && state->lowest_retained == i);
+  }
+}
+
 CASE("slot counts: keep databases apart, and ignore the prefix of a group's namespace") {
   SlotCounts counts;
   counts.Add("ufoo", 1);

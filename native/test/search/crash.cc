@@ -23,6 +23,13 @@ class ComposedAhead {
   ~ComposedAhead() { g_ahead_bytes = kMaxRunBytes; }
 };
 
+// Sets whether merge's copies wait for padding that they can fill. Otherwise small stores write them at once.
+class CopiesFill {
+ public:
+  explicit CopiesFill(bool waits) { g_max_copied_bytes = waits ? 0 : kMaxCopiedBytes; }
+  ~CopiesFill() { g_max_copied_bytes = kMaxCopiedBytes; }
+};
+
 uint64_t Mix(uint64_t a, uint64_t b) {
   const uint64_t words[2] = {a, b};
   return KeyHash({reinterpret_cast<const uint8_t*>(words), sizeof(words)});
@@ -42,6 +49,7 @@ class Explorer {
       session_ = RecordSession(script, disks_, &oracle_);
       outcome_.extents_freed += session_.extents_freed;
       outcome_.records_copied += session_.records_copied;
+      outcome_.records_filling += session_.records_filling;
       if (!session_.failure.empty()) Fail(session_.failure);
       if (outcome_.violations.empty()) TryAllImages();
       if (&script != &scripts.back() && outcome_.violations.empty()) ContinueFromImage();
@@ -234,6 +242,7 @@ void CrashCounts::Add(const CrashCounts& other) {
   extents_freed += other.extents_freed;
   dropped_runs += other.dropped_runs;
   records_copied += other.records_copied;
+  records_filling += other.records_filling;
 }
 
 void CrashOutcome::Add(const CrashOutcome& other) {
@@ -247,6 +256,12 @@ CrashOutcome ExploreLoad(Load load, bool passing, uint64_t seed, const CrashOpti
   return Explorer(seed, options).Explore(RandomScripts(load, kExtent, passing, seed));
 }
 
+CrashOutcome ExploreFilling(bool composes_ahead, uint64_t seed, const CrashOptions& options) {
+  const ComposedAhead ahead(composes_ahead);
+  const CopiesFill filling(true);
+  return ExploreLoad(Load::kFilling, false, seed, options);
+}
+
 CrashOutcome ExploreWorkload(uint64_t workload, const CrashOptions& options) {
   if (workload < kSequences) {
     const Script script = MakeSequence(workload, options.seed);
@@ -254,6 +269,7 @@ CrashOutcome ExploreWorkload(uint64_t workload, const CrashOptions& options) {
     return Explorer(Mix(options.seed, workload), options).Explore({script});
   }
   const uint64_t number = workload - kSequences;
+  if (number % 32 == 28) return ExploreFilling(number / 32 % 2 == 1, Mix(options.seed, workload), options);
   const Load load = number % 32 == 31 ? Load::kUsedOnce : kRandomLoads[number % std::size(kRandomLoads)];
   // Some workloads use extents of the real minimum size.
   const uint64_t extent_bytes = number % 16 < 4 && number / 16 % 4 == 3 ? kMinExtentBytes : 128 << 10;

@@ -26,6 +26,7 @@ struct CrashCounts {
   uint64_t extents_freed = 0;
   uint64_t dropped_runs = 0;
   uint64_t records_copied = 0;
+  uint64_t records_filling = 0;  // copies that took the place of padding
 
   void Add(const CrashCounts& other);
 };
@@ -41,6 +42,8 @@ CrashOutcome ExploreWorkload(uint64_t workload, const CrashOptions& options);
 // Explores a random workload of one kind, on small extents. With `passing`, most batches are large, and small ones
 // overtake them (D14).
 CrashOutcome ExploreLoad(Load load, bool passing, uint64_t seed, const CrashOptions& options);
+// Explores a workload in which merge copies many records into the padding of runs (D11).
+CrashOutcome ExploreFilling(bool composes_ahead, uint64_t seed, const CrashOptions& options);
 
 // Explores workloads first, first + stride, ... until `images` images were checked.
 CrashOutcome ExploreImages(uint64_t images, uint64_t first, uint64_t stride, const CrashOptions& options,

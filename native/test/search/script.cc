@@ -197,6 +197,29 @@ void WriteUsedOnce(Author* author, Script* script) {
   }
 }
 
+// Small records that rarely change, between large ones that soon are obsolete. A batch waits whenever a run is
+// composed, so merge's copies join the runs of the caller.
+void WriteSmallBetweenLarge(Author* author, Script* script) {
+  constexpr size_t kSmall = 80;
+  SimRandom& random = author->random();
+  author->AddKeys("key", kSmall + 1);
+  const auto large = [&] { return author->Next(kSmall, false, random.Below(script->extent_bytes / 10)); };
+  for (size_t key = 0; key < kSmall; ++key) {
+    author->Submit({author->Next(key, false, random.Below(400)), author->Next(key, true, random.Below(400))});
+    if (random.Chance(50)) author->Submit({author->UpdateHeader(key, true)});
+    if (key % 4 == 3) author->Do(ActionKind::kStepAll, 0);
+  }
+  for (size_t i = 0; i < 120; ++i) {
+    if (i == 40) script->explore_from = script->actions.size();
+    const size_t key = random.Below(kSmall);
+    const uint64_t kind = random.Below(4);
+    author->Submit({large(), kind == 0   ? author->Drop(key)
+                             : kind == 1 ? author->UpdateHeader(key, true)
+                                         : author->Next(key, kind == 2, random.Below(400))});
+    author->Do(ActionKind::kStep, 1 + random.Below(3));
+  }
+}
+
 }  // namespace
 
 Script MakeSequence(uint64_t index, uint64_t seed) {
@@ -224,7 +247,7 @@ Script MakeRandomScript(Load load, uint64_t extent_bytes, uint64_t reached, uint
   script.extent_bytes = extent_bytes;
   Author author(&script, reached, seed);
   SimRandom& random = author.random();
-  const bool two = load == Load::kTwoVolumes || (load != Load::kSmall && random.Chance(40));
+  const bool two = load == Load::kTwoVolumes || (load != Load::kSmall && load != Load::kFilling && random.Chance(40));
   script.volumes = two ? 2 : 1;
   script.cache_bytes = random.Chance(50) ? 0 : 1 << 20;
   script.zero_fill = random.Chance(15);
@@ -233,6 +256,8 @@ Script MakeRandomScript(Load load, uint64_t extent_bytes, uint64_t reached, uint
     WriteNearlyFull(&author, &script);
   } else if (load == Load::kUsedOnce) {
     WriteUsedOnce(&author, &script);
+  } else if (load == Load::kFilling) {
+    WriteSmallBetweenLarge(&author, &script);
   } else {
     author.AddKeys("key", load == Load::kReuse ? 5 : 8);
     const uint64_t batches = load == Load::kReuse ? 50 * script.volumes + 10 : 14;

@@ -30,7 +30,7 @@ struct Action {
   std::vector<PutSpec> batch;
 };
 
-enum class Load : uint8_t { kSequence, kSmall, kReuse, kTwoVolumes, kNearlyFull, kUsedOnce };
+enum class Load : uint8_t { kSequence, kSmall, kReuse, kTwoVolumes, kNearlyFull, kUsedOnce, kFilling };
 inline constexpr Load kRandomLoads[] = {Load::kSmall, Load::kReuse, Load::kTwoVolumes, Load::kNearlyFull};
 
 struct Script {

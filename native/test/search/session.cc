@@ -164,6 +164,7 @@ class SessionRecorder {
     const StoreStats stats = fixture_->Stats();
     session_.extents_freed += stats.extents_freed;
     session_.records_copied += stats.merge_records_copied;
+    session_.records_filling += stats.merge_records_filling;
     std::string why = StoreProbe::Check(*fixture_->store);
     if (!why.empty()) return Fail(why);
     if (MatchAll(script_, *oracle_, fixture_.get(), known_, false, &why) == SIZE_MAX) Fail(why);

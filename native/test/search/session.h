@@ -29,7 +29,8 @@ struct Session {
   size_t explore_from = 0;  // first call to explore; 0 includes the creation of the store
   uint64_t extents_freed = 0;
   uint64_t records_copied = 0;  // by merge
-  std::string failure;          // the first violation while the store was open, or empty
+  uint64_t records_filling = 0;
+  std::string failure;  // the first violation while the store was open, or empty
 };
 
 using Disks = std::vector<std::shared_ptr<SimDisk>>;
