@@ -38,7 +38,8 @@ void Merger::SetOptions(const MergeOptions& options, uint64_t now_us) {
 // On a rotating disk, the chunk grows with the credit (see UpdateCredit). The credit is high when callers write
 // large runs. Such runs take long anyway, so a large read adds little to their time.
 uint64_t Merger::ChunkBytes() const {
-  uint64_t bytes = kChunkBytes;
+  // The copies of a chunk reserve space while they wait. That must not make a store with small extents low on space.
+  uint64_t bytes = volume_.geometry.extent_bytes < 8 * kChunkBytes ? kChunkBytes / 2 : kChunkBytes;
   if (seeks_ && urgent_) bytes = kMostSeekingChunkBytes;
   if (seeks_ && !urgent_) {
     const auto credit = static_cast<uint64_t>(std::max(0.0, credit_)) / kBlockBytes * kBlockBytes;

@@ -23,6 +23,11 @@ constexpr uint32_t ReservedFor(SpaceClass space_class) {
   return kReservedExtents;
 }
 
+// One large unit, and `bytes` of small ones.
+SpaceNeed NeedAhead(uint32_t unit_blocks, uint64_t bytes) {
+  return {.blocks = unit_blocks + bytes / kBlockBytes, .largest_unit_blocks = unit_blocks, .summary_bytes = bytes / 4};
+}
+
 }  // namespace
 
 // Merge keeps only a few extents free. More free extents would leave less dead space in the used ones, which raises the
@@ -220,14 +225,9 @@ void ExtentMap::SetFreeBlocks(uint32_t free_blocks, uint64_t next_directory_byte
   next_directory_bytes_ = next_directory_bytes;
 }
 
-bool ExtentMap::FitsAhead(uint32_t unit_blocks, uint64_t bytes) const {
-  return Fits(
-      {.blocks = unit_blocks + bytes / kBlockBytes, .largest_unit_blocks = unit_blocks, .summary_bytes = bytes / 4});
-}
-
 bool ExtentMap::FitsManyAhead() const {
   const uint64_t bytes = std::min(kAheadBytes, geometry_.volume_bytes / kLeastExtents);  // less in simulations
-  return FitsAhead(geometry_.data_blocks() / 4, bytes);
+  return Fits(NeedAhead(geometry_.data_blocks() / 4, bytes));
 }
 
 // Becomes true early, before any batch is rejected, because callers query it before they submit. What they have already
@@ -237,10 +237,12 @@ bool ExtentMap::IsOutOfSpace() const {
   return (!FitsManyAhead() || IsLowOnSpaceLocked()) && !CanReclaimLocked();
 }
 
-// True when the free space cannot hold two of the largest records of one key plus 1/16 of an extent.
-bool ExtentMap::IsLowOnSpaceLocked() const {
-  return !FitsAhead(geometry_.data_blocks() / 2, geometry_.extent_bytes / 16);
+// Two of the largest records of one key plus 1/16 of an extent. A store without this space is low on space.
+SpaceNeed ExtentMap::LowSpaceNeed() const {
+  return NeedAhead(geometry_.data_blocks() / 2, geometry_.extent_bytes / 16);
 }
+
+bool ExtentMap::IsLowOnSpaceLocked() const { return !Fits(LowSpaceNeed()); }
 
 bool ExtentMap::IsLowOnSpace() const {
   const std::lock_guard<std::mutex> lock(mutex_);

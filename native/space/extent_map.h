@@ -31,9 +31,6 @@ inline constexpr uint32_t kReservedExtents = 4;       // free extents that ordin
 inline constexpr uint32_t kReservedForDeletions = 2;  // free extents that small values must leave
 inline constexpr uint32_t kReservedForMerge = 1;      // free extents that deletions must leave
 
-// The pace of a merge that is on schedule: bytes of copies per byte that callers write (D11).
-inline constexpr uint64_t kCopiesPerCallerByte = 2;
-
 // The disk space that each record needs in addition to its own bytes: entries in a directory and a summary, and a share
 // of block headers.
 inline constexpr uint64_t kRecordOverheadBytes = 64;
@@ -42,7 +39,7 @@ constexpr uint64_t Footprint(uint64_t records, uint64_t bytes) { return bytes + 
 // The space that a batch takes on a volume in the worst case.
 struct SpaceNeed {
   uint64_t blocks = 0;
-  uint64_t largest_unit_blocks = 0;  // a unit is never split, so this many blocks can stay unused at an extent's end
+  uint64_t largest_unit_blocks = 0;  // a caller's unit is never split, so as many can stay unused at an extent's end
   uint64_t directory_bytes = 0;
   uint64_t summary_bytes = 0;
   uint64_t units = 1;
@@ -153,9 +150,9 @@ class ExtentMap {
   // Like PickVictim, but returns the oldest extent. Used when a store has enough space, but too many tombstones (D13).
   Victim PickOldest();
   bool IsShortOfExtents() const;
-  // Returns the bytes that callers can write before merge's copies are due; negative if copies are overdue. Returns
-  // nothing if space is so short that merge must not wait.
-  std::optional<int64_t> MergeLead() const;
+  // Returns how many bytes of copies merge must write now to stay on schedule (D11). Returns UINT64_MAX if there is no
+  // schedule, so that no copy waits.
+  uint64_t DueCopyBytes() const;
   // `stuck`: live records could not be moved. The extent is not picked again until it has fewer of them.
   void EndVictim(uint32_t extent, bool stuck);
   // True when the open extent should be sealed early: merge needs its records to free space, or free extents must be
@@ -233,7 +230,7 @@ class ExtentMap {
   Renewal FindRenewal() const;
   void NoteDeadLocked(uint64_t bytes);
   bool Fits(const SpaceNeed& need) const;
-  bool FitsAhead(uint32_t unit_blocks, uint64_t bytes) const;
+  SpaceNeed LowSpaceNeed() const;
   bool FitsManyAhead() const;
   bool IsLowOnSpaceLocked() const;
   uint64_t DeadBytesLocked() const;
@@ -245,6 +242,7 @@ class ExtentMap {
   double SupersededShare(const Extent& extent) const;
   bool IsShortLocked() const { return FreeLocked() < wanted_free_ || !FitsManyAhead() || IsLowOnSpaceLocked(); }
   Victim BeginVictim(uint32_t extent);
+  bool CanMergeWait() const;
   bool EarlySealWanted() const;
   bool SealWantedLocked() const;
   bool CanReclaimLocked() const;
@@ -266,6 +264,7 @@ class ExtentMap {
   uint64_t peak_blocks_ = 0;          // blocks to allocate ahead: twice the peak of the callers' reservations
   uint32_t writable_ = 0;             // in state kOpen or kNext; without one, no run can name a next extent any more
   uint32_t victim_ = kNoExtent;       // the extent that merge is emptying
+  uint64_t victim_bytes_ = 0;         // its live bytes when merge began
   uint64_t generations_ = 0;
   // Merge gives up when it only moves records without a benefit. `futile_` counts the extents that merge has worked on
   // since a caller last got space, and merge stops when this count exceeds `futile_limit_`. Each rejected batch halves

@@ -17,10 +17,8 @@ constexpr double kMinGain = 1.0 / 32;
 constexpr double kMinSuperseded = 1.0 / 8;
 constexpr uint32_t kMinFreeForSuperseded = kReservedForMerge + 1;  // free extents that this rewriting must leave
 
-// Copies wait only if the store can open another extent without becoming low on space. The last one is due when
-// 1/16 of the open extent is still free.
-constexpr uint32_t kMinFreeForWaiting = kReservedExtents + 2;
-constexpr uint64_t kSpareShare = 16;
+// A merge that is on schedule ends when 1/8 of the open extent is still free. That leaves time for a second pass.
+constexpr uint32_t kSpareShare = 8;
 
 // Tombstones need memory. If they exceed both this many bytes on the disk and 1/8 of the live data, merge removes them
 // even if there is enough space.
@@ -244,6 +242,7 @@ Victim ExtentMap::PickOldest() {
 Victim ExtentMap::BeginVictim(uint32_t extent) {
   ++extents_[extent].reads;
   victim_ = extent;
+  victim_bytes_ = Footprint(extents_[extent].live_records, extents_[extent].live_bytes);
   return {extent, LiveShare(extents_[extent])};
 }
 
@@ -252,17 +251,22 @@ bool ExtentMap::IsShortOfExtents() const {
   return IsShortLocked() || MissingForReuse() > 0;
 }
 
-// If only one free extent is missing, merge need not finish before the open extent is nearly full. Later copies are
-// cheaper: more of them fit into padding, and more records become obsolete first. The open extent must still hold the
-// live records, and what callers write while these are copied.
-std::optional<int64_t> ExtentMap::MergeLead() const {
-  const std::lock_guard<std::mutex> lock(mutex_);
+// True if only one free extent is missing, and the store is not low on space even when the open extent is full. The
+// space that waiting copies have reserved counts as used.
+bool ExtentMap::CanMergeWait() const {
   const uint32_t free = FreeLocked();
-  const bool can_wait = free + 1 == wanted_free_ && free >= kMinFreeForWaiting && MissingForReuse() == 0;
-  if (victim_ == kNoExtent || !can_wait) return std::nullopt;
+  if (free + 1 != wanted_free_ || MissingForReuse() > 0) return false;
+  return FitsInto(LowSpaceNeed(), 0, free - kReservedExtents);
+}
+
+// The schedule empties the extent evenly while the open one fills. So almost every run finds copies for its padding.
+uint64_t ExtentMap::DueCopyBytes() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  const uint64_t spare = geometry_.data_blocks() / kSpareShare;
+  if (victim_ == kNoExtent || free_blocks_ <= spare || !CanMergeWait()) return UINT64_MAX;
+  const uint64_t may_remain = victim_bytes_ * (free_blocks_ - spare) / (geometry_.data_blocks() - spare);
   const uint64_t live = Footprint(extents_[victim_].live_records, extents_[victim_].live_bytes);
-  const uint64_t needed = live + live / kCopiesPerCallerByte + geometry_.extent_bytes / kSpareShare;
-  return static_cast<int64_t>(free_blocks_ * kPayloadBytes) - static_cast<int64_t>(needed);
+  return live - std::min(live, may_remain);
 }
 
 void ExtentMap::EndVictim(uint32_t extent, bool stuck) {

@@ -1,5 +1,5 @@
 // A unit is written in one run of one volume (D6). It is either a part of a batch or a group of records that merge
-// copies. All operations of a batch on one key are in the same unit.
+// copies. All operations of a batch on one key are in the same unit. A unit of copies can be split into two units.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
 // The states of the keys in one run, while it is composed and written. An open-addressing table that is reused for
-// every run, so that composing allocates no memory. Keys point into the run's units.
+// every run, so that composing rarely allocates memory. Keys point into the run's units.
 #pragma once
 
 #include <cstdint>

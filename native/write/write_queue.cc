@@ -22,6 +22,8 @@ constexpr uint64_t kCopiedBytesPerFlushUs = 50;
 constexpr uint64_t kMinCopiedBytes = 16 << 10;
 constexpr uint64_t kMaxCopiedBytesForFew = 64 << 10;
 constexpr uint32_t kMaxRunsWithoutCopies = 16;
+// Copies do not wait for the padding of larger runs, because it is a small share of them.
+constexpr uint64_t kMaxBytesForSchedule = 64 << 10;
 // Bytes of small units, or of copies, that may be added to a run that is otherwise full.
 constexpr uint64_t kExtraBytes = 256 << 10;
 
@@ -31,10 +33,9 @@ uint64_t CopiedBytesBeside(uint64_t callers_bytes, const RunRequest& request) {
   const uint64_t least = std::clamp(kCopiedBytesPerFlushUs * request.flush_us, kMinCopiedBytes, kMaxCopiedBytesForFew);
   const uint64_t limit = std::clamp(2 * callers_bytes, kExtraBytes, kMaxCopiedBytes);
   const uint64_t most = std::clamp(4 * callers_bytes, least, limit);
-  // On a rotating disk, merge reads too slowly to make up for a late start.
-  if (!request.merge_lead || request.flush_us > kSeekingFlushUs) return most;
-  const int64_t late = std::max<int64_t>(0, static_cast<int64_t>(callers_bytes) - *request.merge_lead);
-  return std::min(most, kCopiesPerCallerByte * static_cast<uint64_t>(late));
+  // On a rotating disk, merge reads too slowly to make up for a delay.
+  const bool may_wait = callers_bytes <= kMaxBytesForSchedule && request.flush_us <= kSeekingFlushUs;
+  return may_wait ? std::min(most, request.due_copy_bytes) : most;
 }
 
 // A copy has a known length. The header of a rewritten record can still change, so it counts with its greatest length.
@@ -191,7 +192,8 @@ std::vector<BatchUnit> WriteQueue::TakeFilling(const RunRequest& request, std::s
   for (const BatchUnit& unit : units) size = size + unit.size;
   const auto add = [&](const UnitOp& op) {
     size.AddRecord(op.key_bytes, op.value.size());
-    size.stream = stream_bytes += MostBytesOfCopy(op);
+    stream_bytes += MostBytesOfCopy(op);
+    size.stream = stream_bytes;  // exact, where AddRecord gives a bound
     return size.stream <= end && size.directory <= request.max_directory_bytes && request.Fits(size);
   };
   std::vector<BatchUnit> filling;
@@ -206,6 +208,7 @@ std::vector<BatchUnit> WriteQueue::TakeFilling(const RunRequest& request, std::s
     }
     filling.push_back(std::move(unit));
   }
+  if (!filling.empty()) runs_without_copies_ = 0;
   return filling;
 }
 

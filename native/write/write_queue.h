@@ -7,7 +7,6 @@
 #include <cstdint>
 #include <deque>
 #include <mutex>
-#include <optional>
 #include <span>
 #include <unordered_map>
 #include <vector>
@@ -33,8 +32,8 @@ struct RunRequest {
   const SummaryWriter* summaries = nullptr;
   uint64_t composed_summary_bytes = 0;
   uint64_t now_us = 0;
-  uint64_t flush_us = 0;                // average duration of write and flush
-  std::optional<int64_t> merge_lead{};  // see ExtentMap::MergeLead
+  uint64_t flush_us = 0;                 // average duration of write and flush
+  uint64_t due_copy_bytes = UINT64_MAX;  // by the schedule of merge
 
   // A run fits if the seal run and the summary still fit after it.
   bool Fits(const RunSize& size) const {

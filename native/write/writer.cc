@@ -42,7 +42,7 @@ RunRequest VolumeWriter::MakeRequest() const {
           .composed_summary_bytes = composed_summary_bytes_,
           .now_us = Now(),
           .flush_us = stats_.flush_us,
-          .merge_lead = queue_.copied_bytes() > 0 ? volume_.extents->MergeLead() : std::nullopt};
+          .due_copy_bytes = queue_.copied_bytes() > 0 ? volume_.extents->DueCopyBytes() : UINT64_MAX};
 }
 
 bool VolumeWriter::Step(uint64_t* due_us) {

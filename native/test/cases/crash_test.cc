@@ -38,14 +38,14 @@ CASE("power loss: deleted names stay deleted while merge removes their tombstone
 }
 
 CASE("power loss: copies that fill the last block of a run replace their originals only when durable (D10, D11)") {
-  CrashOutcome sum;
-  for (uint64_t seed = 0; seed < 2; ++seed) {
-    sum.Add(ExploreFilling(seed % 2 == 1, settings().seed + seed, {.images_per_epoch = 2}));
+  for (const bool composes_ahead : {false, true}) {
+    const CrashOutcome one =
+        ExploreFilling(composes_ahead, settings().seed + (composes_ahead ? 1 : 0), {.images_per_epoch = 2});
+    for (const std::string& violation : one.violations) Failed(__FILE__, __LINE__, violation);
+    std::printf("     %" PRIu64 " images, %" PRIu64 " records merged, %" PRIu64 " of them in place of padding\n",
+                one.images, one.records_copied, one.records_filling);
+    CHECK(one.extents_freed > 0 && one.records_filling > 0);
   }
-  for (const std::string& violation : sum.violations) Failed(__FILE__, __LINE__, violation);
-  std::printf("     %" PRIu64 " images, %" PRIu64 " records merged, %" PRIu64 " of them in place of padding\n",
-              sum.images, sum.records_copied, sum.records_filling);
-  CHECK(sum.extents_freed > 0 && sum.records_filling > 0);
 }
 
 CASE("a value that is written while its key's deletion is being flushed survives a crash (D5, D6)") {

@@ -1,4 +1,5 @@
 // Merge's copies take the place of padding, and wait for such padding while the store has enough space (D11).
+#include <cinttypes>
 #include <cstdio>
 #include <string>
 #include <utility>
@@ -71,6 +72,27 @@ CASE("filling: takes no copy without space for its entries in the directory and 
   CHECK(copies.Fill(kCopyBytes).size() == 1);
 }
 
+CASE("a small run takes only the copies that are due, unless the disk rotates or callers wait for space (D11)") {
+  const auto takes_copies = [](size_t value_bytes, uint64_t due_bytes, uint64_t flush_us, bool urgent) {
+    QueuedCopies copies;
+    BatchUnit put;
+    put.size.AddRecord(4, value_bytes);
+    (void)copies.queue.Add(std::move(put), false);
+    (void)copies.queue.SetUrgent(urgent);
+    copies.request.due_copy_bytes = due_bytes;
+    copies.request.flush_us = flush_us;
+    std::vector<BatchUnit> units;
+    CHECK(copies.queue.Take(copies.request, &units) == TakeResult::kUnits);
+    return units.size() == 2;
+  };
+  const uint64_t all = 10 * RecordBound(4, kValueBytes);
+  CHECK(!takes_copies(100, all - 1, 200, false));
+  CHECK(takes_copies(100, all, 200, false));
+  CHECK(takes_copies(100'000, 0, 200, false));
+  CHECK(takes_copies(100, 0, 8'000, false));
+  CHECK(takes_copies(100, 0, 200, true));
+}
+
 // Fills extents until `free` ones are left, the open one not counted. The first has `live_bytes` in one record.
 void UseExtents(ExtentMap* map, const Geometry& geometry, uint32_t free, uint64_t live_bytes) {
   for (uint32_t used = 1;; ++used) {
@@ -82,63 +104,90 @@ void UseExtents(ExtentMap* map, const Geometry& geometry, uint32_t free, uint64_
   }
 }
 
-CASE("merge's copies wait only while a single extent is missing, and the next one leaves enough space (D11, D12)") {
+CASE("merge's copies wait only while a single extent is missing, and the store cannot become low on space (D11, D12)") {
   const auto may_wait = [](uint64_t mib, uint32_t missing) {
     const Geometry geometry = MakeGeometry(mib << 20);
     ExtentMap map(geometry);
     UseExtents(&map, geometry, map.wanted_free() - missing, geometry.extent_bytes / 4);
-    CHECK(!map.MergeLead().has_value());  // no extent is being emptied
+    CHECK(map.DueCopyBytes() == UINT64_MAX);  // no extent is being emptied
     CHECK(map.PickVictim().extent != kNoExtent);
-    return map.MergeLead().has_value();
+    CHECK(map.Reserve({.blocks = 200, .space_class = SpaceClass::kMerge}));  // for the copies that wait
+    return map.DueCopyBytes() != UINT64_MAX;
   };
   CHECK(may_wait(256, 1) && may_wait(8192, 1));
   CHECK(!may_wait(256, 0) && !may_wait(256, 2) && !may_wait(8192, 2));
-  CHECK(!may_wait(32, 1));  // five free extents
+  CHECK(!may_wait(32, 1) && !may_wait(64, 1) && !may_wait(100, 1));
 }
 
-CASE("merge's copies are due before the open extent is too full for them (D11)") {
+CASE("merge's copies become due evenly, and all of them before the open extent is full (D11)") {
+  constexpr uint64_t kLive = 700'000;
   const Geometry geometry = MakeGeometry(uint64_t{256} << 20);
   ExtentMap map(geometry);
-  UseExtents(&map, geometry, map.wanted_free() - 1, geometry.extent_bytes / 4);
+  UseExtents(&map, geometry, map.wanted_free() - 1, kLive);
   REQUIRE(map.PickVictim().extent != kNoExtent);
-  map.SetFreeBlocks(geometry.data_blocks() / 2, 0);
-  CHECK(map.MergeLead().value_or(0) > 0);
-  map.SetFreeBlocks(geometry.data_blocks() * 3 / 8, 0);
-  CHECK(map.MergeLead().value_or(0) < 0);
+  for (uint32_t eighths = 0; eighths < 7; ++eighths) {
+    map.SetFreeBlocks(geometry.data_blocks() * (8 - eighths) / 8, 0);
+    CHECK((map.DueCopyBytes() + 5'000) / 10'000 == eighths * 10);
+  }
+  map.SetFreeBlocks(geometry.data_blocks() / 8, 0);
+  CHECK(map.DueCopyBytes() >= kLive);
 }
 
-// Each run of the caller is one block, of which it needs a tenth.
-CASE("with a single caller, most copies cost no block, and the store is never low on space (D11, D12)") {
+struct SingleCaller {
+  double blocks_per_put = 0;
+  double copies_per_put = 0;
+  uint64_t low_on_space = 0;  // steps after which a node would have refused writes
+};
+
+// Writes like a node, one key at a time: each put retains the record below, and a header update then supersedes that.
+// A put needs a tenth of a block. In the extents that merge empties, every second record is current.
+SingleCaller WriteOneByOne(uint64_t mib) {
   constexpr size_t kBytes = 300;
-  Opened<UncachedFixture> fixture(1, uint64_t{256} << 20);
-  uint64_t keys = 0;
-  while (fixture.Stats().merge_extents == 0) {  // every second record stays current
+  Opened<UncachedFixture> fixture(1, mib << 20);
+  std::vector<uint64_t> positions;
+  while (fixture.Stats().merge_extents == 0) {
     std::vector<PutSpec> batch;
-    for (; batch.size() < 400; ++keys) {
-      batch.push_back({OpKind::kPut, "key" + std::to_string(keys), 0, 0, 0, MakeValue(keys, kBytes)});
+    for (; batch.size() < 200; positions.push_back(1)) {
+      const std::string key = "key" + std::to_string(positions.size());
+      batch.push_back({OpKind::kPut, key, 1, 1, 0, MakeValue(positions.size() + 1, kBytes)});
       batch.push_back({OpKind::kPut, "hot", 0, 0, 0, std::string(kBytes, 'h')});
     }
-    REQUIRE(fixture.Run(batch) == StatusCode::kOk);
+    PLOGDB_ASSERT(fixture.Run(batch) == StatusCode::kOk, "the store is half full");
   }
   fixture.RunFor(2);
   const StoreStats before = fixture.Stats();
-  uint64_t puts = 0;
-  for (; fixture.Stats().merge_extents < before.merge_extents + 4; ++puts) {
-    fixture.clock_us += 200;
-    REQUIRE(fixture.Put("hot", 0, 0, MakeValue(puts, kBytes)) == StatusCode::kOk);
-    REQUIRE(!fixture.store->IsLowOnSpace());
+  SimRandom random(settings().seed);
+  SingleCaller seen;
+  double puts = 0;
+  for (; fixture.Stats().merge_extents < before.merge_extents + 4; ++puts, fixture.clock_us += 400) {
+    const uint64_t number = random.Below(positions.size());
+    const std::string key = "key" + std::to_string(number);
+    const uint64_t at = ++positions[number];
+    const uint64_t token = fixture.Submit(
+        {{OpKind::kPut, key, at, at - 1, 0, MakeValue(number + at, kBytes)}, {OpKind::kUpdateHeader, key, at, at, 1}});
+    while (fixture.store->Step(nullptr)) seen.low_on_space += fixture.store->IsLowOnSpace() ? 1 : 0;
+    fixture.Drain();
+    PLOGDB_ASSERT(fixture.ended.at(token) == StatusCode::kOk, "the store is half full");
   }
   const StoreStats after = fixture.Stats();
-  const uint64_t copied = after.merge_records_copied - before.merge_records_copied;
-  const double blocks =
-      static_cast<double>(after.bytes_written - before.bytes_written) / static_cast<double>(puts * kBlockBytes);
-  std::printf("     %.2f copies and %.2f blocks per put\n", static_cast<double>(copied) / static_cast<double>(puts),
-              blocks);
-  CHECK(copied > puts && blocks < 1.25);
-  REQUIRE(fixture.Open().ok());
-  for (uint64_t key = 0; key < keys; key += 41) {
-    CHECK(fixture.Holds("key" + std::to_string(key), 0, MakeValue(key, kBytes)));
+  seen.copies_per_put = static_cast<double>(after.merge_records_copied - before.merge_records_copied) / puts;
+  seen.blocks_per_put = static_cast<double>(after.bytes_written - before.bytes_written) / kBlockBytes / puts;
+  std::printf("     %" PRIu64 " MiB: %.2f copies and %.2f blocks per put, %" PRIu64 " steps low on space\n", mib,
+              seen.copies_per_put, seen.blocks_per_put, seen.low_on_space);
+  PLOGDB_ASSERT(fixture.Open().ok(), "a closed store opens");
+  for (uint64_t key = 0; key < positions.size(); key += 41) {
+    CHECK(fixture.Holds("key" + std::to_string(key), positions[key], MakeValue(key + positions[key], kBytes)));
   }
+  return seen;
+}
+
+CASE("with a single caller, most copies cost no block, and the store is never low on space (D11, D12)") {
+  const SingleCaller seen = WriteOneByOne(256);
+  CHECK(seen.copies_per_put > 2 && seen.blocks_per_put < 1.25 && seen.low_on_space == 0);
+}
+
+CASE("copies that wait for padding do not make a small store low on space (D11, D12)") {
+  for (const uint64_t mib : {uint64_t{64}, uint64_t{128}}) CHECK(WriteOneByOne(mib).low_on_space == 0);
 }
 
 }  // namespace
