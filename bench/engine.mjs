@@ -256,7 +256,16 @@ function summarise(rows, options) {
   });
 }
 
-const EXTRA = ["p99Us", "bytesPerUserByte", "copiesPerUserByte", "putsPerSec", "idleP99Us", "recoveryMs", "rssPerKey"];
+const EXTRA = [
+  "p99Us",
+  "bytesPerUserByte",
+  "enginePerUserByte",
+  "copiesPerUserByte",
+  "putsPerSec",
+  "idleP99Us",
+  "recoveryMs",
+  "rssPerKey",
+];
 
 function show(table) {
   printTable([

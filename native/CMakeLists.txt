@@ -56,6 +56,8 @@ target_link_libraries(fuzz PRIVATE plogdb_tested)
 
 add_executable(deleted_names bench/deleted_names.cc)
 target_link_libraries(deleted_names PRIVATE plogdb_core)
+add_executable(handover bench/handover.cc)
+target_link_libraries(handover PRIVATE plogdb_core)
 
 file(GLOB HDD_SOURCES CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/bench/hdd_*.cc)
 add_executable(hdd ${HDD_SOURCES})

@@ -9,6 +9,9 @@ const AGE_VOLUMES = 3;
 const FILL_BATCH = 1000;
 const CALLERS = 64;
 const SLICES = 4;
+const WARM_SECONDS = 0.5;
+
+const writtenBy = (stats) => stats.bytesWritten + stats.summaryBytes;
 
 /** Puts new keys until the current records have `liveBytes`. */
 async function fillTo(system, liveBytes) {
@@ -33,12 +36,15 @@ async function openAged() {
 
 /**
  * Uniform overwrites: puts per second, and bytes written to the device per user byte. Merge's copies are counted
- * separately.
+ * separately, and so are all writes of the engine, without those of the file system.
  */
 async function steady() {
   const { system, keyspace } = await openAged();
-  const before = { device: deviceBytes(), stats: system.stats() };
   const put = (done) => system.put(keyspace.randomKey(), keyspace.value(), done);
+  // The large batches of the ageing have used up the free extents. Regaining them is no part of the steady state.
+  const aged = system.stats();
+  while (writtenBy(system.stats()) < writtenBy(aged) + aged.bytesTotal) await closedLoop(CALLERS, WARM_SECONDS, put);
+  const before = { device: deviceBytes(), stats: system.stats() };
   const { count, seconds, latencies } = await closedLoop(CALLERS, job.seconds * SLICES, put);
   const device = deviceBytes() - before.device;
   const after = system.stats();
@@ -47,6 +53,7 @@ async function steady() {
   await system.close();
   return {
     value: device / userBytes,
+    enginePerUserByte: (writtenBy(after) - writtenBy(before.stats)) / userBytes,
     copiesPerUserByte: copied / userBytes,
     putsPerSec: count / seconds,
     keys: keyspace.keys,

@@ -17,8 +17,8 @@ constexpr double kMinGain = 1.0 / 32;
 constexpr double kMinSuperseded = 1.0 / 8;
 constexpr uint32_t kMinFreeForSuperseded = kReservedForMerge + 1;  // free extents that this rewriting must leave
 
-// A merge that is on schedule ends when 1/8 of the open extent is still free. That leaves time for a second pass.
-constexpr uint32_t kSpareShare = 8;
+// A merge that is on schedule ends when 1/16 of the open extent is still free. That leaves time for a second pass.
+constexpr uint32_t kSpareShare = 16;
 
 // Tombstones need memory. If they exceed both this many bytes on the disk and 1/8 of the live data, merge removes them
 // even if there is enough space.

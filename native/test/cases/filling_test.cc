@@ -120,16 +120,16 @@ CASE("merge's copies wait only while a single extent is missing, and the store c
 }
 
 CASE("merge's copies become due evenly, and all of them before the open extent is full (D11)") {
-  constexpr uint64_t kLive = 700'000;
+  constexpr uint64_t kLive = 1'500'000;
   const Geometry geometry = MakeGeometry(uint64_t{256} << 20);
   ExtentMap map(geometry);
   UseExtents(&map, geometry, map.wanted_free() - 1, kLive);
   REQUIRE(map.PickVictim().extent != kNoExtent);
-  for (uint32_t eighths = 0; eighths < 7; ++eighths) {
-    map.SetFreeBlocks(geometry.data_blocks() * (8 - eighths) / 8, 0);
-    CHECK((map.DueCopyBytes() + 5'000) / 10'000 == eighths * 10);
+  for (uint32_t used = 0; used < 15; ++used) {  // in sixteenths of the open extent
+    map.SetFreeBlocks(geometry.data_blocks() * (16 - used) / 16, 0);
+    CHECK((map.DueCopyBytes() + 5'000) / 10'000 == used * 10);
   }
-  map.SetFreeBlocks(geometry.data_blocks() / 8, 0);
+  map.SetFreeBlocks(geometry.data_blocks() / 16, 0);
   CHECK(map.DueCopyBytes() >= kLive);
 }
 
