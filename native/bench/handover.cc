@@ -1,6 +1,5 @@
-// Shows the highest rate of durable writes that one caller can get from a program with an event loop. The program only
-// writes 4 KiB and flushes them. It does that directly, like fio, then on a second thread, then with Linux AIO. The
-// three ways take turns, because the speed of a disk changes.
+// Compares three ways of a single caller to write 4 KiB and flush them: directly like fio, on a second thread, and with
+// Linux AIO. An event loop can use only the last two. The ways take turns, because the speed of a disk changes.
 // Usage: handover FILE. The file must not exist, and is removed.
 #include <fcntl.h>
 #include <linux/aio_abi.h>

@@ -225,10 +225,12 @@ void ExtentMap::SetFreeBlocks(uint32_t free_blocks, uint64_t next_directory_byte
   next_directory_bytes_ = next_directory_bytes;
 }
 
-bool ExtentMap::FitsManyAhead() const {
+SpaceNeed ExtentMap::ManyAheadNeed() const {
   const uint64_t bytes = std::min(kAheadBytes, geometry_.volume_bytes / kLeastExtents);  // less in simulations
-  return Fits(NeedAhead(geometry_.data_blocks() / 4, bytes));
+  return NeedAhead(geometry_.data_blocks() / 4, bytes);
 }
+
+bool ExtentMap::FitsManyAhead() const { return Fits(ManyAheadNeed()); }
 
 // Becomes true early, before any batch is rejected, because callers query it before they submit. What they have already
 // decided to write must still fit, at once or after merge. That can be the largest record and a batch of small ones.

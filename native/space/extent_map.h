@@ -39,7 +39,8 @@ constexpr uint64_t Footprint(uint64_t records, uint64_t bytes) { return bytes + 
 // The space that a batch takes on a volume in the worst case.
 struct SpaceNeed {
   uint64_t blocks = 0;
-  uint64_t largest_unit_blocks = 0;  // a caller's unit is never split, so as many can stay unused at an extent's end
+  uint64_t largest_unit_blocks =
+      0;  // a caller's unit is never split, so an extent can end with this many unused blocks
   uint64_t directory_bytes = 0;
   uint64_t summary_bytes = 0;
   uint64_t units = 1;
@@ -231,6 +232,7 @@ class ExtentMap {
   void NoteDeadLocked(uint64_t bytes);
   bool Fits(const SpaceNeed& need) const;
   SpaceNeed LowSpaceNeed() const;
+  SpaceNeed ManyAheadNeed() const;
   bool FitsManyAhead() const;
   bool IsLowOnSpaceLocked() const;
   uint64_t DeadBytesLocked() const;
@@ -264,7 +266,7 @@ class ExtentMap {
   uint64_t peak_blocks_ = 0;          // blocks to allocate ahead: twice the peak of the callers' reservations
   uint32_t writable_ = 0;             // in state kOpen or kNext; without one, no run can name a next extent any more
   uint32_t victim_ = kNoExtent;       // the extent that merge is emptying
-  uint64_t victim_bytes_ = 0;         // its live bytes when merge began
+  uint64_t victim_bytes_ = 0;         // footprint of its live records when merge began
   uint64_t generations_ = 0;
   // Merge gives up when it only moves records without a benefit. `futile_` counts the extents that merge has worked on
   // since a caller last got space, and merge stops when this count exceeds `futile_limit_`. Each rejected batch halves

@@ -251,12 +251,13 @@ bool ExtentMap::IsShortOfExtents() const {
   return IsShortLocked() || MissingForReuse() > 0;
 }
 
-// True if only one free extent is missing, and the store is not low on space even when the open extent is full. The
-// space that waiting copies have reserved counts as used.
+// Merge can wait if only one free extent is missing, and if it does not work to keep a growing file small. The space
+// level must stay below `hard` even when the open extent is full. Space that waiting copies have reserved counts as
+// used.
 bool ExtentMap::CanMergeWait() const {
   const uint32_t free = FreeLocked();
   if (free + 1 != wanted_free_ || MissingForReuse() > 0) return false;
-  return FitsInto(LowSpaceNeed(), 0, free - kReservedExtents);
+  return FitsInto(LowSpaceNeed(), 0, free - kReservedExtents) && FitsInto(ManyAheadNeed(), 0, free - kReservedExtents);
 }
 
 // The schedule empties the extent evenly while the open one fills. So almost every run finds copies for its padding.

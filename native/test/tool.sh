@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds one of the engine's test programs without Node and runs it: tool.sh run|crash|fuzz [arguments of the program].
+# Builds one of the engine's programs without Node and runs it: tool.sh run|crash|fuzz|handover [its arguments].
 # SANITIZE=address,undefined or SANITIZE=thread in the environment builds a variant in its own directory. So does
 # ARM64=1: the program is built for arm64 and runs in qemu-aarch64 (Debian's g++-aarch64-linux-gnu and qemu-user).
 set -eu

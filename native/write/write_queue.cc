@@ -169,16 +169,17 @@ TakeResult WriteQueue::Take(const RunRequest& request, std::vector<BatchUnit>* u
   RunSize size{empty_bytes, 0, 0};
   const bool callers_fit = TakeCallers(request, &size, units);
   if (units->empty() && !callers_fit) return TakeResult::kNeedsNextExtent;
+  const bool writes = std::any_of(units->begin(), units->end(), [](const BatchUnit& it) { return it.writes(); });
+  if (writes) last_caller_us_ = request.now_us;
   if (!units->empty()) {
-    const bool writes = std::any_of(units->begin(), units->end(), [](const BatchUnit& it) { return it.writes(); });
-    if (writes) last_caller_us_ = request.now_us;
     callers_bytes_ = 0;
     for (const auto* queue : {&small_, &large_}) {
       for (const BatchUnit& unit : *queue) callers_bytes_ += unit.size.stream;
     }
   }
   if (copies_.empty()) return units->empty() ? TakeResult::kNothing : TakeResult::kUnits;
-  if (units->empty() && MustDelayCopies(request)) return TakeResult::kCopiesDelayed;
+  // Header updates need no run, so copies that joined them would cost a flush of their own.
+  if (!writes && MustDelayCopies(request)) return units->empty() ? TakeResult::kCopiesDelayed : TakeResult::kUnits;
   const bool copies_fit = TakeCopies(request, size.stream - empty_bytes, &size, units);
   if (!units->empty()) return TakeResult::kUnits;
   return copies_fit ? TakeResult::kNothing : TakeResult::kNeedsNextExtent;

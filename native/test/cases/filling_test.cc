@@ -93,6 +93,22 @@ CASE("a small run takes only the copies that are due, unless the disk rotates or
   CHECK(takes_copies(100, 0, 200, true));
 }
 
+CASE("copies do not join header updates, but wait for the next run of a caller (D11)") {
+  QueuedCopies copies;
+  copies.request.now_us = 1'000'000;
+  copies.request.due_copy_bytes = 0;
+  BatchUnit put;
+  put.size.AddRecord(4, kValueBytes);
+  for (BatchUnit unit : {put, BatchUnit{}}) {
+    (void)copies.queue.Add(std::move(unit), false);
+    std::vector<BatchUnit> units;
+    CHECK(copies.queue.Take(copies.request, &units) == TakeResult::kUnits && units.size() == 1);
+  }
+  copies.request.now_us += 1'000'000;
+  std::vector<BatchUnit> units;
+  CHECK(copies.queue.Take(copies.request, &units) == TakeResult::kUnits && units[0].ops.size() == 10);
+}
+
 // Fills extents until `free` ones are left, the open one not counted. The first has `live_bytes` in one record.
 void UseExtents(ExtentMap* map, const Geometry& geometry, uint32_t free, uint64_t live_bytes) {
   for (uint32_t used = 1;; ++used) {
@@ -105,18 +121,19 @@ void UseExtents(ExtentMap* map, const Geometry& geometry, uint32_t free, uint64_
 }
 
 CASE("merge's copies wait only while a single extent is missing, and the store cannot become low on space (D11, D12)") {
-  const auto may_wait = [](uint64_t mib, uint32_t missing) {
+  const auto may_wait = [](uint64_t mib, uint32_t missing, uint64_t reserved_blocks = 200) {
     const Geometry geometry = MakeGeometry(mib << 20);
     ExtentMap map(geometry);
     UseExtents(&map, geometry, map.wanted_free() - missing, geometry.extent_bytes / 4);
     CHECK(map.DueCopyBytes() == UINT64_MAX);  // no extent is being emptied
     CHECK(map.PickVictim().extent != kNoExtent);
-    CHECK(map.Reserve({.blocks = 200, .space_class = SpaceClass::kMerge}));  // for the copies that wait
+    CHECK(map.Reserve({.blocks = reserved_blocks, .space_class = SpaceClass::kMerge}));  // for the copies that wait
     return map.DueCopyBytes() != UINT64_MAX;
   };
   CHECK(may_wait(256, 1) && may_wait(8192, 1));
   CHECK(!may_wait(256, 0) && !may_wait(256, 2) && !may_wait(8192, 2));
   CHECK(!may_wait(32, 1) && !may_wait(64, 1) && !may_wait(100, 1));
+  CHECK(!may_wait(64, 1, 10));  // not low on space with a full open extent, but at the level `hard`
 }
 
 CASE("merge's copies become due evenly, and all of them before the open extent is full (D11)") {
@@ -163,11 +180,13 @@ SingleCaller WriteOneByOne(uint64_t mib) {
     const uint64_t number = random.Below(positions.size());
     const std::string key = "key" + std::to_string(number);
     const uint64_t at = ++positions[number];
-    const uint64_t token = fixture.Submit(
-        {{OpKind::kPut, key, at, at - 1, 0, MakeValue(number + at, kBytes)}, {OpKind::kUpdateHeader, key, at, at, 1}});
-    while (fixture.store->Step(nullptr)) seen.low_on_space += fixture.store->IsLowOnSpace() ? 1 : 0;
-    fixture.Drain();
-    PLOGDB_ASSERT(fixture.ended.at(token) == StatusCode::kOk, "the store is half full");
+    for (const PutSpec& op : {PutSpec{OpKind::kPut, key, at, at - 1, 0, MakeValue(number + at, kBytes)},
+                              PutSpec{OpKind::kUpdateHeader, key, at, at, 1}}) {
+      const uint64_t token = fixture.Submit({op});
+      while (fixture.store->Step(nullptr)) seen.low_on_space += fixture.store->IsLowOnSpace() ? 1 : 0;
+      fixture.Drain();
+      PLOGDB_ASSERT(fixture.ended.at(token) == StatusCode::kOk, "the store is half full");
+    }
   }
   const StoreStats after = fixture.Stats();
   seen.copies_per_put = static_cast<double>(after.merge_records_copied - before.merge_records_copied) / puts;

@@ -23,10 +23,10 @@ class ComposedAhead {
   ~ComposedAhead() { g_ahead_bytes = kMaxRunBytes; }
 };
 
-// Sets whether merge's copies wait for padding that they can fill. Otherwise small stores write them at once.
+// Makes merge's copies wait for padding that they can fill. Otherwise small stores write them at once.
 class CopiesFill {
  public:
-  explicit CopiesFill(bool waits) { g_max_copied_bytes = waits ? 0 : kMaxCopiedBytes; }
+  CopiesFill() { g_max_copied_bytes = 0; }
   ~CopiesFill() { g_max_copied_bytes = kMaxCopiedBytes; }
 };
 
@@ -258,7 +258,7 @@ CrashOutcome ExploreLoad(Load load, bool passing, uint64_t seed, const CrashOpti
 
 CrashOutcome ExploreFilling(bool composes_ahead, uint64_t seed, const CrashOptions& options) {
   const ComposedAhead ahead(composes_ahead);
-  const CopiesFill filling(true);
+  const CopiesFill filling;
   return ExploreLoad(Load::kFilling, false, seed, options);
 }
 
@@ -269,7 +269,6 @@ CrashOutcome ExploreWorkload(uint64_t workload, const CrashOptions& options) {
     return Explorer(Mix(options.seed, workload), options).Explore({script});
   }
   const uint64_t number = workload - kSequences;
-  if (number % 32 == 28) return ExploreFilling(number / 32 % 2 == 1, Mix(options.seed, workload), options);
   const Load load = number % 32 == 31 ? Load::kUsedOnce : kRandomLoads[number % std::size(kRandomLoads)];
   // Some workloads use extents of the real minimum size.
   const uint64_t extent_bytes = number % 16 < 4 && number / 16 % 4 == 3 ? kMinExtentBytes : 128 << 10;
