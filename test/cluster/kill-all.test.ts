@@ -5,7 +5,7 @@ import { describe, expect, it } from "vitest";
 import { checkHistory, describeFailures } from "../verification/swarm/linearizability.js";
 import { type Cluster, LONG, withCluster } from "../support/cluster.mjs";
 import { pause, until } from "../support/processes.mjs";
-import { Workload } from "./workload.js";
+import { NO_COLLECTIONS, Workload } from "./workload.js";
 
 const SEED = Number(process.env["PLOGDB_SEED"] ?? Math.floor(Math.random() * 1e6));
 const ROUNDS = LONG ? 20 : 3;
@@ -47,7 +47,7 @@ async function findLost(cluster: Cluster, index: number, expected: ReadonlyMap<s
 describe("three real nodes killed at once", { tags: "slow" }, () => {
   it(`keep every acknowledged write, ${String(ROUNDS)} times`, async () => {
     console.log(`seed ${String(SEED)}`);
-    await withCluster({}, async (cluster) => {
+    await withCluster({ extra: NO_COLLECTIONS }, async (cluster) => {
       const workload = new Workload(cluster, { clients: 6, counters: 4, registers: 12, seed: SEED });
       const all = new Map<string, string>();
       workload.start();

@@ -5,7 +5,7 @@ import { describe, expect, it } from "vitest";
 import { checkHistory, describeFailures } from "../verification/swarm/linearizability.js";
 import { LONG, withCluster } from "../support/cluster.mjs";
 import { pause } from "../support/processes.mjs";
-import { Workload } from "./workload.js";
+import { NO_COLLECTIONS, Workload } from "./workload.js";
 
 const SEED = Number(process.env["PLOGDB_SEED"] ?? Math.floor(Math.random() * 1e6));
 const SECONDS = LONG ? 60 : 6;
@@ -34,7 +34,7 @@ describe("three real nodes", () => {
     timeout: (SECONDS + 120) * 1000,
   }, async () => {
     console.log(`seed ${String(SEED)}`);
-    await withCluster({}, async (cluster) => {
+    await withCluster({ extra: NO_COLLECTIONS }, async (cluster) => {
       const workload = new Workload(cluster, { clients: 20, counters: 10, registers: 40, seed: SEED });
       workload.start();
       const endMs = performance.now() + SECONDS * 1000;

@@ -7,7 +7,7 @@ import { checkHistory, describeFailures } from "../verification/swarm/linearizab
 import { LONG, withCluster } from "../support/cluster.mjs";
 import { pause, until } from "../support/processes.mjs";
 import { Network, whyNoNetwork } from "./namespaces.js";
-import { Workload } from "./workload.js";
+import { NO_COLLECTIONS, Workload } from "./workload.js";
 
 const SEED = Number(process.env["PLOGDB_SEED"] ?? Math.floor(Math.random() * 1e6));
 const SECONDS = 10;
@@ -115,7 +115,7 @@ describe.skipIf(why !== "")(`three real nodes on hosts of their own${why === "" 
     console.log(`seed ${String(SEED)}`);
     const network = Network.create(3);
     try {
-      await withCluster({ hosts: network.hosts, extra: "protectedMode: false" }, async (cluster) => {
+      await withCluster({ hosts: network.hosts, extra: `protectedMode: false\n${NO_COLLECTIONS}` }, async (cluster) => {
         const workload = new Workload(cluster, {
           clients: CLIENTS,
           counters: 10,

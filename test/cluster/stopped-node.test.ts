@@ -7,7 +7,7 @@ import { checkHistory, describeFailures } from "../verification/swarm/linearizab
 import { LONG, withCluster } from "../support/cluster.mjs";
 import { pause, until } from "../support/processes.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
-import { Workload } from "./workload.js";
+import { NO_COLLECTIONS, Workload } from "./workload.js";
 
 const SEED = Number(process.env["PLOGDB_SEED"] ?? Math.floor(Math.random() * 1e6));
 const STOP_MS = LONG ? 60_000 : 5_000;
@@ -29,7 +29,7 @@ describe("a node that is stopped and continues", { tags: "slow" }, () => {
     timeout: STOP_MS + 90_000,
   }, async () => {
     console.log(`seed ${String(SEED)}`);
-    await withCluster({}, async (cluster) => {
+    await withCluster({ extra: NO_COLLECTIONS }, async (cluster) => {
       const workload = new Workload(cluster, { clients: 18, counters: 10, registers: 40, seed: SEED, pinned: true });
       const writesOf = (node: number): number[] =>
         workload.successes.filter((one) => one.node === node && one.isWrite).map(({ atMs }) => atMs);

@@ -16,6 +16,12 @@ import { RespFailure } from "../support/resp.mjs";
 const COMMAND_TIMEOUT_MS = 8_000;
 const RECONNECT_PAUSE_MS = 10;
 
+/**
+ * Configuration for tests that demand that each change raises a version by exactly one. By default, the nodes collect
+ * the first register about 30 s after their start if it is deleted then, and its version jumps (F1).
+ */
+export const NO_COLLECTIONS = "collection: { enabled: false }";
+
 export interface WorkloadOptions {
   readonly clients: number;
   readonly counters: number;
