@@ -110,12 +110,15 @@ CASE("copies do not join header updates, but wait for the next run of a caller (
 }
 
 // Fills extents until `free` ones are left, the open one not counted. The first has `live_bytes` in one record.
-void UseExtents(ExtentMap* map, const Geometry& geometry, uint32_t free, uint64_t live_bytes) {
+// Of each other extent, `live_percent` are live.
+void UseExtents(ExtentMap* map, const Geometry& geometry, uint32_t free, uint64_t live_bytes,
+                uint64_t live_percent = 100) {
   for (uint32_t used = 1;; ++used) {
     const uint32_t extent = map->ChooseNext();
     map->Open(extent);
     if (used + free == geometry.extents()) return;
-    map->AddLive(geometry.first_data_block(extent), used == 1 ? live_bytes : geometry.extent_bytes);
+    map->AddLive(geometry.first_data_block(extent),
+                 used == 1 ? live_bytes : geometry.extent_bytes * live_percent / 100);
     map->Seal(extent);
   }
 }
@@ -134,6 +137,19 @@ CASE("merge's copies wait only while a single extent is missing, and the store c
   CHECK(!may_wait(256, 0) && !may_wait(256, 2) && !may_wait(8192, 2));
   CHECK(!may_wait(32, 1) && !may_wait(64, 1) && !may_wait(100, 1));
   CHECK(!may_wait(64, 1, 10));  // not low on space with a full open extent, but at the level `hard`
+}
+
+CASE("merge's copies do not wait while merge keeps a growing file small (D11, D25)") {
+  const auto may_wait = [](bool grows, uint64_t live_percent) {
+    const Geometry geometry = MakeGeometry(uint64_t{256} << 20);
+    ExtentMap map(geometry, nullptr, 1, grows);
+    for (uint32_t extent = 0; extent < geometry.extents(); ++extent) map.SetAllocated(extent, geometry.extent_blocks());
+    UseExtents(&map, geometry, map.wanted_free() - 1, geometry.extent_bytes / 8, live_percent);
+    CHECK(map.PickVictim().extent != kNoExtent);
+    return map.DueCopyBytes() != UINT64_MAX;
+  };
+  CHECK(!may_wait(true, 20));
+  CHECK(may_wait(true, 50) && may_wait(false, 20));
 }
 
 CASE("merge's copies become due evenly, and all of them before the open extent is full (D11)") {
