@@ -39,8 +39,8 @@ constexpr uint64_t Footprint(uint64_t records, uint64_t bytes) { return bytes + 
 // The space that a batch takes on a volume in the worst case.
 struct SpaceNeed {
   uint64_t blocks = 0;
-  uint64_t largest_unit_blocks =
-      0;  // a caller's unit is never split, so an extent can end with this many unused blocks
+  // A caller's unit is never split, so an extent can end with this many unused blocks.
+  uint64_t largest_unit_blocks = 0;
   uint64_t directory_bytes = 0;
   uint64_t summary_bytes = 0;
   uint64_t units = 1;

@@ -93,7 +93,7 @@ CASE("a small run takes only the copies that are due, unless the disk rotates or
   CHECK(takes_copies(100, 0, 200, true));
 }
 
-CASE("copies do not join header updates, but wait for the next run of a caller (D11)") {
+CASE("header updates do not end the delay of copies that wait for a caller's run (D11)") {
   QueuedCopies copies;
   copies.request.now_us = 1'000'000;
   copies.request.due_copy_bytes = 0;
