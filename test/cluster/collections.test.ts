@@ -1,18 +1,20 @@
 // Goal: a cluster stays linearizable while it collects deleted keys that clients write again, and its nodes are killed.
 // The version of a key may jump only while the key is absent, and only upwards (F1, F17). Method: a pass over all hash
 // ranges takes a second. Each round waits until clients have seen new jumps, and then kills one node or all of them.
-// PLOGDB_LONG=1 runs more rounds. PLOGDB_SEED=n repeats the random choices.
+// The kill follows a report of a frozen hash range at once, but the freeze can end before it. PLOGDB_LONG=1 runs more
+// rounds. PLOGDB_SEED=n repeats the random choices.
 import { describe, expect, it } from "vitest";
 import { type HistoryOperation, VERSIONS_PER_POSITION } from "../verification/swarm/history.js";
 import { checkHistory, describeFailures, MAX_CONFIGURATIONS } from "../verification/swarm/linearizability.js";
-import { LONG, withCluster } from "../support/cluster.mjs";
+import { type ClusterNode, LONG, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
 import { nowUs, Workload } from "./workload.js";
 
 const SEED = Number(process.env["PLOGDB_SEED"] ?? Math.floor(Math.random() * 1e6));
 const ROUNDS = LONG ? 20 : 4;
 const JUMPS_PER_ROUND = 5;
-const ROUND_TIMEOUT_MS = 60_000;
+/** Nodes begin no collection while their flushes are slow (F16), so a busy machine can delay a round for long. */
+const HANGS_MS = 240_000;
 
 /** The version in the reply, or 0 if the reply has none. */
 function versionSeen({ call, outcome }: HistoryOperation): number {
@@ -35,14 +37,29 @@ function countJumps(history: readonly HistoryOperation[]): number {
   return jumps;
 }
 
+/** Returns when the node reports a frozen hash range. A freeze lasts some milliseconds, so there is no pause. */
+async function untilFrozen(node: ClusterNode): Promise<void> {
+  const deadline = performance.now() + HANGS_MS;
+  for (;;) {
+    const info = await node.info();
+    if (Number(info.get("frozen_ranges")) > 0) return;
+    if (performance.now() > deadline) throw new Error(`no freeze: ${info.get("dead_keys_problem")}`);
+  }
+}
+
 describe("three real nodes that collect deleted keys", { tags: "slow" }, () => {
-  it(`stay linearizable through ${String(ROUNDS)} kills`, { timeout: (ROUNDS + 2) * ROUND_TIMEOUT_MS }, async () => {
+  it(`stay linearizable through ${String(ROUNDS)} kills`, { timeout: (ROUNDS + 2) * HANGS_MS }, async () => {
     console.log(`seed ${String(SEED)}`);
     await withCluster({ extra: "collection: { passSeconds: 1 }" }, async (cluster) => {
       const workload = new Workload(cluster, { clients: 6, counters: 4, registers: 40, seed: SEED });
       const newJumps = async (): Promise<void> => {
         const wanted = countJumps(workload.history) + JUMPS_PER_ROUND;
-        await until("versions jump", () => countJumps(workload.history) >= wanted, ROUND_TIMEOUT_MS);
+        let problem = "";
+        const haveJumped = async (): Promise<boolean> => {
+          problem = (await cluster.node(0).info()).get("dead_keys_problem") ?? "";
+          return countJumps(workload.history) >= wanted;
+        };
+        await until("versions jump", haveJumped, HANGS_MS, () => problem);
       };
       const startUs = nowUs();
       workload.start();
@@ -50,6 +67,7 @@ describe("three real nodes that collect deleted keys", { tags: "slow" }, () => {
         for (let round = 0; round < ROUNDS; round++) {
           await newJumps();
           const victim = cluster.nodes[round % (cluster.nodes.length + 1)];
+          await untilFrozen(victim ?? cluster.node(0));
           await (victim === undefined ? cluster.killAll() : victim.kill());
           await cluster.startAll();
         }

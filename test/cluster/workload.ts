@@ -17,8 +17,8 @@ const COMMAND_TIMEOUT_MS = 8_000;
 const RECONNECT_PAUSE_MS = 10;
 
 /**
- * Configuration for tests that demand that each change raises a version by exactly one. By default, the nodes collect
- * the first register about 30 s after their start if it is deleted then, and its version jumps (F1).
+ * Configuration for tests that demand that each change raises a version by exactly one. By default, the nodes can
+ * collect a deleted key of the workload within a minute of their start, and then its version jumps (F1).
  */
 export const NO_COLLECTIONS = "collection: { enabled: false }";
 
