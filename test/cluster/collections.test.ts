@@ -66,6 +66,7 @@ describe("three real nodes that collect deleted keys", { tags: "slow" }, () => {
       try {
         for (let round = 0; round < ROUNDS; round++) {
           await newJumps();
+          // Every fourth round has no single victim, and kills all nodes.
           const victim = cluster.nodes[round % (cluster.nodes.length + 1)];
           await untilFrozen(victim ?? cluster.node(0));
           await (victim === undefined ? cluster.killAll() : victim.kill());

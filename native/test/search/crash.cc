@@ -269,7 +269,7 @@ CrashOutcome ExploreWorkload(uint64_t workload, const CrashOptions& options) {
     return Explorer(Mix(options.seed, workload), options).Explore({script});
   }
   const uint64_t number = workload - kSequences;
-  // This displaces no combination of load and options: the remainders 12, 28 and 44 have the same one.
+  // One workload in 64 fills padding. It replaces a kind of workload that the remainders 12, 28 and 44 also run.
   if (number % 64 == 60) return ExploreFilling(number / 64 % 2 == 1, Mix(options.seed, workload), options);
   const Load load = number % 32 == 31 ? Load::kUsedOnce : kRandomLoads[number % std::size(kRandomLoads)];
   // Some workloads use extents of the real minimum size.
