@@ -7,6 +7,7 @@
 
 #include "binding/arguments.h"
 #include "binding/options.h"
+#include "format/format.h"
 
 namespace plogdb::binding {
 namespace {
@@ -191,6 +192,14 @@ Napi::Value StoreCalls::Iterate(const Napi::CallbackInfo& info) {
   std::vector<uint8_t>* owned = keys.release();
   return Napi::ArrayBuffer::New(
       env, owned->data(), owned->size(), [](Napi::Env, void*, std::vector<uint8_t>* owner) { delete owner; }, owned);
+}
+
+Napi::Value StoreCalls::HashOfKey(const Napi::CallbackInfo& info) {
+  const Napi::Env env = info.Env();
+  if (!RequireStore(env, "keyHash")) return env.Undefined();
+  std::span<uint8_t> key;
+  if (!Arguments(info).Prefix(0, 1, &key)) return Refuse(env, "keyHash takes (buffer, keyBytes)");
+  return Napi::BigInt::New(env, KeyHash(key));
 }
 
 Napi::Value StoreCalls::Digests(const Napi::CallbackInfo& info) {

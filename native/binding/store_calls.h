@@ -45,6 +45,8 @@ class StoreCalls {
   // iterate(cursor, keys) returns an ArrayBuffer with about `keys` keys, and advances the cursor. With a time as third
   // argument, it examines about `keys` keys and returns those whose deadline is at or before that time (IterateDue).
   Napi::Value Iterate(const Napi::CallbackInfo& info);
+  // keyHash(buffer, keyBytes) returns the hash of a key, as a BigInt. Iterations follow the order of hashes.
+  Napi::Value HashOfKey(const Napi::CallbackInfo& info);
   // digests(first, count, buffer) writes eight bytes per bucket.
   Napi::Value Digests(const Napi::CallbackInfo& info);
   // countLive(database, buffer) writes four bytes per hash slot.

@@ -40,6 +40,7 @@ Napi::Function StoreObject::Define(Napi::Env env) {
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::IsLowOnSpace>>("isShort"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::Stats>>("stats"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::Iterate>>("iterate"),
+                         InstanceMethod<&StoreObject::Forward<&StoreCalls::HashOfKey>>("keyHash"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::Digests>>("digests"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::CountLive>>("countLive"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::SetMerge>>("setMerge"),

@@ -33,6 +33,7 @@ Napi::Function SimStoreObject::Define(Napi::Env env) {
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::IsLowOnSpace>>("isShort"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::Stats>>("stats"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::Iterate>>("iterate"),
+                         InstanceMethod<&SimStoreObject::Forward<&StoreCalls::HashOfKey>>("keyHash"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::Digests>>("digests"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::CountLive>>("countLive"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::SetMerge>>("setMerge"),

@@ -12,6 +12,7 @@ import type { Entry } from "../paxos/entry.js";
 import { resultAt } from "../storage/loaded-key.js";
 import type { LoadedKey, Store } from "../storage/store.js";
 import type { HashRanges } from "./collection/ranges.js";
+import type { KeysInMemory } from "./loop/keys-in-memory.js";
 import type { SlotGate } from "./moves/slot-gate.js";
 import { rangeOfBucket } from "./collection/survey.js";
 import { digestBytes } from "./repair/answers.js";
@@ -55,6 +56,7 @@ interface Parts {
   readonly context: Context;
   readonly ranges: HashRanges;
   readonly slots: SlotGate;
+  readonly keysInMemory: KeysInMemory;
 }
 
 export class GroupKeys {
@@ -89,6 +91,18 @@ export class GroupKeys {
    * cluster with several groups it is below 2^60.
    */
   list(place: bigint, limit: number, visit: (key: Key) => void): NamePage {
+    const { slots, keysInMemory } = this.#parts;
+    const found = new Set<Key>();
+    const page = this.#listStored(place, limit, (key) => found.add(key));
+    const begin = this.#store.placeOfBucket(0);
+    const span = { from: begin + place, until: page.next === null ? null : begin + page.next };
+    for (const key of keysInMemory(span)) if (!slots.isElsewhere(key)) found.add(key);
+    for (const key of found) visit(key);
+    return page;
+  }
+
+  /** Like `list`, without the keys whose records are still on their way to the disk. */
+  #listStored(place: bigint, limit: number, visit: (key: Key) => void): NamePage {
     const store = this.#store;
     const { slots, context } = this.#parts;
     const { wallMs } = context;
@@ -109,10 +123,10 @@ export class GroupKeys {
     return { examined, next: cursor.done ? null : cursor.position - begin };
   }
 
-  /** Adds the sizes of live keys and their values to the sums of their hash slots. Otherwise like `list`. */
+  /** Adds the sizes of stored live keys and their values to the sums of their hash slots. Otherwise like `list`. */
   measure(place: bigint, limit: number, bytesBySlot: Float64Array): NamePage {
     const found: Key[] = [];
-    const page = this.list(place, limit, (key) => found.push(key));
+    const page = this.#listStored(place, limit, (key) => found.push(key));
     if (found.length > 0) this.#store.load(found, this.#results);
     for (const [at, key] of found.entries()) {
       const { slots, slot } = resultAt(this.#results, at);

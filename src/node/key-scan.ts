@@ -1,10 +1,11 @@
 /**
- * Iterates over the live user keys of this replica, for SCAN and KEYS, a bounded number per step. Only the newest
- * record of a key counts. A key whose header names a deadline that has passed is left out.
+ * Iterates over the live user keys of this replica, for SCAN and KEYS, a bounded number per step. A key is live if its
+ * newest record is live, or its chosen entry in memory. A key whose deadline has passed is left out.
  */
 import { databaseNamespace, isUserKey, type Key } from "../base/key.js";
 import { CLASS_LIVE, isPastDeadline } from "../codec/record.js";
 import type { Store } from "../storage/store.js";
+import type { KeysInMemory } from "./loop/keys-in-memory.js";
 
 /**
  * Many clients keep a cursor in a signed 64-bit number. So a cursor is the store's iteration position divided by two,
@@ -21,23 +22,30 @@ export function countBySlot(store: Store, database: number): Uint32Array {
   return store.countLive(databaseNamespace(database));
 }
 
+export interface ScanSource {
+  readonly store: Store;
+  /** The present time. */
+  readonly wallMs: number;
+  readonly keysInMemory: KeysInMemory;
+  /** Maps a key of the store to the key that its users know. */
+  readonly nameOf?: (stored: Key) => Key;
+}
+
 /**
  * Visits the live keys among about `limit` keys from `cursor` on (0 = the beginning). Returns the next cursor, 0 at the
- * end. `wallMs` is the present time. `nameOf` maps a key of the store to the key that its users know.
+ * end.
  */
-export function scanLiveKeys(
-  store: Store,
-  cursor: bigint,
-  limit: number,
-  wallMs: number,
-  visit: (key: Key) => void,
-  nameOf = (stored: Key): Key => stored,
-): bigint {
+export function scanLiveKeys(source: ScanSource, cursor: bigint, limit: number, visit: (key: Key) => void): bigint {
   if (cursor > LAST_CURSOR) return 0n;
-  const place = store.beginIteration(cursor << 1n);
+  const { store, wallMs, keysInMemory, nameOf } = source;
+  const from = cursor << 1n;
+  const place = store.beginIteration(from);
+  const found = new Set<Key>();
   store.iterate(place, limit, (stored, _position, header) => {
-    const key = nameOf(stored);
-    if (isUserKey(key) && header[0] === CLASS_LIVE && !isPastDeadline(header, wallMs)) visit(key);
+    const key = nameOf?.(stored) ?? stored;
+    if (isUserKey(key) && header[0] === CLASS_LIVE && !isPastDeadline(header, wallMs)) found.add(key);
   });
+  for (const key of keysInMemory({ from, until: place.done ? null : place.position })) found.add(key);
+  for (const key of found) visit(key);
   return place.done ? 0n : place.position >> 1n;
 }

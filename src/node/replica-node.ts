@@ -290,6 +290,8 @@ export class ReplicaNode implements KeyService, StoreSink {
     return this.#context;
   }
 
+  readonly keysInMemory: TurnLoop["keysInMemory"] = (span) => (this.#isOver() ? [] : this.#turns.keysInMemory(span));
+
   countKeys(): number {
     return countLiveKeys(this.#parts.store);
   }
@@ -299,12 +301,13 @@ export class ReplicaNode implements KeyService, StoreSink {
   }
 
   scanKeys(cursor: bigint, limit: number, visit: (key: Key) => void): bigint {
-    return this.#isOver() ? 0n : scanLiveKeys(this.#parts.store, cursor, limit, this.#context.wallMs, visit);
+    const source = { store: this.#parts.store, wallMs: this.#context.wallMs, keysInMemory: this.keysInMemory };
+    return this.#isOver() ? 0n : scanLiveKeys(source, cursor, limit, visit);
   }
 
   groupKeys(group: number): GroupKeys | null {
     return this.isServing && group === this.#parts.group
-      ? new GroupKeys({ ...this.#parts, slots: this.#turns.slots }, () => this.stats())
+      ? new GroupKeys({ ...this.#parts, slots: this.#turns.slots, keysInMemory: this.keysInMemory }, () => this.stats())
       : null;
   }
 

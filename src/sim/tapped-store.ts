@@ -133,6 +133,10 @@ export class TappedStore implements Store {
     return this.#store.placeOfBucket(bucket);
   }
 
+  placeOfKey(key: Key): bigint {
+    return this.#store.placeOfKey(key);
+  }
+
   iterate(cursor: Cursor, limit: number, visit: KeyVisitor): void {
     this.#store.iterate(cursor, limit, visit);
   }

@@ -347,6 +347,10 @@ class NamespacedStore implements Store {
     return this.#store.placeOfBucket(this.#number * NAMESPACE_BUCKETS + Math.ceil(bucket / BUCKETS_PER_BUCKET));
   }
 
+  placeOfKey(key: Key): bigint {
+    return this.#store.placeOfKey(this.#inStore(key));
+  }
+
   iterate(cursor: Cursor, limit: number, visit: KeyVisitor): void {
     this.#store.iterate(cursor, limit, this.#visitorOf(visit));
   }

@@ -329,6 +329,12 @@ export interface Store {
   placeOfBucket(bucket: number): bigint;
 
   /**
+   * Where an iteration finds the key, or would find it. `iterate` visits a stored key if this number is at or after the
+   * cursor's position before the call, and before its position after the call.
+   */
+  placeOfKey(key: Key): bigint;
+
+  /**
    * Visits the newest records of about `limit` keys and advances the cursor. The order is that of the keys' hashes. A
    * key that exists during the whole iteration is visited exactly once, any other key at most once. `visit` may use the
    * store.

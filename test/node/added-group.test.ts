@@ -1,7 +1,8 @@
 // Goal: a running node opens a replica of a further group, and closes it when the group ends. Another group can then use
 // its namespace. Method: three real nodes with files and sockets in this process; the test gives them the layouts.
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import type { Layout, LayoutGroup } from "../../src/node/groups/layout.js";
+import { BatchDelay } from "../../src/node/loop/batch-delay.js";
 import { NO_NAMESPACE } from "../../src/storage/namespace.js";
 import { SLOTS } from "../../src/topology/index.js";
 import { until } from "../support/processes.mjs";
@@ -70,4 +71,27 @@ it("is opened and closed while the nodes run", async () => {
   await nodes.write("n3", HIGH, "3");
   expect([await nodes.read("n1", LOW), await nodes.read("n1", HIGH)]).toEqual(["0", "3"]);
   expect(keysOf(nodes, "n1")).toEqual([LOW, HIGH]);
+});
+
+it("lists the keys that a read has found, before the node has stored them", async () => {
+  const nodes = await newNodes();
+  await nodes.start(...IDS);
+  await nodes.serving(...IDS);
+  await follow(nodes, 10, 1);
+  // A record for which no vote waits stays in the open batch for a minute, or until the next vote.
+  const { submitTick } = BatchDelay.prototype;
+  const delay = vi.spyOn(BatchDelay.prototype, "submitTick").mockImplementation(function (this: BatchDelay, bytes) {
+    const tick = submitTick.call(this, bytes);
+    return tick === 0 ? 0 : tick + 60_000;
+  });
+  onTestFinished(() => delay.mockRestore());
+  const written: string[] = [];
+  for (let i = 0; i < 40; i++) {
+    written.push(`key:${i}`);
+    await nodes.write(IDS[i % IDS.length] ?? "", `key:${i}`, "v");
+    for (const id of IDS) {
+      expect(await nodes.read(id, `key:${i}`)).toBe("v");
+      expect(keysOf(nodes, id)).toEqual(written.toSorted());
+    }
+  }
 });

@@ -2,6 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { type Key, rawKey, userKey } from "../../src/base/key.js";
 import {
+  type Cursor,
   DEADLINE_AT,
   DEADLINE_FORMAT,
   DEFAULT_MERGE,
@@ -192,6 +193,21 @@ export function keysContract(scene: () => Scene): void {
       expect(empty.slice(0, 500).flatMap((bucket) => between(bucket, bucket + 1, 10))).toEqual([]);
       const parts = [0, 1000, 30_000, 65_535, DIGEST_BUCKETS];
       expect(parts.slice(1).flatMap((end, i) => between(parts[i] ?? 0, end, 7)).length).toBe(2000);
+    });
+
+    it("visits each key in the step that passes its place, which is known before the key is stored", async () => {
+      const { store, sink } = await scene().start();
+      const keys = Array.from({ length: 500 }, (_, i) => userKey(`key:${"\xe4".repeat(i % 20)}${i}`));
+      const places = new Map(keys.map((key) => [key, store.placeOfKey(key)]));
+      for (const key of keys) store.put(key, 1, 1, header(1), bytes(20, 1));
+      await sink.ended(store.submit());
+      for (let from: bigint | null = 0n; from !== null; ) {
+        const [begin, cursor, seen]: [bigint, Cursor, Set<Key>] = [from, store.beginIteration(from), new Set()];
+        store.iterate(cursor, 7, (key) => seen.add(key));
+        const passed = [...places].filter(([, place]) => place >= begin && (cursor.done || place < cursor.position));
+        expect(seen).toEqual(new Set(passed.map(([key]) => key)));
+        from = cursor.done ? null : cursor.position;
+      }
     });
 
     it("ends at once in an empty store", async () => {

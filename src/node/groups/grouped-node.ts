@@ -11,6 +11,7 @@ import type { Clock } from "../clock.js";
 import type { ClusterTime } from "../cluster-time.js";
 import type { GroupKeys } from "../group-keys.js";
 import { countBySlot, countLiveKeys, scanLiveKeys } from "../key-scan.js";
+import type { KeysInMemory } from "../loop/keys-in-memory.js";
 import { Once } from "../once.js";
 import { mergeFindings, noFindings, type PassFindings } from "../repair/findings.js";
 import { statisticsOfSpare } from "../stats/spare-statistics.js";
@@ -291,8 +292,14 @@ export class GroupedNode implements KeyService {
     const serving = this.#all().find((replica) => replica.isServing);
     if (serving === undefined) return 0n;
     const nameOf = layout.groups.some(({ isAdded }) => isAdded === true) ? this.#nameHere : keyInNamespace;
-    return scanLiveKeys(store, cursor, limit, serving.facts.wallMs, visit, nameOf);
+    const source = { store, wallMs: serving.facts.wallMs, keysInMemory: this.#keysInMemory, nameOf };
+    return scanLiveKeys(source, cursor, limit, visit);
   }
+
+  readonly #keysInMemory: KeysInMemory = (span) =>
+    this.#replicas.all.flatMap(([group, replica]) =>
+      replica.keysInMemory(span).filter((key) => this.#parts.layout.groupOf(key) === group),
+    );
 
   /**
    * The store can hold a key for two groups of this node. Only the copy of the group that decides the key is listed.

@@ -26,6 +26,7 @@ import type { ClusterTime } from "../cluster-time.js";
 import { HeldMessages } from "./held-messages.js";
 import type { EventLoopStall } from "./event-loop-stall.js";
 import { type InstanceSlot, InstanceTable, isForCurrentInstance } from "./instance-table.js";
+import { type KeysInMemory, keysInMemory } from "./keys-in-memory.js";
 import { removeMessagesFrom, Loader } from "./loader.js";
 import { NOTICE_DELAY_TICKS } from "./outbox.js";
 import { Pauses } from "./pauses.js";
@@ -88,6 +89,7 @@ export class TurnLoop {
   readonly #wheel: TimingWheel<InstanceSlot>;
   readonly pauses: Pauses;
   readonly slots: SlotGate;
+  readonly keysInMemory: KeysInMemory;
   #inputs: QueuedInput[] = [];
   /** The queue has writes that were held back. Later writes must not overtake them (P15). */
   #hasResumed = false;
@@ -121,6 +123,7 @@ export class TurnLoop {
     });
     const [instances, loader, wheel] = [this.#instances, this.#loader, this.#wheel];
     this.slots = newSlotGate(host, this);
+    this.keysInMemory = keysInMemory(instances, host);
     this.pauses = new Pauses({ instances, loader, wheel, reply: this.#reply.bind(this), turns: this });
   }
 

@@ -15,7 +15,7 @@ export class MemoryCursor implements Cursor {
 
   constructor(keys: readonly Key[], from: bigint, until: bigint) {
     this.#keys = keys
-      .map((key) => [BigInt(placeOf(key)) << 32n, key] as const)
+      .map((key) => [placeOfKey(key), key] as const)
       .filter(([hash]) => hash >= from && hash < until)
       .toSorted(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
   }
@@ -48,6 +48,10 @@ function placeOf(key: Key): number {
   const namespace = namespaceOf(key);
   if (namespace < 0) return hashKey(key);
   return ((namespace << (32 - NAMESPACE_BITS)) | (hashKey(keyInNamespace(key)) >>> NAMESPACE_BITS)) >>> 0;
+}
+
+export function placeOfKey(key: Key): bigint {
+  return BigInt(placeOf(key)) << 32n;
 }
 
 /** The digest bucket of a key. The keys of a bucket are adjacent. */

@@ -7,7 +7,7 @@ import type { Key } from "../../base/key.js";
 import { resultAt } from "../../storage/loaded-key.js";
 import type { Batch, Change, HeaderUpdate, Read } from "./memory-batch.js";
 import { type MemoryDisk, type MemoryRecord, recordBytes } from "./memory-disk.js";
-import { bucketOf, countLive, MemoryCursor, memoryDigests } from "./memory-scan.js";
+import { bucketOf, countLive, MemoryCursor, memoryDigests, placeOfKey } from "./memory-scan.js";
 import { StoreOpenError } from "../../storage/errors.js";
 import { checkDue, checkKey, checkHeaderUpdate, checkPut } from "../../storage/native/request-writer.js";
 import {
@@ -426,6 +426,8 @@ export class MemoryStore implements Store {
   placeOfBucket(bucket: number): bigint {
     return BigInt(bucket) << 48n;
   }
+
+  readonly placeOfKey = placeOfKey;
 
   iterate(cursor: Cursor, limit: number, visit: KeyVisitor): void {
     assert(this.#state !== "closed", "iterate after close");

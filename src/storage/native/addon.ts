@@ -74,6 +74,7 @@ export interface StoreCalls {
   isShort(): boolean;
   stats(into: ArrayBuffer): void;
   iterate(cursor: ArrayBuffer, keys: number, due?: number): ArrayBuffer;
+  keyHash(key: ArrayBuffer, keyBytes: number): bigint;
   digests(first: number, count: number, into: ArrayBuffer): void;
   countLive(database: number, into: ArrayBuffer): void;
   setMerge(options: MergeOptions): void;

@@ -355,6 +355,11 @@ export class NativeStore implements ReleasedStore, HandleOwner {
     return bucket === DIGEST_BUCKETS ? END : BigInt(bucket) << 48n;
   }
 
+  placeOfKey(key: Key): bigint {
+    assert(this.#phase === "open", "placeOfKey after close");
+    return this.#handle.keyHash(new Uint8Array(Buffer.from(key, "latin1")).buffer, key.length);
+  }
+
   iterate(cursor: Cursor, limit: number, visit: KeyVisitor): void {
     assert(this.#phase === "open", "iterate after close");
     assert(cursor instanceof NativeCursor, "the cursor belongs to another kind of store");

@@ -3,7 +3,7 @@
 import { expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.js";
 import { CLASS_LIVE } from "../../../src/codec/record.js";
-import { scanLiveKeys } from "../../../src/node/key-scan.js";
+import { type ScanSource, scanLiveKeys } from "../../../src/node/key-scan.js";
 import { DEADLINE_AT, DEADLINE_FORMAT, HEADER_BYTES, HEADER_FORMAT_AT } from "../../../src/storage/store.js";
 import { closed } from "../../storage/contract-tools.js";
 import { openStore } from "../../storage/native-place.js";
@@ -14,6 +14,7 @@ it("stays below 2^63 and finds every key once", async () => {
   const folder = temporaryDirectory();
   const sink = new Recorder();
   const store = await openStore({ volumes: [folder], sizeBytes: 16 << 20, nodeId: "n1" }, sink);
+  const at = (wallMs: number): ScanSource => ({ store, wallMs, keysInMemory: () => [] });
   try {
     const header = new Uint8Array(HEADER_BYTES);
     header[0] = CLASS_LIVE;
@@ -23,7 +24,7 @@ it("stays below 2^63 and finds every key once", async () => {
     const found: string[] = [];
     let cursor = 0n;
     do {
-      cursor = scanLiveKeys(store, cursor, 7, 0, (key) => found.push(key));
+      cursor = scanLiveKeys(at(0), cursor, 7, (key) => found.push(key));
       expect(cursor).toBeLessThan(2n ** 63n);
     } while (cursor !== 0n);
     expect(found.sort()).toEqual([...keys].sort());
@@ -34,11 +35,11 @@ it("stays below 2^63 and finds every key once", async () => {
     await sink.ended(store.submit());
     const countAt = (wallMs: number): number => {
       let count = 0;
-      scanLiveKeys(store, 0n, 1000, wallMs, () => count++);
+      scanLiveKeys(at(wallMs), 0n, 1000, () => count++);
       return count;
     };
     expect([countAt(49_999), countAt(50_000)]).toEqual([500, 300]);
-    expect(scanLiveKeys(store, 2n ** 64n - 1n, 7, 0, () => found.push("none"))).toBe(0n);
+    expect(scanLiveKeys(at(0), 2n ** 64n - 1n, 7, () => found.push("none"))).toBe(0n);
   } finally {
     await closed(store);
   }

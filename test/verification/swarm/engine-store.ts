@@ -92,6 +92,7 @@ class DrivenHandle implements OpenHandle {
   readonly isShort: OpenHandle["isShort"];
   readonly stats: OpenHandle["stats"];
   readonly iterate: OpenHandle["iterate"];
+  readonly keyHash: OpenHandle["keyHash"];
   readonly digests: OpenHandle["digests"];
   readonly countLive: OpenHandle["countLive"];
   readonly #below: SteppedHandle;
@@ -112,6 +113,7 @@ class DrivenHandle implements OpenHandle {
     this.isShort = below.isShort.bind(below);
     this.stats = below.stats.bind(below);
     this.iterate = below.iterate.bind(below);
+    this.keyHash = below.keyHash.bind(below);
     this.digests = below.digests.bind(below);
     this.countLive = below.countLive.bind(below);
     this.pump();
