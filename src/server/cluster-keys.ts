@@ -31,11 +31,27 @@ const RETRY_MS = 50;
 const GROUPS_PER_PAGE = 8;
 
 const countShape = z.int().nonnegative();
-/** A decimal number: the place from which a group's keys are listed. */
+/** A decimal number: the place from which a group's keys are listed. Earlier releases refuse places from 2^60 on. */
 const placeShape = z
   .string()
-  .regex(/^\d{1,19}$/)
-  .refine((text) => BigInt(text) < 2n ** 60n && BigInt(text) % PLACE_UNIT === 0n);
+  .regex(/^\d{1,20}$/)
+  .refine((text) => BigInt(text) < 2n ** 64n && BigInt(text) % PLACE_UNIT === 0n);
+
+/**
+ * Cursors are below 2^60, as all places in a namespace are. But the first group of a cluster can be without a namespace.
+ * So a cursor keeps the four top bits of a place in low bits, which are always zero in the places of a store.
+ */
+const TOP_UNIT = 2n ** 60n;
+const TOPS = 16n;
+
+function packPlace(place: bigint): bigint {
+  return (place % TOP_UNIT) + (place / TOP_UNIT) * PLACE_UNIT;
+}
+
+function unpackPlace(packed: bigint): bigint {
+  const top = (packed / PLACE_UNIT) % TOPS;
+  return packed - top * PLACE_UNIT + top * TOP_UNIT;
+}
 
 /** What a member is asked for. */
 const orderShape = z.object({
@@ -121,7 +137,7 @@ export class ClusterKeys {
     const { layout } = this.#host;
     // A cursor can name a group that was removed after the cursor was returned.
     const isKnown = layout.hasAddedGroups || Number(cursor % PLACE_UNIT) < layout.groups.length;
-    return cursor < 2n ** 60n && isKnown;
+    return cursor < TOP_UNIT && isKnown;
   }
 
   /** `cursor`: 0n, or `next` of the page before. Resolves with the text of an error if a group does not answer. */
@@ -129,7 +145,7 @@ export class ClusterKeys {
     const keys: Key[] = [];
     const first = Number(cursor % PLACE_UNIT);
     const groups = this.#groups().filter(({ place }) => place >= first);
-    let within = groups[0]?.place === first ? cursor - BigInt(first) : 0n;
+    let within = groups[0]?.place === first ? unpackPlace(cursor - BigInt(first)) : 0n;
     let left = count;
     for (const [at, { number, place }] of groups.entries()) {
       if (left <= 0 || at === GROUPS_PER_PAGE) return { keys, next: BigInt(place) };
@@ -137,7 +153,7 @@ export class ClusterKeys {
       const listed = await this.#ask({ group: number, databases: [database], list }, listedShape);
       if (typeof listed === "string") return listed;
       keys.push(...listed.keys);
-      if (listed.next !== null) return { keys, next: BigInt(listed.next) + BigInt(place) };
+      if (listed.next !== null) return { keys, next: packPlace(BigInt(listed.next)) + BigInt(place) };
       left -= listed.examined;
       within = 0n;
     }

@@ -253,7 +253,10 @@ export interface StoreStats {
 /** `header` is valid only during the call. */
 export type KeyVisitor = (key: Key, position: number, header: Uint8Array) => void;
 
-/** Cursor positions are multiples of this. They are unrelated to the positions of records. */
+/**
+ * Cursor positions are multiples of this, and those of unfinished iterations are multiples of 16 times this. They are
+ * unrelated to the positions of records.
+ */
 export const PLACE_UNIT = 64n;
 
 /** The state of an iteration. It is valid for the store that created it, while that store is open. */

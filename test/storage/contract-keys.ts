@@ -207,6 +207,7 @@ export function keysContract(scene: () => Scene): void {
         const passed = [...places].filter(([, place]) => place >= begin && (cursor.done || place < cursor.position));
         expect(seen).toEqual(new Set(passed.map(([key]) => key)));
         from = cursor.done ? null : cursor.position;
+        expect((from ?? 0n) % (16n * PLACE_UNIT)).toBe(0n);
       }
     });
 
