@@ -10,9 +10,9 @@ import { CLASS_LIVE, isChosenTombstone, isPastDeadline } from "../codec/record.j
 import type { Context } from "../paxos/context.js";
 import type { Entry } from "../paxos/entry.js";
 import { resultAt } from "../storage/loaded-key.js";
-import type { LoadedKey, Store } from "../storage/store.js";
+import { DIGEST_BUCKETS, type LoadedKey, type Store } from "../storage/store.js";
 import type { HashRanges } from "./collection/ranges.js";
-import type { KeysInMemory } from "./loop/keys-in-memory.js";
+import { type KeysInMemory, stillOnPage } from "./loop/keys-in-memory.js";
 import type { SlotGate } from "./moves/slot-gate.js";
 import { rangeOfBucket } from "./collection/survey.js";
 import { digestBytes } from "./repair/answers.js";
@@ -40,11 +40,11 @@ export interface KeyPage {
   readonly next: bigint;
 }
 
-/** Limit for the names in a page of `list`, so that no call takes long and no message is large. */
+/** Limit for the stored names in a page of `list`, so that no call takes long and no message is large. */
 const NAME_BYTES = 256 << 10;
 
 export interface NamePage {
-  /** Number of examined index entries. */
+  /** Number of examined keys. */
   readonly examined: number;
   /** Where the next page begins, at this or any other replica of the group; null = this was the last one. */
   readonly next: bigint | null;
@@ -87,18 +87,21 @@ export class GroupKeys {
 
   /**
    * Visits the live keys among about `limit` keys from `place` on; 0n is the beginning. A place is a point in the order
-   * of the keys' hashes, which is the same at all replicas. It is a multiple of PLACE_UNIT (storage/store.ts), and in a
-   * cluster with several groups it is below 2^60.
+   * of the keys' hashes, which is the same at all replicas. It is a multiple of PLACE_UNIT (storage/store.ts). It is
+   * below 2^60 if the group has a namespace.
    */
   list(place: bigint, limit: number, visit: (key: Key) => void): NamePage {
-    const { slots, keysInMemory } = this.#parts;
-    const found = new Set<Key>();
-    const page = this.#listStored(place, limit, (key) => found.add(key));
-    const begin = this.#store.placeOfBucket(0);
-    const span = { from: begin + place, until: page.next === null ? null : begin + page.next };
-    for (const key of keysInMemory(span)) if (!slots.isElsewhere(key)) found.add(key);
-    for (const key of found) visit(key);
-    return page;
+    const { store, slots, keysInMemory } = this.#parts;
+    const begin = store.placeOfBucket(0);
+    if (begin + place >= store.placeOfBucket(DIGEST_BUCKETS)) return { examined: 0, next: null };
+    const stored: Key[] = [];
+    const { examined, next } = this.#listStored(place, limit, (key) => stored.push(key));
+    const span = { from: begin + place, until: next === null ? null : begin + next };
+    const page = keysInMemory(span, limit);
+    const inMemory = page.keys.filter((key) => !slots.isElsewhere(key));
+    const keys = new Set([...stillOnPage(store, stored, span, page), ...inMemory]);
+    for (const key of keys) visit(key);
+    return { examined: Math.max(examined, keys.size), next: page.until === null ? null : page.until - begin };
   }
 
   /** Like `list`, without the keys whose records are still on their way to the disk. */

@@ -5,7 +5,7 @@
 import { databaseNamespace, isUserKey, type Key } from "../base/key.js";
 import { CLASS_LIVE, isPastDeadline } from "../codec/record.js";
 import type { Store } from "../storage/store.js";
-import type { KeysInMemory } from "./loop/keys-in-memory.js";
+import { type KeysInMemory, stillOnPage } from "./loop/keys-in-memory.js";
 
 /**
  * Many clients keep a cursor in a signed 64-bit number. So a cursor is the store's iteration position divided by two,
@@ -37,15 +37,15 @@ export interface ScanSource {
  */
 export function scanLiveKeys(source: ScanSource, cursor: bigint, limit: number, visit: (key: Key) => void): bigint {
   if (cursor > LAST_CURSOR) return 0n;
-  const { store, wallMs, keysInMemory, nameOf } = source;
-  const from = cursor << 1n;
-  const place = store.beginIteration(from);
-  const found = new Set<Key>();
+  const { store, wallMs, keysInMemory, nameOf = (stored: Key): Key => stored } = source;
+  const place = store.beginIteration(cursor << 1n);
+  const live: Key[] = [];
   store.iterate(place, limit, (stored, _position, header) => {
-    const key = nameOf?.(stored) ?? stored;
-    if (isUserKey(key) && header[0] === CLASS_LIVE && !isPastDeadline(header, wallMs)) found.add(key);
+    if (header[0] === CLASS_LIVE && !isPastDeadline(header, wallMs)) live.push(stored);
   });
-  for (const key of keysInMemory({ from, until: place.done ? null : place.position })) found.add(key);
-  for (const key of found) visit(key);
-  return place.done ? 0n : place.position >> 1n;
+  const span = { from: cursor << 1n, until: place.done ? null : place.position };
+  const page = keysInMemory(span, limit);
+  const stored = stillOnPage(store, live, span, page).map(nameOf).filter(isUserKey);
+  for (const key of new Set([...stored, ...page.keys])) visit(key);
+  return (page.until ?? 0n) >> 1n;
 }

@@ -290,7 +290,8 @@ export class ReplicaNode implements KeyService, StoreSink {
     return this.#context;
   }
 
-  readonly keysInMemory: TurnLoop["keysInMemory"] = (span) => (this.#isOver() ? [] : this.#turns.keysInMemory(span));
+  readonly keysInMemory: TurnLoop["keysInMemory"] = (span, limit) =>
+    this.#isOver() ? { keys: [], until: span.until } : this.#turns.keysInMemory(span, limit);
 
   countKeys(): number {
     return countLiveKeys(this.#parts.store);

@@ -37,9 +37,11 @@ async function follow(nodes: RealNodes, version: number, added: number): Promise
   );
 }
 
-const keysOf = (nodes: RealNodes, id: string): string[] => {
+const keysOf = (nodes: RealNodes, id: string, limit = 10_000): string[] => {
   const keys: string[] = [];
-  nodes.get(id).service.scanKeys(0n, 10_000, (key) => keys.push(key.slice(1)));
+  let cursor = 0n;
+  do cursor = nodes.get(id).service.scanKeys(cursor, limit, (key) => keys.push(key.slice(1)));
+  while (cursor !== 0n);
   return keys.toSorted();
 };
 
@@ -78,7 +80,7 @@ it("lists the keys that a read has found, before the node has stored them", asyn
   await nodes.start(...IDS);
   await nodes.serving(...IDS);
   await follow(nodes, 10, 1);
-  // A record for which no vote waits stays in the open batch for a minute, or until the next vote.
+  // No timer submits a delayed batch, so its records stay in memory until other input causes a turn.
   const { submitTick } = BatchDelay.prototype;
   const delay = vi.spyOn(BatchDelay.prototype, "submitTick").mockImplementation(function (this: BatchDelay, bytes) {
     const tick = submitTick.call(this, bytes);
@@ -91,7 +93,7 @@ it("lists the keys that a read has found, before the node has stored them", asyn
     await nodes.write(IDS[i % IDS.length] ?? "", `key:${i}`, "v");
     for (const id of IDS) {
       expect(await nodes.read(id, `key:${i}`)).toBe("v");
-      expect(keysOf(nodes, id)).toEqual(written.toSorted());
+      for (const limit of [1, 1000]) expect(keysOf(nodes, id, limit)).toEqual(written.toSorted());
     }
   }
 });

@@ -11,7 +11,7 @@ import type { Clock } from "../clock.js";
 import type { ClusterTime } from "../cluster-time.js";
 import type { GroupKeys } from "../group-keys.js";
 import { countBySlot, countLiveKeys, scanLiveKeys } from "../key-scan.js";
-import type { KeysInMemory } from "../loop/keys-in-memory.js";
+import { type KeysInMemory, keysOfAll } from "../loop/keys-in-memory.js";
 import { Once } from "../once.js";
 import { mergeFindings, noFindings, type PassFindings } from "../repair/findings.js";
 import { statisticsOfSpare } from "../stats/spare-statistics.js";
@@ -292,14 +292,17 @@ export class GroupedNode implements KeyService {
     const serving = this.#all().find((replica) => replica.isServing);
     if (serving === undefined) return 0n;
     const nameOf = layout.groups.some(({ isAdded }) => isAdded === true) ? this.#nameHere : keyInNamespace;
-    const source = { store, wallMs: serving.facts.wallMs, keysInMemory: this.#keysInMemory, nameOf };
-    return scanLiveKeys(source, cursor, limit, visit);
+    const keysInMemory = keysOfAll(this.#replicas.all.map(([group, replica]) => this.#keysInMemory(group, replica)));
+    return scanLiveKeys({ store, wallMs: serving.facts.wallMs, keysInMemory, nameOf }, cursor, limit, visit);
   }
 
-  readonly #keysInMemory: KeysInMemory = (span) =>
-    this.#replicas.all.flatMap(([group, replica]) =>
-      replica.keysInMemory(span).filter((key) => this.#parts.layout.groupOf(key) === group),
-    );
+  /** The keys in a replica's memory that its group decides. */
+  #keysInMemory(group: number, replica: ReplicaNode): KeysInMemory {
+    return (span, limit) => {
+      const { keys, until } = replica.keysInMemory(span, limit);
+      return { keys: keys.filter((key) => this.#parts.layout.groupOf(key) === group), until };
+    };
+  }
 
   /**
    * The store can hold a key for two groups of this node. Only the copy of the group that decides the key is listed.

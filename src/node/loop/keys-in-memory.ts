@@ -9,15 +9,25 @@ import { isExpired } from "../../paxos/evaluate.js";
 import { DIGEST_BUCKETS, type Store } from "../../storage/store.js";
 import type { InstanceTable } from "./instance-table.js";
 
-/** The part of an iteration that one page of a list has covered, as positions of a cursor. */
+/** Limit for the names in memory that one page gets. */
+const MOST_BYTES = 256 << 10;
+
+/** The part of an iteration that one page of a list covers, as positions of a cursor. */
 export interface PageSpan {
   readonly from: bigint;
   /** Null: the page is the last one. */
   readonly until: bigint | null;
 }
 
-/** Returns the keys with a live chosen entry in memory that belong on the page. The index may have them too. */
-export type KeysInMemory = (span: PageSpan) => readonly Key[];
+export interface MemoryPage {
+  /** The keys with a live chosen entry in memory that belong on the page. The index may have them too. */
+  readonly keys: readonly Key[];
+  /** Where the page ends. With too many keys, that is before the end of the given span. */
+  readonly until: bigint | null;
+}
+
+/** A page ends with the hash range in which it exceeds `limit` keys. A stalled disk can leave thousands in memory. */
+export type KeysInMemory = (span: PageSpan, limit: number) => MemoryPage;
 
 interface Parts {
   readonly store: Store;
@@ -25,27 +35,52 @@ interface Parts {
 }
 
 export function keysInMemory(instances: InstanceTable, { store, context }: Parts): KeysInMemory {
-  return ({ from, until }) => {
-    const found: Key[] = [];
-    if (instances.size === 0) return found;
+  return ({ from, until }, limit) => {
+    const keys: Key[] = [];
+    if (instances.size === 0) return { keys, until };
     const last = until === null ? HASH_RANGES - 1 : rangeAt(store, until);
+    let bytes = 0;
     for (let range = rangeAt(store, from); range <= last; range++) {
+      if (keys.length > limit || bytes > MOST_BYTES) return { keys, until: placeOfRange(store, range) };
       for (const { instance } of instances.in(range)) {
         const { key, plog } = instance;
         if (plog.chosen.tombstone || isExpired(plog.chosen, context.wallMs)) continue;
         const place = store.placeOfKey(key);
-        if (place >= from && (until === null || place < until)) found.push(key);
+        if (place < from || (until !== null && place >= until)) continue;
+        keys.push(key);
+        bytes += key.length;
       }
     }
-    return found;
+    return { keys, until };
   };
+}
+
+/** One page for the replicas of several groups that share a store. It ends where the shortest of their pages ends. */
+export function keysOfAll(replicas: readonly KeysInMemory[]): KeysInMemory {
+  return (span, limit) => {
+    const { from } = span;
+    const until = replicas.reduce((end, replica) => replica({ from, until: end }, limit).until, span.until);
+    return { keys: replicas.flatMap((replica) => replica({ from, until }, limit).keys), until };
+  };
+}
+
+/** The keys of the store that are on the page, after the keys in memory may have shortened it. */
+export function stillOnPage(
+  store: Store,
+  stored: readonly Key[],
+  span: PageSpan,
+  { until }: MemoryPage,
+): readonly Key[] {
+  return until === null || until === span.until ? stored : stored.filter((key) => store.placeOfKey(key) < until);
+}
+
+function placeOfRange(store: Store, range: number): bigint {
+  return store.placeOfBucket(range * (DIGEST_BUCKETS / HASH_RANGES));
 }
 
 /** The last hash range that begins at or before `place`, or else the first one. */
 function rangeAt(store: Store, place: bigint): number {
   let range = 0;
-  for (let step = HASH_RANGES / 2; step >= 1; step /= 2) {
-    if (store.placeOfBucket((range + step) * (DIGEST_BUCKETS / HASH_RANGES)) <= place) range += step;
-  }
+  for (let step = HASH_RANGES / 2; step >= 1; step /= 2) if (placeOfRange(store, range + step) <= place) range += step;
   return range;
 }

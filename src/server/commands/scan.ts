@@ -1,5 +1,5 @@
 /**
- * SCAN, KEYS and DBSIZE in the client's database. They cover the keys in this node's index, but only in the slots that
+ * SCAN, KEYS and DBSIZE in the client's database. They cover the keys that this node holds, but only in the slots that
  * this node lists (cluster-view.ts). For some clients they cover the keys of all nodes (cluster-scan.ts).
  *
  * Each call does a bounded amount of work. A key is returned only if a strong read finds it, so deleted and expired
@@ -49,7 +49,7 @@ const dbsize: Handler = (_args, client, facts) => {
  */
 const counted = new WeakMap<ServerContext, Map<number, number>>();
 
-/** The number of keys that SCAN of this node lists. Pipelined commands share one count. */
+/** The number of stored keys in the slots that this node lists. Pipelined commands share one count. */
 export function countKeys(server: ServerContext, database: number): number {
   let counts = counted.get(server);
   if (counts === undefined) {

@@ -1,8 +1,9 @@
 // Goal: a node lists a key as soon as a read there has found it, although the record is not on its disk yet. Method: a
 // simulated cluster in which one disk is very slow.
 import { describe, expect, it } from "vitest";
-import type { Key } from "../../../src/base/key.js";
+import { type Key, userKey } from "../../../src/base/key.js";
 import { rangeOfBucket } from "../../../src/node/collection/survey.js";
+import { type KeysInMemory, keysOfAll } from "../../../src/node/loop/keys-in-memory.js";
 import type { KeyService } from "../../../src/node/service.js";
 import type { SimulatedCluster } from "../../../src/sim/cluster.js";
 import { bucketOf } from "../../../src/sim/store/memory-scan.js";
@@ -49,7 +50,11 @@ describe.each([
   ["a scan of the node", scanOfNode],
   ["the list of a group", listOfGroup],
 ])("%s", (_name, pageOf) => {
-  function listed(cluster: SimulatedCluster, limit: number, afterPage?: (pages: number) => void): Key[] {
+  function listed(
+    cluster: SimulatedCluster,
+    limit: number,
+    afterPage?: (pages: number, length: number) => void,
+  ): Key[] {
     const node = cluster.opened(SLOW);
     if (node === null || node === undefined) throw new Error("the slow replica does not run");
     const all: Key[] = [];
@@ -57,13 +62,25 @@ describe.each([
       const [keys, next] = pageOf(node, from, limit);
       all.push(...keys);
       from = next;
-      afterPage?.(pages);
+      afterPage?.(pages, keys.length);
     }
     return all.toSorted();
   }
 
   it.each([1, 7, 1000])("has each key once, in pages of %i", (limit) => {
     expect(listed(withNewKeys(), limit)).toEqual([...STORED, ...NEW].toSorted());
+  });
+
+  it("has short pages, however many keys are only in memory", () => {
+    const cluster = withNewKeys();
+    const many = keysOf(300, "many");
+    for (const key of many) expect(write(cluster, 0, key, set("v")).status).toBe("ok");
+    for (const key of many) expect(read(cluster, SLOW, key)).toMatchObject({ found: true });
+    const lengths: number[] = [];
+    const keys = listed(cluster, 10, (_pages, length) => lengths.push(length));
+    expect(keys).toEqual([...STORED, ...NEW, ...many].toSorted());
+    // A page can have ten stored keys, ten others, and the remaining ones of a hash range.
+    expect(Math.max(...lengths)).toBeLessThan(40);
   });
 
   it("has each key once if the records reach the disk between two pages", () => {
@@ -97,4 +114,19 @@ describe.each([
     cluster.run(6000);
     expect(listed(cluster, 7)).toEqual(STORED.toSorted());
   });
+});
+
+it("ends the common page of several groups where the shortest one ends", () => {
+  /** A replica with one key at each of these places. */
+  const replica =
+    (...places: bigint[]): KeysInMemory =>
+    ({ from, until }, limit) => {
+      const within = places.filter((place) => place >= from && (until === null || place < until));
+      return { keys: within.slice(0, limit).map((place) => userKey(String(place))), until: within[limit] ?? until };
+    };
+  const [sparse, dense] = [replica(1n, 50n, 60n, 70n), replica(10n, 20n, 30n)];
+  for (const all of [keysOfAll([sparse, dense]), keysOfAll([dense, sparse])]) {
+    const { keys, until } = all({ from: 0n, until: null }, 2);
+    expect([keys.toSorted(), until]).toEqual([["1", "10", "20"].map((name) => userKey(name)), 30n]);
+  }
 });

@@ -14,7 +14,7 @@ it("stays below 2^63 and finds every key once", async () => {
   const folder = temporaryDirectory();
   const sink = new Recorder();
   const store = await openStore({ volumes: [folder], sizeBytes: 16 << 20, nodeId: "n1" }, sink);
-  const at = (wallMs: number): ScanSource => ({ store, wallMs, keysInMemory: () => [] });
+  const at = (wallMs: number): ScanSource => ({ store, wallMs, keysInMemory: ({ until }) => ({ keys: [], until }) });
   try {
     const header = new Uint8Array(HEADER_BYTES);
     header[0] = CLASS_LIVE;
