@@ -38,19 +38,21 @@ const placeShape = z
   .refine((text) => BigInt(text) < 2n ** 64n && BigInt(text) % PLACE_UNIT === 0n);
 
 /**
- * Cursors are below 2^60, as all places in a namespace are. But the first group of a cluster can be without a namespace.
- * So a cursor keeps the four top bits of a place in low bits, which are always zero in the places of a store.
+ * Places in a namespace are below 2^60, and a cursor contains them unchanged. But the first group of a cluster can be
+ * without a namespace, and many clients keep a cursor in a signed 64-bit number. So the cursor of a higher place has bit
+ * 60 set, and keeps the place's four top bits in low bits, which are zero in all places. Earlier releases refuse it.
  */
-const TOP_UNIT = 2n ** 60n;
+const HIGH = 2n ** 60n;
 const TOPS = 16n;
 
 function packPlace(place: bigint): bigint {
-  return (place % TOP_UNIT) + (place / TOP_UNIT) * PLACE_UNIT;
+  return place < HIGH ? place : HIGH + (place % HIGH) + (place / HIGH) * PLACE_UNIT;
 }
 
 function unpackPlace(packed: bigint): bigint {
+  if (packed < HIGH) return packed;
   const top = (packed / PLACE_UNIT) % TOPS;
-  return packed - top * PLACE_UNIT + top * TOP_UNIT;
+  return top * HIGH + (packed % HIGH) - top * PLACE_UNIT;
 }
 
 /** What a member is asked for. */
@@ -87,7 +89,7 @@ export interface WantedKeys {
 
 export interface KeyPage {
   readonly keys: readonly Key[];
-  /** 0n: this was the last page. Below 2^60. */
+  /** 0n: this was the last page. Below 2^61. */
   readonly next: bigint;
 }
 
@@ -137,7 +139,7 @@ export class ClusterKeys {
     const { layout } = this.#host;
     // A cursor can name a group that was removed after the cursor was returned.
     const isKnown = layout.hasAddedGroups || Number(cursor % PLACE_UNIT) < layout.groups.length;
-    return cursor < TOP_UNIT && isKnown;
+    return cursor < 2n * HIGH && isKnown;
   }
 
   /** `cursor`: 0n, or `next` of the page before. Resolves with the text of an error if a group does not answer. */

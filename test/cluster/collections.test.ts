@@ -132,6 +132,7 @@ describe("three real nodes that collect deleted keys", { tags: "slow", timeout: 
           network.heal();
           child?.kill("SIGCONT");
         }
+        await untilServing(cluster, workload, [victim]);
       }),
     );
   });

@@ -5,38 +5,46 @@ import { type ClusterNode, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
 import { startSpare } from "../support/spare.mjs";
 import { MOVED_WITHIN_MS, order } from "./move-load.js";
-import { each } from "./slot-load.js";
 
 /** KEYS needs two pages for them. */
 const KEYS = Array.from({ length: 1100 }, (_, i) => `key:${i}`).toSorted();
 const OPTIONS = { clusterClientPorts: true, extra: "timeouts: { requestMs: 60000 }\nrepair: { keys: 1 }" };
 
+/** Sends a command for each key, few at a time, so that none waits long on a busy machine. */
+async function forAllKeys(node: ClusterNode, command: string, more: readonly string[], value: string): Promise<void> {
+  const client = await node.connect();
+  for (let from = 0; from < KEYS.length; from += 20) {
+    const calls = KEYS.slice(from, from + 20).map((key) => client.call([command, key, ...more], 60_000));
+    for (const answer of await Promise.all(calls)) expect(answer).toMatchObject({ status: "reply", value });
+  }
+  client.close();
+}
+
 /** Scans in small pages, and sends each cursor to the next node. */
 async function scanned(nodes: readonly ClusterNode[]): Promise<string[]> {
   const found: string[] = [];
   let cursor = "0";
+  let highest = 0n;
   for (let pages = 0; pages === 0 || cursor !== "0"; pages++) {
     const [next, keys] = (await nodes[pages % nodes.length]?.ask(["SCAN", cursor, "COUNT", "20"])) as [
       string,
       string[],
     ];
-    expect(BigInt(next)).toBeLessThan(2n ** 63n);
+    if (BigInt(next) > highest) highest = BigInt(next);
     found.push(...keys);
     cursor = next;
   }
+  expect(highest, "the scan has passed places that no namespace has").toBeGreaterThan(2n ** 60n);
+  expect(highest).toBeLessThan(2n ** 63n);
   return found.toSorted();
 }
 
 it("lists each key once while the first group holds keys", { tags: "slow", timeout: MOVED_WITHIN_MS }, async () => {
   await withCluster(OPTIONS, async (cluster) => {
-    const client = await cluster.node(0).connect();
-    await each(KEYS, async (key) => expect(await client.must("SET", key, "v")).toBe("OK"));
-    client.close();
+    await forAllKeys(cluster.node(0), "SET", ["v"], "OK");
     for (const node of cluster.nodes) {
-      // A node can miss writes of a burst. Repair is too slow here, but a read fetches the key at once.
-      const reader = await node.connect();
-      await each(KEYS, async (key) => expect(await reader.must("GET", key)).toBe("v"));
-      reader.close();
+      // A node can miss writes. Repair is too slow here, but a read fetches the key at once.
+      await forAllKeys(node, "GET", [], "v");
       await until("all keys are stored", async () => (await node.ask(["DBSIZE"])) === KEYS.length);
     }
     const spare = await startSpare(cluster, "n4", "a");
