@@ -4,7 +4,7 @@
  * also writes the records of a key.
  */
 import { assert } from "../base/assert.js";
-import { type Ballot, isBallot, NO_BALLOT, type ReplicaId, sameBallot } from "./ballot.js";
+import { type Ballot, isBallot, isFastBallot, NO_BALLOT, type ReplicaId, sameBallot } from "./ballot.js";
 import type { Context } from "./context.js";
 import type { Effects } from "./effects.js";
 import { type Entry, isAbsent } from "./entry.js";
@@ -175,6 +175,7 @@ export function advanceByNotice(context: Context, instance: KeyInstance, effects
   const { plog } = instance;
   const entry = plog.acceptedEntry;
   assert(entry !== null && entry.index === plog.chosen.index + 1, "a commit notice names an accepted entry");
+  if (isOwnWithoutRound(context, instance, entry)) sendNotices(context, instance, effects);
   advance(instance, entry, plog.accepted);
   if (context.diskFull && context.storeWorks && entry.tombstone) {
     persistChosen(instance, entry, effects);
@@ -182,6 +183,20 @@ export function advanceByNotice(context: Context, instance: KeyInstance, effects
   }
   effects.updateHeaderAt = entry.index;
   instance.writes++;
+}
+
+/**
+ * True if this replica proposed the accepted entry at a fast ballot, and its round ended before the votes came. Then no
+ * round announces the entry, and the peers that were left out know nothing of it (P8, P13).
+ */
+function isOwnWithoutRound({ self }: Context, { plog, round }: KeyInstance, accepted: Entry): boolean {
+  return plog.acceptedProposer === self && isFastBallot(plog.accepted) && round?.entry?.hash !== accepted.hash;
+}
+
+/** Sends the commit notice of the accepted entry to all peers. */
+function sendNotices({ peerOrder }: Context, { key, plog }: KeyInstance, effects: Effects): void {
+  const notice: ChosenMessage = { type: "chosen", key, index: plog.chosen.index + 1, ballot: plog.accepted };
+  for (const to of peerOrder) effects.send.push({ to, message: notice });
 }
 
 /**

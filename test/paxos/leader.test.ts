@@ -242,6 +242,21 @@ describe("the peers that were left out", () => {
     expect(scenario.answers.get(writer)).toBe("OK at 1 (null)");
   });
 
+  it("get the entry even if the round has ended before the votes came (P13)", () => {
+    const scenario = new Scenario();
+    const writer = scenario.invoke(1, set("a"));
+    scenario.deliver((message) => message.type === "submit");
+    scenario.deliver((message) => message.type === "accept");
+    scenario.flush(1);
+    // The leader's vote is late, and the proposer gives up its round.
+    while (scenario.instance(1).round !== null) scenario.cluster.advanceTick();
+    scenario.flush(0);
+    scenario.run();
+    expect(scenario.answers.get(writer)).toBe("OK at 1 (null)");
+    expect(scenario.takeLog(), "no round recovered the position").not.toMatch(/prepare/i);
+    expect(scenario.instance(2).plog.chosen.index).toBe(1);
+  });
+
   it("are none where disks are slow (P8)", () => {
     const unit = new Unit(0);
     unit.self.context.leavesOut = false;

@@ -263,6 +263,8 @@ describe("the flow of", () => {
       client 2: "a" at 1
       1 -> 0: state-reply #1 chosen 0 accepted 0.0.1
       1 -> 0: state-query #1
+      0 -> 1: chosen 1 0.0.1
+      0 -> 2: chosen 1 0.0.1
       0 -> 1: state-reply #1 chosen 1 accepted none with entry"
     `);
   });
