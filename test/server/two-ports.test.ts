@@ -10,7 +10,7 @@ import { SLOTS } from "../../src/topology/index.js";
 import type { RespClient } from "../support/resp-client.mjs";
 import { freePort } from "../support/processes.mjs";
 import { openClient, startTestServer, testConfig } from "./harness.js";
-import { error } from "./sessions.js";
+import { error, errorLike } from "./sessions.js";
 
 const KEYS = 300;
 
@@ -81,6 +81,33 @@ describe("a second port for clients", () => {
     expect(own).toBeGreaterThan(KEYS / 6);
     expect(own).toBeLessThan(KEYS / 2);
     for (const listed of await listedAt(master)) expect(listed).toHaveLength(own);
+  });
+
+  it("refuses its part of the keys only while this node restores a group of that part", async () => {
+    const { port, nodes } = await twoPorts();
+    const { layout, service } = await startTestServer({ nodes });
+    service.isReachable = () => true;
+    const restoring = (group: number): void => {
+      service.groupStats = () =>
+        [1, 2].map((one) => ({ group: one, stats: { ...service.stats(), lossOpen: one === group } }));
+    };
+    // The first member of a group is the first to ask for its lowest slots. The second group has only one slot.
+    const both = twoGroups(port);
+    const groups = both.groups.map((group) => (group.number === 2 ? { ...group, members: ["n4", "n2", "n1"] } : group));
+    const ranges = [
+      { first: 0, last: SLOTS - 2, group: 1 },
+      { first: SLOTS - 1, last: SLOTS - 1, group: 2 },
+    ];
+    layout.adopt({ ...both, groups, ranges });
+    const master = openClient(port);
+    const incomplete = errorLike(/^LOADING .* incomplete/);
+    restoring(2);
+    expect(await master.must("SCAN", "0")).toEqual(["0", []]);
+    expect(await master.must("CLUSTER", "GETKEYSINSLOT", "0", "1")).toEqual([]);
+    expect(await master.ask("CLUSTER", "GETKEYSINSLOT", String(SLOTS - 1), "1")).toEqual(incomplete);
+    restoring(1);
+    expect(await master.ask("SCAN", "0")).toEqual(incomplete);
+    expect(await master.ask("KEYS", "*")).toEqual(incomplete);
   });
 
   it("shares the users and the limit of connections with the first", async () => {

@@ -12,6 +12,7 @@ import { digitsAt, NOT_INTEGER } from "./arguments.js";
 import { writeKeys } from "./cluster-scan.js";
 import { clusterNodeId, type Member, members, type SlotRange, slotRanges, slotsServed } from "./cluster-view.js";
 import { ANY_TIME, AS_CONNECTION, entries, flags, help, ORDERED, VARYING } from "./command-entry.js";
+import { refusalOfList } from "./incomplete-lists.js";
 import { type ErrorPlan, error, type Handler, OK, reply } from "./plan.js";
 import { type ReplyData, writeData } from "./reply-data.js";
 import { findKeys } from "./scan.js";
@@ -100,12 +101,14 @@ const countKeysInSlot: Handler = (args, { database }, { service }) => {
   return reply((out) => out.integer(count));
 };
 
-const getKeysInSlot: Handler = (args, { database }, { service }) => {
+const getKeysInSlot: Handler = (args, { database }, { cluster, service }) => {
   const slot = slotAt(args);
   if (typeof slot !== "number") return slot;
   const count = digitsAt(args, 3);
   if (count === null) return NOT_INTEGER;
   if (Number(count) < 0) return error("ERR Invalid number of keys");
+  const refusal = refusalOfList(cluster, (other) => other === slot);
+  if (refusal !== null) return refusal;
   const found = findKeys(service, (key) => databaseOf(key) === database && slotOfName(key) === slot, Number(count));
   if ("kind" in found) return found;
   return reply((out) => writeKeys(out, found));

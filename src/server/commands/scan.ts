@@ -17,6 +17,7 @@ import { coversCluster, findInCluster, scanCluster, sizeOfCluster, writeKeys } f
 import { listedSlots } from "./cluster-view.js";
 import { DANGEROUS, entries, flags, ORDERED, tips } from "./command-entry.js";
 import { globMatches } from "./glob.js";
+import { refusalOfList } from "./incomplete-lists.js";
 import type { ManyKeys } from "./many-keys.js";
 import { type ErrorPlan, error, type Handler, reply, type ServerFacts } from "./plan.js";
 import { writeData } from "./reply-data.js";
@@ -80,6 +81,12 @@ function listedKeys(server: ServerFacts, { database }: ClientFacts): (key: Key) 
   return (key) => databaseOf(key) === database && (listed === null || listed[slotOfName(key)] === true);
 }
 
+/** Returns an error if this node may lack keys in the slots that it lists, else null. */
+function refusalOfOwnList({ cluster }: ServerFacts): ErrorPlan | null {
+  const listed = listedSlots(cluster);
+  return refusalOfList(cluster, (slot) => listed === null || listed[slot] === true);
+}
+
 interface ScanOptions {
   pattern: string | null;
   count: number;
@@ -99,6 +106,8 @@ const scan: Handler = (args, client, server) => {
     if (type !== null && type !== "string") return NO_KEYS;
     return scanCluster(cursor, { database: client.database, pattern, count: Math.min(count, MAX_COUNT) });
   }
+  const refusal = refusalOfOwnList(server);
+  if (refusal !== null) return refusal;
   const keys: Key[] = [];
   const isListed = listedKeys(server, client);
   const next = server.service?.scanKeys(cursor, Math.min(count, MAX_COUNT), (key) => {
@@ -172,7 +181,7 @@ const keys: Handler = (args, client, server) => {
     return findInCluster(client.database, pattern, { keys: MAX_KEYS, pages: MAX_PAGES, keysPerPage: MAX_COUNT });
   }
   const isListed = listedKeys(server, client);
-  const found = findKeys(server.service, (key) => isListed(key) && matches(key, pattern));
+  const found = refusalOfOwnList(server) ?? findKeys(server.service, (key) => isListed(key) && matches(key, pattern));
   if ("kind" in found) return found;
   return {
     kind: "read-many",

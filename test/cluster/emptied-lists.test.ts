@@ -1,0 +1,52 @@
+// Goal: a node with an emptied disk never answers SCAN or KEYS with a part of the keys (P29, P31). Method: three real
+// processes. The emptied node starts alone, and is asked again and again until it has restored its keys.
+import { expect, it } from "vitest";
+import { type ClusterNode, withCluster } from "../support/cluster.mjs";
+import { until } from "../support/processes.mjs";
+import { RespFailure } from "../support/resp.mjs";
+
+const NAMES = Array.from({ length: 200 }, (_, i) => `key:${String(i)}`).toSorted();
+const LISTS = [
+  ["SCAN", "0", "COUNT", "1000"],
+  ["KEYS", "*"],
+  ["CLUSTER", "GETKEYSINSLOT", "0", "10"],
+];
+const WAIT_MS = 60_000;
+
+/** The reply, which can be an error. Null: the node did not answer. */
+async function replyOf(node: ClusterNode, words: readonly string[]): Promise<unknown> {
+  const client = await node.tryConnect();
+  const answer = await client?.call(words, WAIT_MS);
+  client?.close();
+  return answer?.status === "reply" ? answer.value : null;
+}
+
+it("an emptied node refuses lists of keys until it has all keys again", { timeout: 240_000 }, async () => {
+  await withCluster({ storage: "{ size: 64MiB }" }, async (cluster) => {
+    const [first, emptied] = [cluster.node(0), cluster.node(2)];
+    for (const name of NAMES) {
+      await until(`${name} is written`, async () => (await replyOf(first, ["SET", name, "v"])) === "OK", WAIT_MS);
+    }
+    await cluster.killAll();
+    emptied.eraseData();
+    emptied.spawn();
+    const isWaiting = async (): Promise<boolean> => {
+      const reply = await replyOf(emptied, ["GET", "key:0"]);
+      return reply instanceof RespFailure && reply.message.includes("waits for all other nodes");
+    };
+    await until("the emptied node waits for its peers", isWaiting, WAIT_MS);
+    for (const words of LISTS) {
+      const incomplete = { message: expect.stringMatching(/^LOADING .* incomplete/) };
+      expect(await replyOf(emptied, words)).toMatchObject(incomplete);
+    }
+    for (const index of [0, 1]) cluster.node(index).spawn();
+    const listed: unknown[] = [];
+    const hasListed = async (): Promise<boolean> => {
+      const reply = await replyOf(emptied, ["KEYS", "*"]);
+      if (Array.isArray(reply)) listed.push(...reply);
+      return Array.isArray(reply);
+    };
+    await until("the node lists its keys", hasListed, WAIT_MS);
+    expect(listed.toSorted()).toEqual(NAMES);
+  });
+});
