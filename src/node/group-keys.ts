@@ -77,6 +77,11 @@ export class GroupKeys {
     return state === "serving" && mode === "voter" && !restoring && !lossOpen;
   }
 
+  /** True after a loss of all state, until every key is restored (P31). Much cheaper than `isComplete`. */
+  get isLossOpen(): boolean {
+    return this.#parts.context.lossOpen;
+  }
+
   /**
    * True if this replica has compared all keys with the others since it was last cut off, and fetched what it had
    * missed.

@@ -99,12 +99,20 @@ it("never answers without the data of a lost disk that had the only copy", {
       const isReported = (): boolean => first.process?.stderr.includes("the only copy of some keys") === true;
       await until("the loss is reported", isReported, MOVED_WITHIN_MS);
       for (const node of [first, other]) await expect(node.ask(["GET", key])).rejects.toThrow();
+      const slot = String(slotOfKey(Buffer.from(key)));
+      const lists = [
+        ["SCAN", "0"],
+        ["CLUSTER", "GETKEYSINSLOT", slot, "1"],
+      ];
+      for (const words of lists) await expect(first.ask(words)).rejects.toThrow(/LOADING .* incomplete/);
       await order(cluster, "accept-loss", "n1");
       await until(
         "the key is served",
         async () => (await other.ask(["GET", key]).catch(() => "")) === null,
         MOVED_WITHIN_MS,
       );
+      const isListed = async (): Promise<boolean> => Array.isArray(await first.ask(["SCAN", "0"]).catch(() => null));
+      await until("the node lists keys again", isListed, MOVED_WITHIN_MS);
       await order(cluster, "moves", "resume");
       await order(cluster, "add", "n2", "n3", "--wait");
     } finally {

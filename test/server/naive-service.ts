@@ -163,7 +163,8 @@ export class NaiveService implements KeyService {
     return from + limit < all.length ? BigInt(from + limit) : 0n;
   }
 
-  groupKeys = (): GroupKeys | null => null;
+  /** Has only what SCAN of a single node needs. */
+  groupKeys: KeyService["groupKeys"] = () => ({ isLossOpen: false }) as unknown as GroupKeys;
 
   /** Answers everything that was held back. */
   release(): void {

@@ -65,7 +65,7 @@ describe("a second port for clients", () => {
         service.scanKeys(0n, KEYS, visit);
         return { examined: KEYS, next: null };
       };
-      return { isComplete: true, hasCompared: true, list } as unknown as GroupKeys;
+      return { isComplete: true, hasCompared: true, isLossOpen: false, list } as unknown as GroupKeys;
     };
     const [one, master] = [connect(), openClient(port)];
     const names = Array.from({ length: KEYS }, (_, i) => `key:${i}`).toSorted();
@@ -88,8 +88,7 @@ describe("a second port for clients", () => {
     const { layout, service } = await startTestServer({ nodes });
     service.isReachable = () => true;
     const restoring = (group: number): void => {
-      service.groupStats = () =>
-        [1, 2].map((one) => ({ group: one, stats: { ...service.stats(), lossOpen: one === group } }));
+      service.groupKeys = (one) => ({ isLossOpen: one === group }) as unknown as GroupKeys;
     };
     // The first member of a group is the first to ask for its lowest slots. The second group has only one slot.
     const both = twoGroups(port);
