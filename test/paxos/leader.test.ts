@@ -207,6 +207,15 @@ describe("a Forward", () => {
   });
 });
 
+/** Replica 1 has submitted a write to the leader 0. Both have accepted it, and neither has flushed yet. */
+function grantedSubmit(): { scenario: Scenario; writer: number } {
+  const scenario = new Scenario();
+  const writer = scenario.invoke(1, set("a"));
+  scenario.deliver((message) => message.type === "submit");
+  scenario.deliver((message) => message.type === "accept");
+  return { scenario, writer };
+}
+
 describe("the peers that were left out", () => {
   it("get Accept too when the first voters do not answer in time, at the leader (P8)", () => {
     const unit = new Unit(0);
@@ -228,10 +237,7 @@ describe("the peers that were left out", () => {
   });
 
   it("get it from the proposer after a Submit, if its own disk is late (P8)", () => {
-    const scenario = new Scenario();
-    const writer = scenario.invoke(1, set("a"));
-    scenario.deliver((message) => message.type === "submit");
-    scenario.deliver((message) => message.type === "accept");
+    const { scenario, writer } = grantedSubmit();
     scenario.flush(0);
     scenario.deliver((message) => message.type === "accepted");
     expect(scenario.answers.get(writer)).toBeUndefined();
@@ -243,13 +249,12 @@ describe("the peers that were left out", () => {
   });
 
   it("get the entry even if the round has ended before the votes came (P13)", () => {
-    const scenario = new Scenario();
-    const writer = scenario.invoke(1, set("a"));
-    scenario.deliver((message) => message.type === "submit");
-    scenario.deliver((message) => message.type === "accept");
+    const { scenario, writer } = grantedSubmit();
     scenario.flush(1);
     // The leader's vote is late, and the proposer gives up its round.
-    while (scenario.instance(1).round !== null) scenario.cluster.advanceTick();
+    const hasRound = (): boolean => scenario.instance(1).round !== null;
+    for (let i = 0; i < 10 * RETRY_TIMEOUT && hasRound(); i++) scenario.cluster.advanceTick();
+    expect(hasRound()).toBe(false);
     scenario.flush(0);
     scenario.run();
     expect(scenario.answers.get(writer)).toBe("OK at 1 (null)");
