@@ -169,7 +169,7 @@ function advance(instance: KeyInstance, entry: Entry, ballot: Ballot): void {
 /**
  * Takes the accepted entry as chosen. Its record stays as it is, and the engine keeps the entry below until a record
  * says "chosen" (D13 in disk-format.md). When the store is out of space, a tombstone is therefore recorded as chosen at
- * once, which frees the value below it.
+ * once, which frees the value below it. A proposer whose round has ended informs its peers here (P13).
  */
 export function advanceByNotice(context: Context, instance: KeyInstance, effects: Effects): void {
   const { plog } = instance;
