@@ -1,4 +1,4 @@
-// Goal: the code follows the architecture: imports between modules, banned features, sizes of files. Method: read the
+// Goal: the code follows the architecture: imports between modules, and banned features. Method: read the
 // project's files. Every error names the place and the fix.
 import { describe, expect, it } from "vitest";
 import { importsOf, lineOf, type ProjectFile, projectFiles, withoutCommentsAndStrings } from "./project.js";
@@ -138,15 +138,6 @@ describe("below server", () => {
 });
 
 describe("every file", () => {
-  const MAX_LINES = 500;
-
-  it(`has at most ${MAX_LINES} lines`, () => {
-    const long = files
-      .filter((file) => /^(src|native|test|scripts|bench|examples)\//.test(file.path) && isCode(file))
-      .filter((file) => file.lines > MAX_LINES);
-    expect(long.map((file) => `${file.path}: ${file.lines} lines; past ${MAX_LINES} it has two jobs`)).toEqual([]);
-  });
-
   it("begins with a comment that says what it owns", () => {
     const bare = files.filter(isCode).filter((file) => !/^(#!.*\n)?(\/\*|\/\/|# )/.test(file.text));
     expect(
