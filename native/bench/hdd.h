@@ -6,7 +6,7 @@
 #include <string>
 
 #include "bench/json_line.h"
-#include "sim/disk_model.h"
+#include "device/disk_model.h"
 
 namespace plogdb::bench {
 

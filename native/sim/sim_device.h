@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "base/seeded_random.h"
+#include "device/disk_model.h"
 #include "include/block_device.h"
-#include "sim/disk_model.h"
 
 namespace plogdb {
 

@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "device/disk_model.h"
 #include "format/format.h"
 #include "include/store.h"
-#include "sim/disk_model.h"
 #include "sim/recorder_device.h"
 #include "sim/sim_device.h"
 

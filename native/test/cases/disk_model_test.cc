@@ -1,6 +1,6 @@
 // The rates of these workloads follow from a data sheet by arithmetic (7,200 rpm: 8.33 ms per rotation). Wrong models
 // leave the bounds.
-#include "sim/disk_model.h"
+#include "device/disk_model.h"
 
 #include <string>
 #include <vector>

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "base/mutant.h"
+#include "device/disk_model.h"
 #include "format/format.h"
-#include "sim/disk_model.h"
 #include "test/fixture.h"
 #include "test/harness.h"
 #include "test/search/store_probe.h"

@@ -1,6 +1,6 @@
 // All times are integers, so results are equal on every machine. Only the seek curve uses doubles, and rounds them to
 // nanoseconds immediately.
-#include "sim/disk_model.h"
+#include "device/disk_model.h"
 
 #include <algorithm>
 #include <cmath>
