@@ -1,9 +1,10 @@
-// The exports of the addon: the class of the store object, the constants of the packed buffers, and a clock that Node
-// does not offer.
+// The exports of the addon: the class of the store object, the constants of the packed buffers, a clock that Node
+// does not offer, and the tools of the disk benchmark.
 #include <napi.h>
 #include <time.h>
 
 #include "binding/batch_layout.h"
+#include "binding/disk_tools.h"
 #include "binding/store_object.h"
 
 namespace {
@@ -29,6 +30,7 @@ Napi::Object Init(Napi::Env env, Napi::Object exports) {
   exports.Set("constants", constants);
   exports.Set("StoreHandle", plogdb::binding::StoreObject::Define(env));
   exports.Set("elapsedMicroseconds", Napi::Function::New(env, ElapsedMicroseconds));
+  plogdb::binding::ExportDiskTools(env, exports);
   return exports;
 }
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "binding/options.h"
+#include "device/memory_device.h"
 
 namespace plogdb::binding {
 namespace {
@@ -22,6 +23,13 @@ void CallWake(napi_env env, napi_value callback, void* /*context*/, void* data) 
   if (napi_call_function(env, receiver, callback, 1, &reason, nullptr) != napi_pending_exception) return;
   napi_value error = nullptr;
   if (napi_get_and_clear_last_exception(env, &error) == napi_ok) napi_fatal_exception(env, error);
+}
+
+// Null: the real files and block devices.
+DeviceFactory* DevicesOf(Napi::Value medium) {
+  const std::string name = medium.IsString() ? medium.As<Napi::String>().Utf8Value() : "";
+  if (name == "copy-on-write") return CopyOnWriteDevices();
+  return name == "simulated-hdd" ? SimulatedHardDisks() : nullptr;
 }
 
 }  // namespace
@@ -109,6 +117,7 @@ Napi::Value StoreObject::Open(const Napi::CallbackInfo& info) {
   if (!Require(env, Phase::kIdle, "open")) return env.Undefined();
   StoreOptions options;
   if (!ReadOptions(env, info[0], &options)) return env.Undefined();
+  options.device_factory = DevicesOf(info[0].As<Napi::Object>().Get("medium"));
   options.wake = [](void* self) { static_cast<StoreObject*>(self)->Wake(kWakeCompletions); };
   options.wake_context = this;
   phase_ = Phase::kOpening;

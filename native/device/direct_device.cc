@@ -182,19 +182,6 @@ class DirectDevice : public BlockDevice {
   bool writes_zeros_ = false;  // allocation writes zeros, because the file system cannot reserve space
 };
 
-// An open-file-description lock conflicts with a second open in the same process, too. It lasts until the last I/O in
-// progress has ended.
-Status Lock(int fd, const std::string& path) {
-  struct flock lock {};
-  lock.l_type = F_WRLCK;
-  lock.l_whence = SEEK_SET;
-  if (fcntl(fd, F_OFD_SETLK, &lock) == 0) return Status::Ok();
-  if (errno == EAGAIN || errno == EACCES) {
-    return Status(StatusCode::kLocked, path + " is in use by another running store; stop that store first");
-  }
-  return SystemError("cannot lock " + path, errno);
-}
-
 // Makes the file's name durable: after a power loss, all volumes of a store must exist or none.
 Status SyncDirectoryOf(const std::string& path) {
   const size_t slash = path.rfind('/');
@@ -214,10 +201,10 @@ bool IsBlank(int fd, uint64_t size) {
 
 // O_EXCL on a block device excludes every other user in the system, under any name: mounted file systems, swap, RAID
 // and other stores.
-FileDescriptor OpenFile(const std::string& path, IoMode* mode) {
+FileDescriptor OpenFile(const std::string& path, int access, IoMode* mode) {
   struct stat facts {};
   const bool is_device = stat(path.c_str(), &facts) == 0 && S_ISBLK(facts.st_mode);
-  const int flags = O_RDWR | O_CLOEXEC | (is_device ? O_EXCL : O_CREAT);
+  const int flags = access | O_CLOEXEC | (is_device ? O_EXCL : access == O_RDWR ? O_CREAT : 0);
   *mode = IoMode::kDirect;
   FileDescriptor fd(open(path.c_str(), flags | O_DIRECT, 0600));
   if (fd.get() < 0 && errno == EINVAL) {
@@ -242,11 +229,38 @@ Status Create(int fd, const std::string& path, uint64_t bytes, bool preallocate)
 
 }  // namespace
 
+// An open-file-description lock conflicts with a second open in the same process, too. It lasts until the last I/O in
+// progress has ended.
+Status LockFile(int fd, const std::string& path) {
+  struct flock lock {};
+  lock.l_type = (fcntl(fd, F_GETFL) & O_ACCMODE) == O_RDONLY ? F_RDLCK : F_WRLCK;
+  lock.l_whence = SEEK_SET;
+  if (fcntl(fd, F_OFD_SETLK, &lock) == 0) return Status::Ok();
+  if (errno == EAGAIN || errno == EACCES) {
+    return Status(StatusCode::kLocked, path + " is in use by another running store; stop that store first");
+  }
+  return SystemError("cannot lock " + path, errno);
+}
+
+Status OpenForReading(const std::string& path, std::unique_ptr<BlockDevice>* out) {
+  IoMode mode = IoMode::kDirect;
+  FileDescriptor fd = OpenFile(path, O_RDONLY, &mode);
+  if (fd.get() < 0) return SystemError("cannot open " + path, errno);
+  Status status = LockFile(fd.get(), path);
+  if (!status.ok()) return status;
+  struct stat facts {};
+  const off_t size = lseek(fd.get(), 0, SEEK_END);
+  if (size < 0 || fstat(fd.get(), &facts) != 0) return SystemError("cannot inspect " + path, errno);
+  *out = std::make_unique<DirectDevice>(std::move(fd), path, static_cast<uint64_t>(size), mode, S_ISREG(facts.st_mode),
+                                        false);
+  return Status::Ok();
+}
+
 Status DirectDeviceFactory::Open(const std::string& path, uint64_t bytes, std::unique_ptr<BlockDevice>* out,
                                  bool* created) {
   *created = false;
   IoMode mode = IoMode::kDirect;
-  FileDescriptor fd = OpenFile(path, &mode);
+  FileDescriptor fd = OpenFile(path, O_RDWR, &mode);
   if (fd.get() < 0 && errno == EBUSY) {
     return Status(StatusCode::kLocked, path + " is in use by the system or another running store");
   }
@@ -257,7 +271,7 @@ Status DirectDeviceFactory::Open(const std::string& path, uint64_t bytes, std::u
   if (!is_file && !S_ISBLK(facts.st_mode)) {
     return Status(StatusCode::kInvalidArgument, path + " is neither a file nor a block device");
   }
-  Status status = Lock(fd.get(), path);
+  Status status = LockFile(fd.get(), path);
   if (!status.ok()) return status;
   // Inspect the file again: another process may have created the file before the lock was acquired.
   if (fstat(fd.get(), &facts) != 0) return SystemError("cannot inspect " + path, errno);

@@ -8,6 +8,12 @@
 
 namespace plogdb {
 
+// Locks a file until it is closed; kLocked when it is in use. Read-only descriptors share their lock.
+Status LockFile(int fd, const std::string& path);
+
+// Opens and locks an existing file or block device. Every write to it fails.
+Status OpenForReading(const std::string& path, std::unique_ptr<BlockDevice>* out);
+
 // Thread-safe.
 class DirectDeviceFactory : public DeviceFactory {
  public:

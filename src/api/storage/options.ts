@@ -4,6 +4,7 @@
  */
 import { type OptionNames, warnOfUnknownOptions } from "../../config/known-options.js";
 import { parseHours, type Parsed, parseSize } from "../../config/units.js";
+import { MEDIUM } from "../../storage/native/disk-tools.js";
 import { LAYOUT } from "../../storage/native/layout.js";
 import type { NativeStoreOptions } from "../../storage/native/open-native.js";
 import { DEFAULT_MERGE, type MergeOptions, NO_SCRUB, type ScrubOptions } from "../../storage/store.js";
@@ -171,7 +172,7 @@ function maxValueBytes(maxValue: Size): number {
   return integer("maxValue", take("maxValue", parseSize(maxValue)), 0, MAX_VALUE_LIMIT);
 }
 
-export function nativeOptions(options: StoreOptions): NativeStoreOptions {
+export function nativeOptions(options: StoreOptions & Pick<NativeStoreOptions, typeof MEDIUM>): NativeStoreOptions {
   warnOfUnknownOptions("openStore", options, STORE_NAMES);
   const { path, durability, cache, maxValue, readerThreads, digestOffset, preallocate } = options;
   if (durability !== undefined && !["flush", "device", "none"].includes(durability)) {
@@ -181,6 +182,7 @@ export function nativeOptions(options: StoreOptions): NativeStoreOptions {
   if (digestOffset !== undefined && digestOffset % 8 !== 0) refuse("digestOffset", "must be a multiple of 8");
   return {
     volumes: volumesOf(path),
+    [MEDIUM]: options[MEDIUM],
     sizeBytes: take("size", parseSize(options.size)),
     nodeId: nameOf(options.name ?? "kv"),
     merge: mergeOptions(options.merge ?? {}),

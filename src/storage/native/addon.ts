@@ -1,6 +1,7 @@
 /** Loads the native addon and declares its types. An addon with another buffer layout than layout.ts is refused. */
 import { createRequire } from "node:module";
 import { addonFile, COMPILE_COMMAND } from "./addon-file.js";
+import type { DiskTools, Medium } from "./disk-tools.js";
 import { LAYOUT, layoutDifference } from "./layout.js";
 import { StoreOpenError } from "../errors.js";
 import type { MergeOptions, ScrubOptions } from "../store.js";
@@ -14,6 +15,7 @@ export interface AddonVolume {
 
 export interface AddonOptions {
   readonly volumes: readonly AddonVolume[];
+  readonly medium?: Medium | undefined;
   readonly durability: number;
   readonly cacheBytes: number;
   readonly preallocate?: boolean;
@@ -95,7 +97,7 @@ export interface StoreHandle extends OpenHandle {
   finishOpen(): AddonFacts | AddonFailure;
 }
 
-export interface Addon {
+export interface Addon extends DiskTools {
   readonly constants: Readonly<Record<string, unknown>>;
   readonly StoreHandle: new (onWake: (reason: number) => void) => StoreHandle;
   /** A monotonic clock that also counts while the machine is suspended. */

@@ -7,6 +7,7 @@ import { join, resolve } from "node:path";
 import { makeDirectory } from "../make-directory.js";
 import { type AddonOptions, type HandleOwner, isFailure, loadAddon, makeHandle } from "./addon.js";
 import { DURABILITY, toError, toFacts } from "./addon-answer.js";
+import { MEDIUM, type Medium } from "./disk-tools.js";
 import { LAYOUT } from "./layout.js";
 import { NativeStore } from "./native-store.js";
 import { type StoreOpenCode, StoreOpenError } from "../errors.js";
@@ -54,12 +55,13 @@ export interface NativeStoreOptions {
    * checksums (D20).
    */
   readonly digestOffset?: number;
+  readonly [MEDIUM]?: Medium | undefined;
 }
 
 /** Called once, with an error or with the store. */
 export type OnOpened = (error: StoreOpenError | null, store: NativeStore | null) => void;
 
-const VOLUME_FILE = "volume.plog";
+export const VOLUME_FILE = "volume.plog";
 /** Holds the owners of handles whose stores are still being opened, so that they are not garbage collected. */
 const opening = new Set<HandleOwner>();
 
@@ -113,12 +115,16 @@ function toAddonOptions(options: NativeStoreOptions): AddonOptions {
     const least = (LAYOUT.minVolumeBytes * paths.length) >> 20;
     refuse("bad-size", `${paths.join(", ")}: the size of the store must be at least ${least} MiB for its volumes`);
   }
-  const volumes = paths.map((path) => ({ path: volumePath(path), bytes, grows: options.keepsSize !== true }));
+  const medium = options[MEDIUM];
+  const volumes = paths.map((path) =>
+    medium === undefined ? { path: volumePath(path), bytes, grows: options.keepsSize !== true } : { path, bytes },
+  );
   if (new Set(volumes.map((volume) => volume.path)).size < volumes.length) {
     refuse("bad-options", `${paths.join(", ")}: one path is named twice`);
   }
   return {
     volumes,
+    medium,
     durability: DURABILITY[options.durability ?? "flush"],
     cacheBytes: options.cacheBytes ?? 64 << 20,
     preallocate: options.preallocate ?? false,
