@@ -3,9 +3,10 @@
 // printed with the command that repeats it.
 //
 // The last line of the output is one JSON object. Exit code 1 means a difference, and 3 means that there is no
-// redis-server.
+// suitable redis-server.
 import { Option } from "commander";
-import { episode } from "./diff-redis/generator.mjs";
+import { episode as commandEpisode } from "./diff-redis/generator.mjs";
+import { libraryEpisode } from "./diff-redis/lua-library.mjs";
 import { runEpisode, shrink } from "./diff-redis/runner.mjs";
 import { redisVersion, startServers } from "./diff-redis/servers.mjs";
 import { npmScript, printer, wholeNumber } from "./options.mjs";
@@ -19,6 +20,7 @@ const options = npmScript(
   "Sends random commands to redis-server and to a cluster, and compares the replies.",
 )
   .option("--commands <n>", "how many commands", wholeNumber(), 10_000)
+  .option("--lua", "send only scripts that call Lua's libraries; needs Redis 7.2, which PLOGDB_REDIS_72 can name")
   .option("--seed <s>", "seed of the commands; random unless given", wholeNumber(0))
   .addOption(new Option("--resp <version>", "protocol; both in turn unless given").choices(["2", "3"]))
   .option("--episode <n>", "repeat only this episode of the seed", wholeNumber(0))
@@ -26,7 +28,13 @@ const options = npmScript(
   .opts();
 const { commands: wanted, seed = Math.floor(Math.random() * 1e9), resp, episode: only, json } = options;
 const print = printer(json);
-const version = redisVersion();
+const episode = options.lua ? libraryEpisode : commandEpisode;
+const program = (options.lua && process.env.PLOGDB_REDIS_72) || "redis-server";
+const version = redisVersion(program);
+if (options.lua && version?.startsWith("7.2.") !== true) {
+  console.error("--lua needs Redis 7.2: set PLOGDB_REDIS_72 to the path of its redis-server");
+  process.exit(3);
+}
 if (version === null) {
   console.error("redis-server is not installed: sudo apt-get install -y redis-server");
   process.exit(3);
@@ -39,6 +47,7 @@ function shown(bytes) {
 
 function itemLine(item) {
   const arg = (one) => (Buffer.isBuffer(one) ? shown(one) : `<${JSON.stringify(one.key)}>`);
+  if (item.shown !== undefined) return item.shown;
   if (item.raw !== undefined) return `(bytes) ${shown(item.raw)}`;
   if (item.waitMs !== undefined) return `(wait ${item.waitMs} ms)`;
   if (item.args === undefined) return `(all of ${item.scan ? "SCAN" : "KEYS"} ${item.pattern ?? item.keys ?? ""})`;
@@ -47,7 +56,7 @@ function itemLine(item) {
 
 const respOf = (number) => (resp === undefined ? 2 + (number % 2) : Number(resp));
 
-const servers = await startServers();
+const servers = await startServers(program);
 const started = performance.now();
 const intended = new Map();
 let commands = 0;
@@ -61,7 +70,7 @@ async function report(number, ports, first) {
   const made = episode(seed, number, respOf(number));
   const { items, difference } = await shrink(made, ports);
   const lines = [
-    `--- episode ${number}, RESP${made.resp}: npm run diff:redis -- --seed ${seed} --resp ${made.resp} --episode ${number}`,
+    `--- episode ${number}, RESP${made.resp}: npm run diff:redis --${options.lua ? " --lua" : ""} --seed ${seed} --resp ${made.resp} --episode ${number}`,
   ];
   if (difference === null) lines.push("  (the difference did not appear again when the episode ran alone)");
   else {

@@ -402,7 +402,7 @@ const KINDS = [
 
 /** Returns episode `number` of a seed. */
 export function episode(seed, number, resp) {
-  const random = new Random(Math.imul(seed, 0x9e3779b1) ^ Math.imul(number + 1, 0x85ebca6b));
+  const random = Random.ofEpisode(seed, number);
   const e = new Episode(random, resp);
   let place = random.below(KINDS.reduce((sum, [weight]) => sum + weight, 0));
   const kind = KINDS.find(([weight]) => (place -= weight) < 0);

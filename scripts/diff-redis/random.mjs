@@ -7,6 +7,10 @@ export class Random {
     this.#state = seed >>> 0;
   }
 
+  static ofEpisode(seed, number) {
+    return new Random(Math.imul(seed, 0x9e3779b1) ^ Math.imul(number + 1, 0x85ebca6b));
+  }
+
   next() {
     this.#state = (this.#state + 0x6d2b79f5) >>> 0;
     let mixed = this.#state;

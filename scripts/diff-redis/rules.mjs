@@ -79,7 +79,15 @@ export const RULES = [
     name: "scripts",
     commands: "EVAL and its forms",
     reason:
-      "Scripts call commands on values, numbers, keys and deadlines, and PING, ECHO and TIME. The libraries cjson and bit are there; cmsgpack, struct and PUBLISH are not. Replies are nested at most 100 deep. A script is stopped after one second of processor time.",
+      "Scripts call commands on values, numbers, keys and deadlines, and PING, ECHO and TIME. They cannot call PUBLISH. Replies are nested at most 100 deep. A script is stopped after one second of processor time.",
+    applies: () => true,
+    allows: null,
+  },
+  {
+    name: "lua-build",
+    commands: "EVAL and its forms",
+    reason:
+      "Lua is another build, so what the language leaves open can differ: the order of pairs (for example with keys of 32 bytes or more), the sign of NaN, the last bit of functions such as math.sin, and arithmetic on the string '0x'. A seed of math.random and the settings of cjson end with their script, because the next one may run at another node.",
     applies: () => true,
     allows: null,
   },

@@ -12,7 +12,7 @@ const NOT_SCRIPTED = new Set([
 const VALUES = [
   ..."1 1.5 -1.5 2^53 2^62 2^63 -2^63 1e300 1/0 -1/0 0/0 true false nil {} {1,2,3} {1,nil,3} {{},{{}}}".split(" "),
   ..."{'a',1.9,true} KEYS ARGV KEYS[2] #ARGV ARGV[1] ARGV[99] {ok='fine'} {err='MINE'} {1,{err='MINE'}}".split(" "),
-  ..."{ok=1} {double=0.1} _VERSION redis.sha1hex(ARGV[1]) redis.status_reply('x') redis.error_reply('x')".split(" "),
+  ..."{ok=1} {double=0.5} _VERSION redis.sha1hex(ARGV[1]) redis.status_reply('x') redis.error_reply('x')".split(" "),
   ..."redis.error_reply('-X') redis.error_reply() type(redis.call) tostring(1e15) tostring(2^53) 10/3 7%3".split(" "),
   ..."-7%3 ('x'):rep(3) #'\\0\\1' tonumber('0x10') tonumber('z',36)".split(" "),
   ..."string.format('%5.2f|%d|%q|%s',1/3,3,'a\\n','b') table.concat({1,2,'x'},',') string.byte('a')".split(" "),
@@ -57,7 +57,9 @@ const WRONG = [
 /** An argument as Lua code: sometimes a literal number, otherwise an argument of the script, which is added to `words`. */
 function word(random, arg, words) {
   const written = arg.toString("latin1");
-  if (/^-?[1-9]\d{0,18}(\.\d+)?$/.test(written) && random.chance(0.3)) return written;
+  const isLiteral = /^-?[1-9]\d{0,18}(\.\d+)?$/.test(written) && random.chance(0.3);
+  // Redis 7.0 writes other numbers differently from 7.2. lua-library.mjs compares those.
+  if (isLiteral && /^-?\d{1,15}(\.5)?$/.test(written)) return written;
   words.push(arg);
   return `ARGV[${words.length}]`;
 }

@@ -5,15 +5,15 @@ import { Cluster } from "../../test/support/cluster.mjs";
 import { freePort, killAll, ServerProcess, until } from "../../test/support/processes.mjs";
 import { RespClient } from "../../test/support/resp-client.mjs";
 
-export function redisVersion() {
-  const result = spawnSync("redis-server", ["--version"], { encoding: "utf8" });
+export function redisVersion(program) {
+  const result = spawnSync(program, ["--version"], { encoding: "utf8" });
   return result.status === 0 ? (/v=(\S+)/.exec(result.stdout)?.[1] ?? "?") : null;
 }
 
-async function startRedis(directory) {
+async function startRedis(program, directory) {
   const port = await freePort();
   const options = ["--save", "", "--appendonly", "no", "--bind", "127.0.0.1", "--dir", directory];
-  const server = new ServerProcess("redis-server", ["--port", String(port), ...options], directory);
+  const server = new ServerProcess(program, ["--port", String(port), ...options], directory);
   await until("redis-server serves", async () => {
     if (!server.running)
       throw new Error(`redis-server ended with ${server.exitCode}\n${server.stdout}${server.stderr}`);
@@ -25,10 +25,10 @@ async function startRedis(directory) {
 }
 
 /** Returns the ports of both, and a function that stops them. */
-export async function startServers() {
+export async function startServers(program) {
   const cluster = await Cluster.start({ storage: "{ size: 1GiB, durability: none }", extra: "logLevel: warn" });
   try {
-    const redis = await startRedis(cluster.dir);
+    const redis = await startRedis(program, cluster.dir);
     return {
       redis: redis.port,
       ours: cluster.nodes.map(({ plan }) => plan.clientPort),

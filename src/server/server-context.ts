@@ -1,7 +1,7 @@
 /** State that all connections of one server share. It is created once per server. */
 import { empty } from "../base/lists.js";
 import { Random } from "../base/random.js";
-import type { ServerConfig } from "../config/index.js";
+import type { Role, ServerConfig } from "../config/index.js";
 import { ClusterLayout, type LeavingNodes } from "../node/index.js";
 import type { KeyService, Now } from "../node/service.js";
 import { Admission } from "./connection/admission.js";
@@ -134,11 +134,13 @@ export class ServerContext {
       maxBytes: limits.maxInFlightBytes,
       nowUs: () => this.nowUs(),
     });
-    const names = commands.all.map(({ spec }) => spec.name);
+    const namesFor = (...roles: readonly Role[]): readonly string[] =>
+      commands.withSubcommands.filter(({ role }) => roles.includes(role)).map(({ spec }) => spec.name);
     // Opening the store can lower the limit for values. The thread for scripts starts later, and reads the limits then.
     const settings = (): WorkerSettings => ({
       limits: this.limits,
-      commands: names,
+      commands: namesFor("read", "write", "admin"),
+      forbidden: { read: namesFor("write", "admin"), write: namesFor("admin"), admin: [] },
       redisVersion: REDIS_VERSION,
       maxMemoryBytes: scriptMemoryBytes(limits),
     });

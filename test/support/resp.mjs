@@ -73,6 +73,7 @@ export function replyEnd(bytes, at) {
     case 0x5f: // _
     case 0x23: // #
     case 0x2c: // ,
+    case 0x28: // (
       return next;
     default:
       throw new Error(`no reply begins with ${JSON.stringify(Buffer.from(bytes).toString("latin1", at, at + 40))}`);

@@ -128,7 +128,8 @@ class CommandIndex<Run> {
   }
 
   byName(name: string): Command<Run> | null {
-    return this.all.find((command) => lastPart(command.spec.name) === name) ?? null;
+    const command = this.#byHash.get(hashName(name));
+    return command !== undefined && lastPart(command.spec.name) === name ? command : null;
   }
 }
 

@@ -7,20 +7,17 @@ import type { ClientFacts } from "../connection/client.js";
 import { LATENCY_KINDS } from "../monitoring/latency-events.js";
 import type { SlowEntry } from "../monitoring/slow-log.js";
 import type { Arguments } from "../resp/stored-arguments.js";
-import type { ServerContext } from "../server-context.js";
 import { cString, digitsAt, NOT_INTEGER, SYNTAX_ERROR, wordsFrom } from "./arguments.js";
 import { ADMIN, ANY_TIME, entries, flags, type Flags, help, ON_ALL_NODES, tips, VARYING } from "./command-entry.js";
 import type { Command } from "./command-table.js";
-import { change, error, type Handler, reply } from "./plan.js";
+import { monitorText } from "./monitor-line.js";
+import { change, error, type Handler, reply, type ServerState } from "./plan.js";
 import { type ReplyData, writeData } from "./reply-data.js";
 
 const USUAL_ENTRIES = 10;
 const USUAL_HOT_KEYS = 16;
 /** Further monitors are refused. */
 const MAX_MONITORS = 8;
-/** A monitor sees so many arguments of each command, and so many bytes of each argument. */
-const SHOWN_ARGUMENTS = 16;
-const SHOWN_BYTES = 64;
 
 const getSlowLog: Handler = (args) => {
   if (args.argc > 3) {
@@ -91,47 +88,22 @@ const monitor = change((out, client, { monitors }) => {
   out.simple("OK");
 });
 
-/** Sends a line to every monitor. One that reads too slowly misses lines, which are counted. */
-export function showMonitors(
-  client: ClientFacts,
-  args: Arguments,
-  command: Command,
-  { monitors, counters }: ServerContext,
-): void {
+/** Shows a command to the monitors, unless it is for operators or can contain a password. */
+export function showMonitors(client: ClientFacts, args: Arguments, command: Command, server: ServerState): void {
   const { flags, name } = command.spec;
-  if (flags.includes("admin") || flags.includes("skip_slowlog") || name === "auth" || name === "hello") return;
-  const line = Buffer.from(`+${monitorLine(client, args)}\r\n`, "latin1");
+  if (flags.includes("admin") || name === "auth" || name === "hello") return;
+  sendToMonitors(server, client.database, client.remoteAddress, monitorText(args));
+}
+
+/** A monitor that reads too slowly misses lines, which are counted. */
+export function sendToMonitors(
+  { monitors, counters }: ServerState,
+  database: number,
+  from: string,
+  text: string,
+): void {
+  const line = Buffer.from(`+${(Date.now() / 1000).toFixed(6)} [${database} ${from}] ${text}\r\n`, "latin1");
   for (const one of monitors) if (!one.push(line)) counters.monitorLinesDropped++;
-}
-
-function monitorLine(client: ClientFacts, args: Arguments): string {
-  const words: string[] = [];
-  for (let index = 0; index < Math.min(args.argc, SHOWN_ARGUMENTS); index++) words.push(shown(args, index));
-  if (args.argc > SHOWN_ARGUMENTS) words.push(`... (${args.argc - SHOWN_ARGUMENTS} more arguments)`);
-  return `${(Date.now() / 1000).toFixed(6)} [${client.database} ${client.remoteAddress}] ${words.join(" ")}`;
-}
-
-function shown(args: Arguments, index: number): string {
-  const bytes = args.bytes(index);
-  let text = "";
-  for (const byte of bytes.subarray(0, SHOWN_BYTES)) text += escaped(byte);
-  const more = bytes.length - SHOWN_BYTES;
-  return more > 0 ? `"${text}..." (${more} more bytes)` : `"${text}"`;
-}
-
-const ESCAPES: ReadonlyMap<number, string> = new Map([
-  [0x07, "\\a"],
-  [0x08, "\\b"],
-  [0x09, "\\t"],
-  [0x0a, "\\n"],
-  [0x0d, "\\r"],
-  [0x22, '\\"'],
-  [0x5c, "\\\\"],
-]);
-
-function escaped(byte: number): string {
-  if (byte >= 0x20 && byte < 0x7f && byte !== 0x22 && byte !== 0x5c) return String.fromCharCode(byte);
-  return ESCAPES.get(byte) ?? `\\x${byte.toString(16).padStart(2, "0")}`;
 }
 
 const ADMIN_ANYWHERE: Flags = ["admin", "loading", "stale"];

@@ -5,15 +5,26 @@
 import type { Key } from "../../base/key.js";
 import type { ClientFacts } from "../connection/client.js";
 import type { Arguments } from "../resp/stored-arguments.js";
-import type { ScriptCall, ScriptReply } from "../scripts/protocol.js";
+import type { ScriptCall, ScriptReply, ScriptTrace } from "../scripts/protocol.js";
 import { READ_ONLY } from "../scripts/shebang.js";
 import { shaOf } from "../scripts/script-cache.js";
 import { mayDo } from "../users.js";
 import { digitsAt, keyAt, NOT_INTEGER, wordsFrom } from "./arguments.js";
 import { entries, flags, help, ON_ALL_NODES, tips } from "./command-entry.js";
+import { sendToMonitors } from "./diagnostics.js";
 import { writeData } from "./reply-data.js";
 import { refusal } from "./replies.js";
-import { change, type ErrorPlan, error, type Handler, OK, type Renderer, reply, type ScriptPlan } from "./plan.js";
+import {
+  change,
+  type ErrorPlan,
+  error,
+  type Handler,
+  OK,
+  type Renderer,
+  reply,
+  type ScriptPlan,
+  type ServerState,
+} from "./plan.js";
 
 const NEGATIVE = error("ERR Number of keys can't be negative");
 const TOO_MANY = error("ERR Number of keys can't be greater than number of args");
@@ -29,8 +40,21 @@ const FIRST_KEY = 3;
 const renderScript: Renderer<ScriptReply | null> = (out, answer) => {
   if (answer?.kind === "reply") out.raw(answer.bytes);
   else if (answer?.kind === "refused") out.error(refusal(answer.code, answer.message));
-  else out.error(answer?.kind === "error" ? answer.text : "UNKNOWN the reply of the script was lost", "ERR");
+  else out.error(answer?.kind === "error" ? answer.text : "UNKNOWN the reply of the script was lost");
 };
+
+/** Adds the commands of a script to the counters of INFO, and shows them to the monitors. */
+function report({ commands, errors, shown }: ScriptTrace, database: number, server: ServerState): void {
+  for (const { name, calls, rejected, failed } of commands) {
+    const command = server.commands.byName(name);
+    if (command === null) continue;
+    command.calls += calls;
+    command.rejected += rejected;
+    command.failed += failed;
+  }
+  for (const [code, count] of Object.entries(errors)) if (count > 0) server.out.countErrors(code, count);
+  for (const text of shown) sendToMonitors(server, database, "lua", text);
+}
 
 /** The number of keys; an error if it does not fit the arguments. */
 function keyCount(args: Arguments): number | ErrorPlan {
@@ -65,6 +89,7 @@ function evaluation(isReadOnly: boolean, isBySha: boolean): Handler {
       keys: copies.slice(0, count),
       args: copies.slice(count),
       writeRefusal: writeRefusal(client, isReadOnly),
+      role: client.user?.role ?? "read",
       resp3: client.resp3,
       isLoad: false,
     };
@@ -73,14 +98,19 @@ function evaluation(isReadOnly: boolean, isBySha: boolean): Handler {
 }
 
 /** If the call does not name exactly one key, the script's key becomes known only while the script runs. */
-function plan(keys: readonly Key[], given: Uint8Array | null, call: Omit<ScriptCall, "text">): ScriptPlan {
+function plan(
+  keys: readonly Key[],
+  given: Uint8Array | null,
+  call: Omit<ScriptCall, "text" | "isMonitored">,
+): ScriptPlan {
   const [key = null] = keys;
   return {
     kind: "script",
     keys,
     bytes: [...call.keys, ...call.args].reduce((sum, { length }) => sum + length, given?.length ?? 0),
     isBarrier: keys.length !== 1,
-    begin: (done, service, { scripts }) => {
+    begin: (done, service, server) => {
+      const { scripts, monitors } = server;
       const { cache } = scripts;
       const text = given ?? cache.get(call.sha);
       if (text === null) {
@@ -88,8 +118,10 @@ function plan(keys: readonly Key[], given: Uint8Array | null, call: Omit<ScriptC
         return;
       }
       cache.add(call.sha, text);
-      scripts.run({ call: { ...call, text }, key, mayUseOthers: keys.length !== 1 }, service, (answer) => {
+      const isMonitored = monitors.size > 0;
+      scripts.run({ call: { ...call, text, isMonitored }, key, mayUseOthers: keys.length !== 1 }, service, (answer) => {
         if (answer.kind === "error" && answer.text.startsWith(NOT_COMPILED)) cache.delete(call.sha);
+        if ("trace" in answer) report(answer.trace, call.database, server);
         done(answer);
       });
     },
@@ -97,11 +129,20 @@ function plan(keys: readonly Key[], given: Uint8Array | null, call: Omit<ScriptC
   };
 }
 
+const ONLY_COMPILED = {
+  keys: [],
+  args: [],
+  writeRefusal: null,
+  role: "read",
+  isMonitored: false,
+  isLoad: true,
+} as const;
+
 /** SCRIPT LOAD. Later commands wait for it, because they may name the script by its SHA-1. */
 const load: Handler = (args, { database, resp3 }) => {
   const text = copyAt(args, 2);
   const sha = shaOf(text);
-  const call = { database, text, sha, keys: [], args: [], writeRefusal: null, resp3, isLoad: true };
+  const call = { ...ONLY_COMPILED, database, text, sha, resp3 };
   return {
     kind: "script",
     keys: [],

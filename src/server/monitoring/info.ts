@@ -92,7 +92,7 @@ function humanBytes(bytes: number): string {
   return unit === 0 ? `${bytes}B` : `${value.toFixed(2)}${units[unit] ?? ""}`;
 }
 
-function memoryFields(): Fields {
+function memoryFields({ scripts: { cache } }: ServerContext): Fields {
   const { rss, heapUsed, external } = process.memoryUsage();
   const used = heapUsed + external;
   const total = totalmem();
@@ -103,6 +103,8 @@ function memoryFields(): Fields {
     ["used_memory_rss_human", humanBytes(rss)],
     ["total_system_memory", total],
     ["total_system_memory_human", humanBytes(total)],
+    ["used_memory_scripts", cache.bytes],
+    ["number_of_cached_scripts", cache.size],
     ["maxmemory", 0],
     ["maxmemory_human", "0B"],
     ["maxmemory_policy", "noeviction"],
@@ -148,7 +150,7 @@ function statsFields(context: ServerContext): Fields {
     ["keyspace_misses", counters.readMisses],
     ["pubsub_channels", context.feed.subscriptions.channels(null).length],
     ["pubsub_patterns", context.feed.subscriptions.patterns],
-    ["total_error_replies", context.out.errors + context.scratch.errors],
+    ["total_error_replies", [...errorCounts(context).values()].reduce((sum, count) => sum + count, 0)],
   ];
 }
 
@@ -186,12 +188,16 @@ function commandFields(context: ServerContext): Fields {
 }
 
 /** Error replies, counted by their first word. */
-function errorFields(context: ServerContext): Fields {
+function errorCounts(context: ServerContext): ReadonlyMap<string, number> {
   const sums = new Map<string, number>();
   for (const { errorCodes } of [context.out, context.scratch]) {
     for (const [code, count] of errorCodes) sums.set(code, (sums.get(code) ?? 0) + count);
   }
-  return [...sums].map(([code, count]) => [`errorstat_${code}`, `count=${count}`]);
+  return sums;
+}
+
+function errorFields(context: ServerContext): Fields {
+  return [...errorCounts(context)].map(([code, count]) => [`errorstat_${code}`, `count=${count}`]);
 }
 
 function clusterFields(context: ServerContext): Fields {

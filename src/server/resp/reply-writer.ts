@@ -23,15 +23,24 @@ const LF = 0x0a;
 const DIGIT_ZERO = 0x30;
 
 function oneLine(text: string): string {
-  return text.replaceAll(/^[\r\n]+|[\r\n]+$/g, "").replaceAll(/[\r\n]/g, " ");
+  return text.replace(/(?<![\r\n])[\r\n]+$/, "").replaceAll(/[\r\n]/g, " ");
+}
+
+/** Scripts can invent codes. Beyond this number, new ones are counted as ERR. */
+const MAX_ERROR_CODES = 128;
+
+/** The first word of an error; ERR if that word could not be a name in INFO. */
+export function errorCode(text: string): string {
+  return /^[\w.-]{1,31}(?= )/.exec(text)?.[0] ?? "ERR";
 }
 
 export class ReplyWriter {
   /** RESP3 has types of its own for null, maps, sets, pushes and verbatim strings. */
   resp3 = false;
-  /** Error replies written so far. */
+  /** Rises when a command is answered with an error. */
   errors = 0;
-  /** The number of error replies by error code. The codes are a closed list. */
+  lastError = "";
+  /** The number of errors by their code, also of those within transactions and scripts. */
   readonly errorCodes = new Map<string, number>();
   #slab = Buffer.allocUnsafeSlow(SLAB_BYTES);
   /** Start and end of the bytes in the slab that are not yet passed to a socket. */
@@ -51,16 +60,20 @@ export class ReplyWriter {
     this.#line(0x2b, text);
   }
 
-  /**
-   * `text` begins with its code, as in "ERR ...". Line breaks at its ends are dropped, others become spaces. An error
-   * text from a client's script can begin with any code, so it is counted under `countedAs` instead.
-   */
-  error(text: string, countedAs?: string): void {
+  /** `text` begins with its code, as in "ERR ...". Line breaks at its end are dropped, others become spaces. */
+  error(text: string): void {
     this.errors++;
-    const end = text.indexOf(" ");
-    const code = countedAs ?? (end < 0 ? text : text.slice(0, end));
-    this.errorCodes.set(code, (this.errorCodes.get(code) ?? 0) + 1);
+    this.lastError = text;
+    this.countErrors(errorCode(text), 1);
     this.#line(0x2d, /[\r\n]/.test(text) ? oneLine(text) : text);
+  }
+
+  countErrors(code: string, count: number): void {
+    const codes = this.errorCodes;
+    if (codes.has(code)) codes.set(code, (codes.get(code) ?? 0) + count);
+    // A copy, because a part of a text keeps the whole text in memory.
+    else if (codes.size < MAX_ERROR_CODES || code === "ERR") codes.set(Buffer.from(code).toString(), count);
+    else this.countErrors("ERR", count);
   }
 
   integer(value: number): void {

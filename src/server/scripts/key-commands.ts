@@ -17,11 +17,9 @@ import type { Client } from "../connection/client.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
 import { StoredArguments } from "../resp/stored-arguments.js";
 import type { Run, ScriptCall, WorkerSettings } from "./protocol.js";
+import { TraceRecorder } from "./script-trace.js";
 
-/**
- * Thrown when the script uses a key whose value this thread does not have. The script ends at once, because Lua's pcall
- * does not catch this error.
- */
+/** The script uses a key whose value this thread does not have. Its result and its changes are dropped. */
 export class OtherKey extends Error {
   readonly key: Key;
 
@@ -35,14 +33,20 @@ const UNKNOWN = "ERR Unknown Redis command called from script";
 const WRONG_ARITY = "ERR Wrong number of args calling Redis command from script";
 const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
 
+/** The commands without a key that scripts can call, with their numbers of arguments. */
+const WITHOUT_KEY = new Map(Object.entries({ time: [1], ping: [1, 2], echo: [2] }));
+
 export class KeyCommands {
   /** The value, with the changes of the script. */
   live: LiveValue;
   /** A command has read or changed the value. */
   isUsed = false;
+  /** Set by a command that therefore has no reply. If the script catches its error, the next command throws this. */
+  otherKey: OtherKey | null = null;
+  readonly trace: TraceRecorder;
   readonly #key: Key;
   readonly #now: Now;
-  /** Contains only the clock. The renderers of these commands use nothing else of the server. */
+  /** The renderers of these commands use only the clock and the limits. */
   readonly #server: ServerState;
   readonly #facts: ServerFacts;
   /** The version after the run: all its changes count as one. */
@@ -57,8 +61,9 @@ export class KeyCommands {
     environment: ScriptEnvironment,
     { key, now }: Run,
     live: LiveValue,
-    { database, writeRefusal }: ScriptCall,
+    { database, writeRefusal, isMonitored }: ScriptCall,
   ) {
+    this.trace = new TraceRecorder({ isMonitored });
     this.#client = { database } as Client;
     this.#writeRefusal = writeRefusal;
     this.#environment = environment;
@@ -66,37 +71,43 @@ export class KeyCommands {
     this.live = live;
     this.#now = now;
     const clock = { now: () => now };
-    this.#server = clock as ServerState;
+    this.#server = { ...clock, limits: environment.facts.limits } as ServerState;
     this.#facts = { ...environment.facts, ...clock };
     this.#version = live.version + 1;
   }
 
   /** Runs a command and writes its reply. */
   run(words: readonly Buffer[], out: ReplyWriter): void {
+    if (this.otherKey !== null) throw this.otherKey;
     const args = new StoredArguments(words);
     const command = this.#environment.table.find(args, 0);
-    if (command === null) {
-      const name = args.latin1(0).toLowerCase();
-      if (!this.#runWithoutKey(name, args, out)) out.error(this.#environment.names.has(name) ? NOT_ALLOWED : UNKNOWN);
-    } else if (!command.takes(args.argc)) {
-      out.error(WRONG_ARITY);
-    } else if (this.#writeRefusal !== null && command.spec.flags.includes("write")) {
-      out.error(this.#writeRefusal);
-    } else {
-      this.#runOnKey(command, args, out);
+    const name = command?.spec.name ?? args.latin1(0).toLowerCase();
+    const refusal = this.#refusal(command, name, args.argc);
+    if (refusal !== null) {
+      out.error(refusal);
+      this.trace.onRejected(refusal === UNKNOWN ? null : name, refusal);
+      return;
     }
+    const { errors } = out;
+    if (command === null) this.#runWithoutKey(name, args, out);
+    else this.#runOnKey(command, args, out);
+    this.trace.onCalled(name, args, out.errors > errors ? out.lastError : null);
   }
 
-  #runWithoutKey(name: string, args: StoredArguments, out: ReplyWriter): boolean {
-    if (name === "time" && args.argc === 1) {
+  #refusal(command: Command | null, name: string, argc: number): string | null {
+    const takes = command?.takes(argc) ?? WITHOUT_KEY.get(name)?.includes(argc);
+    if (takes === undefined) return this.#environment.names.has(name) ? NOT_ALLOWED : UNKNOWN;
+    if (!takes) return WRONG_ARITY;
+    return command?.spec.flags.includes("write") === true ? this.#writeRefusal : null;
+  }
+
+  #runWithoutKey(name: string, args: StoredArguments, out: ReplyWriter): void {
+    if (name === "time") {
       out.array(2);
       out.text(String(Math.floor(this.#now.wallMs / 1000)));
       out.text(String((this.#now.wallMs % 1000) * 1000));
-    } else if (name === "ping" && args.argc === 1) out.simple("PONG");
-    else if ((name === "ping" || name === "echo") && args.argc === 2) out.bulk(args.bytes(1));
-    else if (name === "time" || name === "ping" || name === "echo") out.error(WRONG_ARITY);
-    else return false;
-    return true;
+    } else if (args.argc === 1) out.simple("PONG");
+    else out.bulk(args.bytes(1));
   }
 
   #runOnKey(command: Command<Handler>, args: StoredArguments, out: ReplyWriter): void {
@@ -110,15 +121,15 @@ export class KeyCommands {
         out.error(`ERR key is too long (the limit is ${maxKeyBytes} bytes)`);
         return;
       }
-      this.#checkKeys(keys);
+      const other = keys.find((key) => key !== this.#key);
+      if (other !== undefined) {
+        this.otherKey = new OtherKey(other);
+        return;
+      }
+      this.isUsed = true;
       const answers = stepsOf(plan).map((step) => this.#answer(step));
       if (!renderSteps(out, plan, answers, 0, this.#client, this.#server)) out.error(NOT_ALLOWED);
     }
-  }
-
-  #checkKeys(keys: readonly Key[]): void {
-    for (const key of keys) if (key !== this.#key) throw new OtherKey(key);
-    this.isUsed = true;
   }
 
   #answer(step: Step): StepAnswer {

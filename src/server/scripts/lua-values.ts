@@ -1,213 +1,222 @@
 /** Converts between replies and values of Lua, as Redis does. */
+import { doubleText } from "../resp/double-text.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
-import type { LuaRuntime, LuaState } from "./lua-runtime.js";
+import { toLong, wholeText } from "./lua/c-numbers.js";
+import type { LuaStack } from "./lua/stack.js";
 
 /** Most nested tables in a reply. */
 const MAX_DEPTH = 100;
-const MIN_INT64 = "-9223372036854775808";
+const STACK_LIMIT = "ERR reached lua stack limit";
+/** The field by which Redis marks the errors of commands. */
+const OF_COMMAND = "ignore_error_stats_update";
+const CR = 0x0d;
 
 /** Pushes the reply at `from` as a value. Returns the position after it. */
-export function pushReply(lua: LuaRuntime, state: LuaState, bytes: Buffer, from = 0): number {
-  const end = bytes.indexOf("\r\n", from, "latin1");
+export function pushReply(lua: LuaStack, bytes: Buffer, from = 0): number {
+  const end = bytes.indexOf(CR, from);
   const line = bytes.toString("latin1", from + 1, end);
   const next = end + 2;
   switch (String.fromCharCode(bytes[from] ?? 0)) {
     case "+":
-      pushNamed(lua, state, "ok", bytes.subarray(from + 1, end));
+      pushNamed(lua, "ok", line);
       return next;
     case "-":
-      pushNamed(lua, state, "err", bytes.subarray(from + 1, end));
+      pushNamed(lua, "err", line);
+      lua.pushBoolean(true);
+      lua.setField(OF_COMMAND);
       return next;
     case ":":
-      lua.pushNumber(state, Number(line));
+      lua.pushNumber(Number(line));
       return next;
     case "$":
       if (line === "-1") {
-        lua.pushBoolean(state, false);
+        lua.pushBoolean(false);
         return next;
       }
-      lua.pushBytes(state, bytes.subarray(next, next + Number(line)));
+      lua.pushBytes(bytes.subarray(next, next + Number(line)));
       return next + Number(line) + 2;
     case "*":
-      if (line !== "-1") return pushItems(lua, state, bytes, next, Number(line));
-      lua.pushBoolean(state, false);
+      if (line !== "-1") return pushItems(lua, bytes, next, Number(line));
+      lua.pushBoolean(false);
       return next;
     default:
       // The null of RESP3. The commands of scripts have no other type of RESP3 in their replies.
-      lua.pushNil(state);
+      lua.pushNil();
       return next;
   }
 }
 
 /** Pushes a table with one field. */
-export function pushNamed(lua: LuaRuntime, state: LuaState, name: string, text: Uint8Array): void {
-  lua.pushTable(state);
-  lua.pushBytes(state, text);
-  lua.setField(state, name);
+export function pushNamed(lua: LuaStack, name: string, text: string): 1 {
+  lua.pushTable();
+  lua.pushText(text);
+  lua.setField(name);
+  return 1;
 }
 
-function pushItems(lua: LuaRuntime, state: LuaState, bytes: Buffer, from: number, count: number): number {
+function pushItems(lua: LuaStack, bytes: Buffer, from: number, count: number): number {
   let at = from;
-  lua.pushTable(state);
+  lua.pushTable();
   for (let item = 1; item <= count; item++) {
-    at = pushReply(lua, state, bytes, at);
-    lua.setItem(state, item);
+    at = pushReply(lua, bytes, at);
+    lua.setItem(item);
   }
   return at;
 }
 
-/** Enough digits to distinguish all doubles. */
-const DIGITS = 17;
-
-/** Formats a number like printf("%.17g"), as Redis does for the arguments of commands. */
-export function numberText(value: number, digits = DIGITS): string {
-  if (Number.isNaN(value)) return "nan";
-  if (!Number.isFinite(value)) return value > 0 ? "inf" : "-inf";
-  if (Number.isSafeInteger(value) && Math.abs(value) < 10 ** digits) return Object.is(value, -0) ? "-0" : String(value);
-  const [mantissa = "", exponent = ""] = value.toExponential(digits - 1).split("e");
-  const power = Number(exponent);
-  if (power >= -4 && power < digits) return withoutZeros(value.toFixed(digits - 1 - power));
-  return `${withoutZeros(mantissa)}e${power < 0 ? "-" : "+"}${String(Math.abs(power)).padStart(2, "0")}`;
+/** A field of the table on top, up to its first zero byte; null if it is not a string. */
+export function takeText(lua: LuaStack, name: string): string | null {
+  const text = lua.getField(name) === "string" ? lua.toCText(-1) : null;
+  lua.pop();
+  return text;
 }
 
-function withoutZeros(digits: string): string {
-  return digits.includes(".") ? digits.replace(/\.?0+$/, "") : digits;
+/** True if the table on top is the error reply of a command. */
+export function isErrorOfCommand(lua: LuaStack): boolean {
+  lua.getField(OF_COMMAND);
+  const isMarked = lua.toBoolean(-1);
+  lua.pop();
+  return isMarked;
 }
 
-/** The reply has more than MAX_DEPTH nested tables, or a table that contains itself. */
-export class TooDeep extends Error {}
+/** A reply exceeds a limit. The message is the error for the client. */
+export class ReplyRefused extends Error {}
 
-export interface ReplyTarget {
+export function tooLarge(maxBytes: number): ReplyRefused {
+  return new ReplyRefused(
+    `ERR the reply of the script is too large (limits.maxOutput is ${maxBytes} bytes); nothing was changed`,
+  );
+}
+
+interface ReplyTarget {
   readonly out: ReplyWriter;
   /** The script has chosen RESP3, so that true and false do not become 1 and null. */
   readonly hasBooleans: boolean;
   readonly maxBytes: number;
 }
 
-/** The reply exceeds `maxBytes`. */
-export class TooLarge extends Error {}
+/** A table with one of these fields, of this type, is not an array. The first one counts. */
+const TYPED_FIELDS = [
+  ["err", "string"],
+  ["ok", "string"],
+  ["double", "number"],
+  ["big_number", "string"],
+  ["verbatim_string", "table"],
+  ["map", "table"],
+  ["set", "table"],
+] as const;
 
-/** Pops the value on top of the stack and writes it as a reply. */
-export function writeValue(lua: LuaRuntime, state: LuaState, target: ReplyTarget, depth = 0): void {
-  const { out } = target;
-  if (out.length > target.maxBytes) throw new TooLarge();
-  if (depth > MAX_DEPTH || !lua.hasStackSpace(state, 8)) throw new TooDeep();
-  switch (lua.typeOf(state, -1)) {
-    case "string":
-      out.bulk(lua.toBytes(state, -1));
-      break;
-    case "number":
-      out.integerDigits(integerOf(lua.toNumber(state, -1)));
-      break;
-    case "boolean":
-      writeBoolean(target, lua.toBoolean(state, -1));
-      break;
-    case "table":
-      writeTable(lua, state, target, depth);
-      break;
-    default:
-      out.null();
+const withoutBreaks = (text: string): string => text.replaceAll(/[\r\n]/g, " ");
+
+/** Writes the result of a script as its reply. */
+export class ValueWriter {
+  readonly #lua: LuaStack;
+  readonly #target: ReplyTarget;
+  /** The identities of the tables around the present value. */
+  readonly #path: number[] = [];
+
+  constructor(lua: LuaStack, target: ReplyTarget) {
+    this.#lua = lua;
+    this.#target = target;
   }
-  lua.pop(state, 1);
-}
 
-function writeBoolean({ out, hasBooleans }: ReplyTarget, value: boolean): void {
-  if (hasBooleans && out.resp3) out.raw(Buffer.from(value ? "#t\r\n" : "#f\r\n"));
-  else if (value || hasBooleans) out.integer(value ? 1 : 0);
-  else out.null();
-}
-
-/** Drops the fraction, as C does. */
-function integerOf(value: number): string {
-  const whole = Math.trunc(value);
-  if (Number.isSafeInteger(whole)) return String(whole);
-  return Math.abs(whole) < 2 ** 63 ? BigInt(whole).toString() : MIN_INT64;
-}
-
-function writeTable(lua: LuaRuntime, state: LuaState, target: ReplyTarget, depth: number): void {
-  const { out } = target;
-  const error = takeText(lua, state, "err");
-  if (error !== null) {
-    out.error(error, "ERR");
-    return;
+  /** Writes and pops the value on top of the stack. */
+  write(): void {
+    const lua = this.#lua;
+    const { out, maxBytes } = this.#target;
+    const type = lua.typeOf(-1);
+    if (type === "string") out.bulk(lua.toBytes(-1));
+    else if (type === "number") out.integerDigits(wholeText(toLong(lua.toNumber(-1))));
+    else if (type === "boolean") this.#boolean(lua.toBoolean(-1));
+    else if (type === "table") this.#table();
+    else out.null();
+    if (out.length > maxBytes) throw tooLarge(maxBytes);
+    lua.pop();
   }
-  const status = takeText(lua, state, "ok");
-  if (status !== null) {
-    out.simple(status.replaceAll(/[\r\n]/g, " "));
-    return;
+
+  #boolean(value: boolean): void {
+    const { out, hasBooleans } = this.#target;
+    if (hasBooleans && out.resp3) out.raw(Buffer.from(value ? "#t\r\n" : "#f\r\n"));
+    else if (value || hasBooleans) out.integer(value ? 1 : 0);
+    else out.null();
   }
-  lua.getField(state, "double");
-  if (lua.typeOf(state, -1) === "number") {
-    writeDouble(out, lua.toNumber(state, -1));
-    lua.pop(state, 1);
-    return;
-  }
-  lua.pop(state, 1);
-  if (!writePairs(lua, state, target, depth)) writeItems(lua, state, target, depth);
-}
 
-/** The field as text with one character per byte; null if it is not a string. */
-export function takeText(lua: LuaRuntime, state: LuaState, name: string): string | null {
-  lua.getField(state, name);
-  const text = lua.typeOf(state, -1) === "string" ? lua.toBytes(state, -1).toString("latin1") : null;
-  lua.pop(state, 1);
-  return text;
-}
-
-function writeDouble(out: ReplyWriter, value: number): void {
-  const text = numberText(value);
-  if (out.resp3) out.raw(Buffer.from(`,${text}\r\n`));
-  else out.text(text);
-}
-
-/** Writes the table in the field `map` or `set` as a reply of that type. False: the value has no such field. */
-function writePairs(lua: LuaRuntime, state: LuaState, target: ReplyTarget, depth: number): boolean {
-  const { out } = target;
-  for (const kind of ["map", "set"] as const) {
-    lua.getField(state, kind);
-    if (lua.typeOf(state, -1) === "table") {
-      const count = countPairs(lua, state);
-      if (kind === "map") out.map(count);
-      else out.set(count);
-      lua.pushNil(state);
-      while (lua.next(state)) {
-        lua.copy(state, -2);
-        writeValue(lua, state, target, depth + 1);
-        if (kind === "map") writeValue(lua, state, target, depth + 1);
-        else lua.pop(state, 1);
-      }
-      lua.pop(state, 1);
-      return true;
+  #table(): void {
+    const lua = this.#lua;
+    const path = this.#path;
+    // No limit would be enough for a table that contains itself.
+    if (path.includes(lua.identity(-1))) throw new ReplyRefused(STACK_LIMIT);
+    if (path.push(lua.identity(-1)) > MAX_DEPTH || !lua.hasSpace(8)) {
+      throw new ReplyRefused(`${STACK_LIMIT} (a reply has at most ${MAX_DEPTH} nested tables); nothing was changed`);
     }
-    lua.pop(state, 1);
+    const isTyped = TYPED_FIELDS.some(([name, type]) => {
+      const isWritten = lua.getField(name) === type && this.#typed(name);
+      lua.pop();
+      return isWritten;
+    });
+    if (!isTyped) this.#items();
+    path.pop();
   }
-  return false;
-}
 
-function countPairs(lua: LuaRuntime, state: LuaState): number {
-  let count = 0;
-  lua.pushNil(state);
-  while (lua.next(state)) {
-    lua.pop(state, 1);
-    count++;
+  /** Writes the field on top. False: it is not valid. */
+  #typed(name: (typeof TYPED_FIELDS)[number][0]): boolean {
+    const lua = this.#lua;
+    const { out } = this.#target;
+    if (name === "verbatim_string") return this.#verbatim();
+    if (name === "err") out.error(lua.toCText(-1));
+    else if (name === "ok") out.simple(withoutBreaks(lua.toCText(-1)));
+    else if (name === "double") this.#scalar(",", doubleText(lua.toNumber(-1)));
+    else if (name === "big_number") this.#scalar("(", withoutBreaks(lua.toText(-1)));
+    else this.#pairs(name);
+    return true;
   }
-  return count;
-}
 
-/** Writes the items 1, 2 and so on, up to the first nil. */
-function writeItems(lua: LuaRuntime, state: LuaState, target: ReplyTarget, depth: number): void {
-  const { out } = target;
-  let count = 0;
-  for (;;) {
-    lua.getItem(state, count + 1);
-    const isEnd = lua.typeOf(state, -1) === "nil";
-    lua.pop(state, 1);
-    if (isEnd) break;
-    count++;
+  /** A type of RESP3 that is a bulk string in RESP2. */
+  #scalar(head: string, text: string): void {
+    const { out } = this.#target;
+    if (out.resp3) out.raw(Buffer.from(`${head}${text}\r\n`, "latin1"));
+    else out.bulk(Buffer.from(text, "latin1"));
   }
-  out.array(count);
-  for (let item = 1; item <= count; item++) {
-    lua.getItem(state, item);
-    writeValue(lua, state, target, depth + 1);
+
+  #verbatim(): boolean {
+    const lua = this.#lua;
+    const format = takeText(lua, "format");
+    const text = lua.getField("string") === "string" ? lua.toText(-1) : null;
+    lua.pop();
+    if (format === null || text === null) return false;
+    const prefix = `${format.slice(0, 3).padEnd(3)}:`;
+    this.#scalar(`=${prefix.length + text.length}\r\n${prefix}`, text);
+    return true;
+  }
+
+  #pairs(kind: "map" | "set"): void {
+    const lua = this.#lua;
+    let count = 0;
+    for (lua.pushNil(); lua.next(); count++) lua.pop();
+    this.#target.out[kind](count);
+    lua.pushNil();
+    while (lua.next()) {
+      lua.copy(-2);
+      this.write();
+      if (kind === "map") this.write();
+      else lua.pop();
+    }
+  }
+
+  /** Writes the items 1, 2 and so on, up to the first nil. */
+  #items(): void {
+    const lua = this.#lua;
+    let count = 0;
+    for (; ; count++) {
+      lua.getItem(count + 1);
+      const isEnd = lua.typeOf(-1) === "nil";
+      lua.pop();
+      if (isEnd) break;
+    }
+    this.#target.out.array(count);
+    for (let item = 1; item <= count; item++) {
+      lua.getItem(item);
+      this.write();
+    }
   }
 }

@@ -16,6 +16,14 @@ export class ScriptCache {
   readonly #texts = new Map<string, Uint8Array>();
   #bytes = 0;
 
+  get size(): number {
+    return this.#texts.size;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   has(sha: string): boolean {
     return this.#texts.has(sha);
   }

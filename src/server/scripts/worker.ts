@@ -20,7 +20,7 @@ function compact(result: RunResult): RunResult {
     ...result,
     next: next === null ? null : { ...next, value: new Uint8Array(next.value) },
     replies: replies.map((reply) =>
-      reply.kind === "reply" ? { kind: "reply", bytes: new Uint8Array(reply.bytes) } : reply,
+      reply.kind === "reply" ? { ...reply, bytes: new Uint8Array(reply.bytes) } : reply,
     ),
   };
 }

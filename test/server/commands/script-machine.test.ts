@@ -1,5 +1,6 @@
 // Goal: scripts convert values as in Redis, cannot affect each other, and have limited memory. Method: scripts on one
-// value, in this thread. The expected replies are those of redis-server 7.
+// value, in this thread. The expected replies are those of redis-server 7.2.
+import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.js";
 import type { LiveValue } from "../../../src/paxos/operation.js";
@@ -16,7 +17,8 @@ const ABSENT: LiveValue = { exists: false, value: new Uint8Array(0), version: 0,
 
 const machine = new ScriptMachine({
   limits: limitsFrom(testConfig()),
-  commands: ["get", "multi", "config"],
+  commands: ["get", "multi", "config", "config|set", "set"],
+  forbidden: { read: ["set", "config|set"], write: ["config|set"], admin: [] },
   redisVersion: "7.2.0",
   maxMemoryBytes: MAX_MEMORY_BYTES,
 });
@@ -24,7 +26,7 @@ const machine = new ScriptMachine({
 function callOf(text: string, change: Partial<ScriptCall> = {}): ScriptCall {
   const args = ["7", "\xff\0"].map((arg) => Buffer.from(arg, "latin1"));
   const call = { database: 0, text: Buffer.from(text), sha: SHA, keys: [Buffer.from("k")], args };
-  return { ...call, writeRefusal: null, resp3: false, isLoad: false, ...change };
+  return { ...call, writeRefusal: null, role: "write", isMonitored: false, resp3: false, isLoad: false, ...change };
 }
 
 function run(calls: readonly ScriptCall[]): RunResult {
@@ -54,14 +56,14 @@ describe("a script", () => {
     ["return 2^62", ":4611686018427387904"],
     ["return {ok = 'fine'}", "+fine"],
     ["return redis.status_reply('fine')", "+fine"],
-    ["return {double = 0.1}", "$19 0.10000000000000001"],
+    ["return {double = 0.1}", "$3 0.1"],
     ["return ARGV[2]", "$2 \xff\0"],
     ["return function() end", "$-1"],
     ["return redis.call('get', KEYS[1]) == false", ":1"],
     ["redis.setresp(3) return redis.call('get', KEYS[1]) == nil", ":1"],
-    ["redis.call('set', KEYS[1], 1/3) return redis.call('get', KEYS[1])", "$19 0.33333333333333331"],
+    ["redis.call('set', KEYS[1], 1/3) return redis.call('get', KEYS[1])", "$18 0.3333333333333333"],
     ["redis.call('set', KEYS[1], 1e22) return redis.call('get', KEYS[1])", "$5 1e+22"],
-    ["redis.call('set', KEYS[1], 1e-7) return redis.call('get', KEYS[1])", "$22 9.9999999999999995e-08"],
+    ["redis.call('set', KEYS[1], 1e-7) return redis.call('get', KEYS[1])", "$4 1e-7"],
     ["redis.call('set', KEYS[1], 12) return redis.call('incrby', KEYS[1], ARGV[1]) + 1", ":20"],
     ["return redis.call('set', KEYS[1], 'x').ok", "$2 OK"],
     ["return redis.call('time')", "*2 $10 1700000000 $6 123000"],
@@ -109,12 +111,15 @@ describe("a script", () => {
     ["tostring = nil", `-ERR user_script:1: Attempt to modify a readonly table ${AT}`],
     ["return x", `-ERR user_script:1: Script attempted to access nonexistent global variable 'x' ${AT}`],
     ["return (", "-ERR Error compiling script (new function): user_script:1: unexpected symbol near '<eof>'"],
-    ["return cjson.decode('[1')", /^-ERR user_script:1: invalid JSON: .* on @user_script:1\.$/],
+    [
+      "return cjson.decode('[1')",
+      `-ERR user_script:1: Expected comma or array end but found T_END at character 3 ${AT}`,
+    ],
     [
       "return cjson.encode({[1] = 1, [99] = 1})",
       `-ERR user_script:1: Cannot serialise table: excessively sparse array ${AT}`,
     ],
-    ["local t = {} t.t = t return cjson.encode(t)", /excessive depth/],
+    ["local t = {} t.t = t return cjson.encode(t)", /excessive nesting \(1001\)/],
     ["return bit.band('x')", `-ERR user_script:1: bad argument #1 to 'band' (number expected, got string) ${AT}`],
     [
       "#!lua\nreturn redis.call('nope')",
@@ -127,6 +132,7 @@ describe("a script", () => {
     ["#!lua flags=x\nreturn 1", "-ERR Unexpected flag in script shebang: x"],
     ["#!perl\nreturn 1", "-ERR Unexpected engine in script shebang: #!perl"],
     ["local t = {} t[1] = t return t", "-ERR reached lua stack limit"],
+    ["local t = {} for i = 1, 100 do t = {t} end return t", /stack limit \(a reply has at most 100 nested tables\)/],
   ])("%s, as an error", (text, reply) => {
     if (typeof reply === "string") expect(replyOf(text)).toBe(reply);
     else expect(replyOf(text)).toMatch(reply);
@@ -155,16 +161,59 @@ describe("a script", () => {
     expect(replyOf("redis.setresp(3) return {true, false}")).toBe("*2 :1 :0");
     expect(replyOf("return {map = {a = 1}}", { resp3: true })).toBe("%1 $1 a :1");
     expect(replyOf("return {double = 1.5}", { resp3: true })).toBe(",1.5");
+    expect(replyOf("return {big_number = '123'}", { resp3: true })).toBe("(123");
+    expect(replyOf("return {verbatim_string = {format = 'md', string = 'x'}}", { resp3: true })).toBe("=5 md :x");
   });
 
-  it("sees no variables of an earlier script", () => {
-    expect(replyOf("string.left = 1 rawset(_G, 'left', 1) getmetatable('').left = 1 math.floor = nil return 1")).toBe(
-      ":1",
-    );
+  it.each(
+    ["_G", "string", "table", "math", "coroutine", "redis", "cjson", "cmsgpack", "struct", "bit"].concat([
+      "getmetatable('')",
+      "getmetatable('').__index",
+      "getmetatable(_G)",
+      "select(2, pairs(math))",
+      "rawget(_G, '_G')",
+    ]),
+  )("can read %s, but not change it", (table) => {
+    for (const change of [
+      "t.x = 1",
+      "t[next(t)] = nil",
+      "rawset(t, 'x', 1)",
+      "setmetatable(t, {})",
+      "table.insert(t, 1)",
+    ]) {
+      expect(replyOf(`local t = ${table} ${change}`), change).toContain("Attempt to modify a readonly table");
+    }
+    expect(replyOf(`for name, value in pairs(${table}) do return rawget(${table}, name) == value end`)).toBe(":1");
+  });
+
+  it("inherits neither arguments nor settings from an earlier script", () => {
     expect(
-      replyOf("return {tostring(string.left), tostring(rawget(_G, 'left')), tostring(getmetatable('').left)}"),
-    ).toBe("*3 $3 nil $3 nil $3 nil");
-    expect(replyOf("return math.floor(1.5)")).toBe(":1");
+      replyOf("KEYS.x = 1 cjson.encode_number_precision(2) collectgarbage('setpause', 900) return cjson.encode(1.25)"),
+    ).toBe("$3 1.2");
+    expect(replyOf("return {cjson.encode(1.25), collectgarbage('setpause', 200), KEYS.x}")).toBe("*2 $4 1.25 :200");
+  });
+
+  it("has the whole memory, whatever earlier scripts have left", () => {
+    for (let i = 0; i < 8; i++) {
+      expect(replyOf(`local s = ('x'):rep(2^20) for i = 1, 20 do ARGV[i] = s .. i .. ${i} end return 1`)).toBe(":1");
+    }
+    for (let i = 0; i < 100; i++) {
+      expect(replyOf(`return #'${String(i).padEnd(400_000)}'`, { sha: String(i) })).toBe(":400000");
+    }
+  });
+
+  it("gets new random numbers, unless it sets a seed", () => {
+    const draw = "return math.random(1e9)";
+    const drawn = Array.from({ length: 20 }, () => {
+      expect(replyOf(`math.randomseed(7) ${draw}`)).toBe(":266444197");
+      return replyOf(draw);
+    });
+    expect(new Set(drawn).size).toBeGreaterThan(18);
+  });
+
+  it("cannot catch the use of another key", () => {
+    expect(replyOf("pcall(redis.call, 'get', 'other') return 1")).toBe("another key");
+    expect(replyOf("repeat until pcall(redis.call, 'get', 'other')")).toBe("another key");
   });
 
   it.each([
@@ -186,6 +235,94 @@ describe("a script", () => {
   });
 });
 
+describe("the libraries", () => {
+  /** The text that an expression gives for the argument `arg`. */
+  function textOf(expression: string, arg: Uint8Array | string = ""): Buffer {
+    const [reply] = run([callOf(`return tostring((${expression}))`, { args: [Buffer.from(arg)] })]).replies;
+    if (reply?.kind !== "reply") throw new Error(JSON.stringify(reply));
+    return Buffer.from(reply.bytes.subarray(reply.bytes.indexOf(0x0a) + 1, -2));
+  }
+
+  it.each([
+    [
+      "string.format('%d %016i %#x %u', 1798400000123, -2^40, 2^40, -1)",
+      "1798400000123 -001099511627776 0x10000000000 18446744073709551615",
+    ],
+    ["tonumber('ffffffffff', 16)", "1099511627775"],
+    ["tonumber('0x')", "nil"],
+    ["100000000000005", "1e+14"],
+    ["('hello'):sub(1, 2^31)", "hello"],
+    ["('hello'):find('l', 2^40)", "nil"],
+    ["select(2, math.frexp(1/0))", "0"],
+    ["select(2, pcall(unpack, {}, -2^31, 2^31 - 1))", "too many results to unpack"],
+    ["bit.tobit(2^53 + 2)", "1"],
+    ["redis.call('echo', 19.99)", "19.99"],
+    ["redis.call('echo', 1e17)", "100000000000000000"],
+    ["redis.call('echo', 1e23)", "99999999999999990000000"],
+    ["redis.call('echo', 12345.1234567)", "1.23451234567e+4"],
+    ["cjson.encode({[2^40] = 1})", '{"1099511627776":1}'],
+    [`next(cjson.decode('{"€": 1}'))`, "\xe2\x82\xac"],
+    [`table.concat(cjson.decode('[0x10, Infinity, "\t"]'), ' ')`, "16 inf \t"],
+    ["cmsgpack.pack({a = {1, -200, 0.5, 2^32}})", "\x81\xa1a\x94\x01\xd1\xff\x38\xca\x3f\0\0\0\xcf\0\0\0\x01\0\0\0\0"],
+    ["struct.pack('>!4bi<hs', 1, -2, 3, 'x')", "\x01\0\0\0\xff\xff\xff\xfe\x03\0x\0"],
+    ["redis.REDIS_VERSION_NUM", "459264"],
+    ["redis.acl_check_cmd('SET', 'k', 1) and not redis.acl_check_cmd('config', 'set')", "true"],
+  ])("%s", (expression, text) => {
+    expect(textOf(expression).toString("latin1")).toBe(text);
+  });
+
+  it("keep any bytes", () => {
+    const ways = [
+      "next(cjson.decode(cjson.encode({[ARGV[1]] = 1})))",
+      "cmsgpack.unpack(cmsgpack.pack({ARGV[1]}))[1]",
+      "struct.unpack('Hc0', struct.pack('Hc0', #ARGV[1], ARGV[1]))",
+    ];
+    fc.assert(
+      fc.property(fc.uint8Array({ maxLength: 300, size: "max" }), (bytes) =>
+        ways.every((way) => textOf(way, bytes).equals(bytes)),
+      ),
+    );
+  });
+
+  it("keep any number", () => {
+    const way =
+      "redis.call('echo', cmsgpack.unpack(cmsgpack.pack((struct.unpack('d', struct.pack('d', cjson.decode(ARGV[1])))))))";
+    const numbers = fc.oneof(fc.double({ noNaN: true, noDefaultInfinity: true }), fc.maxSafeInteger());
+    fc.assert(
+      fc.property(numbers, (value) => Number(textOf(way, String(value)).toString()) === value),
+      { numRuns: 1000 },
+    );
+  });
+
+  it("read and write the JSON of JavaScript", () => {
+    // Lua has no empty array, and writes 14 digits.
+    const exact = (_: string, value: unknown): unknown =>
+      typeof value === "number" ? value | 0 : Array.isArray(value) && value.length === 0 ? {} : value;
+    fc.assert(
+      fc.property(fc.jsonValue({ stringUnit: "binary" }), (value) => {
+        const text = JSON.stringify(value, exact, 1);
+        expect(JSON.parse(textOf("cjson.encode(cjson.decode(ARGV[1]))", text).toString())).toEqual(JSON.parse(text));
+      }),
+    );
+  });
+
+  it("answer any input with a value, or with an error that the script can catch", () => {
+    const ways = ["cjson.decode", "cmsgpack.unpack", "struct.size", "struct.unpack, 'bc0sd'", "struct.unpack, ARGV[1]"];
+    fc.assert(
+      fc.property(
+        fc.oneof(
+          fc.uint8Array(),
+          fc.string(),
+          fc.json().map((text) => text.slice(0, -2)),
+        ),
+        (input) => {
+          for (const way of ways) expect(textOf(`pcall(${way}, ARGV[1])`, input).toString()).toMatch(/^(true|false)$/);
+        },
+      ),
+    );
+  });
+});
+
 describe("what a script can reach is bounded:", () => {
   it("keys have the length that they have outside", () => {
     expect(replyOf("return redis.call('get', string.rep('k', 70000))")).toMatch(/^-ERR key is too long/);
@@ -195,12 +332,18 @@ describe("what a script can reach is bounded:", () => {
     "local s = string.rep('x', 1e6) local t = {} for i = 1, 1000 do t[i] = s end return t",
     "redis.call('set', KEYS[1], string.rep('x', 1e6)) local k = {} for i = 1, 1000 do k[i] = KEYS[1] end return #redis.call('mget', unpack(k))",
   ])("replies: %s", (text) => {
-    expect(replyOf(text)).toMatch(/too large/);
+    expect(replyOf(text)).toMatch(/too large \(limits.maxOutput is 67108864 bytes\)/);
     expect(replyOf("return 1")).toBe(":1");
   });
 
-  it("JSON", () => {
-    expect(replyOf("return cjson.decode('[' .. string.rep('{},', 1.4e6) .. '1]')")).toMatch(/more than 4194304 bytes/);
+  it.each([
+    "cjson.decode('[' .. string.rep('{},', 1.4e6) .. '1]')",
+    "local t = {('x'):rep(1e6)} for i = 1, 15 do t = {t, t} end cjson.encode(t)",
+    "local t = {('x'):rep(1e6)} for i = 1, 15 do t = {t, t} end cmsgpack.pack(t)",
+  ])("the libraries: %s", (text) => {
+    const { replies, next } = run([callOf(`redis.call('set', KEYS[1], 1) ${text}`)]);
+    expect(replies).toMatchObject([{ text: expect.stringMatching(/needs more than 32 MiB/) as string }]);
+    expect(next).toBeNull();
   });
 
   it("the log, which is for users who may write", () => {

@@ -194,14 +194,16 @@ describe("a store whose limit for values is below the configured one", () => {
 });
 
 describe("errors of scripts", () => {
-  it("are counted as ERR, whatever their code is", async () => {
+  it("are counted by their code, for a limited number of plain codes", async () => {
     const { client } = await startTestServer();
     const made = "return {err = ARGV[1]}";
     expect(await client.ask("EVAL", made, "0", "MINE it is")).toEqual(error("MINE it is"));
     expect(await client.ask("EVAL", made, "0", "A\r\nforged:1")).toEqual(error("A  forged:1"));
     const info = JSON.stringify(await client.ask("INFO", "errorstats"));
-    expect(info).toContain("errorstat_ERR:count=2");
-    expect(info).not.toMatch(/MINE|forged/);
+    expect(info).toMatch(/errorstat_MINE:count=1.*errorstat_ERR:count=1/);
+    expect(info).not.toContain("forged");
+    for (let i = 0; i < 200; i++) await client.ask("EVAL", made, "0", `CODE${i} text`);
+    expect(JSON.stringify(await client.ask("INFO", "errorstats")).match(/errorstat_/g)).toHaveLength(128);
   });
 });
 

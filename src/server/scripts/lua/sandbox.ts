@@ -1,0 +1,211 @@
+/**
+ * The Lua that scripts see: the language and the libraries of Redis 7.2. All scripts share one state, which keeps their
+ * compiled code. Still no script affects a later one: everything that it can reach is read-only, or is reset after it.
+ * This folder knows neither commands nor keys.
+ */
+import { BIT } from "./bit.js";
+import { matchCLibrary } from "./c-library.js";
+import { Cjson } from "./cjson.js";
+import { CMSGPACK } from "./cmsgpack.js";
+import { RandomNumbers } from "./random.js";
+import { makeReadOnly, pushRealGlobals } from "./read-only.js";
+import { GLOBALS, type Library, type LuaFunction, LuaStack } from "./stack.js";
+import { STRUCT } from "./struct.js";
+import { widenIntegers } from "./wide-integers.js";
+
+/** The name of every script in errors, as in Redis. */
+const SCRIPT_NAME = "@user_script";
+/** First byte of compiled code. Lua does not check such code, which could therefore leave the sandbox. */
+const COMPILED = 0x1b;
+const NOT_SOURCE = "compiled code is not accepted";
+
+/** Removes what scripts must not have. Returns the error handler, which adds the place to an error. */
+const PRELUDE = `
+local getinfo = debug.getinfo
+debug, dofile, loadfile, print, newproxy, getfenv, setfenv = nil
+return function(reason)
+  local place = getinfo(2, "Sl")
+  if place and place.what == "C" then place = getinfo(3, "Sl") end
+  if type(reason) ~= "table" then reason = { err = "ERR " .. tostring(reason) } end
+  return {
+    err = reason.err,
+    ignore_error_stats_update = reason.ignore_error_stats_update,
+    place = place and place.source .. ":" .. place.currentline,
+  }
+end
+`;
+
+/** Between scripts, the stack holds the error handler and the table of the compiled scripts. */
+const HANDLER = 1;
+const FUNCTIONS = 2;
+
+/** Beyond one of these, all compiled scripts are dropped. The bytes are those of their texts. */
+const MAX_COMPILED = 1024;
+const MAX_COMPILED_BYTES = 2 * 2 ** 20;
+/** Lua does not collect when its memory is full. So no script inherits more garbage than this. */
+const MAX_GARBAGE_KIB = 4096;
+/** Lua's default for both settings of its collector. */
+const COLLECTOR_PERCENT = 200;
+
+export class Sandbox {
+  readonly lua: LuaStack;
+  readonly #cjson = new Cjson();
+  readonly #random = new RandomNumbers();
+  /** By SHA-1. Two texts can have the same one, so the text decides. */
+  readonly #compiled = new Map<string, { readonly text: Buffer; readonly item: number }>();
+  #compiledCount = 0;
+  #compiledBytes = 0;
+  #liveKib = 0;
+  #isCollectorChanged = false;
+
+  constructor(maxBytes: number, redis: Library) {
+    const lua = LuaStack.open(maxBytes);
+    this.lua = lua;
+    lua.load(Buffer.from(PRELUDE), "=prelude");
+    lua.call(0, 1);
+    lua.pushTable();
+    lua.copy(GLOBALS);
+    for (const [name, library] of Object.entries({ redis, bit: BIT, struct: STRUCT, cmsgpack: CMSGPACK })) {
+      lua.pushTable();
+      lua.setFields(library);
+      lua.setField(name);
+    }
+    this.#cjson.push(lua);
+    lua.setField("cjson");
+    lua.setFields({ load: loadPieces });
+    lua.getField("math");
+    lua.setFields(this.#random.library);
+    lua.setTop(FUNCTIONS);
+    lua.override("loadstring", () => (inner) => loadText(inner, inner.toBytes(1), inner.toCText(1)));
+    lua.override("pcall", withTextErrors);
+    lua.override("collectgarbage", (original) => (inner) => {
+      this.#isCollectorChanged = true;
+      return original(inner);
+    });
+    matchCLibrary(lua);
+    widenIntegers(lua);
+    makeReadOnly(lua);
+  }
+
+  /** Pushes a script as a function. False: it pushed the error instead. */
+  compile(sha: string, text: Uint8Array): boolean {
+    const { lua } = this;
+    const known = this.#compiled.get(sha);
+    if (known?.text.equals(text) === true) {
+      lua.getItem(known.item, FUNCTIONS);
+      return true;
+    }
+    if (!loadSource(lua, text, SCRIPT_NAME)) return false;
+    const item = ++this.#compiledCount;
+    lua.copy(-1);
+    lua.setItem(item, FUNCTIONS);
+    this.#compiled.set(sha, { text: Buffer.from(text), item });
+    this.#compiledBytes += text.length;
+    return true;
+  }
+
+  /**
+   * Replaces the script on top of the stack by its result. False: by its error, which is a table of the handler, or a
+   * string if the handler failed too.
+   */
+  run(keys: readonly Uint8Array[], args: readonly Uint8Array[]): boolean {
+    this.#setArguments(keys, args);
+    return this.lua.call(0, 1, HANDLER);
+  }
+
+  /** Removes every trace of the last script. */
+  reset(): void {
+    const { lua } = this;
+    lua.setTop(FUNCTIONS);
+    this.#cjson.reset();
+    this.#random.reset();
+    if (this.#compiledCount > MAX_COMPILED || this.#compiledBytes > MAX_COMPILED_BYTES) {
+      lua.pushTable();
+      lua.replace(FUNCTIONS);
+      this.#compiled.clear();
+      this.#compiledCount = this.#compiledBytes = this.#liveKib = 0;
+    }
+    if (this.#isCollectorChanged || lua.collector("kibibytes") > this.#liveKib + MAX_GARBAGE_KIB) this.#collect();
+  }
+
+  #collect(): void {
+    const { lua } = this;
+    this.#setArguments([], []);
+    lua.collector("setPause", COLLECTOR_PERCENT);
+    lua.collector("setStep", COLLECTOR_PERCENT);
+    lua.collector("restart");
+    // Each collection only halves Lua's own buffers.
+    let beforeKib: number;
+    do {
+      beforeKib = lua.collector("kibibytes");
+      lua.collector("collect");
+      this.#liveKib = lua.collector("kibibytes");
+    } while (beforeKib - this.#liveKib > MAX_GARBAGE_KIB / 4);
+    this.#isCollectorChanged = false;
+  }
+
+  #setArguments(keys: readonly Uint8Array[], args: readonly Uint8Array[]): void {
+    pushRealGlobals(this.lua);
+    setList(this.lua, "KEYS", keys);
+    setList(this.lua, "ARGV", args);
+    this.lua.pop();
+  }
+}
+
+function setList(lua: LuaStack, name: string, all: readonly Uint8Array[]): void {
+  lua.pushTable();
+  let item = 0;
+  for (const bytes of all) {
+    lua.pushBytes(bytes);
+    lua.setItem(++item);
+  }
+  lua.setField(name);
+}
+
+function loadSource(lua: LuaStack, text: Uint8Array, name: string): boolean {
+  if (text[0] !== COMPILED) return lua.load(text, name);
+  lua.pushText(NOT_SOURCE);
+  return false;
+}
+
+/** The results of `load` and `loadstring`, whose second argument names the code. */
+function loadText(lua: LuaStack, text: Uint8Array, defaultName: string): number {
+  return loadSource(lua, text, lua.typeOf(2) === "nil" ? defaultName : lua.toCText(2)) ? 1 : nilAndError(lua);
+}
+
+function nilAndError(lua: LuaStack): 2 {
+  lua.pushNil();
+  lua.copy(-2);
+  return 2;
+}
+
+/** `load`. It gets all pieces first, because Lua's parser is not safe while the collector runs in a reader. */
+function loadPieces(lua: LuaStack): number {
+  const type = lua.top() === 0 ? "no value" : lua.typeOf(1);
+  if (type !== "function") lua.badArgument(1, `function expected, got ${type}`);
+  lua.setTop(2);
+  let text = "";
+  for (;;) {
+    lua.copy(1);
+    if (!lua.call(0, 1)) return nilAndError(lua);
+    const piece = lua.isText(-1) ? lua.toText(-1) : null;
+    if (piece === "" || lua.typeOf(-1) === "nil") return loadText(lua, Buffer.from(text, "latin1"), "=(load)");
+    if (piece === null || text.length + piece.length > lua.maxBytes / 2) {
+      lua.pushText(piece === null ? "reader function must return a string" : "not enough memory");
+      return nilAndError(lua);
+    }
+    text += piece;
+    lua.pop();
+  }
+}
+
+/** `pcall` returns the error of a command as text, not as a table. */
+function withTextErrors(pcall: LuaFunction): LuaFunction {
+  return (lua) => {
+    const count = pcall(lua);
+    if (lua.toBoolean(1) || lua.typeOf(2) !== "table") return count;
+    lua.getField("err");
+    if (lua.isText(-1)) lua.replace(2);
+    return lua.top();
+  };
+}
