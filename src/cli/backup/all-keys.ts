@@ -6,7 +6,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { itemBytes, type KeyValue, readKeyValue } from "../../codec/key-value.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
-import { CommandError, EXIT } from "../exit.js";
 import { type BucketRange, bucketRanges, workerCount, StepSize } from "./bucket-ranges.js";
 import { GroupReader, NotNow } from "./group-reader.js";
 import type { Nodes } from "./nodes.js";
@@ -15,7 +14,6 @@ import { shareWork } from "./share-work.js";
 /** Intended size of a step. Each worker keeps all keys and values of one step in memory. */
 const STEP_BYTES = 2 << 20;
 const RETRY_MS = 500;
-const MOST_ATTEMPTS = 240;
 
 export interface KeyTaker {
   /** Gets each key once. Resolves when the worker may bring more. Several workers call it at the same time. */
@@ -69,7 +67,7 @@ async function readRange(
     const pages = await readStep(reader, from, until, worker, taker);
     for (const page of pages) {
       if (taker.isOver()) throw new Over();
-      await taker.take(itemsOf(page));
+      await taker.take(itemsOfPage(page));
     }
     size.adapt(pages.reduce((sum, { length }) => sum + length, 0));
     onRead(until - from);
@@ -102,11 +100,12 @@ async function readStep(
     try {
       const { damaged } = await reader.read(first, end, worker + attempt, () => false, sink);
       if (damaged > 0) throw new NotNow("a node repairs damaged records");
+      reader.retries.onSuccess();
       taker.onProblem("");
       return pages;
     } catch (error) {
       if (!(error instanceof NotNow)) throw error;
-      if (attempt === MOST_ATTEMPTS) throw new CommandError(EXIT.failed, error.message);
+      reader.retries.onFailure(error.message);
       taker.onProblem(error.message);
       if (taker.isOver()) throw new Over();
       await sleep(RETRY_MS);
@@ -114,7 +113,7 @@ async function readStep(
   }
 }
 
-function itemsOf(page: Buffer): readonly KeyValue[] {
+export function itemsOfPage(page: Buffer): readonly KeyValue[] {
   const items: KeyValue[] = [];
   for (let at = 0; at < page.length; ) {
     const size = itemBytes(page, at) ?? page.length;

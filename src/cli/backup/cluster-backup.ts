@@ -9,7 +9,7 @@ import { BackupWriter, type ItemFile } from "../../backup/writer.js";
 import { readKeyValue } from "../../codec/key-value.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
 import type { AdminOptions } from "../admin/access.js";
-import { CommandError, EXIT, type ExitCode } from "../exit.js";
+import { EXIT, type ExitCode } from "../exit.js";
 import { counted, type Output } from "../output.js";
 import { type BucketRange, bucketRanges, workerCount, StepSize } from "./bucket-ranges.js";
 import { GroupReader, type GroupRead, type ItemSink, NotNow } from "./group-reader.js";
@@ -20,8 +20,6 @@ import { shareWork } from "./share-work.js";
 
 const STEP_BYTES = 8 << 20;
 const RETRY_MS = 500;
-/** The command fails if it makes no progress for this long. */
-const GIVE_UP_MS = 120_000;
 
 export interface BackupOptions extends AdminOptions {
   readonly to: string;
@@ -57,7 +55,6 @@ class ClusterBackup {
   readonly #progress: Progress;
   readonly #startedAt = new Date();
   #unreadable = 0;
-  #movedMs = performance.now();
 
   constructor(nodes: Nodes, writer: BackupWriter, options: BackupOptions, output: Output) {
     this.#nodes = nodes;
@@ -124,18 +121,23 @@ class ClusterBackup {
       try {
         read = await reader.read(from, until, turn, isKnown, this.#sinkOf(file));
         // The nodes repair damaged records from each other, so another attempt can find them.
-        if (read.damaged > 0 && ++damagedTurns < group.members.length * 2) throw new NotNow("damaged records");
+        if (read.damaged > 0 && ++damagedTurns < group.members.length * 2) {
+          reader.retries.onSuccess(); // the nodes answer, and these attempts have a limit of their own
+          throw new NotNow("damaged records");
+        }
       } catch (error) {
         if (!(error instanceof NotNow)) throw error;
         await file.rewind();
         turn++;
-        await this.#pause(error.message);
+        this.#progress.onProblem(error.message);
+        reader.retries.onFailure(error.message);
+        await sleep(RETRY_MS);
         continue;
       }
       this.#unreadable += read.damaged;
       damagedTurns = 0;
       step.adapt(writer.keep(file, from, read));
-      this.#movedMs = performance.now();
+      reader.retries.onSuccess();
       this.#progress.onProblem("");
       from = until;
       if (await writer.finishFile(file, from === end)) {
@@ -154,11 +156,5 @@ class ClusterBackup {
         await this.#rate.took(await file.flush());
       },
     };
-  }
-
-  async #pause(problem: string): Promise<void> {
-    this.#progress.onProblem(problem);
-    if (performance.now() - this.#movedMs > GIVE_UP_MS) throw new CommandError(EXIT.failed, problem);
-    await sleep(RETRY_MS);
   }
 }

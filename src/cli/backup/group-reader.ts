@@ -13,6 +13,7 @@ import { type Agreement, agreementOf, extend, type Report } from "./agreement.js
 import type { Connection } from "../connection.js";
 import { type Nodes, transientProblem } from "./nodes.js";
 import { type Reply, ReplyError } from "../reply-parser.js";
+import { RetryLimit } from "./retry-limit.js";
 
 /**
  * If fewer than this many unchanged buckets lie between two changed ones, they are read too. That is quicker than
@@ -66,6 +67,8 @@ export class GroupReader {
   readonly #nodes: Nodes;
   readonly #group: Group;
   readonly #purpose: string;
+  /** For the caller, which decides whether a read has succeeded. */
+  readonly retries = new RetryLimit();
 
   constructor(nodes: Nodes, group: Group, purpose: string) {
     this.#nodes = nodes;

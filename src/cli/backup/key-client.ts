@@ -10,6 +10,7 @@ import { CommandError, EXIT } from "../exit.js";
 import type { Connection } from "../connection.js";
 import { type Nodes, transientProblem } from "./nodes.js";
 import { type Reply, ReplyError } from "../reply-parser.js";
+import { RetryLimit } from "./retry-limit.js";
 
 const RETRY_MS = 300;
 /** Resumed calls are removed from `#waiting` together, when this many have accumulated. */
@@ -26,14 +27,18 @@ const LEAST_ACTIVE = 16;
 const OVERLOAD: ReadonlySet<string> = new Set(["BUSY", "UNKNOWN"]);
 /** A node that has failed is used again after this time, or if all members of the group have failed. */
 const AVOID_MS = 2000;
-/** A call fails with a CommandError if no call has got a reply for this long. */
-const GIVE_UP_MS = 120_000;
+
+/** The cluster works, and refuses this one key or value. */
+export class KeyRefused extends CommandError {}
 
 export class KeyClient {
   readonly #nodes: Nodes;
   readonly #groups: readonly Group[];
   readonly #onProblem: (problem: string) => void;
-  #repliedMs = performance.now();
+  /** By number of the group. */
+  readonly #limits: RetryLimit[] = [];
+  /** Ends all calls, after one of them has given up. */
+  #failure: CommandError | null = null;
   /** By node and database. */
   readonly #connections = new Map<string, Connection[]>();
   /** When each node failed last. */
@@ -61,6 +66,7 @@ export class KeyClient {
   /** `key` and all other strings have one character per byte (Latin-1). Throws a CommandError. */
   async call(database: number, key: string, name: string, ...rest: readonly (string | Uint8Array)[]): Promise<Reply> {
     const slot = slotOfName(databaseKey(database, key));
+    const limit = (this.#limits[this.#groups[slot]?.number ?? 0] ??= new RetryLimit());
     for (;;) {
       while (this.#active >= this.#mostActive) {
         await new Promise<void>((resolve) => this.#waiting.push(resolve));
@@ -69,12 +75,15 @@ export class KeyClient {
       this.#active++;
       let mustPause = true;
       try {
+        if (this.#failure !== null) throw this.#failure;
         const connection = this.#connected(node, database) ?? (await this.#connect(node, database));
         const reply = await connection.call(name, key, ...rest);
+        limit.onSuccess();
         this.#onReply();
         return reply;
       } catch (error) {
-        this.#noteProblem(transientProblem(error));
+        if (error instanceof ReplyError && error.code === "ERR") throw new KeyRefused(EXIT.failed, error.message);
+        this.#noteProblem(transientProblem(error), limit);
         if (error instanceof ReplyError && OVERLOAD.has(error.code)) this.#sendFewer();
         else {
           this.#failedMs.set(node, performance.now());
@@ -102,16 +111,20 @@ export class KeyClient {
   }
 
   #onReply(): void {
-    this.#repliedMs = performance.now();
     if (this.#mostActive < MOST_ACTIVE) this.#mostActive += 1 / this.#mostActive;
     if (this.#hasProblem) this.#onProblem("");
     this.#hasProblem = false;
   }
 
-  #noteProblem(problem: string): void {
+  #noteProblem(problem: string, limit: RetryLimit): void {
     this.#onProblem(problem);
     this.#hasProblem = true;
-    if (performance.now() - this.#repliedMs > GIVE_UP_MS) throw new CommandError(EXIT.failed, problem);
+    try {
+      limit.onFailure(problem);
+    } catch (error) {
+      if (error instanceof CommandError) this.#failure = error;
+      throw error;
+    }
   }
 
   /** Halves the limit on concurrent commands, at most once per RETRY_MS, because one overload causes many refusals. */

@@ -1,0 +1,29 @@
+/** Decides how long a command repeats requests that a group of nodes does not serve. */
+import { CommandError, EXIT } from "../exit.js";
+
+/** Before the first success, no work is lost by giving up. */
+const AT_START_MS = 4000;
+/** Long enough for the restart of a node. */
+const UNDER_WAY_MS = 15_000;
+/** A busy node works, and serves again when its other clients leave it time. */
+const WHILE_BUSY_MS = 120_000;
+
+export class RetryLimit {
+  #limitMs = AT_START_MS;
+  /** Time of the first failure since the last success. */
+  #failedMs: number | null = null;
+
+  onSuccess(): void {
+    this.#limitMs = UNDER_WAY_MS;
+    this.#failedMs = null;
+  }
+
+  /** Throws a CommandError if the failures have lasted too long. */
+  onFailure(problem: string): void {
+    this.#failedMs ??= performance.now();
+    if (/\bBUSY\b/.test(problem)) this.#limitMs = WHILE_BUSY_MS;
+    if (performance.now() - this.#failedMs < this.#limitMs) return;
+    const remedy = "plogdb cluster status shows what the nodes need; then run this command again";
+    throw new CommandError(EXIT.failed, `${problem}. ${remedy}`);
+  }
+}
