@@ -7,6 +7,8 @@ import { ReplyParser, type Reply, ReplyError } from "./reply-parser.js";
 
 /** A reply that takes longer means a node that hangs. */
 const SILENCE_MS = 30_000;
+/** A server that works accepts a connection and a password in this time. */
+const LOGIN_MS = 5000;
 const CHECK_MS = 1000;
 
 /** Finished calls are removed from `#calls` together, when this many have accumulated. */
@@ -64,7 +66,17 @@ export class Connection {
   /** Resolves after the first command, `login`. Rejects with ConnectionLost, or with the node's ReplyError. */
   static async over(socket: Socket, name: string, login: readonly Word[]): Promise<Connection> {
     const connection = new Connection(socket, name);
-    await connection.call(...login);
+    const timer = setTimeout(() => connection.close(`no reply in ${LOGIN_MS / 1000} s`), LOGIN_MS);
+    try {
+      await connection.call(...login);
+    } catch (error) {
+      const refusal = error instanceof ReplyError ? loginRefusal(error.message) : undefined;
+      if (refusal === null) return connection;
+      connection.close();
+      throw refusal === undefined ? error : new ReplyError(refusal);
+    } finally {
+      clearTimeout(timer);
+    }
     return connection;
   }
 
@@ -148,6 +160,15 @@ export class Connection {
     this.#calls.length = 0;
     this.#first = 0;
   }
+}
+
+/**
+ * What may be shown of the error reply to a login: a server without AUTH repeats the password. Null: the server needs no
+ * password, so the connection can be used.
+ */
+export function loginRefusal(error: string): string | null {
+  if (/without any password configured|no password is set/.test(error)) return null;
+  return error.replace(/, with args beginning with.*/s, "");
 }
 
 /** If all addresses of a host name fail, Node.js reports an AggregateError without a message. */

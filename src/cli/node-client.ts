@@ -25,6 +25,7 @@ interface ClientTls {
 /** User name and password, and the TLS files if the port uses TLS. A null user skips authentication. */
 export interface Access {
   readonly user: string | null;
+  /** One character per byte. */
   readonly password: string;
   readonly tls: ClientTls | null;
 }
@@ -51,7 +52,7 @@ export function dial({ host, port }: Address, tls: ClientTls | null): Socket {
 
 /** The first command on a connection. */
 export function loginOf({ user, password }: Access): readonly Word[] {
-  return user === null ? ["PING"] : ["AUTH", Buffer.from(user), Buffer.from(password)];
+  return user === null ? ["PING"] : ["AUTH", Buffer.from(user), password];
 }
 
 export async function askNode(

@@ -12,6 +12,11 @@ export class ReplyError extends Error {
 
 export type Reply = string | number | Buffer | null | ReplyError | readonly Reply[];
 
+/** The items of an array. Any other reply has none. */
+export function listOf(reply: Reply | undefined): readonly Reply[] {
+  return Array.isArray(reply) ? (reply as readonly Reply[]) : []; // isArray does not narrow a readonly array
+}
+
 const INCOMPLETE = Symbol("incomplete");
 const CR = 0x0d;
 

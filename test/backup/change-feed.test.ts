@@ -22,7 +22,7 @@ describe.runIf(hasRedis)("the changes of a Redis server", () => {
       const keys: string[] = [];
       const feed = new ChangeFeed(address, finder, {
         onKey: (_database, key) => keys.push(key),
-        onFlush: () => undefined,
+        onDatabases: () => undefined,
         onEnd: (why) => keys.push(why),
         get acceptsMore() {
           return receiver.acceptsMore;

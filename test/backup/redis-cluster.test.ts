@@ -2,7 +2,9 @@
 // joins meanwhile. Method: three real redis-server processes in cluster mode, and slots that move as redis-cli moves them.
 import { describe, expect, it, onTestFinished } from "vitest";
 import { SLOTS, slotOfKey } from "../../src/base/hash-slot.js";
-import { importFromRedis, type ImportOptions } from "../../src/cli/redis/redis-import.js";
+import type { ImportOptions } from "../../src/cli/redis/import-target.js";
+import { exportCluster } from "../../src/cli/redis/redis-export.js";
+import { importFromRedis } from "../../src/cli/redis/redis-import.js";
 import { freePorts, until } from "../support/processes.mjs";
 import { hasRedis, RedisServer } from "../support/redis-server.mjs";
 import { RespFailure } from "../support/resp.mjs";
@@ -131,6 +133,9 @@ describe.runIf(hasRedis)("an import from a Redis Cluster", () => {
     let keys = 0;
     for (const i of redis.masters.keys()) keys += Number(await redis.ask(i, "DBSIZE"));
     expect(await target.ask(0, "DBSIZE")).toBe(keys);
+    for (const i of redis.masters.keys()) await redis.ask(i, "FLUSHALL");
+    expect(await exportCluster({ config: target.config, to: from }, printed), "and back to all masters").toBe(0);
+    expect(printed.events.at(-1)).toMatchObject({ event: "verified", kept: keys });
   });
 
   it("that follows no changes refuses to begin while a slot moves", async () => {

@@ -4,45 +4,30 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { describe, expect, it, onTestFinished } from "vitest";
-import { parseRedisAddress } from "../../src/cli/redis/address.js";
+import { describe, expect, it } from "vitest";
 import { exportCluster } from "../../src/cli/redis/redis-export.js";
-import { importFromRdb } from "../../src/cli/redis/rdb-import.js";
+import { importFromFile } from "../../src/cli/redis/file-import.js";
 import { importFromRedis } from "../../src/cli/redis/redis-import.js";
 import { bulk } from "../server/sessions.js";
-import { freePort, until } from "../support/processes.mjs";
-import { hasRedis, RedisServer } from "../support/redis-server.mjs";
+import { until } from "../support/processes.mjs";
+import { hasRedis } from "../support/redis-server.mjs";
 import { Printed, TestCluster } from "./nodes.js";
+import { startRedis } from "./redis-servers.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 
 const FILE = fileURLToPath(new URL("redis-7.0.rdb", import.meta.url));
 const FAR_MS = 4_102_444_800_000;
-
-async function startRedis(): Promise<RedisServer> {
-  const server = await RedisServer.start(await freePort(), temporaryDirectory());
-  onTestFinished(() => server.close());
-  return server;
-}
-
-describe("an address", () => {
-  it("can have a password with special characters, and never appears in an error", () => {
-    expect(parseRedisAddress("redis://me:50%25@host").login).toEqual(["AUTH", "me", "50%"]);
-    const bad = (): unknown => parseRedisAddress("redis://:50%off@host");
-    expect(bad).toThrow("%25 for %");
-    expect(bad).not.toThrow("off");
-  });
-});
 
 describe("an RDB file", () => {
   it("is imported with deadlines and databases, and its other types are counted", async () => {
     const cluster = await TestCluster.start(1);
     const printed = new Printed();
     const options = { config: cluster.config, from: FILE, isOnce: false, isVerified: true };
-    expect(await importFromRdb(options, printed)).toBe(0);
+    expect(await importFromFile(options, printed)).toBe(0);
     const left = { hash: 3, list: 1, set: 3, stream: 1, zset: 2 };
     expect(printed.events).toEqual([
       { event: "copied", keys: 7, left },
-      { event: "verified", compared: 7, different: 0 },
+      { event: "verified", compared: 7, different: 0, missing: 0, additional: 0 },
     ]);
     expect(await cluster.ask(0, "MGET", "text", "number", "negative")).toEqual(["value", "12345", "-70000"].map(bulk));
     expect(await cluster.ask(0, "GET", "packed")).toEqual(bulk("abcdefgh".repeat(500)));
@@ -61,7 +46,7 @@ describe("an RDB file", () => {
     for (const bytes of [flipped, short, endless, unpacked, Buffer.from("no RDB file at all")]) {
       writeFileSync(path, bytes);
       const options = { config: cluster.config, from: path, isOnce: false, isVerified: false };
-      await expect(importFromRdb(options, new Printed())).rejects.toMatchObject({ exitCode: 3 });
+      await expect(importFromFile(options, new Printed())).rejects.toMatchObject({ exitCode: 3 });
     }
     expect(await cluster.ask(0, "DBSIZE")).toBe(0);
   });
@@ -151,5 +136,10 @@ describe.runIf(hasRedis)("a running Redis server", () => {
     expect(statSync(file).mode & 0o077, "only for its owner").toBe(0);
     execFileSync("redis-cli", ["-p", String(redis.port), "--pipe"], { input: readFileSync(file) });
     await check();
+    const other = await TestCluster.start(1);
+    expect(
+      await importFromFile({ config: other.config, from: file, isOnce: true, isVerified: true }, new Printed()),
+    ).toBe(0);
+    expect(await other.ask(0, "GET", tricky)).toEqual(bulk(tricky));
   });
 });

@@ -28,9 +28,9 @@ export class RedisServer {
    * @param {string} dir
    * @param {readonly string[]} words
    */
-  static async start(port, dir, words = []) {
+  static async start(port, dir, words = [], program = "redis-server") {
     const options = ["--port", String(port), "--save", "", "--dir", dir, "--repl-diskless-sync-delay", "0", ...words];
-    const process = new ServerProcess("redis-server", options, dir);
+    const process = new ServerProcess(program, options, dir);
     /** @type {RespClient | null} */
     let client = null;
     await until("redis-server serves", async () => {

@@ -15,7 +15,7 @@ export type Policy = "missing" | "keep" | "replace";
 export type Comparison = "equal" | "absent" | "different";
 
 /** Largest expected difference between the clocks of this machine and of the cluster. */
-const CLOCK_MS = 2000;
+export const CLOCK_MS = 2000;
 
 export function isExpired({ expiryMs }: Pick<KeyValue, "expiryMs">, marginMs = 0): boolean {
   return expiryMs !== 0 && expiryMs <= Date.now() + marginMs;

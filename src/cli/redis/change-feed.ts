@@ -1,14 +1,18 @@
 /**
  * Reports the keys that change at a Redis server, in order and without gaps. The feed connects as a replica (PSYNC) and
  * reads the names of the keys from the stream of commands. The server first sends a snapshot. The feed asks for one
- * without data, and skips the snapshot in any case.
+ * without data, and reads only the selected database from it.
  */
 import type { Socket } from "node:net";
-import { type Reply, ReplyParser } from "../reply-parser.js";
+import { loginRefusal } from "../connection.js";
+import { listOf, type Reply, ReplyParser } from "../reply-parser.js";
 import { dialRedis, nameOf, type RedisAddress } from "./address.js";
-import type { KeyFinder } from "./key-finder.js";
+import { type KeyFinder, textOf } from "./key-finder.js";
+import { streamDatabaseOf } from "./rdb-file.js";
 
 const ACK_MS = 1000;
+/** The fields about replication are within this many bytes at the beginning of a snapshot. */
+const HEAD_BYTES = 4096;
 const MARK_BYTES = 40;
 const END_MARK = "$EOF:";
 /** A hint for the error message: the server ends the connection of a replica for which too many changes wait. */
@@ -17,10 +21,10 @@ const OVERFLOW =
   "client-output-buffer-limit for replicas";
 
 export interface FeedSink {
-  /** The key may have changed. */
-  onKey(database: number, key: string): void;
-  /** All keys of a database, or of all databases (-1), were deleted or exchanged. */
-  onFlush(database: number): void;
+  /** The command may have changed the key. */
+  onKey(database: number, key: string, command: string): void;
+  /** The command may have changed any key of these databases; null = of all databases. */
+  onDatabases(databases: readonly number[] | null, command: string): void;
   /** False: the feed must pause until `untilAccepted` resolves. */
   readonly acceptsMore: boolean;
   untilAccepted(): Promise<void>;
@@ -44,7 +48,11 @@ export class ChangeFeed {
   #left: number | Buffer = 0;
   /** Bytes of the stream before the present position, as the server counts them. */
   offset = -1;
-  #database = 0;
+  #head = Buffer.alloc(0);
+  /** The selected database; null = unknown. A replica passes on its master's stream, which begins without SELECT. */
+  #database: number | null = null;
+  /** The command of the handshake that waits for its reply. */
+  #step: readonly string[] = [];
   #ready: (() => void) | null = null;
   #timer: NodeJS.Timeout | null = null;
   #isOver = false;
@@ -89,13 +97,13 @@ export class ChangeFeed {
   }
 
   #send(words: readonly string[]): void {
-    const parts = words.map((word) => `$${Buffer.byteLength(word)}\r\n${word}\r\n`);
-    this.#socket.write(`*${words.length}\r\n${parts.join("")}`);
+    const parts = words.map((word) => `$${word.length}\r\n${word}\r\n`);
+    this.#socket.write(`*${words.length}\r\n${parts.join("")}`, "latin1");
   }
 
   #next(): void {
-    const step = this.#steps.shift();
-    if (step !== undefined) this.#send(step);
+    this.#step = this.#steps.shift() ?? [];
+    if (this.#step.length > 0) this.#send(this.#step);
   }
 
   #receive(chunk: Buffer): void {
@@ -103,6 +111,7 @@ export class ChangeFeed {
       this.#read(chunk);
       return;
     }
+    if (this.#phase === "snapshot" && this.#head.length < HEAD_BYTES) this.#head = Buffer.concat([this.#head, chunk]);
     this.#rest = Buffer.concat([this.#rest, chunk]);
     while (!this.#isOver && this.#phase === "handshake" && this.#readLine());
     if (this.#phase === "snapshot") this.#skip();
@@ -122,9 +131,13 @@ export class ChangeFeed {
         ? Buffer.from(line.slice(END_MARK.length), "latin1")
         : Number(line.slice(1));
       this.#phase = "snapshot";
-    } else if (line.startsWith("-") && !line.includes("rdb-filter-only") && !/unrecognized REPLCONF/i.test(line)) {
-      this.#end(line.slice(1));
-    } else this.#next();
+      this.#head = this.#rest;
+    } else {
+      const isOptional = this.#step[1] === "rdb-filter-only" || /unrecognized REPLCONF/i.test(line);
+      const refusal = line.startsWith("-") && !isOptional ? loginRefusal(line.slice(1)) : null;
+      if (refusal === null) this.#next();
+      else this.#end(refusal);
+    }
     return true;
   }
 
@@ -147,6 +160,7 @@ export class ChangeFeed {
       end = at + MARK_BYTES;
     }
     this.#phase = "stream";
+    this.#database = streamDatabaseOf(this.#head);
     this.#rest = Buffer.alloc(0);
     this.#timer = setInterval(() => this.#acknowledge(), ACK_MS);
     this.#acknowledge();
@@ -154,8 +168,9 @@ export class ChangeFeed {
     this.#read(rest.subarray(end));
   }
 
+  /** Keeps the connection open. It confirms no byte, because WAIT and FAILOVER would take the import for a replica. */
   #acknowledge(): void {
-    this.#send(["REPLCONF", "ACK", String(this.offset)]);
+    this.#send(["REPLCONF", "ACK", "0"]);
   }
 
   #read(chunk: Buffer): void {
@@ -180,25 +195,36 @@ export class ChangeFeed {
 
   #take(command: Reply): void {
     if (!Array.isArray(command)) return; // only keeps the connection alive
-    const words = (command as readonly Reply[]).map((word) => (Buffer.isBuffer(word) ? word : Buffer.alloc(0)));
-    const name = words[0]?.toString("latin1").toLowerCase() ?? "";
-    if (name === "select") this.#database = Number(words[1]?.toString("latin1"));
+    const words = listOf(command).map((word) => (Buffer.isBuffer(word) ? word : Buffer.alloc(0)));
+    const name = textOf(words[0]);
+    const selected = this.#database;
+    if (name === "select") this.#database = Number(textOf(words[1]));
     else if (name === "replconf") this.#acknowledge();
-    else if (name === "flushall" || name === "swapdb") this.#sink.onFlush(-1);
-    else if (name === "flushdb") this.#sink.onFlush(this.#database);
+    else if (name === "swapdb") this.#sink.onDatabases(words.slice(1).map(textOf).map(Number), name);
+    else if (name === "flushdb" && selected !== null) this.#sink.onDatabases([selected], name);
     else {
-      const databases = new Set([this.#database, otherDatabase(name, words) ?? this.#database]);
-      for (const key of this.#finder.keysOf(name, words)) {
-        for (const database of databases) this.#sink.onKey(database, key.toString("latin1"));
+      const keys = this.#finder.keysOf(name, words);
+      if (keys?.length === 0) return;
+      if (keys === null || selected === null) this.#sink.onDatabases(null, name);
+      else {
+        for (const [database, key] of placesOf(name, words, keys, selected)) {
+          this.#sink.onKey(database, key.toString("latin1"), name);
+        }
       }
     }
   }
 }
 
-/** The database that MOVE and COPY write to. Null: the selected one. */
-function otherDatabase(name: string, words: readonly Buffer[]): number | null {
-  if (name === "move") return Number(words[2]?.toString("latin1"));
-  if (name !== "copy") return null;
-  const at = words.findIndex((word, i) => i > 2 && word.toString("latin1").toLowerCase() === "db");
-  return at < 0 ? null : Number(words[at + 1]?.toString("latin1"));
+/** The keys with their databases. Only MOVE and COPY can write to another one than the selected. */
+function placesOf(
+  name: string,
+  words: readonly Buffer[],
+  keys: readonly Buffer[],
+  selected: number,
+): [number, Buffer][] {
+  const within = (database: number): [number, Buffer][] => keys.map((key) => [database, key]);
+  if (name === "move") return [...within(selected), ...within(Number(textOf(words[2])))];
+  if (name !== "copy") return within(selected);
+  const at = words.findLastIndex((word, i) => i > 2 && textOf(word) === "db");
+  return within(at < 0 ? selected : Number(textOf(words[at + 1]))).slice(1);
 }

@@ -3,21 +3,21 @@ import type { Command } from "commander";
 import { type ClusterFlags, withClusterOptions } from "../cluster-options.js";
 import { finish } from "../exit.js";
 import { makeOutput } from "../output.js";
-import { isRedisAddress } from "./address.js";
+import { isRedisAddress, type RedisFlags } from "./address.js";
 
-interface ImportFlags extends ClusterFlags {
+interface ImportFlags extends ClusterFlags, RedisFlags {
   readonly once?: boolean;
   readonly verify?: boolean;
 }
 
-interface ExportFlags extends ClusterFlags {
+interface ExportFlags extends ClusterFlags, RedisFlags {
   readonly to: string;
 }
 
 export function addRedis(program: Command): void {
-  withClusterOptions(program.command("import <source>"))
+  withRedisOptions(program.command("import <source>"))
     .description(
-      "copy all strings of a Redis or Valkey server (redis://HOST:PORT) or an RDB file into a running cluster; overwrites keys",
+      "copy all strings of a Redis or Valkey server (redis://HOST:PORT), an RDB file, or an append-only file or directory into a running cluster; overwrites keys",
     )
     .option("--once", "copy everything once, and do not follow changes")
     .option("--verify", "compare both sides completely at the end")
@@ -28,15 +28,25 @@ export function addRedis(program: Command): void {
         const { importFromRedis } = await import("./redis-import.js");
         finish(await importFromRedis(options, output));
       } else {
-        const { importFromRdb } = await import("./rdb-import.js");
-        finish(await importFromRdb(options, output));
+        const { importFromFile } = await import("./file-import.js");
+        finish(await importFromFile(options, output));
       }
     });
-  withClusterOptions(program.command("export"))
+  withRedisOptions(program.command("export"))
     .description("copy all keys of a running cluster to a Redis server, or into a file for redis-cli --pipe")
     .requiredOption("--to <target>", "redis://HOST:PORT, or a new file")
     .action(async (flags: ExportFlags) => {
       const { exportCluster } = await import("./redis-export.js");
       finish(await exportCluster(flags, makeOutput(flags)));
     });
+}
+
+function withRedisOptions(command: Command): Command {
+  return withClusterOptions(command)
+    .option("--redis-password-file <file>", "file with the password for Redis (default: the variable REDISCLI_AUTH)")
+    .option("--tls", "connect to Redis with TLS, as rediss:// and the next four options do")
+    .option("--cacert <file>", "authority that signed the certificate of Redis (default: the public authorities)")
+    .option("--cert <file>", "client certificate for Redis")
+    .option("--key <file>", "private key of that certificate (default: in the same file)")
+    .option("--sni <name>", "name in the certificate of Redis (default: the host of the address)");
 }

@@ -6,22 +6,20 @@ import { DATABASES } from "../../base/key.js";
 import type { KeyValue } from "../../codec/key-value.js";
 import { readAllKeys } from "../backup/all-keys.js";
 import type { KeyClient } from "../backup/key-client.js";
-import { compareKey, isExpired, isSameDeadline } from "../backup/key-writer.js";
+import { CLOCK_MS, compareKey, isExpired, isSameDeadline } from "../backup/key-writer.js";
 import type { Nodes } from "../backup/nodes.js";
+import { type Difference, Differences } from "./differences.js";
+import { whyNoPlace } from "./import-target.js";
 import { keyOfName, nameOfKey } from "./key-name.js";
-import { MAX_KEY_BYTES } from "./redis-keys.js";
 import type { RedisServers } from "./redis-servers.js";
 
 /** Most noted keys. If more keys change while clients still write, the comparison in progress is abandoned. */
 const MOST_NOTED = 100_000;
 /** Up to this many noted keys are left for the comparison at the end. */
 const FEW_NOTED = 1000;
+/** Up to this many keys are all compared again at the end, which also finds changes that no server has reported. */
+const FEW_KEYS = 10_000;
 const KEYS_AT_ONCE = 500;
-/** Largest expected difference between the clocks of the servers and of the cluster. */
-const CLOCK_MS = 2000;
-
-/** missing: only at the Redis servers. additional: only in the cluster. */
-type Difference = "different" | "missing" | "additional";
 
 /**
  * idle: no comparison is valid, so changes are not noted. changing: both sides may change during the comparison. final:
@@ -44,7 +42,7 @@ export class SideComparison {
   /** From 0 to 1. */
   share = 0;
   /** The result of `finish`. */
-  readonly found: Record<Difference, number> = { different: 0, missing: 0, additional: 0 };
+  readonly found = new Differences();
 
   constructor(nodes: Nodes, client: KeyClient, servers: RedisServers, onProblem: (problem: string) => void) {
     this.#nodes = nodes;
@@ -59,7 +57,12 @@ export class SideComparison {
     const name = nameOfKey(database, key);
     this.#noted.delete(name);
     this.#noted.set(name, ++this.#serial);
-    if (this.#mode === "final" || this.#noted.size <= MOST_NOTED) return;
+    if (this.#noted.size > MOST_NOTED) this.abandon();
+  }
+
+  /** Too many keys have changed, or unknown ones: all must be compared again. */
+  abandon(): void {
+    if (this.#mode === "final") return;
     this.#mode = "idle";
     this.isComplete = false;
     this.#noted.clear();
@@ -88,7 +91,7 @@ export class SideComparison {
    */
   async finish(): Promise<void> {
     this.#mode = "final";
-    if (!this.isComplete) await this.#compareAll(() => false);
+    if (!this.isComplete || this.compared <= FEW_KEYS) await this.#compareAll(() => false);
     await this.#countNoted();
   }
 
@@ -131,8 +134,11 @@ export class SideComparison {
     const names = [...this.#noted.keys()];
     this.#noted.clear();
     while (names.length > 0) {
-      const differences = await Promise.all(names.splice(-KEYS_AT_ONCE).map((name) => this.#differenceOf(name)));
-      for (const difference of differences) if (difference !== null) this.found[difference]++;
+      const counted = names.splice(-KEYS_AT_ONCE).map(async (name) => {
+        const difference = await this.#differenceOf(name);
+        if (difference !== null) this.found.add(difference, keyOfName(name));
+      });
+      await Promise.all(counted);
     }
   }
 
@@ -146,13 +152,13 @@ export class SideComparison {
   }
 
   async #findMissing(database: number, key: string): Promise<void> {
-    if (key.length > MAX_KEY_BYTES || (await this.#client.call(database, key, "EXISTS")) === 1) return;
+    if (whyNoPlace({ database, key }) !== null || (await this.#client.call(database, key, "EXISTS")) === 1) return;
     if ((await this.#servers.find(database, key)).kind === "value") this.note(database, key);
   }
 
   async #differenceOf(name: string): Promise<Difference | null> {
     const { database, key } = keyOfName(name);
-    if (database >= DATABASES || key.length > MAX_KEY_BYTES) return null;
+    if (whyNoPlace({ database, key }) !== null) return null;
     const there = await this.#servers.find(database, key);
     if (there.kind === "value") {
       const comparison = await compareKey(this.#client, there.item, this.#servers.deadlineMs);

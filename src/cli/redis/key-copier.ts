@@ -2,12 +2,10 @@
  * Copies keys from Redis servers to the cluster. It reads each key when its turn comes, and again if the key is
  * requested again meanwhile. So both sides are equal at the end, in whatever order the requests came.
  */
-import { DATABASES } from "../../base/key.js";
-import type { KeyClient } from "../backup/key-client.js";
-import { writeKey } from "../backup/key-writer.js";
+import type { ImportTarget } from "./import-target.js";
 import { keyOfName, nameOfKey } from "./key-name.js";
-import { MAX_KEY_BYTES } from "./redis-keys.js";
 import type { RedisServers } from "./redis-servers.js";
+import { Tally } from "./tally.js";
 
 /** Keys in progress at once, fewer while their values are large. */
 const WINDOW = 512;
@@ -21,11 +19,11 @@ const MOST_CHANGED = 100_000;
 const MOST_NAME_BYTES = 32 << 20;
 
 /** first: from the list of all keys; changed: from a stream of changes. */
-type Reason = "first" | "changed";
+export type Reason = "first" | "changed";
 
 export class KeyCopier {
   readonly #source: RedisServers;
-  readonly #target: KeyClient;
+  readonly #target: ImportTarget;
   /** By name, the longest-waiting first. */
   readonly #waiting = new Map<string, Reason>();
   #nameBytes = 0;
@@ -33,14 +31,12 @@ export class KeyCopier {
   #largest = 0;
   #resume: (() => void)[] = [];
   #failure: unknown = null;
-  copied = 0;
-  bytes = 0;
   /** Number of keys that were left out, by reason. */
-  readonly left = new Map<string, number>();
+  readonly left = new Tally();
   /** Number of later changes that were left out, by reason. */
-  readonly leftChanges = new Map<string, number>();
+  readonly leftChanges = new Tally();
 
-  constructor(source: RedisServers, target: KeyClient) {
+  constructor(source: RedisServers, target: ImportTarget) {
     this.#source = source;
     this.#target = target;
   }
@@ -58,6 +54,13 @@ export class KeyCopier {
     // no longer be copied.
     this.#waiting.set(name, before === "changed" ? "changed" : reason);
     this.#start();
+  }
+
+  /** Requests the keys in progress again: they may have been read before a change of these databases (null = all). */
+  repeatActive(databases: readonly number[] | null): void {
+    for (const { database, key } of [...this.#active].map(keyOfName)) {
+      if (databases?.includes(database) !== false) this.request(database, key, "changed");
+    }
   }
 
   /** Resolves when further keys of the list may be requested. Throws if a key could not be copied. */
@@ -113,25 +116,16 @@ export class KeyCopier {
   }
 
   async #copy(name: string, reason: Reason): Promise<void> {
-    const { database, key } = keyOfName(name);
-    const found = await this.#source.find(database, key);
-    if (found.kind === "left") {
-      const left = reason === "first" ? this.left : this.leftChanges;
-      left.set(found.why, (left.get(found.why) ?? 0) + 1);
-      if (reason === "first") return;
-    }
-    // A string that has become a list must not stay behind as a string.
-    if (found.kind !== "value") await this.#remove(database, key);
-    else {
+    const place = keyOfName(name);
+    const found = await this.#source.find(place.database, place.key);
+    if (found.kind === "value") {
       this.#largest = Math.max(found.item.value.length, Math.floor(this.#largest * 0.99));
-      await writeKey(this.#target, found.item, "replace");
-      this.copied++;
-      this.bytes += found.item.value.length;
+      await this.#target.write(found.item);
+    } else if (found.kind === "refused") this.#target.refused.add(found.why, place);
+    else if (found.kind === "left" && reason === "first") this.left.add(found.why, place);
+    else {
+      if (found.kind === "left") this.leftChanges.add(found.why, place);
+      await this.#target.remove(place); // a string that has become a list must not stay behind as a string
     }
-  }
-
-  /** Deletes the key from the cluster. A key that exceeds the cluster's limits was never copied, so it is skipped. */
-  async #remove(database: number, key: string): Promise<void> {
-    if (database < DATABASES && key.length <= MAX_KEY_BYTES) await this.#target.call(database, key, "DEL");
   }
 }

@@ -2,7 +2,6 @@
  * Reads the basic elements of an RDB file: lengths, strings with their encodings, and the checksum at the end. It reads
  * the file in pieces, so memory is bounded by the longest string that is not skipped.
  */
-import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { CommandError, EXIT } from "../exit.js";
 
 const CHUNK_BYTES = 1 << 20;
@@ -25,29 +24,39 @@ for (let byte = 0; byte < 256; byte++) {
   CRC_HIGH[byte] = Number(crc >> 32n);
 }
 
+/** A file, or bytes in memory. */
+export interface ByteSource {
+  /** For messages. */
+  readonly name: string;
+  readonly size: number;
+  /** Fills the beginning of `into`, and returns the number of bytes. */
+  read(into: Buffer, position: number): number;
+}
+
+export function sourceOfBytes(name: string, bytes: Buffer): ByteSource {
+  return { name, size: bytes.length, read: (into, position) => bytes.copy(into, 0, position) };
+}
+
 export class RdbBytes {
-  readonly #path: string;
-  readonly #file: number;
-  readonly #size: number;
+  readonly #source: ByteSource;
   #buffer = Buffer.alloc(0);
   #at = 0;
   #crcLow = 0;
   #crcHigh = 0;
   /** Bytes read so far. */
-  position = 0;
+  position: number;
 
-  constructor(path: string) {
-    this.#path = path;
-    this.#file = openSync(path, "r");
-    this.#size = fstatSync(this.#file).size;
+  constructor(source: ByteSource, position = 0) {
+    this.#source = source;
+    this.position = position;
   }
 
-  close(): void {
-    closeSync(this.#file);
+  get remaining(): number {
+    return this.#source.size - this.position;
   }
 
   damaged(why: string): CommandError {
-    return new CommandError(EXIT.data, `${this.#path}: ${why} at byte ${this.position}`);
+    return new CommandError(EXIT.data, `${this.#source.name}: ${why} at byte ${this.position}`);
   }
 
   /** Returns the next bytes. They stay valid after later calls. */
@@ -67,15 +76,27 @@ export class RdbBytes {
     }
   }
 
+  /** The text before the next CR LF, for the commands that can follow a snapshot. Null: there is none within `most` bytes. */
+  line(most: number): string | null {
+    const count = Math.min(most, this.remaining);
+    if (count > this.#buffer.length - this.#at) this.#fill(count);
+    const [buffer, at] = [this.#buffer, this.#at];
+    const end = buffer.indexOf(0x0d, at);
+    if (end < 0 || end + 2 > at + count || buffer[end + 1] !== 0x0a) return null;
+    this.#at = end + 2;
+    this.position += this.#at - at;
+    return buffer.toString("latin1", at, end);
+  }
+
   #fill(count: number): void {
     // Checked first, so that a damaged length cannot cause a huge allocation.
-    if (count > this.#size - this.position) throw this.damaged("the file is cut off");
+    if (count > this.remaining) throw this.damaged("the file is cut off");
     const rest = this.#buffer.subarray(this.#at);
-    const grown = Buffer.allocUnsafeSlow(Math.max(count, rest.length + CHUNK_BYTES));
+    const grown = Buffer.allocUnsafeSlow(Math.max(count, Math.min(this.remaining, rest.length + CHUNK_BYTES)));
     rest.copy(grown);
     let length = rest.length;
     while (length < count) {
-      const read = readSync(this.#file, grown, length, grown.length - length, null);
+      const read = this.#source.read(grown.subarray(length), this.position + length);
       if (read === 0) throw this.damaged("the file is cut off");
       length += read;
     }
@@ -162,7 +183,8 @@ export class RdbBytes {
       const packed = this.length();
       this.length();
       this.skip(packed);
-    } else this.skip([1, 2, 4][-1 - length] ?? 0);
+    } else if (-1 - length <= INT32) this.skip(2 ** (-1 - length));
+    else throw this.damaged("a string has an unknown form");
   }
 }
 

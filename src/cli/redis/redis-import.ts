@@ -1,35 +1,33 @@
 /**
  * `plogdb import redis://...`: copies the strings of a running Redis or Valkey server with their deadlines, and then
- * follows its changes until the application has switched over (docs/operations.md). A Redis Cluster is copied from all
+ * follows its changes until the application has switched over (docs/import.md). A Redis Cluster is copied from all
  * of its masters at once; masters that join it meanwhile are copied too.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { AdminOptions } from "../admin/access.js";
+import { readAllKeys } from "../backup/all-keys.js";
 import { KeyClient } from "../backup/key-client.js";
 import { Nodes } from "../backup/nodes.js";
 import { Progress, shownBytes } from "../backup/progress.js";
 import { CommandError, EXIT, type ExitCode } from "../exit.js";
 import { counted, type Output } from "../output.js";
 import { exitNow, type StopSignal, watchStopSignals } from "../stop-signal.js";
-import { parseRedisAddress } from "./address.js";
+import { nameOf, parseRedisAddress } from "./address.js";
 import { ChangeFeed, type FeedSink } from "./change-feed.js";
 import { SideComparison } from "./compare-sides.js";
-import { KeyCopier } from "./key-copier.js";
+import { type ImportOptions, ImportTarget } from "./import-target.js";
+import { KeyCopier, type Reason } from "./key-copier.js";
 import { KeyFinder } from "./key-finder.js";
 import type { RedisKeys } from "./redis-keys.js";
 import { type Master, RedisServers } from "./redis-servers.js";
+import { currentState, MasterUnknown } from "./server-state.js";
 
 const POLL_MS = 100;
-/** How often new masters are looked for. */
+/** How often the servers are checked, and new masters are looked for. */
 const MASTERS_MS = 1000;
-
-export interface ImportOptions extends AdminOptions {
-  readonly from: string;
-  /** Does not follow changes. */
-  readonly isOnce: boolean;
-  /** Compares both sides. */
-  readonly isVerified: boolean;
-}
+/** A stream of changes that is behind its server and brings nothing for this long counts as lost. */
+const STALLED_MS = 30_000;
+/** The commands by which a server reports that keys, or fields of a hash, have expired. They need no writer. */
+const EXPIRIES: ReadonlySet<string> = new Set(["del", "unlink", "hdel"]);
 
 interface Source {
   readonly keys: RedisKeys;
@@ -37,7 +35,7 @@ interface Source {
 }
 
 export async function importFromRedis(options: ImportOptions, output: Output): Promise<ExitCode> {
-  const address = parseRedisAddress(options.from);
+  const address = parseRedisAddress(options.from, options);
   const nodes = await Nodes.of(options);
   const servers = new RedisServers(address, nodes.maxValueBytes);
   const running = new RedisImport(nodes, servers, options, output);
@@ -51,7 +49,9 @@ export async function importFromRedis(options: ImportOptions, output: Output): P
 }
 
 class RedisImport {
+  readonly #nodes: Nodes;
   readonly #servers: RedisServers;
+  readonly #target: ImportTarget;
   readonly #options: ImportOptions;
   readonly #output: Output;
   readonly #copier: KeyCopier;
@@ -62,27 +62,39 @@ class RedisImport {
   readonly #progress: Progress;
   #expected = 0;
   #seen = 0;
+  /** Number of commands that changed keys without naming them, such as FLUSHALL. */
   #flushes = 0;
+  /** The databases that must be copied again after such commands. */
+  readonly #outdated = new Set<number | "all">();
+  /** Number of writes after the request to stop. Null: before it. */
+  #lateWrites: number | null = null;
   #lost: string | null = null;
 
   constructor(nodes: Nodes, servers: RedisServers, options: ImportOptions, output: Output) {
+    this.#nodes = nodes;
     this.#servers = servers;
     this.#options = options;
     this.#output = output;
     this.#progress = new Progress(output);
     const { onProblem } = this.#progress;
     const client = new KeyClient(nodes, onProblem);
-    const copier = new KeyCopier(servers, client);
+    this.#target = new ImportTarget(client);
+    const copier = new KeyCopier(servers, this.#target);
     const comparison = new SideComparison(nodes, client, servers, onProblem);
     this.#copier = copier;
     this.#comparison = comparison;
     this.#sink = {
-      onKey: (database, key) => {
+      onKey: (database, key, command) => {
+        if (this.#countIfLate(command)) return;
         copier.request(database, key, "changed");
         comparison.note(database, key);
       },
-      onFlush: () => {
+      onDatabases: (databases, command) => {
+        if (this.#countIfLate(command)) return;
         this.#flushes++;
+        for (const database of databases ?? ["all" as const]) this.#outdated.add(database);
+        copier.repeatActive(databases);
+        comparison.abandon();
       },
       onEnd: (why) => {
         this.#lost ??= why;
@@ -98,11 +110,16 @@ class RedisImport {
     const slots = this.#options.isOnce ? await this.#restingSlots() : null;
     await this.#copyAll();
     if (slots !== null && (await this.#restingSlots()) !== slots) throw movingSlots();
-    if (this.#options.isOnce) return await this.#verify(performance.now());
+    if (this.#options.isOnce) {
+      const code = await this.#verify(performance.now());
+      for (const { keys } of this.#sources.values()) await keys.state();
+      return code;
+    }
     const signal = watchStopSignals(exitNow);
     try {
       return await this.#follow(signal);
     } finally {
+      signal.stop("the import has ended"); // also ends a comparison that is still running
       signal.release();
     }
   }
@@ -125,18 +142,18 @@ class RedisImport {
     const copier = this.#copier;
     const done = () => ({
       share: Math.min(1, this.#seen / Math.max(1, this.#expected)),
-      keys: copier.copied,
-      bytes: copier.bytes,
+      keys: this.#target.keys,
+      bytes: this.#target.bytes,
     });
     await this.#progress.during("import", done, async () => {
       await this.#copyMasters();
       await copier.drained();
     });
-    const { copied: keys, bytes, left } = copier;
+    const { keys, bytes } = this.#target;
     const { seconds } = this.#progress;
-    this.#output.event("copied", { keys, bytes, seconds, left: Object.fromEntries(left) });
+    this.#output.event("copied", { keys, bytes, seconds, left: copier.left.counts });
     this.#output.line(`${counted(keys, "key")} copied (${shownBytes(bytes)}) in ${seconds.toFixed(1)} s`);
-    for (const [why, count] of left) this.#output.line(`left out: ${counted(count, "key")} (${why})`);
+    copier.left.print(this.#output, "left out");
   }
 
   /** Requests all keys of each master that is not a source yet. Repeats this until no new master appears. */
@@ -151,8 +168,9 @@ class RedisImport {
 
   /** The feed of changes begins before the first key is read, so no change is missed. */
   async #copyMaster({ id, keys }: Master): Promise<void> {
-    const finder = await KeyFinder.of(await keys.connect(0));
-    const feed = this.#options.isOnce ? null : new ChangeFeed(keys.address, finder, this.#sink);
+    await this.#checkSource(keys);
+    const finder = this.#options.isOnce ? null : await KeyFinder.of(await keys.connect(0));
+    const feed = finder === null ? null : new ChangeFeed(keys.address, finder, this.#sink);
     this.#sources.set(id, { keys, feed });
     await feed?.begin();
     if (this.#lost !== null) {
@@ -160,9 +178,59 @@ class RedisImport {
     }
     const databases = await keys.databases();
     for (const count of databases.values()) this.#expected += count;
-    for (const database of databases.keys()) {
+    await this.#requestAll(keys, [...databases.keys()], "first");
+  }
+
+  /** Throws if the server cannot provide what the import is going to claim. */
+  async #checkSource(keys: RedisKeys): Promise<void> {
+    const { isOnce, isVerified } = this.#options;
+    const name = nameOf(keys.address);
+    try {
+      const { isWritableReplica, needsReplicas } = await currentState(keys);
+      if (isOnce) return;
+      if (isWritableReplica) {
+        const text = `${name} is a replica that accepts writes, and it does not report them`;
+        throw new CommandError(EXIT.failed, `${text}: name its master, or use --once`);
+      }
+      if (needsReplicas) this.#warn(`${name} counts this import for min-replicas-to-write: raise that by 1 meanwhile`);
+    } catch (error) {
+      if (!(error instanceof MasterUnknown) || !isOnce || isVerified) throw error;
+      this.#warn(error.message);
+    }
+  }
+
+  #warn(message: string): void {
+    this.#output.event("warning", { message });
+    this.#output.line(`warning: ${message}`);
+  }
+
+  /** Requests the keys that the outdated databases have now, and those that this import has copied from them before. */
+  async #copyOutdated(): Promise<void> {
+    if (this.#outdated.size === 0) return;
+    const outdated = new Set(this.#outdated);
+    this.#outdated.clear();
+    const isOutdated = (database: number): boolean => outdated.has("all") || outdated.has(database);
+    await readAllKeys(this.#nodes, {
+      take: async (items) => {
+        for (const { database, key } of items) {
+          if (isOutdated(database) && this.#target.written.has(database, key))
+            this.#copier.request(database, key, "changed");
+        }
+        await this.#copier.untilKeysAccepted();
+      },
+      onShare: () => undefined,
+      onProblem: this.#progress.onProblem,
+      isOver: () => false,
+    });
+    for (const { keys } of this.#sources.values()) {
+      await this.#requestAll(keys, [...(await keys.databases()).keys()].filter(isOutdated), "changed");
+    }
+  }
+
+  async #requestAll(keys: RedisKeys, databases: readonly number[], reason: Reason): Promise<void> {
+    for (const database of databases) {
       for await (const names of keys.scan(database)) {
-        for (const name of names) this.#copier.request(database, name, "first");
+        for (const name of names) this.#copier.request(database, name, reason);
         this.#seen += names.length;
         await this.#copier.untilKeysAccepted();
         this.#check();
@@ -180,13 +248,20 @@ class RedisImport {
     await this.#finishCopying();
     const ms = Math.round(performance.now() - startedMs);
     const { leftChanges } = this.#copier;
-    this.#output.event("switched", { ms, left: Object.fromEntries(leftChanges), flushes: this.#flushes });
-    for (const [why, count] of leftChanges) this.#output.line(`left out: ${counted(count, "change")} of keys (${why})`);
+    this.#output.event("switched", { ms, left: leftChanges.counts, flushes: this.#flushes });
+    leftChanges.print(this.#output, "left out", "change");
     if (this.#flushes > 0) {
-      this.#output.line("FLUSHALL, FLUSHDB or SWAPDB ran meanwhile: keys that it removed can still be in the cluster.");
+      const commands = counted(this.#flushes, "command");
+      this.#output.line(`Databases were copied again after ${commands} without names of keys, such as FLUSHALL.`);
     }
     this.#output.line(`All changes up to ${ms} ms ago are copied.`);
     const code = await this.#verify(startedMs);
+    await this.#readFeeds();
+    await this.#copier.drained();
+    if (this.#lateWrites !== 0) {
+      const text = `the old server is still being written, and the cluster lacks ${counted(this.#lateWrites ?? 0, "change")}`;
+      throw new CommandError(EXIT.failed, `${text}: run the import again, and stop all writers before you end it`);
+    }
     if (code === EXIT.ok) this.#output.line("The application can use the cluster now.");
     return code;
   }
@@ -205,7 +280,9 @@ class RedisImport {
     while (!signal.isWanted() && failure === null) {
       this.#check();
       if (performance.now() - mastersMs > MASTERS_MS) {
+        for (const { keys } of this.#sources.values()) await keys.state();
         await this.#copyMasters();
+        await this.#copyOutdated();
         mastersMs = performance.now();
       }
       this.#show(`${this.#copier.pending} changed keys wait`);
@@ -240,15 +317,33 @@ class RedisImport {
   /** Copies everything that changed before this call. */
   async #finishCopying(): Promise<void> {
     await this.#copyMasters();
+    await this.#readFeeds();
+    this.#lateWrites = 0;
+    await this.#copyOutdated();
+    await this.#copier.drained();
+  }
+
+  /** Resolves when the feeds have reported every change before this call. */
+  async #readFeeds(): Promise<void> {
     const finished = [...this.#sources.values()].map(async ({ keys, feed }) => {
-      const end = await keys.offset();
-      while ((feed?.offset ?? end) < end) {
+      const { offset: end } = await currentState(keys);
+      for (let movedMs = performance.now(); feed !== null && !(feed.offset >= end); ) {
+        if (performance.now() - movedMs > STALLED_MS)
+          this.#lost ??= `${nameOf(keys.address)}: its changes do not arrive`;
         this.#check();
+        const { offset } = feed;
         await sleep(1);
+        if (feed.offset > offset || !this.#copier.acceptsChanges) movedMs = performance.now();
       }
     });
     await Promise.all(finished);
-    await this.#copier.drained();
+  }
+
+  /** True for a write after the request to stop. It is not copied, because the import would never end. */
+  #countIfLate(command: string): boolean {
+    if (this.#lateWrites === null || EXPIRIES.has(command)) return false;
+    this.#lateWrites++;
+    return true;
   }
 
   #check(): void {
@@ -257,24 +352,17 @@ class RedisImport {
     throw new CommandError(EXIT.failed, `${this.#lost}: changes may be missing, so run the import again`);
   }
 
-  /** Compares both sides, with --verify. */
+  /** Reports the keys that were refused. With --verify, compares both sides. */
   async #verify(startedMs: number): Promise<ExitCode> {
-    if (!this.#options.isVerified) return EXIT.ok;
+    this.#target.report(this.#output);
+    const code = this.#target.refused.total === 0 ? EXIT.ok : EXIT.failed;
+    if (!this.#options.isVerified) return code;
     const comparison = this.#comparison;
     const done = () => ({ share: comparison.share, keys: comparison.compared, bytes: 0 });
     await this.#progress.during("verify", done, () => comparison.finish());
     const { compared, found } = comparison;
     const ms = Math.round(performance.now() - startedMs);
-    this.#output.event("verified", { compared, ...found, flushes: this.#flushes, ms });
-    const { different, missing, additional } = found;
-    const counts = `${different} different, ${missing} missing, ${additional} only in the cluster`;
-    this.#output.line(`Compared ${counted(compared, "key")} of both sides: ${counts}`);
-    if (additional > 0) {
-      this.#output.line(
-        "Keys that are only in the cluster were there before, or the old server has deleted them since.",
-      );
-    }
-    return different + missing + additional === 0 ? EXIT.ok : EXIT.failed;
+    return found.report(this.#output, compared, { flushes: this.#flushes, ms }) ? code : EXIT.failed;
   }
 
   /** The changing line on a terminal. */

@@ -1,19 +1,19 @@
 /** Reads keys of a Redis server with their deadlines, and says why one cannot be copied. */
-import { DATABASES } from "../../base/key.js";
 import type { KeyValue } from "../../codec/key-value.js";
-import { type Connection, ConnectionPool } from "../connection.js";
-import { type Reply, ReplyError } from "../reply-parser.js";
-import { connectRedis, type RedisAddress } from "./address.js";
+import { type Connection, ConnectionPool, type Word } from "../connection.js";
+import { listOf, type Reply, ReplyError } from "../reply-parser.js";
+import { CommandError, EXIT } from "../exit.js";
+import { connectRedis, nameOf, type RedisAddress } from "./address.js";
+import { deadlineOf, TOO_LARGE, whyNoPlace } from "./import-target.js";
+import { type ServerState, stateOf } from "./server-state.js";
 
-/** Longest key of a cluster. */
-export const MAX_KEY_BYTES = 16 * 1024;
 const SCAN_COUNT = "1000";
 
-/** What the server has under a name. "left": the key cannot be copied, and is left out. */
+/** What the server has under a name. left: a cluster cannot hold the key. refused: the user may not read it. */
 export type Found =
   | { readonly kind: "value"; readonly item: KeyValue }
   | { readonly kind: "absent" }
-  | { readonly kind: "left"; readonly why: string };
+  | { readonly kind: "left" | "refused"; readonly why: string };
 
 export class RedisKeys {
   readonly address: RedisAddress;
@@ -23,6 +23,7 @@ export class RedisKeys {
   readonly #connections: Connection[] = [];
   /** Before Redis 7 there is no PEXPIRETIME, so deadlines are exact to some milliseconds only. */
   #hasExactDeadlines = true;
+  #identity: string | null = null;
 
   constructor(address: RedisAddress, maxValueBytes: number) {
     this.address = address;
@@ -38,7 +39,12 @@ export class RedisKeys {
   connect(database: number, use = ""): Promise<Connection> {
     return this.#pool.get(`${database} ${use}`, async () => {
       const connection = await connectRedis(this.address);
-      if (database !== 0) await connection.call("SELECT", String(database));
+      try {
+        if (database !== 0) await connection.call("SELECT", String(database));
+      } catch (error) {
+        connection.close();
+        throw error;
+      }
       return connection;
     });
   }
@@ -48,17 +54,22 @@ export class RedisKeys {
     return connection === undefined || connection.isLost ? null : connection;
   }
 
-  /** Numbers of the databases with keys, and how many keys each has. */
+  /** Numbers of the databases with keys, and how many keys each has. Database 0 is always listed: proxies report none. */
   async databases(): Promise<ReadonlyMap<number, number>> {
     const connection = await this.connect(0);
     const text = String(await connection.call("INFO", "keyspace"));
-    return new Map([...text.matchAll(/^db(\d+):keys=(\d+)/gm)].map(([, id, keys]) => [Number(id), Number(keys)]));
+    const counts = new Map([[0, 0]]);
+    for (const [, id, keys] of text.matchAll(/^db(\d+):keys=(\d+)/gm)) counts.set(Number(id), Number(keys));
+    return counts;
   }
 
-  /** Offset of the replication stream: every change so far has a lower one. */
-  async offset(): Promise<number> {
-    const text = String(await (await this.connect(0)).call("INFO", "replication"));
-    return Number(/^master_repl_offset:(\d+)/m.exec(text)?.[1] ?? 0);
+  /** Throws a CommandError if the server has no current data, or can have replaced its data since the first call. */
+  async state(): Promise<ServerState> {
+    const state = await stateOf(await this.connect(0), this.address);
+    this.#identity ??= state.identity;
+    if (state.identity === this.#identity) return state;
+    const text = `${nameOf(this.address)} has restarted or changed its master meanwhile, so keys can be missing`;
+    throw new CommandError(EXIT.failed, `${text}: run this command again`);
   }
 
   /** All keys of a database. One that changes meanwhile can appear twice. */
@@ -67,30 +78,35 @@ export class RedisKeys {
     let cursor = "0";
     do {
       const reply = await connection.call("SCAN", cursor, "COUNT", SCAN_COUNT);
-      const [next, keys] = Array.isArray(reply) ? (reply as readonly Reply[]) : [];
+      const [next, keys] = listOf(reply);
       if (!Buffer.isBuffer(next) || !Array.isArray(keys)) throw new Error("SCAN was answered in an unknown form");
       cursor = next.toString("latin1");
-      yield (keys as readonly Reply[]).map((key) => (Buffer.isBuffer(key) ? key.toString("latin1") : ""));
+      yield listOf(keys).map((key) => (Buffer.isBuffer(key) ? key.toString("latin1") : ""));
     } while (cursor !== "0");
   }
 
   /** `isAsking`: the key's slot is on its way to this master of a Redis Cluster. Rejects with MOVED and ASK. */
-  async find(database: number, key: string, isAsking = false): Promise<Found> {
-    if (database >= DATABASES) return { kind: "left", why: `database above ${DATABASES - 1}` };
-    if (key.length > MAX_KEY_BYTES) return { kind: "left", why: "key above 16 KiB" };
+  async call(database: number, words: readonly Word[], isAsking: boolean): Promise<Reply> {
     const connection = this.#connected(database) ?? (await this.connect(database));
     this.#connections[database] = connection;
-    const ask = (name: string): Promise<Reply> => {
-      if (isAsking) connection.call("ASKING").catch(() => undefined); // the next call fails for the same reason
-      return connection.call(name, key);
-    };
+    if (isAsking) connection.call("ASKING").catch(() => undefined); // the next call fails for the same reason
+    return await connection.call(...words);
+  }
+
+  /** Rejects like `call`. */
+  async find(database: number, key: string, isAsking: boolean): Promise<Found> {
+    const why = whyNoPlace({ database, key });
+    if (why !== null) return { kind: "left", why };
+    const ask = (name: string): Promise<Reply> => this.call(database, [name, key], isAsking);
     try {
       const [value, expiryMs] = await Promise.all([ask("GET"), this.#deadline(ask)]);
       if (!Buffer.isBuffer(value) || expiryMs === null) return { kind: "absent" };
-      if (value.length > this.#maxValueBytes) return { kind: "left", why: "value above storage.maxValue" };
+      if (value.length > this.#maxValueBytes) return { kind: "left", why: TOO_LARGE };
       return { kind: "value", item: { bucket: 0, database, key, version: 0, expiryMs, value } };
     } catch (error) {
-      if (!(error instanceof ReplyError) || error.code !== "WRONGTYPE") throw error;
+      if (!(error instanceof ReplyError)) throw error;
+      if (/^NOPERM .* to access /.test(error.message)) return { kind: "refused", why: "the user may not read the key" };
+      if (error.code !== "WRONGTYPE") throw error;
       return { kind: "left", why: String(await ask("TYPE")) };
     }
   }
@@ -100,14 +116,14 @@ export class RedisKeys {
     if (this.#hasExactDeadlines) {
       try {
         const deadline = Number(await ask("PEXPIRETIME"));
-        return deadline === -2 ? null : Math.max(0, deadline);
+        return deadline === -2 ? null : deadline < 0 ? 0 : deadlineOf(deadline);
       } catch (error) {
         if (!(error instanceof ReplyError) || !/unknown command/i.test(error.message)) throw error;
         this.#hasExactDeadlines = false;
       }
     }
     const left = Number(await ask("PTTL"));
-    return left === -2 ? null : left < 0 ? 0 : Date.now() + left;
+    return left === -2 ? null : left < 0 ? 0 : deadlineOf(Date.now() + left);
   }
 
   close(): Promise<void> {

@@ -1,11 +1,12 @@
 /**
- * The servers of an import: a single one, or all masters of a Redis Cluster. A key is read where it is at present, also
- * while its slot moves from one master to another.
+ * The servers of an import or export: a single one, or all masters of a Redis Cluster. A key is used where it is at
+ * present, also while its slot moves from one master to another.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { slotOfName } from "../../base/hash-slot.js";
 import { userKey } from "../../base/key.js";
-import { type Reply, ReplyError } from "../reply-parser.js";
+import type { Word } from "../connection.js";
+import { listOf, type Reply, ReplyError } from "../reply-parser.js";
 import { nameOf, type RedisAddress } from "./address.js";
 import { type Found, RedisKeys } from "./redis-keys.js";
 
@@ -65,13 +66,22 @@ export class RedisServers {
     return all.toSorted().join("\n");
   }
 
-  async find(database: number, key: string): Promise<Found> {
+  find(database: number, key: string): Promise<Found> {
+    return this.#atMaster(key, (master, isAsking) => master.find(database, key, isAsking));
+  }
+
+  /** Sends a command on one key. */
+  call(database: number, key: string, words: readonly Word[]): Promise<Reply> {
+    return this.#atMaster(key, (master, isAsking) => master.call(database, words, isAsking));
+  }
+
+  async #atMaster<T>(key: string, run: (master: RedisKeys, isAsking: boolean) => Promise<T>): Promise<T> {
     const slot = this.isCluster ? slotOfName(userKey(key)) : 0;
     let at = this.#bySlot.get(slot) ?? this.#first;
     let isAsking = false;
     for (let count = 1; ; count++) {
       try {
-        return await at.find(database, key, isAsking);
+        return await run(at, isAsking);
       } catch (error) {
         if (!this.isCluster || !(error instanceof ReplyError) || count === MOST_REDIRECTIONS) throw error;
         const [code, , to = ""] = error.message.split(" ");
@@ -132,8 +142,4 @@ export class RedisServers {
     }
     return masters;
   }
-}
-
-function listOf(reply: Reply | undefined): readonly Reply[] {
-  return Array.isArray(reply) ? (reply as readonly Reply[]) : []; // isArray does not narrow a readonly array
 }

@@ -1,0 +1,119 @@
+/**
+ * The keys that the commands of an append-only file touch, while these commands are replayed. Nothing expires
+ * meanwhile: where a key had expired, the server has logged a deletion.
+ */
+import { TOO_LARGE } from "../import-target.js";
+import type { FileItem } from "../rdb-file.js";
+
+export interface StringEntry {
+  readonly kind: "string";
+  /** The value, followed by zeros into which it can grow. */
+  buffer: Buffer;
+  length: number;
+  /** 0 = none. */
+  expiryMs: number;
+}
+
+/**
+ * opaque: a string that is left out. collection: a value of another type. Its elements are not tracked, so it may have
+ * disappeared with its last element. The log has only commands that succeeded, so a later command shows whether it has.
+ */
+export type Entry = StringEntry | { readonly kind: "opaque" | "collection"; readonly why: string; expiryMs: number };
+
+interface Database {
+  /** The database of the snapshot whose untouched keys are here; null = none. */
+  readonly origin: number | null;
+  readonly keys: Map<string, Entry>;
+}
+
+export function valueOf({ buffer, length }: StringEntry): Buffer {
+  return buffer.subarray(0, length);
+}
+
+export class Keyspace {
+  readonly #maxValueBytes: number;
+  readonly #databases = new Map<number, Database>();
+  #isSnapshotFlushed = false;
+  selected = 0;
+
+  constructor(maxValueBytes: number) {
+    this.#maxValueBytes = maxValueBytes;
+  }
+
+  #database(number: number): Database {
+    let database = this.#databases.get(number);
+    if (database === undefined) {
+      database = { origin: this.#isSnapshotFlushed ? null : number, keys: new Map() };
+      this.#databases.set(number, database);
+    }
+    return database;
+  }
+
+  keys(database = this.selected): Map<string, Entry> {
+    return this.#database(database).keys;
+  }
+
+  /** Undefined: the key is absent, or no string. */
+  string(key: string, database = this.selected): Entry | undefined {
+    const entry = this.keys(database).get(key);
+    return entry?.kind === "collection" ? undefined : entry;
+  }
+
+  /** Stores a copy of the value. */
+  set(key: string, value: Uint8Array, expiryMs: number, database = this.selected): void {
+    const { length } = value;
+    if (length > this.#maxValueBytes) this.keys(database).set(key, { kind: "opaque", why: TOO_LARGE, expiryMs });
+    else this.keys(database).set(key, { kind: "string", buffer: Buffer.from(value), length, expiryMs });
+  }
+
+  /** The value for changes in place, filled up with zeros to at least `length`. Null: the string is left out. */
+  grown(key: string, length: number): Buffer | null {
+    const entry = this.string(key) ?? { kind: "string", buffer: Buffer.alloc(0), length: 0, expiryMs: 0 };
+    if (entry.kind !== "string") return null;
+    if (length > this.#maxValueBytes) {
+      this.keys().set(key, { kind: "opaque", why: TOO_LARGE, expiryMs: entry.expiryMs });
+      return null;
+    }
+    // Doubling keeps the time of many APPENDs linear.
+    if (length > entry.buffer.length) entry.buffer = Buffer.concat([entry.buffer], Math.max(length, 2 * entry.length));
+    entry.length = Math.max(entry.length, length);
+    this.keys().set(key, entry);
+    return valueOf(entry);
+  }
+
+  flushAll(): void {
+    this.#databases.clear();
+    this.#isSnapshotFlushed = true;
+  }
+
+  flushSelected(): void {
+    this.#databases.set(this.selected, { origin: null, keys: new Map() });
+  }
+
+  swap(one: number, other: number): void {
+    const [first, second] = [this.#database(one), this.#database(other)];
+    this.#databases.set(one, second).set(other, first);
+  }
+
+  /** Where the untouched keys of a database of the snapshot are now. Null: they were deleted. */
+  placeOfSnapshot(database: number): number | null {
+    if (this.#database(database).origin === database) return database;
+    for (const [number, { origin }] of this.#databases) if (origin === database) return number;
+    return null;
+  }
+
+  load(item: FileItem): void {
+    if ("why" in item)
+      this.keys(item.database).set(item.key, { kind: "collection", why: item.why, expiryMs: item.expiryMs });
+    else this.set(item.key, item.value, item.expiryMs, item.database);
+  }
+
+  *items(): Generator<FileItem> {
+    for (const [database, { keys }] of this.#databases) {
+      for (const [key, entry] of keys) {
+        if (entry.kind !== "string") yield { database, key, why: entry.why, expiryMs: entry.expiryMs };
+        else yield { bucket: 0, database, key, version: 0, expiryMs: entry.expiryMs, value: valueOf(entry) };
+      }
+    }
+  }
+}

@@ -1,0 +1,137 @@
+/**
+ * `plogdb import FILE`: copies the strings of an RDB file or of an append-only file. The whole source is checked before
+ * anything changes.
+ */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { KeyValue } from "../../codec/key-value.js";
+import { readAllKeys } from "../backup/all-keys.js";
+import { KeyClient } from "../backup/key-client.js";
+import { compareKey, isExpired } from "../backup/key-writer.js";
+import { Nodes } from "../backup/nodes.js";
+import { Progress } from "../backup/progress.js";
+import { CommandError, EXIT, type ExitCode } from "../exit.js";
+import { counted, type Output } from "../output.js";
+import { Differences } from "./differences.js";
+import { type ImportOptions, ImportTarget, TOO_LARGE, whyNoPlace } from "./import-target.js";
+import { SourceFiles } from "./source-files.js";
+import { Tally } from "./tally.js";
+
+const GROUP_KEYS = 1000;
+const GROUP_BYTES = 4 << 20;
+
+export async function importFromFile(options: ImportOptions, output: Output): Promise<ExitCode> {
+  const nodes = await Nodes.of(options);
+  const source = new SourceFiles(options.from, nodes.maxValueBytes);
+  try {
+    const running = new FileImport(nodes, source, output);
+    const isCopied = await running.copy();
+    const isEqual = !options.isVerified || (await running.verify());
+    if (source.hasGrown()) {
+      const text = `${options.from} is still being written, so the cluster lacks the newest changes`;
+      throw new CommandError(EXIT.failed, `${text}: stop the server first, or import from its address`);
+    }
+    return isCopied && isEqual ? EXIT.ok : EXIT.failed;
+  } finally {
+    source.close();
+    await nodes.close();
+  }
+}
+
+class FileImport {
+  readonly #nodes: Nodes;
+  readonly #source: SourceFiles;
+  readonly #output: Output;
+  readonly #client: KeyClient;
+  readonly #target: ImportTarget;
+  readonly #progress: Progress;
+
+  constructor(nodes: Nodes, source: SourceFiles, output: Output) {
+    this.#nodes = nodes;
+    this.#source = source;
+    this.#output = output;
+    this.#progress = new Progress(output);
+    this.#client = new KeyClient(nodes, this.#progress.onProblem);
+    this.#target = new ImportTarget(this.#client);
+  }
+
+  /** False: the cluster has refused keys. */
+  async copy(): Promise<boolean> {
+    const [source, target, output] = [this.#source, this.#target, this.#output];
+    const done = () => ({ share: source.share, keys: 0, bytes: 0 });
+    await this.#progress.during("check", done, () => source.load(nextTurn));
+    const { commands, skippedCommands } = source;
+    if (commands > 0) {
+      const applied = commands - skippedCommands.total;
+      output.event("replayed", { commands, applied, skipped: skippedCommands.counts });
+      output.line(`${applied} of ${counted(commands, "command")} applied`);
+      skippedCommands.print(output, "skipped", "command");
+    }
+    const left = await this.#each("import", (item) => target.write(item));
+    output.event("copied", { keys: target.keys, left: left.counts });
+    output.line(`${counted(target.keys, "key")} copied`);
+    left.print(output, "left out");
+    source.skippedParts.report(output, "skipped", "part");
+    target.report(output);
+    return target.refused.total === 0;
+  }
+
+  /** Compares in both directions. True: both sides are equal. */
+  async verify(): Promise<boolean> {
+    const found = new Differences();
+    let compared = 0;
+    await this.#each("verify", async (item) => {
+      compared++;
+      const comparison = await compareKey(this.#client, item);
+      if (comparison !== "equal") found.add(comparison === "absent" ? "missing" : "different", item);
+    });
+    const done = { share: 0, keys: 0, bytes: 0 };
+    const findAdditional = (): Promise<void> =>
+      readAllKeys(this.#nodes, {
+        take: (items) => {
+          for (const item of items)
+            if (!this.#target.written.has(item.database, item.key)) found.add("additional", item);
+          done.keys += items.length;
+          return Promise.resolve();
+        },
+        onShare: (share) => {
+          done.share = share;
+        },
+        onProblem: this.#progress.onProblem,
+        isOver: () => false,
+      });
+    await this.#progress.during("verify", () => done, findAdditional);
+    return found.report(this.#output, compared);
+  }
+
+  /** Null: the key is copied. */
+  #whyLeft(item: KeyValue): string | null {
+    if (item.value.length > this.#nodes.maxValueBytes) return TOO_LARGE;
+    return whyNoPlace(item) ?? (isExpired(item) ? "expired" : null);
+  }
+
+  /** Calls `step` for all keys that can be copied, many at a time. Returns the others. */
+  async #each(what: string, step: (item: KeyValue) => Promise<void>): Promise<Tally> {
+    const left = new Tally();
+    const done = { keys: 0, bytes: 0 };
+    const shown = () => ({ ...done, share: this.#source.share });
+    await this.#progress.during(what, shown, async () => {
+      const group: KeyValue[] = [];
+      let bytes = 0;
+      for (const item of this.#source.items()) {
+        const why = "why" in item ? item.why : this.#whyLeft(item);
+        if (why !== null) left.add(why, item);
+        else if ("value" in item) {
+          group.push(item);
+          bytes += item.value.length;
+        }
+        if (++done.keys % GROUP_KEYS !== 0 && bytes < GROUP_BYTES) continue;
+        await Promise.all(group.splice(0).map(step));
+        await nextTurn(); // so that the progress is shown
+        done.bytes += bytes;
+        bytes = 0;
+      }
+      await Promise.all(group.map(step));
+    });
+    return left;
+  }
+}

@@ -1,0 +1,73 @@
+/** The cluster as the target of an import: which keys it can hold, and what has become of the keys written to it. */
+import { DATABASES } from "../../base/key.js";
+import type { KeyValue } from "../../codec/key-value.js";
+import type { AdminOptions } from "../admin/access.js";
+import { type KeyClient, KeyRefused } from "../backup/key-client.js";
+import { writeKey } from "../backup/key-writer.js";
+import type { Output } from "../output.js";
+import type { RedisFlags } from "./address.js";
+import { KeySet } from "./key-set.js";
+import { type KeyPlace, Tally } from "./tally.js";
+
+export interface ImportOptions extends AdminOptions, RedisFlags {
+  readonly from: string;
+  /** Does not follow changes. */
+  readonly isOnce: boolean;
+  /** Compares both sides. */
+  readonly isVerified: boolean;
+}
+
+const MAX_KEY_BYTES = 16 * 1024;
+/** Redis counts deadlines in 64 bits, and a cluster in 53. */
+const LAST_DEADLINE_MS = Number.MAX_SAFE_INTEGER;
+
+export const TOO_LARGE = "value above storage.maxValue";
+
+/** Why a cluster cannot hold this key. Null: it can. */
+export function whyNoPlace({ database, key }: KeyPlace): string | null {
+  if (database >= DATABASES) return `database above ${DATABASES - 1}`;
+  return key.length > MAX_KEY_BYTES ? "key above 16 KiB" : null;
+}
+
+/** The nearest deadline that a cluster can hold. It is never 0, which means no deadline. */
+export function deadlineOf(ms: number): number {
+  return Math.min(LAST_DEADLINE_MS, Math.max(1, ms));
+}
+
+export class ImportTarget {
+  readonly #client: KeyClient;
+  readonly #shortened = new Tally();
+  /** Keys that should have been copied, and were refused by one of the two sides. They make the import fail. */
+  readonly refused = new Tally();
+  /** The keys that this import has written. All others belong to someone else. */
+  readonly written = new KeySet();
+  keys = 0;
+  bytes = 0;
+
+  constructor(client: KeyClient) {
+    this.#client = client;
+  }
+
+  async write(item: KeyValue): Promise<void> {
+    try {
+      await writeKey(this.#client, item, "replace");
+    } catch (error) {
+      if (!(error instanceof KeyRefused)) throw error;
+      this.refused.add(error.message, item);
+      return;
+    }
+    if (item.expiryMs === LAST_DEADLINE_MS) this.#shortened.add("to the latest possible, in the year 287396", item);
+    this.written.add(item.database, item.key);
+    this.keys++;
+    this.bytes += item.value.length;
+  }
+
+  async remove(place: KeyPlace): Promise<void> {
+    if (whyNoPlace(place) === null) await this.#client.call(place.database, place.key, "DEL");
+  }
+
+  report(output: Output): void {
+    this.#shortened.report(output, "shortened", "deadline");
+    this.refused.report(output, "refused");
+  }
+}

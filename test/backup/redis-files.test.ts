@@ -1,0 +1,199 @@
+// Goal: an import finds in RDB files and append-only files the strings that the server had, or fails. Method: real servers
+// write the files for random commands; damaged files are made from good ones. PLOGDB_SEED chooses other commands.
+import { appendFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import { Random } from "../../src/base/random.js";
+import { importFromFile } from "../../src/cli/redis/file-import.js";
+import { KeySet } from "../../src/cli/redis/key-set.js";
+import { SourceFiles } from "../../src/cli/redis/source-files.js";
+import { encodeCommand } from "../support/resp.mjs";
+import { temporaryDirectory } from "../support/temporary-directory.js";
+import { Printed, TestCluster } from "./nodes.js";
+import { RELEASES, run, startRedis, stringsOf, untilInfo } from "./redis-servers.js";
+
+const SEED = Number(process.env.PLOGDB_SEED ?? 1);
+const SNAPSHOT = readFileSync(new URL("redis-7.0.rdb", import.meta.url));
+
+/**
+ * K: a key. N: a number. I: a small one. D: a database. T: a time. a|b: one of the words; an empty one is left out. The
+ * last part of BITFIELD cannot fail: if all parts fail, a server lengthens the value without logging that.
+ */
+const COMMANDS =
+  `set K N nx|xx|get|; set K text ex|px T; set sK N keepttl; setex sK T N; psetex K T I; setnx K I; getset K I;
+  set K N ifeq|ifne I; mset K N K I; msetnx K N K N; msetex 2 K N K I nx|xx| ex T; msetex 1 sK N keepttl; getdel K;
+  delex K ifne I; delifeq K I; getex K ex T; getex K persist; append K I; setrange K I abc; incr|decr K; incrby|decrby K N;
+  incrbyfloat K 0.1; increx K byint N; del|unlink K K; expire|pexpire K T nx|xx|gt|lt|; expire K -1; persist K;
+  rename|renamenx K K; move K D; copy K K replace|; copy K K db D replace|; select D; swapdb D D; setbit K I 0|1;
+  bitop and|or|xor|diff|diff1|andor|one K K K K; bitop not K K; rpush|sadd K I; lpop|spop K; rpoplpush K K;
+  bitfield K overflow wrap|sat|fail set|incrby u4|i5|u63|i64 I|#1 N get u8 0 overflow sat incrby u7|i7 I N; sort K store K;
+  sunionstore K K; hset K f v; hdel K f; zadd K 1 a; zunionstore K 1 K; xadd K * a b; arset K 0 a`.split(/;\s+/);
+
+function randomCommand(random: Random): string[] {
+  const pick = (all: readonly string[]): string => all[random.below(all.length)] ?? "";
+  const command = random.chance(0.005) ? "flushdb|flushall" : pick(COMMANDS);
+  const filled = command
+    .replaceAll("K", () => `k${random.below(9)}`)
+    .replaceAll("N", () => String(random.below(400) - 200))
+    .replaceAll("I", () => String(random.below(10)))
+    .replaceAll("D", () => String(random.below(4)))
+    .replaceAll("T", () => String(1e7 + random.below(1e7)));
+  return filled
+    .split(" ")
+    .map((word) => pick(word.split("|")))
+    .filter((word) => word !== "");
+}
+
+async function read(path: string): Promise<{ strings: Record<string, unknown>; left: Record<string, string> }> {
+  const source = new SourceFiles(path, 1 << 20);
+  const [strings, left]: [Record<string, unknown>, Record<string, string>] = [{}, {}];
+  try {
+    await source.load(() => Promise.resolve());
+    for (const item of source.items()) {
+      const deadline = item.expiryMs === 0 ? -1 : item.expiryMs;
+      if ("why" in item) left[item.key] = item.why;
+      else strings[`${item.database} ${item.key}`] = [Buffer.from(item.value).toString("latin1"), deadline];
+    }
+    return { strings, left };
+  } finally {
+    source.close();
+  }
+}
+
+const logOf = (commands: string): Buffer =>
+  Buffer.concat(commands.split("; ").map((one) => encodeCommand(one.split(" "))));
+
+function fileOf(...parts: readonly Uint8Array[]): string {
+  const path = join(temporaryDirectory(), "appendonly.aof");
+  writeFileSync(path, Buffer.concat(parts));
+  return path;
+}
+
+describe.each(RELEASES)("the files of $name", ({ program }) => {
+  it.runIf(program)(`give the server's strings after random commands (PLOGDB_SEED=${SEED})`, async () => {
+    const [dir, random] = [temporaryDirectory(), new Random(SEED)];
+    const redis = await startRedis(
+      ["--appendonly", "yes", "--appendfsync", "no", "--appendfilename", "a log.aof"],
+      program,
+      dir,
+    );
+    const { client } = redis;
+    for (let round = 1; round <= 40; round++) {
+      client.send(["MULTI"], randomCommand(random), randomCommand(random), ["EXEC"]);
+      client.send(...Array.from({ length: 50 }, () => randomCommand(random)));
+      await client.receiveMany(54);
+      const dump = await client.must("DUMP", "k0");
+      if (typeof dump === "string")
+        await client.must("RESTORE", "k1", round % 2 === 0 ? "0" : "9000000", dump, "REPLACE");
+      expect((await read(join(dir, "appendonlydir"))).strings, `round ${round}`).toEqual(await stringsOf(client));
+      if (round % 8 !== 0) continue;
+      await run(
+        client,
+        `config set aof-use-rdb-preamble ${round === 16 ? "no" : "yes"} aof-timestamp-enabled yes; bgrewriteaof`,
+      );
+      await untilInfo(redis, /aof_rewrite_in_progress:0/);
+    }
+  });
+
+  it.runIf(program)("can have every type of that release", async () => {
+    const dir = temporaryDirectory();
+    const { client } = await startRedis(["--appendonly", "yes", "--appendfsync", "no"], program, dir);
+    await run(
+      client,
+      `set first 1; hset hash a 1 b 2; hexpire hash 1000 fields 1 a; hset hash2 a ${"x".repeat(99)} b 2;
+      hexpire hash2 1000 fields 1 a; xadd stream 1-1 a 1; xadd stream 2-1 a 1; xgroup create stream g 0;
+      xreadgroup group g c streams stream >; xnack stream g fail ids 1 1-1; xadd stream idmp producer id * a 1;
+      arset array 70000 a 1 3.5 a-long-string; arinsert array2 a b; vadd module values 2 1 2 e; geoadd zset 1 1 a; set last 2; save`,
+    );
+    const others = ((await client.must("KEYS", "*")) as string[]).filter((key) => !["first", "last"].includes(key));
+    const left = Object.fromEntries(others.map((key) => [key, key.replace(/\d/, "")]));
+    const strings = await stringsOf(client);
+    for (const name of ["dump.rdb", "appendonlydir"]) expect(await read(join(dir, name))).toEqual({ strings, left });
+  });
+});
+
+describe("an append-only file", () => {
+  it("is applied after its snapshot, counted, and compared in both directions", async () => {
+    const [cluster, printed] = [await TestCluster.start(1), new Printed()];
+    const log = "set text new; del number; incr negative; rpush queue a; pfadd visitors a; setrange large 900000 a";
+    const from = fileOf(SNAPSHOT, logOf(`${log}; pexpireat text 9223372036854775807`));
+    await cluster.ask(0, "SET", "own", "1");
+    expect(await importFromFile({ config: cluster.config, from, isOnce: false, isVerified: true }, printed)).toBe(1);
+    expect(printed.events.filter(({ event }) => event !== "progress")).toMatchObject([
+      { event: "replayed", commands: 7, applied: 5, skipped: { list: 1, HyperLogLog: 1 } },
+      { event: "copied", keys: 6, left: { list: 2, HyperLogLog: 1, "value above storage.maxValue": 1 } },
+      { event: "shortened", count: 1 },
+      { event: "verified", different: 0, missing: 0, additional: 1 },
+    ]);
+    expect(await cluster.connect(0).must("MGET", "text", "number", "negative")).toEqual(["new", null, "-69999"]);
+  });
+
+  it("that grows meanwhile makes the import fail", async () => {
+    const [{ config }, printed, from] = [await TestCluster.start(1), new Printed(), fileOf(logOf("set a 1"))];
+    printed.line = () => appendFileSync(from, logOf("set a 2"));
+    await expect(importFromFile({ config, from, isOnce: false, isVerified: false }, printed)).rejects.toThrow(
+      "still being written",
+    );
+  });
+
+  it.each([
+    ["eval script 0", "EVAL has an unknown effect"],
+    ["set a 1 later", "SET has an unknown option"],
+    ["mset a 1 b", "MSET lacks an argument"],
+    ["multi; set a 1", "transaction is cut off"],
+    ["rpush a 1; expire a 99; set a 1 keepttl", "deadline of a key of another type"],
+  ])("with %s is refused", async (log, message) => {
+    await expect(read(fileOf(SNAPSHOT, logOf(log)))).rejects.toThrow(message);
+  });
+
+  it("is refused if it ends within a command", async () => {
+    const last = logOf("set key value");
+    for (let end = 1; end < last.length; end++) {
+      await expect(read(fileOf(SNAPSHOT, last.subarray(0, end)))).rejects.toMatchObject({ exitCode: 3 });
+    }
+  });
+
+  it("needs all its parts", async () => {
+    const dir = temporaryDirectory();
+    writeFileSync(join(dir, "a.manifest"), "file a.1.base.rdb seq 1 type b\nfile a.1.incr.aof seq 1 type i\n");
+    writeFileSync(join(dir, "a.1.base.rdb"), SNAPSHOT);
+    writeFileSync(join(dir, "a.1.incr.aof"), logOf("flushall; set a 1"));
+    expect((await read(join(dir, "a.manifest"))).strings).toEqual({ "0 a": ["1", -1] });
+    for (const part of ["a.1.base.rdb", "a.1.incr.aof"])
+      await expect(read(join(dir, part))).rejects.toThrow("only one part");
+    rmSync(join(dir, "a.1.incr.aof"));
+    await expect(read(dir)).rejects.toThrow("a.1.incr.aof is missing");
+  });
+
+  it("with any changed byte is read or refused as damaged, also in its manifest", async () => {
+    const dir = temporaryDirectory();
+    const files = {
+      "a.manifest": Buffer.from('file "b\\x61se" seq 1 type b\nfile log seq 1 type i\n'),
+      base: SNAPSHOT,
+      log: logOf(
+        "msetex 1 a 1 ex 10; bitfield a set u8 #10 1; setrange a 10 b; copy a b db 10; setbit a 10 1; incrby c 10",
+      ),
+    };
+    const byte = fc.oneof(fc.nat(255), fc.constantFrom(...Buffer.from("-09$*")));
+    const property = fc.asyncProperty(
+      fc.constantFrom(...Object.keys(files)),
+      fc.nat(),
+      byte,
+      async (changed, at, value) => {
+        for (const [name, good] of Object.entries(files)) {
+          writeFileSync(join(dir, name), name === changed ? good.with(at % good.length, value) : good);
+        }
+        await read(dir).catch((error: unknown) => expect(error).toMatchObject({ exitCode: 3 }));
+      },
+    );
+    await fc.assert(property, { seed: SEED, numRuns: 400 });
+  });
+});
+
+it("a set of keys distinguishes many similar ones", () => {
+  const set = new KeySet();
+  const keys = Array.from({ length: 300_000 }, (_, i) => `key:${i}`);
+  for (const [i, key] of keys.entries()) set.add(i % 2, key);
+  expect(keys.filter((key, i) => !set.has(i % 2, key) || set.has(1 - (i % 2), key))).toEqual([]);
+});

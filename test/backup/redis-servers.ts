@@ -1,0 +1,53 @@
+// Real servers for tests of import and export: the installed Redis, and the releases that variables name.
+import { onTestFinished } from "vitest";
+import { freePort, until } from "../support/processes.mjs";
+import { hasRedis, RedisServer } from "../support/redis-server.mjs";
+import type { RespClient } from "../support/resp-client.mjs";
+import { temporaryDirectory } from "../support/temporary-directory.js";
+
+const PROGRAMS = {
+  "the installed Redis": hasRedis ? "redis-server" : undefined,
+  "Redis 8": process.env.PLOGDB_REDIS_8,
+  Valkey: process.env.PLOGDB_VALKEY,
+};
+
+export const RELEASES = Object.entries(PROGRAMS).map(([name, program = ""]) => ({ name, program }));
+
+export async function startRedis(
+  words: readonly string[] = [],
+  program?: string,
+  dir = temporaryDirectory(),
+): Promise<RedisServer> {
+  const server = await RedisServer.start(await freePort(), dir, ["--bind", "127.0.0.1", ...words], program);
+  onTestFinished(() => server.close());
+  return server;
+}
+
+export async function startReplica(master: RedisServer, program?: string): Promise<RedisServer> {
+  await master.client.must("CONFIG", "SET", "repl-diskless-sync", "no"); // saves a second
+  const replica = await startRedis(["--replicaof", "127.0.0.1", String(master.port)], program);
+  await untilInfo(replica, /master_link_status:up/);
+  return replica;
+}
+
+export async function untilInfo({ client }: RedisServer, wanted: RegExp): Promise<void> {
+  await until(String(wanted), async () => wanted.test((await client.must("INFO")) as string));
+}
+
+/** Runs commands that are separated by semicolons. Those that a release does not know fail, and change nothing. */
+export async function run(client: RespClient, commands: string): Promise<void> {
+  for (const command of commands.split(";")) await client.ask(...command.trim().split(" "));
+}
+
+/** The strings of the first databases: value and deadline (-1 = none), by "database key". */
+export async function stringsOf(client: RespClient): Promise<Record<string, unknown>> {
+  const strings: Record<string, unknown> = {};
+  for (const database of ["3", "2", "1", "0"]) {
+    await client.must("SELECT", database);
+    for (const key of (await client.must("KEYS", "*")) as string[]) {
+      if ((await client.must("TYPE", key)) !== "string") continue;
+      strings[`${database} ${key}`] = [await client.must("GET", key), await client.must("PEXPIRETIME", key)];
+    }
+  }
+  return strings;
+}
