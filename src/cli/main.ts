@@ -6,7 +6,7 @@
 import { Command, CommanderError, InvalidArgumentError } from "commander";
 import { type FlagValues, SETTINGS } from "../config/index.js";
 import { addBackup } from "./backup/commands.js";
-import type { BenchDiskFlags } from "./disk/bench-disk.js";
+import { addBench } from "./disk/commands.js";
 import { type ClusterFlags, withClusterOptions, withLogin } from "./cluster-options.js";
 import { errorCodeOf, EXIT, type ExitCode, exitCodeOf, finish } from "./exit.js";
 import { COMPLETION_HELP, completionScript } from "./completion.js";
@@ -162,35 +162,6 @@ function addMoves(cluster: Command): void {
     async (word: string, flags: ClusterFlags) =>
       finish(await (await moveCommands()).switchMoves(flags, word, makeOutput(flags))),
   );
-}
-
-function addBench(program: Command): void {
-  program
-    .command("bench")
-    .description("benchmarks for this machine")
-    .command("disk")
-    .description("compare the engine with fio on the same disk, or test that acknowledged data survive a crash")
-    .option("--dir <path>", "a directory, or a block device (with --destroy)", ".")
-    .option("--size <size>", "space to use, at most", "1GiB")
-    .option(
-      "--seconds <count>",
-      "duration of each measurement (default: 5), or of --verify write (default: until stopped)",
-      wholeNumber,
-    )
-    .option("--destroy", "allow overwriting a block device")
-    .option(
-      "--verify <what>",
-      "write: write until killed and log what is acknowledged; check: compare the store with that log",
-    )
-    .option("--durability <how>", "for --verify write: flush, or device (no flushes)", "flush")
-    .option("--seed <number>", "seed of the data of --verify write", wholeNumber, 1)
-    .option("--keys <count>", "number of keys of --verify write", wholeNumber, 20_000)
-    .option("--state <file>", "log of --verify; - is stdout or stdin (default: verify.jsonl in --dir)")
-    .option("--json", "print JSON lines instead of text")
-    .action(async (flags: BenchDiskFlags & { readonly json?: boolean }) => {
-      const { benchDisk } = await import("./disk/bench-disk.js");
-      finish(await benchDisk(flags, makeOutput(flags)));
-    });
 }
 
 function buildProgram(): Command {

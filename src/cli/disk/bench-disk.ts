@@ -8,7 +8,6 @@ import { type KvStore, openStore } from "../../api/storage.js";
 import { Random } from "../../base/random.js";
 import { formatSize, parseSize } from "../../config/index.js";
 import { makeDirectory } from "../../storage/make-directory.js";
-import { type Durability, verifyCheck, verifyWrite } from "./bench-verify.js";
 import { CommandError, EXIT, type ExitCode } from "../exit.js";
 import {
   FIO_MISSING,
@@ -26,7 +25,7 @@ import { exitNow, watchStopSignals } from "../stop-signal.js";
 
 export interface BenchDiskFlags {
   readonly dir: string;
-  readonly size: string;
+  readonly size: number;
   readonly seconds?: number;
   readonly destroy?: boolean;
   readonly verify?: string;
@@ -61,15 +60,7 @@ export async function benchDisk(flags: BenchDiskFlags, output: Output): Promise<
   if (!size.ok) throw new CommandError(EXIT.usage, `--size: ${size.problem}`);
   const isDevice = checkTarget(flags);
   if (isDevice && !hasBytes(flags.dir, size.value)) {
-    throw new CommandError(EXIT.usage, `${flags.dir} is smaller than --size ${flags.size}`);
-  }
-  if (flags.verify !== undefined) {
-    const { dir, seed, keys, state, seconds = 0 } = flags;
-    const durability = durabilityOf(flags.durability);
-    const options = { dir, sizeBytes: size.value, durability, seed, keys, state, seconds };
-    if (flags.verify === "write") return verifyWrite(options, output);
-    if (flags.verify === "check") return verifyCheck(options, output);
-    throw new CommandError(EXIT.usage, `--verify ${flags.verify}: use write or check`);
+    throw new CommandError(EXIT.usage, `${flags.dir} is smaller than --size ${formatSize(flags.size)}`);
   }
   const fio = fioVersion();
   if (fio === null) throw new CommandError(EXIT.failed, FIO_MISSING);
@@ -105,11 +96,6 @@ function announce(
 ): void {
   const time = `about ${MEASUREMENTS * seconds} s and the time to write ${formatSize(written)}`;
   output.line(`measuring ${formatSize(bytes)} at ${dir}, first with fio, then with the engine: ${time}`);
-}
-
-function durabilityOf(given: string): Durability {
-  if (given === "flush" || given === "device") return given;
-  throw new CommandError(EXIT.usage, `--durability ${given}: use flush or device`);
 }
 
 /** True for a block device, which needs --destroy because it is overwritten. A missing directory is created. */

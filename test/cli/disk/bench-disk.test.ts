@@ -4,12 +4,12 @@ import { spawnSync } from "node:child_process";
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { keyOf, valueOf } from "../../src/cli/disk/bench-verify.js";
-import { readSessions } from "../../src/cli/disk/progress-log.js";
-import { LoopDevice, loopDevicesWork } from "../storage/loop-device.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { until } from "../support/processes.mjs";
-import { type Ended, RunningCommand, runCommand } from "./command.js";
+import { keyOf, valueOf } from "../../../src/cli/disk/crash/records.js";
+import { readLocalLog } from "../../../src/cli/disk/crash/progress-log.js";
+import { LoopDevice, loopDevicesWork } from "../../storage/loop-device.js";
+import { temporaryDirectory } from "../../support/temporary-directory.js";
+import { until } from "../../support/processes.mjs";
+import { type Ended, RunningCommand, runCommand } from "../command.js";
 
 const LOOP = loopDevicesWork();
 const FIO = spawnSync("fio", ["--version"]).status === 0;
@@ -58,7 +58,7 @@ describe("bench disk --verify", () => {
       expect(ended, ended.text).toMatchObject({ code: 0 });
       expect(verified(ended)).toMatchObject({ sessions, wrong: 0 });
     }
-    const [first, second] = readSessions(readFileSync(log, "utf8"));
+    const [first, second] = await readLocalLog(log);
     expect(first?.through).toBeGreaterThan(3000);
     expect(second?.plan.first).toBeGreaterThan(first?.through ?? Number.POSITIVE_INFINITY);
   });

@@ -4,9 +4,9 @@ import { spawnSync } from "node:child_process";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { openProgressLog, readProgressLog, readSessions } from "../../src/cli/disk/progress-log.js";
-import { COMMAND, DIST } from "../support/built.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { openFileLog, readLocalLog } from "../../../src/cli/disk/crash/progress-log.js";
+import { COMMAND, DIST } from "../../support/built.mjs";
+import { temporaryDirectory } from "../../support/temporary-directory.js";
 
 const PLAN = { event: "plan", seed: 1, keys: 10, first: 0 } as const;
 
@@ -24,38 +24,39 @@ function shell(command: string): { readonly status: number | null; readonly stde
 
 describe("the progress log", () => {
   // A truncated last line must not merge with the first line of the next session.
-  it("continues after a line that a power failure has truncated", () => {
+  it("continues after a line that a power failure has truncated", async () => {
     for (const first of [0, 64]) {
-      const one = openProgressLog(log, { flushed: true });
-      one.append({ ...PLAN, first });
-      one.append({ event: "acknowledged", through: first + 31 });
+      const one = openFileLog(log);
+      await one.append({ ...PLAN, first });
+      await one.append({ event: "acknowledged", through: first + 31 });
       one.close();
       appendFileSync(log, '{"event":"acknow');
     }
-    expect(readProgressLog(log)).toEqual([
+    expect(await readLocalLog(log)).toMatchObject([
       { plan: PLAN, through: 31 },
       { plan: { ...PLAN, first: 64 }, through: 95 },
     ]);
   });
 
-  it("ignores lines before the first plan, and invalid lines", () => {
-    expect(readSessions('{"event":"acknowledged","through":5}\n\0\0\0\nnull\n{"event":"other"}\n')).toEqual([]);
+  it("ignores lines before the first plan, and invalid lines", async () => {
+    writeFileSync(log, '{"event":"acknowledged","through":5}\n\0\0\0\nnull\n{"event":"other"}\n');
+    expect(await readLocalLog(log)).toEqual([]);
   });
 
-  it("waits for the reader of a pipe", () => {
+  it("waits for the reader of a pipe", async () => {
     const lines = 3000; // twice what a pipe holds
     const script = join(directory, "write.mjs");
-    const module = `${DIST}/cli/disk/progress-log.js`;
+    const module = `${DIST}/cli/disk/crash/progress-log.js`;
     writeFileSync(
       script,
-      `import { openProgressLog } from ${JSON.stringify(module)};
-      const log = openProgressLog("-", { flushed: true });
+      `import { openStdoutLog } from ${JSON.stringify(module)};
+      const log = openStdoutLog();
       log.append(${JSON.stringify(PLAN)});
-      for (let through = 0; through < ${lines}; through++) log.append({ event: "acknowledged", through });`,
+      for (let through = 0; through < ${lines}; through++) await log.append({ event: "acknowledged", through });`,
     );
     const written = shell(`${process.execPath} ${script} | { sleep 1; cat; } > ${log}`);
     expect(written.stderr).toBe("");
-    expect(readProgressLog(log)).toEqual([{ plan: PLAN, through: lines - 1 }]);
+    expect(await readLocalLog(log)).toMatchObject([{ plan: PLAN, through: lines - 1 }]);
   });
 
   it("is read from a pipe that is still empty", () => {

@@ -1,0 +1,144 @@
+// Goal: the verdict names each way in which a disk misbehaves, and finds nothing on an honest one. Method: the writer of
+// blocks on a disk in memory; then the compiled command, as root also on loop devices.
+import { spawnSync } from "node:child_process";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import { Random } from "../../../src/base/random.js";
+import {
+  blockWriter,
+  type Disk,
+  formatBlocks,
+  GROUP,
+  offsetOf,
+  surveyBlocks,
+} from "../../../src/cli/disk/crash/blocks.js";
+import { addLine, type Plan, type Round } from "../../../src/cli/disk/crash/rounds.js";
+import { judgeLog, type Verdict } from "../../../src/cli/disk/crash/verdict.js";
+import { DEFECTS, VolatileDisk } from "../../../src/cli/disk/crash/volatile-disk.js";
+import { loopDevicesWork } from "../../storage/loop-device.js";
+import { until } from "../../support/processes.mjs";
+import { temporaryDirectory } from "../../support/temporary-directory.js";
+import { RunningCommand, runCommand } from "../command.js";
+
+const BYTES = 4 << 20;
+const CRASH = ["bench", "disk", "crash", "--size", "8MiB"];
+const POWER = loopDevicesWork() && existsSync("/dev/fuse") && spawnSync("mkfs.ext4", ["-V"]).status === 0;
+
+/** The power fails after each of these numbers of writes. A flush takes 1 ms. */
+async function cutAfter(
+  disk: VolatileDisk,
+  counts: readonly number[],
+  bytes = BYTES,
+  damage?: () => void,
+): Promise<Verdict> {
+  const label = formatBlocks(disk, bytes);
+  const rounds: Round[] = [];
+  for (let left of counts) {
+    const failing: Disk = {
+      read: (offset, into) => disk.read(offset, into),
+      flush: () => disk.flush(),
+      write(offset, data) {
+        disk.write(offset, data);
+        if (--left === 0) disk.cutPower();
+      },
+    };
+    const { found, keys, write } = blockWriter(failing, label, "flush");
+    const plan: Plan = {
+      event: "plan",
+      seed: 1,
+      keys,
+      first: found.highest + 1,
+      data: "blocks",
+      round: rounds.length + 1,
+      found,
+    };
+    addLine(rounds, JSON.stringify(plan));
+    for (let first = plan.first, ms = 1; left > 0; first += GROUP, ms++) {
+      await write(plan, first, ms);
+      if (left > 0) addLine(rounds, JSON.stringify({ event: "acknowledged", through: first + GROUP - 1, ms }));
+    }
+    disk.restorePower();
+  }
+  damage?.();
+  return judgeLog(rounds, surveyBlocks(disk, label));
+}
+
+function kindsOf({ faults }: Verdict): string[] {
+  return [...new Set(faults.map(({ kind }) => kind))];
+}
+
+describe("the verdict", () => {
+  it.each(DEFECTS)("names the defect %s and no other, also after a later round", async (defect) => {
+    for (const seed of [1, 2, 3]) {
+      const verdict = await cutAfter(new VolatileDisk(BYTES, seed, defect), [2500 + seed, 1100]);
+      expect(kindsOf(verdict), `seed ${seed}`).toEqual([defect === "ignores-flushes" ? "lost" : defect]);
+      expect(verdict).toMatchObject({ exitCode: 3, rounds: 1, ignoresFlushes: defect === "ignores-flushes" });
+      if (verdict.ignoresFlushes) expect(verdict.lostMs).toBe(Math.ceil(verdict.faults.length / GROUP));
+    }
+  });
+
+  it("finds nothing in 300 rounds on an honest disk, which tears and reorders what is not flushed", async () => {
+    const random = new Random(1);
+    const counts = Array.from({ length: 300 }, () => 1 + random.below(random.chance(0.5) ? 12 : 200));
+    expect(await cutAfter(new VolatileDisk(BYTES, 1), counts, BYTES / 16)).toMatchObject({ exitCode: 0, rounds: 300 });
+  });
+
+  it("finds every flipped bit", async () => {
+    const flips = fc.asyncProperty(fc.nat(62), fc.oneof(fc.nat(23), fc.nat(4095)), fc.nat(7), async (slot, at, bit) => {
+      const disk = new VolatileDisk(BYTES, 1);
+      const verdict = await cutAfter(disk, [20], BYTES / 16, () => {
+        const byte = Buffer.alloc(1);
+        disk.read(offsetOf(slot) + at, byte);
+        disk.write(offsetOf(slot) + at, Buffer.of(byte.readUInt8() ^ (1 << bit)));
+      });
+      expect(kindsOf(verdict)).toEqual(["corrupt"]);
+    });
+    await fc.assert(flips);
+  });
+});
+
+describe("bench disk crash", () => {
+  it("kills writers of both kinds, writes JUnit XML, and leaves nothing behind", async () => {
+    const [dir, junit] = [join(temporaryDirectory(), "<a&b>"), join(temporaryDirectory(), "junit.xml")];
+    const ended = await runCommand([...CRASH, "--mode", "kill", "--rounds", "4", "--dir", dir, "--junit", junit]);
+    expect(ended, ended.text).toMatchObject({ code: 0 });
+    expect(readFileSync(junit, "utf8")).toMatch(
+      /tests="4" failures="0".*&#60;a&#38;b&#62;" name="round 4 \(records\)"/s,
+    );
+    expect(readdirSync(dir)).toEqual([]);
+  });
+
+  describe.skipIf(!POWER)("with power cuts (needs root, loop devices and FUSE)", () => {
+    it("passes ext4, and fails it without barriers", { tags: "slow" }, async () => {
+      const honest = await runCommand([...CRASH, "--fs", "ext4", "--rounds", "4"]);
+      expect(honest, honest.text).toMatchObject({ code: 0 });
+      const junit = join(temporaryDirectory(), "junit.xml");
+      const careless = await runCommand([...CRASH, "--mount-options", "barrier=0", "--junit", junit]);
+      expect(careless, careless.text).toMatchObject({ code: 3 });
+      expect(readFileSync(junit, "utf8")).toMatch(/failures="1".*<failure message="FAILED/s);
+    });
+
+    it.each(DEFECTS)("names the defect %s of a loop device", { tags: "slow" }, async (defect) => {
+      const named =
+        defect === "ignores-flushes" ? /ignores flushes/ : new RegExp(`FAILED in round \\d+: \\d+ ${defect};`);
+      expect(await runCommand([...CRASH, "--defect", defect])).toMatchObject({
+        code: 3,
+        stdout: expect.stringMatching(named),
+      });
+    });
+
+    it.each(["SIGINT", "SIGKILL"] as const)("removes its mounts after %s", async (signal) => {
+      const homes = (): string[] => readFileSync("/proc/self/mounts", "utf8").match(/\S*plogdb-power-\w+/g) ?? [];
+      const before = homes();
+      const command = new RunningCommand([...CRASH, "--mode", "power", "--rounds", "1000", "--json"]);
+      await command.event("round");
+      const own = homes().filter((home) => !before.includes(home));
+      expect(own).not.toEqual([]);
+      command.signal(signal);
+      expect((await command.ended).code).not.toBe(0);
+      await until("everything is removed", () => !own.some((home) => existsSync(home)));
+    });
+  });
+});
