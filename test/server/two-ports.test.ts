@@ -1,6 +1,7 @@
 // Goal: a node with a second port for clients sends cluster clients there, and applies the same users and limits to both.
 // Method: a server over a service in memory. test/clients runs real clients at both ports of real clusters.
 import { createServer } from "node:net";
+import { Redis } from "ioredis";
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { ServerConfig } from "../../src/config/index.js";
 import type { GroupKeys } from "../../src/node/group-keys.js";
@@ -38,6 +39,26 @@ function twoGroups(port: number): Layout {
   }));
   return { version: 2, placement: 0, home: 1, nodes, groups, ranges, moving: [] };
 }
+
+describe("CLUSTER SHARDS", () => {
+  it("names each node once, with all slots for which CLUSTER SLOTS names it first", async () => {
+    const { server, layout, service } = await startTestServer();
+    service.isReachable = () => true;
+    layout.adopt(twoGroups(10));
+    const client = new Redis(server.client.port, "127.0.0.1", { protocol: 2 });
+    onTestFinished(() => client.disconnect());
+    const shards = (await client.call("CLUSTER", "SHARDS")) as [string, number[], string, string[][]][];
+    const ids = shards.flatMap(([, , , nodes]) => nodes.map(([, id]) => id));
+    expect([ids.length, new Set(ids).size]).toEqual([4, 4]);
+    const masters = new Array<string | undefined>(SLOTS);
+    for (const [, bounds, , [master]] of shards) {
+      for (let at = 0; at < bounds.length; at += 2) masters.fill(master?.[1], bounds[at], (bounds[at + 1] ?? 0) + 1);
+    }
+    for (const [first, last, master] of await client.cluster("SLOTS")) {
+      expect([...new Set(masters.slice(first, last + 1))]).toEqual([master?.[2]]);
+    }
+  });
+});
 
 describe("a second port for clients", () => {
   it("is the one that cluster clients are sent to", async () => {

@@ -52,11 +52,26 @@ const slots = reply((out, context) => {
   writeData(out, listed);
 });
 
+/** One shard per master, with all its ranges. Each node is in one shard, in the role that CLUSTER NODES gives it. */
 const shards = reply((out, context) => {
-  const listed = slotRanges(context).map((range) => ({
-    slots: [range.first, range.last],
-    nodes: range.members.map(shardMember),
-  }));
+  const ranges = slotRanges(context);
+  const byMaster = new Map<Member, { readonly slots: number[]; readonly nodes: Member[] }>();
+  for (const {
+    first,
+    last,
+    members: [master],
+  } of ranges) {
+    if (master === undefined) continue;
+    const shard = byMaster.get(master) ?? { slots: [], nodes: [master] };
+    byMaster.set(master, shard);
+    if (shard.slots.at(-1) === first - 1) shard.slots.splice(-1, 1, last);
+    else shard.slots.push(first, last);
+  }
+  for (const member of new Set(ranges.flatMap((range) => range.members))) {
+    const master = masterOf(member, ranges);
+    if (master !== null) byMaster.get(master)?.nodes.push(member);
+  }
+  const listed = [...byMaster.values()].map((shard) => ({ ...shard, nodes: shard.nodes.map(shardMember) }));
   writeData(out, listed);
 });
 
@@ -130,8 +145,8 @@ const CLUSTER = [
     ["cluster|keyslot", 3, "3.0.0", "Returns the slot of a key.", keySlot],
     ["cluster|myid", 2, "3.0.0", "Returns this node's id.", () => myId],
     ["cluster|nodes", 2, "3.0.0", "Describes the nodes, one per line.", () => nodes, VARYING],
-    ["cluster|shards", 2, "7.0.0", "Returns the nodes to ask for each range of slots.", () => shards, VARYING],
-    ["cluster|slots", 2, "3.0.0", "The same as CLUSTER SHARDS, in an older form.", () => slots, VARYING],
+    ["cluster|shards", 2, "7.0.0", "Returns each master with its slots and replicas.", () => shards, VARYING],
+    ["cluster|slots", 2, "3.0.0", "Returns the nodes to ask for each range of slots.", () => slots, VARYING],
   ]),
   ...entries("cluster", flags("stale"), [
     ["cluster|countkeysinslot", 3, "3.0.0", "Counts the keys of a slot at this node.", countKeysInSlot, ORDERED],
