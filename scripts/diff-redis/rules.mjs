@@ -3,6 +3,7 @@
 import { decodeReply, plainValue } from "../../test/support/resp.mjs";
 
 const CLOCK_MS = 10_000;
+const NAMED_LIMIT = /^-ERR (key is too long|Protocol error|string exceeds).*(the limit|storage\.maxValue) is \d+/;
 
 /** The value of a reply without its type. Null: there was no reply. */
 export const valueOf = (bytes) => (bytes[0] === 0x28 ? null : plainValue(decodeReply(bytes)));
@@ -101,7 +102,8 @@ export const RULES = [
   {
     name: "far-deadline",
     commands: "SET, GETEX, EXPIRE and similar ones",
-    reason: "A deadline is at most 2^53 ms after 1970 (the year 287396); Redis allows 2^63 ms.",
+    reason:
+      "A deadline is at most 2^53 ms after 1970 (the year 287396), so that JavaScript and JSON represent it exactly. A later one is refused, not rounded; Redis allows 2^63 ms. For a key that must stay, use PERSIST.",
     applies: () => true,
     allows: (reply) => oursSays("ERR invalid expire time in")(reply) && reply.farTime,
   },
@@ -147,10 +149,9 @@ export const RULES = [
     name: "limits",
     commands: "all",
     reason:
-      "A key has at most 16 KiB, a value or a transaction storage.maxValue (at most 15.8 MiB), and a command 131,072 arguments. Redis allows 512 MiB and 2^31 arguments.",
+      "A key has at most 16 KiB, a value or a transaction storage.maxValue (at most 15.8 MiB), and a command 131,072 arguments. Redis allows 512 MiB and 2^31 arguments. Each refusal names its limit, and comes as soon as the length has arrived.",
     applies: () => true,
-    allows: (reply) =>
-      oursSays("ERR key is too long")(reply) || oursSays("ERR Protocol error: invalid multibulk length")(reply),
+    allows: (reply) => isError(reply.ours) && NAMED_LIMIT.test(reply.ours.toString("latin1")),
   },
   {
     name: "strict-requests",

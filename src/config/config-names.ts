@@ -3,6 +3,7 @@
  * these names, and misspelt ones are reported.
  */
 import type { OptionNames } from "./known-options.js";
+import { byParameter } from "./parameters.js";
 import type { ServerConfig } from "./server-config.js";
 
 export const CONFIG_NAMES: OptionNames<ServerConfig> = {
@@ -34,6 +35,7 @@ export const CONFIG_NAMES: OptionNames<ServerConfig> = {
   collection: true,
   timeouts: { requestMs: true },
   limits: { maxClients: true, maxPending: true, maxOutputBytes: true },
+  parameters: byParameter(() => true as const),
   logLevel: true,
   protectedMode: true,
 };

@@ -17,6 +17,7 @@ import {
   DEFAULT_SIZE_BYTES,
   knownKeys,
   largestValueBytes,
+  parametersOf,
 } from "./schema.js";
 import { decodeText, falseSpaces } from "./file-text.js";
 import { NO_PLACEMENT, placementOf } from "../topology/placement.js";
@@ -200,6 +201,7 @@ function assemble(file: ConfigFile, baseDir: string): ServerConfig {
       maxPending: file.limits?.maxPending ?? 16_384,
       maxOutputBytes: file.limits?.maxOutput ?? 64 * 2 ** 20,
     },
+    ...(file.parameters === undefined ? {} : { parameters: parametersOf(file) }),
     logLevel: file.logLevel ?? "info",
     protectedMode: file.protectedMode ?? true,
   };

@@ -3,6 +3,7 @@
  * values only; config.ts knows whether one comes from the file, a variable or a flag.
  */
 import { z } from "zod";
+import { byParameter, type ParameterName, parameterText, parseParameter, type ServerParameters } from "./parameters.js";
 import { parsePasswordHash, type PasswordHash } from "./password.js";
 import { placementOf } from "../topology/placement.js";
 import { formatAddress, type Address } from "./server-config.js";
@@ -168,6 +169,23 @@ const peerTlsShape = mapOf({
   ca: filePath("./tls/ca.crt"),
 });
 
+/** Unlike other keys, a parameter can be an empty text. */
+const parameter = (key: ParameterName) =>
+  z
+    .unknown()
+    .transform((input, context) => {
+      const parsed = parseParameter(key, parameterText(input ?? ""));
+      if (parsed.ok) return parsed.value;
+      context.issues.push({ code: "custom", message: `${show(input)} is not accepted: ${parsed.problem}`, input });
+      return z.NEVER;
+    })
+    .optional();
+
+/** The parameters that a file sets. */
+export function parametersOf({ parameters = {} }: ConfigFile): Partial<ServerParameters> {
+  return Object.values(parameters).reduce<Partial<ServerParameters>>((all, one) => ({ ...all, ...one }), {});
+}
+
 const shape = mapOf({
   cluster: name("cluster: demo"),
   node: name("node: n1"),
@@ -198,6 +216,7 @@ const shape = mapOf({
     maxPending: countFrom(1, 1_000_000, "maxPending: 16384").optional(),
     maxOutput: sizeFrom(64 * 1024, "maxOutput: 64MiB").optional(),
   }).optional(),
+  parameters: mapOf(byParameter(parameter)).optional(),
   logLevel: oneOf(["info", "silent", "error", "warn", "debug"]).optional(),
   protectedMode: z.boolean({ error: (issue) => `${show(issue.input)} is neither true nor false` }).optional(),
 });

@@ -60,6 +60,21 @@ export interface PeerTlsFiles {
   readonly ca: string;
 }
 
+/** What CONFIG SET changes, by the names of Redis. */
+export interface ServerParameters {
+  /** In ms. 0: LATENCY records nothing. */
+  readonly "latency-monitor-threshold": number;
+  readonly "latency-tracking": boolean;
+  readonly "latency-tracking-info-percentiles": readonly number[];
+  /** Letters for the changes that subscribers receive. */
+  readonly "notify-keyspace-events": string;
+  /** In microseconds. -1: no command counts as slow. */
+  readonly "slowlog-log-slower-than": number;
+  readonly "slowlog-max-len": number;
+  /** A connection without commands is closed after so many seconds; 0 = never. */
+  readonly timeout: number;
+}
+
 export interface ServerConfig {
   readonly clusterId: string;
   readonly nodeId: string;
@@ -119,6 +134,8 @@ export interface ServerConfig {
     /** Limit for the replies that wait for one slow client. Beyond it, the connection is closed. */
     readonly maxOutputBytes: number;
   };
+  /** The values with which the parameters of CONFIG SET begin. */
+  readonly parameters?: Partial<ServerParameters>;
   readonly logLevel: LogLevel;
   /**
    * True: the file was checked for ports that other machines can reach without protection. The server only reports this

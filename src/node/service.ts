@@ -41,9 +41,9 @@ export interface GroupStats {
 /**
  * Called when this replica learns an entry that changed the key. Versions rise, but several entries learned at once
  * cause one call. `live` is false if the key was deleted or has expired. `expired` is true if the previous value has
- * expired, whether or not a new one follows. The call comes within a turn.
+ * expired, whether or not a new one follows. `details` has the bits of change-details.ts. The call comes within a turn.
  */
-export type ChangeListener = (key: Key, version: number, live: boolean, expired: boolean) => void;
+export type ChangeListener = (key: Key, version: number, live: boolean, expired: boolean, details?: number) => void;
 
 export interface KeyService {
   /**

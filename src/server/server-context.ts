@@ -120,7 +120,7 @@ export class ServerContext {
     this.layout = new ClusterLayout(layoutOf(config.nodes, config.placement));
     this.limits = limits;
     this.commands = commands;
-    this.settings = new Settings(limits);
+    this.settings = new Settings(limits, config.parameters);
     this.users = new Users(config.users);
     this.feed = new ChangeFeed({
       scratch: this.scratch,
@@ -128,6 +128,7 @@ export class ServerContext {
         this.counters.notificationsMissed++;
       },
     });
+    this.feed.enable(this.settings.parameters["notify-keyspace-events"]);
     this.admission = new Admission({
       most: limits.maxInFlight,
       requestMs: config.timeouts.requestMs,

@@ -1,22 +1,29 @@
-/** The settings that CONFIG SET changes at run time. A restart resets them. */
+/** The present parameters of a server. They begin as in its configuration, and CONFIG SET changes them. */
+import { DEFAULT_PARAMETERS, type ServerParameters } from "../config/parameters.js";
 import type { ServerLimits } from "./limits.js";
 
-/** Commands that take longer are slow. The value is that of Redis. */
-const SLOW_US = 10_000;
-const SLOW_LOG_ENTRIES = 128;
-
 export class Settings {
-  /** Infinity: no command counts as slow. */
-  slowerThanUs = SLOW_US;
-  slowLogEntries = SLOW_LOG_ENTRIES;
-  /** 0: LATENCY records nothing. */
-  latencyThresholdMs = 0;
-  /** The value of notify-keyspace-events: the changes that subscribers receive. */
-  notifyEvents = "";
-  /** A connection without commands is closed after this time; 0 = never. */
-  idleSeconds: number;
+  parameters: ServerParameters;
 
-  constructor(limits: ServerLimits) {
-    this.idleSeconds = Math.floor(limits.idleMs / 1000);
+  constructor(limits: ServerLimits, configured: Partial<ServerParameters> = {}) {
+    this.parameters = { ...DEFAULT_PARAMETERS, timeout: Math.floor(limits.idleMs / 1000), ...configured };
+  }
+
+  /** Infinity: no command counts as slow. */
+  get slowerThanUs(): number {
+    const limitUs = this.parameters["slowlog-log-slower-than"];
+    return limitUs < 0 ? Number.POSITIVE_INFINITY : limitUs;
+  }
+
+  get slowLogEntries(): number {
+    return this.parameters["slowlog-max-len"];
+  }
+
+  get latencyThresholdMs(): number {
+    return this.parameters["latency-monitor-threshold"];
+  }
+
+  get idleSeconds(): number {
+    return this.parameters.timeout;
   }
 }

@@ -61,7 +61,7 @@ describe("keyspace notifications", () => {
     expect(await writer.ask("CONFIG", "SET", "notify-keyspace-events", "Ky")).toEqual(
       errorLike(/Invalid event class character/),
     );
-    expect(await writer.ask("CONFIG", "GET", "notify-keyspace-events")).toEqual(bulks("notify-keyspace-events", "Eg"));
+    expect(await writer.ask("CONFIG", "GET", "notify-keyspace-events")).toEqual(bulks("notify-keyspace-events", "gE"));
   });
 
   it("report that a value expired: in the background, by a read, and by a write on top of it", async () => {
@@ -71,18 +71,18 @@ describe("keyspace notifications", () => {
     await writer.ask("CONFIG", "SET", "notify-keyspace-events", "Exg$");
     const event = (name: string, key: string) => bulks("pmessage", "__keyevent@0__:*", `__keyevent@0__:${name}`, key);
     await writer.ask("SET", "unread", "1", "PX", "50");
-    expect(await reader.receiveMany(3)).toEqual(["set", "expired", "del"].map((name) => event(name, "unread")));
+    expect(await reader.receiveMany(4)).toEqual(
+      ["set", "expire", "expired", "del"].map((name) => event(name, "unread")),
+    );
     await writer.ask("SET", "read", "1", "PX", "40");
     while ((await writer.ask("GET", "read")) !== null);
-    expect(await reader.receiveMany(3)).toEqual(["set", "expired", "del"].map((name) => event(name, "read")));
+    expect(await reader.receiveMany(4)).toEqual(["set", "expire", "expired", "del"].map((name) => event(name, "read")));
     await writer.ask("SET", "renewed", "1", "PX", "50000");
     await writer.ask("SET", "renewed", "2", "PX", "60000");
     await writer.ask("SET", "written", "1", "PX", "40");
     while ((await writer.ask("SET", "written", "2", "NX")) === null);
-    expect(await reader.receiveMany(5)).toEqual([
-      event("set", "renewed"),
-      event("set", "renewed"),
-      event("set", "written"),
+    expect(await reader.receiveMany(8)).toEqual([
+      ...["renewed", "renewed", "written"].flatMap((key) => [event("set", key), event("expire", key)]),
       event("expired", "written"),
       event("set", "written"),
     ]);
@@ -90,6 +90,27 @@ describe("keyspace notifications", () => {
     await writer.ask("SET", "alone", "1", "PX", "50");
     expect(await reader.receive()).toEqual(event("expired", "alone"));
     expect(JSON.stringify(await writer.ask("INFO", "plogdb"))).toContain("expired_keys:4");
+  });
+
+  it("report new keys, and deadlines that are set or dropped", async () => {
+    const { connect } = await startHttpNode();
+    const [writer, reader] = [connect(), connect()];
+    await reader.ask("SUBSCRIBE", "__keyspace@0__:a");
+    await writer.ask("CONFIG", "SET", "notify-keyspace-events", "Kgn");
+    for (const command of [
+      "SET a 1",
+      "EXPIRE a 900",
+      "INCR a",
+      "PERSIST a",
+      "DEL a",
+      "SETEX a 900 1",
+      "SET a 2",
+      "DEL a",
+    ]) {
+      await writer.ask(...command.split(" "));
+    }
+    const events = ["new", "expire", "persist", "del", "new", "expire", "del"];
+    expect(await reader.receiveMany(7)).toEqual(events.map((event) => bulks("message", "__keyspace@0__:a", event)));
   });
 
   it("are pushes in RESP3, between which commands are answered", async () => {

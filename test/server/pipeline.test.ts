@@ -285,10 +285,13 @@ describe("bounds", () => {
     const tooLong = { error: "ERR key is too long (1025 bytes; the limit is 1024)" };
     expect(await client.ask("SET", "k".repeat(1025), "v")).toEqual(tooLong);
     expect(await client.ask("GET", "k".repeat(1025))).toEqual(tooLong);
+    client.raw("*4\r\n$5\r\nSETEX\r\n$1\r\na\r\n$1048577\r\n");
+    expect(JSON.stringify(await client.receive())).toMatch(/1048577 bytes is too large .*1048576 by storage.maxValue/);
+    client.raw(`${"x".repeat((1 << 20) + 1)}\r\n$1\r\nv\r\n`);
     expect(await client.ask("SET", "a", "x".repeat((1 << 20) + 1))).toHaveProperty("error");
     expect(await client.ask("SET", "a", "x".repeat(1 << 20))).toEqual(OK);
     expect(await client.ask("APPEND", "a", "y")).toEqual({
-      error: "ERR string exceeds maximum allowed size (proto-max-bulk-len)",
+      error: "ERR string exceeds maximum allowed size (storage.maxValue is 1048576 bytes)",
     });
     expect(await client.ask("STRLEN", "a")).toBe(1 << 20);
   });

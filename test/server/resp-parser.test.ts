@@ -91,7 +91,7 @@ describe("the parser", () => {
     ["*x\r\n", "invalid multibulk length"],
     ["*01\r\n", "invalid multibulk length"],
     ["*+1\r\n", "invalid multibulk length"],
-    ["*65\r\n", "invalid multibulk length"],
+    ["*65\r\n", "invalid multibulk length (65 arguments; the limit is 64)"],
     ["*1\n", "invalid multibulk length"],
     [`*${"1".repeat(40)}`, "too big mbulk count string"],
     ["*1\r\n+OK\r\n", "expected '$', got '+'"],
@@ -102,7 +102,7 @@ describe("the parser", () => {
     ["*1\r\n$2\r\nabc\r\n", "expected CRLF after a bulk string"],
     ['get "a\r\n', "unbalanced quotes in request"],
     ['get "a"b\r\n', "unbalanced quotes in request"],
-    ["x".repeat(70_000), "too big inline request"],
+    ["x".repeat(70_000), "too big inline request (the limit is 65536 bytes)"],
     ["\x16\x03\x01", "expected '*' or an inline command, got byte 0x16"],
   ])("refuses %j", (text, message) => {
     expect(parse([Buffer.from(text, "latin1")]).error).toBe(`Protocol error: ${message}`);
@@ -112,21 +112,18 @@ describe("the parser", () => {
     expect(parse([Buffer.from("*0\r\n*-1\r\n*-20\r\n\r\nPING\r\n")])).toEqual({ commands: [["PING"]], error: "" });
   });
 
-  it("drops an argument beyond the limit as it arrives, and continues behind it", () => {
+  it("reports an argument beyond the limit at its header, drops the rest as it arrives, and continues", () => {
     const parser = new RespParser(LIMITS);
-    const bytes = Buffer.concat([encodeCommand(["SET", "a", "x".repeat(10_000), "NX"]), encodeCommand(["PING"])]);
-    let held = 0;
-    for (const part of cut(
-      bytes,
-      Array.from({ length: 100 }, (_, index) => index * 100),
-    )) {
-      parser.feed(part);
-      if (parser.next() === "command") break;
-      held = Math.max(held, parser.pendingBytes);
+    const bytes = encodeCommand(["SET", "a", "x".repeat(10_000), "NX"]);
+    const start = bytes.indexOf("x");
+    parser.feed(bytes.subarray(0, start));
+    expect([parser.next(), parser.latin1(0), parser.oversized]).toEqual(["command", "SET", 10_000]);
+    for (let at = start; at < bytes.length; at += 100) {
+      parser.feed(bytes.subarray(at, at + 100));
+      expect(parser.next()).toBe("more");
+      expect(parser.pendingBytes).toBeLessThan(1000);
     }
-    expect(parser.oversized).toBe(10_000);
-    expect(parser.argc).toBe(4);
-    expect(held).toBeLessThan(1000);
+    parser.feed(encodeCommand(["PING"]));
     expect(parser.next()).toBe("command");
     expect([parser.latin1(0), parser.oversized]).toEqual(["PING", 0]);
   });

@@ -66,7 +66,9 @@ describe("an unauthenticated connection", () => {
     const { connect } = await start();
     const many = connect();
     many.send(["AUTH", ...Array.from({ length: 10 }, () => "x")]);
-    expect(await many.receive()).toEqual({ error: "ERR Protocol error: invalid multibulk length" });
+    expect(await many.receive()).toEqual({
+      error: "ERR Protocol error: invalid multibulk length (11 arguments; the limit is 10)",
+    });
     const long = connect();
     expect(await long.ask("AUTH", "app", "x".repeat(16 * 1024 + 1))).toEqual(errorLike(/too large/));
   });

@@ -35,6 +35,7 @@ import { newSlotGate } from "../moves/connect.js";
 import type { SlotGate } from "../moves/slot-gate.js";
 import type { SlotNotes } from "../moves/slot-notes.js";
 import type { PeerSessions } from "../peers/peer-sessions.js";
+import { changeDetails } from "../change-details.js";
 import type { ChangeListener } from "../service.js";
 import type { Counters } from "../stats/counters.js";
 
@@ -434,7 +435,9 @@ export class TurnLoop {
   #reportChange({ key, plog: { chosen } }: KeyInstance, before: Entry): void {
     const expired = hasExpired(before, chosen);
     if (expired) this.#host.counters.expired++;
-    if (this.listener !== null && isUserKey(key)) this.listener(key, chosen.version, !chosen.tombstone, expired);
+    if (this.listener === null || !isUserKey(key)) return;
+    const details = changeDetails(before.tombstone || expired ? null : before, chosen);
+    this.listener(key, chosen.version, !chosen.tombstone, expired, details);
   }
 
   #reply(effects = this.#effects): void {

@@ -5,8 +5,10 @@ import { BAD_NAME, cString, digitsAt, isPlain, SYNTAX_ERROR } from "./arguments.
 import { ADMIN, ANY_TIME, entries, flags, help, VARYING } from "./command-entry.js";
 import { change, type ErrorPlan, error, type Handler, OK, reply, type ServerFacts } from "./plan.js";
 
-const getName: Handler = (_args, { name }) =>
+/** Reads the name only for the reply, because an earlier command of the same transaction can change it. */
+const getName: Handler = (_args, client) =>
   reply((out) => {
+    const { name } = client;
     if (name === "") out.null();
     else out.bulk(Buffer.from(name, "latin1"));
   });

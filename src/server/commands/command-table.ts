@@ -4,7 +4,9 @@
  */
 import { assert } from "../../base/assert.js";
 import type { Role } from "../../config/index.js";
+import type { ServerParameters } from "../../config/parameters.js";
 import { type Arguments, hashName } from "../resp/stored-arguments.js";
+import { Durations } from "./durations.js";
 
 export type CommandFlag =
   | "write"
@@ -74,6 +76,8 @@ export class Command<Run = unknown> {
   /** Answered with an error. */
   failed = 0;
   totalUs = 0;
+  /** Null: none was recorded. */
+  durations: Durations | null = null;
 
   constructor(spec: CommandSpec<Run>) {
     const { flags, subcommands } = spec;
@@ -89,6 +93,12 @@ export class Command<Run = unknown> {
     this.rejected = 0;
     this.failed = 0;
     this.totalUs = 0;
+    this.durations = null;
+  }
+
+  addDuration(durationUs: number, parameters: ServerParameters): void {
+    this.totalUs += durationUs;
+    if (parameters["latency-tracking"]) (this.durations ??= new Durations()).record(durationUs);
   }
 
   /** True if the command accepts `argc` arguments, its name included. */

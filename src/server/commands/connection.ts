@@ -73,7 +73,7 @@ function authenticate(name: string, password: string, welcome: (out: ReplyWriter
 }
 
 const hello: Handler = (args, client, server) => {
-  let { resp3 } = client;
+  let resp3: boolean | null = null;
   if (args.argc > 1) {
     const version = digitsAt(args, 1);
     if (version === null) return error("ERR Protocol version is not an integer or out of range");
@@ -83,8 +83,8 @@ const hello: Handler = (args, client, server) => {
   const { name, user, password, refused } = readOptions(args, server);
   const welcome = (out: ReplyWriter, greeted: Client): void => {
     if (name !== null) greeted.name = name;
-    greeted.resp3 = resp3;
-    out.resp3 = resp3;
+    greeted.resp3 = resp3 ?? greeted.resp3;
+    out.resp3 = greeted.resp3;
     greet(out, greeted);
   };
   if (refused !== null) {

@@ -4,6 +4,7 @@
  * Between MULTI and EXEC, commands are queued.
  */
 import type { ClientFacts } from "../connection/client.js";
+import type { ServerLimits } from "../limits.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import type { ServerContext } from "../server-context.js";
 import { mayDo } from "../users.js";
@@ -26,10 +27,7 @@ const WHILE_SUBSCRIBED: ReadonlySet<string> = new Set([
 export interface Session extends TransactionOwner {
   /** The command of the latest plan. Null: it was refused or queued. */
   command: Command | null;
-  /**
-   * The client can follow redirections: it uses the port for cluster clients, or has sent a command that only cluster
-   * clients send.
-   */
+  lastCommand: string;
   knowsCluster: boolean;
 }
 
@@ -59,6 +57,7 @@ export class Dispatcher {
     session.command = null;
     const command = this.#find(args);
     if (command === null) return refuse(session, null, this.#unknown(session, args));
+    session.lastCommand = command.spec.name;
     const refused = this.#refusal(session, args, command);
     if (refused !== null) return refuse(session, command, refused);
     const { spec } = command;
@@ -93,11 +92,8 @@ export class Dispatcher {
         return error(`NOPERM User ${user.name} has no permissions to run the '${spec.name}' command`);
       }
     }
+    if (args.oversized > 0) return tooLarge(args, client, limits);
     if (!command.takes(args.argc)) return wrongArity(spec.name);
-    if (args.oversized > 0) {
-      const limit = limits.maxValueBytes;
-      return error(`ERR argument or command of ${args.oversized} bytes is too large (values may have ${limit})`);
-    }
     if (!client.resp3 && client.subscriptions > 0 && !WHILE_SUBSCRIBED.has(spec.name)) {
       const allowed = "only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context";
       return error(`ERR Can't execute '${spec.name.replace("|", " ")}': ${allowed}`);
@@ -114,6 +110,7 @@ export class Dispatcher {
     if (args.is(0, "post") || args.is(0, "host:")) return NOT_HTTP;
     // As Redis: an unauthenticated client does not learn which commands exist.
     if (client.user === null) return NO_AUTH;
+    if (args.oversized > 0) return tooLarge(args, client, this.#context.limits);
     const container = this.#commands.find(args, 0);
     if (container !== null) return unknownSubcommand(container.spec.name, args.latin1(1));
     let shown = "";
@@ -133,6 +130,14 @@ function refuse(session: Session, command: Command | null, refused: Plan): Plan 
   if (command?.spec.name !== "exec" || refused.kind !== "error") return refused;
   session.endTransaction();
   return error(`EXECABORT Transaction discarded because of: ${refused.text.replace(/^ERR /, "")}`);
+}
+
+function tooLarge({ oversized }: Arguments, { user }: ClientFacts, limits: ServerLimits): ErrorPlan {
+  const limit =
+    user === null
+      ? `before AUTH, arguments may have ${limits.unauthenticatedParser.maxArgumentBytes}`
+      : `values may have ${limits.maxValueBytes} by storage.maxValue, commands ${limits.parser.maxCommandBytes}`;
+  return error(`ERR argument or command of ${oversized} bytes is too large (${limit})`);
 }
 
 function refusedKey(args: Arguments, { spec: { keys } }: Command, maxKeyBytes: number): ErrorPlan | null {

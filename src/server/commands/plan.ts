@@ -51,8 +51,10 @@ export interface ErrorPlan {
 export type ImmediatePlan =
   | ErrorPlan
   | { readonly kind: "reply"; readonly render: (out: ReplyWriter, server: ServerContext) => void }
-  /** Alters the connection or the server, and replies. */
-  | { readonly kind: "change"; readonly apply: (out: ReplyWriter, client: Client, server: ServerState) => void };
+  /** Alters the connection or the server, and replies. `isPush`: with messages, which CLIENT REPLY does not suppress. */
+  | { readonly kind: "change"; readonly apply: Apply; readonly isPush: boolean };
+
+type Apply = (out: ReplyWriter, client: Client, server: ServerState) => void;
 
 export interface ReadPlan {
   readonly kind: "read";
@@ -157,8 +159,12 @@ export function reply(render: (out: ReplyWriter, server: ServerContext) => void)
   return { kind: "reply", render };
 }
 
-export function change(apply: (out: ReplyWriter, client: Client, server: ServerState) => void): Plan {
-  return { kind: "change", apply };
+export function change(apply: Apply): Plan {
+  return { kind: "change", apply, isPush: false };
+}
+
+export function pushing(apply: Apply): Plan {
+  return { kind: "change", apply, isPush: true };
 }
 
 export function read(key: Key, render: Renderer<ReadOutcome>): Plan {

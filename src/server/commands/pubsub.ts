@@ -8,7 +8,7 @@ import { MAX_SUBSCRIPTIONS, type SubscriptionKind } from "../notifications/subsc
 import type { ReplyWriter } from "../resp/reply-writer.js";
 import { digitsAt, keyAt, NOT_INTEGER, refusedValue, versionAt, wordsFrom } from "./arguments.js";
 import { ANY_TIME, entries, flags, type Flags, help, oneKey, ORDERED } from "./command-entry.js";
-import { change, error, type Handler, reply } from "./plan.js";
+import { error, type Handler, pushing, reply } from "./plan.js";
 import { writeData } from "./reply-data.js";
 import { renderRead } from "./replies.js";
 
@@ -24,7 +24,7 @@ function confirm(out: ReplyWriter, client: Client, word: string, name: string | 
 
 function subscribe(kind: SubscriptionKind, word: string): Handler {
   return (args) =>
-    change((out, client, { feed: { subscriptions } }) => {
+    pushing((out, client, { feed: { subscriptions } }) => {
       for (const name of wordsFrom(args, 1)) {
         if (subscriptions.add(client, kind, name)) confirm(out, client, word, name);
         else out.error(`ERR a connection has at most ${MAX_SUBSCRIPTIONS} subscriptions`);
@@ -34,7 +34,7 @@ function subscribe(kind: SubscriptionKind, word: string): Handler {
 
 function unsubscribe(kind: SubscriptionKind, word: string): Handler {
   return (args) =>
-    change((out, client, { feed: { subscriptions } }) => {
+    pushing((out, client, { feed: { subscriptions } }) => {
       const named = wordsFrom(args, 1);
       const names = named.length > 0 ? named : subscriptions.namesOf(client, kind);
       for (const name of names) {
@@ -66,7 +66,7 @@ const publish: Handler = (args, _client, server) => {
 
 const channels: Handler = (args) =>
   reply((out, { feed }) => {
-    const names = feed.subscriptions.channels(args.argc > 2 ? args.latin1(2) : null);
+    const names = feed.subscriptions.names("channel", args.argc > 2 ? args.latin1(2) : undefined);
     writeData(
       out,
       names.map((name) => Buffer.from(name, "latin1")),
@@ -78,11 +78,11 @@ const numsub: Handler = (args) =>
     out.array(2 * (args.argc - 2));
     for (let index = 2; index < args.argc; index++) {
       out.bulk(args.bytes(index));
-      out.integer(feed.subscriptions.subscribers(args.latin1(index)));
+      out.integer(feed.subscriptions.subscribers("channel", args.latin1(index)));
     }
   });
 
-const numpat = reply((out, { feed }) => out.integer(feed.subscriptions.patterns));
+const numpat = reply((out, { feed }) => out.integer(feed.subscriptions.names("pattern").length));
 
 /**
  * VWAIT key version timeout: [version, value] as soon as the key has another version, [0, null] when it is absent, null

@@ -31,7 +31,7 @@ export function writeRefused(out: ReplyWriter, outcome: WriteOutcome): boolean {
   return true;
 }
 
-export function writeFailure(out: ReplyWriter, reason: FailReason): void {
+export function writeFailure(out: ReplyWriter, reason: FailReason, { limits }: ServerState): void {
   switch (reason) {
     case "not-integer":
       out.error(NOT_INTEGER.text);
@@ -40,7 +40,7 @@ export function writeFailure(out: ReplyWriter, reason: FailReason): void {
       out.error("ERR increment or decrement would overflow");
       return;
     case "too-large":
-      out.error("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
+      out.error(`ERR string exceeds maximum allowed size (storage.maxValue is ${limits.maxValueBytes} bytes)`);
       return;
     case "not-float":
       out.error(NOT_FLOAT.text);
@@ -64,11 +64,11 @@ export function writeFailure(out: ReplyWriter, reason: FailReason): void {
 }
 
 /** +OK, or null when the condition did not hold. */
-export function renderSet(out: ReplyWriter, outcome: WriteOutcome): void {
+export const renderSet: Renderer<WriteOutcome> = (out, outcome, _client, server) => {
   if (writeRefused(out, outcome)) return;
   if (outcome.status === "ok") out.simple("OK");
-  else if (outcome.status === "failed") writeFailure(out, outcome.reason);
-}
+  else if (outcome.status === "failed") writeFailure(out, outcome.reason, server);
+};
 
 /** The old value or null, whether the condition held or not. */
 export function renderOldValue(out: ReplyWriter, outcome: WriteOutcome): void {
@@ -84,20 +84,20 @@ export function renderApplied(out: ReplyWriter, outcome: WriteOutcome): void {
 }
 
 /** The integer that the operation returns. */
-export function renderNumber(out: ReplyWriter, outcome: WriteOutcome): void {
+export const renderNumber: Renderer<WriteOutcome> = (out, outcome, _client, server) => {
   if (writeRefused(out, outcome)) return;
   const { status } = outcome;
-  if (status === "failed" && outcome.reason !== "unchanged") writeFailure(out, outcome.reason);
+  if (status === "failed" && outcome.reason !== "unchanged") writeFailure(out, outcome.reason, server);
   else if ((status === "ok" || status === "failed") && typeof outcome.result === "number") out.integer(outcome.result);
   else if (outcome.status === "ok" && typeof outcome.result === "string") out.integerDigits(outcome.result);
   else out.integer(0);
-}
+};
 
 /** The number that the operation returns, as a bulk string. */
-export function renderNumberAsText(out: ReplyWriter, outcome: WriteOutcome): void {
-  if (outcome.status === "failed") writeFailure(out, outcome.reason);
+export const renderNumberAsText: Renderer<WriteOutcome> = (out, outcome, _client, server) => {
+  if (outcome.status === "failed") writeFailure(out, outcome.reason, server);
   else renderOldValue(out, outcome);
-}
+};
 
 /** VSET: the new version, or null when the version differs. */
 export function renderVersion(out: ReplyWriter, outcome: WriteOutcome): void {

@@ -14,6 +14,7 @@ import { keyAt, keysFrom, selectedDatabase } from "./arguments.js";
 import { coversCluster } from "./cluster-scan.js";
 import { entries, flags, keysAt, ORDERED } from "./command-entry.js";
 import type { Command } from "./command-table.js";
+import { showMonitors } from "./diagnostics.js";
 import { answerNow, change, type ErrorPlan, error, type Handler, type Plan, read, reply } from "./plan.js";
 import { renderSteps, stepsOf } from "./plan-steps.js";
 import { refusal, writeFailure, writeRefused } from "./replies.js";
@@ -23,7 +24,6 @@ const CROSSKEY = error(
   "CROSSKEY a transaction can change one key only, and this is another one. Nothing is applied. " +
     "Send the commands without MULTI (a pipeline takes as few round trips), or use MSET, MGET or DEL",
 );
-const TOO_MUCH = error("ERR too much is queued in this transaction");
 const NOT_ALLOWED = error("ERR Command not allowed inside a transaction");
 const BROKEN = error("EXECABORT Transaction discarded because of previous errors.");
 /** Many clients show only the error of EXEC, so it repeats the reason. */
@@ -68,7 +68,8 @@ export class Transaction {
     if (keys.some((other) => other !== key)) return CROSSKEY;
     const bytes = bytesOf(args);
     const steps = Math.max(1, keys.length);
-    if (!this.#fits(bytes, steps, context)) return TOO_MUCH;
+    const limit = this.#exceededLimit(bytes, steps, context);
+    if (limit !== null) return error(`ERR too much is queued in this transaction (${limit})`);
     if (keys.length > 0) this.key = key;
     this.#bytes += bytes;
     this.#steps += steps;
@@ -79,9 +80,11 @@ export class Transaction {
     return null;
   }
 
-  #fits(bytes: number, steps: number, { limits, queuedBytes }: ServerContext): boolean {
-    if (this.#steps + steps > MAX_STEPS || this.#bytes + bytes > limits.maxValueBytes) return false;
-    return queuedBytes + bytes <= limits.maxPartialBytes;
+  #exceededLimit(bytes: number, steps: number, { limits, queuedBytes }: ServerContext): string | null {
+    const { maxValueBytes, maxPartialBytes } = limits;
+    if (this.#steps + steps > MAX_STEPS) return `the limit is ${MAX_STEPS} commands or keys`;
+    if (this.#bytes + bytes > maxValueBytes) return `storage.maxValue is ${maxValueBytes} bytes`;
+    return queuedBytes + bytes > maxPartialBytes ? `all transactions together may have ${maxPartialBytes} bytes` : null;
   }
 
   /** Subtracts its memory from the server's total. */
@@ -137,10 +140,11 @@ export function planExec(client: TransactionOwner, transaction: Transaction, con
     const { command, args } = queued;
     command.calls++;
     client.database = queued.database;
+    if (context.monitors.size > 0) showMonitors(client, args, command, context);
     return command.spec.handler?.(args, client, context) ?? NOT_ALLOWED;
   });
   client.database = database; // a queued SELECT takes effect with the others
-  const execution = new Execution(plans, client, context);
+  const execution = new Execution(transaction.queued, plans, client, context);
   const { steps } = execution;
   const key = transaction.key ?? watch?.key ?? null;
   if (key === null || (watch === null && steps.length === 0)) {
@@ -159,12 +163,14 @@ export function planExec(client: TransactionOwner, transaction: Transaction, con
 /** Converts the plans of one EXEC to the steps of one operation, and the outcome of that operation to replies. */
 class Execution {
   readonly steps: readonly Step[];
+  readonly #queued: readonly Queued[];
   readonly #plans: readonly Plan[];
   readonly #client: Client;
   readonly #context: ServerContext;
 
-  constructor(plans: readonly Plan[], client: Client, context: ServerContext) {
+  constructor(queued: readonly Queued[], plans: readonly Plan[], client: Client, context: ServerContext) {
     this.steps = plans.flatMap(stepsOf);
+    this.#queued = queued;
     this.#plans = plans;
     this.#client = client;
     this.#context = context;
@@ -177,7 +183,7 @@ class Execution {
       return;
     }
     if (outcome.status === "failed" && outcome.reason !== "unchanged") {
-      writeFailure(out, outcome.reason);
+      writeFailure(out, outcome.reason, this.#context);
       return;
     }
     const isDecided = outcome.status === "ok" || outcome.status === "failed";
@@ -193,11 +199,16 @@ class Execution {
   renderAll(out: ReplyWriter, answers: readonly StepAnswer[], index: number): void {
     out.array(this.#plans.length);
     let next = 0;
-    for (const plan of this.#plans) {
+    const { errors } = out;
+    for (const [at, plan] of this.#plans.entries()) {
       const count = stepsOf(plan).length;
       out.resp3 = this.#client.resp3;
       this.#renderOne(out, plan, answers.slice(next, next + count), index);
       next += count;
+      // The queued command has failed, not EXEC.
+      const command = this.#queued[at]?.command;
+      if (command !== undefined && out.errors > errors) command.failed++;
+      out.errors = errors;
     }
   }
 

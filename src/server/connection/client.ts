@@ -25,6 +25,11 @@ export interface Watch {
 export interface ClientFacts {
   readonly id: number;
   readonly audience: Audience;
+  /**
+   * The client can follow redirections: it uses the port for cluster clients, or has sent a command that only cluster
+   * clients send.
+   */
+  readonly knowsCluster: boolean;
   /** True after HELLO 3. */
   readonly resp3: boolean;
   readonly name: string;

@@ -329,16 +329,17 @@ export class Pipeline implements ReplySink, Waiter {
     const { out, scratch } = this.#context;
     const client = this.#owner;
     const isDirect = this.isEmpty && !this.#isSilent;
-    const wasOff = client.replyMode === "off";
     const target = isDirect ? out : scratch;
     target.resp3 = client.resp3;
     const { errors } = target;
+    const sinceUs = this.#context.nowUs();
     answerNow(target, plan, client, this.#context);
+    this.#command?.addDuration(this.#context.nowUs() - sinceUs, this.#context.settings.parameters);
     if (this.#command !== null && target.errors > errors) this.#command.failed++;
     if (isDirect) return true;
     const bytes = scratch.take();
     // CLIENT REPLY ON is answered, although replies were off when it arrived.
-    const isWanted = !this.#isSilent || (wasOff && client.replyMode === "on");
+    const isWanted = !this.#isSilent || client.replyMode === "on" || (plan.kind === "change" && plan.isPush);
     if (isWanted && bytes.length > 0) this.appendReady(bytes);
     return true;
   }
@@ -489,7 +490,7 @@ export class Pipeline implements ReplySink, Waiter {
     const isWrite = plan.kind === "write" || plan.kind === "write-many";
     (isWrite ? context.writeLatency : context.readLatency).record(durationUs);
     if (command === null) return;
-    command.totalUs += durationUs;
+    command.addDuration(durationUs, context.settings.parameters);
     if (durationUs >= context.settings.slowerThanUs) this.#owner.onSlow(plan, command, durationUs);
   }
 }

@@ -23,13 +23,14 @@ const SECTIONS: readonly Section[] = [
   ["Modules", () => []],
   ["Commandstats", commandFields],
   ["Errorstats", errorFields],
+  ["Latencystats", latencyFields],
   ["Cluster", clusterFields],
   ["Keyspace", keyspaceFields],
   ["Plogdb", plogdbFields],
 ];
 
 /** These sections appear only if requested by name, or with "all" or "everything", as in Redis. */
-const ON_REQUEST: ReadonlySet<string> = new Set(["commandstats"]);
+const ON_REQUEST: ReadonlySet<string> = new Set(["commandstats", "latencystats"]);
 
 /** The requested sections, by their names in lower case. Without names, or with "default", the usual ones. */
 export function infoText(context: ServerContext, names: readonly string[]): string {
@@ -148,8 +149,8 @@ function statsFields(context: ServerContext): Fields {
     ["evicted_keys", 0],
     ["keyspace_hits", counters.readHits],
     ["keyspace_misses", counters.readMisses],
-    ["pubsub_channels", context.feed.subscriptions.channels(null).length],
-    ["pubsub_patterns", context.feed.subscriptions.patterns],
+    ["pubsub_channels", context.feed.subscriptions.names("channel").length],
+    ["pubsub_patterns", context.feed.subscriptions.names("pattern").length],
     ["total_error_replies", [...errorCounts(context).values()].reduce((sum, count) => sum + count, 0)],
   ];
 }
@@ -185,6 +186,16 @@ function commandFields(context: ServerContext): Fields {
       `calls=${calls},usec=${Math.round(totalUs)},usec_per_call=${(totalUs / Math.max(1, calls)).toFixed(2)},` +
         `rejected_calls=${rejected},failed_calls=${failed}`,
     ]);
+}
+
+function latencyFields({ commands, settings: { parameters } }: ServerContext): Fields {
+  if (!parameters["latency-tracking"]) return [];
+  const percents = parameters["latency-tracking-info-percentiles"];
+  return commands.withSubcommands.flatMap(({ spec, durations }): Fields => {
+    if (durations === null) return [];
+    const values = percents.map((percent) => `p${percent}=${durations.percentileUs(percent).toFixed(3)}`);
+    return [[`latency_percentiles_usec_${spec.name}`, values.join(",")]];
+  });
 }
 
 /** Error replies, counted by their first word. */

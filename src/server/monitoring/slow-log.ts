@@ -2,6 +2,7 @@
  * SLOWLOG: the newest slow commands, in limited number. An entry contains the command's name and keys, but no values.
  */
 import { clientBytes, type Key } from "../../base/key.js";
+import { MAX_SLOW_ENTRIES } from "../../config/parameters.js";
 import type { Command } from "../commands/command-table.js";
 import type { ClientFacts } from "../connection/client.js";
 import type { Settings } from "../settings.js";
@@ -16,8 +17,6 @@ export interface SlowEntry {
   readonly clientName: string;
 }
 
-/** Upper limit of the number of entries, whatever CONFIG SET requests. */
-export const MAX_SLOW_ENTRIES = 4096;
 const SHOWN_KEYS = 8;
 const SHOWN_CHARACTERS = 128;
 const SHOWN_NAME = 64;

@@ -3,8 +3,9 @@
  * key-waits.ts.
  *
  * Events name the kind of change, not the command. "set": the key has a new value. "del": the key was deleted or has
- * expired. An event "expired" precedes either of these if the previous value expired. Each change is reported at most
- * once. If several changes of a key arrive together, only the latest is reported.
+ * expired. An event "expired" precedes either of these if the previous value expired. "new" can precede a "set", and
+ * "expire" or "persist" can follow it. Each change is reported at most once.
+ * If several changes of a key arrive together, only the latest is reported.
  *
  * A node can have one port for all clients, or two (Audience in connection/client.ts). Depending on its port, a
  * subscriber gets the changes of these keys:
@@ -13,38 +14,16 @@
  * - "cluster": the keys that this node lists for cluster clients, as in a Redis Cluster.
  */
 import { clientBytes, databaseOf, type Key } from "../../base/key.js";
+import { hasEventClass } from "../../config/parameters.js";
+import { CREATED, DEADLINE_DROPPED, DEADLINE_SET } from "../../node/change-details.js";
 import type { KeyService } from "../../node/service.js";
 import type { Client } from "../connection/client.js";
 import { KeyWaits } from "./key-waits.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
 import { Subscriptions } from "./subscriptions.js";
 
-/** Enabled notifications: K = keyspace, E = keyevent, "$" = set, "g" = del, "x" = expired. */
-export interface NotifiedEvents {
-  readonly keyspace: boolean;
-  readonly keyevent: boolean;
-  readonly set: boolean;
-  readonly del: boolean;
-  readonly expired: boolean;
-}
-
-/** "A" enables all events, but neither K nor E. */
-const EVENT_TEXT = /^[KEAg$lshzxetdmn]*$/;
-
-/** Parses notify-keyspace-events as Redis does. Null: it contains an unknown letter. */
-export function parseEvents(text: string): NotifiedEvents | null {
-  if (!EVENT_TEXT.test(text)) return null;
-  const has = (letter: string): boolean => text.includes(letter) || text.includes("A");
-  return {
-    keyspace: text.includes("K"),
-    keyevent: text.includes("E"),
-    set: has("$"),
-    del: has("g"),
-    expired: has("x"),
-  };
-}
-
-const NO_EVENTS: NotifiedEvents = { keyspace: false, keyevent: false, set: false, del: false, expired: false };
+/** The letter in notify-keyspace-events that enables each event. */
+const CLASSES = { expired: "x", new: "n", set: "$", del: "g", expire: "g", persist: "g" } as const;
 
 interface FeedHost {
   /** Used to encode messages. */
@@ -60,10 +39,10 @@ export class ChangeFeed {
   /** Called when subscribers or events are added. */
   onInterest: () => void = () => undefined;
   /** Called for each change that this node learns of. */
-  onChange: (key: Key, live: boolean, expired: boolean) => void = () => undefined;
+  onChange: (key: Key, live: boolean, expired: boolean, details: number) => void = () => undefined;
   /** True if SCAN at this node lists the key for cluster clients. */
   isListed: (key: Key) => boolean = () => true;
-  #events = NO_EVENTS;
+  #classes = "";
   /** Null until the node is open. */
   waits: KeyWaits | null = null;
   readonly #host: FeedHost;
@@ -72,36 +51,36 @@ export class ChangeFeed {
     this.#host = host;
   }
 
-  get events(): NotifiedEvents {
-    return this.#events;
-  }
-
-  set events(events: NotifiedEvents) {
-    this.#events = events;
+  /** `classes`: the value of notify-keyspace-events. */
+  enable(classes: string): void {
+    this.#classes = classes;
     this.onInterest();
   }
 
   /** Some subscriber wants the changes of all keys, wherever they are held. */
   get wantsAllChanges(): boolean {
-    const { keyspace, keyevent } = this.#events;
-    return (keyspace || keyevent) && this.subscriptions.has((client) => client.audience === "single");
+    return this.#isEnabled() && this.subscriptions.has((client) => client.audience === "single");
+  }
+
+  #isEnabled(): boolean {
+    return this.#classes.includes("K") || this.#classes.includes("E");
   }
 
   attach(service: KeyService): void {
     const waits = new KeyWaits(service);
     this.waits = waits;
-    service.listen((key, version, live, expired) => {
+    service.listen((key, version, live, expired, details = 0) => {
       waits.onChange(key, version, live);
-      this.onChange(key, live, expired);
-      if (this.subscriptions.isEmpty) return;
+      this.onChange(key, live, expired, details);
+      if (this.subscriptions.isEmpty || !this.#isEnabled()) return;
       const isListed = this.isListed(key);
-      this.#notify(key, live, expired, ({ audience }) => audience !== "cluster" || isListed);
+      this.#notify(key, live, expired, details, ({ audience }) => audience !== "cluster" || isListed);
     });
   }
 
   /** Another node reports a change of a key that this one does not hold. */
-  onRemoteChange(key: Key, live: boolean, expired: boolean): void {
-    this.#notify(key, live, expired, ({ audience }) => audience === "single");
+  onRemoteChange(key: Key, live: boolean, expired: boolean, details: number): void {
+    this.#notify(key, live, expired, details, ({ audience }) => audience === "single");
   }
 
   /** Ends all waits as if they had timed out, and allows no new ones. */
@@ -110,18 +89,21 @@ export class ChangeFeed {
     this.waits = null;
   }
 
-  #notify(key: Key, live: boolean, expired: boolean, isFor: Receives): void {
-    const events = this.#events;
-    const name = clientBytes(key);
-    const database = databaseOf(key);
-    if (expired && events.expired) this.#publishEvent(database, name, "expired", isFor);
-    if (live ? events.set : events.del) this.#publishEvent(database, name, live ? "set" : "del", isFor);
+  #notify(key: Key, live: boolean, expired: boolean, details: number, isFor: Receives): void {
+    if (expired) this.#publishEvent(key, "expired", isFor);
+    if ((details & CREATED) !== 0) this.#publishEvent(key, "new", isFor);
+    this.#publishEvent(key, live ? "set" : "del", isFor);
+    if ((details & DEADLINE_SET) !== 0) this.#publishEvent(key, "expire", isFor);
+    if ((details & DEADLINE_DROPPED) !== 0) this.#publishEvent(key, "persist", isFor);
   }
 
-  #publishEvent(database: number, name: string, event: string, isFor: Receives): void {
-    const { keyspace, keyevent } = this.#events;
-    if (keyspace) this.publish(`__keyspace@${database}__:${name}`, Buffer.from(event, "latin1"), isFor);
-    if (keyevent) this.publish(`__keyevent@${database}__:${event}`, Buffer.from(name, "latin1"), isFor);
+  #publishEvent(key: Key, event: keyof typeof CLASSES, isFor: Receives): void {
+    const classes = this.#classes;
+    if (!hasEventClass(classes, CLASSES[event])) return;
+    const name = clientBytes(key);
+    const database = databaseOf(key);
+    if (classes.includes("K")) this.publish(`__keyspace@${database}__:${name}`, Buffer.from(event, "latin1"), isFor);
+    if (classes.includes("E")) this.publish(`__keyevent@${database}__:${event}`, Buffer.from(name, "latin1"), isFor);
   }
 
   /** Sends a message to the subscribers at this node. Returns their number. Names have one character per byte. */

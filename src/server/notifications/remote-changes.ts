@@ -24,12 +24,14 @@ type Change = z.infer<typeof changeShape>;
 
 /** The request of a node for the changes of one group. */
 const watchShape = z.object({ node: z.string(), group: z.int() });
-const reportShape = watchShape.extend({ changes: z.array(changeShape) });
+/** `details` has one number per change. It is a list of its own, because earlier releases refuse a longer tuple. */
+const reportShape = watchShape.extend({ changes: z.array(changeShape), details: z.array(z.int()).optional() });
 type ChangeReport = z.infer<typeof reportShape>;
 
 interface Watcher {
   untilMs: number;
   changes: Change[];
+  details: number[];
   waitingBytes: number;
 }
 
@@ -68,7 +70,7 @@ export class RemoteChanges {
     calls.handle("changes", (request, { answer }) => {
       const report = decodeMessage(reportShape, request);
       if (report !== null && this.#sources.get(report.group)?.[0] === report.node) {
-        for (const [key, live, expired] of report.changes) feed.onRemoteChange(key, live, expired);
+        for (const [at, change] of report.changes.entries()) feed.onRemoteChange(...change, report.details?.[at] ?? 0);
       }
       answer(encodeMessage(true));
     });
@@ -88,12 +90,13 @@ export class RemoteChanges {
   }
 
   /** This node has learned of a change. */
-  onChange(key: Key, live: boolean, expired: boolean): void {
+  onChange(key: Key, live: boolean, expired: boolean, details: number): void {
     if (this.#watchers.size === 0) return;
     const group = this.#host.layout.bySlot[slotOfName(key)]?.number ?? -1;
     for (const watcher of this.#watchers.get(group)?.values() ?? []) {
       if (watcher.waitingBytes > MAX_WAITING_BYTES) continue;
       watcher.changes.push([key, live, expired]);
+      watcher.details.push(details);
       watcher.waitingBytes += key.length;
       this.#sendSoon();
     }
@@ -125,7 +128,7 @@ export class RemoteChanges {
     this.#watchers.set(group, watchers);
     const untilMs = performance.now() + WATCH_MS;
     const known = watchers.get(node);
-    if (known === undefined) watchers.set(node, { untilMs, changes: [], waitingBytes: 0 });
+    if (known === undefined) watchers.set(node, { untilMs, changes: [], details: [], waitingBytes: 0 });
     else known.untilMs = untilMs;
   }
 
@@ -145,10 +148,11 @@ export class RemoteChanges {
       for (const [node, watcher] of watchers) {
         if (nowMs > watcher.untilMs) watchers.delete(node);
         else if (watcher.changes.length > 0) {
-          const report: ChangeReport = { node: nodeId, group, changes: watcher.changes };
+          const report: ChangeReport = { node: nodeId, group, changes: watcher.changes, details: watcher.details };
           calls.ask("changes", [node], encodeMessage(report), SILENCE_MS, () => undefined);
         }
         watcher.changes = [];
+        watcher.details = [];
         watcher.waitingBytes = 0;
       }
       if (watchers.size === 0) this.#watchers.delete(group);

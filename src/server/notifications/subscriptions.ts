@@ -76,17 +76,13 @@ export class Subscriptions {
     }
   }
 
-  /** Channels that have subscribers by name, not only by pattern. */
-  channels(pattern: string | null): readonly string[] {
-    return [...this.#channels.keys()].filter((name) => pattern === null || globMatches(pattern, name));
+  /** The channels or patterns that have subscribers. */
+  names(kind: SubscriptionKind, glob?: string): readonly string[] {
+    return [...this.#of(kind).keys()].filter((name) => glob === undefined || globMatches(glob, name));
   }
 
-  subscribers(channel: string): number {
-    return this.#channels.get(channel)?.size ?? 0;
-  }
-
-  get patterns(): number {
-    return this.#patterns.size;
+  subscribers(kind: SubscriptionKind, name: string): number {
+    return this.#of(kind).get(name)?.size ?? 0;
   }
 
   /** Calls `send` for each subscriber of the channel, and again for each pattern of theirs that matches it. */

@@ -10,9 +10,9 @@ import type { Arguments } from "./stored-arguments.js";
 export interface ParserLimits {
   /** Arguments of one command, its name included. */
   readonly maxArguments: number;
-  /** A longer argument is dropped as it arrives, and the command is marked `oversized`. */
+  /** The header of a longer argument ends its command, which is marked `oversized`. The rest is dropped as it arrives. */
   readonly maxArgumentBytes: number;
-  /** Limit for all arguments of a command together. An argument that exceeds it is dropped in the same way. */
+  /** Limit for all arguments of a command together. An argument that exceeds it has the same effect. */
   readonly maxCommandBytes: number;
 }
 
@@ -55,7 +55,7 @@ export class RespParser implements Arguments {
   #missing = 0;
   /** Length of the present argument; -1 = its header has not arrived. */
   #bulkBytes = -1;
-  /** Bytes of an oversized argument, line end included, that are to be dropped. */
+  /** Bytes of the present argument, line end included, that are to be dropped. */
   #skipBytes = 0;
   #commandBytes = 0;
   /** Memory of the arguments parsed so far. */
@@ -89,6 +89,10 @@ export class RespParser implements Arguments {
   /** Parses the next command. "error" is final. */
   next(): ParseResult {
     if (this.error !== "") return "error";
+    while (this.oversized > 0 && this.#missing > 0) {
+      const blocked = this.#skip();
+      if (blocked !== null) return blocked;
+    }
     while (this.#missing === 0) {
       const started = this.#start();
       if (started !== null) return started;
@@ -130,7 +134,8 @@ export class RespParser implements Arguments {
       return queue.length < MAX_HEADER_BYTES ? "more" : this.#fail("too big mbulk count string");
     }
     const count = parseHeader(queue.front, queue.at + 1, end);
-    if (count === BAD_NUMBER || count > this.#limits.maxArguments) return this.#fail("invalid multibulk length");
+    if (count === BAD_NUMBER) return this.#fail("invalid multibulk length");
+    if (count > this.#limits.maxArguments) return this.#tooMany(count);
     queue.consume(end - queue.at);
     this.#missing = Math.max(0, count);
     this.#bulkBytes = -1;
@@ -140,11 +145,13 @@ export class RespParser implements Arguments {
   /** Reads one argument. Null: it is complete. */
   #argument(): ParseResult | null {
     const queue = this.#queue;
-    if (this.#skipBytes > 0) return this.#skip();
     if (this.#bulkBytes < 0) {
       const refused = this.#bulkHeader();
       if (refused !== null) return refused;
-      if (this.#skipBytes > 0) return this.#skip();
+      if (this.oversized > 0) {
+        this.#add(EMPTY, 0, 0);
+        return "command";
+      }
     }
     const bytes = this.#bulkBytes;
     if (!queue.ensure(bytes + 2)) return "more";
@@ -166,23 +173,25 @@ export class RespParser implements Arguments {
     const end = queue.lineEnd(MAX_HEADER_BYTES);
     if (end < 0) return queue.length < MAX_HEADER_BYTES ? "more" : this.#fail("too big bulk count string");
     const bytes = parseHeader(queue.front, queue.at + 1, end);
-    if (bytes < 0 || bytes > MAX_BULK_BYTES) return this.#fail("invalid bulk length");
+    const { maxArgumentBytes, maxCommandBytes } = this.#limits;
+    if (bytes < 0) return this.#fail("invalid bulk length");
+    if (bytes > MAX_BULK_BYTES)
+      return this.#fail(`invalid bulk length (${bytes} bytes; the limit is ${maxArgumentBytes})`);
     queue.consume(end - queue.at);
     this.#commandBytes += bytes;
     this.#bulkBytes = bytes;
-    const { maxArgumentBytes, maxCommandBytes } = this.#limits;
-    if (bytes > maxArgumentBytes || this.#commandBytes > maxCommandBytes) {
-      if (this.oversized === 0) this.oversized = bytes > maxArgumentBytes ? bytes : this.#commandBytes;
-      this.#commandBytes -= bytes;
-      this.#skipBytes = bytes + 2;
-    }
+    if (bytes > maxArgumentBytes) this.oversized = bytes;
+    else if (this.#commandBytes > maxCommandBytes) this.oversized = this.#commandBytes;
+    if (this.oversized > 0) this.#skipBytes = bytes + 2;
     return null;
   }
 
+  /** Drops one argument of an oversized command. Null: it is gone. */
   #skip(): ParseResult | null {
+    const blocked = this.#skipBytes === 0 ? this.#bulkHeader() : null;
+    if (blocked !== null) return blocked;
     this.#skipBytes -= this.#queue.discard(this.#skipBytes);
     if (this.#skipBytes > 0) return "more";
-    this.#add(EMPTY, 0, 0);
     this.#bulkBytes = -1;
     this.#missing--;
     return null;
@@ -195,12 +204,15 @@ export class RespParser implements Arguments {
     }
     const queue = this.#queue;
     const end = queue.lineEnd(MAX_INLINE_BYTES);
-    if (end < 0) return queue.length < MAX_INLINE_BYTES ? "more" : this.#fail("too big inline request");
+    if (end < 0)
+      return queue.length < MAX_INLINE_BYTES
+        ? "more"
+        : this.#fail(`too big inline request (the limit is ${MAX_INLINE_BYTES} bytes)`);
     const words = splitInline(queue.front, queue.at, end);
     queue.consume(end - queue.at);
     if (words === null) return this.#fail("unbalanced quotes in request");
     if (words.length === 0) return null;
-    if (words.length > this.#limits.maxArguments) return this.#fail("invalid multibulk length");
+    if (words.length > this.#limits.maxArguments) return this.#tooMany(words.length);
     for (const word of words) this.#add(word, 0, word.length);
     return "command";
   }
@@ -212,6 +224,10 @@ export class RespParser implements Arguments {
     this.#starts[index] = start;
     this.#ends[index] = end;
     this.#heldBytes += end - start + ARGUMENT_OVERHEAD_BYTES;
+  }
+
+  #tooMany(count: number): ParseResult {
+    return this.#fail(`invalid multibulk length (${count} arguments; the limit is ${this.#limits.maxArguments})`);
   }
 
   #fail(message: string): ParseResult {

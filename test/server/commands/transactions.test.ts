@@ -212,11 +212,14 @@ describe("a transaction", () => {
     const { client } = await startTestServer();
     client.send(["MULTI"], ...Array.from({ length: 1024 }, () => ["INCR", "a"]), ["INCR", "a"], ["EXEC"]);
     const replies = await client.receiveMany(1027);
-    expect(replies.slice(-2)).toEqual([error("ERR too much is queued in this transaction"), ABORTED]);
+    expect(replies.slice(-2)).toEqual([
+      error("ERR too much is queued in this transaction (the limit is 1024 commands or keys)"),
+      ABORTED,
+    ]);
     const large = "x".repeat(600_000);
     client.send(["MULTI"], ["SET", "a", large], ["SET", "a", large], ["EXEC"]);
     expect((await client.receiveMany(4)).slice(2)).toEqual([
-      error("ERR too much is queued in this transaction"),
+      error("ERR too much is queued in this transaction (storage.maxValue is 1048576 bytes)"),
       ABORTED,
     ]);
   });
@@ -228,7 +231,7 @@ describe("a transaction", () => {
     expect((await first.receiveMany(2)).at(-1)).toEqual(QUEUED);
     second.send(["MULTI"], ["SET", "b", "x".repeat(700)], ["EXEC"]);
     expect((await second.receiveMany(3)).slice(1)).toEqual([
-      error("ERR too much is queued in this transaction"),
+      error("ERR too much is queued in this transaction (all transactions together may have 1000 bytes)"),
       ABORTED,
     ]);
     expect(await first.ask("EXEC")).toEqual([OK]);
@@ -256,7 +259,11 @@ describe("a transaction", () => {
       client.send([name, ...words(2)], ["EXEC"]);
       const replies = await client.receiveMany(7);
       expect(replies[2]).toHaveLength(1);
-      expect(replies.slice(4)).toEqual([QUEUED, error("ERR too much is queued in this transaction"), ABORTED]);
+      expect(replies.slice(4)).toEqual([
+        QUEUED,
+        error("ERR too much is queued in this transaction (the limit is 1024 commands or keys)"),
+        ABORTED,
+      ]);
     },
   );
 
@@ -265,7 +272,7 @@ describe("a transaction", () => {
     await client.ask("SET", "a", "x".repeat(500_000));
     client.send(["MULTI"], ["APPEND", "a", "y"], ...Array.from({ length: 5 }, () => ["GET", "a"]), ["EXEC"]);
     expect((await client.receiveMany(8)).at(-1)).toEqual(
-      error("ERR string exceeds maximum allowed size (proto-max-bulk-len)"),
+      error("ERR string exceeds maximum allowed size (storage.maxValue is 1048576 bytes)"),
     );
     expect(await client.ask("STRLEN", "a")).toBe(500_000);
   });
