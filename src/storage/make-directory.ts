@@ -1,5 +1,5 @@
 /** Creates a directory whose path a user has given, for commands and stores. */
-import { mkdirSync, statSync } from "node:fs";
+import { closeSync, fsyncSync, mkdirSync, openSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 
 /**
@@ -14,6 +14,22 @@ export function makeDirectory(path: string): void {
     mkdirSync(whole, { mode: 0o700 });
   } catch (error) {
     if (!isDirectory(whole)) throw error; // otherwise another process has created it
+  }
+  flushParent(whole);
+}
+
+/** A new name survives a power cut only after a flush of the directory that contains it (fsync(2)). */
+function flushParent(path: string): void {
+  let parent: number | null = null;
+  try {
+    parent = openSync(dirname(path), "r");
+    fsyncSync(parent);
+  } catch (error) {
+    // No flush is possible without the right to read the parent, or where the file system has none for directories.
+    if (!(error instanceof Error && "code" in error && (error.code === "EACCES" || error.code === "EINVAL")))
+      throw error;
+  } finally {
+    if (parent !== null) closeSync(parent);
   }
 }
 

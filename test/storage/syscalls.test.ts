@@ -57,3 +57,10 @@ describe.skipIf(!traces)(`system calls of the write path${note}`, () => {
     expect(flushes).toBeLessThan(PUTS * 1.1);
   });
 });
+
+it.skipIf(!traces)(`a new store flushes the directory above each one that it creates${note}`, () => {
+  const log = join(directory, "flushes");
+  const tracer = ["-f", "-y", "-o", log, "-e", "trace=fsync"];
+  spawnSync("strace", [...tracer, process.execPath, CHILD, "steady puts", join(directory, "a", "b")]);
+  for (const flushed of ["", "/a", "/a/b"]) expect(readFileSync(log, "utf8")).toContain(`${directory}${flushed}>`);
+});
