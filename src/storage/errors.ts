@@ -30,7 +30,7 @@ export type StoreOpenCode =
 export type StoreErrorCode =
   /** There is no space, and nothing obsolete to remove. Nothing was written; deletions still work. */
   | "disk-full"
-  /** The disk failed a write or a flush. The store rejects all writes until it is opened again; reads continue. */
+  /** The disk failed, or a volume is gone. The store rejects all writes until it is opened again; reads continue. */
   | "failed"
   /** The record is damaged on the disk. It is never reported as absent, nor as an older value. */
   | "corrupt"
@@ -72,7 +72,8 @@ export class StoreOpenError extends StoreError {
 const TEXTS: Readonly<Record<Exclude<StoreStatus, "ok">, string>> = {
   "disk-full":
     "the store is full and no space can be reclaimed. Nothing of the batch was written; delete keys or open a larger store",
-  failed: "the disk failed a write. It is unknown whether this one is durable; open the store again",
+  failed:
+    "the disk failed a write. It is unknown whether this one is durable. Reads and backup() still work; to write, open the store again",
   corrupt: "the record is damaged on the disk; write the key again, or delete it",
   "too-large": "the batch exceeds its limit; nothing of it was written",
   closed: "the store is closed",

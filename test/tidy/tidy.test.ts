@@ -36,6 +36,11 @@ const ALLOWED: readonly { readonly ban: string; readonly files: RegExp; readonly
   { ban: "Date", files: /^src\/node\/clock\.ts$/, why: "the one place that reads the wall clock" },
   { ban: "a timer", files: /^src\/node\/clock\.ts$/, why: "ticks are made here" },
   { ban: "a timer", files: /^src\/net\/[a-z-]+\.ts$/, why: "sockets need time-outs for dialling and handshakes" },
+  {
+    ban: "a timer",
+    files: /^src\/storage\/native\/volume-watch\.ts$/,
+    why: "watches real files, never simulated ones",
+  },
   { ban: "a promise", files: /^src\/node\/promises\.ts$/, why: "made for the layers above" },
   { ban: "a random source", files: /^src\/node\/clock\.ts$/, why: "seeds the node's own random" },
 ];

@@ -75,6 +75,7 @@ export class NativeStore implements ReleasedStore, HandleOwner {
   readonly #newest = new ValueSlab(LAYOUT.getFirst);
   /** Content of the current batch: number of changes, and tags of the reads. */
   #changes = 0;
+  #hasRefusedChanges = false;
   #tags: number[] = [];
   #token = 0;
   #outstanding = 0;
@@ -94,12 +95,32 @@ export class NativeStore implements ReleasedStore, HandleOwner {
   #phase: "open" | "closing" | "closed" = "open";
   readonly #closing: (() => void)[] = [];
   #lastWatermark = 0;
+  /** Who has found that the store failed. After `fail`, the engine still works, so this class refuses the writes. */
+  #failedBy: "nobody" | "engine" | "caller" = "nobody";
 
   constructor(handle: OpenHandle, facts: StoreFacts, sink: StoreSink, host: StoreHost = EVENT_LOOP) {
     this.#handle = handle;
     this.facts = facts;
     this.#sink = sink;
     this.#host = host;
+  }
+
+  get isWritable(): boolean {
+    return this.#phase === "open" && this.#failedBy === "nobody";
+  }
+
+  /** Fails all unfinished and later writes, as after an error of the disk. Reads continue (D8). */
+  fail(message: string): void {
+    if (!this.isWritable) return;
+    this.#failedBy = "caller";
+    this.#sink.onFailed(message);
+  }
+
+  /** Counts a change of the current batch. False: the change must not reach the engine. */
+  #admitChange(): boolean {
+    if (this.#failedBy === "caller") this.#hasRefusedChanges = true;
+    else this.#changes++;
+    return !this.#hasRefusedChanges;
   }
 
   load(keys: readonly Key[], results: LoadedKey[]): void {
@@ -200,20 +221,17 @@ export class NativeStore implements ReleasedStore, HandleOwner {
 
   put(key: Key, position: number, floor: number, header: Uint8Array, value: Uint8Array): void {
     checkPut(key, position, floor, header);
-    this.#batch.put(key, position, floor, header, value);
-    this.#changes++;
+    if (this.#admitChange()) this.#batch.put(key, position, floor, header, value);
   }
 
   updateHeader(key: Key, position: number, floor: number, header: Uint8Array): void {
     checkHeaderUpdate(key, position, floor, header);
-    this.#batch.updateHeader(key, position, floor, header);
-    this.#changes++;
+    if (this.#admitChange()) this.#batch.updateHeader(key, position, floor, header);
   }
 
   drop(key: Key): void {
     checkKey(key);
-    this.#batch.drop(key);
-    this.#changes++;
+    if (this.#admitChange()) this.#batch.drop(key);
   }
 
   read(tag: number, key: Key, position: number): void {
@@ -225,6 +243,7 @@ export class NativeStore implements ReleasedStore, HandleOwner {
   }
 
   submit(): number {
+    if (this.#hasRefusedChanges && this.#changes === 0) return this.#submitRefused();
     if (this.#batch.length === 0) return 0;
     let token = 0;
     if (this.#changes > 0) {
@@ -241,7 +260,17 @@ export class NativeStore implements ReleasedStore, HandleOwner {
     return token;
   }
 
+  /** Submits only the reads of the batch. */
+  #submitRefused(): number {
+    this.#hasRefusedChanges = false;
+    this.submit();
+    const [token, status] = [++this.#token, this.#phase === "open" ? "failed" : "closed"] as const;
+    this.#host.later(() => this.#sink.onDurable(token, status));
+    return token;
+  }
+
   #clearBatch(): void {
+    this.#hasRefusedChanges = false;
     this.#batch.reset();
     this.#changes = 0;
     empty(this.#tags);
@@ -304,7 +333,7 @@ export class NativeStore implements ReleasedStore, HandleOwner {
     }
     if (kind === LAYOUT.eventBatch) {
       this.#addOutstanding(-1);
-      this.#sink.onDurable(tag, statusOf(code));
+      this.#sink.onDurable(tag, this.#failedBy === "caller" ? "failed" : statusOf(code));
     } else if (kind === LAYOUT.eventRead) {
       this.#addOutstanding(-1);
       // A missing record is not an error: "ok" without a value.
@@ -312,7 +341,8 @@ export class NativeStore implements ReleasedStore, HandleOwner {
       else this.#sink.onRead(tag, statusOf(code), value);
     } else if (kind === LAYOUT.eventDamaged) {
       this.#sink.onDamaged(rawKey(Buffer.from(value ?? EMPTY).toString("latin1")), tag);
-    } else {
+    } else if (this.#failedBy === "nobody") {
+      this.#failedBy = "engine";
       this.#sink.onFailed(Buffer.from(value ?? EMPTY).toString("utf8"));
     }
   }
@@ -324,7 +354,8 @@ export class NativeStore implements ReleasedStore, HandleOwner {
 
   stats(): StoreStats {
     if (this.#phase === "open") this.#handle.stats(this.#stats.buffer);
-    return readStats(this.#stats, this.#phase !== "open");
+    const stats = readStats(this.#stats, this.#phase !== "open");
+    return stats.state === "open" && this.#failedBy === "caller" ? { ...stats, state: "failed" } : stats;
   }
 
   isOutOfSpace(): boolean {

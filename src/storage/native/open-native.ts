@@ -10,6 +10,7 @@ import { DURABILITY, toError, toFacts } from "./addon-answer.js";
 import { MEDIUM, type Medium } from "./disk-tools.js";
 import { LAYOUT } from "./layout.js";
 import { NativeStore } from "./native-store.js";
+import { watchVolumes } from "./volume-watch.js";
 import { type StoreOpenCode, StoreOpenError } from "../errors.js";
 import {
   DEFAULT_MERGE,
@@ -85,6 +86,10 @@ export function openNativeStore(options: NativeStoreOptions, sink: StoreSink, on
         }
         const store = new NativeStore(handle, toFacts(answer, addonOptions), sink);
         attach(store);
+        watchVolumes(
+          addonOptions.volumes.map(({ path }) => path),
+          new WeakRef(store),
+        );
         onOpened(null, store);
       },
     };
