@@ -2,9 +2,10 @@
  * Opens and completes the directory of a backup: manifest, table of buckets, and data files. An incremental backup gets
  * the files of the earlier one that it still needs, so each directory is complete by itself.
  */
-import { readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import { BackupError } from "./backup-error.js";
 import { BucketTable } from "./bucket-table.js";
 import { adoptFile, flushDirectory, verifyFile, writeWhole } from "./files.js";
 import {
@@ -95,6 +96,10 @@ export async function finishBackup(
     numbers.set(i + 1 + EARLIER, all.push(file));
   }
   for (const [at, file] of table.files.entries()) if (file !== 0) table.files[at] = numbers.get(file) ?? 0;
+  for (const { name, bytes } of all) {
+    if (statSync(join(directory, name), { throwIfNoEntry: false })?.size === bytes) continue;
+    throw new BackupError("data", `${join(directory, name)} was removed or changed meanwhile: back up again`);
+  }
   const encoded = table.encode();
   await writeWhole(directory, TABLE, encoded);
   await flushDirectory(directory);

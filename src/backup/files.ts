@@ -4,23 +4,37 @@
  */
 import { createHash, type Hash } from "node:crypto";
 import { constants } from "node:fs";
-import { copyFile, type FileHandle, link, open, readdir, rename, rm } from "node:fs/promises";
-import { dirname, join, resolve } from "node:path";
+import { chmod, copyFile, type FileHandle, link, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { join } from "node:path";
 import { makeDirectory } from "../storage/make-directory.js";
 import { BackupError } from "./backup-error.js";
+import { CLAIM_FILE, DirectoryClaim } from "./directory-claim.js";
 import { type BackupFile, damaged, MANIFEST } from "./manifest.js";
 
+const OWNER_ONLY = 0o600;
 const PARTIAL = ".partial";
 const OWN_FILE = /^(\d{4,}-\d{6,}\.data|buckets\.gz|manifest\.json)(\.partial)?$/;
 const CHUNK_BYTES = 1 << 20;
 
 /**
  * Creates the directory, or empties one that an interrupted backup has left. Throws a BackupError if the directory
- * holds a complete backup or other files.
+ * holds a complete backup, a running one, or other files. The caller releases the claim.
  */
-export async function prepareDirectory(directory: string): Promise<void> {
+export async function prepareDirectory(directory: string): Promise<DirectoryClaim> {
   makeDirectory(directory);
-  const names = await readdir(directory);
+  await leftoversIn(directory); // a directory that is refused gets no file, not even for a moment
+  const claim = await DirectoryClaim.take(directory);
+  try {
+    for (const name of await leftoversIn(directory)) await rm(join(directory, name));
+    return claim;
+  } catch (error) {
+    claim.release();
+    throw error;
+  }
+}
+
+async function leftoversIn(directory: string): Promise<readonly string[]> {
+  const names = (await readdir(directory)).filter((name) => !CLAIM_FILE.test(name));
   if (names.includes(MANIFEST)) {
     throw new BackupError("usage", `${directory} already holds a backup: name a new directory`);
   }
@@ -28,8 +42,7 @@ export async function prepareDirectory(directory: string): Promise<void> {
   if (other !== undefined) {
     throw new BackupError("usage", `${directory} holds other files, such as ${JSON.stringify(other)}: name a new one`);
   }
-  for (const name of names) await rm(join(directory, name));
-  await flushDirectory(dirname(resolve(directory)));
+  return names;
 }
 
 /** Makes new names in the directory durable. */
@@ -44,7 +57,7 @@ export async function flushDirectory(directory: string): Promise<void> {
 
 export async function writeWhole(directory: string, name: string, content: Uint8Array | string): Promise<void> {
   const path = join(directory, name);
-  const handle = await open(path + PARTIAL, "w");
+  const handle = await open(path + PARTIAL, "wx", OWNER_ONLY);
   try {
     await handle.writeFile(content);
     await handle.sync();
@@ -72,7 +85,7 @@ export class DataFile {
 
   static async create(directory: string, name: string): Promise<DataFile> {
     const path = join(directory, name);
-    return new DataFile(name, path, await open(path + PARTIAL, "w"));
+    return new DataFile(name, path, await open(path + PARTIAL, "wx", OWNER_ONLY));
   }
 
   async append(content: Uint8Array): Promise<void> {
@@ -105,8 +118,12 @@ export class DataFile {
     return this.#hash.digest("hex");
   }
 
+  close(): Promise<void> {
+    return this.#handle.close();
+  }
+
   async discard(): Promise<void> {
-    await this.#handle.close();
+    await this.close();
     await rm(this.#path + PARTIAL, { force: true });
   }
 }
@@ -114,9 +131,11 @@ export class DataFile {
 /** Puts an unchanged file of an earlier backup into this one: as a hard link if possible, otherwise as a copy. */
 export async function adoptFile(from: string, to: string, name: string): Promise<void> {
   try {
+    await chmod(join(from, name), (await stat(join(from, name))).mode & OWNER_ONLY); // earlier releases let others read
     await link(join(from, name), join(to, name));
   } catch {
     await copyFile(join(from, name), join(to, name) + PARTIAL, constants.COPYFILE_FICLONE);
+    await chmod(join(to, name) + PARTIAL, OWNER_ONLY);
     const handle = await open(join(to, name) + PARTIAL, "r+");
     await handle.sync();
     await handle.close();

@@ -6,6 +6,7 @@
  */
 import { BucketTable, NO_FILE, UNKNOWN_DIGEST } from "./bucket-table.js";
 import { finishBackup, openBackup, type OpenedBackup, type OwnFacts } from "./directory.js";
+import type { DirectoryClaim } from "./directory-claim.js";
 import { DataFile, prepareDirectory } from "./files.js";
 import type { BackupFile, Manifest } from "./manifest.js";
 
@@ -23,6 +24,7 @@ export class BackupWriter {
   readonly directory: string;
   /** Null: a full backup. */
   readonly earlier: OpenedBackup | null;
+  readonly #claim: DirectoryClaim;
   readonly #table: BucketTable;
   readonly #files: BackupFile[] = [];
   readonly #open = new Set<DataFile>();
@@ -31,8 +33,9 @@ export class BackupWriter {
   bytes = 0;
   buckets = 0;
 
-  private constructor(directory: string, groups: number, earlier: OpenedBackup | null) {
+  private constructor(directory: string, claim: DirectoryClaim, groups: number, earlier: OpenedBackup | null) {
     this.directory = directory;
+    this.#claim = claim;
     this.earlier = earlier;
     this.#table = new BucketTable(groups);
   }
@@ -48,9 +51,9 @@ export class BackupWriter {
     isComparable: (earlier: Manifest) => boolean,
   ): Promise<BackupWriter> {
     const earlier = since === null ? null : openBackup(since);
-    await prepareDirectory(directory);
+    const claim = await prepareDirectory(directory);
     const isUsed = earlier !== null && earlier.manifest.groups === groups && isComparable(earlier.manifest);
-    return new BackupWriter(directory, groups, isUsed ? earlier : null);
+    return new BackupWriter(directory, claim, groups, isUsed ? earlier : null);
   }
 
   /** True if the bucket need not be read: the earlier backup has it with this digest, in a file that can be reused. */
@@ -93,6 +96,7 @@ export class BackupWriter {
   /** Closes the file if it is large enough, or if it is the last file of its worker. Returns true if it was closed. */
   async finishFile(file: ItemFile, isLast: boolean): Promise<boolean> {
     if (!isLast && file.data.bytes < FILE_BYTES) return false;
+    this.#claim.check();
     const { data, total, largest, group } = file;
     this.#largest = Math.max(this.#largest, largest);
     const { name, bytes } = data;
@@ -101,14 +105,19 @@ export class BackupWriter {
     return true;
   }
 
-  /** Removes unfinished files, which remain if the backup has failed. */
+  /** Removes unfinished files, which remain if the backup has failed, and releases the directory. */
   async close(): Promise<void> {
-    for (const data of this.#open) await data.discard();
-    this.#open.clear();
+    try {
+      for (const data of this.#open) await (this.#claim.isHeld ? data.discard() : data.close());
+    } finally {
+      this.#open.clear();
+      this.#claim.release();
+    }
   }
 
   /** Makes the backup complete. */
   async finish(facts: Omit<OwnFacts, "largestValue">): Promise<Manifest> {
+    this.#claim.check();
     const largestValue = Math.max(this.#largest, this.earlier?.manifest.largestValue ?? 0);
     return await finishBackup(this.directory, this.#table, this.#files, this.earlier, { ...facts, largestValue });
   }

@@ -1,4 +1,4 @@
-/** Finds out whether a running store holds the lock on a volume, without opening the volume. */
+/** Finds out whether the holder of a lock is running: of a volume, without opening it, or of a lock file. */
 import { type BigIntStats, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 
@@ -24,4 +24,16 @@ function nameInLocks({ dev, ino }: BigIntStats): string {
   const minor = (dev & 0xffn) | ((dev >> 12n) & 0xffffff00n);
   const hex = (part: bigint): string => part.toString(16).padStart(2, "0");
   return `${hex(major)}:${hex(minor)}:${ino}`;
+}
+
+/** Identifies the start of a process: the boot of the machine, a colon, and the start time. Null: it is not running. */
+export function startOf(pid: number): string | null {
+  try {
+    const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
+    const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
+    const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+    return fields[0] === "Z" ? null : `${boot}:${fields[19] ?? ""}`;
+  } catch {
+    return null;
+  }
 }

@@ -3,11 +3,13 @@
 // servers over stores in memory, which stop and return.
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { backupCluster } from "../../src/cli/backup/cluster-backup.js";
 import { restoreCluster, type RestoreOptions } from "../../src/cli/backup/cluster-restore.js";
 import { GroupReader } from "../../src/cli/backup/group-reader.js";
 import { Nodes } from "../../src/cli/backup/nodes.js";
+import { RetryLimit } from "../../src/cli/backup/retry-limit.js";
+import { exportCluster } from "../../src/cli/redis/redis-export.js";
 import { DIGEST_BUCKETS } from "../../src/storage/store.js";
 import { bulk } from "../server/sessions.js";
 import { Printed, TestCluster } from "./nodes.js";
@@ -98,6 +100,21 @@ describe("a backup of three nodes", () => {
     expect(await backupCluster({ ...options, to: first }, printed)).toBe(1);
     expect(await backupCluster({ ...options, to: second, since: first }, printed)).toBe(1);
     expect(printed.events.at(-1)).toMatchObject({ keys: 2, unreadable: 1 });
+    expect(await restore(await TestCluster.start(1), second)).toMatchObject({ code: 1, written: 2, unreadable: 1 });
+  });
+
+  it("fails without a majority, as do restore and export", { tags: "slow" }, async () => {
+    const [cluster, dir] = [await TestCluster.start(3), temporaryDirectory()];
+    await cluster.fill(0, pairs(3, "v"));
+    await backup(cluster, join(dir, "good"));
+    for (const node of [1, 2]) await cluster.stop(node);
+    const commands = [
+      backup(cluster, join(dir, "bad")),
+      restore(cluster, join(dir, "good")),
+      exportCluster({ config: cluster.config, to: join(dir, "keys") }, new Printed()),
+    ];
+    await Promise.all(commands.map((command) => expect(command).rejects.toThrow("plogdb cluster status")));
+    expect([readdirSync(dir), readdirSync(join(dir, "bad"))]).toEqual([["bad", "good"], []]);
   });
 
   it("keeps what it has read from a node that stops then", async () => {
@@ -185,4 +202,22 @@ describe("a restore", () => {
     await backup(cluster, join(dir, "one"));
     await expect(backup(cluster, join(dir, "one"))).rejects.toThrow("already holds a backup");
   });
+});
+
+it("repeats requests for seconds, longer after a success, and for minutes only at a busy node", () => {
+  const clock = vi.spyOn(performance, "now");
+  onTestFinished(() => clock.mockRestore());
+  const expectEnd = (limit: RetryLimit, problem: string, fromSecond: number, seconds: number): void => {
+    const failAt = (second: number): void => {
+      clock.mockReturnValue(1000 * (fromSecond + second));
+      limit.onFailure(problem);
+    };
+    for (let second = 0; second < seconds; second++) failAt(second);
+    expect(() => failAt(seconds)).toThrow(problem);
+  };
+  const limit = new RetryLimit();
+  expectEnd(limit, "NOQUORUM", 0, 4);
+  limit.onSuccess();
+  expectEnd(limit, "NOQUORUM", 1000, 15);
+  expectEnd(new RetryLimit(), "BUSY", 0, 120);
 });

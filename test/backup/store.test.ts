@@ -1,6 +1,6 @@
 // Goal: a backup of an open store contains every durable write with all records of its key, an incremental one also what
 // was deleted, and both restore into another store. Method: native stores on small volumes, used through `openStore`.
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { type KvStore, openStore } from "../../src/api/storage/storage.js";
@@ -102,5 +102,30 @@ describe("store.backup", () => {
     expect(other.stats().keys).toBe(0);
     // Nor does the damage spread to the next backup, which would share the file.
     await expect(store.backup(join(dir, "next"), { since: later })).rejects.toMatchObject({ code: "bad-backup" });
+  });
+});
+
+describe("the directory of a backup", () => {
+  it("takes one backup at a time, with files that only their owner can read", async () => {
+    const [store, other, dir] = [
+      await start(temporaryDirectory()),
+      await start(temporaryDirectory()),
+      temporaryDirectory(),
+    ];
+    await store.put("a", "1");
+    const results = await Promise.allSettled([store.backup(dir), store.backup(dir), store.backup(dir)]);
+    const refused = { reason: { code: "bad-path" } };
+    expect(results.filter(({ status }) => status === "rejected")).toMatchObject([refused, refused]);
+    expect(await other.restore(dir)).toBe(1);
+    expect(readdirSync(dir).map((name) => statSync(join(dir, name)).mode & 0o777)).toEqual([0o600, 0o600, 0o600]);
+  });
+
+  it("belongs to a backup on another machine while that refreshes its claim", async () => {
+    const [store, dir] = [await start(temporaryDirectory()), temporaryDirectory()];
+    const claim = join(dir, "running-elsewhere-1-0-0");
+    writeFileSync(claim, "");
+    await expect(store.backup(dir)).rejects.toThrow("another machine");
+    utimesSync(claim, 1, 1);
+    await expect(store.backup(dir)).resolves.toMatchObject({ keys: 0 });
   });
 });

@@ -88,13 +88,17 @@ class StoreBackup {
     });
     try {
       await this.#readAll(writer);
+      const facts = { kind: "store", cluster: "", placement: 0, storageId, watermark, startedAt } as const;
+      const [id, finishedAt, unreadable] = [
+        randomBytes(16).toString("hex"),
+        new Date().toISOString(),
+        this.#unreadable,
+      ];
+      const { keys } = await writer.finish({ ...facts, id, finishedAt, unreadable });
+      return { keys, keysRead: writer.items, unreadable };
     } finally {
       await writer.close();
     }
-    const facts = { kind: "store", cluster: "", placement: 0, storageId, watermark, startedAt } as const;
-    const [id, finishedAt, unreadable] = [randomBytes(16).toString("hex"), new Date().toISOString(), this.#unreadable];
-    const { keys } = await writer.finish({ ...facts, id, finishedAt, unreadable });
-    return { keys, keysRead: writer.items, unreadable };
   }
 
   async #readAll(writer: BackupWriter): Promise<void> {
@@ -204,6 +208,10 @@ export function restoreStore(target: RestoreTarget, directory: string, options: 
     const refused = refusalOf(target, manifest, directory, options);
     if (refused !== null) throw refused;
     for (const file of manifest.files) await verifyFile(directory, file, () => undefined);
+    if (manifest.unreadable > 0) {
+      const text = `restore: ${directory} lacks keys that were damaged when it was made: ${manifest.unreadable}`;
+      process.emitWarning(text, { type: "PlogdbWarning", code: "PLOGDB_INCOMPLETE_BACKUP" });
+    }
     const failures: unknown[] = [];
     const writing = new Set<Promise<unknown>>();
     let count = 0;

@@ -77,6 +77,8 @@ class ClusterRestore {
   #written = 0;
   /** Keys of the backup that the cluster has with another value, or not at all. */
   #different = 0;
+  /** Those of them that the cluster does not have. */
+  #missing = 0;
   readonly #sums = new SlotSums();
 
   constructor(nodes: Nodes, options: RestoreOptions, backup: OpenedBackup, output: Output) {
@@ -136,7 +138,9 @@ class ClusterRestore {
     const isEqual = (item: KeyValue): boolean => found !== null && this.#sums.isEqual(found, item);
     await this.#phase("compare", () =>
       this.#each(async (item) => {
-        if (!isEqual(item) && (await compareKey(this.#client, item)) !== "equal") this.#different++;
+        const comparison = isEqual(item) ? "equal" : await compareKey(this.#client, item);
+        if (comparison !== "equal") this.#different++;
+        if (comparison === "absent") this.#missing++;
       }),
     );
   }
@@ -150,16 +154,29 @@ class ClusterRestore {
   }
 
   #report(keys: number, seconds: number): ExitCode {
-    const { policy, from } = this.#options;
+    const { from } = this.#options;
     const [written, expired] = [this.#written, this.#expired];
-    const different = this.#different;
-    this.#output.event("restore", { from, keys, written, expired, different, seconds });
+    const [different, missing] = [this.#different, this.#missing];
+    const { unreadable } = this.#backup.manifest;
+    this.#output.event("restore", { from, keys, written, expired, different, missing, unreadable, seconds });
     const rest = expired === 0 ? "" : `; expired since the backup: ${expired}`;
     this.#output.line(`${counted(keys, "key")} in ${seconds} s, ${written} of them written${rest}`);
-    if (different === 0) {
-      this.#output.line("Verified: the cluster has all keys of the backup, with its values and deadlines.");
-      return EXIT.ok;
+    const code = this.#reportComparison(keys);
+    if (missing > 0)
+      this.#output.line(`Missing: ${counted(missing, "key")}, deleted during the restore. Run it again.`);
+    if (unreadable > 0) this.#output.line(`Missing: ${counted(unreadable, "key")}, damaged when the backup was made.`);
+    return missing + unreadable === 0 ? code : EXIT.failed;
+  }
+
+  #reportComparison(keys: number): ExitCode {
+    const { policy, prefix } = this.#options;
+    const different = this.#different - this.#missing;
+    const which = prefix === "" ? "" : ` that begin with ${JSON.stringify(prefix)}`;
+    if (keys === 0) this.#output.line(`Nothing was restored: the backup has no keys${which}.`);
+    else if (this.#different === 0) {
+      this.#output.line(`Verified: the cluster has all keys of the backup${which}, with its values and deadlines.`);
     }
+    if (different === 0) return EXIT.ok;
     const count = `Different from the backup: ${counted(different, "key")}`;
     if (policy === "keep") {
       this.#output.line(`${count}. The cluster had them already, or they have changed since.`);

@@ -1,5 +1,5 @@
 /** The subcommands `backup` and `restore`, and their options. */
-import { constants, setPriority } from "node:os";
+import { constants, getPriority, setPriority } from "node:os";
 import type { Command } from "commander";
 import { parseSize } from "../../config/index.js";
 import { type ClusterFlags, withClusterOptions } from "../cluster-options.js";
@@ -29,7 +29,8 @@ export function addBackup(program: Command): void {
     .requiredOption("--to <directory>", "new directory for the backup")
     .option("--since <directory>", "earlier backup: only changed parts are read, unchanged files are shared with it")
     .action(async (flags: BackupFlags) => {
-      setPriority(constants.priority.PRIORITY_BELOW_NORMAL); // a node on this machine gets the processor first
+      refuseAddresses(flags.to, flags.since ?? "");
+      yieldProcessor();
       const { backupCluster } = await import("./cluster-backup.js");
       finish(await backupCluster({ ...flags, rate: rateOf(flags) }, makeOutput(flags)));
     });
@@ -40,10 +41,30 @@ export function addBackup(program: Command): void {
     .option("--keep-newer", "keep such keys: what was written to the cluster counts as newer than the backup")
     .option("--prefix <text>", "restore only keys that begin with this text")
     .action(async (flags: RestoreFlags) => {
+      refuseAddresses(flags.from);
       const options = { ...flags, policy: policyOf(flags), prefix: flags.prefix ?? "", rate: rateOf(flags) };
       const { restoreCluster } = await import("./cluster-restore.js");
       finish(await restoreCluster(options, makeOutput(flags)));
     });
+}
+
+/** Lets a node on this machine have the processor first. It never raises the priority. */
+function yieldProcessor(): void {
+  try {
+    setPriority(Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL));
+  } catch {
+    // A sandbox can forbid any change, and the backup does not depend on it.
+  }
+}
+
+/** Otherwise s3://bucket would become a directory on this machine, with any password in its name. */
+function refuseAddresses(...paths: readonly string[]): void {
+  if (!paths.some((path) => /^[a-z][\w+.-]*:\/\/|^[^/]*(:[^/]*@|@[\w.-]+:\/)/i.test(path))) return;
+  const others = "plogdb export and plogdb import take redis://HOST:PORT";
+  throw new CommandError(
+    EXIT.usage,
+    `a backup is a directory on this machine, such as ./backup, not an address (${others})`,
+  );
 }
 
 function withCommonOptions(command: Command): Command {

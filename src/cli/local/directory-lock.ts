@@ -4,6 +4,7 @@
  */
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { startOf } from "../../storage/locks.js";
 import { makeDirectory } from "../../storage/make-directory.js";
 import { CommandError, EXIT } from "../exit.js";
 
@@ -39,17 +40,6 @@ function readOwner(file: string): number | null {
     return pid > 0 ? pid : null;
   } catch {
     return null; // no file: the directory is not locked
-  }
-}
-
-/** Identifies the start of a process: the boot of the machine, and the start time. Null: there is no such process. */
-function startOf(pid: number): string | null {
-  try {
-    const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
-    const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-    return `${boot}:${stat.slice(stat.lastIndexOf(")") + 2).split(" ")[19] ?? ""}`;
-  } catch {
-    return null;
   }
 }
 
