@@ -29,6 +29,7 @@ import { KeyWaits } from "../server/notifications/key-waits.js";
 import { openRunningReplica, type ReplicaSettings, type RunningReplica } from "../server/replica.js";
 import { type Bytes, bytesOf } from "./bytes.js";
 import { asPlogError, failureError, readError, writeError } from "./errors.js";
+import { warnOfSurplusOptions } from "./no-options.js";
 import { type NodeOptions, settingsOf } from "./options.js";
 
 export type { Bytes };
@@ -51,6 +52,7 @@ export interface SetOptions {
   readonly expiresAtMs?: number | "keep";
 }
 
+const CONDITIONS: readonly string[] = ["none", "absent", "present"];
 const SET_NAMES: OptionNames<SetOptions> = { when: true, expiresAtMs: true };
 
 export const MAX_KEY_BYTES = 16 * 1024;
@@ -115,6 +117,7 @@ export class PlogNode {
   async set(key: Bytes, value: Bytes, options: SetOptions = {}): Promise<number | null> {
     warnOfUnknownOptions("set", options, SET_NAMES);
     const condition: Condition = { kind: options.when ?? "none" };
+    if (!CONDITIONS.includes(condition.kind)) throw invalid('the option when is "absent" or "present"');
     return this.#set(key, value, condition, expiryOf(options.expiresAtMs));
   }
 
@@ -273,6 +276,23 @@ export class PlogNode {
     throw new PlogError("TOO_LARGE", text, "not-applied");
   }
 }
+
+warnOfSurplusOptions(PlogNode.prototype, {
+  get: 1,
+  getWithVersion: 1,
+  has: 1,
+  set: 3,
+  compareAndSet: 3,
+  delete: 1,
+  increment: 2,
+  append: 2,
+  now: 0,
+  expire: 2,
+  waitForChange: 2,
+  inspect: 1,
+  stats: 0,
+  close: 0,
+});
 
 function keyOf(key: Bytes): Key {
   const bytes = bytesOf(key, "key");

@@ -161,6 +161,8 @@ function repairOf(given: NonNullable<NodeOptions["repair"]>): ReplicaSettings["r
 }
 
 function storageOf(given: NonNullable<NodeOptions["storage"]>, volumes: number): ReplicaSettings["storage"] {
+  if (!["flush", "device", "none"].includes(given.durability ?? "flush"))
+    refuse("storage.durability", "must be flush, device or none");
   const size = sizeOf("storage.size", given.size, DEFAULT_SIZE_BYTES);
   const sizeBytes = Math.floor(size / BLOCK_BYTES) * BLOCK_BYTES;
   const bound = largestValueBytes(sizeBytes, volumes);

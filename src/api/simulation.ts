@@ -13,6 +13,7 @@ import { LastingService } from "../sim/lasting-service.js";
 import { wallMsAt } from "../sim/virtual-time.js";
 import { FaultInjector, WEATHER_KINDS, type WeatherKind } from "../sim/fault-injector.js";
 import { type OptionNames, warnOfUnknownOptions } from "../config/known-options.js";
+import { warnOfSurplusOptions } from "./no-options.js";
 import { PlogNode } from "./node.js";
 
 export { PlogError, type PlogErrorCode, type WriteDoubt } from "../base/plog-error.js";
@@ -207,6 +208,19 @@ export class Simulation {
     };
   }
 }
+
+warnOfSurplusOptions(Simulation.prototype, {
+  now: 0,
+  sleep: 1,
+  random: 1,
+  kill: 1,
+  start: 1,
+  cut: 2,
+  heal: 0,
+  isRunning: 1,
+  calm: 0,
+  live: 2,
+});
 
 const MAX_VALUE_BYTES = 1 << 20;
 /** One year. */

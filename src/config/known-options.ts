@@ -6,7 +6,9 @@
 import { nearest } from "./units.js";
 
 /** The names that an object of options may have. `true`: a value; an object: the names within it. */
-export type OptionNames<T> = { readonly [K in keyof Required<T>]: true | OptionNames<NonNullable<T[K]>> };
+export type OptionNames<T> = {
+  readonly [K in keyof Required<T> as Exclude<K, symbol>]: true | OptionNames<NonNullable<T[K]>>;
+};
 
 interface NameTree {
   readonly [name: string]: true | NameTree;
@@ -18,15 +20,20 @@ const MAX_WARNINGS = 100;
 
 /** `call` is the function as its caller writes it, such as "openStore". */
 export function warnOfUnknownOptions<T>(call: string, options: T, known: OptionNames<T>): void {
+  // As in set(key, value, "EX", 60) of Redis clients. The text is not shown, because it can be data.
+  if (typeof options === "string" || typeof options === "number")
+    warn(call, "", `that is a ${typeof options}`, Object.keys(known));
   check(call, "", options, known);
 }
 
 function check(call: string, path: string, options: unknown, known: NameTree): void {
   if (typeof options !== "object" || options === null || Array.isArray(options)) return;
-  for (const [name, value] of Object.entries(options)) {
+  // Also called for each operation of a batch, so it allocates nothing.
+  for (const name in options) {
+    if (!Object.hasOwn(options, name)) continue;
     const within = Object.hasOwn(known, name) ? known[name] : undefined;
     if (within === undefined) warn(call, path, name, Object.keys(known));
-    else if (within !== true) check(call, `${path}${name}.`, value, within);
+    else if (within !== true) check(call, `${path}${name}.`, Reflect.get(options, name), within);
   }
 }
 
@@ -35,7 +42,8 @@ function warn(call: string, path: string, name: string, known: readonly string[]
   if (warned.has(option) || warned.size >= MAX_WARNINGS) return;
   warned.add(option);
   const meant = nearest(name, known) ?? known.find((one) => isPartOf(one, name));
-  const hint = meant === undefined ? `the options are ${known.join(", ")}` : `did you mean ${path}${meant}?`;
+  const all = known.length === 0 ? "this call has no options" : `the options are ${known.join(", ")}`;
+  const hint = meant === undefined ? all : `did you mean ${path}${meant}?`;
   process.emitWarning(`${option}, and it has no effect; ${hint}`, { type: "PlogdbWarning", code: "PLOGDB_OPTION" });
 }
 

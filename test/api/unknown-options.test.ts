@@ -4,10 +4,11 @@ import { afterEach, beforeEach, expect, it } from "vitest";
 import { PlogNode } from "../../src/api/node.js";
 import { settingsOf } from "../../src/api/options.js";
 import { simulate } from "../../src/api/simulation.js";
-import { openStore } from "../../src/api/storage.js";
-import { openServer } from "../../src/index.js";
+import { openNativeStore, openStore } from "../../src/api/storage.js";
+import { loadConfig, openServer } from "../../src/index.js";
 import { testConfig } from "../server/harness.js";
 import { NaiveService } from "../server/naive-service.js";
+import { temporaryDirectory } from "../support/temporary-directory.js";
 
 let warnings: string[] = [];
 const listener = (warning: Error & { code?: string }): void => {
@@ -32,6 +33,16 @@ const replica = {
 const NO_PORT = { host: "127.0.0.1", port: -1 };
 const noPath = { path: "", size: "64MiB" };
 
+function call(target: object, method: string, ...values: unknown[]): unknown {
+  return Reflect.apply(Reflect.get(target, method) as () => unknown, target, values);
+}
+
+async function callStore(method: string, ...values: unknown[]): Promise<void> {
+  const store = await openStore({ path: temporaryDirectory(), size: "8MiB", durability: "none" });
+  await call(store, method, ...values);
+  await store.close();
+}
+
 it.each<[string, () => unknown, string]>([
   ["openStore", () => openStore({ ...noPath, durabilty: "none" } as never), "did you mean durability?"],
   ["openStore", () => openStore({ ...noPath, maxValueBytes: 5 } as never), "did you mean maxValue?"],
@@ -47,6 +58,23 @@ it.each<[string, () => unknown, string]>([
     "storage.scrub.speed, and it has no effect; the options are rate",
   ],
   ["set", () => new PlogNode(replica, 100).set("k", "v", { expiresAt: 1 } as never), "did you mean expiresAtMs?"],
+  ["set", () => new PlogNode(replica, 100).set("k", "v", "EX" as never), "that is a string"],
+  [
+    "compareAndSet",
+    () => call(new PlogNode(replica, 100), "compareAndSet", "k", "v", 0, { expiresAtMs: 1 }),
+    "has no options",
+  ],
+  ["keys", () => callStore("keys", { prefix: "a" }), "prefix, and it has no effect; this call has no options"],
+  ["entries", () => callStore("entries", { gte: "a" }), "gte"],
+  ["put", () => callStore("put", "k", "v", { ttl: 1 }), "ttl"],
+  ["batch", () => callStore("batch", [{ type: "put", key: "k", value: "v", ttl: 1 }]), "ttl"],
+  ["putRecord", () => callStore("putRecord", "k", { position: 1, value: "v", flor: 0 }), "did you mean floor?"],
+  ["loadConfig", () => loadConfig("", {}, { lisen: "" }), "did you mean listen?"],
+  [
+    "openNativeStore",
+    () => openNativeStore({ volumes: [], cache: 1 } as never, {} as never, () => undefined),
+    "did you mean cacheBytes?",
+  ],
   ["simulate", () => simulate({ sed: 7, replicas: 1 } as never, () => Promise.resolve()), "did you mean seed?"],
   [
     "openServer",
@@ -65,6 +93,8 @@ it.each<[string, () => unknown, string]>([
 it("a correct call warns of nothing, and one in a loop warns once", async () => {
   const facade = new PlogNode(replica, 100);
   settingsOf({ ...node, storage: { size: "64MiB", merge: { rate: 1 } }, repair: { verifySeconds: 1 } });
+  await Promise.all(["a", "b"].map(facade.get.bind(facade)));
+  await expect(facade.set("k", "v", { when: "nx" } as never)).rejects.toMatchObject({ code: "INVALID" });
   for (let i = 0; i < 5; i++) await facade.set("k", "v", { when: "present", ttl: 5 } as never);
   await expect.poll(() => warnings).toEqual([expect.stringContaining("no option ttl")]);
 });

@@ -17,7 +17,7 @@
  * batches, and no reads in key order.
  */
 import type { Key } from "../../base/key.js";
-import { warnOfUnknownOptions } from "../../config/known-options.js";
+import { type OptionNames, warnOfUnknownOptions } from "../../config/known-options.js";
 import { openNativeStore } from "../../storage/native/open-native.js";
 import {
   DEFAULT_MERGE,
@@ -31,6 +31,7 @@ import {
   type StoreStats,
 } from "../../storage/store.js";
 import { StoreError, statusError } from "../../storage/errors.js";
+import { warnOfSurplusOptions } from "../no-options.js";
 import {
   BACKUP_NAMES,
   type BackupOptions,
@@ -95,13 +96,25 @@ export {
   HEADER_BYTES,
   type LoadedKey,
   type NativeStoreOptions,
-  openNativeStore,
   type ReleasedStore as Store,
   type SlotView,
   StoreOpenError,
   type StoreSink,
   type StoreStatus,
 } from "../../storage/index.js";
+export { openNativeStore } from "./native.js";
+
+/** A record may be written as it was read, and a deletion may be made from an entry. */
+const RECORD_NAMES: OptionNames<StoredRecord> = {
+  position: true,
+  floor: true,
+  header: true,
+  value: true,
+  lsn: true,
+  valueBytes: true,
+};
+const OPERATION_NAMES = { type: true, key: true, value: true, record: RECORD_NAMES } as const;
+const MARK_NAMES = { position: true, header: true, decided: true } as const;
 
 interface Bounds {
   readonly maxValueBytes: number;
@@ -215,6 +228,7 @@ export class KvStore {
    * volume and succeed on the others. Rejects like `put`, and with "too-large" above `maxBatchBytes`.
    */
   batch(operations: readonly BatchOperation[]): Promise<void> {
+    for (const operation of operations) warnOfUnknownOptions("batch", operation, OPERATION_NAMES);
     const checked = operations.map(check);
     let bytes = 0;
     let spaceClass = StoreTurn.leastClass;
@@ -270,6 +284,7 @@ export class KvStore {
    * `put`.
    */
   putRecord(key: Bytes, record: RecordWrite): Promise<void> {
+    warnOfUnknownOptions("putRecord", record, RECORD_NAMES);
     const write = check({ type: "record", key, record });
     const value = write.value ?? NO_VALUE;
     const refused = this.#refusal(write.key, value.length);
@@ -285,6 +300,7 @@ export class KvStore {
    * durable.
    */
   markRecord(key: Bytes, mark: { position: number; header: Uint8Array; decided: boolean }): Promise<void> {
+    warnOfUnknownOptions("markRecord", mark, MARK_NAMES);
     const inner = keyOf(key);
     const position = positionOf(mark.position);
     const refused = this.#refusal(inner, 0);
@@ -430,6 +446,33 @@ export class KvStore {
     return new StoreError("too-large", `a value has at most ${this.maxValueBytes} bytes, not ${valueBytes}`);
   }
 }
+
+warnOfSurplusOptions(KvStore.prototype, {
+  peek: 1,
+  get: 1,
+  has: 1,
+  put: 2,
+  delete: 1,
+  batch: 1,
+  flush: 0,
+  drain: 0,
+  putRecord: 2,
+  markRecord: 2,
+  records: 1,
+  getRecord: 2,
+  keys: 0,
+  entries: 0,
+  digests: 2,
+  backup: 2,
+  restore: 2,
+  stats: 0,
+  watermark: 0,
+  setMerge: 1,
+  pauseMerge: 0,
+  resumeMerge: 0,
+  setScrub: 1,
+  close: 0,
+});
 
 function check(operation: BatchOperation): Checked {
   const key = keyOf(operation.key);

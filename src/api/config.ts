@@ -1,0 +1,12 @@
+/** `loadConfig` for programs. Unlike the command line, they can pass flags that do not exist. */
+import { type FlagValues, loadConfig as load, type ServerConfig, SETTINGS } from "../config/index.js";
+import { warnOfUnknownOptions } from "../config/known-options.js";
+import type { Environment } from "../config/settings.js";
+
+const FLAG_NAMES = Object.fromEntries(SETTINGS.map(({ option }) => [option, true] as const));
+
+/** Reads and checks the file at `path`. Variables override the file, and flags override both. Throws ConfigError. */
+export function loadConfig(path: string, environment: Environment, flags: FlagValues): ServerConfig {
+  warnOfUnknownOptions("loadConfig", flags, FLAG_NAMES);
+  return load(path, environment, flags);
+}
