@@ -8,6 +8,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
+import "../support/built.mjs";
 import { directoryOfFile } from "../support/temporary-directory.js";
 
 const CHILD = fileURLToPath(new URL("addon-child.mjs", import.meta.url));
@@ -61,6 +62,7 @@ describe.skipIf(!traces)(`system calls of the write path${note}`, () => {
 it.skipIf(!traces)(`a new store flushes the directory above each one that it creates${note}`, () => {
   const log = join(directory, "flushes");
   const tracer = ["-f", "-y", "-o", log, "-e", "trace=fsync"];
-  spawnSync("strace", [...tracer, process.execPath, CHILD, "steady puts", join(directory, "a", "b")]);
+  const program = `require("plogdb/storage").openStore({ path: process.argv[1], size: "8MiB" }).then((store) => store.close())`;
+  spawnSync("strace", [...tracer, process.execPath, "-e", program, join(directory, "a", "b")]);
   for (const flushed of ["", "/a", "/a/b"]) expect(readFileSync(log, "utf8")).toContain(`${directory}${flushed}>`);
 });

@@ -86,10 +86,8 @@ export function openNativeStore(options: NativeStoreOptions, sink: StoreSink, on
         }
         const store = new NativeStore(handle, toFacts(answer, addonOptions), sink);
         attach(store);
-        watchVolumes(
-          addonOptions.volumes.map(({ path }) => path),
-          new WeakRef(store),
-        );
+        const paths = addonOptions.volumes.map(({ path }) => path);
+        if (options[MEDIUM] === undefined) watchVolumes(paths, new WeakRef(store));
         onOpened(null, store);
       },
     };
