@@ -2,7 +2,7 @@
 // pack`, unpacked to the place where npm would install it. Needs `npm run build`.
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { beforeAll, describe, expect, it } from "vitest";
 import "../support/built.mjs";
@@ -42,7 +42,21 @@ describe("the packed package", () => {
     for (const folder of folders) {
       expect(readdirSync(join(installed, "native", folder))).toEqual(readdirSync(join(ROOT, "native", folder)));
     }
-    expect(readdirSync(join(installed, "scripts"))).toEqual(["build-addon.mjs"]);
+    expect(readdirSync(join(installed, "scripts"))).toEqual(["README.md", "build-addon.mjs"]);
+  });
+
+  it("contains every page and picture to which its pages link", () => {
+    const pages = readdirSync(installed)
+      .filter((name) => name !== "node_modules")
+      .flatMap((name) => run("find", [name, "-name", "*.md"], installed).split("\n").slice(0, -1));
+    const links = pages.flatMap((page) => {
+      const text = readFileSync(join(installed, page), "utf8").replaceAll(/```.*?```|`[^`\n]*`/gs, "");
+      const targets = [...text.matchAll(/(?:\]\(|\b(?:src|href)="|^\[.+\]: )(?!\w+:)([^\s#)"]+)/gm)];
+      return targets.map(([, target = ""]) => ({ page, target: join(dirname(page), target) }));
+    });
+    expect(links).toContainEqual({ page: "README.md", target: "docs/machines.md" });
+    const missing = links.filter(({ target }) => !existsSync(join(installed, target)));
+    expect(missing, 'add them to "files" in package.json').toEqual([]);
   });
 
   it("contains no source maps, and no code that loads the simulator's addon", () => {
