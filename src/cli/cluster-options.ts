@@ -14,5 +14,7 @@ export function withLogin(command: Command): Command {
   return command
     .option("--json", "print JSON lines instead of text")
     .option("--user <name>", "user name for authentication (default: default)")
-    .option("--password-file <file>", "file with the password of that user");
+    .option("--password-file <file>", "file with the password of that user")
+    .option("--client-cert <file>", "certificate for nodes that ask for one (default: that of the configured node)")
+    .option("--client-key <file>", "private key of that certificate (default: in the same file)");
 }

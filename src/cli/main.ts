@@ -14,6 +14,7 @@ import type { DoctorOptions } from "./doctor/doctor.js";
 import { jsonLine, makeOutput, visible } from "./output.js";
 import type { CertificateOptions } from "./admin/certificates.js";
 import { addRedis } from "./redis/commands.js";
+import { withoutPasswords } from "./secrets.js";
 import { PLOGDB_VERSION } from "../server/version.js";
 
 const EXIT_CODES_HELP =
@@ -223,20 +224,24 @@ function inherit(parent: Command, command: Command): void {
 
 /** Prints a usage error and its hints on one line. In JSON mode, reportError prints the error instead. */
 function printUnlessJson(text: string, write: (text: string) => void): void {
-  if (!json) write(`${text.trimEnd().replaceAll("\n", " ")} (--help lists commands and options)\n`);
+  if (!json) write(`${shown(text).trimEnd().replaceAll("\n", " ")} (--help lists commands and options)\n`);
 }
 
 /** Needed before the options are parsed: parsing errors are JSON, too. */
 const json = process.argv.includes("--json");
 
+function shown(message: string): string {
+  return withoutPasswords(message, process.argv.slice(2));
+}
+
 function reportError(error: unknown): ExitCode {
   if (error instanceof CommanderError) {
     const code = error.exitCode === 0 ? EXIT.ok : EXIT.usage;
-    if (json && code !== EXIT.ok) printJsonError("USAGE", code, error.message);
+    if (json && code !== EXIT.ok) printJsonError("USAGE", code, shown(error.message));
     return code;
   }
   const code = exitCodeOf(error);
-  const message = error instanceof Error ? error.message : String(error);
+  const message = shown(error instanceof Error ? error.message : String(error));
   if (json) printJsonError(errorCodeOf(error), code, message);
   else process.stderr.write(`plogdb: ${message.split("\n").map(visible).join("\n")}\n`);
   return code;

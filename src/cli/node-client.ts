@@ -1,10 +1,12 @@
 /** Sends one RESP command to one node and returns the reply as text, for the commands of operators. */
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
-import { connect as connectTls } from "node:tls";
+import { connect as connectTls, type SecureContext } from "node:tls";
 import { type Address, formatAddress, type ServerConfig } from "../config/index.js";
 import { Connection, ConnectionLost, type Word } from "./connection.js";
+import { CommandError, errorCodeOf, EXIT } from "./exit.js";
 import { type Reply, ReplyError } from "./reply-parser.js";
+import { readSecretFile, secureContextOf } from "./secrets.js";
 
 export type Answer =
   | { readonly kind: "text"; readonly text: string }
@@ -13,41 +15,61 @@ export type Answer =
   /** There was no reply in time, or no connection. */
   | { readonly kind: "silent"; readonly text: string };
 
-/** Paths of PEM files. */
-interface ClientTls {
-  /** Sent to nodes that ask for a certificate. */
-  readonly cert: string;
-  readonly key: string;
-  /** A node's certificate must be one of these, or be signed by one of them. */
-  readonly trusted: readonly string[];
+/** Paths of PEM files, for nodes that ask for a certificate. */
+export interface ClientCertificate {
+  readonly clientCert?: string;
+  readonly clientKey?: string;
 }
 
-/** User name and password, and the TLS files if the port uses TLS. A null user skips authentication. */
+/** User name and password, and the certificates if the port uses TLS. A null user skips authentication. */
 export interface Access {
   readonly user: string | null;
   /** One character per byte. */
   readonly password: string;
-  readonly tls: ClientTls | null;
+  readonly tls: SecureContext | null;
 }
 
 const NO_ACCESS: Access = { user: null, password: "", tls: null };
 
-/** The certificate of the configured node, and every authority that its configuration trusts. */
-export function clientTlsOf({ tls, peerTls }: Pick<ServerConfig, "tls" | "peerTls">): ClientTls | null {
-  if (tls === null) return null;
-  const { cert, key, ca, clientCa } = tls;
-  const authorities = [ca ?? null, clientCa, peerTls?.ca ?? null].filter((path) => path !== null);
-  return { cert, key, trusted: [...new Set([cert, ...authorities])] };
+/** Trusts the certificate of the configured node, and every authority that its configuration trusts. */
+export function clientTlsOf(
+  { tls, peerTls }: Pick<ServerConfig, "tls" | "peerTls">,
+  { clientCert, clientKey }: ClientCertificate = {},
+): SecureContext | null {
+  if (clientKey !== undefined && clientCert === undefined)
+    throw new CommandError(EXIT.usage, "--client-key needs --client-cert");
+  if (tls === null) {
+    if (clientCert === undefined) return null;
+    throw new CommandError(EXIT.usage, "--client-cert needs a configuration with tls");
+  }
+  const trusted = [tls.cert, tls.ca ?? null, tls.clientCa, peerTls?.ca ?? null].filter((path) => path !== null);
+  const own =
+    clientCert === undefined
+      ? certificateOfNode(tls)
+      : {
+          cert: readSecretFile("--client-cert", clientCert),
+          key: readSecretFile("--client-key", clientKey ?? clientCert),
+        };
+  return secureContextOf({ ...own, ca: trusted.map((path) => readFileSync(path)), minVersion: "TLSv1.3" });
+}
+
+/** Often only the node's own user can read its key. Other users need none, unless the node asks for a certificate. */
+function certificateOfNode({ cert, key, clientCa }: NonNullable<ServerConfig["tls"]>): { cert?: Buffer; key?: Buffer } {
+  try {
+    return { cert: readFileSync(cert), key: readFileSync(key) };
+  } catch (error) {
+    if (clientCa === null) return {};
+    const text = `the nodes ask for a certificate, and ${cert} or its key cannot be read (${errorCodeOf(error)})`;
+    throw new CommandError(EXIT.usage, `${text}: name your own with --client-cert and --client-key`);
+  }
 }
 
 /**
  * Connects to a node. The host name is not checked against the certificate: certificates made by hand often have none.
  */
-export function dial({ host, port }: Address, tls: ClientTls | null): Socket {
+export function dial({ host, port }: Address, tls: SecureContext | null): Socket {
   if (tls === null) return connect({ port, host });
-  const [cert, key] = [readFileSync(tls.cert), readFileSync(tls.key)];
-  const ca = tls.trusted.map((path) => readFileSync(path));
-  return connectTls({ host, port, cert, key, ca, minVersion: "TLSv1.3", checkServerIdentity: () => undefined });
+  return connectTls({ host, port, secureContext: tls, checkServerIdentity: () => undefined });
 }
 
 /** The first command on a connection. */

@@ -1,5 +1,6 @@
 /** Reads passwords and keys from files, and keeps passwords that were typed in a wrong place out of messages. */
 import { readFileSync } from "node:fs";
+import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
 import { CommandError, errorCodeOf, EXIT } from "./exit.js";
 
 /** The error does not repeat the path, which can be the secret itself. */
@@ -16,6 +17,16 @@ export function readPasswordFile(option: string, path: string): string {
   return readSecretFile(option, path)
     .toString("latin1")
     .replace(/\r?\n$/, "");
+}
+
+/** Throws a CommandError. */
+export function secureContextOf(options: SecureContextOptions): SecureContext {
+  try {
+    return createSecureContext(options);
+  } catch (error) {
+    const why = error instanceof Error ? error.message : String(error);
+    throw new CommandError(EXIT.usage, `the client certificate must be in PEM, with its own unencrypted key (${why})`);
+  }
 }
 
 /** Forms of an argument with a password: what stands before it, the password, and what follows it. */

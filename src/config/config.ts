@@ -23,7 +23,7 @@ import { decodeText, falseSpaces } from "./file-text.js";
 import { NO_PLACEMENT, placementOf } from "../topology/placement.js";
 import type { NodeEntry, PeerTlsFiles, ServerConfig, TlsFiles } from "./server-config.js";
 import { type Environment, type FlagValues, type KeyPath, type Override, overridesFrom } from "./settings.js";
-import { formatSize, nearest } from "./units.js";
+import { formatSize, nearest, withoutPassword } from "./units.js";
 import { MAX_FILE_BYTES, YamlSource } from "./yaml-source.js";
 
 const BLOCK_BYTES = 4096;
@@ -115,16 +115,31 @@ function problemsOf(
     }
     const override = overrides.findLast((one) => one.path.every((part, index) => part === path[index]));
     const where = override?.where ?? source.locate(path);
-    problems.push({ where, key: path.join("."), message: issue.message });
+    // A file with a single text can be a file with a password.
+    const isText = typeof source.value !== "object";
+    problems.push({
+      where,
+      key: shownKey(path),
+      message: isText ? "the file must be a map (key: value)" : issue.message,
+    });
   }
   return problems;
+}
+
+/** Without a space after the colon, `name:password` is one key. */
+function shownKey(path: KeyPath): string {
+  const shown = (part: string): string =>
+    path[0] === "users" ? part.replace(/([\s:=]).+/s, "$1***") : withoutPassword(part);
+  return path.map(String).map(shown).join(".");
 }
 
 function unknownKey(path: KeyPath, source: YamlSource): ConfigProblem {
   const known = knownKeys(path.slice(0, -1)) ?? [];
   const similar = nearest(String(path.at(-1)), known);
   const fix = similar === undefined ? `remove it (known here: ${known.join(", ")})` : `did you mean ${similar}?`;
-  return { where: source.locate(path), key: path.join("."), message: `is not a known key; ${fix}` };
+  // A comma in a password without quotes turns its rest into a key.
+  const key = shownKey(path[0] === "users" && similar === undefined ? path.with(-1, "***") : path);
+  return { where: source.locate(path), key, message: `is not a known key; ${fix}` };
 }
 
 /** Sorts by bytes, so that replica numbers do not depend on the locale. */

@@ -154,7 +154,16 @@ const passwordHash = read((input): Parsed<PasswordHash> => {
   return { ok: false, problem: "is not the hash of a password; use the output of `plogdb hash-password`" };
 }, "password: scrypt$16384$8$1$...");
 
-const userShape = mapOf({ role: oneOf(["read", "write", "admin"]), password: passwordHash });
+// A text in place of a user can be a password, so the message does not repeat it.
+const usersError = (issue: { readonly code?: string }) =>
+  issue.code === "invalid_type"
+    ? 'must be a map, as in users: { app: { role: write, password: "scrypt$..." } }'
+    : undefined;
+
+const userShape = z.strictObject(
+  { role: oneOf(["read", "write", "admin"]), password: passwordHash },
+  { error: usersError },
+);
 
 const tlsShape = mapOf({
   cert: filePath("./tls/n1.crt"),
@@ -203,7 +212,7 @@ const shape = mapOf({
         : mapError(issue),
   }),
   join: z.array(dialled("127.0.0.1:7101"), { error: joinError }).min(1, { error: joinError }).optional(),
-  users: z.record(z.string(), userShape, { error: mapError }).optional(),
+  users: z.record(z.string(), userShape, { error: usersError }).optional(),
   tls: tlsShape.optional(),
   httpTls: tlsShape.optional(),
   peerTls: peerTlsShape.optional(),

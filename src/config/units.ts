@@ -26,12 +26,17 @@ function bad<T>(problem: string): Parsed<T> {
   return { ok: false, problem };
 }
 
-/** Formats an invalid value for a message: short, quoted, on one line. */
+/** Formats an invalid value for a message: short, quoted, on one line, and without the password of an address. */
 export function show(input: unknown): string {
   const text = typeof input === "object" && input !== null ? (Array.isArray(input) ? "a list" : "a map") : undefined;
   if (text !== undefined) return text;
-  const json = JSON.stringify(input) ?? String(input);
+  const json = JSON.stringify(typeof input === "string" ? withoutPassword(input) : input) ?? String(input);
   return json.length > 60 ? `${json.slice(0, 57)}...` : json;
+}
+
+/** Hides what stands before an @, and after a word such as `password:` or `requirepass`. */
+export function withoutPassword(text: string): string {
+  return text.replace(/^(\w+:\/\/)?.*@/s, "$1***@").replace(/((?:pass|password|auth)[\s:=]).*/is, "$1***");
 }
 
 /**

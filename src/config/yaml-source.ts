@@ -16,7 +16,7 @@ export class YamlSource {
   /** Throws ConfigError if the text is not YAML. Messages call the file `name`. */
   constructor(text: string, name: string) {
     this.#name = name;
-    const document = parseDocument(text, { lineCounter: this.#lines, prettyErrors: false });
+    const document = parseDocument(text, { lineCounter: this.#lines, prettyErrors: false, logLevel: "error" });
     const problems = [...document.errors, ...document.warnings].map((error) => ({
       where: this.#at(error.pos[0]),
       key: "",
@@ -29,7 +29,9 @@ export class YamlSource {
     } catch (error) {
       // `toJS` rejects valid documents only for aliases: if they expand beyond the limit, or have no anchor.
       const message = error instanceof Error ? error.message : String(error);
-      throw new ConfigError([{ where: this.#at(0), key: "", message: `cannot be expanded: ${message}` }]);
+      throw new ConfigError([
+        { where: this.#at(0), key: "", message: `cannot be expanded: ${withoutSource(message)}` },
+      ]);
     }
   }
 
@@ -63,8 +65,13 @@ export class YamlSource {
 
 /** Adds the usual cause to the parser's message. */
 function explain(message: string): string {
-  const [first = message] = message.split("\n");
+  const first = withoutSource(message);
   if (/tab/i.test(first)) return `${first}; indent with spaces`;
   if (/unique/i.test(first)) return `${first}; remove one of the two`;
   return `is not YAML: ${first}`;
+}
+
+/** The parser's message without the text that it quotes, which can be a password that begins with !, * or |. */
+function withoutSource(message: string): string {
+  return message.replace(/(?:(?<=[\w)]): |\n|(?<=escape sequence|directive) ).*/s, "").replace(/^The \S+ tag/, "A tag");
 }

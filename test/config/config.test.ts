@@ -300,7 +300,7 @@ describe("an error names file, line, key and the remedy", () => {
     ["a bracket left open", withLine("data: [./a"), /plogdb.yaml:\d+:\d+: is not YAML/],
     ["two documents", `${GOOD}---\n${GOOD}`, /is not YAML/],
     ["an alias to nothing", withLine("node: *nobody"), /plogdb.yaml:\d+:\d+: /],
-    ["text instead of a map", "just words", /:1:1: "just words" must be a map/],
+    ["text instead of a map", "just words", /:1:1: the file must be a map/],
     ["a list instead of a map", "- a\n- b\n", /:1:1: a list must be a map/],
     ["an empty file", "", /:1:1: cluster: is missing/],
     ["a prototype as a key", `${GOOD}__proto__: { node: n2 }\n`, /__proto__: is not a known key/],

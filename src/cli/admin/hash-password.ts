@@ -2,16 +2,18 @@
 import { hashPassword } from "../../config/index.js";
 import { CommandError, EXIT, type ExitCode } from "../exit.js";
 
-const MAX_BYTES = 512;
+/** The longest argument that a node, like Redis, accepts before the login. */
+const MAX_BYTES = 16 * 1024;
 
 /** Removes the line end. Exit code 2 if the input is empty. */
 async function readPassword(input: AsyncIterable<Buffer | string>): Promise<string> {
   let text = "";
   for await (const chunk of input) {
     text += Buffer.from(chunk).toString("latin1");
-    if (text.length > MAX_BYTES) throw new CommandError(EXIT.usage, `a password has at most ${MAX_BYTES} bytes`);
+    if (text.length > MAX_BYTES + "\r\n".length) break;
   }
   const password = text.replace(/\r?\n$/, "");
+  if (password.length > MAX_BYTES) throw new CommandError(EXIT.usage, `a password has at most ${MAX_BYTES} bytes`);
   if (password === "") throw new CommandError(EXIT.usage, "stdin is empty; write the password to it");
   return password;
 }

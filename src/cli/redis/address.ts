@@ -4,11 +4,11 @@
  */
 import { statSync } from "node:fs";
 import { connect, isIP, type Socket } from "node:net";
-import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
+import { connect as connectTls, type SecureContext } from "node:tls";
 import { Connection, ConnectionLost } from "../connection.js";
 import { CommandError, EXIT } from "../exit.js";
 import { ReplyError } from "../reply-parser.js";
-import { readPasswordFile, readSecretFile } from "../secrets.js";
+import { readPasswordFile, readSecretFile, secureContextOf } from "../secrets.js";
 
 /** The options of `import` and `export` for the connection to Redis. Those for TLS have the names of redis-cli. */
 export interface RedisFlags {
@@ -132,15 +132,7 @@ function tlsOf({ cacert, cert, key, sni }: RedisFlags): RedisAddress["tls"] {
     ...(cacert === undefined ? {} : { ca: readSecretFile("--cacert", cacert) }),
     ...(cert === undefined ? {} : { cert: readSecretFile("--cert", cert), key: readSecretFile("--key", key ?? cert) }),
   };
-  try {
-    return { context: createSecureContext(files), serverName: sni ?? null };
-  } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
-    throw new CommandError(
-      EXIT.usage,
-      `--cert and --key must name a certificate and its unencrypted key in PEM (${why})`,
-    );
-  }
+  return { context: secureContextOf(files), serverName: sni ?? null };
 }
 
 export function nameOf({ host, port }: Pick<RedisAddress, "host" | "port">): string {
