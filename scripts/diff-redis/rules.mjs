@@ -3,7 +3,6 @@
 import { decodeReply, plainValue } from "../../test/support/resp.mjs";
 
 const CLOCK_MS = 10_000;
-const NAMED_LIMIT = /^-ERR (key is too long|Protocol error|string exceeds).*(the limit|storage\.maxValue) is \d+/;
 
 /** The value of a reply without its type. Null: there was no reply. */
 export const valueOf = (bytes) => (bytes[0] === 0x28 ? null : plainValue(decodeReply(bytes)));
@@ -20,6 +19,13 @@ const names =
   (reply) =>
     all.includes(reply.name);
 const oursSays = (text) => (reply) => isError(reply.ours) && reply.ours.toString("latin1").startsWith(`-${text}`);
+
+/** A reply of plogdb in the words of Redis, which names no limits. */
+const withoutLimits = (bytes) =>
+  bytes
+    .toString("latin1")
+    .replaceAll(/storage\.maxValue is \d+ bytes/g, "proto-max-bulk-len")
+    .replace(/ \([^()]*the limit is [^()]*\)/, "");
 
 export const RULES = [
   {
@@ -151,7 +157,10 @@ export const RULES = [
     reason:
       "A key has at most 16 KiB, a value or a transaction storage.maxValue (at most 15.8 MiB), and a command 131,072 arguments. Redis allows 512 MiB and 2^31 arguments. Each refusal names its limit, and comes as soon as the length has arrived.",
     applies: () => true,
-    allows: (reply) => isError(reply.ours) && NAMED_LIMIT.test(reply.ours.toString("latin1")),
+    allows: (reply) =>
+      oursSays("ERR key is too long")(reply) ||
+      oursSays("ERR Protocol error: invalid multibulk length")(reply) ||
+      withoutLimits(reply.ours) === reply.theirs.toString("latin1"),
   },
   {
     name: "strict-requests",

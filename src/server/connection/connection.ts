@@ -289,7 +289,6 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     if (command !== null) {
       if (context.monitors.size > 0) showMonitors(this, this.#parser, command, context);
       command.calls++;
-      this.lastCommand = command.spec.name;
     }
     if (this.replyMode === "skipping") this.replyMode = "on";
     else if (this.replyMode === "skip") this.replyMode = "skipping";

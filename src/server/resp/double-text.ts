@@ -69,7 +69,9 @@ function decimalOf(value: number): { readonly digits: string; readonly power: nu
   const low = scaled(mantissa === HIDDEN_BIT ? -1n : -2n) + unit;
   const high = scaled(2n) - unit;
   const highDigits = String(high);
-  const belowDigits = String(low - 1n).padStart(highDigits.length, "0");
+  // Redis stops at the digits of `low` itself only if none of them comes after the point.
+  const isLowWhole = low % (unit << BigInt(fractionBits)) === 0n;
+  const belowDigits = String(isLowWhole ? low - 1n : low).padStart(highDigits.length, "0");
   let common = 0;
   while (highDigits[common] === belowDigits[common]) common++;
   const dropped = highDigits.length - common - 1;

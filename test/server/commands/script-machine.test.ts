@@ -257,6 +257,7 @@ describe("the libraries", () => {
     ["select(2, pcall(unpack, {}, -2^31, 2^31 - 1))", "too many results to unpack"],
     ["bit.tobit(2^53 + 2)", "1"],
     ["redis.call('echo', 19.99)", "19.99"],
+    ["redis.call('echo', 84.246575)", "84.24657500000001"],
     ["redis.call('echo', 1e17)", "100000000000000000"],
     ["redis.call('echo', 1e23)", "99999999999999990000000"],
     ["redis.call('echo', 12345.1234567)", "1.23451234567e+4"],

@@ -30,6 +30,9 @@ const STRING: Family = { fixed: 0xa0, fixedCounts: 32, sized: 0xd9, sizes: [1, 2
 const ARRAY: Family = { fixed: 0x90, fixedCounts: 16, sized: 0xdc, sizes: [2, 4] };
 const MAP: Family = { fixed: 0x80, fixedCounts: 16, sized: 0xde, sizes: [2, 4] };
 
+/** By size in bytes: the first number that does not fit. */
+const BOUNDS = Array.from({ length: 9 }, (_, size) => 256 ** size);
+
 /** By first byte. */
 const FAMILIES = Array.from({ length: 256 }, (_, byte) =>
   [UNSIGNED, STRING, ARRAY, MAP].find(
@@ -71,7 +74,8 @@ function packCount(out: StringBuilder, { fixed, fixedCounts, sized, sizes }: Fam
     out.byte(fixed + count);
     return;
   }
-  const form = sizes.findIndex((size) => count < 256 ** size);
+  let form = 0;
+  while (count >= (BOUNDS[sizes[form] ?? 0] ?? 0)) form++;
   out.byte(sized + form);
   out.integer(count, sizes[form] ?? 0);
 }
@@ -90,29 +94,31 @@ function packNumber(out: StringBuilder, value: number): void {
   }
 }
 
-/** A table is an array if its keys are 1 to n. */
 function packTable(lua: LuaStack, out: StringBuilder, depth: number): void {
-  let count = 0;
-  let largest = 0;
-  for (lua.pushNil(); lua.next(); count++) {
-    lua.pop();
-    const index = lua.typeOf(-1) === "number" ? lua.toNumber(-1) : 0;
-    largest = Math.max(largest, index >= 1 && Number.isInteger(index) ? index : Number.POSITIVE_INFINITY);
-  }
-  packCount(out, largest === count ? ARRAY : MAP, count);
-  if (largest === count) {
-    for (let item = 1; item <= count; item++) {
-      lua.getItem(item);
-      packValue(lua, out, depth + 1);
-    }
+  const keys = lua.indexes();
+  if (keys === null || keys.largest !== keys.count) {
+    packMap(lua, out, depth);
     return;
   }
-  lua.pushNil();
-  while (lua.next()) {
+  packCount(out, ARRAY, keys.count);
+  for (let item = 1; item <= keys.count; item++) {
+    lua.getItem(item);
+    packValue(lua, out, depth + 1);
+  }
+}
+
+/** The count is written last and moved to the front, because a second walk over the table would cost more. */
+function packMap(lua: LuaStack, out: StringBuilder, depth: number): void {
+  const start = out.length;
+  let count = 0;
+  for (lua.pushNil(); lua.next(); count++) {
     lua.copy(-2);
     packValue(lua, out, depth + 1);
     packValue(lua, out, depth + 1);
   }
+  const end = out.length;
+  packCount(out, MAP, count);
+  out.moveLast(out.length - end, start);
 }
 
 // ---- unpack
@@ -168,7 +174,12 @@ class Unpacker {
 
   /** As in Redis, a number from 2^63 on becomes negative. */
   #unsigned(size: number): number {
-    return size === 8 ? this.#signed(size) : this.#lua.memory.readUIntBE(this.#take(size), size);
+    if (size === 8) return this.#signed(size);
+    const { memory } = this.#lua;
+    const at = this.#take(size);
+    let value = 0;
+    for (let i = 0; i < size; i++) value = value * 256 + (memory[at + i] ?? 0);
+    return value;
   }
 
   #signed(size: number): number {

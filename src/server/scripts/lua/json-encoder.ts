@@ -110,19 +110,9 @@ export class JsonEncoder {
   /** The largest index of the table on top, or 0 if the table becomes an object. */
   #arrayLength(): number {
     const lua = this.#lua;
-    let largest = 0;
-    let items = 0;
-    for (lua.pushNil(); lua.next(); items++) {
-      lua.pop();
-      const index = lua.typeOf(-1) === "number" ? lua.toNumber(-1) : 0;
-      if (index < 1 || index !== (index | 0)) {
-        lua.pop();
-        return 0;
-      }
-      largest = Math.max(largest, index);
-    }
+    const { count, largest } = lua.indexes() ?? { count: 0, largest: 0 };
     const { sparseRatio, sparseFrom, sparseAsObject } = this.#settings;
-    if (sparseRatio === 0 || largest <= Math.max(items * sparseRatio, sparseFrom)) return largest;
+    if (sparseRatio === 0 || largest <= Math.max(count * sparseRatio, sparseFrom)) return largest;
     return sparseAsObject ? 0 : lua.fail("Cannot serialise table: excessively sparse array");
   }
 }

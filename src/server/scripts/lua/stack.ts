@@ -304,6 +304,22 @@ export class LuaStack {
     return this.#api.lua_next(this.#state, -2) !== 0;
   }
 
+  /** The keys of the table on top. Null: one of them is not a positive `int`. */
+  indexes(): { readonly count: number; readonly largest: number } | null {
+    let count = 0;
+    let largest = 0;
+    for (this.pushNil(); this.next(); count++) {
+      this.pop();
+      const index = this.typeOf(-1) === "number" ? this.toNumber(-1) : 0;
+      if (index < 1 || index !== (index | 0)) {
+        this.pop();
+        return null;
+      }
+      largest = Math.max(largest, index);
+    }
+    return { count, largest };
+  }
+
   /**
    * Replaces a function of Lua's own library, such as "pairs" or "string.sub". The original runs in the frame of its
    * replacement, so its errors still name the right function and line.

@@ -49,6 +49,13 @@ export class StringBuilder {
     else this.#bytes.writeDoubleBE(value, at);
   }
 
+  /** Moves the last `count` bytes to the position `to`. */
+  moveLast(count: number, to: number): void {
+    const end = this.#extend(count);
+    this.#bytes.copyWithin(to + count, to, end).copyWithin(to, end, end + count);
+    this.length = end;
+  }
+
   reverseLast(count: number): void {
     this.#bytes.subarray(this.length - count, this.length).reverse();
   }
