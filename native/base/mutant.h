@@ -9,25 +9,27 @@ namespace plogdb {
 
 enum class Mutant : uint8_t {
   kNone,
-  kCompleteBeforeFlush,    // D5, D6
-  kTailBlockRewritten,     // D3
-  kBlockIdNotChecked,      // D2
-  kAddressNotChecked,      // D2
-  kIncompleteRunAccepted,  // D3
-  kRecoveryByPlace,        // D4
-  kReferencesIgnored,      // D17
-  kCorruptReadAsAbsent,    // D16
-  kTombstoneDroppedEarly,  // D13
-  kWatermarkStuck,         // D18
-  kFlushRetried,           // D8
-  kFreedWhileRead,         // D10
-  kFreeCountedTwice,       // D12
-  kMergeOverwritesNewer,   // D10
-  kSummaryNotChecked,      // D17
-  kAheadForgotten,         // D5: a run ignores the changes of the preceding one that is still being written
-  kLargeKeyPassed,         // D14: a small batch overtakes a large one with the same key
-  kNextExtentNotNamed,     // D3: an extent is reused before a durable run names it as the next one
-  kSweptEarly,             // D13: a sweep drops tombstones that older records on the disk still need
+  kCompleteBeforeFlush,     // D5, D6
+  kTailBlockRewritten,      // D3
+  kBlockIdNotChecked,       // D2
+  kAddressNotChecked,       // D2
+  kIncompleteRunAccepted,   // D3
+  kRecoveryByPlace,         // D4
+  kReferencesIgnored,       // D17
+  kCorruptReadAsAbsent,     // D16
+  kTombstoneDroppedEarly,   // D13
+  kWatermarkStuck,          // D18
+  kFlushRetried,            // D8
+  kFreedWhileRead,          // D10
+  kFreeCountedTwice,        // D12
+  kMergeOverwritesNewer,    // D10
+  kSummaryNotChecked,       // D17
+  kAheadForgotten,          // D5: a run ignores the changes of the preceding one that is still being written
+  kLargeKeyPassed,          // D14: a small batch overtakes a large one with the same key
+  kNextExtentNotNamed,      // D3: an extent is reused before a durable run names it as the next one
+  kSweptEarly,              // D13: a sweep drops tombstones that older records on the disk still need
+  kEchoOmitsDeletions,      // D27
+  kEchoedReferenceIgnored,  // D27
 };
 
 #ifdef PLOGDB_MUTANTS

@@ -109,7 +109,9 @@ bool ReadOptions(Napi::Env env, Napi::Value from, StoreOptions* out) {
     return RefuseOption(env, "nodeId must have 1 to 64 bytes");
   if (!ReadMerge(env, object.Get("merge"), &out->merge)) return false;
   if (!ReadScrub(env, object.Get("scrub"), &out->scrub)) return false;
-  return ReadDigestOffset(object, &out->digest_offset);
+  if (!ReadDigestOffset(object, &out->digest_offset)) return false;
+  out->echoes = out->is_replica();  // a loss of unknown keys costs a replica all its votes
+  return true;
 }
 
 Napi::Object OpenResult(Napi::Env env, const Status& status, const OpenReport& report) {

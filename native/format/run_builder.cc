@@ -53,13 +53,16 @@ void AppendDirectoryEntry(const Record& record, std::vector<uint8_t>* out) {
 }
 
 void RunBuilder::Begin(const RunHead& head, const RunTicket& ticket, std::span<const uint8_t> directory,
-                       uint64_t stream_bytes, uint32_t record_count, uint32_t first_block) {
+                       uint64_t stream_bytes, uint32_t record_count, uint32_t first_block, uint32_t echo_blocks) {
   stream_bytes_ = stream_bytes;
-  blocks_ = BlocksForStream(stream_bytes);
+  blocks_ = BlocksForStream(stream_bytes) + echo_blocks;
+  padded_ = stream_bytes;
   first_block_ = first_block;
   first_id_ = ticket.first_id;
   at_ = 0;
   buffer_.Reserve(size_t{blocks_} * kBlockBytes);
+  const size_t used = stream_bytes + size_t{BlocksForStream(stream_bytes)} * sizeof(BlockHeader);
+  std::memset(buffer_.data() + used, 0, size_t{blocks_} * kBlockBytes - used);
   first_record_.assign(blocks_, kNoRecord);
   RunHead full = head;
   full.record_count = record_count;
@@ -97,16 +100,27 @@ RecordPlace RunBuilder::Append(const EncodedRecordHead& head, std::span<const ui
   return {first_block_ + block, offset};
 }
 
+bool RunBuilder::Pad(std::span<const uint8_t> echo) {
+  PLOGDB_ASSERT(echo.size() <= kPayloadBytes, "D27");
+  const bool fits = padded_ % kPayloadBytes + echo.size() <= kPayloadBytes;
+  const uint64_t block = padded_ / kPayloadBytes + (fits ? 0 : 1);
+  const uint64_t within = fits ? padded_ % kPayloadBytes : 0;
+  if (block >= blocks_) return false;
+  std::memcpy(buffer_.data() + block * kBlockBytes + sizeof(BlockHeader) + within, echo.data(), echo.size());
+  padded_ = block * kPayloadBytes + within + echo.size();
+  return true;
+}
+
 std::span<const uint8_t> RunBuilder::Finish(const VolumePlace& volume, uint64_t generation) {
   PLOGDB_ASSERT(at_ == stream_bytes_, "D3");
-  const uint64_t padding = uint64_t{blocks_} * kPayloadBytes - at_;
-  std::memset(buffer_.data() + size_t{blocks_} * kBlockBytes - padding, 0, padding);
+  uint64_t left = stream_bytes_;
   for (uint32_t i = 0; i < blocks_; ++i) {
     BlockHeader header{};
     header.magic = kBlockMagic;
     header.version = kFormatVersion;
     header.flags = i == 0 ? kFirstOfRun : 0;
-    header.payload_bytes = static_cast<uint16_t>(i + 1 == blocks_ ? kPayloadBytes - padding : kPayloadBytes);
+    header.payload_bytes = static_cast<uint16_t>(std::min<uint64_t>(left, kPayloadBytes));
+    left -= header.payload_bytes;
     header.first_record = first_record_[i];
     header.block_id = first_id_ + i;
     header.generation = generation;

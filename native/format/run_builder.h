@@ -43,12 +43,15 @@ struct RunTicket {
 class RunBuilder {
  public:
   // The caller sets kind, next extent and the directory's fields of `head`; Begin fills in the rest. `stream_bytes`
-  // must be exact.
+  // must be exact. `echo_blocks` without a payload follow the stream.
   void Begin(const RunHead& head, const RunTicket& ticket, std::span<const uint8_t> directory, uint64_t stream_bytes,
-             uint32_t record_count, uint32_t first_block);
+             uint32_t record_count, uint32_t first_block, uint32_t echo_blocks = 0);
 
   // Appends a record and returns its place.
   RecordPlace Append(const EncodedRecordHead& head, std::span<const uint8_t> key, std::span<const uint8_t> value);
+
+  // Puts an echo into the padding of one block. Returns false if it does not fit.
+  bool Pad(std::span<const uint8_t> echo);
 
   // Adds the block headers and returns the complete run.
   std::span<const uint8_t> Finish(const VolumePlace& volume, uint64_t generation);
@@ -61,7 +64,8 @@ class RunBuilder {
   AlignedBuffer buffer_;
   std::vector<uint16_t> first_record_;
   uint64_t stream_bytes_ = 0;
-  uint64_t at_ = 0;  // offset in the stream
+  uint64_t at_ = 0;      // offset in the stream
+  uint64_t padded_ = 0;  // end of the last echo, as if the stream continued
   uint32_t blocks_ = 0;
   uint32_t first_block_ = 0;
   uint64_t first_id_ = 0;

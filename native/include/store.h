@@ -80,6 +80,8 @@ struct StoreOptions {
   ScrubOptions scrub;
   // Where the caller's header contains an 8-byte hash of the record, for digests: a multiple of 8, or kNoDigestOffset.
   uint32_t digest_offset = kNoDigestOffset;
+  bool is_replica() const { return digest_offset != kNoDigestOffset; }
+  bool echoes = false;                      // later runs repeat the keys of each run (D27)
   DeviceFactory* device_factory = nullptr;  // null = files and block devices; must outlive the store
   uint64_t seed = 0;                        // tests: makes the storage id reproducible; 0 = random
   // Monotonic microseconds. Null = the system's steady clock.

@@ -80,45 +80,46 @@ void Reader::Serve(std::vector<ReadRequest> requests, AlignedBuffer* buffer) {
   // Several requests for the same record need one read.
   uint64_t last_lsn = 0;
   ValueRef last_value;
-  bool last_good = false;
+  StatusCode status = StatusCode::kOk;
   for (ReadRequest& request : requests) {
     const auto key = AsBytes(request.key);
     if (request.plan.lsn != last_lsn) {
       last_lsn = request.plan.lsn;
-      last_good = ReadMoving(&request, buffer, &last_value);
-      if (last_good) {
+      status = ReadMoving(&request, buffer, &last_value);
+      if (status == StatusCode::kOk) {
         index_->AfterRead(key, request.hash, request.position, request.plan.lsn, last_value);
       } else {
         ReportDamage(request);
       }
     }
     volumes_[request.volume].extents->UnpinForRead(request.plan.place.block);
-    StatusCode status = last_good ? StatusCode::kOk : StatusCode::kCorrupt;
-    if (!last_good && MutantOn(Mutant::kCorruptReadAsAbsent)) status = StatusCode::kNotFound;
-    const ValueRef value = last_good ? last_value : ValueRef();
+    if (status == StatusCode::kCorrupt && MutantOn(Mutant::kCorruptReadAsAbsent)) status = StatusCode::kNotFound;
+    const ValueRef value = status == StatusCode::kOk ? last_value : ValueRef();
     completions_->Push({.kind = CompletionKind::kRead, .status = status, .token = request.tag, .value = value});
   }
 }
 
-// Reads the record. If the read fails and merge has moved the record meanwhile, tries again at the new place.
-bool Reader::ReadMoving(ReadRequest* request, AlignedBuffer* buffer, ValueRef* value) {
+// Reads the record. If that fails, and the record was moved or replaced meanwhile, its damage does not matter any more.
+// The request then gets what a later read would get.
+StatusCode Reader::ReadMoving(ReadRequest* request, AlignedBuffer* buffer, ValueRef* value) {
   ExtentMap* extents = volumes_[request->volume].extents;
   const auto key = AsBytes(request->key);
   constexpr int kTries = 3;
-  for (int i = 0; i < kTries; ++i) {
-    if (ReadRecord(*request, buffer, value)) return true;
+  for (int tries = 1; !ReadRecord(*request, buffer, value); ++tries) {
     const ReadPlan& plan = request->plan;
-    if (index_->Judge(key, request->hash, plan.lsn, plan.place, false).live) return false;
-    ReadPlan moved = index_->PlanCheck(key, request->hash, request->position, extents);
-    if (!moved.found) return false;
-    if (moved.lsn != plan.lsn) {  // overwritten: the requested record no longer exists, which is no damage
-      extents->UnpinForRead(moved.place.block);
-      return false;
+    if (tries == kTries || index_->Judge(key, request->hash, plan.lsn, plan.place, false).live)
+      return StatusCode::kCorrupt;
+    ReadPlan moved = index_->PlanRead(key, request->hash, request->position, extents);
+    if (!moved.found) return StatusCode::kNotFound;
+    if (moved.corrupt) return StatusCode::kCorrupt;
+    if (moved.value.present()) {
+      *value = std::move(moved.value);
+      break;
     }
     extents->UnpinForRead(plan.place.block);
     request->plan = std::move(moved);
   }
-  return false;
+  return StatusCode::kOk;
 }
 
 // Reports each damaged record once (D19).

@@ -251,18 +251,19 @@ ExtentFinding ExtentReader::Scan(uint32_t volume, uint32_t extent, bool whole, u
   found.unfinished = scan.written_end() > scan.end();
   found.max_id = scan.max_id();
   found.before = scan.before();
+  found.proven = scan.ProvenTail();
   Damage damage = scan.FindDamage({});
   found.damaged = damage.places > 0;
   found.unknown = std::move(damage.unknown);
+  found.unread = std::move(damage.unread);
   found.salvaged = std::move(damage.salvaged);
   for (const FoundRun& run : scan.runs()) found.history.Add(run);
   const bool sealed = !scan.runs().empty() && found.history.newest.kind == RunKind::kSeal;
   // Unreadable blocks after the last complete run can hide a durable run that no reference names. That is impossible
   // only if the last complete run is a seal run.
   if (unreadable_.to > found.end && !sealed) {
-    found.damaged = true;
     found.tail_unreadable = true;
-    found.unknown.push_back({found.end, unreadable_.to});
+    found.Lose({found.end, unreadable_.to});
   }
   if (!found.damaged && !scan.runs().empty() &&
       (!sealed || context_->sealed_summaries.fetch_add(1, std::memory_order_relaxed) < kMaxSealedSummaries)) {
@@ -279,6 +280,22 @@ Damage ExtentReader::ScanTail(uint32_t volume, uint32_t extent, uint64_t min_gen
   const auto bytes = ReadExtent(volume, extent, true);
   ExtentScan scan(place, bytes, min_generation);
   return scan.FindDamage(tail);
+}
+
+void ExtentReader::ForEachEcho(uint32_t volume, uint32_t extent, uint64_t generation,
+                               const std::function<void(const Echo&)>& visit) {
+  const ExtentPlace place = PlaceOf(volume, extent);
+  const std::span<const uint8_t> bytes = ReadExtent(volume, extent, true);
+  uint64_t last_id = 0;
+  for (uint32_t i = 0; i < bytes.size() / kBlockBytes; ++i) {
+    const auto block = bytes.subspan(size_t{i} * kBlockBytes, kBlockBytes);
+    const auto header = ReadBlockHeader(block, place.volume, place.first_block() + i);
+    // A block with a lower id than one before it is a leftover of an unfinished write.
+    if (!header || header->generation != generation || header->block_id <= last_id) continue;
+    last_id = header->block_id;
+    auto padding = block.subspan(sizeof(BlockHeader) + header->payload_bytes);
+    while (const auto echo = TakeEcho(&padding)) visit(*echo);
+  }
 }
 
 }  // namespace plogdb

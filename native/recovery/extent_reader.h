@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -12,6 +13,7 @@
 
 #include "base/align.h"
 #include "base/assert.h"
+#include "format/echo.h"
 #include "format/summary.h"
 #include "include/block_device.h"
 #include "index/key_index.h"
@@ -111,7 +113,9 @@ struct ExtentFinding {
   bool tail_unreadable = false;     // the extent is not sealed, and has unreadable blocks after its last complete run
   BlockRange unreadable{0, 0};      // from the first to the last unreadable block
   std::vector<BlockRange> unknown;  // lost blocks whose keys are not all known
+  std::vector<BlockRange> unread;   // the blocks of `unknown` in which the unknown records can begin
   std::vector<SalvagedRecord> salvaged;
+  std::optional<RunReference> proven;  // see ExtentScan::ProvenTail
   ExtentHistory history;
   std::optional<ReferencedRun> before;  // the run before the extent's first one, in another extent
   uint64_t max_id = 0;
@@ -120,6 +124,13 @@ struct ExtentFinding {
   std::vector<uint8_t> directory;  // of the newest run
   uint32_t directory_entries = 0;
   std::unique_ptr<SummaryBuilder> summary;  // of a scanned extent without damage
+
+  // Records that nothing is known about these blocks.
+  void Lose(BlockRange blocks) {
+    damaged = true;
+    unknown.push_back(blocks);
+    unread.push_back(blocks);
+  }
 };
 
 // First and last block of an extent.
@@ -154,6 +165,10 @@ class ExtentReader {
 
   // Finds lost runs after the last complete one. The references of other runs in `tail` show that they were durable.
   Damage ScanTail(uint32_t volume, uint32_t extent, uint64_t min_generation, std::span<const ReferencedRun> tail);
+
+  // Reads the extent again, and visits the echoes in the blocks of `generation` (D27).
+  void ForEachEcho(uint32_t volume, uint32_t extent, uint64_t generation,
+                   const std::function<void(const Echo&)>& visit);
 
  private:
   ExtentPlace PlaceOf(uint32_t volume, uint32_t extent) const;

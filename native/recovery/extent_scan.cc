@@ -1,6 +1,6 @@
 // Runs fill an extent from its first data block on, without gaps, with growing block ids of one generation (D3). So a
-// gap before a complete run held a durable run. After the last complete run, only a reference from elsewhere can show
-// that a run was durable.
+// gap before a complete run held a durable run. After the last complete run, only a reference from elsewhere or a
+// block of a later run can show that a run was durable.
 #include "recovery/extent_scan.h"
 
 #include <algorithm>
@@ -13,6 +13,20 @@
 #include "base/mutant.h"
 
 namespace plogdb {
+
+std::vector<BlockRange> Without(std::span<const BlockRange> ranges, std::vector<BlockRange> removed) {
+  std::ranges::sort(removed, {}, &BlockRange::from);
+  std::vector<BlockRange> rest;
+  for (BlockRange range : ranges) {
+    for (const BlockRange& part : removed) {
+      if (part.from >= range.to) break;
+      if (part.from > range.from) rest.push_back({range.from, part.from});
+      range.from = std::max(range.from, part.to);
+    }
+    if (range.from < range.to) rest.push_back(range);
+  }
+  return rest;
+}
 
 ExtentScan::ExtentScan(const ExtentPlace& place, std::span<const uint8_t> bytes, uint64_t least_generation)
     : volume_(place.volume),
@@ -30,6 +44,7 @@ ExtentScan::ExtentScan(const ExtentPlace& place, std::span<const uint8_t> bytes,
     max_id_ = std::max(max_id_, headers_[i]->block_id);
   }
   FindRuns();
+  if (!before_) AddReferenceAt(first_block_);
 }
 
 // Ignores leftovers of earlier generations (D2).
@@ -138,53 +153,79 @@ uint32_t ExtentScan::written_end() const {
   return end_;
 }
 
-// A stretch is a part of one run without gaps. Every record whose head and key are in it can be identified.
-void ExtentScan::SalvageStretch(uint32_t block, uint32_t end, std::vector<SalvagedRecord>* saved,
-                                std::vector<Area>* explained) {
+std::optional<RunReference> ExtentScan::ProvenTail() const {
+  const uint64_t last_id = runs_.empty() ? generation_ : runs_.back().reference.first_id;
+  std::optional<RunReference> proven;
+  for (uint32_t block = end_; block < first_block_ + headers_.size(); ++block) {
+    if (!Valid(block)) continue;
+    const BlockHeader& header = HeaderOf(block);
+    const uint64_t first_id = header.block_id - header.index;
+    if (first_id > last_id && header.index < block - end_ && (!proven || first_id > proven->first_id)) {
+      proven = {first_id - 1, block - header.index - 1, 1, 1};
+    }
+  }
+  return proven;
+}
+
+// A stretch is a part of one run without gaps.
+uint32_t ExtentScan::EndOfStretch(uint32_t block, uint32_t stop) const {
+  const BlockHeader first = HeaderOf(block);
+  uint32_t end = block + 1;
+  while (end < stop && Valid(end) && HeaderOf(end).block_id == first.block_id + (end - block) &&
+         HeaderOf(end).index == first.index + (end - block)) {
+    ++end;
+  }
+  return end;
+}
+
+// Takes reference and directory from the head of the run that begins at `block`, even if that run is incomplete.
+void ExtentScan::AddReferenceAt(uint32_t block) {
+  if (!Valid(block) || HeaderOf(block).index != 0) return;
+  if (const auto view = GatherHead(block, EndOfStretch(block, UINT32_MAX) - block)) AddReferenced(*view);
+}
+
+// Every record whose head and key are in the stretch can be identified.
+void ExtentScan::SalvageStretch(uint32_t block, uint32_t end, Salvaged* salvaged) {
   GatherStream(block, end - block);
   const BlockHeader first = HeaderOf(block);
-  uint64_t at = kNoRecord;
-  for (uint32_t i = block; i < end && at == kNoRecord; ++i) {
+  uint64_t at = stream_.size();
+  for (uint32_t i = end; i-- > block;) {
     const uint16_t offset = HeaderOf(i).first_record;
     if (offset != kNoRecord) at = uint64_t{i - block} * kPayloadBytes + offset;
   }
-  uint32_t salvaged = 0;
-  while (at != kNoRecord && at < stream_.size()) {
-    auto parsed = ParseRecord(stream_, at);
-    if (!parsed) break;
+  uint32_t records = 0;
+  while (auto parsed = ParseRecord(stream_, at)) {
     parsed->place = PlaceOf(block, at);
-    saved->push_back({*parsed, std::string(parsed->key)});
-    ++salvaged;
+    salvaged->records.push_back({*parsed, std::string(parsed->key)});
+    ++records;
     at = parsed->end();
   }
+  salvaged->blocks.push_back({block, at < stream_.size() ? PlaceOf(block, at).block : end});
   if (first.index != 0) return;
   const auto view = ParseRunHead(stream_, volume_.count);
   if (!view) return;
   AddReferenced(*view);
-  if (view->head.record_count == salvaged) explained->push_back({block, block + first.follow + 1});
+  if (view->head.record_count == records) salvaged->runs.push_back({block, block + first.follow + 1});
 }
 
-void ExtentScan::Salvage(const Area& area, std::vector<SalvagedRecord>* saved, std::vector<Area>* explained) {
+ExtentScan::Salvaged ExtentScan::Salvage(const Area& area) {
+  Salvaged salvaged;
+  uint64_t above_id = area.above_id;
   for (uint32_t block = area.start; block < area.end;) {
-    if (!Valid(block) || HeaderOf(block).block_id <= area.above_id) {
+    if (!Valid(block) || HeaderOf(block).block_id <= above_id) {
       ++block;
       continue;
     }
-    const BlockHeader first = HeaderOf(block);
-    uint32_t end = block + 1;
-    while (end < area.end && Valid(end) && HeaderOf(end).block_id == first.block_id + (end - block) &&
-           HeaderOf(end).index == first.index + (end - block)) {
-      ++end;
-    }
-    SalvageStretch(block, end, saved, explained);
+    above_id = HeaderOf(block).block_id;
+    const uint32_t end = EndOfStretch(block, area.end);
+    SalvageStretch(block, end, &salvaged);
     block = end;
   }
+  return salvaged;
 }
 
 void ExtentScan::Explain(const Area& area, std::span<const ReferencedRun> elsewhere, Damage* damage) {
-  std::vector<SalvagedRecord> saved;
-  std::vector<Area> explained;
-  Salvage(area, &saved, &explained);
+  auto [saved, explained, read] = Salvage(area);
   std::vector<const ReferencedRun*> all_referenced;
   for (const ReferencedRun& referenced : referenced_) all_referenced.push_back(&referenced);
   for (const ReferencedRun& referenced : elsewhere) all_referenced.push_back(&referenced);
@@ -206,13 +247,10 @@ void ExtentScan::Explain(const Area& area, std::span<const ReferencedRun> elsewh
       saved.push_back(std::move(lost));
     }
   }
-  std::sort(explained.begin(), explained.end(), [](const Area& a, const Area& b) { return a.start < b.start; });
-  uint32_t cursor = area.start;
-  for (const Area& part : explained) {
-    if (part.start > cursor) damage->unknown.push_back({cursor, part.start});
-    cursor = std::max(cursor, part.end);
-  }
-  if (cursor < area.end) damage->unknown.push_back({cursor, area.end});
+  const BlockRange whole[] = {{area.start, area.end}};
+  const std::vector<BlockRange> unknown = Without(whole, std::move(explained));
+  for (const BlockRange& range : unknown) damage->unknown.push_back(range);
+  for (const BlockRange& range : Without(unknown, std::move(read))) damage->unread.push_back(range);
   ++damage->places;
   for (SalvagedRecord& record : saved) damage->salvaged.push_back(std::move(record));
 }
@@ -223,6 +261,7 @@ Damage ExtentScan::FindDamage(std::span<const ReferencedRun> elsewhere) {
   if (!elsewhere.empty()) {
     Area tail{end_, end_, runs_.empty() ? 0 : runs_.back().reference.first_id};
     for (const ReferencedRun& referenced : elsewhere) tail.end = std::max(tail.end, referenced.run.end());
+    if (Valid(tail.end) && HeaderOf(tail.end).block_id > tail.above_id) AddReferenceAt(tail.end);
     if (tail.end > tail.start) Explain(tail, elsewhere, &damage);
     return damage;
   }

@@ -22,6 +22,9 @@ struct BlockRange {
   uint32_t to;
 };
 
+// Returns the parts of `ranges` outside of all `removed` ones.
+std::vector<BlockRange> Without(std::span<const BlockRange> ranges, std::vector<BlockRange> removed);
+
 // A record from a damaged run, or one known from metadata only (a directory entry). It owns its key.
 struct SalvagedRecord {
   Record record;  // record.key points into the string below
@@ -31,6 +34,7 @@ struct SalvagedRecord {
 struct Damage {
   uint64_t places = 0;              // damaged areas that held acknowledged data
   std::vector<BlockRange> unknown;  // parts of these areas whose keys are not all known
+  std::vector<BlockRange> unread;   // the blocks of `unknown` in which the unknown records can begin
   std::vector<SalvagedRecord> salvaged;
 };
 
@@ -44,10 +48,14 @@ class ExtentScan {
   uint64_t max_id() const { return max_id_; }
   uint32_t end() const { return end_; }  // first block after the last complete run
   const std::vector<FoundRun>& runs() const { return runs_; }
-  // Reference to the run before the extent's first one, in another extent. Known only if the first run is complete.
+  // Reference to the run before the extent's first one, in another extent. Unknown if the head of the first run is
+  // damaged.
   const std::optional<ReferencedRun>& before() const { return before_; }
   // First block after everything written in the present generation. It exceeds end() after an unfinished write.
   uint32_t written_end() const;
+  // A run is written only when all earlier ones are durable (D3). So one valid block of an incomplete run proves the
+  // runs before it. If some of those lie after end(), this returns a reference to their last block.
+  std::optional<RunReference> ProvenTail() const;
 
   // Calls visit(ParsedRecord) for every record of the complete runs.
   template <typename Visit>
@@ -82,6 +90,12 @@ class ExtentScan {
     uint64_t above_id = 0;  // blocks up to this id are leftovers of an unfinished write
   };
 
+  struct Salvaged {
+    std::vector<SalvagedRecord> records;
+    std::vector<BlockRange> runs;    // whose keys are all known
+    std::vector<BlockRange> blocks;  // in which only salvaged records begin
+  };
+
   bool Valid(uint32_t block) const;
   const BlockHeader& HeaderOf(uint32_t block) const { return *headers_[block - first_block_]; }
   bool Follows(uint32_t block, const BlockHeader& first, uint32_t index) const;
@@ -90,8 +104,10 @@ class ExtentScan {
   void GatherStream(uint32_t block, uint32_t blocks);
   std::optional<RunView> GatherHead(uint32_t block, uint32_t blocks);
   void AddReferenced(const RunView& view);
-  void Salvage(const Area& area, std::vector<SalvagedRecord>* saved, std::vector<Area>* explained);
-  void SalvageStretch(uint32_t block, uint32_t end, std::vector<SalvagedRecord>* saved, std::vector<Area>* explained);
+  void AddReferenceAt(uint32_t block);
+  uint32_t EndOfStretch(uint32_t block, uint32_t stop) const;
+  Salvaged Salvage(const Area& area);
+  void SalvageStretch(uint32_t block, uint32_t end, Salvaged* salvaged);
   void Explain(const Area& area, std::span<const ReferencedRun> elsewhere, Damage* damage);
 
   const VolumePlace volume_;

@@ -18,6 +18,7 @@ void Recovery::LoseGeneration(uint32_t first_block, uint64_t most, ExtentFacts* 
   facts->unfinished = false;
   facts->salvaged.clear();
   facts->unknown.clear();
+  facts->unread.clear();
 }
 
 // A run that another run names was durable. If it is missing, it is damaged, even if it lies after the last complete
@@ -42,6 +43,8 @@ void Recovery::FollowReferenced() {
       if (!facts_[volume].extents[extent].tail.empty()) ScanTail(volume, extent);
     }
     FindUnreadableGenerations(volume);
+    FindUnprovenEnds(volume);
+    ExplainByEchoes(volume);
   }
 }
 
@@ -59,8 +62,20 @@ void Recovery::FindUnreadableGenerations(uint32_t volume) {
     if (!hidden || !facts.dead() || facts.dead_before != seal.reference.first_id) continue;
     sealed.evidence = true;
     LoseGeneration(first_block, facts.dead_before + 1, &facts);
-    facts.damaged = true;
-    facts.unknown.push_back(facts.unreadable);
+    facts.Lose(facts.unreadable);
+  }
+}
+
+// If both the seal run of an extent and the reference to it are lost, nothing shows where the extent's runs ended.
+void Recovery::FindUnprovenEnds(uint32_t volume) {
+  const std::vector<uint32_t> order = ByGeneration(volume);
+  for (size_t i = 1; i < order.size(); ++i) {
+    ExtentFacts& facts = facts_[volume].extents[order[i - 1]];
+    ExtentFacts& next = facts_[volume].extents[order[i]];
+    if (!next.damaged || next.dead() || next.generation_lost || next.knows_before()) continue;
+    if (facts.dead() || facts.newest().kind == RunKind::kSeal) continue;
+    next.evidence = true;
+    facts.Lose({facts.end, volumes_[volume].geometry.end_block(order[i - 1])});
   }
 }
 
@@ -70,6 +85,7 @@ void Recovery::ScanTail(uint32_t volume, uint32_t extent) {
   facts.damaged = true;
   facts.unfinished = false;
   facts.unknown.insert(facts.unknown.end(), damage.unknown.begin(), damage.unknown.end());
+  facts.unread.insert(facts.unread.end(), damage.unread.begin(), damage.unread.end());
   for (SalvagedRecord& salvaged : damage.salvaged) facts.salvaged.push_back(std::move(salvaged));
 }
 

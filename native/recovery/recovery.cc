@@ -154,6 +154,10 @@ void Recovery::Take(uint32_t volume, uint32_t extent, ExtentFinding finding) {
     facts_[of].newest_known = {of, reference, kNoExtent, false, 0, {}};
   };
   note(volume, history.newest.reference);
+  if (facts.proven) {
+    note(volume, *facts.proven);
+    NoteReferenced({volume, *facts.proven, kNoExtent, false, 0, {}});
+  }
   for (uint32_t other = 0; other < history.newest_runs.size(); ++other) {
     if (other != volume) note(other, history.newest_runs[other]);
   }
@@ -323,7 +327,7 @@ void Recovery::RestoreExtents(uint32_t volume, const WriterStart& start) {
       state = ExtentState::kSealed;
     }
     ExtentMap* map = volumes_[volume].extents;
-    map->Restore(extent, state, facts.evidence || (facts.damaged && !facts.dead()));
+    map->Restore(extent, state, facts.kept());
     if (facts.generation != 0) map->SetGeneration(extent, facts.generation, facts.FirstWatermark());
     if (facts.generation == 0 && facts.unreadable.to > 0) map->SetUnreadable(extent);
   }
@@ -353,9 +357,25 @@ uint64_t Recovery::OldestWatermark(uint32_t volume) const {
   return oldest;
 }
 
+std::unordered_map<uint64_t, const Record*> Recovery::DamagedByLsn() const {
+  std::unordered_map<uint64_t, const Record*> damaged;
+  for (const VolumeFacts& volume : facts_) {
+    for (const ExtentFacts& facts : volume.extents) {
+      if (facts.dead() || facts.generation_lost) continue;
+      for (const SalvagedRecord& salvaged : facts.salvaged) {
+        if (salvaged.record.corrupt) damaged.emplace(salvaged.record.lsn, &salvaged.record);
+      }
+    }
+  }
+  return damaged;
+}
+
 // The records in a next extent are obsolete, because newer ones were durable. If such a record is current now, the
 // newer one is lost, and the key becomes corrupt. The exception is a tombstone that merge may have dropped because no
 // older record of its key was left (D13). Recovery drops such a tombstone again.
+//
+// A record also reappears if merge's copy of it is damaged. That loss is known already, and is no sign of further ones.
+// The damaged copy then becomes the current record, because the next extent is about to be overwritten.
 void Recovery::CondemnResurrected() {
   bool any = false;
   for (uint32_t volume = 0; volume < volumes_.size(); ++volume) {
@@ -367,6 +387,8 @@ void Recovery::CondemnResurrected() {
   if (!any) return;
   std::vector<std::pair<std::string, Slot>> resurrected;
   std::vector<std::pair<std::string, uint64_t>> dropped;
+  const auto damaged = DamagedByLsn();
+  std::vector<const Record*> copies;
   std::vector<uint64_t> oldest;
   for (uint32_t volume = 0; volume < volumes_.size(); ++volume) oldest.push_back(OldestWatermark(volume));
   index_->ForEach([&](const KeyEntry& entry) {
@@ -379,6 +401,9 @@ void Recovery::CondemnResurrected() {
       const bool droppable = !facts.generation_lost && entry.erased_below <= oldest[volume];
       if (facts.leftovers() && droppable) {
         dropped.emplace_back(entry.key, entry.erased_below);
+      } else if (facts.dead() && damaged.contains(entry.erased_below)) {
+        dropped.emplace_back(entry.key, entry.erased_below);
+        copies.push_back(damaged.at(entry.erased_below));
       } else if (facts.leftovers() || facts.generation_lost) {
         facts.evidence = true;
         ++result_.unknown_losses;
@@ -396,9 +421,21 @@ void Recovery::CondemnResurrected() {
     const uint64_t hash = KeyHash(AsBytes(key));
     const uint32_t volume = VolumeOfKey(hash, volumes_.size());
     index_->MarkCorrupt(AsBytes(key), hash, slot.position, slot.lsn);
-    facts_[volume].extents[volumes_[volume].geometry.extent_of(slot.place.block)].evidence = true;
+    const auto facts_of = [&](RecordPlace place) -> ExtentFacts& {
+      return facts_[volume].extents[volumes_[volume].geometry.extent_of(place.block)];
+    };
+    const auto copy = damaged.find(slot.lsn);
+    if (copy != damaged.end() && facts_of(slot.place).dead() && copy->second->key == key &&
+        copy->second->position == slot.position &&
+        facts_of(copy->second->place).generation > facts_of(slot.place).generation) {
+      copies.push_back(copy->second);
+      continue;
+    }
+    facts_of(slot.place).evidence = true;
     ++result_.unknown_losses;
   }
+  for (const Record* copy : copies) sink_.Apply(*copy);
+  sink_.Flush();
 }
 
 // A volume loses runs only from its end. So with one volume, the highest LSN found is the watermark. With several, one
@@ -428,6 +465,8 @@ uint64_t Recovery::ReportedWatermark() const {
 void Recovery::Run(RecoveryResult* result) {
   ReadAll();
   for (const VolumeFacts& volume : facts_) NoteReferenced(volume.newest_known);
+  ReadOn();
+  for (uint32_t volume = 0; volume < facts_.size(); ++volume) FindRunsBefore(volume);
   ReadOn();
   for (const VolumeFacts& volume : facts_) NoteReferenced(volume.newest_known);
   FollowReferenced();

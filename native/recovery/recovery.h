@@ -4,8 +4,10 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "index/key_index.h"
@@ -52,6 +54,12 @@ class Recovery {
     bool leftovers() const { return dead() || (newest().reference.first_id == 0 && !damaged && !generation_lost); }
     // The watermark of the generation's first run, or 0 if that run was not found.
     uint64_t FirstWatermark() const { return history.first_id == generation ? history.first_watermark : 0; }
+    // True if it is known which run, if any, came before the extent's first one.
+    bool knows_before() const { return before || history.first_id == generation || generation == 1; }
+    // True if the extent must never be reused. Damaged records with known keys hold it only while they are current.
+    bool kept() const {
+      return evidence || (damaged && !dead() && (!unknown.empty() || generation_lost || unreadable.to > 0));
+    }
     const FoundRun& newest() const { return history.newest; }
   };
   struct VolumeFacts {
@@ -66,6 +74,9 @@ class Recovery {
     bool whole = false;
   };
 
+  // `holder` is the extent that contains the echo, and `extent` the one that it describes.
+  using EchoVisitor = std::function<void(uint32_t extent, uint32_t holder, const Echo&)>;
+
   std::vector<ExtentTask> ListExtents();
   static std::vector<size_t> NewestFirst(std::vector<ExtentTask>* tasks, size_t volumes);
   void ReserveKeys(const std::vector<ExtentTask>& tasks);
@@ -79,9 +90,15 @@ class Recovery {
   static void LoseGeneration(uint32_t first_block, uint64_t most, ExtentFacts* facts);
   void FollowReferenced();
   void FindUnreadableGenerations(uint32_t volume);
+  void FindUnprovenEnds(uint32_t volume);
+  std::vector<uint32_t> ByGeneration(uint32_t volume) const;
+  void ForEachEcho(uint32_t volume, bool (*wanted)(const ExtentFacts&), const EchoVisitor& visit);
+  void FindRunsBefore(uint32_t volume);
+  void ExplainByEchoes(uint32_t volume);
   void ScanTail(uint32_t volume, uint32_t extent);
   uint64_t OldestWatermark(uint32_t volume) const;
   void CondemnResurrected();
+  std::unordered_map<uint64_t, const Record*> DamagedByLsn() const;
   void ApplySalvaged();
   void RestoreExtents(uint32_t volume, const WriterStart& start);
   bool IsLive(uint32_t volume, uint32_t extent) const { return sink_.live(volume, extent).records > 0; }

@@ -67,6 +67,7 @@ Napi::Function DiskObject::Define(Napi::Env env) {
                          InstanceMethod<&DiskObject::Locked>("locked"),
                          InstanceMethod<&DiskObject::Fingerprint>("fingerprint"),
                          InstanceMethod<&DiskObject::Flip>("flip"),
+                         InstanceMethod<&DiskObject::FlipAt>("flipAt"),
                          InstanceMethod<&DiskObject::Discard>("discard"),
                      });
 }
@@ -212,6 +213,15 @@ Napi::Value DiskObject::Flip(const Napi::CallbackInfo& info) {
     }
   }
   return Napi::Number::New(info.Env(), static_cast<double>(places));
+}
+
+Napi::Value DiskObject::FlipAt(const Napi::CallbackInfo& info) {
+  size_t offset = 0;
+  if (volumes_.empty() || !Arguments(info).Size(0, volumes_[0]->bytes() - 1, &offset)) {
+    return Refuse(info.Env(), "flipAt takes an offset in the first volume");
+  }
+  volumes_[0]->FlipBits(offset, 1);
+  return info.Env().Undefined();
 }
 
 Napi::Value DiskObject::Discard(const Napi::CallbackInfo& info) {

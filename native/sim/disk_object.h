@@ -48,6 +48,8 @@ class DiskObject : public Napi::ObjectWrap<DiskObject> {
   // flip(bytes, at) finds all occurrences of `bytes` and flips the lowest bit of the byte at offset `at` in each.
   // Returns their number.
   Napi::Value Flip(const Napi::CallbackInfo& info);
+  // flipAt(offset) flips the lowest bit of a byte of the first volume.
+  Napi::Value FlipAt(const Napi::CallbackInfo& info);
 
   // discard() frees the memory immediately instead of waiting for the garbage collector. The disk is unusable
   // afterwards.

@@ -209,6 +209,17 @@ bool ExtentMap::Reserve(const SpaceNeed& need) {
   return true;
 }
 
+bool ExtentMap::ReserveSpare(const SpaceNeed& need) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  for (SpaceNeed ahead : {ManyAheadNeed(), LowSpaceNeed()}) {
+    ahead.Add(need);
+    if (!Fits(ahead)) return false;
+  }
+  if (!FitsAllocated(need)) return false;
+  reserved_.Add(need);
+  return true;
+}
+
 void ExtentMap::Unreserve(const SpaceNeed& need) {
   const std::lock_guard<std::mutex> lock(mutex_);
   PLOGDB_ASSERT(reserved_.units >= need.units && reserved_.blocks >= need.blocks, "D12");

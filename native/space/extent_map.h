@@ -115,6 +115,8 @@ class ExtentMap {
 
   // Whatever Reserve accepts will fit, however the writer arranges it in runs (D12).
   bool Reserve(const SpaceNeed& need);
+  // For optional data: reserves only if the level stays below `hard`, and never waits for merge or an allocation.
+  bool ReserveSpare(const SpaceNeed& need);
   void Unreserve(const SpaceNeed& need);
   // The writer reports the free blocks of the open extent, excluding those for its summary. It also reports the size of
   // the directory that the next run must contain.

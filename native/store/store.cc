@@ -59,8 +59,7 @@ Status StoreImpl::SubmitBatch(std::span<const BatchOp> ops, uint64_t token) {
   for (const auto& units : split.units) parts += static_cast<uint32_t>(units.size());
   const std::shared_ptr<BatchState> batch = completions_.Begin(token, parts, ClassOf(split));
   if (waits) {
-    const bool is_replica = options_.digest_offset != kNoDigestOffset;
-    stalled_.push_back({std::move(split), batch, is_replica && Any(&ExtentMap::AwaitsAllocation)});
+    stalled_.push_back({std::move(split), batch, options_.is_replica() && Any(&ExtentMap::AwaitsAllocation)});
     ++stalls_;
     any_stalled_ = true;
     AwaitSpace();

@@ -74,6 +74,7 @@ StoreImpl::StoreImpl(const StoreOptions& options)
       completions_(options.wake, options.wake_context),
       index_(options.cache_bytes, UsableDigestOffset(options)) {
   shared_.durability = options.durability;
+  shared_.echoes = options.echoes;
   shared_.index = &index_;
   shared_.completions = &completions_;
   if (options.now_us != nullptr) shared_.clock.now_us = options.now_us;

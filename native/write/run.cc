@@ -9,13 +9,14 @@
 #include "base/mutant.h"
 
 namespace plogdb {
-namespace {
 
 Record RecordOf(const BatchUnit& unit, const UnitOp& op) {
   Record record{op, op.record, op.erased_below, AsText(unit.KeyOf(op))};
   record.value_bytes = static_cast<uint32_t>(op.value.size());
   return record;
 }
+
+namespace {
 
 class Resolver {
  public:

@@ -16,6 +16,9 @@
 
 namespace plogdb {
 
+// The record that an operation writes, without its value.
+Record RecordOf(const BatchUnit& unit, const UnitOp& op);
+
 // Not thread-safe.
 struct Run {
   RunBuilder builder;
@@ -27,6 +30,7 @@ struct Run {
   uint64_t copied_bytes = 0;
   uint64_t filling_records = 0;  // copies that take the place of padding
   uint64_t summary_bytes = 0;    // upper bound
+  SpaceNeed echo_need;           // reserved for blocks that contain only echoes
   FoundRun found;                // as recovery would find it
   uint64_t generation = 0;
   bool first_of_generation = false;

@@ -135,6 +135,21 @@ Status VolumeWriter::OpenNextExtent() {
   return Status::Ok();
 }
 
+// Returns the number of blocks that the run gets for echoes. They take only space that no caller needs (D12, D27).
+uint32_t VolumeWriter::ReserveEchoBlocks(RunKind kind, uint64_t stream_bytes, Run* run) {
+  uint32_t blocks = echoes_.Select(kind, stream_bytes);
+  if (blocks == 0) return 0;
+  const RunRequest request = MakeRequest();
+  RunSize size;
+  for (const BatchUnit& unit : run->units) size = size + unit.size;
+  for (; blocks > 0; blocks /= 2) {
+    size.stream = stream_bytes + uint64_t{blocks} * kPayloadBytes;
+    if (request.Fits(size) && volume_.extents->ReserveSpare({.blocks = blocks})) break;
+  }
+  run->echo_need.blocks = blocks;
+  return blocks;
+}
+
 // Lays out the run in memory, directly after the previous run. Checkpoints and seals have no units.
 void VolumeWriter::Compose(RunKind kind, Run* run) {
   const uint32_t next_extent = volume_.extents->ChooseNext(at_.next_extent);
@@ -144,7 +159,8 @@ void VolumeWriter::Compose(RunKind kind, Run* run) {
   }
   const bool nothing_new = shared_->sequencer->nothing_new();
   const uint64_t stream = StreamBytes(run, nothing_new);
-  const uint32_t blocks = BlocksForStream(stream);
+  const uint32_t echo_blocks = shared_->echoes ? ReserveEchoBlocks(kind, stream, run) : 0;
+  const uint32_t blocks = BlocksForStream(stream) + echo_blocks;
   PLOGDB_ASSERT(blocks <= FreeBlocks(), "D3");
   composed_summary_bytes_ += run->summary_bytes;
   RunTicket ticket = shared_->sequencer->Begin(volume_.number, blocks, run->lsns, nothing_new);
@@ -163,9 +179,13 @@ void VolumeWriter::Compose(RunKind kind, Run* run) {
   run->found = {reference,          kind,
                 head.next_extent,   ticket.watermark,
                 ticket.newest_runs, nothing_new ? ticket.lsns_follow : ticket.watermark};
-  run->builder.Begin(head, ticket, at_.directory, stream, run->records, at_.next_block);
+  run->builder.Begin(head, ticket, at_.directory, stream, run->records, at_.next_block, echo_blocks);
   next_directory_.clear();
   run->AppendRecords(ticket.first_lsn, &next_directory_);
+  if (shared_->echoes) {
+    echoes_.Place(&run->builder);
+    echoes_.Add(*run, volume_.number);
+  }
   run->bytes = run->builder.Finish(volume_, at_.generation);
   const bool stepped_back =
       MutantOn(Mutant::kTailBlockRewritten) && at_.next_block > volume_.geometry.first_data_block(at_.extent);
@@ -294,6 +314,7 @@ void VolumeWriter::CountRun(const Run& run, uint64_t now) {
 
 void VolumeWriter::EndUnits(Run* run, StatusCode status) {
   run->keys.Clear(0);  // they point into the units
+  if (run->echo_need.blocks > 0) volume_.extents->Unreserve(std::exchange(run->echo_need, {}));
   EndUnits(&run->units, status);
 }
 

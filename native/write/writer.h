@@ -23,6 +23,7 @@
 #include "index/key_index.h"
 #include "space/extent_map.h"
 #include "write/completion_queue.h"
+#include "write/echo_queue.h"
 #include "write/io_thread.h"
 #include "write/run.h"
 #include "write/sequencer.h"
@@ -88,6 +89,7 @@ class WriterObserver {
 // What all writers of a store share. It outlives them.
 struct WriterShared {
   Durability durability = Durability::kFlush;
+  bool echoes = false;  // D27
   Clock clock;
   KeyIndex* index = nullptr;
   Sequencer* sequencer = nullptr;
@@ -159,6 +161,7 @@ class VolumeWriter {
   bool ComposeAhead(uint64_t least_bytes);
   Status OpenNextExtent();
   void Compose(RunKind kind, Run* run);
+  uint32_t ReserveEchoBlocks(RunKind kind, uint64_t stream_bytes, Run* run);
   void ComposeUnits(Run* run, Run* previous);
   void FillLastBlock(Run* run, Run* previous);
   uint64_t StreamBytes(Run* run, bool nothing_new) const;
@@ -205,6 +208,7 @@ class VolumeWriter {
   bool fresh_extent_ = false;    // the next run is the first one of its generation
   RunReference last_reference_;  // to the newest composed run, if any since the store was opened
   std::vector<uint8_t> next_directory_;
+  EchoQueue echoes_;
 
   SummaryWriter summaries_;
   uint64_t composed_summary_bytes_ = 0;  // of runs that are not durable yet

@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "binding/batch_codec.h"
+#include "format/echo.h"
 #include "format/format.h"
 #include "format/run_builder.h"
 #include "format/run_parser.h"
@@ -200,6 +201,8 @@ void FuzzStream(SimRandom* random) {
     }
   }
   ParseDirectory(exact, static_cast<uint32_t>(random->Below(8)));
+  auto padding = std::span(exact).subspan(random->Below(exact.size() + 1));
+  while (const auto echo = TakeEcho(&padding)) ParseDirectory(echo->content, echo->count);
   const uint64_t at = random->Below(exact.size() + 8);
   ParseRecord(exact, at);
 }

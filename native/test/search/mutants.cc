@@ -10,6 +10,7 @@
 #include "test/search/corruption.h"
 #include "test/search/crash.h"
 #include "test/search/failure.h"
+#include "test/search/scattered.h"
 
 namespace plogdb::test {
 namespace {
@@ -80,6 +81,11 @@ bool CaughtByPins(uint64_t, uint64_t) {
   return StatsOf(map).extents_freed != 0;
 }
 
+bool CaughtByBoundaries(uint64_t number, uint64_t seed) {
+  ScatterCounts counts;
+  return !ScatteredStore(12 * (seed + number) + 1).Judge(Scatter::kBoundaries, seed + number, &counts).empty();
+}
+
 bool CaughtBehindDeletion(uint64_t, uint64_t) { return !JudgePutBehindDeletion(); }
 
 constexpr MutantCheck kChecks[] = {
@@ -96,6 +102,8 @@ constexpr MutantCheck kChecks[] = {
     {Mutant::kFreeCountedTwice, "free_counted_twice", CaughtByCrashes, 40},
     {Mutant::kLargeKeyPassed, "large_key_passed", CaughtByPassing, 20},
     {Mutant::kReferencesIgnored, "references_ignored", CaughtByFlips, 100},
+    {Mutant::kEchoOmitsDeletions, "echo_omits_deletions", CaughtByBoundaries, 40},
+    {Mutant::kEchoedReferenceIgnored, "echoed_reference_ignored", CaughtByBoundaries, 40},
     {Mutant::kAddressNotChecked, "address_not_checked", CaughtByStrays, 20},
     {Mutant::kFlushRetried, "flush_retried", CaughtByFailures<FaultKind::kFlush, false>, 60},
     {Mutant::kCorruptReadAsAbsent, "corrupt_read_as_absent", CaughtByFailures<FaultKind::kRead, true>, 200},

@@ -251,6 +251,7 @@ Script MakeRandomScript(Load load, uint64_t extent_bytes, uint64_t reached, uint
   script.volumes = two ? 2 : 1;
   script.cache_bytes = random.Chance(50) ? 0 : 1 << 20;
   script.zero_fill = random.Chance(15);
+  script.echoes = SimRandom(~seed).Chance(50);
   script.may_fill_up = load == Load::kReuse || load == Load::kNearlyFull;
   if (load == Load::kNearlyFull) {
     WriteNearlyFull(&author, &script);

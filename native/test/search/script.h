@@ -39,6 +39,7 @@ struct Script {
   uint64_t extent_bytes = 0;
   uint64_t cache_bytes = 0;
   bool zero_fill = false;
+  bool echoes = false;                            // D27
   uint64_t large_value_bytes = kLargeValueBytes;  // D14
   bool may_fill_up = false;                       // batches may be rejected for lack of space
   // Every batch is atomic per volume, so whole volumes show the state after one batch, not only keys.

@@ -82,4 +82,8 @@ std::string StoreProbe::Check(const Store& store) {
   return "";
 }
 
+void StoreProbe::FinishWrites(Store* store) {
+  for (const auto& volume : static_cast<StoreImpl*>(store)->volumes_) volume->writer->Finish();
+}
+
 }  // namespace plogdb

@@ -18,6 +18,8 @@ class StoreProbe {
   static uint32_t LiveRecords(const Store& store, uint32_t volume, uint32_t extent);
   // The generations and states of all extents.
   static std::string Describe(const ExtentMap& extents);
+  // Runs only the writers, so that reads stay waiting.
+  static void FinishWrites(Store* store);
 };
 
 }  // namespace plogdb

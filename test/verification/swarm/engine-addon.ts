@@ -22,6 +22,7 @@ export interface DiskHandle {
   fingerprint(): string;
   discard(): void;
   flip(bytes: ArrayBuffer, at: number): number;
+  flipAt(offset: number): void;
 }
 
 /** native/sim/store_object.h describes the methods. */
