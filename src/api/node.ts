@@ -76,7 +76,7 @@ type ReadAnswer = Extract<ReadOutcome, { readonly status: "ok" }>;
 export class PlogNode {
   readonly #service: KeyService;
   readonly #replica: ServingReplica;
-  readonly #maxValueBytes: number;
+  readonly #maxValueBytes: () => number;
   /** Limits the number of concurrent requests; further ones wait. Null in simulations. */
   readonly #admission: Admission | null;
   /** Number of unanswered calls. */
@@ -86,10 +86,10 @@ export class PlogNode {
   #closing: Promise<void> | null = null;
 
   /** Use openNode. */
-  constructor(replica: ServingReplica, maxValueBytes: number, admission: Admission | null = null) {
+  constructor(replica: ServingReplica, maxValueBytes: number | (() => number), admission: Admission | null = null) {
     this.#replica = replica;
     this.#service = replica.service;
-    this.#maxValueBytes = maxValueBytes;
+    this.#maxValueBytes = typeof maxValueBytes === "number" ? () => maxValueBytes : maxValueBytes;
     this.#admission = admission;
   }
 
@@ -147,7 +147,7 @@ export class PlogNode {
 
   /** Appends to the value and returns the new length. */
   async append(key: Bytes, value: Bytes): Promise<number> {
-    const maxBytes = this.#maxValueBytes;
+    const maxBytes = this.#maxValueBytes();
     const { result } = await this.#write(key, { kind: "append", value: this.#valueOf(value), maxBytes });
     return Number(result);
   }
@@ -271,8 +271,8 @@ export class PlogNode {
   /** Returns a copy of the value, because the caller may overwrite its own buffer. */
   #valueOf(value: Bytes): Uint8Array {
     const bytes = bytesOf(value, "value");
-    if (bytes.length <= this.#maxValueBytes) return Buffer.from(bytes);
-    const text = `a value has at most ${this.#maxValueBytes} bytes, not ${bytes.length}`;
+    if (bytes.length <= this.#maxValueBytes()) return Buffer.from(bytes);
+    const text = `a value has at most ${this.#maxValueBytes()} bytes, not ${bytes.length}`;
     throw new PlogError("TOO_LARGE", text, "not-applied");
   }
 }
@@ -331,7 +331,7 @@ export async function openNode(options: NodeOptions): Promise<PlogNode> {
       maxBytes: MAX_VALUE_BYTES_IN_FLIGHT,
       nowUs: () => performance.now() * 1000,
     });
-    return new PlogNode(withNodeCalls(replica, settings, admission), replica.maxValueBytes, admission);
+    return new PlogNode(withNodeCalls(replica, settings, admission), () => replica.maxValueBytes, admission);
   } catch (error) {
     throw asPlogError(error);
   }

@@ -18,6 +18,8 @@ export interface Introduction {
   readonly clusterClientPort?: number;
   /** The sender's disk holds data of a group, so the sender cannot take the place of another node. */
   readonly hasData: boolean;
+  /** Of the sender's store. Older releases neither send nor read it. */
+  readonly extentBytes?: number;
 }
 
 export type ContactMessage = Introduction | MapMessage | RelayMessage;
@@ -35,6 +37,7 @@ export function encodeContact(message: ContactMessage): Pieces {
     for (const text of [id, zone, peer.host, client.host]) writeText(out, text);
     for (const port of [peer.port, client.port, clusterClientPort]) out.varint(port);
     writeFlag(out, hasData);
+    if (message.extentBytes !== undefined) out.varint(message.extentBytes);
   } else {
     out.u8(KIND_CONTROL);
     encodeControl(out, message);
@@ -61,6 +64,7 @@ function readIntroduction(reader: ByteReader): Introduction | null {
   const [id, zone, peerHost, clientHost] = [readText(reader), readText(reader), readText(reader), readText(reader)];
   const [peerPort, clientPort, clusterClientPort] = [reader.varint(), reader.varint(), reader.varint()];
   const hasData = readFlag(reader);
+  const extentBytes = reader.remaining > 0 ? reader.varint() : 0;
   const isComplete = [id, zone, peerHost, clientHost].every((text) => text.length > 0);
   const arePorts = peerPort > 0 && clientPort > 0 && Math.max(peerPort, clientPort, clusterClientPort) <= MAX_PORT;
   if (reader.failed || !isComplete || !arePorts) return null;
@@ -72,5 +76,6 @@ function readIntroduction(reader: ByteReader): Introduction | null {
     client: { host: clientHost, port: clientPort },
     ...(clusterClientPort === 0 ? {} : { clusterClientPort }),
     hasData,
+    ...(extentBytes === 0 ? {} : { extentBytes }),
   };
 }

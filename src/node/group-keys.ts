@@ -3,7 +3,6 @@
  * keys. Backups need keys with their values, by digest bucket: a backup compares the digests of a majority to find out
  * which buckets this replica holds completely.
  */
-import { slotOfName } from "../base/hash-slot.js";
 import { isUserKey, type Key } from "../base/key.js";
 import { loadPLog } from "../codec/key-records.js";
 import { CLASS_LIVE, isChosenTombstone, isPastDeadline } from "../codec/record.js";
@@ -131,15 +130,14 @@ export class GroupKeys {
     return { examined, next: cursor.done ? null : cursor.position - begin };
   }
 
-  /** Adds the sizes of stored live keys and their values to the sums of their hash slots. Otherwise like `list`. */
-  measure(place: bigint, limit: number, bytesBySlot: Float64Array): NamePage {
+  /** Visits stored live keys with the sizes of their entries. Otherwise like `list`. */
+  measure(place: bigint, limit: number, visit: (key: Key, entryBytes: number) => void): NamePage {
     const found: Key[] = [];
     const page = this.#listStored(place, limit, (key) => found.push(key));
     if (found.length > 0) this.#store.load(found, this.#results);
     for (const [at, key] of found.entries()) {
       const { slots, slot } = resultAt(this.#results, at);
-      const slotOfKey = slotOfName(key);
-      bytesBySlot[slotOfKey] = (bytesBySlot[slotOfKey] ?? 0) + key.length + (slot[slots === 2 ? 1 : 0].valueBytes ?? 0);
+      visit(key, slot[slots === 2 ? 1 : 0].valueBytes ?? 0);
     }
     return page;
   }

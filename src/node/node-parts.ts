@@ -28,6 +28,8 @@ export interface NodeEvents {
   onWarning(text: string): void;
   /** For the log: a connection was opened, closed or refused. */
   onPeer(text: string): void;
+  /** A peer has shown that the disk lacks data that it once had (P29). */
+  onOldCopy?(reason: string): void;
 }
 
 export interface NodeParts {

@@ -5,6 +5,7 @@
  */
 import type { Key } from "../base/key.js";
 import type { RelayMessage } from "../codec/control.js";
+import { PROTOCOL_VERSION } from "../net/transport.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import type { Context } from "../paxos/context.js";
 import type { Operation } from "../paxos/operation.js";
@@ -72,6 +73,7 @@ export class ReplicaNode implements KeyService, StoreSink {
   #starting: ((error: NodeError | null) => void) | null = null;
   readonly #leaving: Once;
   #failure = "";
+  #suspension: Refusal | null = null;
   #sampleTick = 0;
   #flushUs = 0;
 
@@ -180,6 +182,7 @@ export class ReplicaNode implements KeyService, StoreSink {
       },
       onLostState: (reason) => {
         this.#onLostState(reason);
+        if (identity.bootstrapped) this.#parts.events.onOldCopy?.(reason);
       },
       onRemembered: (remembered) => {
         this.#losses.recordTotalLoss(remembered, () => {
@@ -317,7 +320,8 @@ export class ReplicaNode implements KeyService, StoreSink {
   }
 
   stats(): NodeStats {
-    const [state, sessions, counters, turns] = [this.#state, this.#sessions, this.#counters, this.#turns];
+    const [sessions, counters, turns] = [this.#sessions, this.#counters, this.#turns];
+    const state = this.isServing && this.#suspension !== null ? "waiting" : this.#state;
     const parts = { ...this.#parts, state, sessions, counters, turns, expiry: this.#expiry };
     const [antiEntropy, collection, store] = [this.#repair.stats, this.#collection.stats, parts.store.stats()];
     return readStatistics({ ...parts, antiEntropy, collection, store });
@@ -359,7 +363,7 @@ export class ReplicaNode implements KeyService, StoreSink {
 
   #refusal(): Refusal | null {
     return this.#state === "serving"
-      ? null
+      ? this.#suspension
       : refusalOf(this.#state, this.#parts.identity.pendingLoss, this.#sessions, this.#failure);
   }
 
@@ -393,10 +397,43 @@ export class ReplicaNode implements KeyService, StoreSink {
 
   #beginServing(): void {
     if (this.#state !== "waiting") return; // the node failed or was closed meanwhile
-    this.#context.mayVote = !this.#parts.identity.learnerOrder;
     this.#state = "serving";
+    this.#judgeVote();
     this.#parts.events.onBootstrapped();
+  }
+
+  #judgeVote(): void {
+    this.#context.mayVote = this.isServing && !this.#parts.identity.learnerOrder && this.#suspension === null;
     this.#turns.wakeAll();
+  }
+
+  /**
+   * "blank": the disk is empty, and no peer has remembered another one. "confirmed": since this start, all peers have
+   * reported what they remember of it (P29).
+   */
+  get disk(): "blank" | "lost" | "unconfirmed" | "confirmed" {
+    const { bootstrapped, pendingLoss, unconfirmed } = this.#parts.identity;
+    if (pendingLoss !== "") return "lost";
+    if (!bootstrapped) return "blank";
+    return unconfirmed.size > 0 ? "unconfirmed" : "confirmed";
+  }
+
+  /** The disk is an old copy. That is a loss of all state here too, unless all peers have already judged the disk. */
+  distrustDisk(reason: string): void {
+    if (this.disk === "unconfirmed") this.#onLostState(reason);
+  }
+
+  /** With a reason, the replica neither votes nor serves. Null ends that. Nothing is stored (M14). */
+  suspend(reason: string | null): void {
+    if (this.#isOver() || reason === (this.#suspension?.message ?? null)) return;
+    this.#suspension = reason === null ? null : { code: "LOADING", message: reason };
+    this.#judgeVote();
+  }
+
+  /** The group's level, as far as the peers met so far show it. A new disk stores the level only when it has met all. */
+  get knownLevel(): number {
+    const met = this.#sessions.peers.filter(({ incarnation }) => incarnation > 0);
+    return Math.max(this.#context.level, Math.min(PROTOCOL_VERSION, ...met.map(({ version }) => version)));
   }
 
   /** This disk cannot be trusted. So all work on it ends, and the peers are asked what they remember of it (P29). */
@@ -421,8 +458,7 @@ export class ReplicaNode implements KeyService, StoreSink {
     identity.learnerOrder = on;
     if (on) this.#context.mayVote = false;
     this.#saveIdentity(() => {
-      if (this.#state === "serving") this.#context.mayVote = !identity.learnerOrder;
-      this.#turns.wakeAll();
+      this.#judgeVote();
       done();
     });
   }

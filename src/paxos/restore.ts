@@ -53,7 +53,8 @@ export function onRestore(context: Context, instance: KeyInstance, input: Restor
 export function driveRestore(context: Context, instance: KeyInstance, effects: Effects): void {
   const { plog, restore } = instance;
   if (restore === null || restore.sequence > 0) return;
-  if (plog.chosen.index < restore.index || context.diskFull || !context.storeWorks) {
+  const isTooLarge = plog.chosen.bytes.length > context.maxEntryBytes;
+  if (plog.chosen.index < restore.index || isTooLarge || context.diskFull || !context.storeWorks) {
     if (context.tick >= restore.untilTick) instance.restore = null;
     return;
   }

@@ -38,7 +38,8 @@ export async function orderMoves(context: Parts, command: MoveCommand): Promise<
   const { map, queries, spares, config, source } = context;
   if (map === null || queries === null) return "the node is starting: try again";
   const reports = await queries.reports();
-  const refusal = unpreparedNode(map.map, reports);
+  const refusal =
+    unpreparedNode(map.map, reports) ?? (await context.slotSizes?.whyTooSmall(newNodesOf(command))) ?? null;
   if (refusal !== null) return refusal;
   const sizes = command.kind === "rebalance-bytes" ? await context.slotSizes?.ofAll() : [];
   if (sizes === undefined || typeof sizes === "string") return sizes ?? "the node is starting: try again";
@@ -58,6 +59,11 @@ export async function orderMoves(context: Parts, command: MoveCommand): Promise<
   } catch (error) {
     return error instanceof Error ? error.message : String(error);
   }
+}
+
+function newNodesOf(command: MoveCommand): readonly string[] {
+  if (command.kind === "replace") return [command.by];
+  return command.kind === "add" ? command.nodes : [];
 }
 
 function ordered(

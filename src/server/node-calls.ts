@@ -18,6 +18,7 @@ const KINDS = [
   "watch",
   "changes",
   "slot-sizes",
+  "largest-entries",
 ] as const;
 export type CallKind = (typeof KINDS)[number];
 

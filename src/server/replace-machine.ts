@@ -25,7 +25,8 @@ export async function replaceMachine(
   if (spare === undefined)
     return `${by} is not connected: start it with "join" in its configuration, and wait until it runs`;
   const needed = by === node ? null : await whyNeeded({ map, queries }, node);
-  if (needed !== null) return needed;
+  const refusal = needed ?? (await context.slotSizes?.whyTooSmall([by])) ?? null;
+  if (refusal !== null) return refusal;
   try {
     await map.replace(node, spare satisfies MapNode);
     return null;

@@ -43,8 +43,9 @@ export interface RunningReplica {
   /** Messages to the servers of other nodes. */
   readonly relay: Relay;
   readonly facts: ReplicaFacts;
-  /** The largest value that the store takes; less than configured if the store was created with a small size. */
+  /** The largest value that all stores take; less than configured if one was created with a small size. */
   readonly maxValueBytes: number;
+  readonly storeLimits?: OpenedGroups["limits"];
   /** Resolves if the node stops because of an error. */
   readonly failed: Promise<OpenError>;
   /** Uses new certificates for future connections with other nodes. Throws an OpenError. */
@@ -52,8 +53,8 @@ export interface RunningReplica {
   close(): Promise<void>;
 }
 
-/** Space for the parts of an entry besides the value: header and request ids. */
-const ENTRY_OVERHEAD_BYTES = 16 * 1024;
+/** `storage.maxValue` limits the clients of this node. From other nodes, the store takes all that its extents allow. */
+const MAX_ENTRY_BYTES = 16 << 20;
 /** The configuration epoch, which peers compare (P32). It is constant, as the cluster map has versions of its own. */
 const EPOCH = 1;
 /** The longest wait for the comparison of clocks. It exceeds the pause between two attempts to connect to a peer. */
@@ -94,10 +95,10 @@ export async function openRunningReplica(settings: ReplicaSettings, log: Logger)
     spares: opened.spares,
     relay,
     facts: factsOf(opened),
-    maxValueBytes: Math.min(
-      settings.storage.maxValueBytes,
-      ...opened.facts.volumes.map(({ extentBytes }) => largestValueIn(extentBytes)),
-    ),
+    get maxValueBytes() {
+      return Math.min(settings.storage.maxValueBytes, largestValueIn(opened.limits.leastExtentBytes));
+    },
+    storeLimits: opened.limits,
     failed,
     renewCertificates: (files) => opened.renewCertificates(peerTlsOf(files)),
     close: () =>
@@ -153,7 +154,7 @@ function optionsOf(settings: ReplicaSettings): Omit<GroupsOptions, keyof Shared>
       preallocate: storage.preallocate ?? false,
       durability: storage.durability,
       cacheBytes: storage.cacheBytes,
-      maxValueBytes: storage.maxValueBytes + ENTRY_OVERHEAD_BYTES,
+      maxValueBytes: MAX_ENTRY_BYTES,
       merge: storage.merge,
       scrub: storage.scrub,
     },

@@ -38,6 +38,7 @@ export type OpenReplica = Pick<
 > & {
   readonly service: KeyService;
   readonly maxValueBytes?: number;
+  readonly storeLimits?: RunningReplica["storeLimits"];
 };
 
 /** Opens the replica of a configuration. Rejects with an OpenError. */
@@ -94,7 +95,7 @@ export async function startServer(
     await Promise.all([resp.close(), httpAddress === null ? undefined : http?.close()]);
     throw error;
   }
-  applyLargestValue(context, replica.maxValueBytes, log);
+  followLargestValue(context, replica, log);
   context.feed.attach(replica.service);
   const calls = connectServers(context, replica);
   log.info({ client: formatAddress(client), ...replica.facts }, "listening for clients");
@@ -143,16 +144,29 @@ function logScripts({ scripts }: ServerContext, log: Logger): void {
 }
 
 /**
- * A store keeps the extent size that it was created with. So its limit for values can be lower than the configured one.
+ * A store keeps the extent size that it was created with. So the limit for values can be lower than the configured one,
+ * and changes when nodes join or leave.
  */
-function applyLargestValue(context: ServerContext, maxValueBytes = Number.POSITIVE_INFINITY, log: Logger): void {
-  if (maxValueBytes >= context.limits.maxValueBytes) return;
-  log.warn({ maxValueBytes }, "values are limited by the first size of this store; see storage.maxValue in the docs");
-  context.limits = { ...context.limits, maxValueBytes };
+function followLargestValue(context: ServerContext, replica: OpenReplica, log: Logger): void {
+  const apply = (): void => {
+    const { maxValueBytes = context.limits.maxValueBytes } = replica;
+    if (maxValueBytes < context.limits.maxValueBytes) {
+      log.warn(
+        { maxValueBytes },
+        "values are limited by the first size of a node's store; see storage.maxValue in the docs",
+      );
+    }
+    context.limits = { ...context.limits, maxValueBytes };
+  };
+  apply();
+  if (replica.storeLimits !== undefined) replica.storeLimits.onChange = apply;
 }
 
 /** Sets up the features that involve the servers of the other nodes. */
-function connectServers(context: ServerContext, { relay, service, layout, map, spares }: OpenReplica): NodeCalls {
+function connectServers(
+  context: ServerContext,
+  { relay, service, layout, map, spares, storeLimits }: OpenReplica,
+): NodeCalls {
   context.layout = layout;
   context.service = service;
   context.map = map;
@@ -172,7 +186,7 @@ function connectServers(context: ServerContext, { relay, service, layout, map, s
   const report = (): NodeReport => nodeReport(context, service);
   const { hotKeys } = context;
   context.queries = new ClusterQueries({ calls, service, hotKeys, layout, nodeId, report });
-  context.slotSizes = new SlotSizes({ calls, service, layout, nodeId });
+  context.slotSizes = new SlotSizes({ storeLimits, calls, service, layout, nodeId });
   if (map !== null) map.whyNeeded = (node) => whyNeeded(context, node);
   return calls;
 }

@@ -46,6 +46,8 @@ const COMPLETE: readonly Step[] = [
   [1, "new"],
   [2, "new"],
 ];
+/** This release forgets no keys, and refuses the data once all nodes were upgraded. */
+const FIRST_RELEASE = "bf82c18";
 const CALLERS = 6;
 /** Acknowledged writes before and after each restart. */
 const WRITES = 50;
@@ -140,14 +142,16 @@ describe.each(releases)("a cluster of %s", (name) => {
       await deleteKeys(cluster);
       const acknowledged = new Map<string, string>();
       const steps = LONG ? COMPLETE : SHORT;
-      let forgettingFrom = Infinity;
+      let forgettingFrom = name === FIRST_RELEASE ? Infinity : 0;
       for (const [step, [index, to]] of steps.entries()) {
-        if (step === steps.length - 1) forgettingFrom = nowUs(); // no version may jump before the last step (F18)
+        if (step === steps.length - 1) forgettingFrom = Math.min(forgettingFrom, nowUs()); // no version may jump before the last step (F18)
         const writes = await replace(cluster, index, to === "new" ? COMMAND : old, bySlot);
         for (const [key, value] of writes) acknowledged.set(key, value);
-        if (cluster.nodes.some((node) => node.command === old)) await expectDeadKeysKept(cluster);
+        if (name === FIRST_RELEASE && cluster.nodes.some((node) => node.command === old))
+          await expectDeadKeysKept(cluster);
       }
       await workload.stop();
+      if (name !== FIRST_RELEASE) await deleteKeys(cluster); // earlier processes have forgotten the first ones
       await expectDeadKeysForgotten(cluster);
       await workload.readAll();
       console.log(`${acknowledged.size} writes; ${workload.summary()}`);
@@ -159,6 +163,11 @@ describe.each(releases)("a cluster of %s", (name) => {
       const node = cluster.node(0);
       await node.process?.end("SIGTERM");
       useProgram(node, old);
+      if (name !== FIRST_RELEASE) {
+        await node.start();
+        expect(await lost(cluster, bySlot, acknowledged)).toEqual([]);
+        return;
+      }
       const refused = node.spawn();
       expect([await refused.exited, refused.stderr]).toEqual([3, expect.stringContaining("start a newer plogdb")]);
     });

@@ -49,10 +49,9 @@ export class ClusterMapCache {
 
   /** Stores a map if it is newer. Returns false if the bytes are not a map. */
   offer(bytes: Uint8Array): boolean {
-    if (versionOf(bytes) <= this.version) return true;
-    const map = this.#read(bytes);
+    const map = this.readNewer(bytes);
     if (map === null) return false;
-    if (map.version > this.version) {
+    if (map !== undefined) {
       this.#map = map;
       this.#bytes = bytes;
       this.#drained = new Set(map.drained);
@@ -61,14 +60,11 @@ export class ClusterMapCache {
     return true;
   }
 
-  /**
-   * Stores a map received from a node that shares no group with this one, unless the map belongs to another cluster of
-   * the same name.
-   */
-  offerOfContact(bytes: Uint8Array): void {
-    const lineage = this.#map?.lineage;
-    if (versionOf(bytes) <= this.version) return;
-    if (lineage !== undefined && this.#read(bytes)?.lineage === lineage) this.offer(bytes);
+  /** Decodes a map without storing it. Undefined if it is not newer, and null if the bytes are not a map. */
+  readNewer(bytes: Uint8Array): SlotMap | null | undefined {
+    if (versionOf(bytes) <= this.version) return undefined;
+    const map = this.#read(bytes);
+    return map === null || map.version > this.version ? map : undefined;
   }
 
   /** Calls `run` after each change, during `offer`. Returns a function that removes the listener. */

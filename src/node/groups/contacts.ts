@@ -2,11 +2,10 @@
  * Contacts are connections between two nodes, whether or not these share a group. A spare, which is a node without a
  * group, connects to every node that it knows. It introduces itself, and receives each version of the cluster map, so
  * it learns when it has become a member of a group. A member that reaches no majority does the same, because it may
- * have been replaced while it was down.
+ * have been replaced while it was down. A member that starts asks all nodes too, because its groups may have ended.
  *
  * In a cluster with added groups, and in a very large one, all members are connected with each other. So slots can move
- * between any two groups, and a new map reaches every node at once. Members ignore the maps of an older cluster of the
- * same name.
+ * between any two groups, and a new map reaches every node at once. map-trust.ts decides which maps count.
  */
 import { type ContactMessage, decodeContact, encodeContact } from "../../codec/contact.js";
 import type { Pieces } from "../../base/cursor.js";
@@ -18,7 +17,10 @@ import type { ClusterMapCache } from "./cluster-map-cache.js";
 import type { ClusterLayout, LayoutNode } from "./layout.js";
 import { LeavingNodes } from "./leaving-nodes.js";
 import { MapSender } from "./map-sender.js";
+import { doubtAbout, judgeMap } from "./map-trust.js";
+import type { ReplicaSet } from "./replica-set.js";
 import type { Relay, RelayLink } from "./relay.js";
+import type { StoreLimits } from "./store-limits.js";
 
 export interface ContactsParts extends NodeLinksOptions {
   readonly port: PeerPort;
@@ -30,12 +32,13 @@ export interface ContactsParts extends NodeLinksOptions {
   readonly map: ClusterMapCache;
   readonly relay: Relay;
   readonly clock: Clock;
-  /** True if a replica of this node reaches no majority of its group. */
-  readonly isCutOff: () => boolean;
+  readonly limits: StoreLimits;
+  readonly replicas: Pick<ReplicaSet, "isCutOff" | "isBlank" | "isConfirmed" | "suspend">;
   /** True if the disk holds data of a group. See Introduction in codec/contact.ts. */
   readonly hasData: () => boolean;
   /** For the log. */
   onPeer(text: string): void;
+  onAlarm(text: string): void;
 }
 
 /** A member that reaches no majority for this long looks for a newer map. */
@@ -54,6 +57,10 @@ export class Contacts implements NodeLinksSink, RelayLink {
   readonly #leaving: LeavingNodes;
   #timer: TimerHandle | null = null;
   #isCutOff = false;
+  #isBlank = false;
+  #isStarting = true;
+  /** The last newer map that this node has not followed. It is judged again when the node's standing may have changed. */
+  #doubted: { readonly sender: string; readonly bytes: Uint8Array; isReported: boolean } | null = null;
   #wasHolder = false;
 
   constructor(parts: ContactsParts) {
@@ -71,6 +78,7 @@ export class Contacts implements NodeLinksSink, RelayLink {
       this.#wasHolder = this.#isHolder();
       const isReceiver = (id: string): boolean => isWriter || (!layout.areAllConnected && !layout.hasReplica(id));
       this.#maps.sendTo(this.nodeIds.filter(isReceiver), this.#movingNodes());
+      clock.defer(() => this.#judgeDoubted());
     });
     this.#wasHolder = this.#isHolder();
     const findHolders = (): readonly string[] => layout.groups.flatMap(({ replicas }) => replicas);
@@ -90,12 +98,51 @@ export class Contacts implements NodeLinksSink, RelayLink {
   }
 
   #watch(): void {
-    const wasCutOff = this.#parts.isCutOff();
+    const { replicas } = this.#parts;
+    const { isCutOff: wasCutOff, isBlank: wasBlank } = replicas;
     this.#timer = this.#parts.clock.after(CUT_OFF_TICKS, () => {
-      this.#isCutOff = wasCutOff && this.#parts.isCutOff();
+      this.#isCutOff = wasCutOff && replicas.isCutOff;
+      this.#isStarting = false;
+      this.#isBlank = wasBlank && replicas.isBlank;
+      this.#judgeDoubted();
+      if (this.#doubted?.isReported === false) {
+        this.#doubted.isReported = true;
+        this.#parts.onAlarm(doubtAbout(this.#doubted.sender));
+      }
       this.#dial();
       this.#watch();
     });
+  }
+
+  /** A node that is a whole cluster has no peers. With `join`, it cannot rule out that the cluster has grown since. */
+  #isConfirmed(): boolean {
+    const { replicas, layout, join } = this.#parts;
+    return layout.nodes.length === 1 ? join.length === 0 : replicas.isConfirmed;
+  }
+
+  /** Follows the map if it can be trusted. Returns true if it is newer and was not followed. */
+  #takeMap(sender: string, bytes: Uint8Array): boolean {
+    const { map, layout, self, replicas } = this.#parts;
+    const offered = map.readNewer(bytes);
+    if (offered === null) this.#parts.onPeer(`${sender} sent an unreadable cluster map`);
+    if (offered === null || offered === undefined) return false;
+    const verdict = judgeMap(offered, {
+      lineage: map.slots?.lineage,
+      isSpare: !layout.isMember(self.id),
+      knowsSender: layout.hasReplica(sender),
+      isCutOff: this.#isCutOff && replicas.isCutOff,
+      isBlank: this.#isBlank && replicas.isBlank,
+      isConfirmed: this.#isConfirmed(),
+    });
+    if (verdict === "follow") map.offer(bytes);
+    else replicas.suspend(verdict === "suspend" ? doubtAbout(sender) : null);
+    return verdict !== "follow";
+  }
+
+  #judgeDoubted(): void {
+    if (this.#doubted === null || this.#takeMap(this.#doubted.sender, this.#doubted.bytes)) return;
+    this.#doubted = null;
+    this.#parts.replicas.suspend(null);
   }
 
   #needsMap(): boolean {
@@ -112,7 +159,8 @@ export class Contacts implements NodeLinksSink, RelayLink {
     const { layout, self, join } = this.#parts;
     const { nodes, nodeIds, areAllConnected } = layout;
     const earlier = areAllConnected ? nodes.slice(0, nodeIds.indexOf(self.id)) : [];
-    const wanted = this.#needsMap() ? nodes.filter(({ id }) => id !== self.id) : earlier;
+    const asksAll = this.#needsMap() || (!areAllConnected && (this.#isStarting || !this.#isConfirmed()));
+    const wanted = asksAll ? nodes.filter(({ id }) => id !== self.id) : earlier;
     const leaving = this.#leaving.ids;
     const others = wanted.filter(({ id }) => layout.hasReplica(id) || leaving.includes(id)).map(({ peer }) => peer);
     this.#links.dial(this.#needsMap() ? [...join, ...others] : others);
@@ -157,9 +205,9 @@ export class Contacts implements NodeLinksSink, RelayLink {
   }
 
   onConnected(nodeId: string): void {
-    this.#parts.onPeer(`connected to ${nodeId}, without a group in common`);
-    const { self, hasData } = this.#parts;
-    this.#send(nodeId, { type: "introduction", ...self, hasData: hasData() });
+    this.#parts.onPeer(`connected to ${nodeId}, to exchange cluster maps`);
+    const { self, hasData, limits } = this.#parts;
+    this.#send(nodeId, { type: "introduction", ...self, hasData: hasData(), extentBytes: limits.ownExtentBytes });
     this.#maps.sendTo([nodeId], new Set([nodeId]));
   }
 
@@ -175,13 +223,19 @@ export class Contacts implements NodeLinksSink, RelayLink {
     const message = decodeContact(payload);
     switch (message?.type) {
       case "introduction": {
-        const { type: _, hasData, ...node } = message;
+        const { type: _, hasData, extentBytes, ...node } = message;
+        if (extentBytes !== undefined) this.#parts.limits.note(nodeId, extentBytes);
         if (node.id === nodeId && !hasData) this.#introduced.set(nodeId, node);
         return;
       }
       case "map":
-        if (!this.#needsMap()) this.#parts.map.offerOfContact(message.bytes);
-        else if (!this.#parts.map.offer(message.bytes)) this.#parts.onPeer(`${nodeId} sent an unreadable cluster map`);
+        if (this.#takeMap(nodeId, message.bytes)) {
+          this.#doubted = {
+            sender: nodeId,
+            bytes: Uint8Array.from(message.bytes),
+            isReported: this.#doubted?.isReported ?? false,
+          };
+        }
         return;
       case "relay":
         this.#parts.relay.receive(message);
@@ -194,6 +248,7 @@ export class Contacts implements NodeLinksSink, RelayLink {
 
   close(done: () => void): void {
     this.#stopListening();
+    this.#doubted = null;
     this.#maps.close();
     this.#timer?.cancel();
     this.#links.close(done);

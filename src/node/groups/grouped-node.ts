@@ -12,6 +12,7 @@ import type { ClusterTime } from "../cluster-time.js";
 import type { GroupKeys } from "../group-keys.js";
 import { countBySlot, countLiveKeys, scanLiveKeys } from "../key-scan.js";
 import { type KeysInMemory, keysOfAll } from "../loop/keys-in-memory.js";
+import type { Refusal } from "../loop/request-gate.js";
 import { Once } from "../once.js";
 import { mergeFindings, noFindings, type PassFindings } from "../repair/findings.js";
 import { statisticsOfSpare } from "../stats/spare-statistics.js";
@@ -97,9 +98,10 @@ export class GroupedNode implements KeyService {
     const { layout, nodeId } = this.#parts;
     if (layout.holdsAllKeys(nodeId)) return true;
     if (this.#isClosing) return false;
-    const holding = this.#holding();
-    if (holding.length === 0) return layout.memberIds.some((id) => id !== nodeId && this.isReachable(id));
-    return holding.every(([, { facts }]) => facts.level >= REMOTE_LEVEL);
+    if (layout.hasAddedGroups) return true; // no slots move while a node runs an older release
+    const passesOn = (replica: ReplicaNode): boolean =>
+      replica.facts.level >= REMOTE_LEVEL || replica.knownLevel >= REMOTE_LEVEL;
+    return this.#holding().every(([, replica]) => passesOn(replica));
   }
 
   /**
@@ -142,14 +144,14 @@ export class GroupedNode implements KeyService {
       return;
     }
     this.#parts.clock.defer(() => {
-      sink.onWrite(tag, { status: "not-applied", code: "ELSEWHERE", message: this.#whoHolds(group) });
+      sink.onWrite(tag, { status: "not-applied", ...this.#refusalFor(group) });
     });
   }
 
   read(key: Key, sink: ReplySink, tag: number): void {
     const group = this.#parts.layout.groupOf(key);
     if (this.#isRemote(group, key)) this.#remote.begin(key, null, sink, tag);
-    else if (!this.#mayMove(key)) this.#readHere(key, sink, tag);
+    else if (!this.#mayMove(group, key)) this.#readHere(key, sink, tag);
     else this.#readHere(key, new LocalRead(this.#remote, key, sink, tag), 0);
   }
 
@@ -161,7 +163,7 @@ export class GroupedNode implements KeyService {
       return;
     }
     this.#parts.clock.defer(() => {
-      sink.onRead(tag, { status: "refused", code: "ELSEWHERE", message: this.#whoHolds(group) });
+      sink.onRead(tag, { status: "refused", ...this.#refusalFor(group) });
     });
   }
 
@@ -182,19 +184,22 @@ export class GroupedNode implements KeyService {
   }
 
   /** True if another group can take the key over while a read of it waits at a replica of this node. */
-  #mayMove(key: Key): boolean {
-    return this.#parts.layout.hasAddedGroups && isUserKey(key) && this.holds(key);
+  #mayMove(group: number, key: Key): boolean {
+    const replica = this.#replicas.get(group);
+    if (replica === undefined || !isUserKey(key)) return false;
+    // On an old copy of the disk, the node does not know yet that groups were added.
+    return this.#parts.layout.hasAddedGroups || replica.disk !== "confirmed";
   }
 
   #membersOf(group: number): readonly string[] {
     return this.#parts.layout.membersOf(group);
   }
 
-  #whoHolds(group: number): string {
+  #refusalFor(group: number): Refusal {
     const members = this.#membersOf(group);
     return members.length > 0
-      ? `the key is held by ${members.join(", ")}`
-      : "this node does not know yet which nodes hold the key";
+      ? { code: "ELSEWHERE", message: `the key is held by ${members.join(", ")}` }
+      : { code: "LOADING", message: "this node does not know yet which nodes hold the key" };
   }
 
   /** The result is empty for a key of another group. */

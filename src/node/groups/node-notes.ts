@@ -2,6 +2,8 @@
  * Notes are records of the node itself, which do not depend on its groups. They have a namespace of their own. The
  * notes contain the placement of slots with which the store was created, the owning group of each namespace, and the
  * newest cluster map. The map is stored only if it names other nodes than the configuration.
+ *
+ * Each note is stored twice, in separate runs, because a group loses its data with the note that names it as the owner.
  */
 import { type Key, nodeKey } from "../../base/key.js";
 import { emptyLoadedKey } from "../../storage/loaded-key.js";
@@ -13,46 +15,77 @@ import { HEADER_BYTES, type Store, type StoreSink, type StoreStatus } from "../.
 export const NOTES_NAMESPACE = NAMESPACES - 1;
 const HEADER = new Uint8Array(HEADER_BYTES);
 
+interface Stored {
+  /** 0 = there is no record. */
+  readonly position: number;
+  /** Null: the record is missing or damaged. */
+  readonly value: Uint8Array | null;
+}
+
+const copyKey = (name: string): Key => nodeKey(`${name}-copy`);
+
 export class NodeNotes implements StoreSink {
   readonly #store: Store;
-  readonly #positions = new Map<Key, number>();
+  /** The newest state of each note that was read or saved. */
+  readonly #notes = new Map<string, Stored>();
   readonly #saves = new Map<number, (status: StoreStatus) => void>();
   readonly #reads = new Map<number, (note: Uint8Array | null) => void>();
   #lastRead = 0;
+  #isClosed = false;
 
   constructor(shared: SharedStore) {
     this.#store = shared.open(NOTES_NAMESPACE, this);
   }
 
-  /** Null: there is no such note, or it is damaged. */
+  /** Null: there is no such note, or both of its records are damaged. */
   read(name: string, done: (note: Uint8Array | null) => void): void {
-    const key = nodeKey(name);
+    this.#load(nodeKey(name), (first) => {
+      this.#load(copyKey(name), (copy) => {
+        // A copy at another position is outdated: the process ended between the two writes.
+        const copied = copy.position === first.position ? copy.value : null;
+        const value = first.value ?? copied;
+        if (!this.#notes.has(name)) {
+          this.#notes.set(name, { position: Math.max(first.position, copy.position), value });
+          if (first.value === null || copied === null) this.#rewrite(name);
+        }
+        done(value);
+      });
+    });
+  }
+
+  #load(key: Key, done: (stored: Stored) => void): void {
+    if (this.#isClosed) return;
     const results = [emptyLoadedKey()];
     this.#store.load([key], results);
     const [found = emptyLoadedKey()] = results;
-    if (found.corrupt) this.#store.drop(key);
-    if (found.corrupt || found.slots === 0) {
-      done(null);
-      return;
-    }
     const { position, value } = found.slot[found.slots === 2 ? 1 : 0];
-    this.#positions.set(key, position);
-    if (value !== null) {
-      done(value);
-      return;
+    if (found.slots === 0) done({ position: 0, value: null });
+    else if (found.corrupt) done({ position, value: null });
+    else if (value !== null) done({ position, value });
+    else {
+      this.#reads.set(++this.#lastRead, (read) => done({ position, value: read }));
+      this.#store.read(this.#lastRead, key, position);
+      this.#store.submit();
     }
-    this.#reads.set(++this.#lastRead, done);
-    this.#store.read(this.#lastRead, key, position);
-    this.#store.submit();
   }
 
   /** `done` is called when the note is durable, or was rejected. */
-  save(name: string, note: Uint8Array, done: (status: StoreStatus) => void): void {
-    const key = nodeKey(name);
-    const position = (this.#positions.get(key) ?? 0) + 1;
-    this.#positions.set(key, position);
-    this.#store.put(key, position, position, HEADER, note);
-    this.#saves.set(this.#store.submit(), done);
+  save(name: string, value: Uint8Array, done: (status: StoreStatus) => void): void {
+    const position = (this.#notes.get(name)?.position ?? 0) + 1;
+    this.#notes.set(name, { position, value });
+    this.#store.put(nodeKey(name), position, position, HEADER, value);
+    this.#saves.set(this.#store.submit(), (status) => {
+      if (status === "ok" && !this.#isClosed && this.#notes.get(name)?.position === position) {
+        this.#store.put(copyKey(name), position, position, HEADER, value);
+        this.#store.submit();
+      }
+      done(status);
+    });
+  }
+
+  #rewrite(name: string): void {
+    const value = this.#notes.get(name)?.value ?? null;
+    if (value !== null && !this.#isClosed) this.save(name, value, () => undefined);
   }
 
   onDurable(token: number, status: StoreStatus): void {
@@ -72,12 +105,13 @@ export class NodeNotes implements StoreSink {
     this.#reads.clear();
   }
 
-  /** Deletes the damaged note. Its next save writes it again. */
+  /** Writes the damaged note again from memory. A note that is not in memory is repaired when it is read. */
   onDamaged(key: Key): void {
-    this.#store.drop(key);
+    for (const name of this.#notes.keys()) if (key === nodeKey(name) || key === copyKey(name)) this.#rewrite(name);
   }
 
   close(done: () => void): void {
+    this.#isClosed = true;
     this.#store.close(done);
   }
 }

@@ -36,6 +36,7 @@ import { Reachability } from "./reachability.js";
 import type { Relay } from "./relay.js";
 import { ReplicaSet } from "./replica-set.js";
 import { Spaces } from "./spaces.js";
+import { StoreLimits } from "./store-limits.js";
 
 export interface GroupsOptions extends Omit<ReplicaFacts, "nodes" | "group" | "reachability" | "time"> {
   /** Changes with `map`. */
@@ -61,6 +62,7 @@ export interface OpenedGroups {
   readonly facts: StoreFacts;
   /** Connected nodes that are in no group. */
   readonly spares: () => readonly LayoutNode[];
+  readonly limits: StoreLimits;
   /** With TLS. Throws if certificate and key do not belong together. */
   renewCertificates(tls: PeerTls): void;
 }
@@ -172,12 +174,15 @@ function start(options: GroupsOptions, { clock, shared, store, notes }: Opened, 
   const random = new Random(seed - 1);
   const { self, join } = options;
   const known = { clusterId, nodeId, self, join, layout, map, relay, port, random, nonce: random.next32() };
+  const limits = new StoreLimits(layout, Math.min(...store.facts.volumes.map(({ extentBytes }) => extentBytes)));
   const contacts = new Contacts({
     ...known,
     clock,
-    isCutOff: () => set.isCutOff,
+    limits,
+    replicas: set,
     hasData: () => hasGroupData(store),
     onPeer: events.onPeer.bind(events),
+    onAlarm: events.onAlarm.bind(events),
   });
   reachability.add(contacts);
   const node = new GroupedNode({
@@ -195,17 +200,14 @@ function start(options: GroupsOptions, { clock, shared, store, notes }: Opened, 
       opened(problem, null);
     });
   };
-  const report = (problem: Error | null): void => {
-    if (problem !== null) events.onAlarm(problem.message);
-  };
-  const follow = (): void => {
+  layout.onChange(() => {
     reachability.follow(layout.nodeIds, relay.hops);
-    notes.save(MAP_NOTE, map.bytes, (status) => {
-      if (status === "ok") set.follow(report);
-      else if (status === "disk-full") clock.after(SAVE_AGAIN_TICKS, follow);
+    saveMap(map, notes, clock, () => {
+      set.follow((problem) => {
+        if (problem !== null) events.onAlarm(problem.message);
+      });
     });
-  };
-  layout.onChange(follow);
+  });
   set.follow((problem) => {
     if (problem !== null) {
       end(problem);
@@ -219,8 +221,15 @@ function start(options: GroupsOptions, { clock, shared, store, notes }: Opened, 
       set.emptyReleased();
       const { facts } = store;
       const renewCertificates = port.renewCertificates.bind(port);
-      opened(null, { node, store, facts, spares: () => contacts.spares, renewCertificates });
+      opened(null, { node, store, facts, limits, spares: () => contacts.spares, renewCertificates });
     });
+  });
+}
+
+function saveMap(map: ClusterMapCache, notes: NodeNotes, clock: SystemClock, done: () => void): void {
+  notes.save(MAP_NOTE, map.bytes, (status) => {
+    if (status === "ok") done();
+    else if (status === "disk-full") clock.after(SAVE_AGAIN_TICKS, () => saveMap(map, notes, clock, done));
   });
 }
 

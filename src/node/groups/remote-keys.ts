@@ -85,6 +85,12 @@ export interface RemoteKeysParts extends KeyHostParts {
   readonly firstCall: number;
 }
 
+/** ELSEWHERE ends a call only if no member took it in time. A client cannot try anywhere else. */
+function forClient<T extends Outcome["outcome"]>(outcome: T): T {
+  if (!("code" in outcome) || outcome.code !== "ELSEWHERE") return outcome;
+  return { ...outcome, code: "NOQUORUM", message: `no node serves the key now: ${outcome.message}` };
+}
+
 export class RemoteKeys {
   readonly #parts: RemoteKeysParts;
   readonly #host: KeyHost;
@@ -294,8 +300,8 @@ export class RemoteKeys {
   #end(call: Call, { type, outcome }: Outcome): void {
     const { number, sink, tag, batch } = call;
     this.#calls.delete(number);
-    if (type === "read-outcome") sink.onRead(tag, outcome);
-    else sink.onWrite(tag, outcome);
+    if (type === "read-outcome") sink.onRead(tag, forClient(outcome));
+    else sink.onWrite(tag, forClient(outcome));
     if (batch === null) this.#order.leave(call);
     else {
       batch.refused.delete(call);

@@ -85,6 +85,25 @@ export class ReplicaSet {
     });
   }
 
+  /** True if all replicas wait for their bootstrap. */
+  get isBlank(): boolean {
+    return this.all.every(([, { disk }]) => disk === "blank");
+  }
+
+  get isConfirmed(): boolean {
+    return this.all.every(([, { disk }]) => disk === "confirmed");
+  }
+
+  /** See ReplicaNode. */
+  suspend(reason: string | null): void {
+    for (const [, replica] of this.all) replica.suspend(reason);
+  }
+
+  /** All groups share the disk. So what one peer has shown also holds for groups whose peers cannot show it (P29). */
+  readonly #onOldCopy = (reason: string): void => {
+    for (const [, replica] of this.all) replica.distrustDisk(reason);
+  };
+
   /**
    * Opens and closes replicas until they are those of the layout. `done` is called once, later, with the first problem.
    * Whatever could not be opened is tried again with the next layout.
@@ -171,7 +190,7 @@ export class ReplicaSet {
     const placement = isAdded ? 0 : layout.placement;
     const moves = this.#parts.moves.partsOf({ group: number, replica: group.replicas.indexOf(facts.nodeId) });
     const whose = { nodes, group: number, isAdded, acceptsLoss: this.#givenUp.has(number), placement };
-    const own = { ...facts, ...whose, time, moves, events: this.#eventsOf(group) };
+    const own = { ...facts, ...whose, time, moves, events: { ...this.#eventsOf(group), onOldCopy: this.#onOldCopy } };
     const connect = (members: readonly PeerAddress[] | null): TcpTransport => {
       const all = members ?? nodes;
       return new TcpTransport({ self: selfOf({ ...own, nodes: all }), nodes: all, random }, port);

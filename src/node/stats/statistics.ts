@@ -249,10 +249,10 @@ export type NodeStats = { readonly [Name in keyof Rows]: ReturnType<Rows[Name]["
 /** The rows with a metric. */
 type NumberName = { [Name in keyof Rows]: NodeStats[Name] extends number ? Name : never }[keyof Rows];
 
-function modeOf({ identity }: ReplicaFacts): "voter" | "learner" | "learner-by-order" {
+function modeOf({ identity, state }: ReplicaFacts): "voter" | "learner" | "learner-by-order" {
   const { bootstrapped, pendingLoss, learnerOrder, lossOpen } = identity;
   if (learnerOrder) return "learner-by-order";
-  return bootstrapped && pendingLoss === "" && !lossOpen ? "voter" : "learner";
+  return bootstrapped && pendingLoss === "" && !lossOpen && state !== "waiting" ? "voter" : "learner";
 }
 
 function collect(valueOf: (row: Statistic<unknown>, name: keyof Rows) => unknown): NodeStats {

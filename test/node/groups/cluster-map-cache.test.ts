@@ -1,4 +1,4 @@
-// Goal: the cache keeps the newest map of its own cluster, and ignores bytes that are not a map.
+// Goal: the cache keeps the newest map, and ignores bytes that are not a map.
 import { describe, expect, it } from "vitest";
 import type { SlotMap } from "../../../src/moves/slot-map.js";
 import { ClusterMapCache } from "../../../src/node/groups/cluster-map-cache.js";
@@ -32,19 +32,5 @@ describe("the cluster-map cache", () => {
     map.offer(mapWith(2, { drained: ["n2"] }));
     expect(map.offer(Uint8Array.of(0))).toBe(false);
     expect([map.version, map.isDrained("n2")]).toEqual([2, true]);
-  });
-
-  it("takes maps of a node without a group in common only if they belong to the same cluster", () => {
-    const order = { groups: [["n1"]], pinned: [], isPaused: false };
-    const map = new ClusterMapCache(decodeMap);
-    map.offer(mapWith(2));
-    map.offerOfContact(mapWith(3, { order, lineage: "a" }));
-    expect(map.version).toBe(2);
-    map.offer(mapWith(4, { order, lineage: "a" }));
-    map.offerOfContact(mapWith(9, { order, lineage: "b" }));
-    map.offerOfContact(mapWith(9));
-    expect(map.version).toBe(4);
-    map.offerOfContact(mapWith(5, { order, lineage: "a" }));
-    expect(map.version).toBe(5);
   });
 });

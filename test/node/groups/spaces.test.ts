@@ -97,6 +97,22 @@ function filledDisk(...spaces: number[]): MemoryDisk {
 }
 
 describe("a namespace", () => {
+  it("keeps the data of its group if one record of the note about its owner is damaged at each start", () => {
+    const disk = filledDisk();
+    const first = new Process(disk);
+    first.prepare(group(12, true));
+    first.fill(SPACE);
+    first.crash();
+    for (const note of ["space-3", "space-3-copy", "space-3"]) {
+      const records = [...disk.keys].flatMap(([key, stored]) => (key.endsWith(note) ? stored : []));
+      expect(records).toHaveLength(1);
+      for (const record of records) record.corrupt = true;
+      const process = new Process(disk);
+      expect([process.prepare(group(12, true)), process.count(SPACE)]).toEqual([null, KEYS]);
+      process.crash();
+    }
+  });
+
   it("keeps the data of its group, and is emptied for another one", () => {
     const process = new Process(filledDisk(SPACE, 4, NO_NAMESPACE));
     expect(process.prepare(group(1, false))).toBeNull();
