@@ -5,7 +5,7 @@ import { expect, it } from "vitest";
 import type { Key } from "../../src/base/key.js";
 import { Random } from "../../src/base/random.js";
 import type { SimulatedCluster } from "../../src/sim/cluster.js";
-import { keysOf, set, started, viewsOf } from "./harness.js";
+import { keysOf, restart, runUntil, set, started, viewsOf, write } from "./harness.js";
 
 const FIRST_SEED = Number(process.env["PLOGDB_SEED"] ?? 1);
 const SEEDS = Number(process.env["PLOGDB_SEEDS"] ?? 20);
@@ -67,3 +67,28 @@ it.each(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
     expect(positions.filter(({ at }) => new Set(at).size > 1)).toEqual([]);
   },
 );
+
+// A proposer that ends after its reply sends no commit notice. But the replica that voted looks after the undecided
+// entry (P27), and a restart makes all replicas compare their keys, long before the next regular pass (P26).
+it.each([1, 2, 3])("a replica that was left out gets the writes of a proposer that restarts, seed %i", (seed) => {
+  const cluster = started(seed, { repair: { verifySeconds: 3600 } });
+  cluster.run(10_000);
+  for (const key of keysOf(300, "warm")) write(cluster, 0, key, set("v")); // until the proposer leaves a peer out (P8)
+  const acknowledged: Key[] = [];
+  for (const key of keysOf(40)) {
+    cluster.write(0, key, set("v"), ({ status }) => {
+      if (status === "ok") acknowledged.push(key);
+      for (const peer of [1, 2]) cluster.network.cut(0, peer);
+    });
+  }
+  runUntil(cluster, 1000, () => acknowledged.length > 0);
+  cluster.kill(0, "silent");
+  const missing = (): Key[] =>
+    acknowledged.filter((key) => [1, 2].some((replica) => cluster.nodeStore(replica)?.newest(key) === null));
+  cluster.run(2);
+  expect(missing().length).toBeGreaterThan(0);
+  cluster.network.heal();
+  restart(cluster, 0);
+  cluster.run(7000);
+  expect(missing()).toEqual([]);
+});
