@@ -47,7 +47,7 @@ it("counts only when it holds slots", () => {
   expect(node.servesAllKeys).toBe(true);
   expect(states()).toEqual([[0, "serving"]]);
   layout.adopt(layoutWith(2, SLOTS / 2));
-  expect(node.servesAllKeys).toBe(false);
+  expect(node.servesAllKeys, "clients with one address are not redirected").toBe(true);
   expect(states()).toEqual([
     [0, "serving"],
     [1, "waiting"],

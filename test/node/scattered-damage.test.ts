@@ -85,8 +85,6 @@ function damageAll(seed: number): number {
     stats.some(({ loss }) => loss > 0),
     "current records were damaged",
   ).toBe(true);
-  if (process.env["DBG"])
-    console.log(seed, bytes, KEYS.length - values.size, stats.map(({ mode, lossReason }) => mode + lossReason).join());
   cluster.end();
   return KEYS.length - values.size;
 }

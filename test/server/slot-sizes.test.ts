@@ -2,7 +2,7 @@
 // keys of one node, and two nodes with lists that are functions.
 import { expect, it, onTestFinished } from "vitest";
 import { slotOfName } from "../../src/base/hash-slot.js";
-import { userKey } from "../../src/base/key.js";
+import { type Key, userKey } from "../../src/base/key.js";
 import { ClusterLayout } from "../../src/node/groups/layout.js";
 import { Relay } from "../../src/node/groups/relay.js";
 import { writeKey } from "../../src/node/promises.js";
@@ -43,6 +43,9 @@ it("counts live keys with their values", async () => {
   expect(sizes.filter((bytes) => bytes > 0)).toHaveLength(2);
 });
 
+/** One key in each half of the slots. */
+const KEYS = [userKey("b"), userKey("a")] as const;
+
 /** Two nodes without a group in common. `isComplete`: of n2. */
 function pair(isComplete: boolean): SlotSizes {
   const address = { host: "h", port: 1 };
@@ -65,8 +68,8 @@ function pair(isComplete: boolean): SlotSizes {
     });
     const keys = {
       isComplete: at === 0 || isComplete,
-      measure: (place: bigint, _limit: number, sizes: Float64Array) => {
-        sizes[at * 8192] = (sizes[at * 8192] ?? 0) + 7;
+      measure: (place: bigint, _limit: number, visit: (key: Key, bytes: number) => void) => {
+        visit(KEYS[at === 0 ? 0 : 1], 5);
         return { examined: 1, next: place < 3n ? place + 1n : null };
       },
     };
@@ -80,6 +83,6 @@ function pair(isComplete: boolean): SlotSizes {
 
 it("asks a node of each group, and reports none of the sizes if one node does not answer", async () => {
   const sizes = await pair(true).ofAll();
-  expect([sizes[0], sizes[8192]]).toEqual([28, 28]);
+  expect(KEYS.map((key) => sizes[slotOfName(key)])).toEqual([28, 28]);
   expect(await pair(false).ofAll()).toMatch(/^n2 did not report/);
 });

@@ -16,7 +16,7 @@ export const NOTES_NAMESPACE = NAMESPACES - 1;
 const HEADER = new Uint8Array(HEADER_BYTES);
 
 interface Stored {
-  /** 0 = there is no record. */
+  /** 0 = unknown, or there is no record. */
   readonly position: number;
   /** Null: the record is missing or damaged. */
   readonly value: Uint8Array | null;
@@ -41,14 +41,13 @@ export class NodeNotes implements StoreSink {
   read(name: string, done: (note: Uint8Array | null) => void): void {
     this.#load(nodeKey(name), (first) => {
       this.#load(copyKey(name), (copy) => {
-        // A copy at another position is outdated: the process ended between the two writes.
-        const copied = copy.position === first.position ? copy.value : null;
-        const value = first.value ?? copied;
-        if (!this.#notes.has(name)) {
-          this.#notes.set(name, { position: Math.max(first.position, copy.position), value });
-          if (first.value === null || copied === null) this.#rewrite(name);
-        }
-        done(value);
+        const value = first.value ?? copy.value;
+        const isNew = !this.#notes.has(name);
+        if (isNew) this.#notes.set(name, { position: Math.max(first.position, copy.position), value });
+        // Nobody acts on a note before both records have it. So the copy can always take the place of the first one.
+        const isWhole = first.value !== null && copy.value !== null && first.position === copy.position;
+        if (value === null || isWhole || !isNew) done(value);
+        else this.save(name, value, () => done(value));
       });
     });
   }
@@ -59,8 +58,7 @@ export class NodeNotes implements StoreSink {
     this.#store.load([key], results);
     const [found = emptyLoadedKey()] = results;
     const { position, value } = found.slot[found.slots === 2 ? 1 : 0];
-    if (found.slots === 0) done({ position: 0, value: null });
-    else if (found.corrupt) done({ position, value: null });
+    if (found.slots === 0 || found.corrupt) done({ position: 0, value: null });
     else if (value !== null) done({ position, value });
     else {
       this.#reads.set(++this.#lastRead, (read) => done({ position, value: read }));
@@ -73,19 +71,20 @@ export class NodeNotes implements StoreSink {
   save(name: string, value: Uint8Array, done: (status: StoreStatus) => void): void {
     const position = (this.#notes.get(name)?.position ?? 0) + 1;
     this.#notes.set(name, { position, value });
-    this.#store.put(nodeKey(name), position, position, HEADER, value);
-    this.#saves.set(this.#store.submit(), (status) => {
-      if (status === "ok" && !this.#isClosed && this.#notes.get(name)?.position === position) {
-        this.#store.put(copyKey(name), position, position, HEADER, value);
-        this.#store.submit();
-      }
-      done(status);
+    this.#put(nodeKey(name), position, value, (status) => {
+      if (status === "ok") this.#put(copyKey(name), position, value, done);
+      else done(status);
     });
   }
 
-  #rewrite(name: string): void {
-    const value = this.#notes.get(name)?.value ?? null;
-    if (value !== null && !this.#isClosed) this.save(name, value, () => undefined);
+  #put(key: Key, position: number, value: Uint8Array, done: (status: StoreStatus) => void): void {
+    if (this.#isClosed) {
+      done("closed");
+      return;
+    }
+    if (this.#store.newest(key) === "corrupt") this.#store.drop(key); // its position is unknown
+    this.#store.put(key, position, position, HEADER, value);
+    this.#saves.set(this.#store.submit(), done);
   }
 
   onDurable(token: number, status: StoreStatus): void {
@@ -107,7 +106,9 @@ export class NodeNotes implements StoreSink {
 
   /** Writes the damaged note again from memory. A note that is not in memory is repaired when it is read. */
   onDamaged(key: Key): void {
-    for (const name of this.#notes.keys()) if (key === nodeKey(name) || key === copyKey(name)) this.#rewrite(name);
+    for (const [name, { value }] of this.#notes) {
+      if (value !== null && [nodeKey(name), copyKey(name)].includes(key)) this.save(name, value, () => undefined);
+    }
   }
 
   close(done: () => void): void {

@@ -241,7 +241,7 @@ describe("an operation on another group's key", () => {
       behaviours.get(member)?.push(...new Array<WriteOutcome>(REQUEST_TICKS).fill(ELSEWHERE));
     add(1);
     pass(REQUEST_TICKS * 2);
-    expect(outcomes).toEqual(["1 ELSEWHERE"]);
+    expect(outcomes).toEqual(["1 NOQUORUM"]);
     expect(applied).toEqual([]);
   });
 });

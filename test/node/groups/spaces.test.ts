@@ -151,7 +151,7 @@ describe("a namespace", () => {
   );
 
   it("is emptied when the store takes records again", () => {
-    const refused = new Set([2, 3]);
+    const refused = new Set([3, 4]); // the first two batches write the note
     const process = new Process(filledDisk(SPACE), { batch: (token) => (refused.has(token) ? "disk-full" : "ok") });
     let problem: Error | null | undefined;
     process.spaces.release(group(1, false), (found) => {
