@@ -10,7 +10,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { FIO_MISSING, fioVersion, prepareFile, runFio } from "../dist/cli/disk/fio.js";
+import { FIO_MISSING, fioVersion, runFio } from "../dist/cli/disk/measure/fio.js";
+import { fill } from "../dist/cli/disk/measure/plain.js";
 import { namesFrom } from "../scripts/options.mjs";
 import { withHome } from "./lib/home.mjs";
 import { installPeers } from "./lib/peers.mjs";
@@ -148,12 +149,18 @@ class Bench {
 
   async #fio(point) {
     const file = join(this.#home, "fio.dat");
-    await prepareFile(file, FIO_BYTES);
+    if (!existsSync(file)) await fill(file, FIO_BYTES, "random");
     const blockBytes = point === "stream" ? this.#runBytes : 4096;
     const { seconds } = this.#options;
-    const job = { file, bytes: FIO_BYTES, pattern: "write", blockBytes, seconds, flush: "each" };
-    const { perSec, bytesPerSec } = await runFio(job);
-    return { value: point === "stream" ? bytesPerSec : perSec };
+    const writes = { callers: 1, readShare: 0, order: "sequential", rate: 0, flushEvery: 1, direct: true };
+    const { perSecond } = await runFio(file, {
+      ...writes,
+      name: point,
+      bytes: blockBytes,
+      regionBytes: FIO_BYTES,
+      seconds,
+    });
+    return { value: point === "stream" ? perSecond * blockBytes : perSecond };
   }
 
   async #openTenMillion(run) {

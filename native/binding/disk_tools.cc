@@ -28,6 +28,7 @@ bool ReadPlainJob(Napi::Object from, PlainJob* job) {
   job->random = from.Get("random").ToBoolean();
   job->flushes_metadata = from.Get("flushesMetadata").ToBoolean();
   return ReadWithin(from, "fd", 0, INT_MAX, &job->fd) && ReadWithin(from, "blockBytes", 1, 0x1p30, &job->block_bytes) &&
+         ReadWithin(from, "allocateBytes", 0, kAny, &job->allocate_bytes) &&
          ReadWithin(from, "blocks", 1, kAny, &job->blocks) &&
          ReadWithin(from, "streams", 1, kMaxThreads, &job->streams) &&
          ReadWithin(from, "strideBytes", 0, kAny, &job->stride_bytes) &&

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <bit>
 #include <cerrno>
 #include <chrono>
 #include <cmath>
@@ -19,6 +20,7 @@ namespace {
 
 constexpr double kLongestSleepNs = 50e6;        // so that Stop takes effect
 constexpr uint64_t kScatterPrime = 2147483647;  // spreads popular blocks over the region
+constexpr double kWakeUpNs = 1e6;
 constexpr size_t kStampEveryBytes = 4096;
 
 int64_t SteadyNs() { return std::chrono::nanoseconds(std::chrono::steady_clock::now().time_since_epoch()).count(); }
@@ -48,6 +50,7 @@ int TransferAll(int fd, bool read, std::span<uint8_t> bytes, off_t offset) {
 
 // Earlier jobs must not have left data in the page cache. Returns the time.
 int64_t StartCold(const PlainJob& job) {
+  if (job.allocate_bytes > 0) (void)fallocate(job.fd, 0, 0, static_cast<off_t>(job.allocate_bytes));
   (void)posix_fadvise(job.fd, 0, 0, POSIX_FADV_DONTNEED);
   (void)posix_fadvise(job.fd, 0, 0, job.random ? POSIX_FADV_RANDOM : POSIX_FADV_SEQUENTIAL);
   return SteadyNs();
@@ -75,25 +78,42 @@ std::vector<PlainIo::Sample> PlainIo::Take() {
     all.insert(all.end(), caller.samples.begin(), caller.samples.end());
     caller.samples.clear();
   }
+  std::sort(all.begin(), all.end(), [](const Sample& a, const Sample& b) { return a.end_ns < b.end_ns; });
   return all;
 }
 
 double PlainIo::NowNs() const { return static_cast<double>(SteadyNs() - start_ns_); }
 
-// Returns the time from which latency counts. A late wake-up of an idle thread is not the disk's fault.
+// Returns the time from which latency counts. A slightly late wake-up of an idle thread is not the disk's fault.
 double PlainIo::WaitUntil(double due_ns) const {
   double now = NowNs();
   if (now >= due_ns) return due_ns;
   for (; now < due_ns && !stop_; now = NowNs()) {
     std::this_thread::sleep_for(std::chrono::duration<double, std::nano>(std::min(due_ns - now, kLongestSleepNs)));
   }
-  return now;
+  return std::min(now, due_ns + kWakeUpNs);
+}
+
+// Each pass visits every block once, as in fio. The steps permute the numbers up to a power of two, and are repeated
+// until the result is a block.
+uint64_t PlainIo::ShuffledBlock(uint64_t stream, uint64_t turn) const {
+  const uint64_t mask = std::bit_ceil(job_.blocks) - 1;
+  const int shift = std::popcount(mask) / 2 + 1;
+  uint64_t block = turn % job_.blocks;
+  do {
+    SimRandom keys(job_.seed * kScatterPrime + turn / job_.blocks * job_.streams + stream);
+    for (int step = 0; step < 3; ++step) {
+      const uint64_t key = keys.Next();
+      block = (block * (key | 1) + (key >> 32)) & mask;
+      block ^= block >> shift;
+    }
+  } while (block >= job_.blocks);
+  return block;
 }
 
 // Inverts the integral of x^-skew from 1/2 to blocks + 1/2, which approximates Zipf's distribution.
-uint64_t PlainIo::RandomBlock(double uniform) const {
+uint64_t PlainIo::ZipfBlock(double uniform) const {
   const double blocks = static_cast<double>(job_.blocks);
-  if (job_.skew == 0) return static_cast<uint64_t>(uniform * blocks) % job_.blocks;
   const double power = 1 - job_.skew;
   const double rank = std::pow(std::lerp(std::pow(0.5, power), std::pow(blocks + 0.5, power), uniform), 1 / power);
   return static_cast<uint64_t>(std::min(rank + 0.5, blocks)) * kScatterPrime % job_.blocks;
@@ -120,7 +140,8 @@ void PlainIo::Run(uint64_t number, Caller* caller) {
   for (uint64_t writes = 0;;) {
     const uint64_t turn = turns_[stream]++;
     if (job_.operations != 0 && turn >= job_.operations) break;
-    const uint64_t block = job_.random ? RandomBlock(UniformOf(&random)) : turn % job_.blocks;
+    uint64_t block = turn % job_.blocks;
+    if (job_.random) block = job_.skew == 0 ? ShuffledBlock(stream, turn) : ZipfBlock(UniformOf(&random));
     const auto offset = static_cast<off_t>(stream * job_.stride_bytes + block * job_.block_bytes);
     const bool read = UniformOf(&random) < job_.read_share;
     if (!read) Randomize(bytes, kStampEveryBytes, &random);

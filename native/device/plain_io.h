@@ -13,6 +13,7 @@ namespace plogdb {
 
 struct PlainJob {
   int fd = -1;
+  uint64_t allocate_bytes = 0;  // reserved first if the file system can, as fio does for a new file
   uint64_t block_bytes = 0;
   uint64_t blocks = 0;  // in the region of one stream
   // A stream has one position and `depth` threads. Stream s starts at byte s * stride_bytes.
@@ -48,7 +49,7 @@ class PlainIo {
   bool running() const { return running_ > 0; }
   // The errno of a failed call, which stops all threads; 0 = none.
   int error() const { return error_; }
-  // The samples since the previous call.
+  // The samples since the previous call, in the order of their ends.
   std::vector<Sample> Take();
 
  private:
@@ -59,7 +60,8 @@ class PlainIo {
   };
 
   void Run(uint64_t number, Caller* caller);
-  uint64_t RandomBlock(double uniform) const;
+  uint64_t ShuffledBlock(uint64_t stream, uint64_t turn) const;
+  uint64_t ZipfBlock(double uniform) const;
   double WaitUntil(double due_ns) const;
   double NowNs() const;
   void Finish(Caller* caller, Kind kind, double begun_ns, int error);

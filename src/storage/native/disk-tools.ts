@@ -12,6 +12,7 @@ export const MEDIUM = Symbol("medium");
 /** native/device/plain_io.h describes the fields. */
 export interface PlainIoOptions {
   readonly fd: number;
+  readonly allocateBytes: number;
   readonly blockBytes: number;
   readonly blocks: number;
   readonly streams: number;

@@ -46,7 +46,9 @@ export async function powerCutter(options: PowerOptions): Promise<Crasher> {
   try {
     return {
       dir: (await ask({ do: "start", options })).path,
-      crash: async (pid) => void (await ask({ do: "cut", pid })),
+      async crash(pid) {
+        await ask({ do: "cut", pid });
+      },
       recover: async () => (await ask({ do: "restore" })).unmountable,
       close,
     };

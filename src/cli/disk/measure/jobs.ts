@@ -1,0 +1,60 @@
+/** Jobs as the three tools run them: fio, plain system calls, and the engine. */
+import type { Job, Operation } from "./results.js";
+
+export const MAX_CALLERS = 1024;
+/** Of all blocks or values in flight. */
+export const MAX_BUFFER_BYTES = 1 << 30;
+/** A job with a fixed rate may take this many times its duration to work off a backlog. */
+export const OVERTIME = 2;
+
+export interface TimedJob extends Job {
+  /** Infinite: until its operations are done. */
+  readonly seconds: number;
+}
+
+export interface PlainJob extends TimedJob {
+  /** fio's numjobs. The streams share the callers and the rate, and each has a region of its own. */
+  readonly streams?: number;
+  /** Per stream. The job ends when they are done. */
+  readonly operations?: number;
+  readonly rampSeconds?: number;
+  /** fsync instead of fdatasync. */
+  readonly flushesMetadata?: boolean;
+  /** O_SYNC or O_DSYNC. */
+  readonly openFlags?: number;
+  /** The file is allocated, but not written before the job. */
+  readonly fresh?: boolean;
+}
+
+/** Connects running work with the user. */
+export interface Control {
+  readonly seed: number;
+  readonly isStopped: () => boolean;
+  readonly onProgress: (share: number) => void;
+}
+
+/** At a fixed rate, the latency of a write includes the wait for earlier flushes. */
+export function mainOperationOf({ readShare, flushEvery, rate }: Job): Operation {
+  if (readShare === 1) return "read";
+  return flushEvery > 0 && rate === 0 ? "flush" : "write";
+}
+
+/** The value of fio's option `rw`. */
+export function patternOf({ order, readShare }: Job): string {
+  return (order === "sequential" ? "" : "rand") + (readShare === 1 ? "read" : readShare === 0 ? "write" : "rw");
+}
+
+/** The distance between the regions of streams. As in fio, streams with a file name share one region. */
+export function strideOf({ options, regionBytes, bytes }: PlainJob): number {
+  return options?.filename === undefined ? regionBytes - (regionBytes % bytes) : 0;
+}
+
+export function spanOf(job: PlainJob): number {
+  return job.regionBytes + ((job.streams ?? 1) - 1) * strideOf(job);
+}
+
+/** "zipf:1.2" as an exponent. Null: the text is something else. */
+export function parseZipf(text: string): number | null {
+  const skew = Number(/^zipf:(\d+(?:\.\d+)?)$/.exec(text)?.[1]);
+  return skew > 0 && skew <= 10 && skew !== 1 ? skew : null;
+}

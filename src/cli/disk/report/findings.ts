@@ -1,0 +1,231 @@
+/** The verdict on a run, in plain words. Each rule looks at the figures of one disk, or compares the disks. */
+import { type DiskResult, type Measurement, percentileOf, type Run, titleOf } from "../measure/results.js";
+import { ETCD } from "../measure/workloads.js";
+import { byteSize, duration, figure, percent } from "../units.js";
+import { cliffOf, differenceOf, valueOf } from "./statistics.js";
+
+const LEVELS = ["problem", "warning", "good", "note"] as const;
+
+export interface Finding {
+  readonly level: (typeof LEVELS)[number];
+  /** For programs. */
+  readonly code: string;
+  readonly text: string;
+  readonly disk?: string;
+}
+
+/** The fastest platters turn 250 times per second (15,000 rpm). */
+const MOST_TURNS_PER_SECOND = 250;
+/** etcd's limit for the p99 of fdatasync. */
+const GOOD_FLUSH_NS = 10e6;
+const LATE_FLUSH_NS = 100e6;
+const STALL = { ns: 500e6, medians: 20 };
+const KEPT_RATE = 0.95;
+/** An odd disk is worse than the middle one of the others by this factor. */
+const ODD = { rate: 1.5, p99: 3 };
+
+function finding(level: Finding["level"], code: string, text: string): Finding[] {
+  return [{ level, code, text }];
+}
+
+/** Small durable writes, one after the other. */
+function singleWriter({ measurements }: DiskResult): Measurement | undefined {
+  const all = measurements.filter(
+    ({ job }) =>
+      job.callers === 1 && job.flushEvery === 1 && job.readShare === 0 && job.rate === 0 && job.bytes <= 16_384,
+  );
+  return all.find(({ tool }) => tool === "plain") ?? all[0];
+}
+
+function judgeFacts({ facts: { kind, details }, error }: DiskResult): Finding[] {
+  const skipsFlushes = /\b(nobarrier|barrier=0|volatile)\b/.exec(details["mount options"] ?? "")?.[1];
+  return [
+    error === undefined ? [] : finding("problem", "failed", `The measurement failed at ${error}`),
+    kind === "memory" ? finding("problem", "memory", "This is memory, not a disk: a restart loses everything.") : [],
+    skipsFlushes === undefined
+      ? []
+      : finding(
+          "problem",
+          "no-barriers",
+          `The file system is mounted with ${skipsFlushes}, so flushes do not reach the disk.`,
+        ),
+    details["direct I/O"] === "no"
+      ? finding("warning", "buffered", "The file system refuses direct I/O, so reads can come from memory.")
+      : [],
+  ].flat();
+}
+
+function judgeFlushes(disk: DiskResult): Finding[] {
+  const single = singleWriter(disk);
+  if (single === undefined || disk.facts.kind === "memory") return [];
+  const [p99, rate] = [percentileOf(single, 99), figure(single.perSecond)];
+  if (disk.facts.kind === "rotating" && single.perSecond > 1.2 * MOST_TURNS_PER_SECOND) {
+    return finding(
+      "problem",
+      "faster-than-platter",
+      `Flushes are faster than this platter can turn: ${rate} per second, but no disk turns more than ${MOST_TURNS_PER_SECOND} times. ` +
+        "A cache answers them. Unless it is protected, a power cut loses acknowledged writes.",
+    );
+  }
+  if (single.job.name === ETCD) {
+    const text = `for etcd: the p99 of fdatasync is ${duration(p99)}, and should be below ${duration(GOOD_FLUSH_NS)}.`;
+    return p99 < GOOD_FLUSH_NS
+      ? finding("good", "etcd", `Fast enough ${text}`)
+      : finding("problem", "etcd", `Too slow ${text}`);
+  }
+  const text = `One caller gets ${rate} durable writes per second, and 99 % of the flushes end within ${duration(p99)}.`;
+  if (p99 > LATE_FLUSH_NS)
+    return finding(
+      "problem",
+      "flushes",
+      `${text} That is too slow for a node: look for other load, or use another disk.`,
+    );
+  if (p99 > GOOD_FLUSH_NS)
+    return finding("note", "flushes", `${text} That is the speed of a mechanical disk: throughput needs many callers.`);
+  return finding("good", "flushes", `${text} That is fast enough for a replicated log.`);
+}
+
+function judgeCourse(measurement: Measurement): Finding[] {
+  const { job, perSecond, latency } = measurement;
+  const title = titleOf(measurement);
+  if (perSecond < KEPT_RATE * job.rate) {
+    return finding(
+      "warning",
+      "rate",
+      `"${title}" reached ${figure(perSecond)} of the ${figure(job.rate)} operations per second. Its latencies grow with the backlog.`,
+    );
+  }
+  const cliff = job.readShare < 1 && job.rate === 0 ? cliffOf(measurement) : null;
+  if (cliff !== null) {
+    const bytes = (count: number): string => byteSize(count * job.bytes);
+    return finding(
+      "warning",
+      "cliff",
+      `"${title}" fell from ${bytes(cliff.before)}/s to ${bytes(cliff.after)}/s after ${figure(cliff.at)} s and ${bytes(cliff.before * cliff.at)}, and did not recover. ` +
+        "That is typical of an exhausted write cache, a shingled disk, or a used-up burst quota. Plan with the lower figure.",
+    );
+  }
+  const longest = Math.max(...Object.values(latency).map(({ max }) => max));
+  const usual = percentileOf(measurement, 50);
+  if (longest < Math.max(STALL.ns, STALL.medians * usual)) return [];
+  return finding(
+    "warning",
+    "stall",
+    `"${title}" stalled: one operation took ${duration(longest)}, and the median is ${duration(usual)}.`,
+  );
+}
+
+/** The measurements that compare merge's limits, from the lowest limit to the highest. */
+export function mergeSeries({
+  measurements,
+}: DiskResult): (Measurement & { merge: NonNullable<Measurement["merge"]> })[] {
+  const series = measurements.flatMap(({ merge, ...rest }) =>
+    merge !== undefined && rest.job.rate > 0 ? [{ ...rest, merge }] : [],
+  );
+  return series.sort((a, b) => a.merge.limit - b.merge.limit);
+}
+
+function judgeMerge(disk: DiskResult): Finding[] {
+  const series = mergeSeries(disk);
+  const loosest = series.at(-1);
+  const [best] = series.slice(0, -1).sort((a, b) => valueOf(a, "p99") - valueOf(b, "p99"));
+  if (loosest === undefined || best === undefined) return [];
+  const figures = [best, loosest]
+    .map((one) => `${duration(valueOf(one, "p99"))} with ${byteSize(one.merge.limit)}/s`)
+    .join(" and ");
+  const gain =
+    differenceOf(loosest, best, "p99").result === "better"
+      ? "Limiting merge shortens the tail"
+      : "Limiting merge gains nothing beyond the noise";
+  const isTooLow = series.some(({ merge }) => merge.limit < loosest.merge.read);
+  return [
+    ...finding(
+      "note",
+      "merge",
+      `${gain}: at ${figure(best.job.rate)} operations per second in a store that is ${percent(best.merge.full)} full, p99 is ${figures}.`,
+    ),
+    ...(!isTooLow
+      ? []
+      : finding(
+          "note",
+          "merge-need",
+          `To keep up with this load, merge read ${byteSize(loosest.merge.read)}/s. A lower limit only postpones that work: when space runs short, merge exceeds it.`,
+        )),
+  ];
+}
+
+/** The engines of all disks share one thread, so they count only if nothing else was measured. */
+function judgeOddness(disk: DiskResult, others: readonly DiskResult[]): Finding[] {
+  const raw = disk.measurements.filter(({ tool }) => tool !== "engine");
+  for (const metric of ["rate", "p99"] as const) {
+    for (const own of raw.length > 0 ? raw : disk.measurements) {
+      const sign = metric === "rate" ? 1 : -1;
+      const peers = others.flatMap(({ measurements }) => measurements.filter((one) => titleOf(one) === titleOf(own)));
+      const middle = peers.sort((a, b) => sign * (valueOf(a, metric) - valueOf(b, metric)))[(peers.length - 1) >> 1];
+      const best = peers.at(-1);
+      if (middle === undefined || best === undefined) continue;
+      const [down, up] = [differenceOf(middle, own, metric), differenceOf(best, own, metric)];
+      const isSlow = down.result === "worse" && down.ratio ** -sign > ODD[metric];
+      // A disk that beats all of its kind may be skipping flushes.
+      const isFast = metric === "rate" && peers.length > 1 && up.result === "better" && up.ratio > ODD.rate;
+      if (!isSlow && !isFast) continue;
+      const show = (one: Measurement): string =>
+        metric === "rate"
+          ? `${figure(one.perSecond)} operations per second`
+          : `a p99 of ${duration(valueOf(one, metric))}`;
+      return finding(
+        "warning",
+        "odd",
+        `This is the odd disk: "${titleOf(own)}" has ${show(own)} here, and ${show(middle)} elsewhere.`,
+      );
+    }
+  }
+  return [];
+}
+
+/** The worst finding comes first. */
+export function findingsOf({ disks, interrupted }: Run): Finding[] {
+  const all: Finding[] = disks.flatMap((disk) => {
+    const others = disks.filter((other) => other !== disk);
+    const own = [
+      judgeFacts(disk),
+      judgeOddness(disk, others),
+      judgeFlushes(disk),
+      ...disk.measurements.map(judgeCourse),
+      judgeMerge(disk),
+    ];
+    return own
+      .flat()
+      .map((one) => (others.length === 0 ? one : { ...one, disk: disk.path, text: `${disk.path}: ${one.text}` }));
+  });
+  const has = (...codes: string[]): boolean => all.some(({ code }) => codes.includes(code));
+  if (interrupted)
+    all.push(...finding("warning", "interrupted", "The run was stopped, so the figures are incomplete."));
+  else if (!has("failed")) {
+    if (!has("rate", "cliff", "stall"))
+      all.push(
+        ...finding(
+          "good",
+          "even",
+          `No stall above ${duration(STALL.ns)} and no lasting drop in speed was seen during this run.`,
+        ),
+      );
+    if (disks.length > 1 && !has("odd"))
+      all.push(...finding("good", "alike", `None of the ${disks.length} disks stands out beyond the noise.`));
+  }
+  if (disks.some(({ facts }) => facts.kind !== "simulated" && facts.kind !== "memory")) {
+    all.push(
+      ...finding(
+        "note",
+        "durability",
+        "Speed does not show whether flushed data survive a power cut. Test that with --verify.",
+      ),
+    );
+  }
+  return all.sort((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level));
+}
+
+export function headlineOf([worst]: readonly Finding[]): string {
+  if (worst?.level === "problem") return "There is a problem";
+  return worst?.level === "warning" ? "Read the warnings before you rely on these figures" : "No problem found";
+}

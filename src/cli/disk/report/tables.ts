@@ -1,0 +1,60 @@
+/** The tables that the terminal and the page share. */
+import { type DiskResult, type Job, type Measurement, OPERATIONS } from "../measure/results.js";
+import { STANDARD } from "../measure/workloads.js";
+import { byteSize, duration, figure, percent } from "../units.js";
+import { mergeSeries } from "./findings.js";
+
+const SHOWN = [50, 99, 99.9, 99.99];
+const LATENCY_HEAD = [...SHOWN.map((one) => `p${one}`), "max"];
+export const FIGURES_HEAD = ["", "ops/s", "throughput", "latency of", ...LATENCY_HEAD];
+export const MERGE_HEAD = ["merge limit", "merge read", "waits for space", "ops/s", ...LATENCY_HEAD];
+
+/** The measurements of each job. */
+export function byJob(measurements: readonly Measurement[]): Map<string, Measurement[]> {
+  const jobs = new Map<string, Measurement[]>();
+  for (const one of measurements) jobs.set(one.job.name, [...(jobs.get(one.job.name) ?? []), one]);
+  const order = Object.values(STANDARD);
+  return new Map([...jobs].sort(([a], [b]) => order.indexOf(a) - order.indexOf(b)));
+}
+
+function latencyCells({ latency, main }: Measurement, operation = main): string[] {
+  const { percentiles = {}, max = 0 } = latency[operation] ?? {};
+  return [...SHOWN.map((one) => percentiles[one] ?? 0), max].map(duration);
+}
+
+export function operationName({ tool, main }: Measurement, operation = main): string {
+  if (tool !== "engine") return operation;
+  return operation === "read" ? "get" : "put";
+}
+
+/** One row for each kind of operation. */
+export function figureRows(one: Measurement): string[][] {
+  const head = [
+    `${one.tool}, ${byteSize(one.job.bytes)}`,
+    figure(one.perSecond),
+    `${byteSize(one.perSecond * one.job.bytes)}/s`,
+  ];
+  return OPERATIONS.filter((operation) => operation in one.latency).map((operation, i) => [
+    ...head.map((cell) => (i === 0 ? cell : "")),
+    operationName(one, operation),
+    ...latencyCells(one, operation),
+  ]);
+}
+
+export function mergeRows(disk: DiskResult): string[][] {
+  return mergeSeries(disk).map((one) => [
+    `${byteSize(one.merge.limit)}/s`,
+    `${byteSize(one.merge.read)}/s`,
+    String(one.merge.stalls),
+    figure(one.perSecond),
+    ...latencyCells(one),
+  ]);
+}
+
+export function describe({ bytes, callers, readShare, order, rate, regionBytes, direct, flushEvery }: Job): string {
+  const pace = rate > 0 ? `${figure(rate)} per second` : `${callers} at a time`;
+  const flushes =
+    readShare === 1 || flushEvery === 1 ? "" : flushEvery === 0 ? ", no flush" : `, a flush after ${flushEvery} writes`;
+  const choice = order === "sequential" ? order : order === 0 ? "random" : `Zipf ${order}`;
+  return `${byteSize(bytes)}, ${pace}, ${percent(readShare)} reads, ${choice} within ${byteSize(regionBytes)}${flushes}${direct ? "" : ", buffered"}`;
+}
