@@ -73,7 +73,9 @@ export class ScriptMachine {
       return failure("CROSSKEY a script can use only one key, because each key has its own log; nothing was changed");
     }
     if (error instanceof ReplyRefused) return failure(error.message);
-    if (!(error instanceof LuaBroken || error instanceof RangeError)) throw error;
+    if (error instanceof RangeError)
+      return failure(`ERR the script was stopped, and nothing was changed: ${error.message}`);
+    if (!(error instanceof LuaBroken)) throw error;
     const limit = `${Math.floor(this.#settings.maxMemoryBytes / 2 ** 20)} MiB`;
     return failure(`ERR the script was stopped, and nothing was changed: it needs more than ${limit} of memory`);
   }

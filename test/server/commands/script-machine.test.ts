@@ -102,6 +102,8 @@ describe("a script", () => {
       "redis.call('set', KEYS[1], 'x') redis.call('incr', KEYS[1])",
       `-ERR value is not an integer or out of range ${AT}`,
     ],
+    ["error(_G)", `-ERR unknown error ${AT}`],
+    ["('a'):rep(3e5):match(('a?'):rep(3e5))", /nothing was changed: Maximum call stack size/],
     ["error('mine')", `-ERR user_script:1: mine ${AT}`],
     ["error({err = 'MINE it is'})", `-MINE it is ${AT}`],
     ["return {err = 'MINE it is'}", "-MINE it is"],

@@ -28,8 +28,8 @@ return function(reason)
   if place and place.what == "C" then place = getinfo(3, "Sl") end
   if type(reason) ~= "table" then reason = { err = "ERR " .. tostring(reason) } end
   return {
-    err = reason.err,
-    ignore_error_stats_update = reason.ignore_error_stats_update,
+    err = rawget(reason, "err"),
+    ignore_error_stats_update = rawget(reason, "ignore_error_stats_update"),
     place = place and place.source .. ":" .. place.currentline,
   }
 end
