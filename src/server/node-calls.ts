@@ -19,6 +19,7 @@ const KINDS = [
   "changes",
   "slot-sizes",
   "largest-entries",
+  "subscribers",
 ] as const;
 export type CallKind = (typeof KINDS)[number];
 

@@ -1,10 +1,11 @@
-// Goal: FLUSHDB, FLUSHALL and PUBLISH affect all nodes, whichever node receives them. Method: three real nodes with
+// Goal: FLUSHDB, FLUSHALL, PUBLISH and PUBSUB cover all nodes, whichever node receives them. Method: three real nodes with
 // stores in memory, connected by real sockets.
-import { describe, expect, it, vi } from "vitest";
+import { Cluster } from "ioredis";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import type { KeyService } from "../../src/node/service.js";
 import { until } from "../support/processes.mjs";
 import type { Reply } from "../support/reply.js";
-import { bulk, error, OK } from "./sessions.js";
+import { bulk, error, errorLike, OK } from "./sessions.js";
 import { startNodes } from "./three-nodes.js";
 
 describe("FLUSHDB and FLUSHALL", () => {
@@ -127,5 +128,53 @@ describe("PUBLISH", () => {
     const large = "x".repeat(900_000);
     expect(await publisher.ask("PUBLISH", "c", large)).toBe(1);
     expect(await listener.receive()).toEqual(["message", "c", large].map(bulk));
+  });
+});
+
+describe("PUBSUB", () => {
+  /** Each node has a subscriber of "ä", of a channel of its own, and of two patterns. */
+  async function subscribed() {
+    const nodes = await startNodes();
+    for (const node of [0, 1, 2]) {
+      const listener = nodes.connect(node);
+      listener.send(["SUBSCRIBE", "\u00e4", `own${node}`], ["PSUBSCRIBE", "*", `${node}*`]);
+      await listener.receiveMany(4);
+    }
+    return nodes;
+  }
+
+  it("counts the subscriptions of all nodes that run", async () => {
+    const { connect, servers } = await subscribed();
+    const client = connect(1);
+    expect(await client.ask("PUBSUB", "NUMSUB", "\u00e4", "x", "\u00e4")).toEqual([
+      bulk("\u00e4"),
+      3,
+      bulk("x"),
+      0,
+      bulk("\u00e4"),
+      3,
+    ]);
+    expect(await client.ask("PUBSUB", "CHANNELS")).toHaveLength(4);
+    expect(await client.ask("PUBSUB", "CHANNELS", "*2")).toEqual([bulk("own2")]);
+    expect(await client.ask("PUBSUB", "NUMPAT")).toBe(4);
+    await servers[2]?.close();
+    expect(await client.ask("PUBSUB", "NUMSUB", "\u00e4")).toEqual([bulk("\u00e4"), 2]);
+  });
+
+  it("gives the right sum to a cluster client that asks every node", async () => {
+    const { connect, servers } = await subscribed();
+    const cluster = new Cluster([{ host: "127.0.0.1", port: servers[0]?.client.port ?? 0 }]);
+    onTestFinished(() => cluster.disconnect());
+    await cluster.ping();
+    const replies = await Promise.all(cluster.nodes().map((node) => node.pubsub("NUMSUB", "own2")));
+    expect(replies.map(([, count]) => count).toSorted()).toEqual([0, 0, 1]);
+    expect(await connect(1).ask("PUBSUB", "NUMSUB", "own2")).toEqual([bulk("own2"), 1]);
+  });
+
+  it("refuses a list that another node cannot send", async () => {
+    const { connect } = await startNodes();
+    const listener = connect(0);
+    for (let i = 0; i < 9; i++) await listener.ask("SUBSCRIBE", String(i).repeat(1_000_000));
+    expect(await connect(1).ask("PUBSUB", "CHANNELS")).toEqual(errorLike(/the limit is 8388608 bytes/));
   });
 });

@@ -2,13 +2,16 @@
  * PUBLISH, SUBSCRIBE and their relatives, for messages of clients and keyspace notifications, and VWAIT, which waits for a
  * change of one key.
  */
+import { assert } from "../../base/assert.js";
 import type { ReadOutcome } from "../../paxos/operation.js";
-import type { Client } from "../connection/client.js";
+import type { Client, ClientFacts } from "../connection/client.js";
+import { countHere, type Counts, MAX_NAME_BYTES, type Question } from "../notifications/subscriber-counts.js";
 import { MAX_SUBSCRIPTIONS, type SubscriptionKind } from "../notifications/subscriptions.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
-import { digitsAt, keyAt, NOT_INTEGER, refusedValue, versionAt, wordsFrom } from "./arguments.js";
+import { cString, digitsAt, keyAt, NOT_INTEGER, refusedValue, versionAt, wordsFrom } from "./arguments.js";
+import { slotRanges } from "./cluster-view.js";
 import { ANY_TIME, entries, flags, type Flags, help, oneKey, ORDERED } from "./command-entry.js";
-import { error, type Handler, pushing, reply } from "./plan.js";
+import { error, type Handler, pushing, reply, type ServerFacts, type ServerState } from "./plan.js";
 import { writeData } from "./reply-data.js";
 import { renderRead } from "./replies.js";
 
@@ -64,25 +67,70 @@ const publish: Handler = (args, _client, server) => {
   };
 };
 
-const channels: Handler = (args) =>
-  reply((out, { feed }) => {
-    const names = feed.subscriptions.names("channel", args.argc > 2 ? args.latin1(2) : undefined);
-    writeData(
-      out,
-      names.map((name) => Buffer.from(name, "latin1")),
-    );
-  });
+/**
+ * Whose subscribers PUBSUB counts. Cluster clients add up the answers of all nodes, so each subscriber must be in only one
+ * of them. On a port for all clients, their connection to a master can look like that of any client. So the only master
+ * of a cluster always answers for all nodes, and its replicas for none.
+ */
+function scopeOf({ audience, knowsCluster }: ClientFacts, { cluster, service }: ServerFacts): "all" | "own" | "none" {
+  if (cluster === null || service === null) return "own";
+  if (!knowsCluster) return "all";
+  if (audience === "cluster" || cluster.layout.groups.length !== 1) return "own";
+  return slotRanges(cluster)[0]?.members[0]?.isSelf === true ? "all" : "none";
+}
 
-const numsub: Handler = (args) =>
-  reply((out, { feed }) => {
-    out.array(2 * (args.argc - 2));
-    for (let index = 2; index < args.argc; index++) {
-      out.bulk(args.bytes(index));
-      out.integer(feed.subscriptions.subscribers("channel", args.latin1(index)));
+/** A subcommand of PUBSUB. A transaction cannot wait for other nodes, so it counts only at this one. */
+function counting(
+  of: Question["of"],
+  write: (out: ReplyWriter, counts: Counts, names: readonly string[]) => void,
+): Handler {
+  return (args, client, server) => {
+    const names = [...wordsFrom(args, 2)];
+    if (of === "channels" && names.length > 1) {
+      return error(
+        `ERR unknown subcommand or wrong number of arguments for '${cString(args.latin1(1))}'. Try PUBSUB HELP.`,
+      );
     }
-  });
+    const atOnce = (out: ReplyWriter, { feed }: ServerState): void =>
+      write(out, countHere(feed.subscriptions, { of, names }), names);
+    const scope = scopeOf(client, server);
+    if (scope !== "all") return reply(scope === "own" ? atOnce : (out) => write(out, new Map(), names));
+    let counts: Counts | null = null;
+    return {
+      kind: "ask",
+      // A list can be long, and pending ones do not count as output. So a connection gets one at a time.
+      isBarrier: of !== "named",
+      atOnce,
+      begin: (answer, _service, { publisher }) => {
+        assert(publisher !== null, "a server with a service has a publisher");
+        void publisher.subscribers.count({ of, names }).then((found) => {
+          counts = found;
+          answer("");
+        });
+      },
+      render: (out) => {
+        if (counts === null)
+          out.error(`ERR too many channels or patterns (the limit is ${MAX_NAME_BYTES} bytes of names per node)`);
+        else write(out, counts, names);
+      },
+    };
+  };
+}
 
-const numpat = reply((out, { feed }) => out.integer(feed.subscriptions.names("pattern").length));
+const channels = counting("channels", (out, counts) => {
+  out.array(counts.size);
+  for (const name of counts.keys()) out.bulk(Buffer.from(name, "latin1"));
+});
+
+const numsub = counting("named", (out, counts, names) => {
+  out.array(2 * names.length);
+  for (const name of names) {
+    out.bulk(Buffer.from(name, "latin1"));
+    out.integer(counts.get(name) ?? 0);
+  }
+});
+
+const numpat = counting("patterns", (out, counts) => out.integer(counts.size));
 
 /**
  * VWAIT key version timeout: [version, value] as soon as the key has another version, [0, null] when it is absent, null
@@ -125,7 +173,7 @@ const SUBSCRIBING: Flags = ["pubsub", "noscript", "loading", "stale", "no_multi"
 const PUBSUB = [
   ...entries("pubsub", flags("pubsub", "loading", "stale"), [
     ["pubsub|channels", -2, "2.8.0", "Lists the channels with subscribers by name.", channels],
-    ["pubsub|numpat", 2, "2.8.0", "Counts the patterns with subscribers.", () => numpat],
+    ["pubsub|numpat", 2, "2.8.0", "Counts the patterns with subscribers.", numpat],
     ["pubsub|numsub", -2, "2.8.0", "Counts the subscribers of channels.", numsub],
   ]),
   ...entries("pubsub", ANY_TIME, [help("pubsub", "6.2.0")]),

@@ -4,18 +4,22 @@
  */
 import type { NodeCalls } from "../node-calls.js";
 import type { ChangeFeed } from "./change-feed.js";
+import { SubscriberCounts } from "./subscriber-counts.js";
 
 /** A node that does not answer in this time is left out of the number of receivers. */
 const COUNT_MS = 1000;
 const LENGTH_BYTES = 4;
 
 export class Publisher {
+  /** Counts the subscribers that `publish` reaches. */
+  readonly subscribers: SubscriberCounts;
   readonly #feed: ChangeFeed;
   readonly #calls: NodeCalls;
   readonly #others: () => readonly string[];
 
   /** `others`: all other nodes of the cluster at the time of the call. */
   constructor(feed: ChangeFeed, calls: NodeCalls, others: () => readonly string[]) {
+    this.subscribers = new SubscriberCounts(feed.subscriptions, calls, others);
     this.#feed = feed;
     this.#calls = calls;
     this.#others = others;
