@@ -13,7 +13,18 @@ export type BytesReceiver = (bytes: Buffer, isBorrowed: boolean) => void;
 
 /** The part of Node's socket that Node does not document. Where it is missing, the stream uses the documented part. */
 interface HandleOwner {
-  _handle?: { readonly fd?: number; readonly useUserBuffer?: unknown } | null;
+  _handle?: Handle | null;
+}
+
+interface Handle {
+  readonly fd?: number;
+  readonly useUserBuffer?: unknown;
+  /** Bytes of the present write that the kernel has not taken. */
+  readonly writeQueueSize?: number;
+  /** Bytes of all writes that have begun. */
+  readonly bytesWritten?: number;
+  /** The TCP connection below TLS. */
+  readonly _parent?: Handle | null;
 }
 
 /** All sockets of a thread share it, because each read is handled completely before the next one. */
@@ -128,6 +139,15 @@ export class ByteStream {
   /** Bytes that the kernel has not taken yet. */
   get waitingBytes(): number {
     return this.socket.writableLength;
+  }
+
+  /** A number that changes whenever the kernel takes waiting bytes. `waitingBytes` falls only after a whole write. */
+  get progress(): number {
+    const { socket } = this;
+    const handle = (socket as HandleOwner)._handle;
+    const { bytesWritten, writeQueueSize } = handle?._parent ?? handle ?? {};
+    if (bytesWritten === undefined || writeQueueSize === undefined) return socket.bytesWritten - socket.writableLength;
+    return bytesWritten - writeQueueSize;
   }
 
   /** `bytes` must not change while `waitingBytes` is above 0. Has no effect on a socket that was ended or destroyed. */

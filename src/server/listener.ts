@@ -66,13 +66,12 @@ export class RespListener {
     const context = this.#context;
     const { tls } = context.config;
     const options = {
-      allowHalfOpen: true,
       noDelay: true,
       keepAlive: true,
       keepAliveInitialDelay: KEEP_ALIVE_MS,
     };
     if (tls === null) {
-      const server = createServer({ ...options, pauseOnConnect: true });
+      const server = createServer({ ...options, allowHalfOpen: true, pauseOnConnect: true });
       server.on("connection", (socket) => this.#accept(ByteStream.accept(socket), audience));
       return { audience, address, key, server, secure: null };
     }
@@ -81,7 +80,11 @@ export class RespListener {
       this.#secured.add(socket);
       socket.once("close", () => this.#secured.delete(socket));
     });
-    secure.on("secureConnection", (socket) => this.#accept(ByteStream.over(socket), audience));
+    secure.on("secureConnection", (socket) => {
+      // Only now. Otherwise a client that leaves during the handshake would keep its descriptor until the timeout.
+      socket.allowHalfOpen = true;
+      this.#accept(ByteStream.over(socket), audience);
+    });
     secure.on("tlsClientError", (error, socket) => {
       context.counters.failedHandshakes++;
       this.#log.debug({ client: socket.remoteAddress }, `a TLS handshake with a client failed: ${error.message}`);

@@ -143,3 +143,12 @@ it("counts as a connection of its server until it is closed", async () => {
   await once(server.close(), "close");
   expect(await count()).toBe(0);
 });
+
+it("shows progress within one large write", async () => {
+  const { client, accepted } = await connected();
+  const seen = new Set<number>();
+  client.onBytes = () => seen.add(accepted.progress);
+  accepted.write(Buffer.alloc(64 << 20));
+  await new Promise<void>((resolve) => (accepted.onSent = resolve));
+  expect(seen.size).toBeGreaterThan(2);
+});

@@ -2,11 +2,15 @@
 // a restart. Method: certificates made by openssl, clients of node:tls, and redis-cli if it is installed.
 import { spawnSync } from "node:child_process";
 import { request, type RequestOptions } from "node:https";
-import { beforeAll, describe, expect, it } from "vitest";
+import { connect as connectTcp } from "node:net";
+import { pino } from "pino";
+import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import type { TlsFiles } from "../../src/config/index.js";
 import { OpenError } from "../../src/server/open-error.js";
+import { startServer } from "../../src/server/server.js";
+import { freshDisk, memoryOpener } from "./memory-replica.js";
 import { canMakeCertificates, Certificates } from "../support/certificates.mjs";
-import { freePort } from "../support/processes.mjs";
+import { freePort, until } from "../support/processes.mjs";
 import { RespClient } from "../support/resp-client.mjs";
 import { startTestServer, testConfig } from "./harness.js";
 import { directoryOfFile } from "../support/temporary-directory.js";
@@ -64,6 +68,17 @@ describe.runIf(canMakeCertificates)("TLS for clients", () => {
     plain.raw("PING\r\n");
     await plain.untilEnded();
     expect(await isServed(connect({ ca: bytes("ca.crt") }))).toBe(true);
+  });
+
+  it("closes a connection that its client ends during the handshake, without waiting for the timeout", async () => {
+    const lines: string[] = [];
+    const config = { ...testConfig(), tls: files("node"), peer: { host: "127.0.0.1", port: await freePort() } };
+    const log = pino({ level: "debug" }, { write: (line) => lines.push(line) });
+    const server = await startServer(config, log, memoryOpener(freshDisk(1)));
+    onTestFinished(() => server.close());
+    connectTcp(server.client.port, "127.0.0.1").end().resume();
+    await until("the handshake has failed", () => lines.join().includes("handshake with a client failed"));
+    expect(lines.join()).not.toContain("timeout");
   });
 
   it("continues a pipeline that its output limit has stopped, however few bytes waited", async () => {

@@ -76,6 +76,8 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   #commands = 0;
   #sentBytes = 0;
   #lastOutputMs = Date.now();
+  /** When output was last seen waiting. A client that still reads a reply is neither idle nor late with closing. */
+  #sendingMs = 0;
   #endedMs = 0;
 
   constructor(
@@ -389,7 +391,8 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
    */
   closeIfStalled(nowMs: number, lingerMs: number): void {
     const unsent = this.#socket.writableLength;
-    const sent = this.#socket.bytesWritten - unsent;
+    const sent = this.#stream.progress;
+    if (unsent > 0) this.#sendingMs = nowMs;
     if (sent !== this.#sentBytes || unsent === 0) {
       this.#sentBytes = sent;
       this.#lastOutputMs = nowMs;
@@ -402,9 +405,9 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   #isOverdue(nowMs: number, lingerMs: number): boolean {
     const { limits } = this.#context;
     if (nowMs - this.#lastOutputMs > limits.stalledOutputMs) return true;
-    if (this.#phase === "ended") return nowMs - this.#endedMs > lingerMs;
+    if (this.#phase === "ended") return nowMs - Math.max(this.#endedMs, this.#sendingMs) > lingerMs;
     if (this.#phase !== "open" || this.#isStopped || !this.#pipeline.isEmpty) return false;
-    const quietMs = nowMs - this.lastInputMs;
+    const quietMs = nowMs - Math.max(this.lastInputMs, this.#sendingMs);
     if (this.#commands === 0 && quietMs > limits.handshakeMs) return true;
     if (this.#parser.hasIncompleteCommand && quietMs > limits.partialCommandMs) return true;
     const { idleSeconds } = this.#context.settings;
