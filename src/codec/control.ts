@@ -34,6 +34,24 @@ export interface TimedReplyMessage extends Omit<HeartbeatReplyMessage, "type"> {
   readonly wallMs: number;
 }
 
+/**
+ * The keys for which a replica votes. "most": single keys may be damaged. "some": those that were restored after a loss
+ * of all state. Part of the wire format: append only.
+ */
+export const VOTES = ["all", "most", "some", "none"] as const;
+/** "low": values wait for merge. "full": merge can free nothing. Part of the wire format: append only. */
+export const SPACES = ["enough", "low", "full"] as const;
+
+/**
+ * What the sender can contribute to a majority. It is advice, on which no safety rule depends (P10). Only for peers
+ * that support protocol version 10.
+ */
+export interface StandingMessage {
+  readonly type: "standing";
+  readonly votes: (typeof VOTES)[number];
+  readonly space: (typeof SPACES)[number];
+}
+
 export interface MapQueryMessage {
   readonly type: "map-query";
 }
@@ -82,6 +100,7 @@ export type ControlMessage =
   | HeartbeatMessage
   | HeartbeatReplyMessage
   | TimedReplyMessage
+  | StandingMessage
   | BindingMessage
   | MapQueryMessage
   | MapMessage
@@ -110,6 +129,7 @@ const FORMAT = messages<ControlMessage>({
     bytes: { write: (out, bytes) => out.shared(bytes), read: readOwnBytes },
   }),
   "timed-reply": record({ ...reply, wallMs: varint }),
+  standing: record({ votes: choice(VOTES), space: choice(SPACES) }),
 });
 
 export const encodeControl = FORMAT.write;

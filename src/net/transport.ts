@@ -10,7 +10,9 @@ import type { PeerAddress } from "./options.js";
  * The newest protocol version that this program supports. Each message or stored format that older programs do not know
  * needs a higher one. Two peers use the lower one of their versions (P34).
  */
-export const PROTOCOL_VERSION = 9;
+export const PROTOCOL_VERSION = 10;
+/** The newest version that has changed a stored format. No group's level is higher, which keeps the way back open. */
+export const NEWEST_LEVEL = 9;
 /** Peers that support only lower versions are refused. */
 export const OLDEST_PROTOCOL_VERSION = 7;
 

@@ -48,6 +48,8 @@ export interface NodeParts {
   readonly placement: number;
   readonly nonce: number;
   readonly requestTicks: number;
+  /** See MajorityHost. */
+  readonly cutOffTicks: number;
   readonly repair: RepairOptions;
   readonly ranges: HashRanges;
   readonly slotNotes: SlotNotes;

@@ -32,6 +32,7 @@ import type { MoveParts } from "./moves/parts.js";
 import { SlotNotes } from "./moves/slot-notes.js";
 import { DEFAULT_REPAIR, type RepairOptions } from "./repair/options.js";
 import type { NodeEvents } from "./node-parts.js";
+import { CUT_OFF_TICKS } from "./peers/majority.js";
 import { ReplicaNode } from "./replica-node.js";
 
 /** Age of an undecided position at which a replica recovers it (P27, level 2). */
@@ -60,6 +61,8 @@ export interface ReplicaFacts {
   readonly acceptsLoss?: boolean;
   /** A client's request is decided or answered with an error within this time. */
   readonly requestMs: number;
+  /** After this time without a majority, requests are refused at once. 0 = never. */
+  readonly cutOffMs?: number;
   readonly events: NodeEvents;
   readonly repair?: Partial<RepairOptions>;
   readonly collection?: Partial<CollectionOptions>;
@@ -157,6 +160,7 @@ export function startReplica(
       placement: options.placement,
       nonce: random.next32(),
       requestTicks: options.requestMs,
+      cutOffTicks: options.cutOffMs ?? Math.max(CUT_OFF_TICKS, options.requestMs),
       repair: { ...DEFAULT_REPAIR, ...options.repair },
       reachability: options.reachability ?? null,
       map: options.map ?? null,
@@ -325,6 +329,9 @@ function newContext(
     diskFull: false,
     maxEntryBytes: largestEntryBytes(facts),
     mergeFreesSpace: false,
+    hasReserve: false,
+    groupSpace: "enough",
+    doubtsMajority: false,
     suspected: Array.from({ length: replicas }, (_, replica) => replica !== self),
     nextLeader: self,
     lagging: new Array<boolean>(replicas).fill(false),

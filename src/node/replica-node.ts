@@ -5,7 +5,7 @@
  */
 import type { Key } from "../base/key.js";
 import type { RelayMessage } from "../codec/control.js";
-import { PROTOCOL_VERSION } from "../net/transport.js";
+import { NEWEST_LEVEL } from "../net/transport.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import type { Context } from "../paxos/context.js";
 import type { Operation } from "../paxos/operation.js";
@@ -90,7 +90,8 @@ export class ReplicaNode implements KeyService, StoreSink {
     const clients = new ClientTable();
     this.#turns = this.#newTurns(clients);
     const [turns, counters, stall] = [this.#turns, this.#counters, this.#stall];
-    this.#gate = new RequestGate({ clock, context, turns, clients, counters, requestTicks, stall });
+    const { majority } = this.#sessions;
+    this.#gate = new RequestGate({ majority, clock, context, turns, clients, counters, requestTicks, stall });
     this.#repair = this.#newRepair();
     this.#collection = this.#newCollection();
     this.#expiry = new Expiry({ context, store, clients, counters, requestTicks, turns });
@@ -167,6 +168,9 @@ export class ReplicaNode implements KeyService, StoreSink {
       identity,
       transport,
       counters: this.#counters,
+      cutOffTicks: this.#parts.cutOffTicks,
+      isServing: () => this.isServing,
+      isRestoring: () => this.#repair.stats.restoring,
       recoveredWatermark: store.facts.recoveredWatermark,
       watermark: () => store.watermark(),
       flushUs: () => (context.mayVote ? Math.round(this.#flushUs) : 0),
@@ -282,6 +286,10 @@ export class ReplicaNode implements KeyService, StoreSink {
 
   #isOver(): boolean {
     return this.#state === "failed" || this.#state === "closed";
+  }
+
+  get isCutOff(): boolean {
+    return this.#sessions.majority.isCutOff;
   }
 
   get isServing(): boolean {
@@ -433,7 +441,7 @@ export class ReplicaNode implements KeyService, StoreSink {
   /** The group's level, as far as the peers met so far show it. A new disk stores the level only when it has met all. */
   get knownLevel(): number {
     const met = this.#sessions.peers.filter(({ incarnation }) => incarnation > 0);
-    return Math.max(this.#context.level, Math.min(PROTOCOL_VERSION, ...met.map(({ version }) => version)));
+    return Math.max(this.#context.level, Math.min(NEWEST_LEVEL, ...met.map(({ version }) => version)));
   }
 
   /** This disk cannot be trusted. So all work on it ends, and the peers are asked what they remember of it (P29). */
@@ -477,7 +485,8 @@ export class ReplicaNode implements KeyService, StoreSink {
       this.#flushUs = store.stats().flushUs;
       time.judge();
     }
-    this.#sessions.beat();
+    this.#turns.checkFreeSpace();
+    this.#sessions.beat(lateTicks);
     this.#losses.beat();
     if (this.#state === "serving") {
       this.#repair.beat(lateTicks);

@@ -51,6 +51,8 @@ export interface KeyService {
    * such operations with ELSEWHERE.
    */
   readonly servesAllKeys: boolean;
+  /** True if none of the node's groups has had a majority for a while. Clients should use another node. */
+  readonly isCutOff: boolean;
   /** True if this node has a replica of the key's group, and so learns of changes. The key need not exist. */
   holds(key: Key): boolean;
   /** Calls the sink once with the outcome, never during this call. */

@@ -51,6 +51,18 @@ export interface Context {
   readonly maxEntryBytes: number;
   /** The store is out of space, but merge will free some. So writes wait and are not refused. */
   mergeFreesSpace: boolean;
+  /**
+   * The store is out of space for new writes, but still takes values at once. So the writes that were proposed before
+   * the peers knew of it can be decided.
+   */
+  hasReserve: boolean;
+  /** Whether a majority has space for values, as the peers report it. "low": after merge. */
+  groupSpace: "enough" | "low" | "full";
+  /**
+   * True unless a majority answers and votes for all keys. Writes then use two phases, which propose nothing before a
+   * majority has promised. So a write that finds no majority ends as NOT APPLIED (P10).
+   */
+  doubtsMajority: boolean;
   /** Indexed by replica: true if that replica is suspected to have failed (P10). A replica never suspects itself. */
   readonly suspected: boolean[];
   /** Indexed by replica: true if it answers much later than usual, while a majority is quick (P17). */

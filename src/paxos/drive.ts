@@ -45,6 +45,10 @@ const NO_SPACE = refusal(
   "DISKFULL",
   "the volumes of this node are full; the write was not applied and never will be; delete keys",
 );
+const NO_SPACE_AT_PEERS = refusal(
+  "DISKFULL",
+  "the volumes of other nodes that hold the key are full; the write was not applied and never will be; delete keys",
+);
 
 export function drive(context: Context, instance: KeyInstance, effects: Effects): void {
   if (instance.quarantined) {
@@ -136,8 +140,9 @@ function endLateRound(context: Context, instance: KeyInstance, effects: Effects)
 
 function startNext(context: Context, instance: KeyInstance, effects: Effects): void {
   const mustRecover = instance.recoverIndex === instance.plog.chosen.index + 1;
-  const isFull = context.diskFull && !isReserved(instance);
-  if (isFull && !context.mergeFreesSpace) refuseForSpace(context, instance, effects);
+  const isFull = (context.diskFull || context.groupSpace !== "enough") && !isReserved(instance);
+  if (isFull && context.diskFull && !context.mergeFreesSpace) refuseForSpace(context, instance, NO_SPACE, effects);
+  else if (isFull && context.groupSpace === "full") refuseForSpace(context, instance, NO_SPACE_AT_PEERS, effects);
   if (instance.operations.length === 0 && !mustRecover) return;
   if (context.tick < instance.retryTick) return;
   if (!mayVote(context, instance)) forwardToVoter(context, instance, effects);
@@ -150,7 +155,7 @@ function startNext(context: Context, instance: KeyInstance, effects: Effects): v
 
 /** Takes the first path of the table in section 3 of protocol.md that applies. */
 function startWrite(context: Context, instance: KeyInstance, effects: Effects): void {
-  if (mayUseFastBallot(context, instance)) {
+  if (!context.doubtsMajority && mayUseFastBallot(context, instance)) {
     propose(context, instance, startFastRound, effects);
     return;
   }
@@ -174,6 +179,7 @@ function startWrite(context: Context, instance: KeyInstance, effects: Effects): 
 function isPassedOver(context: Context, instance: KeyInstance, leader: ReplicaId): boolean {
   return (
     leader === context.self ||
+    context.doubtsMajority ||
     isSuspectedOrAvoided(context, leader) ||
     instance.attempts >= MAX_SILENT_SUBMITS || // the leader is up but does not answer
     (instance.operations[0]?.proposeHere ?? false)
@@ -201,10 +207,10 @@ function isReserved({ key, operations }: KeyInstance): boolean {
   return operations.every(({ operation }) => isSmallOfCluster(key, valueBytes(operation)));
 }
 
-function refuseForSpace(context: Context, instance: KeyInstance, effects: Effects): void {
+function refuseForSpace(context: Context, instance: KeyInstance, outcome: WriteOutcome, effects: Effects): void {
   const stays = (pending: PendingOperation): boolean => {
     if (!needsSpace(pending)) return true;
-    finish(context, instance, pending, NO_SPACE, effects);
+    finish(context, instance, pending, outcome, effects);
     return false;
   };
   if (instance.operations.length > 0) instance.operations = instance.operations.filter(stays);

@@ -31,6 +31,8 @@ const FORWARD_RETRY_TIMEOUTS = 8;
  * to the target, from the target to its peers, and the transfers of values queued ahead.
  */
 const FORWARD_PASSES = 4;
+/** Allows for a late timer at the target of a Forward. */
+const RETURN_TICKS = 200;
 
 /** After rounds at this many positions without success, other replicas write the key faster than messages travel. */
 const MAX_LOST_POSITIONS = 3;
@@ -122,6 +124,14 @@ export function follow(context: Context, instance: KeyInstance, pending: Pending
   } else pending.submits = MAX_LOST_POSITIONS; // it is forwarded too when its turn has come
 }
 
+/**
+ * A target without a majority answers NOT APPLIED only at its deadline. That deadline is this much earlier than the
+ * client's, so that the answer arrives in time (P10).
+ */
+function ticksToReturn({ doubtsMajority, retryTimeoutTicks }: Context): number {
+  return doubtsMajority ? RETURN_TICKS + retryTimeoutTicks : 0;
+}
+
 function sendForward(
   context: Context,
   instance: KeyInstance,
@@ -132,6 +142,7 @@ function sendForward(
   // From now on the target may propose the operation. This key instance may too, after it has taken it back (P14).
   if (pending.since === 0) pending.since = instance.plog.chosen.index + 1;
   const sequence = nextHandoff(context, to);
+  const remainingTicks = Math.max(0, pending.deadlineTick - context.tick);
   effects.send.push({
     to,
     message: {
@@ -141,7 +152,7 @@ function sendForward(
       operation: pending.operation,
       // Only the target proposes an operation that is handed over. So it need not look the request up first.
       since: pending.handsOver ? 0 : pending.since,
-      remainingTicks: Math.max(0, pending.deadlineTick - context.tick),
+      remainingTicks: Math.max(remainingTicks - ticksToReturn(context), remainingTicks >> 1),
       targetIncarnation: context.peerIncarnations[to] ?? 0,
       sequence,
     },
@@ -170,6 +181,7 @@ export function forwardToVoter(context: Context, instance: KeyInstance, effects:
   // answer until its deadline, unless it holds up later writes for too long.
   const unanswered = own.filter(awaitsReply);
   if (unanswered.length === own.length || unanswered.some((pending) => context.tick < pending.forwardUntilTick)) return;
+  if (context.doubtsMajority && own.some((pending) => awaitsRefusal(context, pending))) return;
   const leader = leaderOf(instance.key, instance.plog.chosen, context.replicas);
   const others = [leader, ...context.peerOrder.filter((replica) => replica !== leader)];
   const usable = others.filter((replica) => replica !== context.self && !isSuspected(context, replica));
@@ -179,6 +191,12 @@ export function forwardToVoter(context: Context, instance: KeyInstance, effects:
   instance.operations = instance.operations.filter(({ done }) => !done);
   for (const pending of own) pending.proposeHere = false;
   forward(context, instance, to, effects);
+}
+
+/** True if the operation can still end as NOT APPLIED, but would end as UNKNOWN after a further Forward. */
+function awaitsRefusal(context: Context, pending: PendingOperation): boolean {
+  if (awaitsReply(pending)) return !isSuspected(context, pending.forwardedTo);
+  return pending.proposeHere && pending.deadlineTick - context.tick <= ticksToReturn(context);
 }
 
 /**

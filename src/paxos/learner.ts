@@ -27,7 +27,8 @@ function baseHashOf(plog: PLog): number {
  */
 function hasSpaceFor(context: Context, { key }: KeyInstance, entry: Entry | null): boolean {
   if (entry !== null && entry.bytes.length > context.maxEntryBytes) return false;
-  return !context.diskFull || entry === null || entry.tombstone || isSmallOfCluster(key, entry.bytes.length);
+  if (!context.diskFull || context.hasReserve) return true;
+  return entry === null || entry.tombstone || isSmallOfCluster(key, entry.bytes.length);
 }
 
 export function isSmallOfCluster(key: Key, bytes: number): boolean {

@@ -195,7 +195,8 @@ const OUT_OF_SPACE: WriteOutcome = {
 export function endOverdue(context: Context, instance: KeyInstance, effects: Effects): void {
   const due = (pending: PendingOperation): boolean => {
     if (context.tick < pending.deadlineTick) return true;
-    const refused = context.diskFull && pending.lastProposed === 0 ? OUT_OF_SPACE : WRITE_NOT_DECIDED;
+    const lacksSpace = context.diskFull || context.groupSpace !== "enough";
+    const refused = lacksSpace && pending.lastProposed === 0 ? OUT_OF_SPACE : WRITE_NOT_DECIDED;
     finish(context, instance, pending, isOnlyHere(instance, pending) ? refused : UNKNOWN_TIME, effects);
     return false;
   };

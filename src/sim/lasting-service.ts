@@ -116,6 +116,10 @@ export class LastingService implements KeyService {
     this.#cluster.opened(this.#replica)?.listen(listener);
   }
 
+  get isCutOff(): boolean {
+    return this.#cluster.opened(this.#replica)?.isCutOff ?? false;
+  }
+
   isReachable(nodeId: string): boolean {
     return this.#cluster.opened(this.#replica)?.isReachable(nodeId) ?? false;
   }

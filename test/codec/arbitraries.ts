@@ -1,7 +1,7 @@
 /** Random valid messages and entries of a group of three. */
 import fc from "fast-check";
 import { rawKey } from "../../src/base/key.js";
-import { type ControlMessage, RELAY_CHANNELS } from "../../src/codec/control.js";
+import { type ControlMessage, RELAY_CHANNELS, SPACES, VOTES } from "../../src/codec/control.js";
 import type { KeyState, AntiEntropyMessage } from "../../src/codec/anti-entropy.js";
 import { type CollectionMessage, HASH_RANGES, REFUSALS } from "../../src/codec/collection.js";
 import { type Ballot, isBallot, NO_BALLOT } from "../../src/paxos/ballot.js";
@@ -236,6 +236,7 @@ export const CONTROLS = byType<ControlMessage>({
   heartbeat: fc.record({ sentTick: wide }),
   "heartbeat-reply": fc.record(heartbeatReply),
   "timed-reply": fc.record({ ...heartbeatReply, wallMs: wide }),
+  standing: fc.record({ votes: fc.constantFrom(...VOTES), space: fc.constantFrom(...SPACES) }),
   "map-query": fc.record({}),
   map: fc.record({ bytes }),
   relay: fc.record({ channel: fc.constantFrom(...RELAY_CHANNELS), origin: wide, targets, bytes }),

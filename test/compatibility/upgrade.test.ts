@@ -8,7 +8,7 @@ import { existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } fro
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
-import { PROTOCOL_VERSION } from "../../src/net/transport.js";
+import { NEWEST_LEVEL } from "../../src/net/transport.js";
 import { listed, lost, SlotLoad } from "../cluster/slot-load.js";
 import { nowUs, Workload } from "../cluster/workload.js";
 import { COMMAND } from "../support/built.mjs";
@@ -158,7 +158,7 @@ describe.each(releases)("a cluster of %s", (name) => {
       expect(describeFailures(checkHistory(workload.history, MAX_CONFIGURATIONS, forgettingFrom))).toBe("");
       expect(await lost(cluster, bySlot, acknowledged)).toEqual([]);
       await until("all nodes use the new protocol", async () => {
-        return (await infos(cluster)).every((info) => info.get("protocol_version") === String(PROTOCOL_VERSION));
+        return (await infos(cluster)).every((info) => info.get("protocol_version") === String(NEWEST_LEVEL));
       });
       const node = cluster.node(0);
       await node.process?.end("SIGTERM");

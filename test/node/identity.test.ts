@@ -1,7 +1,7 @@
 // Goal: which disks a node trusts, its own and those of its peers (P29). Method: each row of the tables is tested.
 import { describe, expect, it } from "vitest";
 import type { BindingMessage } from "../../src/codec/control.js";
-import { type Hello, PROTOCOL_VERSION } from "../../src/net/transport.js";
+import { type Hello, NEWEST_LEVEL } from "../../src/net/transport.js";
 import { type Binding, judgeBinding, judgeHello } from "../../src/node/peers/binding-rules.js";
 import {
   encodeIdentity,
@@ -107,7 +107,7 @@ describe("the next identity", () => {
     const bindings = new Map(nodeIds.slice(1).map((nodeId) => [nodeId, { ...bound }]));
     const own = {
       ...firstIdentity({ ...FACTS, nodeId: "node-0", nodeIds }),
-      level: PROTOCOL_VERSION,
+      level: NEWEST_LEVEL,
       incarnation: 999,
       bootstrapped: true,
       bindings,
@@ -161,11 +161,11 @@ describe("the next identity", () => {
 
   it("has the newest level at once in a group of one, whatever wrote it", () => {
     const alone = { ...FACTS, nodeIds: ["n1"] };
-    expect(firstIdentity(alone).level).toBe(PROTOCOL_VERSION);
-    expect(nextIdentity(alone, encodeIdentity(identity({ nodeIds: ["n1"], level: 7 }))).level).toBe(PROTOCOL_VERSION);
+    expect(firstIdentity(alone).level).toBe(NEWEST_LEVEL);
+    expect(nextIdentity(alone, encodeIdentity(identity({ nodeIds: ["n1"], level: 7 }))).level).toBe(NEWEST_LEVEL);
   });
 
-  it.each([{ format: 5 }, { level: PROTOCOL_VERSION + 1 }])("of a newer release is refused as such: %j", (change) => {
+  it.each([{ format: 5 }, { level: NEWEST_LEVEL + 1 }])("of a newer release is refused as such: %j", (change) => {
     const record = JSON.parse(new TextDecoder().decode(encodeIdentity(identity()))) as Record<string, unknown>;
     const bytes = new TextEncoder().encode(JSON.stringify({ ...record, ...change }));
     expect(() => nextIdentity(FACTS, bytes)).toThrow(/upgraded by a newer release of plogdb: start that release/);

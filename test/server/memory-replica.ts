@@ -44,7 +44,7 @@ export function memoryOpener(disk: MemoryDisk): (settings: ReplicaSettings) => P
         epoch: 1,
         group: 0,
         placement: 0,
-        requestMs: settings.timeouts.requestMs,
+        ...settings.timeouts,
         events,
         map: mapCache,
         relay,

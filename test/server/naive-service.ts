@@ -30,6 +30,7 @@ interface Stored extends LiveValue {
 
 export class NaiveService implements KeyService {
   servesAllKeys = true;
+  isCutOff = false;
   holds = (): boolean => true;
   readonly #values = new Map<Key, Stored>();
   readonly #random: Random;
@@ -130,7 +131,10 @@ export class NaiveService implements KeyService {
       lossReason: "",
       deadKeysProblem: "",
       unfenced: [],
-      peers: [{ replica: 0, nodeId: "n1", state: "self", detail: "", incarnation: 1, rttUs: 0, isSlow: false }],
+      peers: [
+        { replica: 0, nodeId: "n1", state: "self", detail: "", incarnation: 1, rttUs: 0, isSlow: false, role: "voter" },
+      ],
+      isCutOff: false,
       writes,
       reads,
       sweepBucketsDone: 65_536,

@@ -87,11 +87,16 @@ export class GroupedNode implements KeyService {
     });
     const keys = { read: this.#readHere.bind(this), write: this.#writeHere.bind(this) };
     const membersOf = (key: Key): readonly string[] => this.#membersOf(parts.layout.groupOf(key));
-    this.#remote = new RemoteKeys({ ...parts, keys, membersOf });
+    this.#remote = new RemoteKeys({ ...parts, keys, isCutOff: () => this.isCutOff, membersOf });
     parts.layout.onChange(() => {
       this.#local.reroute(this.#remote, this.#isRerouted.bind(this));
       this.#remote.onLayout();
     });
+  }
+
+  get isCutOff(): boolean {
+    const holding = this.#holding();
+    return holding.length > 0 && holding.every(([, replica]) => replica.isCutOff);
   }
 
   get servesAllKeys(): boolean {

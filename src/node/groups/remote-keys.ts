@@ -78,6 +78,8 @@ export interface RemoteKeysParts extends KeyHostParts {
   /** The members of the group that holds the key now. This node can be one of them. */
   readonly membersOf: (key: Key) => readonly string[];
   readonly reachability: Reachability;
+  /** While this is true, a call that no peer takes does not wait for one. */
+  readonly isCutOff?: () => boolean;
   /**
    * Calls are numbered from here. The value differs after each start, so that outcomes for an earlier process match no
    * call.
@@ -326,8 +328,11 @@ export class RemoteKeys {
 
   #check(batch: Batch, tick: number, reached: ReadonlySet<string>): void {
     if (!batch.isSent) this.#send(batch);
-    if (!batch.isSent) return;
     const calls = [...batch.calls];
+    if (!batch.isSent) {
+      if (this.#parts.isCutOff?.() === true) for (const call of calls) this.#giveUp(call);
+      return;
+    }
     const hasWrites = calls.some(({ isWrite }) => isWrite);
     const mayRepeat = !hasWrites && calls.every(({ repeatUntilTick }) => tick < repeatUntilTick);
     if (reached.has(batch.members[batch.at] ?? "")) {

@@ -26,6 +26,7 @@ export function connectPulse(parts: PulseParts): Pulse {
     hasWork: () =>
       !node.isServing ||
       sessions.peers.some(needsHeartbeat) ||
+      turns.waitsForMerge ||
       repair.needsBeats ||
       expiry.needsBeats ||
       node.moves.isWorking,

@@ -154,7 +154,9 @@ export class RecordWriter {
    */
   updateFreeSpace(): void {
     const isFull = this.#store.isOutOfSpace();
-    this.#context.diskFull = isFull || this.#store.isLowOnSpace();
+    const isLow = this.#store.isLowOnSpace();
+    this.#context.diskFull = isFull || isLow;
+    this.#context.hasReserve = isFull && !isLow;
     this.#context.mergeFreesSpace = this.#context.diskFull && !isFull;
   }
 }

@@ -2,7 +2,7 @@
  * The entry point for client requests. Each request gets a deadline, or is refused at once. Each is answered exactly
  * once, and never during the call that brought it.
  */
-import type { Key } from "../../base/key.js";
+import { isUserKey, type Key } from "../../base/key.js";
 import type { Context } from "../../paxos/context.js";
 import type { Operation, ReadOutcome, RefuseCode, WriteOutcome } from "../../paxos/operation.js";
 import type { ClientTable } from "./client-table.js";
@@ -27,6 +27,7 @@ interface RequestGateParts {
   /** A request is decided or answered with an error within this time. */
   readonly requestTicks: number;
   readonly stall: EventLoopStall;
+  readonly majority: { readonly isCutOff: boolean };
 }
 
 export type NodeState = "loading" | "waiting" | "serving" | "failed" | "closed";
@@ -47,6 +48,12 @@ export function refusalOf(
   };
 }
 
+export const CUT_OFF: Refusal = {
+  code: "NOQUORUM",
+  message:
+    "this node is cut off from a majority of voters; the request was not applied and never will be; use another node",
+};
+
 const FULL: Refusal = { code: "BUSY", message: "too many requests are in flight at this node" };
 
 export class RequestGate {
@@ -61,7 +68,7 @@ export class RequestGate {
     counters.writes++;
     const tick = clock.tick();
     const ageTicks = stall.at(tick);
-    const refused = closed ?? (clients.isFull ? FULL : null) ?? this.#tooLate(ageTicks);
+    const refused = closed ?? this.#refusalFor(key) ?? this.#tooLate(ageTicks);
     if (refused !== null) {
       const outcome: WriteOutcome = { status: "not-applied", ...refused };
       turns.afterTurn(() => sink.onWrite(tag, outcome));
@@ -80,7 +87,7 @@ export class RequestGate {
   read(key: Key, sink: ReplySink, tag: number, closed: Refusal | null): void {
     const { turns, clients, counters } = this.#parts;
     counters.reads++;
-    const refused = closed ?? (clients.isFull ? FULL : null);
+    const refused = closed ?? this.#refusalFor(key);
     if (refused !== null) {
       const outcome: ReadOutcome = { status: "refused", ...refused };
       turns.afterTurn(() => sink.onRead(tag, outcome));
@@ -88,6 +95,13 @@ export class RequestGate {
     }
     const client = clients.add(sink, tag, false);
     turns.enqueue(key, { type: "read", client, deadlineTick: this.#deadlineTick() });
+  }
+
+  #refusalFor(key: Key): Refusal | null {
+    const { clients, majority } = this.#parts;
+    // The node's own work has no other node to turn to, so it waits for a majority.
+    if (majority.isCutOff && isUserKey(key)) return CUT_OFF;
+    return clients.isFull ? FULL : null;
   }
 
   /** Reads the key without a client. This opens an instance, which takes care of an undecided position (P27). */

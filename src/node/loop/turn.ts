@@ -190,6 +190,16 @@ export class TurnLoop {
     this.#reply();
   }
 
+  /** Merge frees space between turns, and the peers propose no value until they learn of it. Called periodically. */
+  checkFreeSpace(): void {
+    if (!this.#stopped && this.#host.context.diskFull) this.#records.updateFreeSpace();
+  }
+
+  /** True while values wait for merge. */
+  get waitsForMerge(): boolean {
+    return this.#host.context.mergeFreesSpace;
+  }
+
   /** Queues an input for the end of this turn. */
   enqueue(key: Key, input: Input): void {
     if (this.#stopped) return;

@@ -5,7 +5,7 @@
  */
 import { MAX_LOSS } from "../../codec/record.js";
 import type { PeerAddress } from "../../net/options.js";
-import { OLDEST_PROTOCOL_VERSION, PROTOCOL_VERSION } from "../../net/transport.js";
+import { OLDEST_PROTOCOL_VERSION, NEWEST_LEVEL } from "../../net/transport.js";
 import type { LostPlace, StoreFacts } from "../../storage/store.js";
 import type { BindingMessage } from "../../codec/control.js";
 import { type Binding, judgeBinding } from "./binding-rules.js";
@@ -146,7 +146,7 @@ function membersFrom(nodeIds: readonly string[], raw: unknown): KnownMembers | n
 
 /** The level of a new disk. A node without peers can use the newest one at once. */
 function firstLevel({ nodeIds }: IdentityFacts): number {
-  return nodeIds.length === 1 ? PROTOCOL_VERSION : OLDEST_PROTOCOL_VERSION;
+  return nodeIds.length === 1 ? NEWEST_LEVEL : OLDEST_PROTOCOL_VERSION;
 }
 
 /**
@@ -351,7 +351,7 @@ function decodeIdentity(record: Uint8Array): Identity {
   if (!isRecord(raw)) throw damaged;
   const { format, level = OLDEST_PROTOCOL_VERSION } = raw;
   if (!isCount(format) || !isCount(level)) throw damaged;
-  if (format > FORMAT || level > PROTOCOL_VERSION) {
+  if (format > FORMAT || level > NEWEST_LEVEL) {
     const text = "this data directory was upgraded by a newer release of plogdb: start that release or a later one";
     throw new NodeError("foreign", text);
   }

@@ -7,9 +7,8 @@ import { assert } from "../../base/assert.js";
 import type { AntiEntropyMessage } from "../../codec/anti-entropy.js";
 import type { CollectionMessage } from "../../codec/collection.js";
 import type { BindingMessage, ControlMessage, RelayMessage } from "../../codec/control.js";
-import { type Hello, PROTOCOL_VERSION, type Transport } from "../../net/transport.js";
+import { type Hello, NEWEST_LEVEL, PROTOCOL_VERSION, type Transport } from "../../net/transport.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
-import type { Context } from "../../paxos/context.js";
 import { HandoffLog } from "../../paxos/handoffs.js";
 import { type Message, needsAnswer } from "../../paxos/message.js";
 import type { Clock } from "../clock.js";
@@ -17,6 +16,7 @@ import type { ClusterTime } from "../cluster-time.js";
 import { judgeHello, judgeRefusals, refusalTo } from "./binding-rules.js";
 import { Heartbeats } from "./heartbeats.js";
 import { type Identity, judgeOwnDisk, takeWatermark } from "./identity.js";
+import { Majority, type MajorityHost } from "./majority.js";
 import { NodeError } from "../node-error.js";
 import type { ClusterMapCache } from "../groups/cluster-map-cache.js";
 import type { Reachability } from "../groups/reachability.js";
@@ -24,6 +24,7 @@ import type { Relay } from "../groups/relay.js";
 import { Outbox, type OutboxCounters } from "../loop/outbox.js";
 import {
   CLOCKS_VERSION,
+  GOOD_STANDING,
   isReady,
   judgePeers,
   knowsMembers,
@@ -45,11 +46,12 @@ const UNNOTED_RECORDS = 16;
 
 /** The first protocol version with relayed messages. */
 const RELAY_VERSION = 8;
+/** The first protocol version in which peers report their standing. */
+const STANDING_VERSION = 10;
 
-export interface PeerSessionsHost {
+export interface PeerSessionsHost extends MajorityHost {
   readonly clock: Clock;
   readonly time: ClusterTime;
-  readonly context: Context;
   readonly identity: Identity;
   readonly transport: Transport;
   readonly counters: OutboxCounters;
@@ -80,6 +82,7 @@ export interface PeerSessionsHost {
 
 export class PeerSessions {
   peers: readonly Peer[];
+  readonly majority: Majority;
   readonly #host: PeerSessionsHost;
   readonly #byReplica: (Peer | null)[];
   readonly #outboxes: (Outbox | null)[];
@@ -106,6 +109,7 @@ export class PeerSessions {
 
   constructor(host: PeerSessionsHost) {
     this.#host = host;
+    this.majority = new Majority(host);
     const { self } = host.context;
     this.#byReplica = host.identity.nodeIds.map((nodeId, replica) =>
       replica === self ? null : newPeer(replica, nodeId),
@@ -213,6 +217,7 @@ export class PeerSessions {
     }
     peer.incarnation = hello.incarnation;
     peer.boundHere = true;
+    this.#reportStanding(); // before the binding, so that the peer never counts a learner as a voter
     this.#sendControl(replica, {
       type: "binding",
       bound: true,
@@ -261,6 +266,7 @@ export class PeerSessions {
       case "heartbeat-reply": {
         if (message.type === "timed-reply") this.#host.time.onClock(peer.nodeId, message.wallMs, message.sentTick);
         peer.unansweredBeatTick = 0;
+        peer.unansweredTicks = 0;
         peer.flushUs = message.flushUs;
         peer.mapVersion = message.mapVersion;
         this.#host.reachability?.note(peer.nodeId, message.reaches);
@@ -272,6 +278,10 @@ export class PeerSessions {
         if (microseconds >= 0 && message.sentTick >= this.#stallEndedUs) noteRoundTrip(peer, microseconds);
         return;
       }
+      case "standing":
+        peer.standing = message;
+        this.majority.judge(this.peers);
+        return;
       case "map-query":
         this.sendMap(replica);
         return;
@@ -294,6 +304,16 @@ export class PeerSessions {
         this.#onBinding(peer, message);
         return;
       }
+    }
+  }
+
+  /** Informs the peers that do not know this replica's present standing. */
+  #reportStanding(): void {
+    const { own } = this.majority;
+    for (const peer of this.peers) {
+      if ((peer.sentStanding ?? GOOD_STANDING) === own || !peer.boundHere || peer.version < STANDING_VERSION) continue;
+      peer.sentStanding = own;
+      this.#sendControl(peer.replica, own);
     }
   }
 
@@ -370,7 +390,7 @@ export class PeerSessions {
   /** Raises the level to what all peers support, once all are connected at the same time (P34). */
   #raiseLevel(): void {
     const { context, identity, transport } = this.#host;
-    const level = Math.min(PROTOCOL_VERSION, ...this.peers.map((peer) => (isReady(peer) ? peer.version : 0)));
+    const level = Math.min(NEWEST_LEVEL, ...this.peers.map((peer) => (isReady(peer) ? peer.version : 0)));
     if (level <= identity.level) return;
     identity.level = level;
     transport.requireVersion(level);
@@ -424,6 +444,7 @@ export class PeerSessions {
 
   /** Sends what is due at the end of a turn. Returns true if commit notices still wait. */
   flush(watermark: number): boolean {
+    this.#reportStanding();
     let isWaiting = false;
     for (const outbox of this.#outboxes) {
       if (outbox === null) continue;
@@ -445,9 +466,11 @@ export class PeerSessions {
     return this.#heartbeats.dueTick(this.peers);
   }
 
-  /** Called every few ticks. */
-  beat(): void {
+  /** Called every few ticks. `lateTicks`: how long the event loop was blocked. */
+  beat(lateTicks: number): void {
     const now = this.#host.context.tick;
+    this.majority.beat(this.peers, lateTicks);
+    this.#reportStanding();
     this.#judgeFence();
     this.#reportRemembered();
     for (const peer of this.#heartbeats.takeDue(this.peers, now)) {
@@ -457,6 +480,10 @@ export class PeerSessions {
     if (now >= this.#nextNoteTick) {
       this.#nextNoteTick = now + NOTE_TICKS;
       this.#noteWatermarks();
+      // A full queue may have dropped the last report.
+      for (const { replica, boundHere, sentStanding } of this.peers) {
+        if (boundHere && sentStanding !== null) this.#sendControl(replica, sentStanding);
+      }
     }
   }
 
@@ -464,6 +491,7 @@ export class PeerSessions {
   judge(flushUs: number): boolean {
     const { context, identity, map } = this.#host;
     for (const peer of this.peers) peer.isDrained = map?.isDrained(peer.nodeId) ?? false;
+    this.majority.judge(this.peers);
     return judgePeers(context, this.peers, { flushUs, isDrained: map?.isDrained(identity.nodeId) ?? false });
   }
 

@@ -3,6 +3,7 @@
  * order of peers, and the next leader (P17). A wrong suspicion costs a round trip, never safety. Suspicion applies to
  * all keys at once, so a dead leader does not cost one timeout per key.
  */
+import type { StandingMessage } from "../../codec/control.js";
 import { OLDEST_PROTOCOL_VERSION } from "../../net/transport.js";
 import type { Context } from "../../paxos/context.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
@@ -54,6 +55,9 @@ export const CLOCKS_VERSION = 8;
  */
 const RETURNING_TICKS = 3000;
 
+/** The standing of a peer that has reported none on its connection. */
+export const GOOD_STANDING: StandingMessage = { type: "standing", votes: "all", space: "enough" };
+
 export interface Peer {
   readonly replica: ReplicaId;
   readonly nodeId: string;
@@ -79,6 +83,12 @@ export interface Peer {
   lastBeatTick: number;
   /** Tick of the first heartbeat to the peer since its last reply to one, 0 = none. */
   unansweredBeatTick: number;
+  /** For how long heartbeats have gone unanswered. Event-loop stalls of this node do not count. */
+  unansweredTicks: number;
+  /** What the peer has reported on this connection. */
+  standing: StandingMessage;
+  /** What this node has reported to the peer on this connection, null = nothing. */
+  sentStanding: StandingMessage | null;
   /** The peer's time for a write with its flush; 0 = unknown. */
   flushUs: number;
   /** Highest watermark that the peer reported in this incarnation. */
@@ -108,6 +118,9 @@ export function newPeer(replica: ReplicaId, nodeId: string): Peer {
     awaitedSinceTick: 0,
     lastBeatTick: 0,
     unansweredBeatTick: 0,
+    unansweredTicks: 0,
+    standing: GOOD_STANDING,
+    sentStanding: null,
     flushUs: 0,
     watermark: 0,
     isDrained: false,
@@ -155,6 +168,9 @@ export function noteConnected(peer: Peer, version: number): void {
   peer.boundThere = false;
   peer.awaitedSinceTick = 0;
   peer.unansweredBeatTick = 0;
+  peer.unansweredTicks = 0;
+  peer.standing = GOOD_STANDING;
+  peer.sentStanding = null;
   // The peer reports the version of its map when it answers the first heartbeat. A peer with an older release gets that
   // heartbeat only later, so this node does not wait for its version.
   peer.mapVersion = version < CLOCKS_VERSION ? 0 : Number.POSITIVE_INFINITY;

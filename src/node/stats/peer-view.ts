@@ -2,6 +2,8 @@
 import type { Context } from "../../paxos/context.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Identity } from "../peers/identity.js";
+import { majorityOf } from "../../paxos/quorum.js";
+import { answers, type Majority } from "../peers/majority.js";
 import type { PeerSessions } from "../peers/peer-sessions.js";
 import { isLastinglySlow, isReady, type Peer } from "../peers/peers.js";
 
@@ -14,31 +16,54 @@ export interface PeerView {
   readonly rttUs: number;
   /** The node's disk is so slow that the node leads no keys (P17). */
   readonly isSlow: boolean;
+  /** Whether the node counts towards a majority. "silent": it does not answer. */
+  readonly role: "voter" | "learner" | "silent";
 }
 
 /** From the best state to the worst. */
 const STATES: readonly PeerView["state"][] = ["self", "connected", "suspected", "connecting", "refused"];
+const ROLES: readonly PeerView["role"][] = ["voter", "learner", "silent"];
 
 /** What a replica knows of its peers. */
 export type PeerContext = Pick<Context, "self" | "suspected" | "tick" | "slowSinceTick">;
 
+export interface ViewedSessions extends Pick<PeerSessions, "peer"> {
+  readonly majority: Pick<Majority, "own" | "isCutOff">;
+}
+
 /** All nodes of a replica's group, this one included. */
-export function viewPeers(
-  context: PeerContext,
-  identity: Identity,
-  sessions: Pick<PeerSessions, "peer">,
-): readonly PeerView[] {
+export function viewPeers(context: PeerContext, identity: Identity, sessions: ViewedSessions): readonly PeerView[] {
   return identity.nodeIds.map((nodeId, replica): PeerView => {
     const isSlow = isLastinglySlow(context, replica);
     if (replica === context.self) {
       const { incarnation } = identity;
-      return { replica, nodeId, state: "self", detail: "", incarnation, rttUs: 0, isSlow };
+      return {
+        replica,
+        nodeId,
+        state: "self",
+        detail: "",
+        incarnation,
+        rttUs: 0,
+        isSlow,
+        role: roleOf(sessions.majority.own),
+      };
     }
     const peer = sessions.peer(replica);
     const { incarnation, refused: detail, roundTripUs } = peer;
     const state = stateOf(peer, context.suspected[replica] === true);
-    return { replica, nodeId, state, detail, incarnation, rttUs: Math.round(roundTripUs), isSlow };
+    const role = answers(peer) ? roleOf(peer.standing) : "silent";
+    return { replica, nodeId, state, detail, incarnation, rttUs: Math.round(roundTripUs), isSlow, role };
   });
+}
+
+/** A voter may lack the votes for single damaged keys. */
+function roleOf({ votes }: Peer["standing"]): PeerView["role"] {
+  return votes === "all" || votes === "most" ? "voter" : "learner";
+}
+
+/** True if enough of a group's nodes answer and vote. */
+export function hasMajority(group: readonly Pick<PeerView, "role">[]): boolean {
+  return group.filter(({ role }) => role === "voter").length >= majorityOf(group.length);
 }
 
 function stateOf(peer: Peer, isSuspected: boolean): PeerView["state"] {
@@ -60,6 +85,7 @@ export function mergePeers(groups: readonly (readonly PeerView[])[], nodeIds: re
         incarnation: Math.max(...views.map(({ incarnation }) => incarnation)),
         rttUs: times.length === 0 ? 0 : Math.min(...times),
         isSlow: views.some(({ isSlow }) => isSlow),
+        role: ROLES.findLast((role) => views.some((view) => view.role === role)) ?? worst.role,
       },
     ];
   });

@@ -15,6 +15,7 @@ export interface SpareParts {
 }
 
 const SESSIONS: ReplicaParts["sessions"] = {
+  majority: { own: { type: "standing", votes: "none", space: "enough" }, isCutOff: false },
   waitingFor: () => [],
   unfenced: () => [],
   peer: () => {

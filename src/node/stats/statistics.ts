@@ -14,7 +14,7 @@ import type { CollectionStats } from "../collection/collection-stats.js";
 import type { AntiEntropyStats } from "../repair/anti-entropy.js";
 import { mergeFindings } from "../repair/findings.js";
 import type { Counters } from "./counters.js";
-import { mergePeers, type PeerContext, viewPeers } from "./peer-view.js";
+import { mergePeers, type PeerContext, type ViewedSessions, viewPeers } from "./peer-view.js";
 
 /** The parts of a replica that know its statistics. */
 export interface ReplicaParts {
@@ -23,7 +23,7 @@ export interface ReplicaParts {
   readonly context: PeerContext & Pick<Context, "level" | "replicas">;
   readonly time: Pick<ClusterTime, "deviationMs">;
   readonly identity: Identity;
-  readonly sessions: Pick<PeerSessions, "waitingFor" | "unfenced" | "peer">;
+  readonly sessions: Pick<PeerSessions, "waitingFor" | "unfenced"> & ViewedSessions;
   readonly turns: { readonly instances: number; undecided(): Undecided };
   readonly counters: Counters;
   readonly antiEntropy: AntiEntropyStats;
@@ -123,6 +123,8 @@ const STATISTICS = {
     ({ context, identity, sessions }) => viewPeers(context, identity, sessions),
     (groups, { nodeIds }) => mergePeers(groups, nodeIds),
   ),
+  /** Requests are refused at once, because there has been no majority for a while (P10). */
+  isCutOff: fact(({ sessions }) => sessions.majority.isCutOff, some),
   /** Key instances in memory; the row keeps the name "lanes", because it was released under that name. */
   lanes: gauge(({ turns }) => turns.instances),
   undecided: gauge(({ undecided }) => undecided.level1 + undecided.level2),

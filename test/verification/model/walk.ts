@@ -229,6 +229,7 @@ class Walk {
       case "full":
         replica.context.diskFull = random.chance(0.4);
         replica.context.mergeFreesSpace = replica.context.diskFull && random.chance(0.5);
+        replica.context.doubtsMajority = !replica.context.diskFull; // advice may be wrong at any time (P10)
         return;
       case "learner":
         replica.context.mayVote = random.chance(0.6);

@@ -1,0 +1,101 @@
+/**
+ * Whether a replica can expect a majority: from the answers to its heartbeats, and from the standing that each peer
+ * reports (P10). The result chooses among safe paths, refuses hopeless requests, and informs operators. No safety rule
+ * depends on it.
+ */
+import type { StandingMessage } from "../../codec/control.js";
+import type { Context } from "../../paxos/context.js";
+import { majorityOf } from "../../paxos/quorum.js";
+import { GOOD_STANDING, isReady, type Peer } from "./peers.js";
+
+/** A peer does not count when heartbeats go unanswered for this long. An answer proves both directions of the link. */
+const UNANSWERED_TICKS = 1000;
+/** A bootstrap takes some flushes. Only one that takes longer than this is worth a report to the peers. */
+const BOOTSTRAP_TICKS = 1000;
+/** The default for the time without a majority after which a replica is cut off, unless a request may take longer. */
+export const CUT_OFF_TICKS = 5000;
+
+export interface MajorityHost {
+  readonly context: Context;
+  /** 0: the replica is never cut off. */
+  readonly cutOffTicks: number;
+  isServing(): boolean;
+  /** True if the replica may have no vote for some keys. */
+  isRestoring(): boolean;
+}
+
+/** True if the peer is bound and answers heartbeats. */
+export function answers(peer: Peer): boolean {
+  return isReady(peer) && peer.unansweredTicks < UNANSWERED_TICKS;
+}
+
+export class Majority {
+  readonly #host: MajorityHost;
+  readonly #startTick: number;
+  #beatTick: number;
+  #own = GOOD_STANDING;
+  #isRestoring = false;
+  /** False if no key can have a majority. */
+  #isPossible = true;
+  #impossibleTicks = 0;
+
+  constructor(host: MajorityHost) {
+    this.#host = host;
+    this.#startTick = this.#beatTick = host.context.tick;
+  }
+
+  /** No key has had a majority for `cutOffTicks`. */
+  get isCutOff(): boolean {
+    const { cutOffTicks } = this.#host;
+    return cutOffTicks > 0 && this.#impossibleTicks >= cutOffTicks;
+  }
+
+  /** This replica's standing. The object stays the same until the standing changes. */
+  get own(): StandingMessage {
+    const { diskFull, mergeFreesSpace } = this.#host.context;
+    const space = diskFull ? (mergeFreesSpace ? "low" : "full") : "enough";
+    const votes = this.#votes();
+    if (votes !== this.#own.votes || space !== this.#own.space) {
+      this.#own = votes === "all" && space === "enough" ? GOOD_STANDING : { type: "standing", votes, space };
+    }
+    return this.#own;
+  }
+
+  #votes(): StandingMessage["votes"] {
+    const { mayVote, lossOpen, tick } = this.#host.context;
+    if (!mayVote && (this.#host.isServing() || tick > this.#startTick + BOOTSTRAP_TICKS)) return "none";
+    if (lossOpen) return "some";
+    return this.#isRestoring ? "most" : "all";
+  }
+
+  /** Lets time pass. `lateTicks` of it do not count, because this node could not read answers meanwhile. */
+  beat(peers: readonly Peer[], lateTicks: number): void {
+    const { tick } = this.#host.context;
+    const ticks = Math.max(0, tick - this.#beatTick - lateTicks);
+    this.#beatTick = tick;
+    this.#isRestoring = this.#host.isRestoring();
+    for (const peer of peers) if (peer.unansweredBeatTick !== 0) peer.unansweredTicks += ticks;
+    if (!this.#isPossible && this.#host.isServing()) this.#impossibleTicks += ticks;
+  }
+
+  /** Updates the context. */
+  judge(peers: readonly Peer[]): void {
+    const { context } = this.#host;
+    const needed = majorityOf(context.replicas);
+    let [possible, certain, withSpace, notFull] = [0, 0, 0, 0];
+    const count = (votes: StandingMessage["votes"], space: StandingMessage["space"]): void => {
+      if (votes === "none") return;
+      possible++;
+      if (votes === "all") certain++;
+      if (space === "enough") withSpace++;
+      if (space !== "full") notFull++;
+    };
+    count(this.own.votes, "enough"); // the core has fresher knowledge of this replica's space
+    for (const peer of peers) if (answers(peer)) count(peer.standing.votes, peer.standing.space);
+    this.#isPossible = possible >= needed;
+    if (this.#isPossible) this.#impossibleTicks = 0;
+    context.doubtsMajority = certain < needed && peers.length > 0;
+    if (withSpace >= needed || !this.#isPossible) context.groupSpace = "enough";
+    else context.groupSpace = notFull >= needed ? "low" : "full";
+  }
+}
