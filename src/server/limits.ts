@@ -15,6 +15,12 @@ export interface ServerLimits {
   readonly unauthenticatedParser: ParserLimits;
   /** Most connections. Further ones get -ERR and are closed. */
   readonly maxClients: number;
+  /** Most HTTP connections that use keys or the state of the cluster. Further ones get 503. Probes do not count. */
+  readonly maxHttpClients: number;
+  /** Most bytes of large values that HTTP clients have not read yet. Further reads of such values get 503. */
+  readonly maxHttpOutputBytes: number;
+  /** Time for the header of an HTTP request, and the longest pause within its body. Slower requests get 408. */
+  readonly httpPauseMs: number;
   /** Most concurrent operations in the node, from all connections. Further ones wait. */
   readonly maxInFlight: number;
   /** Most bytes of values in unfinished writes. Further writes wait. */
@@ -63,6 +69,9 @@ export function limitsFrom(config: ServerConfig): ServerLimits {
     },
     unauthenticatedParser: { maxArguments: 10, maxArgumentBytes: 16 * 1024, maxCommandBytes: 64 * 1024 },
     maxClients,
+    maxHttpClients: Math.max(256, maxClients),
+    maxHttpOutputBytes: Math.max(512 * MIB, 64 * maxValueBytes),
+    httpPauseMs: 10_000,
     maxInFlight: maxPending,
     maxInFlightBytes: Math.max(256 * MIB, 2 * maxValueBytes),
     maxPartialBytes: Math.max(512 * MIB, 4 * maxValueBytes),

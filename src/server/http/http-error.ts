@@ -34,3 +34,7 @@ export function refused({ code, message }: { readonly code: RefuseCode; readonly
 export function badRequest(message: string): HttpError {
   return new HttpError(400, "ERR", message);
 }
+
+export function valueTooLarge({ maxValueBytes }: { readonly maxValueBytes: number }): HttpError {
+  return new HttpError(413, "ERR", `a value has at most ${maxValueBytes} bytes`);
+}

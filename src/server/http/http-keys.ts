@@ -11,8 +11,8 @@ import { type Condition, NO_EXPIRY, type Operation } from "../../paxos/operation
 import type { ServerContext } from "../server-context.js";
 import { checkHost, checkRole, userOf } from "./access.js";
 import { parseRange } from "./byte-range.js";
-import { badRequest, HttpError, refused } from "./http-error.js";
-import { decodeValue, encodeValue, isJson, JSON_TYPE } from "./json-value.js";
+import { badRequest, HttpError, refused, valueTooLarge } from "./http-error.js";
+import { encodeValue, JSON_TYPE } from "./json-value.js";
 import { KeyOperations, type ReadResult, recovering } from "./key-operations.js";
 import {
   allowsRange,
@@ -21,7 +21,7 @@ import {
   preconditionsOf,
   singleCondition,
 } from "./preconditions.js";
-import { readBody, valueTooLarge } from "./request-body.js";
+import { readValue } from "./request-body.js";
 import { keyOf, type RequestTarget } from "./request-target.js";
 import { send, sendError, sendJson } from "./responses.js";
 
@@ -35,10 +35,14 @@ const LAST_DATE_MS = 8.64e15;
  * A write whose preconditions allow several versions is tried at most this often while other clients change the key.
  */
 const MAX_TRIES = 16;
+/** Smaller values fit into the buffer of a socket. */
+const LARGE_VALUE_BYTES = 64 * 1024;
 
 export class HttpKeys {
   readonly #context: ServerContext;
   readonly #operations: KeyOperations;
+  /** Bytes of the large values that clients have not read yet. */
+  #sendingBytes = 0;
 
   constructor(context: ServerContext) {
     this.#context = context;
@@ -79,6 +83,7 @@ export class HttpKeys {
       (await this.#waitForChange(key, target, preconditions, response)) ?? (await this.#operations.read(key));
     // An absent key is 404 whatever the preconditions are (RFC 9110 section 13.2.1).
     if (!found.found) throw absent();
+    this.#beginSending(found.value.length, response);
     const { version, expiryMs } = found;
     response.setHeader("etag", `"${version}"`);
     if (expiryMs !== NO_EXPIRY && expiryMs <= LAST_DATE_MS) {
@@ -91,6 +96,26 @@ export class HttpKeys {
       const expiresAtMs = expiryMs === NO_EXPIRY ? null : expiryMs;
       sendJson(request, response, 200, { ...encodeValue(found.value), version, expiresAtMs });
     } else sendBytes(request, response, found);
+  }
+
+  /** Bounds the memory that slow readers hold, and the time for which a client may read nothing. Throws an HttpError. */
+  #beginSending(bytes: number, response: ServerResponse): void {
+    const { socket } = response.req;
+    if (bytes < LARGE_VALUE_BYTES || socket.destroyed) return;
+    const { maxHttpOutputBytes, stalledOutputMs } = this.#context.limits;
+    if (this.#sendingBytes + bytes > maxHttpOutputBytes) {
+      const text = `clients have not read the limit of ${maxHttpOutputBytes} bytes of values yet; try again later`;
+      throw new HttpError(503, "BUSY", text);
+    }
+    this.#sendingBytes += bytes;
+    // A response that waits behind another one gets no event when the connection ends.
+    const end = (): void => {
+      this.#sendingBytes -= bytes;
+      socket.off("close", end);
+      response.off("finish", end);
+    };
+    socket.setMaxListeners(0).once("close", end);
+    response.once("finish", end).setTimeout(stalledOutputMs);
   }
 
   /**
@@ -112,7 +137,12 @@ export class HttpKeys {
     }
     const { waits } = this.#context.feed;
     if (waits === null) throw recovering();
-    if (waits.isFull) throw new HttpError(503, "BUSY", "too many clients wait for keys; try again later");
+    if (waits.isFull)
+      throw new HttpError(
+        503,
+        "BUSY",
+        `the limit of ${waits.waiting} clients that wait for keys is reached; try again later`,
+      );
     const isWanted = (): boolean => !response.destroyed;
     return new Promise((resolve, reject) => {
       waits.add(key, tag.version, waitMs, isWanted, (change) => {
@@ -132,9 +162,7 @@ export class HttpKeys {
     const preconditions = preconditionsOf(request);
     const expiryMs = expiryOf(target, this.#context);
     const condition = await this.#conditionOf(key, preconditions);
-    const body = await readBody(this.#context, request, response);
-    const value = isJson(request.headers["content-type"]) ? decodeValue(body) : body;
-    if (value.length > this.#context.limits.maxValueBytes) throw valueTooLarge(this.#context.limits);
+    const value = await readValue(this.#context, request, response);
     const version = await this.#write(key, preconditions, condition, (held) => {
       return { kind: "set", value, expiryMs, condition: held, returnOld: false };
     });

@@ -1,5 +1,5 @@
 /** The JSON form of a value: `{ "value": "...", "encoding": "utf-8" or "base64" }`. */
-import { badRequest, type HttpError } from "./http-error.js";
+import { badRequest, type HttpError, valueTooLarge } from "./http-error.js";
 
 export const JSON_TYPE = "application/json";
 
@@ -20,13 +20,88 @@ export function encodeValue(bytes: Uint8Array): { readonly value: string; readon
   }
 }
 
-/** The default encoding is UTF-8. Throws an HttpError. */
-export function decodeValue(body: Buffer): Buffer {
-  const { value, encoding = "utf-8", ...others } = fieldsOf(body);
+/** Most characters of a body outside its strings, without white space. A valid body has about ten. */
+export const MAX_STRUCTURE_CHARACTERS = 4096;
+/** The contents of a string, up to its closing quote or an escape that is not complete yet. */
+const CONTENTS = /^(?:[^"\\]+|\\u.{4}|\\[^u])*/s;
+
+/**
+ * Decodes a body while it arrives. So memory follows the length of the value, not that of its escapes, and a value that
+ * is too long is refused early. This class only separates strings from the structure around them; JSON.parse reads both.
+ * Its methods throw an HttpError.
+ */
+export class JsonValueReader {
+  readonly #maxValueBytes: number;
+  readonly #decoder = new TextDecoder("utf-8", { fatal: true });
+  /** The body, with each string replaced by its index in `#strings`. */
+  #structure = "";
+  readonly #strings: string[] = [];
+  /** The string that has not ended yet, null = none. */
+  #open: string | null = null;
+  /** An incomplete escape at the end of the last part. */
+  #rest = "";
+  #stringBytes = 0;
+
+  constructor(maxValueBytes: number) {
+    this.#maxValueBytes = maxValueBytes;
+  }
+
+  add(part: Uint8Array): void {
+    let text = this.#rest + orNotJson(() => this.#decoder.decode(part, { stream: true }));
+    for (;;) {
+      text = text.slice(this.#open === null ? this.#takeStructure(text) : this.#takeContents(this.#open, text));
+      if (!text.startsWith('"')) break;
+      text = text.slice(1);
+      if (this.#open !== null) this.#structure += `"${this.#strings.push(this.#open) - 1}"`;
+      this.#open = this.#open === null ? "" : null;
+    }
+    this.#rest = text;
+  }
+
+  /** Returns the number of characters that it has taken. */
+  #takeStructure(text: string): number {
+    const quote = text.indexOf('"');
+    const length = quote < 0 ? text.length : quote;
+    this.#structure = (this.#structure + text.slice(0, length)).replaceAll(/[ \t\r\n]+/g, " ");
+    if (this.#structure.length <= MAX_STRUCTURE_CHARACTERS) return length;
+    throw wrong(`it has more than ${MAX_STRUCTURE_CHARACTERS} characters outside of strings; "value" must be a string`);
+  }
+
+  #takeContents(before: string, text: string): number {
+    const [contents = ""] = CONTENTS.exec(text) ?? [];
+    const piece = String(orNotJson((): unknown => JSON.parse(`"${contents}"`)));
+    // Half of a surrogate pair at either end counts one byte too much.
+    this.#stringBytes += Math.max(piece.length, Buffer.byteLength(piece) - 2);
+    // The encoding may follow the value, and base64 needs four characters for three bytes.
+    const maxValueBytes = this.#maxValueBytes;
+    if (this.#stringBytes > (maxValueBytes * 4) / 3 + MAX_STRUCTURE_CHARACTERS) throw valueTooLarge({ maxValueBytes });
+    this.#open = before + piece;
+    return contents.length;
+  }
+
+  /** Returns the value, after the last part. */
+  end(): Buffer {
+    if (this.#open !== null) throw wrong("it is not JSON");
+    const parsed = orNotJson((): unknown => JSON.parse(this.#structure + this.#decoder.decode()));
+    if (typeof parsed !== "object" || parsed === null || Array.isArray(parsed)) {
+      throw wrong('it must be an object with "value"');
+    }
+    const stringAt = (index: string): string => this.#strings[Number(index)] ?? "";
+    const fields = Object.entries(parsed).map(
+      ([name, field]) => [stringAt(name), typeof field === "string" ? stringAt(field) : null] as const,
+    );
+    return decodeValue(Object.fromEntries(fields), this.#maxValueBytes);
+  }
+}
+
+/** The default encoding is UTF-8. A field that is not a string is null. */
+function decodeValue(fields: Readonly<Record<string, string | null>>, maxValueBytes: number): Buffer {
+  const { value, encoding = "utf-8", ...others } = fields;
   const [unknown] = Object.keys(others);
   if (unknown !== undefined) throw wrong(`there is no field ${JSON.stringify(unknown.slice(0, 64))}`);
   if (typeof value !== "string") throw wrong('"value" must be a string');
   if (encoding !== "utf-8" && encoding !== "base64") throw wrong('"encoding" must be "utf-8" or "base64"');
+  if (Buffer.byteLength(value, encoding) > maxValueBytes) throw valueTooLarge({ maxValueBytes });
   const bytes = Buffer.from(value, encoding);
   // Encoding the bytes again detects invalid input: half of a surrogate pair, or base64 without its padding, which may
   // have been truncated.
@@ -34,15 +109,12 @@ export function decodeValue(body: Buffer): Buffer {
   return bytes;
 }
 
-function fieldsOf(body: Buffer): Record<string, unknown> {
-  let parsed: unknown;
+function orNotJson<Result>(read: () => Result): Result {
   try {
-    parsed = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(body));
+    return read();
   } catch {
     throw wrong("it is not JSON");
   }
-  if (typeof parsed !== "object" || parsed === null) throw wrong('it must be an object with "value"');
-  return parsed as Record<string, unknown>; // an array has no "value", so it is rejected later
 }
 
 function wrong(reason: string): HttpError {

@@ -1,31 +1,28 @@
 /** Receives the body of a PUT within the server's memory limits. */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { ServerLimits } from "../limits.js";
+import { finished } from "node:stream";
 import type { ServerContext } from "../server-context.js";
-import { HttpError } from "./http-error.js";
-import { isJson } from "./json-value.js";
+import { HttpError, valueTooLarge } from "./http-error.js";
+import { isJson, JsonValueReader, MAX_STRUCTURE_CHARACTERS } from "./json-value.js";
 
 /** The client closed the connection or sent invalid HTTP before its request was complete. No response is needed. */
 export class RequestAborted extends Error {}
-
-export function valueTooLarge({ maxValueBytes }: ServerLimits): HttpError {
-  return new HttpError(413, "ERR", `a value has at most ${maxValueBytes} bytes`);
-}
 
 /**
  * Allocates memory for received bytes, never for the announced length. The limit for one body follows from
  * `maxValueBytes`. `maxPartialBytes` limits all bodies and incomplete commands together. Rejects with an HttpError or a
  * RequestAborted.
  */
-export async function readBody(
+export async function readValue(
   context: ServerContext,
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<Buffer> {
   const { limits } = context;
   const { headers } = request;
+  const json = isJson(headers["content-type"]) ? new JsonValueReader(limits.maxValueBytes) : null;
   // JSON can use six characters per byte of a value.
-  const maxBytes = isJson(headers["content-type"]) ? 6 * limits.maxValueBytes + 4096 : limits.maxValueBytes;
+  const maxBytes = json === null ? limits.maxValueBytes : 6 * limits.maxValueBytes + MAX_STRUCTURE_CHARACTERS;
   if (Number(headers["content-length"] ?? 0) > maxBytes) throw valueTooLarge(limits);
   if (!/^(?:\s*chunked\s*)?$/i.test(headers["transfer-encoding"] ?? "")) {
     // Node decodes only the chunked coding. With any other coding, the body would stay encoded (RFC 9112 section 6.1).
@@ -37,21 +34,49 @@ export async function readBody(
   const parts: Buffer[] = [];
   let bytes = 0;
   try {
-    // The connection must stay open after the loop, because it carries the response if the body is too large.
-    for await (const part of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+    await receive(request, limits.httpPauseMs, (part) => {
       bytes += part.length;
       context.partialBytes += part.length;
       if (bytes > maxBytes) throw valueTooLarge(limits);
       if (context.partialBytes > limits.maxPartialBytes) {
-        throw new HttpError(503, "BUSY", "the node receives too much data at once; try again later");
+        const text = `the node receives more than its limit of ${limits.maxPartialBytes} bytes at once; try again later`;
+        throw new HttpError(503, "BUSY", text);
       }
-      parts.push(part);
-    }
-  } catch (error) {
-    if (error instanceof HttpError) throw error;
-    throw new RequestAborted("the client disconnected during its request", { cause: error });
+      if (json === null) parts.push(part);
+      else json.add(part);
+    });
   } finally {
     context.partialBytes -= bytes;
   }
-  return Buffer.concat(parts);
+  return json?.end() ?? Buffer.concat(parts);
+}
+
+/** Rejects if `take` throws. The connection stays open then, because it carries the response. */
+function receive(request: IncomingMessage, pauseMs: number, take: (part: Buffer) => void): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const end = (error: Error | null): void => {
+      clearTimeout(timer);
+      request.off("data", onData);
+      stopWatching();
+      if (error === null) resolve();
+      else reject(error);
+    };
+    const onData = (part: Buffer): void => {
+      timer.refresh();
+      try {
+        take(part);
+      } catch (error) {
+        if (!(error instanceof HttpError)) throw error;
+        end(error);
+      }
+    };
+    const timer = setTimeout(
+      () => end(new HttpError(408, "ERR", `a body may pause for at most ${pauseMs} ms`)),
+      pauseMs,
+    );
+    const stopWatching = finished(request, (cause) => {
+      end(cause instanceof Error ? new RequestAborted("the client disconnected during its request", { cause }) : null);
+    });
+    request.on("data", onData);
+  });
 }

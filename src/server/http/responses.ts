@@ -45,6 +45,7 @@ export function sendError(request: IncomingMessage, response: ServerResponse, er
   }
   const { status, code, message, outcome } = error;
   if (status === 401) response.setHeader("www-authenticate", AUTHENTICATE);
+  if (status === 408) response.setHeader("connection", "close");
   if (status === 503) response.setHeader("retry-after", "1");
   const isRead = request.method === "GET" || request.method === "HEAD";
   sendJson(request, response, status, { error: code, message, ...(isRead ? {} : { outcome }) });
