@@ -16,6 +16,20 @@ groups:
         annotations:
           summary: "No majority of the nodes answers"
           action: "Keys can neither be read nor written. Start nodes until a majority runs; no acknowledged write is lost."
+      # The nodes judge themselves, and the metric carries severity and remedy. The kinds that are left out have their own
+      # alerts below.
+      - alert: PlogdbCriticalProblem
+        expr: plogdb_problem{severity="critical", kind!~"full|diverged"} == 1
+        for: 30s
+        annotations:
+          summary: "{{ $labels.instance }} has the problem {{ $labels.kind }}; plogdb cluster status has the details"
+          action: "{{ $labels.remedy }}"
+      - alert: PlogdbProblem
+        expr: plogdb_problem{severity="warning", kind!~"peer-unreachable|restoring|low-on-space|dead-keys|damaged"} == 1
+        for: 5m
+        annotations:
+          summary: "{{ $labels.instance }} has the problem {{ $labels.kind }}; plogdb cluster status has the details"
+          action: "{{ $labels.remedy }}"
       - alert: PlogdbPeersDisconnected
         expr: plogdb_peer_connected == 0
         for: 2m
@@ -24,18 +38,18 @@ groups:
           summary: "{{ $labels.instance }} does not reach {{ $labels.peer }}"
           action: "Check the network between both, and that both run."
       - alert: PlogdbNotFullyRedundant
-        expr: plogdb_restoring == 1
+        expr: plogdb_problem{kind="restoring"} == 1
         for: 1h
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has lost state and still restores keys"
-          action: "All nodes must be reachable. plogdb cluster status shows what it waits for."
+          action: "{{ $labels.remedy }}"
       - alert: PlogdbFull
-        expr: plogdb_space_level{level="full"} == 1
+        expr: plogdb_problem{kind="full"} == 1
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} is full and refuses writes"
-          action: "Delete keys, or replace the node by one with larger volumes."
+          action: "{{ $labels.remedy }}"
       - alert: PlogdbFullSoon
         expr: plogdb_node_seconds_to_full < 3 * 86400
         for: 1h
@@ -58,18 +72,18 @@ groups:
           summary: "{{ $labels.instance }} keeps {{ $value }} deleted or expired names"
           action: "Their removal needs all nodes. plogdb cluster status says what is missing."
       - alert: PlogdbDamagedRecords
-        expr: plogdb_node_corrupt_keys > 0
+        expr: plogdb_problem{kind="damaged"} == 1
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value }} damaged keys that were not repaired"
-          action: "The disk may be failing. All nodes must be reachable for the repair."
+          summary: "{{ $labels.instance }} has damaged keys that were not repaired"
+          action: "{{ $labels.remedy }}"
       - alert: PlogdbReplicasDiverged
-        expr: plogdb_sweep_found{what="diverged"} > 0
+        expr: plogdb_problem{kind="diverged"} == 1
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} found different values at one position of a key"
-          action: "The rules of the protocol exclude this. Keep all data directories and report it."
+          action: "{{ $labels.remedy }}"
       - alert: PlogdbRefusesCommands
         expr: rate(plogdb_server_busy_total[5m]) > 1
         for: 5m

@@ -19,11 +19,14 @@ data:
     listen: 0.0.0.0:7001
     peer: 0.0.0.0:7101
     http: 0.0.0.0:7201
+    # The probes of Kubernetes cannot present a certificate, so they have a port that stays without TLS.
+    probes: 0.0.0.0:7301
     protectedMode: false
+    # Cluster clients of all namespaces follow `client`. If your namespace is not plogdb, change the word before ".svc".
     nodes:
-      plogdb-0: { peer: plogdb-0.plogdb-nodes:7101, client: plogdb-0.plogdb-nodes:7001 }
-      plogdb-1: { peer: plogdb-1.plogdb-nodes:7101, client: plogdb-1.plogdb-nodes:7001 }
-      plogdb-2: { peer: plogdb-2.plogdb-nodes:7101, client: plogdb-2.plogdb-nodes:7001 }
+      plogdb-0: { peer: plogdb-0.plogdb-nodes:7101, client: plogdb-0.plogdb-nodes.plogdb.svc:7001 }
+      plogdb-1: { peer: plogdb-1.plogdb-nodes:7101, client: plogdb-1.plogdb-nodes.plogdb.svc:7001 }
+      plogdb-2: { peer: plogdb-2.plogdb-nodes:7101, client: plogdb-2.plogdb-nodes.plogdb.svc:7001 }
     storage: { size: 8GiB }
 ---
 # The address of each node. Nodes must find each other before they are ready.
@@ -101,19 +104,22 @@ spec:
             - { name: redis, containerPort: 7001 }
             - { name: peer, containerPort: 7101 }
             - { name: http, containerPort: 7201 }
+            - { name: probes, containerPort: 7301 }
           # /livez answers during recovery too. A node without a majority is not ready, and a restart would not help it.
           livenessProbe:
-            httpGet: { path: /livez, port: http }
+            httpGet: { path: /livez, port: probes }
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: { path: /readyz, port: http }
+            httpGet: { path: /readyz, port: probes }
             periodSeconds: 2
             timeoutSeconds: 2
+          # All keys are in memory. A store full of the smallest records needs 0.7 times storage.size, plus 1 GiB.
+          # Raise the request as your keys grow: about 110 bytes each.
           resources:
             requests: { cpu: "1", memory: 1Gi }
-            limits: { memory: 2Gi }
+            limits: { memory: 7Gi }
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

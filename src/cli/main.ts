@@ -177,12 +177,10 @@ function buildProgram(): Command {
   addBench(program);
   addBackup(program);
   addRedis(program);
-  program
-    .command("doctor")
-    .description("check this machine, its disk and a configuration, and say what to change")
+  withLogin(program.command("doctor"))
+    .description("check this machine, its disk, a configuration and its node, and say what to change")
     .option("--config <file>", "configuration file of the node that will run here")
     .option("--dir <directory>", "without a configuration: directory for data", ".")
-    .option("--json", "print JSON lines instead of text")
     .action(async (flags: DoctorOptions & { readonly json?: boolean }) => {
       const { doctor } = await import("./doctor/doctor.js");
       finish(await doctor(flags, makeOutput(flags)));

@@ -3,9 +3,10 @@
  * log.
  */
 import { resolve } from "node:path";
-import { destination, pino, stdTimeFunctions } from "pino";
+import { stdTimeFunctions } from "pino";
 import { ConfigError, type FlagValues, formatAddress, loadConfig, type ServerConfig } from "../config/index.js";
 import { checkFiles, OpenError, openServer, type RunningServer } from "../server/index.js";
+import { openLog } from "../server/log-output.js";
 import { EXIT, type ExitCode } from "./exit.js";
 import { exitNow, stopWithStdin, watchStopSignals } from "./stop-signal.js";
 
@@ -24,10 +25,13 @@ export interface ServerOptions {
 
 export async function runServer(options: ServerOptions): Promise<ExitCode> {
   const config = loadConfig(options.config, process.env, options.flags);
-  const log = pino(
+  const log = openLog(
     { level: config.logLevel, base: { node: config.nodeId, pid: process.pid }, timestamp: stdTimeFunctions.isoTime },
-    destination({ fd: process.stderr.fd, sync: true }),
+    process.stderr.fd,
   );
+  // The ready line and the warnings of Node.js may go to the same full disk as the log.
+  process.stdout.on("error", (error: Error) => log.warn(`stdout cannot be written: ${error.message}`));
+  process.stderr.on("error", () => undefined);
   let running: RunningServer | null = null;
   let isReloadWaiting = false;
   const reload = (): void => {

@@ -63,7 +63,8 @@ function readText(path: string): string {
     const decoded = size <= MAX_FILE_BYTES ? decodeText(readFileSync(path)) : null;
     if (decoded !== null && "text" in decoded) return decoded.text;
     problem =
-      decoded?.problem ?? `is ${formatSize(size)} long; a configuration has at most ${formatSize(MAX_FILE_BYTES)}`;
+      decoded?.problem ??
+      `is ${formatSize(size)} long (${size} bytes); a configuration has at most ${formatSize(MAX_FILE_BYTES)} (${MAX_FILE_BYTES} bytes)`;
   } catch (error) {
     problem = `cannot be read (${errorCode(error)}); name an existing file after --config`;
   }
@@ -179,6 +180,7 @@ function assemble(file: ConfigFile, baseDir: string): ServerConfig {
     listen: file.listen,
     peer: file.peer,
     http: file.http ?? null,
+    ...(file.probes === undefined ? {} : { probes: file.probes }),
     nodes,
     ...(file.join === undefined ? {} : { join: file.join }),
     placement,
@@ -210,7 +212,10 @@ function assemble(file: ConfigFile, baseDir: string): ServerConfig {
       collects: file.collection?.enabled ?? DEFAULT_COLLECTION.collects,
       passSeconds: file.collection?.passSeconds ?? DEFAULT_COLLECTION.passSeconds,
     },
-    timeouts: { requestMs: file.timeouts?.requestMs ?? 3000 },
+    timeouts: {
+      requestMs: file.timeouts?.requestMs ?? 3000,
+      ...(file.timeouts?.cutOffMs === undefined ? {} : { cutOffMs: file.timeouts.cutOffMs }),
+    },
     limits: {
       maxClients: file.limits?.maxClients ?? 10_000,
       maxPending: file.limits?.maxPending ?? 16_384,

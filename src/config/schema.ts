@@ -205,6 +205,7 @@ const shape = mapOf({
   listen: address("listen: 127.0.0.1:7001"),
   peer: dialled("peer: 127.0.0.1:7101"),
   http: address("http: 127.0.0.1:7201").optional(),
+  probes: address("probes: 0.0.0.0:7301").optional(),
   nodes: z.record(z.string(), nodeShape, {
     error: (issue) =>
       issue.input === undefined
@@ -219,7 +220,10 @@ const shape = mapOf({
   storage: storageShape.optional(),
   repair: repairShape.optional(),
   collection: collectionShape.optional(),
-  timeouts: mapOf({ requestMs: countFrom(10, 600_000, "requestMs: 3000").optional() }).optional(),
+  timeouts: mapOf({
+    requestMs: countFrom(10, 600_000, "requestMs: 3000").optional(),
+    cutOffMs: countFrom(0, 3_600_000, "cutOffMs: 5000").optional(),
+  }).optional(),
   limits: mapOf({
     maxClients: countFrom(1, 1_000_000, "maxClients: 10000").optional(),
     maxPending: countFrom(1, 1_000_000, "maxPending: 16384").optional(),
@@ -318,7 +322,7 @@ function checkClusterClientPorts({ nodes }: ConfigFile, report: Report): void {
 
 function checkOwnPorts(file: ConfigFile, report: Report): void {
   const owners = new Map<string, string>();
-  for (const side of ["listen", "peer", "http"] as const) {
+  for (const side of ["listen", "peer", "http", "probes"] as const) {
     const own = file[side];
     if (own === undefined || own.port === 0) continue;
     const where = formatAddress(own);

@@ -87,6 +87,8 @@ export interface ServerConfig {
   readonly peer: Address;
   /** Address for metrics, health and the key API; null = no HTTP. Port 0 = any free port. */
   readonly http: Address | null;
+  /** Address for /livez and /readyz alone, always without TLS. Default: none. */
+  readonly probes?: Address;
   /** All nodes of the cluster including this one, sorted by `replica`. */
   readonly nodes: readonly NodeEntry[];
   /**
@@ -126,6 +128,11 @@ export interface ServerConfig {
   readonly timeouts: {
     /** Time limit of a request. A request that is not decided by then ends with an error. */
     readonly requestMs: number;
+    /**
+     * After this time without a majority, the node refuses requests at once and ends subscriptions and waits. 0 = never.
+     * Default: 5000, or `requestMs` if that is longer.
+     */
+    readonly cutOffMs?: number;
   };
   readonly limits: {
     readonly maxClients: number;

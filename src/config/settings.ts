@@ -41,6 +41,7 @@ export const SETTINGS: readonly Setting[] = [
   setting("listen", "--listen <host:port>", "address for clients"),
   setting("peer", "--peer <host:port>", "address for the other nodes"),
   setting("http", "--http <host:port>", "address for metrics, health and the HTTP API"),
+  setting("probes", "--probes <host:port>", "address for /livez and /readyz alone, without TLS"),
   setting("storage.size", "--size <size>", "size up to which the store may grow, such as 4GiB"),
   setting(
     "storage.preallocate",
@@ -56,6 +57,7 @@ export const SETTINGS: readonly Setting[] = [
   setting("storage.merge.paused", "--merge-paused <true|false>", "true: merge only when space runs out"),
   setting("storage.scrub.rate", "--scrub-rate <size>", "bytes per second that scrub checks; 0: no scrub"),
   setting("timeouts.requestMs", "--request-ms <ms>", "time limit of a request"),
+  setting("timeouts.cutOffMs", "--cut-off-ms <ms>", "time without a majority until requests fail at once; 0: never"),
   setting("limits.maxClients", "--max-clients <count>", "client connections at most"),
   setting("limits.maxPending", "--max-pending <count>", "unfinished commands at most"),
   setting("limits.maxOutput", "--max-output <size>", "unread replies of one client at most"),

@@ -39,9 +39,9 @@ function messageOf(text) {
   }
 }
 
-/** @returns {Promise<import("../server/monitoring/cluster-report.js").ClusterReport>} */
-export async function getCluster() {
-  return await (await request("v1/cluster")).json();
+/** @param {string} query @returns {Promise<import("../server/monitoring/cluster-report.js").ClusterReport>} */
+export async function getCluster(query) {
+  return await (await request(`v1/cluster${query}`)).json();
 }
 
 /** @returns {Promise<import("../server/monitoring/cluster-report.js").HotKeysReport>} */
@@ -55,7 +55,23 @@ export async function getHotKeys() {
  * @returns {Promise<import("../server/monitoring/cluster-report.js").PlogReport>}
  */
 export async function getPlog(key, database) {
-  return await (await request(`v1/plog/${percentEncoded(key)}?database=${database}`)).json();
+  return await (await request(`v1/plog/${percentEncoded(key)}?database=${database}&read`)).json();
+}
+
+/**
+ * @param {string} match
+ * @param {number} database
+ * @param {string} cursor
+ * @returns {Promise<import("../server/monitoring/cluster-report.js").ScanReport>}
+ */
+export async function getNames(match, database, cursor) {
+  return await (await request(`v1/scan?${new URLSearchParams({ match, database: String(database), cursor })}`)).json();
+}
+
+/** @param {import("../server/monitoring/cluster-report.js").EncodedName} name */
+export function bytesOf({ value, encoding }) {
+  if (encoding === "utf-8") return new TextEncoder().encode(value);
+  return Uint8Array.from(atob(value), (character) => character.charCodeAt(0));
 }
 
 /** Every byte that is no letter or digit is encoded, so dots and slashes stay a part of the name.

@@ -64,3 +64,8 @@ export function shortName(name) {
   if (characters.length <= SHOWN_CHARACTERS && name.length <= 2 * SHOWN_CHARACTERS) return visible(name);
   return `${visible(characters.slice(0, SHOWN_CHARACTERS).join(""))}… (${count(name.length)} characters)`;
 }
+
+/** @param {import("../server/monitoring/cluster-report.js").EncodedName} name */
+export function shownName({ value, encoding }) {
+  return encoding === "utf-8" ? shortName(value) : `base64 ${shortName(value)}`;
+}

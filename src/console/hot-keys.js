@@ -1,7 +1,7 @@
 /** The most used keys of the whole cluster. Names of keys need the role admin, as the command HOTKEYS does. */
-import { getHotKeys, RequestError } from "./api.js";
+import { bytesOf, getHotKeys, RequestError } from "./api.js";
 import { element, find, setText } from "./dom.js";
-import { count, shortName } from "./format.js";
+import { count, shownName } from "./format.js";
 import { LiveTable } from "./live-table.js";
 
 /** @typedef {import("../server/monitoring/cluster-report.js").EncodedName} EncodedName */
@@ -16,7 +16,7 @@ export class HotKeys {
 
   /** @param {(key: Uint8Array, database: number) => void} show */
   constructor(show) {
-    const columns = [{ title: "Key" }, { title: "Recent operations", number: true }, { title: "" }];
+    const columns = [{ title: "Key" }, { title: "Recent operations" }, { title: "" }];
     this.#table = new LiveTable("Hot keys", columns, (id) => {
       const one = this.#keys.get(id);
       if (one !== undefined) show(one.key, one.database);
@@ -32,8 +32,7 @@ export class HotKeys {
       this.#keys = new Map(keys.map((key) => [idOf(key), { key: bytesOf(key.name), database: key.database }]));
       this.#table.update(
         keys.map((key) => {
-          const name =
-            key.name.encoding === "utf-8" ? shortName(key.name.value) : `base64 ${shortName(key.name.value)}`;
+          const name = shownName(key.name);
           const text = key.database === 0 ? name : `${name} (database ${key.database})`;
           const bar = [{ share: key.count / most, tone: /** @type {const} */ ("live") }];
           const about = { text: `about ${count(key.count)}`, bar };
@@ -53,10 +52,4 @@ export class HotKeys {
 /** @param {{ readonly name: EncodedName, readonly database: number }} key */
 function idOf({ name, database }) {
   return `${database} ${name.encoding} ${name.value}`;
-}
-
-/** @param {EncodedName} name */
-function bytesOf({ value, encoding }) {
-  if (encoding === "utf-8") return new TextEncoder().encode(value);
-  return Uint8Array.from(atob(value), (character) => character.charCodeAt(0));
 }

@@ -10,9 +10,13 @@ const SHOWN_BYTES = 1024;
 const COLUMNS = [
   { title: "Node" },
   { title: "State" },
-  { title: "Version", number: true },
-  { title: "Leader" },
-  { title: "Accepted ballot" },
+  {
+    title: "Position",
+    number: true,
+    help: "the newest decided entry in the log of the key. A deletion is an entry too",
+  },
+  { title: "Leader", help: "the node that can write the next entry in one round trip" },
+  { title: "Accepted ballot", help: "names a write that the node has stored, but does not know as decided" },
 ];
 
 export class KeyView {
@@ -24,7 +28,11 @@ export class KeyView {
   /** Answers to earlier questions are dropped. */
   #question = 0;
 
-  constructor() {
+  #search;
+
+  /** @param {(pattern: string, database: number) => void} search lists the keys that match a pattern */
+  constructor(search) {
+    this.#search = search;
     this.#form.addEventListener("submit", (event) => {
       event.preventDefault();
       void this.#lookUp(new TextEncoder().encode(this.#name.value), Number(this.#database.value));
@@ -53,8 +61,8 @@ export class KeyView {
       return;
     }
     try {
-      const { replicas } = await getPlog(key, database);
-      if (question === this.#question) this.#result.replaceChildren(...this.#view(key, database, replicas));
+      const report = await getPlog(key, database);
+      if (question === this.#question) this.#result.replaceChildren(...this.#view(key, database, report));
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
       if (question === this.#question)
@@ -62,18 +70,37 @@ export class KeyView {
     }
   }
 
-  /** @param {Uint8Array} key @param {number} database @param {PlogReport["replicas"]} replicas */
-  #view(key, database, replicas) {
+  /** @param {Uint8Array} key @param {number} database @param {PlogReport} report */
+  #view(key, database, { replicas, read = { refusal: "the node runs an older release" } }) {
+    const name = new TextDecoder().decode(key);
     const newest = Math.max(0, ...replicas.map(({ chosenIndex }) => chosenIndex ?? 0));
     const table = new LiveTable("State on every replica", COLUMNS);
     table.update(replicas.map((replica) => ({ id: replica.node, cells: [replica.node, ...stateOf(replica, newest)] })));
-    const title = element("h3", {}, element("bdi", {}, shortName(new TextDecoder().decode(key))));
-    if (newest === 0) return [title, element("p", {}, "No replica has a value for this key."), table.root];
+    const title = element("h3", {}, element("bdi", {}, shortName(name)));
+    const saying = (/** @type {string} */ text, tone = "") => [
+      title,
+      element("p", { class: tone }, text),
+      table.root,
+      table.legend,
+    ];
+    if ("refusal" in read) return saying(`The key cannot be read: ${read.refusal}.`, "bad");
+    if (!read.exists && /[*?[]/.test(name)) {
+      this.#search(name, database);
+      return [title, element("p", {}, "No key has exactly this name. “Keys” lists those that match it as a pattern.")];
+    }
+    if (!read.exists)
+      return saying(
+        `The key does not exist${newest === 0 ? "" : ": it was deleted, has expired or was never set"}.`,
+        "warn",
+      );
     const value = element("div", {});
     const button = element("button", { type: "button" }, "Show the value");
     button.addEventListener("click", () => void showValue(key, value));
     // The HTTP port serves the keys of database 0.
-    return [title, table.root, ...(database === 0 ? [button, value] : [])];
+    return [
+      ...saying(`The key exists, with version ${count(read.version)}.`),
+      ...(database === 0 ? [button, value] : []),
+    ];
   }
 }
 

@@ -20,11 +20,13 @@ import { element } from "./dom.js";
 
 /** @typedef {string | RichCell} Cell */
 /** @typedef {{ readonly id: string, readonly cells: readonly Cell[] }} Row */
-/** @typedef {{ readonly title: string, readonly number?: boolean }} Column */
+/** @typedef {{ readonly title: string, readonly number?: boolean, readonly help?: string }} Column */
 
 export class LiveTable {
   /** @readonly */
   root;
+  /** Explains the columns that have `help`. @readonly */
+  legend;
   #body = element("tbody", { role: "rowgroup" });
   #columns;
   #onPress;
@@ -42,6 +44,10 @@ export class LiveTable {
     const heads = columns.map(({ title, number }) =>
       element("th", { scope: "col", role: "columnheader", ...(number ? { class: "number" } : {}) }, title),
     );
+    const helps = columns.flatMap(({ title, help }) =>
+      help === undefined ? [] : [element("strong", {}, `${title}:`), ` ${help}. `],
+    );
+    this.legend = element("p", { class: "quiet help" }, ...helps);
     this.root = element(
       "table",
       { role: "table", "aria-label": caption },

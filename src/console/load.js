@@ -1,6 +1,5 @@
 /**
- * Computes the load between two reports: operations per second and quantiles of latency. The nodes only count, so they do
- * no extra work while no page is open.
+ * Computes the load between two reports: operations per second and quantiles of latency. The nodes only count.
  */
 
 /** @typedef {import("../server/monitoring/cluster-report.js").ClusterReport} ClusterReport */
@@ -44,6 +43,29 @@ export function loadBetween(before, now) {
     nodes.set(id, loadOf(own.reads, own.writes, seconds));
   }
   return { all: reads.length === 0 ? null : loadOf(sum(reads), sum(writes), seconds), nodes };
+}
+
+/**
+ * The load of the last minutes, the oldest first. The nodes take their samples at the same interval, so they are matched
+ * by their distance from the newest one.
+ * @param {ClusterReport} cluster
+ * @returns {(Load & { atMs: number })[]}
+ */
+export function historyOf({ nodes, atMs }) {
+  const reports = nodes.flatMap(({ report }) => report ?? []);
+  const loads = [];
+  for (let back = 1; ; back++) {
+    const steps = reports.flatMap(({ history = [], uptimeMs }) => {
+      const [old, now] = [history.at(-back - 1), history.at(-back)];
+      return old === undefined || now === undefined ? [] : [{ old, now, agoMs: uptimeMs - now.uptimeMs }];
+    });
+    const [first] = steps;
+    if (first === undefined) return loads.toSorted((a, b) => a.atMs - b.atMs);
+    const reads = sum(steps.map(({ old, now }) => difference(old.reads, now.reads)));
+    const writes = sum(steps.map(({ old, now }) => difference(old.writes, now.writes)));
+    const seconds = Math.max(1, (first.now.uptimeMs - first.old.uptimeMs) / 1000);
+    loads.push({ atMs: atMs - first.agoMs, ...loadOf(reads, writes, seconds) });
+  }
 }
 
 /** @param {Durations} reads @param {Durations} writes @param {number} seconds @returns {Load} */

@@ -7,9 +7,10 @@ import { Chart } from "./chart.js";
 import { element, find, setText } from "./dom.js";
 import { latency, rate } from "./format.js";
 import { HotKeys } from "./hot-keys.js";
+import { KeyList } from "./key-list.js";
 import { KeyView } from "./key-view.js";
 import { LiveTable } from "./live-table.js";
-import { loadBetween } from "./load.js";
+import { historyOf, loadBetween } from "./load.js";
 import {
   DISK_COLUMNS,
   diskRows,
@@ -19,11 +20,13 @@ import {
   repairRows,
   zonesText,
 } from "./node-tables.js";
-import { problemsOf, summaryOf } from "./problems.js";
+import { summaryOf } from "./summary.js";
 
 /** @typedef {import("../server/monitoring/cluster-report.js").ClusterReport} ClusterReport */
 
 const POLL_MS = 2000;
+/** After a longer pause, the history of the nodes fills the gap in the charts. */
+const HISTORY_AFTER_MS = 15_000;
 /** Hot keys change slowly. */
 const HOT_KEYS_EVERY = 5;
 
@@ -37,15 +40,17 @@ const nodes = new LiveTable("Nodes", NODE_COLUMNS, (id) => void toggleDrained(id
 const disks = new LiveTable("Disks", DISK_COLUMNS);
 const repair = new LiveTable("Repair and verification", REPAIR_COLUMNS);
 const [nodeMessage, repairMessage] = [statusLine(), statusLine()];
-find("#nodes", HTMLElement).append(nodes.root, nodeMessage);
-find("#disks", HTMLElement).append(disks.root);
+find("#nodes", HTMLElement).append(nodes.root, nodes.legend, nodeMessage);
+find("#disks", HTMLElement).append(disks.root, disks.legend);
 const verify = element("button", { type: "button", hidden: "" }, "Compare all replicas now");
-find("#repair", HTMLElement).append(repair.root, verify, repairMessage);
-const keyView = new KeyView();
+find("#repair", HTMLElement).append(repair.root, repair.legend, verify, repairMessage);
+const keyList = new KeyList((key, database) => void keyView.show(key, database));
+const keyView = new KeyView((pattern, database) => void keyList.search(pattern, database));
 const hotKeys = new HotKeys((key, database) => void keyView.show(key, database));
 
 /** @type {ClusterReport | null} */
 let last = null;
+let lastMs = 0;
 let polls = 0;
 let isPolling = false;
 /** @type {ReturnType<typeof setTimeout> | undefined} */
@@ -65,13 +70,15 @@ async function poll() {
   if (isPolling || isPaused()) return;
   isPolling = true;
   try {
-    const cluster = await getCluster();
+    const cluster = await getCluster(last === null || Date.now() - lastMs > HISTORY_AFTER_MS ? "?history" : "");
+    lastMs = Date.now();
     show(cluster);
     last = cluster;
     if (polls++ % HOT_KEYS_EVERY === 0) await hotKeys.refresh();
   } catch (error) {
     if (!(error instanceof RequestError)) throw error;
     setText(summary, `No news: ${error.message}.`);
+    summary.className = "bad";
     document.body.classList.add("stale");
   } finally {
     isPolling = false;
@@ -84,15 +91,18 @@ function show(cluster) {
   document.body.classList.remove("stale");
   document.title = `${cluster.cluster} – plogdb`;
   setText(find("#cluster", HTMLElement), cluster.cluster);
-  setText(summary, summaryOf(cluster));
+  const { tone, text } = summaryOf(cluster);
+  setText(summary, text);
+  summary.className = tone;
   setText(updated, `As ${cluster.node} sees it at ${new Date(cluster.atMs).toLocaleTimeString()}`);
   keyView.maxKeyBytes = cluster.maxKeyBytes;
   showProblems(cluster);
   const loads = last === null ? { all: null, nodes: new Map() } : loadBetween(last, cluster);
-  if (loads.all !== null) {
-    const { reads, writes, readUs, writeUs } = loads.all;
-    throughput.add({ atMs: cluster.atMs, values: [reads, writes] });
-    latencies.add({ atMs: cluster.atMs, values: [readUs, writeUs] });
+  const earlier = historyOf(cluster).filter(({ atMs }) => atMs > (last?.atMs ?? 0));
+  const now = loads.all === null || earlier.length > 0 ? [] : [{ atMs: cluster.atMs, ...loads.all }];
+  for (const { atMs, reads, writes, readUs, writeUs } of [...earlier, ...now]) {
+    throughput.add({ atMs, values: [reads, writes] });
+    latencies.add({ atMs, values: [readUs, writeUs] });
   }
   setText(find("#zones", HTMLElement), zonesText(cluster));
   nodes.update(nodeRows(cluster, loads.nodes));
@@ -104,13 +114,12 @@ function show(cluster) {
 let shownProblems = "";
 
 /** @param {ClusterReport} cluster */
-function showProblems(cluster) {
-  const problems = problemsOf(cluster);
+function showProblems({ problems }) {
   const text = JSON.stringify(problems);
   if (text === shownProblems) return;
   shownProblems = text;
   const items = problems.map((problem) =>
-    element("li", { class: problem.tone }, element("strong", {}, problem.text), ` ${problem.action}`),
+    element("li", { class: problem.severity }, element("strong", {}, problem.text), ` ${problem.remedy}`),
   );
   find("#problems ul", HTMLElement).replaceChildren(...items);
   find("#problems", HTMLElement).hidden = items.length === 0;

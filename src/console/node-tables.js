@@ -1,6 +1,5 @@
 /** The rows of the tables about nodes: voting and load, disks, repair. */
 import { bytes, count, duration, latency, plural, rate } from "./format.js";
-import { secondsToFull } from "./problems.js";
 
 /** @typedef {import("../server/monitoring/cluster-report.js").ClusterReport} ClusterReport */
 /** @typedef {import("../server/monitoring/cluster-report.js").NodeEntryReport} NodeEntry */
@@ -21,13 +20,16 @@ export function byZone(nodes) {
 export const NODE_COLUMNS = [
   { title: "Node" },
   { title: "Zone" },
-  { title: "State" },
+  { title: "State", help: "a node that “votes” counts towards the majority that every read and write needs" },
   { title: "Keys", number: true },
   { title: "Clients", number: true },
   { title: "Reads/s", number: true },
   { title: "Writes/s", number: true },
-  { title: "Read p99", number: true },
+  { title: "Read p99", help: "99 of 100 reads were quicker", number: true },
   { title: "Write p99", number: true },
+  { title: "Memory", number: true },
+  { title: "CPU", number: true, help: "100 % is one whole processor" },
+  { title: "Uptime", number: true },
   { title: "Redis port" },
   { title: "" },
 ];
@@ -39,7 +41,7 @@ export function nodeRows({ nodes, user }, loads) {
     const load = loads.get(id);
     const numbers =
       report === null
-        ? ["", "", "", "", "", ""]
+        ? ["", "", "", "", "", "", "", "", ""]
         : [
             count(report.keys),
             count(report.clients),
@@ -47,6 +49,9 @@ export function nodeRows({ nodes, user }, loads) {
             rate(load?.writes ?? null),
             latency(load?.readUs ?? null),
             latency(load?.writeUs ?? null),
+            report.memory === undefined ? "–" : bytes(report.memory.usedBytes),
+            report.processorLoad === undefined ? "–" : `${count(100 * report.processorLoad)} %`,
+            duration(report.uptimeMs),
           ];
     const [verb, name] = drained ? ["Use again", `Use ${id} again`] : ["Drain", `Drain ${id}: clients use it last`];
     const action = user.role === "admin" ? { text: verb, button: name } : "";
@@ -68,20 +73,20 @@ function stateOf({ reachable, report, drained }) {
 export const DISK_COLUMNS = [
   { title: "Node" },
   { title: "Use" },
-  { title: "Level" },
+  { title: "Level", help: "free space. “plenty” and “merging” are normal; then come “writes wait” and “full”" },
   { title: "Live", number: true },
-  { title: "To reclaim", number: true },
+  { title: "To reclaim", help: "old values, whose space merge frees", number: true },
   { title: "Size", number: true },
   { title: "Merge", number: true },
-  { title: "Flush", number: true },
+  { title: "Flush", help: "the time of a durable write", number: true },
   { title: "Full in", number: true },
 ];
 
 /** @param {ClusterReport} cluster @returns {readonly Row[]} */
 export function diskRows({ nodes }) {
-  return reported(nodes).map(([id, { disk }]) => {
+  return reported(nodes).map(([id, { disk, space }]) => {
     const { spaceLevel, totalBytes, liveBytes, deadBytes, mergeBytesPerSecond, flushUs } = disk;
-    const seconds = secondsToFull(disk);
+    const seconds = space.secondsToFull ?? null;
     const whole = Math.max(1, totalBytes);
     const percent = `${Math.round((100 * liveBytes) / whole)} %`;
     /** @type {Cell} */
@@ -113,13 +118,13 @@ export function diskRows({ nodes }) {
 /** @type {readonly Column[]} */
 export const REPAIR_COLUMNS = [
   { title: "Node" },
-  { title: "Undecided", number: true },
-  { title: "To fetch", number: true },
-  { title: "No vote", number: true },
+  { title: "Undecided", help: "writes whose outcome the node does not know yet; normal for a moment", number: true },
+  { title: "To fetch", help: "keys that are newer at other nodes", number: true },
+  { title: "No vote", help: "keys that the node has lost and not restored yet", number: true },
   { title: "Comparison" },
   { title: "Last one", number: true },
   { title: "It found" },
-  { title: "Scrub" },
+  { title: "Scrub", help: "the search for damage on the disk" },
 ];
 
 /** @param {ClusterReport} cluster @returns {readonly Row[]} */

@@ -21,7 +21,7 @@ export type { ConfigSource } from "./lone-node.js";
 export { OpenError } from "./open-error.js";
 export type { ReplicaFacts } from "./replica.js";
 export type { RunningServer } from "./server.js";
-export { checkFiles } from "./tls.js";
+export { checkFiles } from "./certificates.js";
 
 /**
  * Opens the replica of a configuration and serves it. Rejects with an OpenError; nothing is left open then.

@@ -142,7 +142,7 @@ function optionsOf(settings: ReplicaSettings): Omit<GroupsOptions, keyof Shared>
     listen: peer,
     epoch: EPOCH,
     placement: placement.digest,
-    requestMs: timeouts.requestMs,
+    ...timeouts,
     repair,
     collection,
     ...(peerTls === null ? {} : { peerTls: peerTlsOf(peerTls) }),

@@ -20,6 +20,9 @@ import type { ClusterMapService } from "../topology/cluster-map-service.js";
 import type { ConfigSource } from "./lone-node.js";
 import { layoutOf, type MapNode } from "../topology/index.js";
 import { scriptMemoryBytes, type ServerLimits } from "./limits.js";
+import { machineLimits } from "./machine-limits.js";
+import type { CertificateReport } from "./monitoring/cluster-report.js";
+import { LoadHistory } from "./monitoring/load-history.js";
 import { Rates } from "./monitoring/rates.js";
 import { ReplyWriter } from "./resp/reply-writer.js";
 import type { WorkerSettings } from "./scripts/protocol.js";
@@ -70,6 +73,12 @@ export class ServerContext {
   readonly settings: Settings;
   readonly users: Users;
   readonly rates = new Rates();
+  readonly load = new LoadHistory();
+  readonly memoryLimitBytes = machineLimits().memoryBytes;
+  /** The certificates in use. */
+  certificates: readonly CertificateReport[] = [];
+  /** Why the log cannot be written, null = it can. */
+  logFailure: () => string | null = () => null;
   readonly hotKeys = new HotKeys(new Random(Math.floor(Math.random() * 0x1_0000_0000)));
   readonly slowLog = new SlowLog();
   readonly latencyEvents = new LatencyEvents();

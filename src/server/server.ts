@@ -16,11 +16,14 @@ import { HttpListener } from "./http/http.js";
 import { limitsFrom, type ServerLimits } from "./limits.js";
 import { RespListener } from "./listener.js";
 import type { ConfigSource } from "./lone-node.js";
-import { OpenError } from "./open-error.js";
+import type { OpenError } from "./open-error.js";
 import type { ReplicaFacts, RunningReplica } from "./replica.js";
 import { ServerContext } from "./server-context.js";
 import { SlotSizes } from "./slot-sizes.js";
-import { checkFiles } from "./tls.js";
+import { certificatesOf, checkRenewal } from "./certificates.js";
+import { ProbeListener } from "./http/probe-port.js";
+import { failureOf } from "./log-output.js";
+import { watchHealth } from "./monitoring/health-watch.js";
 import { ClusterKeys } from "./cluster-keys.js";
 import { Flush } from "./flush.js";
 import { NodeCalls } from "./node-calls.js";
@@ -84,28 +87,34 @@ export async function startServer(
   logScripts(context, log);
   const resp = new RespListener(context, new Dispatcher(context, commands), log);
   const http = config.http === null ? null : new HttpListener(context, log);
+  const probes = new ProbeListener(context, log);
+  context.certificates = certificatesOf(config);
+  context.logFailure = () => failureOf(log);
   const [client = config.listen, clusterClients = null] = await resp.listen();
   context.port = client.port;
   let httpAddress: Address | null = null;
   let replica: OpenReplica;
   try {
     if (http !== null && config.http !== null) httpAddress = await http.listen(config.http);
+    await probes.listen();
     replica = await open(config, log);
   } catch (error) {
-    await Promise.all([resp.close(), httpAddress === null ? undefined : http?.close()]);
+    await Promise.all([resp.close(), probes.close(), httpAddress === null ? undefined : http?.close()]);
     throw error;
   }
   followLargestValue(context, replica, log);
   context.feed.attach(replica.service);
   const calls = connectServers(context, replica);
   log.info({ client: formatAddress(client), ...replica.facts }, "listening for clients");
+  const endWatch = watchHealth(context, replica.service, log);
   let closing: Promise<void> | null = null;
   const end = async (): Promise<void> => {
+    endWatch();
     context.feed.close(); // clients that wait for changes would delay the end
     context.flush?.close();
     context.clusterKeys?.close();
     calls.close();
-    await resp.close();
+    await Promise.all([resp.close(), probes.close()]);
     await http?.close();
     await context.scripts.close();
     await replica.close();
@@ -119,12 +128,7 @@ export async function startServer(
     failed: replica.failed,
     shutdownAsked,
     reload: ({ users, tls, httpTls, peerTls }) => {
-      const isSwitched =
-        (tls === null) !== (config.tls === null) ||
-        (httpTls === null) !== (config.httpTls === null) ||
-        (peerTls === null) !== (config.peerTls === null);
-      if (isSwitched) throw new OpenError("CONFIG", "tls: switching TLS on or off needs a restart");
-      checkFiles({ tls, httpTls, peerTls });
+      context.certificates = checkRenewal(config, { ...config, tls, httpTls, peerTls });
       if (peerTls !== null) replica.renewCertificates(peerTls);
       if (tls !== null) resp.renewCertificates(tls);
       if (httpTls !== null) http?.renewCertificates(httpTls);
@@ -148,8 +152,9 @@ function logScripts({ scripts }: ServerContext, log: Logger): void {
  * and changes when nodes join or leave.
  */
 function followLargestValue(context: ServerContext, replica: OpenReplica, log: Logger): void {
+  const configured = context.limits.maxValueBytes;
   const apply = (): void => {
-    const { maxValueBytes = context.limits.maxValueBytes } = replica;
+    const maxValueBytes = Math.min(configured, replica.maxValueBytes ?? configured);
     if (maxValueBytes < context.limits.maxValueBytes) {
       log.warn(
         { maxValueBytes },
@@ -184,8 +189,8 @@ function connectServers(
   context.clusterKeys = new ClusterKeys({ service, calls, admission, layout, nodeId, requestMs, distanceTo });
   connectFeed(context, calls, distanceTo);
   const report = (): NodeReport => nodeReport(context, service);
-  const { hotKeys } = context;
-  context.queries = new ClusterQueries({ calls, service, hotKeys, layout, nodeId, report });
+  const { hotKeys, load } = context;
+  context.queries = new ClusterQueries({ calls, service, hotKeys, load, layout, nodeId, report });
   context.slotSizes = new SlotSizes({ storeLimits, calls, service, layout, nodeId });
   if (map !== null) map.whyNeeded = (node) => whyNeeded(context, node);
   return calls;

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import type { TlsOptions } from "node:tls";
 import { createSecureContext } from "node:tls";
-import type { PeerTlsFiles, ServerConfig, TlsFiles } from "../config/index.js";
+import type { PeerTlsFiles, TlsFiles } from "../config/index.js";
 import type { PeerTls } from "../net/options.js";
 import { OpenError } from "./open-error.js";
 
@@ -11,7 +11,8 @@ const HANDSHAKE_MS = 10_000;
 
 export type TlsName = "tls" | "httpTls";
 
-function read(key: string, path: string): Buffer {
+/** Reads the file that a configuration key names. Throws an OpenError. */
+export function readSetting(key: string, path: string): Buffer {
   try {
     return readFileSync(path);
   } catch (error) {
@@ -23,9 +24,9 @@ function read(key: string, path: string): Buffer {
 /** The node's certificate and key, and the common authority. Throws an OpenError that names the configuration key. */
 export function peerTlsOf(files: PeerTlsFiles): PeerTls {
   const tls = {
-    cert: read("peerTls.cert", files.cert),
-    key: read("peerTls.key", files.key),
-    ca: read("peerTls.ca", files.ca),
+    cert: readSetting("peerTls.cert", files.cert),
+    key: readSetting("peerTls.key", files.key),
+    ca: readSetting("peerTls.ca", files.ca),
   };
   check("peerTls", files, tls);
   return tls;
@@ -47,20 +48,13 @@ function check(name: string, files: { readonly cert: string; readonly key: strin
  */
 export function secureOptions(name: TlsName, files: TlsFiles): Pick<TlsOptions, "cert" | "key" | "ca" | "minVersion"> {
   const options: TlsOptions = {
-    cert: read(`${name}.cert`, files.cert),
-    key: read(`${name}.key`, files.key),
+    cert: readSetting(`${name}.cert`, files.cert),
+    key: readSetting(`${name}.key`, files.key),
     minVersion: "TLSv1.3",
-    ...(files.clientCa === null ? {} : { ca: read(`${name}.clientCa`, files.clientCa) }),
+    ...(files.clientCa === null ? {} : { ca: readSetting(`${name}.clientCa`, files.clientCa) }),
   };
   check(name, files, options);
   return options;
-}
-
-/** Checks that the configured files are valid. Throws an OpenError. */
-export function checkFiles({ tls, httpTls, peerTls }: Pick<ServerConfig, "tls" | "httpTls" | "peerTls">): void {
-  if (tls !== null) secureOptions("tls", tls);
-  if (httpTls !== null) secureOptions("httpTls", httpTls);
-  if (peerTls !== null) peerTlsOf(peerTls);
 }
 
 export function serverOptions(name: TlsName, files: TlsFiles): TlsOptions {

@@ -10,12 +10,13 @@ import { planCluster } from "../../src/cli/local/layout.js";
 import { placementOf } from "../../src/topology/index.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 import { judgeClock, judgeFiles, judgeMemory, judgeProcessors, judgeSwap } from "../../src/cli/doctor/machine.js";
+import { controlGroupLimits } from "../../src/server/machine-limits.js";
 
 const GIB = 2 ** 30;
 const LIMITS = "Limit                     Soft Limit           Hard Limit           Units\nMax open files ";
 
 it.each<[name: string, good: Finding, bad: Finding, level: Finding["level"]]>([
-  ["processors", judgeProcessors(4, "max 100000"), judgeProcessors(4, "50000 100000"), "note"],
+  ["processors", judgeProcessors(4), judgeProcessors(0.5), "note"],
   ["memory", judgeMemory(4 * GIB, GIB / 4), judgeMemory(GIB, GIB), "problem"],
   ["swap", judgeSwap("Filename Type\n"), judgeSwap("Filename Type\n/dev/sda2 partition\n"), "note"],
   [
@@ -90,4 +91,34 @@ it("notes nodes of several groups that cannot tell cluster clients from others",
   expect(judged(3, 0)).toEqual([]);
   expect(judged(6, 6)).toEqual([]);
   expect(judged(6, 4)).toMatchObject([{ level: "note", text: expect.stringContaining("of n5, n6 cover") as string }]);
+});
+
+it.each<[where: string, memberships: string, files: Record<string, string>]>([
+  ["a container", "0::/", { "memory.max": `${GIB}`, "cpu.max": "50000 100000" }],
+  [
+    "a service and its slice",
+    "0::/a.slice/b.service",
+    {
+      "a.slice/memory.max": `${GIB}`,
+      "a.slice/b.service/memory.max": "max",
+      "a.slice/cpu.max": "max 100000",
+      "a.slice/b.service/cpu.max": "50000 100000",
+    },
+  ],
+  [
+    "cgroup v1",
+    "5:memory:/a\n3:cpu,cpuacct:/hidden\n1:name=systemd:/",
+    {
+      "memory/memory.limit_in_bytes": "9223372036854771712",
+      "memory/a/memory.limit_in_bytes": `${GIB}`,
+      "cpu,cpuacct/cpu.cfs_quota_us": "50000",
+      "cpu,cpuacct/cpu.cfs_period_us": "100000",
+    },
+  ],
+])("finds the limits of %s", (_where, memberships, files) => {
+  const read = (path: string): string | null =>
+    path === "/proc/self/cgroup"
+      ? `${memberships}\n`
+      : (files[path.replace("/sys/fs/cgroup/", "")]?.concat("\n") ?? null);
+  expect(controlGroupLimits(read)).toEqual({ memoryBytes: GIB, processors: 0.5 });
 });

@@ -412,6 +412,8 @@ describe("reading from disk", () => {
     const file = join(directory, "large.yaml");
     writeFileSync(file, "#".repeat(2 * 2 ** 20));
     expect(() => loadConfig(file, {}, {})).toThrow(/is 2MiB long/);
+    writeFileSync(file, "#".repeat(2 ** 20 + 1));
+    expect(() => loadConfig(file, {}, {})).toThrow(/1048577 bytes.*1048576 bytes/);
   });
 });
 

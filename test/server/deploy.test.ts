@@ -101,11 +101,12 @@ describe("the manifests for Kubernetes", () => {
     for (let pod = 0; pod < spec.replicas; pod++) {
       const name = `${metadata.name}-${pod}`;
       const config = loadConfig(file, { PLOGDB_NODE: name }, {});
+      expect(config.probes?.port).toBe(ports.probes);
       expect(config.nodes).toHaveLength(spec.replicas);
       expect(config.nodes.find(({ id }) => id === config.nodeId)).toMatchObject({
         id: name,
         peer: { host: `${name}.${spec.serviceName}`, port: ports.peer },
-        client: { host: `${name}.${spec.serviceName}`, port: ports.redis },
+        client: { host: `${name}.${spec.serviceName}.plogdb.svc`, port: ports.redis },
       });
       expect([config.listen.port, config.peer.port, config.http?.port]).toEqual([ports.redis, ports.peer, ports.http]);
     }

@@ -15,7 +15,10 @@ export interface Nodes {
   connect(node: number): RespClient;
 }
 
-export async function startNodes(onOpened?: (service: KeyService, layout: ClusterLayout) => void): Promise<Nodes> {
+export async function startNodes(
+  onOpened?: (service: KeyService, layout: ClusterLayout) => void,
+  change: Partial<ServerConfig> = {},
+): Promise<Nodes> {
   const ids = ["n1", "n2", "n3"];
   const ports = await freePorts(6);
   const at = (index: number) => ({ host: "127.0.0.1", port: ports[index] ?? 0 });
@@ -23,7 +26,16 @@ export async function startNodes(onOpened?: (service: KeyService, layout: Cluste
   const placement = { groups: [{ number: 0, space: 0, members: ids, first: 0, last: 16_383 }], digest: 0 };
   const servers = await Promise.all(
     nodes.map(({ id, replica, peer, client }) => {
-      const config: ServerConfig = { ...testConfig(), nodeId: id, replica, peer, listen: client, nodes, placement };
+      const config: ServerConfig = {
+        ...testConfig(),
+        ...change,
+        nodeId: id,
+        replica,
+        peer,
+        listen: client,
+        nodes,
+        placement,
+      };
       const open = memoryOpener(freshDisk(replica + 1));
       return startServer(config, silent, async (settings) => {
         const opened = await open(settings);

@@ -4,6 +4,8 @@
  */
 import { existsSync, renameSync, statSync } from "node:fs";
 import { formatAddress, formatSize, loadConfig, type NodeEntry } from "../../config/index.js";
+import type { Findings } from "../../server/monitoring/cluster-report.js";
+import { type JudgedStatus, problemsOfCluster } from "../../server/monitoring/problems.js";
 import { CommandError, EXIT, type ExitCode } from "../exit.js";
 import { type Access, askNode } from "../node-client.js";
 import { type Output, table } from "../output.js";
@@ -17,42 +19,8 @@ const ASK_MS = 5000;
 /** A full comparison has a limited speed, so it can take long. */
 const VERIFY_MS = 3_600_000;
 
-/** The used fields of REPLICA STATUS. */
-export interface Status {
-  readonly mode: string;
-  readonly drained: boolean;
-  readonly state: string;
-  readonly loss: {
-    readonly number: number;
-    readonly open: boolean;
-    readonly unfenced: readonly string[];
-    readonly needsDecision: boolean;
-  };
-  readonly keys: number;
-  readonly learners: number;
-  readonly undecided: { readonly level1: number; readonly level2: number; readonly level3: number };
-  readonly catchUp: { readonly backlog: number; readonly ageMs: number };
-  readonly verification: { readonly passes: number; readonly sinceMs: number; readonly found: Findings };
-  readonly scrub: { readonly passes: number; readonly damagedRecords: number };
-  /** Older releases do not report it. */
-  readonly deadKeys?: { readonly waiting: number; readonly problem: string };
-  readonly corruptKeys: number;
-  /** Older releases do not report it. */
-  readonly space?: { readonly allocatedBytes: number; readonly limitBytes: number; readonly level: string };
-  /** Older releases do not report it. */
-  readonly clockAheadMs?: number;
-}
-
-interface Findings {
-  readonly behind: number;
-  readonly diverged: number;
-  readonly learners: number;
-  readonly lostTwice: number;
-  readonly lostDisks: number;
-}
-
 type NodeStatus =
-  | { readonly node: string; readonly address: string; readonly reached: true; readonly status: Status }
+  | { readonly node: string; readonly address: string; readonly reached: true; readonly status: JudgedStatus }
   | { readonly node: string; readonly address: string; readonly reached: false; readonly why: string };
 
 function nodeIn(nodes: readonly NodeEntry[], id: string): NodeEntry {
@@ -62,14 +30,14 @@ function nodeIn(nodes: readonly NodeEntry[], id: string): NodeEntry {
   throw new CommandError(EXIT.usage, `there is no node ${id} in this cluster; its nodes are ${names}`);
 }
 
-export async function statusOf({ id, client }: NodeEntry, access: Access): Promise<NodeStatus> {
+export async function statusOf({ id, client }: Pick<NodeEntry, "id" | "client">, access: Access): Promise<NodeStatus> {
   const address = formatAddress(client);
   const answer = await askNode(client, ["REPLICA", "STATUS"], ASK_MS, access);
   if (answer.kind !== "text") return { node: id, address, reached: false, why: answer.text };
-  return { node: id, address, reached: true, status: JSON.parse(answer.text) as Status }; // the format of our own server
+  return { node: id, address, reached: true, status: JSON.parse(answer.text) as JudgedStatus }; // the format of our own server
 }
 
-/** Exit code 1 if a node cannot be reached. */
+/** Exit code 1 if a node cannot be reached, or if there is a critical problem. */
 export async function clusterStatus(options: AdminOptions, output: Output): Promise<ExitCode> {
   const access = accessOf(options);
   const all = await Promise.all((await clusterNodes(options, access)).map((node) => statusOf(node, access)));
@@ -93,7 +61,15 @@ export async function clusterStatus(options: AdminOptions, output: Output): Prom
   ];
   for (const line of table([head, ...all.map(rowOf)])) output.line(line);
   await reportMoves(options, access, output);
-  return all.every(({ reached }) => reached) ? EXIT.ok : EXIT.failed;
+  const reports = all.map((one) => ({ id: one.node, report: one.reached ? one.status : null }));
+  const problems = problemsOfCluster(reports, Date.now());
+  if (problems.length > 0) output.line("");
+  problems.forEach(({ severity, text, remedy }, at) => {
+    output.line(`${output.bold(`${severity}:`)} ${text}`);
+    if (problems[at + 1]?.remedy !== remedy) output.line(`  ${remedy}`);
+  });
+  const isWell = all.every(({ reached }) => reached) && !problems.some(({ severity }) => severity === "critical");
+  return isWell ? EXIT.ok : EXIT.failed;
 }
 
 /** Prints nothing if no slots are to move. */
@@ -110,19 +86,6 @@ function rowOf(one: NodeStatus): string[] {
   const { status } = one;
   const { level1, level2, level3 } = status.undecided;
   const { found, sinceMs } = status.verification;
-  const notes = [
-    status.state === "serving" ? "" : status.state,
-    status.loss.open ? `loss ${String(status.loss.number)} is open` : "",
-    status.loss.unfenced.length > 0 && status.loss.number > 0 ? `waits for ${status.loss.unfenced.join(", ")}` : "",
-    found.lostTwice > 0 ? `${String(found.lostTwice)} keys are lost twice: see docs/operations.md` : "",
-    found.lostDisks > 0 ? "another disk is lost as well: see docs/operations.md" : "",
-    (status.deadKeys?.problem ?? "") === "" || (status.deadKeys?.waiting ?? 0) < NOTED_DEAD_KEYS
-      ? ""
-      : `${String(status.deadKeys?.waiting)} dead keys wait: ${String(status.deadKeys?.problem)}`,
-    status.space?.level === "full" ? "the store is full: see docs/operations.md" : "",
-    status.corruptKeys > 0 ? `${String(status.corruptKeys)} damaged keys` : "",
-    clockNote(status.clockAheadMs ?? 0),
-  ];
   return [
     one.node,
     one.address,
@@ -135,23 +98,13 @@ function rowOf(one: NodeStatus): string[] {
     `${String(found.behind)} behind, ${String(found.diverged)} diverged`,
     `${String(status.scrub.passes)} passes, ${String(status.scrub.damagedRecords)} damaged`,
     status.space === undefined ? "" : `${rounded(status.space.allocatedBytes)} of ${rounded(status.space.limitBytes)}`,
-    notes.filter((note) => note !== "").join("; "),
+    status.state === "serving" ? "" : status.state,
   ];
 }
 
 /** In whole MiB. */
 function rounded(bytes: number): string {
   return formatSize(Math.ceil(bytes / 2 ** 20) * 2 ** 20);
-}
-
-/** The status mentions a clock that is off by at least this much. Smaller differences are usual. */
-const NOTED_CLOCK_MS = 1000;
-/** The status mentions dead keys that wait for collection only from this number on. Fewer take too little space. */
-const NOTED_DEAD_KEYS = 1000;
-
-function clockNote(aheadMs: number): string {
-  if (Math.abs(aheadMs) < NOTED_CLOCK_MS) return "";
-  return `its clock is ${seconds(Math.abs(aheadMs))} ${aheadMs > 0 ? "ahead" : "behind"}`;
 }
 
 function seconds(ms: number): string {

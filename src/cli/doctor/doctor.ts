@@ -4,13 +4,15 @@
  */
 import { ConfigError, loadConfig, type ServerConfig } from "../../config/index.js";
 import { checkFiles, OpenError } from "../../server/index.js";
+import { accessOf, type AdminOptions } from "../admin/access.js";
 import { EXIT, type ExitCode } from "../exit.js";
 import { type Output, table } from "../output.js";
 import { checkDisk } from "./disk.js";
 import { type Finding, note, ok, problem } from "./finding.js";
+import { checkCertificates, checkRunningNode } from "./health.js";
 import { checkMachine } from "./machine.js";
 
-export interface DoctorOptions {
+export interface DoctorOptions extends Omit<AdminOptions, "config"> {
   readonly config?: string;
   readonly dir: string;
 }
@@ -28,18 +30,20 @@ const DEFAULTS: Omit<Judged, "data"> = {
 };
 
 /** Exit code 1 if there is a problem. */
-export async function doctor({ config, dir }: DoctorOptions, output: Output): Promise<ExitCode> {
+export async function doctor({ config, dir, ...login }: DoctorOptions, output: Output): Promise<ExitCode> {
   const findings: Finding[] = [];
   let judged: Judged = { data: [dir], ...DEFAULTS };
   if (config !== undefined) {
     try {
       const loaded = loadConfig(config, process.env, {});
-      checkFiles(loaded);
       judged = loaded;
+      checkFiles(loaded);
       findings.push(ok("configuration", `${config} is valid`), ...checkClientPorts(loaded));
+      findings.push(...checkCertificates(loaded), ...(await checkRunningNode(loaded, accessOf({ ...login, config }))));
     } catch (error) {
       if (!(error instanceof ConfigError || error instanceof OpenError)) throw error;
-      findings.push(problem("configuration", error.message, "correct the file; the checks below use the defaults"));
+      const action = error instanceof ConfigError ? "correct the file; the checks below use the defaults" : "";
+      findings.push(problem("configuration", error.message, action));
     }
   }
   const { data, storage, limits } = judged;

@@ -3,8 +3,7 @@
  * tests can call them without a real machine.
  */
 import { spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
-import { availableParallelism, totalmem } from "node:os";
+import { machineLimits, readText } from "../../server/machine-limits.js";
 import { formatSize } from "../../config/index.js";
 import { type Finding, note, ok, problem, unknown } from "./finding.js";
 
@@ -14,38 +13,21 @@ const BASE_BYTES = 256 * MIB;
 /** Open files that a node needs besides its clients: sockets to other nodes, volumes, log and libraries. */
 const OTHER_FILES = 128;
 
-/** Null: this machine has no such file. */
-export function readText(path: string): string | null {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return null;
-  }
-}
-
 export function checkMachine({ maxClients, cacheBytes }: { maxClients: number; cacheBytes: number }): Finding[] {
+  const { processors, memoryBytes } = machineLimits();
   return [
-    judgeProcessors(availableParallelism(), readText("/sys/fs/cgroup/cpu.max")),
-    judgeMemory(Math.min(totalmem(), limitOf(readText("/sys/fs/cgroup/memory.max"))), cacheBytes),
+    judgeProcessors(processors),
+    judgeMemory(memoryBytes, cacheBytes),
     judgeSwap(readText("/proc/swaps")),
     judgeFiles(readText("/proc/self/limits"), maxClients),
     judgeClock(isClockSynchronized()),
   ];
 }
 
-/** `cpuMax`: quota and period of the control group, in microseconds. */
-export function judgeProcessors(count: number, cpuMax: string | null): Finding {
-  const [quota, period] = (cpuMax ?? "").split(" ").map(Number);
-  const share = Number.isFinite(quota) && period ? (quota ?? 0) / period : count;
-  const usable = Math.min(count, share);
+export function judgeProcessors(usable: number): Finding {
   if (usable >= 2) return ok("processors", `${Math.round(usable * 10) / 10} usable`);
   const text = `only ${Math.round(usable * 10) / 10} usable`;
   return note("processors", text, "give a node two: one for clients, one for the disk and merge");
-}
-
-function limitOf(text: string | null): number {
-  const bytes = Number(text ?? Number.NaN);
-  return Number.isFinite(bytes) && bytes > 0 ? bytes : Number.POSITIVE_INFINITY;
 }
 
 export function judgeMemory(totalBytes: number, cacheBytes: number): Finding {
@@ -88,3 +70,4 @@ export function judgeClock(isSynchronized: boolean | null): Finding {
   if (isSynchronized === false) return problem("clock", "not synchronized", action);
   return unknown("clock", "timedatectl does not answer here; a container has the clock of its host", action);
 }
+export { readText };

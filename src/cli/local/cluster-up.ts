@@ -103,15 +103,13 @@ function needsUser({ kind, text }: Answer): boolean {
   return kind === "error" && text.startsWith("NOAUTH");
 }
 
-/** Waits until each node answers a linearizable read. A timeout is not an error, because the nodes are running. */
+/** Waits until each node has a majority for all keys. A timeout is not an error, because the nodes are running. */
 async function waitForQuorum(children: readonly NodeProcess[], stop: StopSignal): Promise<void> {
   const deadline = performance.now() + QUORUM_MS;
   for (const child of children) {
     while (performance.now() < deadline && child.exitStatus === null && !stop.isWanted()) {
-      const answer = await askLocal(child.node, ["EXISTS", "plogdb:start"]);
-      // With several groups, a node that does not store this key can reply MOVED. That is enough, because the read is
-      // also sent to the nodes that store the key.
-      if (answer.kind === "text" || answer.text.startsWith("MOVED") || needsUser(answer)) break;
+      const answer = await askLocal(child.node, ["CLUSTER", "INFO"]);
+      if (answer.text.includes("cluster_state:ok") || needsUser(answer)) break;
       await sleep(POLL_MS);
     }
   }

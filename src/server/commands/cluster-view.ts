@@ -11,6 +11,7 @@
  */
 import { createHash } from "node:crypto";
 import type { LayoutGroup } from "../../node/index.js";
+import { hasMajority, type PeerView } from "../../node/stats/peer-view.js";
 import { slotOfKey } from "../../topology/index.js";
 import type { ClientFacts } from "../connection/client.js";
 import type { Arguments } from "../resp/stored-arguments.js";
@@ -132,16 +133,26 @@ function membersOf(group: LayoutGroup | undefined, all: ReadonlyMap<string, Memb
   return (group?.members ?? []).flatMap((id) => all.get(id) ?? []);
 }
 
-/** A majority is online, so the group's keys can be read and written. */
-export function hasQuorum(all: readonly Member[]): boolean {
-  return all.filter(({ health }) => health === "online").length * 2 > all.length;
-}
-
-/** The number of slots whose group has a majority, as seen from this node. */
-export function slotsServed({ layout }: ServerContext, all: ReadonlyMap<string, Member>): number {
+/**
+ * The number of slots whose group has a majority of voters, as seen from this node. `learners`: nodes that are known
+ * not to vote, besides those in this node's groups.
+ */
+export function slotsServed(
+  { layout, service }: ServerContext,
+  all: ReadonlyMap<string, Member>,
+  learners: readonly string[] = [],
+): number {
+  if (service === null) return 0;
+  const own = new Map(service.groupStats().map(({ group, stats }) => [group, stats]));
+  const known = new Map(service.stats().peers.map(({ nodeId, role }) => [nodeId, role]));
+  const viewOf = (id: string): Pick<PeerView, "role"> => {
+    if (learners.includes(id)) return { role: "learner" };
+    return { role: known.get(id) ?? (all.get(id)?.health === "online" ? "voter" : "silent") };
+  };
   let slots = 0;
   for (const { first, last, group } of layout.ranges) {
-    if (hasQuorum(membersOf(layout.group(group), all))) slots += last - first + 1;
+    const { state, peers } = own.get(group) ?? { state: "serving", peers: layout.membersOf(group).map(viewOf) };
+    if (state === "serving" && hasMajority(peers)) slots += last - first + 1;
   }
   return slots;
 }

@@ -3,6 +3,7 @@
  * change of one key.
  */
 import { assert } from "../../base/assert.js";
+import { CUT_OFF } from "../../node/loop/request-gate.js";
 import type { ReadOutcome } from "../../paxos/operation.js";
 import type { Client, ClientFacts } from "../connection/client.js";
 import { countHere, type Counts, MAX_NAME_BYTES, type Question } from "../notifications/subscriber-counts.js";
@@ -55,6 +56,7 @@ function unsubscribe(kind: SubscriptionKind, word: string): Handler {
 const publish: Handler = (args, _client, server) => {
   const refused = refusedValue(args, 2, server);
   if (refused !== null) return refused;
+  if (server.cluster?.service?.isCutOff === true) return error(`${CUT_OFF.code} ${CUT_OFF.message}`);
   const [channel, message] = [args.latin1(1), Buffer.from(args.bytes(2))];
   return {
     kind: "ask",

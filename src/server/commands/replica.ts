@@ -14,9 +14,10 @@ import { BACKUP_ENTRIES } from "./backup.js";
 import { ADMIN, ANY_TIME, entries, flags, help, VARYING } from "./command-entry.js";
 import { type AskPlan, error, type Handler, LOADING, reply, type ServerState } from "./plan.js";
 
-const status = reply((out, { service, map }) => {
+const status = reply((out, server) => {
+  const { service } = server;
   if (service === null) out.error(LOADING.text);
-  else out.verbatim(JSON.stringify(replicaStatus(service, map)));
+  else out.verbatim(JSON.stringify(replicaStatus(server, service)));
 });
 
 const map = reply((out, server) => {

@@ -6,11 +6,13 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { clientBytes, DATABASES, databaseOf } from "../../base/key.js";
 import { formatAddress, type Role } from "../../config/index.js";
+import { readKey } from "../../node/promises.js";
 import { SLOTS } from "../../topology/index.js";
 import { MapError } from "../../topology/cluster-map-service.js";
 import { members, slotsServed } from "../commands/cluster-view.js";
-import type { ClusterReport, HotKeysReport } from "../monitoring/cluster-report.js";
+import type { ClusterReport, HotKeysReport, PlogReport, ScanReport } from "../monitoring/cluster-report.js";
 import type { ClusterQueries } from "../monitoring/cluster-queries.js";
+import { problemsOfCluster } from "../monitoring/problems.js";
 import type { ServerContext } from "../server-context.js";
 import type { User } from "../users.js";
 import { checkHost, checkRole, userOf } from "./access.js";
@@ -22,6 +24,8 @@ import { send, sendError, sendJson } from "./responses.js";
 
 const PLOG_PATH = "/v1/plog/";
 const DRAINED_PATH = "/v1/cluster/drained/";
+/** Index entries that one request of /v1/scan examines. */
+const SCAN_COUNT = 1000;
 
 interface Call {
   readonly context: ServerContext;
@@ -42,6 +46,7 @@ interface Route {
 const ROUTES: readonly Route[] = [
   { path: "/v1/cluster", methods: { GET: "read", HEAD: "read" }, run: clusterReport },
   { path: "/v1/hotkeys", methods: { GET: "admin", HEAD: "admin" }, run: hotKeysReport },
+  { path: "/v1/scan", methods: { GET: "read", HEAD: "read" }, run: scanReport },
   { path: PLOG_PATH, methods: { GET: "read", HEAD: "read" }, run: plogReport },
   { path: "/v1/cluster/verification", methods: { PUT: "admin" }, run: verify },
   { path: DRAINED_PATH, methods: { PUT: "admin", DELETE: "admin" }, run: drain },
@@ -81,25 +86,30 @@ export async function respondCluster(
   }
 }
 
-async function clusterReport({ context, queries, user }: Call): Promise<ClusterReport> {
-  const { clusterId, nodeId, nodes } = context.config;
-  const reports = await queries.reports();
+async function clusterReport({ context, queries, target, user }: Call): Promise<ClusterReport> {
+  const { clusterId, nodeId } = context.config;
+  const reports = await (target.query.has("history") ? queries.reportsWithHistory() : queries.reports());
   const all = members(context);
+  const nodes = context.layout.nodes
+    .filter(({ id }) => id === nodeId || context.layout.isMember(id))
+    .map(({ id, zone, client }) => ({
+      id,
+      zone,
+      client: formatAddress(client),
+      reachable: id === nodeId || all.get(id)?.health === "online",
+      drained: context.map?.isDrained(id) === true,
+      report: reports.get(id) ?? null,
+    }));
+  const learners = [...reports].flatMap(([id, { mode }]) => (mode === "voter" ? [] : [id]));
   return {
     cluster: clusterId,
     node: nodeId,
     atMs: Date.now(),
     user: { name: user.name, role: user.role },
-    slots: { served: slotsServed(context, all), total: SLOTS },
+    slots: { served: slotsServed(context, all, learners), total: SLOTS },
     maxKeyBytes: context.limits.maxKeyBytes,
-    nodes: nodes.map(({ id, zone, client }) => ({
-      id,
-      zone,
-      client: formatAddress(client),
-      reachable: all.get(id)?.health === "online",
-      drained: context.map?.isDrained(id) === true,
-      report: reports.get(id) ?? null,
-    })),
+    nodes,
+    problems: problemsOfCluster(nodes, Date.now()),
   };
 }
 
@@ -112,13 +122,40 @@ async function hotKeysReport({ queries }: Call): Promise<HotKeysReport> {
   };
 }
 
-async function plogReport({ context, queries, target }: Call): Promise<object> {
-  const digits = target.query.get("database") ?? "0";
+function databaseIn({ query }: RequestTarget): number {
+  const digits = query.get("database") ?? "0";
   const database = /^\d{1,2}$/.test(digits) ? Number(digits) : DATABASES;
   if (database >= DATABASES) throw badRequest(`?database takes 0 to ${DATABASES - 1}`);
-  const report = await queries.plog(keyOf(target, context.limits.maxKeyBytes, PLOG_PATH, database));
+  return database;
+}
+
+async function scanReport({ context: { clusterKeys }, target }: Call): Promise<ScanReport> {
+  if (clusterKeys === null) throw recovering();
+  const cursor = target.query.get("cursor") ?? "0";
+  if (!/^\d{1,20}$/.test(cursor) || !clusterKeys.isCursor(BigInt(cursor))) {
+    throw badRequest("?cursor takes 0, or the cursor of the last answer");
+  }
+  const pattern = Buffer.from(target.query.get("match") ?? "*").toString("latin1");
+  const page = await clusterKeys.page(BigInt(cursor), { database: databaseIn(target), pattern, count: SCAN_COUNT });
+  if (typeof page === "string") {
+    const [code = "ERR", ...words] = page.split(" ");
+    throw new HttpError(503, code, words.join(" "));
+  }
+  return {
+    keys: page.keys.map((key) => encodeValue(Buffer.from(clientBytes(key), "latin1"))),
+    cursor: String(page.next),
+  };
+}
+
+async function plogReport({ context: { limits, service }, queries, target }: Call): Promise<PlogReport> {
+  const key = keyOf(target, limits.maxKeyBytes, PLOG_PATH, databaseIn(target));
+  const report = await queries.plog(key);
   if (report === null) throw new HttpError(503, "NOQUORUM", "no node that holds the key answers; try again later");
-  return report;
+  if (!target.query.has("read") || service === null) return report;
+  const outcome = await readKey(service, key);
+  const read =
+    outcome.status === "ok" ? { exists: outcome.found, version: outcome.version } : { refusal: outcome.message };
+  return { ...report, read };
 }
 
 async function verify({ queries }: Call): Promise<object> {
@@ -127,7 +164,7 @@ async function verify({ queries }: Call): Promise<object> {
 
 async function drain({ context, target }: Call, method: string): Promise<null> {
   const id = target.path.slice(DRAINED_PATH.length);
-  if (!context.config.nodes.some((node) => node.id === id)) {
+  if (!context.layout.nodes.some((node) => node.id === id)) {
     throw new HttpError(404, "ABSENT", "there is no such node");
   }
   try {

@@ -4,25 +4,32 @@
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
+import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { Logger } from "pino";
 import type { Address, TlsFiles } from "../../config/index.js";
-import type { GroupStats } from "../../node/index.js";
+import type { ServerLimits } from "../limits.js";
+import { readinessChecks } from "../monitoring/readiness.js";
 import { userOf } from "./access.js";
 import { CONSOLE_HEADERS, consoleFile, consolePage } from "./console-files.js";
 import { clusterRoute, respondCluster } from "./http-cluster.js";
+import { HttpConnections } from "./http-connections.js";
 import { HttpError } from "./http-error.js";
 import { HttpKeys } from "./http-keys.js";
 import { KEYS_PATH, type RequestTarget, targetOf } from "./request-target.js";
 import { infoText } from "../monitoring/info.js";
-import { AUTHENTICATE } from "./responses.js";
+import { AUTHENTICATE, sendError } from "./responses.js";
 import { listenOn } from "../listener.js";
 import { metricsText } from "../monitoring/metrics.js";
 import type { ServerContext } from "../server-context.js";
 import { secureOptions, serverOptions } from "../tls.js";
 
-const REQUEST_TIMEOUT_MS = 10_000;
-const MAX_CONNECTIONS = 256;
+/** Time to send a whole request, however steadily it arrives. */
+const REQUEST_TIMEOUT_MS = 600_000;
+/** Node checks its time limits at this interval. */
+const CHECK_MS = 1000;
+/** Refused connections are logged at most this often. */
+const WARN_MS = 60_000;
 /** When the server stops, unfinished requests get this much time beyond their own timeout. */
 const CLOSE_GRACE_MS = 1000;
 /** Interval for closing connections that have become idle after their last response. */
@@ -30,15 +37,17 @@ const CLOSING_SWEEP_MS = 20;
 /** Limit for the header fields of a request. The key in the path has its own limit. */
 const MAX_HEADER_BYTES = 8 * 1024;
 
-/** The same statuses as Node's own responses. */
-const STATUS_OF_ERROR: Readonly<Record<string, string>> = {
-  HPE_HEADER_OVERFLOW: "431 Request Header Fields Too Large",
-  HPE_CHUNK_EXTENSIONS_OVERFLOW: "413 Payload Too Large",
-  ERR_HTTP_REQUEST_TIMEOUT: "408 Request Timeout",
-};
-
 /** Shown on the text page, and in the answer to an unknown path. */
-const PATHS = ["/livez", "/readyz?verbose", "/metrics", "/v1/cluster", "/v1/hotkeys", "/v1/plog/NAME", "/v1/keys/NAME"];
+const PATHS = [
+  "/livez",
+  "/readyz?verbose",
+  "/metrics",
+  "/v1/cluster",
+  "/v1/hotkeys",
+  "/v1/scan",
+  "/v1/plog/NAME",
+  "/v1/keys/NAME",
+];
 
 interface Answer {
   readonly status: number;
@@ -52,6 +61,7 @@ export class HttpListener {
   readonly #server: Server | TlsServer;
   #secure: TlsServer | null = null;
   readonly #keys: HttpKeys;
+  readonly #connections: HttpConnections;
   /** The unfinished responses, by connection. */
   readonly #open = new WeakMap<Duplex, ServerResponse>();
 
@@ -62,7 +72,8 @@ export class HttpListener {
     const respond = (request: IncomingMessage, response: ServerResponse): void => this.#respond(request, response);
     const limits = {
       requestTimeout: REQUEST_TIMEOUT_MS,
-      headersTimeout: REQUEST_TIMEOUT_MS,
+      headersTimeout: context.limits.httpPauseMs,
+      connectionsCheckingInterval: CHECK_MS,
       // Percent-encoding needs up to three characters per byte of a key.
       maxHeaderSize: MAX_HEADER_BYTES + 3 * context.limits.maxKeyBytes,
     };
@@ -81,7 +92,17 @@ export class HttpListener {
     // With this listener, Node leaves "100 Continue" to the code that reads the body.
     this.#server.on("checkContinue", respond);
     this.#server.on("clientError", (error: NodeJS.ErrnoException, socket) => this.#endMalformed(error, socket));
-    this.#server.maxConnections = MAX_CONNECTIONS;
+    let warnedMs = Number.NEGATIVE_INFINITY;
+    this.#connections = new HttpConnections(context.limits.maxHttpClients, () => {
+      context.counters.rejectedConnections++;
+      if (performance.now() < warnedMs + WARN_MS) return;
+      warnedMs = performance.now();
+      log.warn(tooManyClients(context.limits));
+    });
+    this.#server.on("connection", (socket: Socket) => this.#connections.add(socket));
+    this.#server.once("listening", () => {
+      this.#server.on("error", (error) => log.error({ err: error }, `http: accepting connections: ${error.message}`));
+    });
   }
 
   /** Uses new certificates for future connections. Throws an OpenError. */
@@ -121,8 +142,13 @@ export class HttpListener {
       response.once("close", () => socket.destroy());
       response.once("finish", () => socket.end());
     } else if (socket.writable && error.code !== "ECONNRESET") {
-      socket.end(`HTTP/1.1 ${STATUS_OF_ERROR[error.code ?? ""] ?? "400 Bad Request"}\r\nConnection: close\r\n\r\n`);
-    } else {
+      const [status, message] = explainMalformed(error.code, this.#context.limits);
+      const body = JSON.stringify({ error: "ERR", message });
+      const head = `Connection: close\r\nContent-Type: application/json\r\nContent-Length: ${body.length}`;
+      socket.end(`HTTP/1.1 ${status}\r\n${head}\r\n\r\n${body}`);
+      // The client may still send, and must be able to read the answer. But it may also never close its side.
+      setTimeout(() => socket.destroy(), this.#context.limits.lingerMs).unref();
+    } else if (!socket.writableEnded || error.code === "ECONNRESET") {
       socket.destroy();
     }
   }
@@ -130,6 +156,11 @@ export class HttpListener {
   #respond(request: IncomingMessage, response: ServerResponse): void {
     this.#open.set(request.socket, response);
     const target = targetOf(request);
+    if (target.path.startsWith("/v1/") && !this.#connections.admit(request.socket)) {
+      response.setHeader("connection", "close");
+      sendError(request, response, new HttpError(503, "BUSY", tooManyClients(this.#context.limits)));
+      return;
+    }
     if (target.path.startsWith(KEYS_PATH)) {
       void this.#keys.respond(target, request, response);
       return;
@@ -185,6 +216,33 @@ export class HttpListener {
   }
 }
 
+function tooManyClients({ maxHttpClients }: ServerLimits): string {
+  return `the HTTP port has its limit of ${maxHttpClients} clients; try again later, or raise limits.maxClients`;
+}
+
+/** The statuses are those of Node's own responses. */
+function explainMalformed(
+  code: string | undefined,
+  { maxKeyBytes, httpPauseMs }: ServerLimits,
+): readonly [status: string, message: string] {
+  switch (code) {
+    case "HPE_HEADER_OVERFLOW":
+      return [
+        "431 Request Header Fields Too Large",
+        `the path or the header is too long; a key may have ${maxKeyBytes} bytes, and the header fields ${MAX_HEADER_BYTES}`,
+      ];
+    case "HPE_CHUNK_EXTENSIONS_OVERFLOW":
+      return ["413 Payload Too Large", "the extensions of a chunk have at most 16384 bytes"];
+    case "ERR_HTTP_REQUEST_TIMEOUT":
+      return [
+        "408 Request Timeout",
+        `the header must arrive within ${httpPauseMs} ms, and the whole request within ${REQUEST_TIMEOUT_MS} ms`,
+      ];
+    default:
+      return ["400 Bad Request", "the request is not valid HTTP"];
+  }
+}
+
 function sendText(request: IncomingMessage, response: ServerResponse, { status, type, text, headers }: Answer): void {
   // A client that waits for "100 Continue" might never send its body. Its next request would then be read as that body,
   // so the connection is closed.
@@ -202,36 +260,9 @@ function plain(status: number, text: string): Answer {
 
 const WRONG_METHOD = plain(405, "only GET and HEAD\n");
 
-interface Check {
-  readonly name: string;
-  readonly ok: boolean;
-  readonly detail: string;
-}
-
-function checks(context: ServerContext): readonly Check[] {
-  const stats = context.service?.stats();
-  if (stats === undefined) return [{ name: "recovery", ok: false, detail: "the data is being recovered" }];
-  const waiting = stats.waitingFor.length > 0 ? `, waits for ${stats.waitingFor.join(", ")}` : "";
-  return [
-    { name: "recovery", ok: stats.state !== "loading", detail: stats.state === "loading" ? "not done" : "done" },
-    { name: "node", ok: stats.state === "serving", detail: `${stats.state}${waiting}` },
-    ...(context.service?.groupStats() ?? []).map((one) => quorumOf(one, context.layout.groups.length > 1)),
-  ];
-}
-
-function quorumOf({ group, stats }: GroupStats, isOneOfMany: boolean): Check {
-  const reached = stats.peers.filter((peer) => peer.state === "self" || peer.state === "connected").length;
-  const needed = Math.floor(stats.peers.length / 2) + 1;
-  return {
-    name: isOneOfMany ? `quorum of group ${group}` : "quorum",
-    ok: reached >= needed,
-    detail: `${reached} of ${stats.peers.length} nodes reached, ${needed} needed`,
-  };
-}
-
 /** Returns 200 if the node can serve clients. ?verbose lists the result of each check. */
 function readiness(context: ServerContext, verbose: boolean): Answer {
-  const all = checks(context);
+  const all = readinessChecks(context);
   const ready = all.every((check) => check.ok);
   const lines = all.map((check) => `[${check.ok ? "+" : "-"}] ${check.name}: ${check.detail}\n`);
   return plain(ready ? 200 : 503, `${verbose ? lines.join("") : ""}${ready ? "ready" : "not ready"}\n`);

@@ -9,7 +9,7 @@ import type { KeyService } from "../../node/service.js";
 import { slotOfName } from "../../topology/index.js";
 import type { CallKind, NodeCalls } from "../node-calls.js";
 import { encodeMessage, keyShape } from "../node-message.js";
-import type { NodeReport, PlogReport } from "./cluster-report.js";
+import type { LoadSample, NodeReport, PlogReport } from "./cluster-report.js";
 import type { HotKey, HotKeys } from "./hot-keys.js";
 import { plogReport } from "./plog-report.js";
 
@@ -22,6 +22,8 @@ const SILENCE_MS = 1000;
 const INSPECT_SILENCE_MS = 1500;
 /** The nodes' reports are cached for this long, so that several open consoles share them. */
 const FRESH_MS = 500;
+/** The request for a report with the history of the load. Older releases ignore it. */
+const WITH_HISTORY = 1;
 const MAX_HOT_KEYS = 20;
 /** One node reports at most this many bytes of names of hot keys. */
 const MAX_NAME_BYTES = 64 * 1024;
@@ -40,6 +42,7 @@ export interface QueryHost {
   readonly layout: ClusterLayout;
   readonly nodeId: string;
   readonly report: () => NodeReport;
+  readonly load: { readonly samples: readonly LoadSample[] };
 }
 
 /** By node; nodes without an answer are missing. */
@@ -52,7 +55,9 @@ export class ClusterQueries {
   constructor(host: QueryHost) {
     this.#host = host;
     const { calls, service, report } = host;
-    calls.handle("report", (_request, { answer }) => answer(encodeMessage(report())));
+    calls.handle("report", (request, { answer }) =>
+      answer(encodeMessage(request[0] === WITH_HISTORY ? this.#ownHistory() : report())),
+    );
     calls.handle("hot-keys", (_request, { answer }) => answer(encodeMessage(this.#ownHotKeys())));
     calls.handle("verify", (_request, { answer }) => {
       service.verifyNow(() => undefined);
@@ -72,6 +77,14 @@ export class ClusterQueries {
       }, FRESH_MS).unref();
     });
     return this.#reports;
+  }
+
+  reportsWithHistory(): Promise<Reports> {
+    return this.#askAll("report", reportShape, () => this.#ownHistory(), Uint8Array.of(WITH_HISTORY));
+  }
+
+  #ownHistory(): NodeReport {
+    return { ...this.#host.report(), history: this.#host.load.samples };
   }
 
   /** The most used keys of all nodes together. */
@@ -120,10 +133,11 @@ export class ClusterQueries {
     kind: CallKind,
     shape: z.ZodType<Answer>,
     own: () => Answer,
+    request = new Uint8Array(0),
   ): Promise<ReadonlyMap<string, Answer>> {
     const { calls, layout, nodeId } = this.#host;
     const others = layout.memberIds.filter((id) => id !== nodeId);
-    const answers = await calls.query(kind, others, new Uint8Array(0), shape, SILENCE_MS);
+    const answers = await calls.query(kind, others, request, shape, SILENCE_MS);
     return new Map([[nodeId, own()], ...answers]);
   }
 }

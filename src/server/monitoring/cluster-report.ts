@@ -3,6 +3,32 @@
  * This file imports nothing, because the console's browser code uses it too.
  */
 
+/** Something that has stopped service, or will. problems.ts has all kinds. */
+export interface Problem {
+  readonly kind: string;
+  /** critical: requests fail now. warning: they will, or the data are less safe. note: an operator has caused it. */
+  readonly severity: "critical" | "warning" | "note";
+  readonly text: string;
+  readonly remedy: string;
+}
+
+/** One of a node's groups, as that node sees it. */
+export interface GroupReport {
+  readonly group: number;
+  readonly hasMajority: boolean;
+  /** The members that answer and vote, that answer without a vote, and that do not answer. */
+  readonly voters: readonly string[];
+  readonly learners: readonly string[];
+  readonly silent: readonly string[];
+}
+
+export interface CertificateReport {
+  /** The configuration key that names the file, such as peerTls.cert. */
+  readonly setting: string;
+  readonly validFromMs: number;
+  readonly validUntilMs: number;
+}
+
 /** The answer of REPLICA STATUS. */
 export interface ReplicaStatus {
   readonly node: string;
@@ -51,9 +77,22 @@ export interface ReplicaStatus {
     readonly allocatedBytes: number;
     readonly limitBytes: number;
     readonly level: string;
+    /** Null: the store is not filling up, or is too empty to tell. */
+    readonly secondsToFull?: number | null;
   };
   readonly clockAheadMs: number;
   readonly peers: readonly { readonly node: string; readonly state: string; readonly detail: string }[];
+  // Older releases report none of the following fields.
+  readonly groups?: readonly GroupReport[];
+  /** The node refuses requests at once, because a group has had no majority for `timeouts.cutOffMs`. */
+  readonly cutOff?: boolean;
+  /** The certificates in use. */
+  readonly certificates?: readonly CertificateReport[];
+  /** Resident memory of the process, and what the machine or the control group allows. */
+  readonly memory?: { readonly usedBytes: number; readonly limitBytes: number };
+  /** Why the log cannot be written, null = it can. */
+  readonly logFailure?: string | null;
+  readonly problems?: readonly Problem[];
 }
 
 /** What the last pass of verification found. */
@@ -73,6 +112,13 @@ export interface Durations {
   readonly count: number;
   readonly sumUs: number;
   readonly buckets: readonly (readonly [boundUs: number, count: number])[];
+}
+
+/** A node's counters at an earlier time. */
+export interface LoadSample {
+  readonly uptimeMs: number;
+  readonly reads: Durations;
+  readonly writes: Durations;
 }
 
 export interface DiskReport {
@@ -99,6 +145,10 @@ export interface NodeReport extends ReplicaStatus {
   /** The node understands a cluster map whose slots move between groups. Older releases do not report it. */
   readonly movesSlots?: boolean;
   readonly uptimeMs: number;
+  /** Processor time per second in the last second: 1 = one whole processor. Older releases do not report it. */
+  readonly processorLoad?: number;
+  /** Only with ?history: the last five minutes, the oldest sample first. */
+  readonly history?: readonly LoadSample[];
   readonly clients: number;
   readonly refusedBusy: number;
   /** The number of digest buckets that a verification compares, summed over all groups of the node. */
@@ -132,12 +182,21 @@ export interface ClusterReport {
   /** The longest name that a key may have. */
   readonly maxKeyBytes: number;
   readonly nodes: readonly NodeEntryReport[];
+  /** Of all nodes, the worst first. */
+  readonly problems: readonly Problem[];
 }
 
 /** Bytes, as text where they are valid UTF-8. */
 export interface EncodedName {
   readonly value: string;
   readonly encoding: "utf-8" | "base64";
+}
+
+/** GET /v1/scan. */
+export interface ScanReport {
+  readonly keys: readonly EncodedName[];
+  /** For the next request, "0" = this was the last page. */
+  readonly cursor: string;
 }
 
 /** GET /v1/hotkeys. */
@@ -154,6 +213,8 @@ export interface HotKeysReport {
 
 /** GET /v1/plog/NAME: one key's state on every replica. */
 export interface PlogReport {
+  /** Only with ?read: the result of a read that followed the inspection. */
+  readonly read?: { readonly exists: boolean; readonly version: number } | { readonly refusal: string };
   readonly replicas: readonly {
     readonly node: string;
     readonly answered: boolean;

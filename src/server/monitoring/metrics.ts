@@ -5,6 +5,9 @@
 import { NUMBERS } from "../../node/index.js";
 import type { Histogram } from "./histogram.js";
 import { snakeCase } from "./info.js";
+import { RULES } from "./problems.js";
+import { isReady } from "./readiness.js";
+import { replicaStatus } from "./replica-status.js";
 import type { ServerContext } from "../server-context.js";
 import { PLOGDB_VERSION } from "../version.js";
 
@@ -43,6 +46,7 @@ export function metricsText(context: ServerContext): string {
   const page = new Page();
   serverMetrics(page, context);
   nodeMetrics(page, context);
+  healthMetrics(page, context);
   processMetrics(page);
   return `${page.lines.join("\n")}\n`;
 }
@@ -114,6 +118,21 @@ function nodeMetrics(page: Page, context: ServerContext): void {
   for (const peer of stats.peers) {
     if (peer.state !== "self") page.labelled("plogdb_peer_rtt_seconds", { peer: peer.nodeId }, peer.rttUs / 1e6);
   }
+}
+
+function healthMetrics(page: Page, context: ServerContext): void {
+  const { service, certificates, memoryLimitBytes } = context;
+  page.one("plogdb_ready", "gauge", "1 while /readyz answers 200.", isReady(context) ? 1 : 0);
+  const present = service === null ? [] : replicaStatus(context, service).problems.map(({ kind }) => kind);
+  page.head("plogdb_problem", "gauge", "1 while the node has this problem.");
+  for (const { kind, severity, remedy } of RULES) {
+    page.labelled("plogdb_problem", { kind, severity, remedy }, present.includes(kind) ? 1 : 0);
+  }
+  page.head("plogdb_certificate_expiry_timestamp_seconds", "gauge", "When a certificate in use expires.");
+  for (const { setting, validUntilMs } of certificates) {
+    page.labelled("plogdb_certificate_expiry_timestamp_seconds", { setting }, validUntilMs / 1000);
+  }
+  page.one("plogdb_memory_limit_bytes", "gauge", "Memory of the machine or the control group.", memoryLimitBytes);
 }
 
 function processMetrics(page: Page): void {

@@ -1,8 +1,8 @@
 /** What this node reports about itself to the console: its replica, its load and its disk. Computed on request only. */
 import type { ServerContext } from "../server-context.js";
 import { PLOGDB_VERSION } from "../version.js";
-import type { Durations, NodeReport } from "./cluster-report.js";
-import type { Histogram } from "./histogram.js";
+import type { NodeReport } from "./cluster-report.js";
+import { durationsOf } from "./load-history.js";
 import { replicaStatus } from "./replica-status.js";
 import type { KeyService } from "../../node/service.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
@@ -10,11 +10,12 @@ import { DIGEST_BUCKETS } from "../../storage/store.js";
 export function nodeReport(context: ServerContext, service: KeyService): NodeReport {
   const stats = service.stats();
   return {
-    ...replicaStatus(service, context.map),
+    ...replicaStatus(context, service),
     version: PLOGDB_VERSION,
     followsMap: true,
     movesSlots: true,
     uptimeMs: Date.now() - context.startedAtMs,
+    processorLoad: context.load.processorLoad,
     clients: context.clients.size,
     refusedBusy: context.counters.busy,
     bucketsTotal: DIGEST_BUCKETS * service.groupStats().length,
@@ -33,10 +34,4 @@ export function nodeReport(context: ServerContext, service: KeyService): NodeRep
       flushUs: stats.flushUs,
     },
   };
-}
-
-function durationsOf(histogram: Histogram): Durations {
-  const buckets: [number, number][] = [];
-  histogram.cumulative((boundUs, count) => buckets.push([boundUs, count]));
-  return { count: histogram.count, sumUs: histogram.sumUs, buckets };
 }

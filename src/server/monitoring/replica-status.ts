@@ -1,12 +1,52 @@
 /** The state of this node's replica, for people, tools and `plogdb cluster status`. */
-import { needsDecision } from "../../node/index.js";
+import { type GroupStats, needsDecision, type PeerView } from "../../node/index.js";
 import type { KeyService } from "../../node/service.js";
+import { hasMajority } from "../../node/stats/peer-view.js";
 import type { ClusterMapService } from "../../topology/cluster-map-service.js";
-import type { ReplicaStatus } from "./cluster-report.js";
+import type { ServerContext } from "../server-context.js";
+import type { GroupReport, ReplicaStatus } from "./cluster-report.js";
+import { problemsOf } from "./problems.js";
 
-export function replicaStatus(service: KeyService, map: ClusterMapService | null): ReplicaStatus {
+/** The growth of an emptier store says little about its future. */
+const TELLING_SHARE = 0.5;
+
+export type OwnStatus = ReplicaStatus & Required<Pick<ReplicaStatus, "problems" | "groups">>;
+
+export function replicaStatus(context: ServerContext, service: KeyService): OwnStatus {
+  const status = {
+    ...statusOfData(service, context.map),
+    groups: service.groupStats().map(groupReport),
+    certificates: context.certificates,
+    memory: { usedBytes: residentBytes(), limitBytes: context.memoryLimitBytes },
+    logFailure: context.logFailure(),
+  };
+  return { ...status, problems: problemsOf(status, Date.now()) };
+}
+
+function residentBytes(): number {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    return process.resourceUsage().maxRSS * 1024; // no descriptor is left to read /proc with
+  }
+}
+
+export function groupReport({ group, stats: { peers } }: GroupStats): GroupReport {
+  const having = (role: PeerView["role"]): string[] =>
+    peers.filter((peer) => peer.role === role).map((peer) => peer.nodeId);
+  return {
+    group,
+    hasMajority: hasMajority(peers),
+    voters: having("voter"),
+    learners: having("learner"),
+    silent: having("silent"),
+  };
+}
+
+function statusOfData(service: KeyService, map: ClusterMapService | null): ReplicaStatus {
   const stats = service.stats();
   const { nodeId, sweepFound } = stats;
+  const isFilling = stats.liveBytes >= TELLING_SHARE * stats.bytesTotal && Number.isFinite(stats.secondsToFull);
   return {
     node: nodeId,
     replica: stats.replica,
@@ -49,7 +89,9 @@ export function replicaStatus(service: KeyService, map: ClusterMapService | null
       allocatedBytes: stats.bytesAllocated,
       limitBytes: stats.bytesLimit,
       level: stats.spaceLevel,
+      secondsToFull: isFilling ? stats.secondsToFull : null,
     },
+    cutOff: stats.isCutOff,
     clockAheadMs: stats.clockAheadMs,
     peers: stats.peers.map(({ nodeId: node, state, detail }) => ({ node, state, detail })),
   };

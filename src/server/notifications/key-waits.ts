@@ -120,6 +120,11 @@ export class KeyWaits implements ReplySink {
     for (const watched of [...this.#byKey.values()]) if (!this.#service.holds(watched.key)) this.#read(watched);
   }
 
+  /** Reads all keys now. */
+  readAll(): void {
+    for (const watched of [...this.#byKey.values()]) this.#read(watched);
+  }
+
   onRead(tag: number, outcome: ReadOutcome): void {
     const watched = this.#reads.get(tag);
     this.#reads.delete(tag);

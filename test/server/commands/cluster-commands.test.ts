@@ -2,13 +2,8 @@
 // order of nodes from literals; sessions against a server over a service in memory. test/clients runs the clients
 // themselves.
 import { describe, expect, it } from "vitest";
-import {
-  clusterNodeId,
-  hasQuorum,
-  type Member,
-  sharesOf,
-  type SlotRange,
-} from "../../../src/server/commands/cluster-view.js";
+import { hasMajority } from "../../../src/node/stats/peer-view.js";
+import { clusterNodeId, type Member, sharesOf, type SlotRange } from "../../../src/server/commands/cluster-view.js";
 import { databaseKey, userKey } from "../../../src/base/key.js";
 import { SLOTS, slotOfKey, slotOfName } from "../../../src/topology/index.js";
 import { startTestServer } from "../harness.js";
@@ -93,8 +88,8 @@ describe("the nodes of a slot", () => {
   });
 
   it("do not serve keys without a majority", () => {
-    expect(hasQuorum([member("a", "online"), member("b", "failed"), member("c", "failed")])).toBe(false);
-    expect(hasQuorum([member("a", "online"), member("b", "failed"), member("c", "online")])).toBe(true);
+    expect(hasMajority([{ role: "voter" }, { role: "silent" }, { role: "learner" }])).toBe(false);
+    expect(hasMajority([{ role: "voter" }, { role: "silent" }, { role: "voter" }])).toBe(true);
   });
 });
 

@@ -3,8 +3,9 @@
 // page in a real Chromium on real nodes over stores in memory.
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { bytes, duration, latency, shortName } from "../../../src/console/format.js";
-import { loadBetween, quantile } from "../../../src/console/load.js";
-import { problemsOf, summaryOf } from "../../../src/console/problems.js";
+import { historyOf, loadBetween, quantile } from "../../../src/console/load.js";
+import { summaryOf } from "../../../src/console/summary.js";
+import { problemsOfCluster } from "../../../src/server/monitoring/problems.js";
 import type { ClusterReport, NodeReport } from "../../../src/server/monitoring/cluster-report.js";
 import { Browser, hasChromium, NO_CHROMIUM } from "../../support/browser.mjs";
 import { until } from "../../support/processes.mjs";
@@ -29,6 +30,22 @@ describe("load between two reports", () => {
     const { all } = loadBetween(report(1000, 1000, 10), report(3000, 3000, 110));
     expect(all).toEqual({ reads: 50, writes: 0, readUs: 199, writeUs: null });
     expect(quantile(durations(10), 0.5)).toBe(150);
+  });
+
+  it("has a history, which sums the nodes that ran at each time", () => {
+    const node = (...counts: number[]) => {
+      const history = counts.map((count, at) => ({
+        uptimeMs: at * 10_000,
+        reads: durations(count),
+        writes: durations(0),
+      }));
+      return { report: { uptimeMs: counts.length * 10_000 - 9000, history } };
+    };
+    const cluster = { atMs: 50_000, nodes: [node(0, 100, 300), node(0, 50), { report: null }] };
+    expect(historyOf(cluster as unknown as ClusterReport)).toMatchObject([
+      { atMs: 39_000, reads: 10 },
+      { atMs: 49_000, reads: 25 },
+    ]);
   });
 
   it("is unknown after a restart, and for two reports of one moment", () => {
@@ -77,6 +94,30 @@ describe.skipIf(!hasChromium)(`the console in a browser${NO_CHROMIUM}`, () => {
     expect(page.complaints).toEqual([]);
   });
 
+  it("lists the keys of a pattern, and says at once that a key was deleted", async () => {
+    const { servers, connect } = await startNodes();
+    const client = connect(0);
+    await client.ask("MSET", "other", "v", ...Array.from({ length: 60 }, (_, i) => [`<b>s:${i}`, "v"]).flat());
+    await client.ask("DEL", "other");
+    const page = await browser.openPage();
+    await page.open(`http://127.0.0.1:${servers[0]?.http?.port}/`);
+    await page.shows("All 3 nodes vote");
+    const lookUp = (name: string) =>
+      page.value(
+        `document.querySelector('[name=key]').value = '${name}'; document.querySelector('#key form').requestSubmit()`,
+      );
+    await lookUp("other");
+    await page.shows("The key does not exist", "#key-result");
+    await lookUp("<b>*");
+    await page.shows("60 keys match; 50 are shown.", "#keys");
+    await page.value("document.querySelector('#keys > button').click()");
+    await page.shows("60 keys match.", "#keys");
+    await page.value("document.querySelector('#keys li button').click()");
+    await page.shows("The key exists, with version 1.", "#key-result");
+    expect(await page.value("document.querySelectorAll('main b').length")).toBe(0);
+    expect(page.complaints).toEqual([]);
+  });
+
   it("is used by keyboard, and shows names and values with markup as text", async () => {
     const { servers, connect } = await startNodes();
     const name = "<img src=x onerror=alert(1)>";
@@ -115,27 +156,38 @@ describe("what needs attention", () => {
     let healthy = JSON.parse((await ask(url)).text) as ClusterReport;
     await until("nothing needs attention", async () => {
       healthy = JSON.parse((await ask(url)).text) as ClusterReport;
-      return problemsOf(healthy).length === 0;
+      return healthy.problems.length === 0;
     });
     const [first, ...others] = healthy.nodes;
     if (!first?.report) throw new Error("n1 reports");
     const texts = (change: Partial<NodeReport>): readonly string[] => {
       const nodes = [{ ...first, report: { ...first.report, ...change } as NodeReport }, ...others];
-      return problemsOf({ ...healthy, nodes }).map(({ tone, text }) => `${tone}: ${text}`);
+      return problemsOfCluster(nodes, 0).map(({ severity, text }) => `${severity}: ${text}`);
     };
-    const { disk, loss, verification } = first.report;
-    expect(texts({ mode: "learner", corruptKeys: 2, disk: { ...disk, spaceLevel: "full" } })).toEqual([
-      "bad: n1 is full and refuses writes.",
-      "warn: n1 lost state and restores its votes; 0 keys are done.",
-      "warn: n1 has 2 damaged keys.",
+    const { space, verification } = first.report;
+    expect(texts({ mode: "learner", corruptKeys: 2, space: { ...space, level: "full" } })).toEqual([
+      "critical: n1 is full and refuses writes.",
+      "warning: n1 lost state, and has restored its votes for 0 keys.",
+      "warning: n1 has damaged records of 2 keys.",
     ]);
-    expect(texts({ loss: { ...loss, needsDecision: true } })).toEqual(["bad: n1 and another node lost the same keys."]);
+    const finding = (found: object) =>
+      texts({ verification: { ...verification, found: { ...verification.found, ...found } } });
+    expect(finding({ lostTwice: 3 })).toEqual(["critical: n1 and another node have both lost 3 keys."]);
+    expect(finding({ diverged: 1 })[0]).toMatch(/^critical: n1 found different values/);
     expect(texts({ clockAheadMs: -5000, version: "9" })).toEqual([
-      "warn: The clock of n1 is 5.0 s behind.",
+      "warning: The clock of n1 is 5.0 s behind.",
       "note: The nodes run several releases: 0.1.0, 9.",
     ]);
-    const diverged = { ...verification, found: { ...verification.found, diverged: 1 } };
-    expect(texts({ verification: diverged })[0]).toMatch(/^bad: n1 found different values/);
-    expect(summaryOf({ ...healthy, slots: { served: 0, total: 16_384 } })).toMatch(/not all keys can be served/);
+    expect(texts({ state: "failed", memory: { usedBytes: 90 << 20, limitBytes: 100 << 20 } })).toEqual([
+      "critical: n1 has stopped serving after a failure.",
+      "warning: n1 uses 90 of 100 MiB of memory.",
+    ]);
+    expect(summaryOf(healthy).tone).toBe("good");
+    expect(summaryOf({ ...healthy, slots: { served: 1, total: 16_384 } }).text).toMatch(/not all keys can be served/);
+    const problems = [{ kind: "full", severity: "critical", text: "", remedy: "" } as const];
+    expect(summaryOf({ ...healthy, problems })).toEqual({
+      tone: "bad",
+      text: "All 3 nodes vote; some requests can fail.",
+    });
   });
 });

@@ -1,0 +1,24 @@
+/** The headline: the state of the whole cluster in one sentence. */
+import { count, plural } from "./format.js";
+
+/** @typedef {import("../server/monitoring/cluster-report.js").ClusterReport} ClusterReport */
+
+/** @param {ClusterReport} cluster @returns {{ readonly tone: "good" | "warn" | "bad", readonly text: string }} */
+export function summaryOf(cluster) {
+  const { slots, problems } = cluster;
+  const severities = problems.map(({ severity }) => severity);
+  const votes = votesOf(cluster);
+  if (slots.served === 0) return { tone: "bad", text: `${votes}; no key can be served here.` };
+  if (slots.served < slots.total) return { tone: "bad", text: `${votes}; not all keys can be served.` };
+  if (severities.includes("critical")) return { tone: "bad", text: `${votes}; some requests can fail.` };
+  return { tone: severities.length > 0 ? "warn" : "good", text: `${votes}; all keys can be read and written.` };
+}
+
+/** @param {ClusterReport} cluster */
+function votesOf({ nodes }) {
+  const running = nodes.filter(({ report }) => report !== null);
+  const voting = running.filter(({ report }) => report?.state === "serving" && report.mode === "voter").length;
+  const all = plural(nodes.length, "node", "nodes");
+  if (voting === nodes.length) return nodes.length === 1 ? "The node serves" : `All ${all} vote`;
+  return `${count(running.length)} of ${all} ${running.length === 1 ? "answers" : "answer"}, ${plural(voting, "votes", "vote")}`;
+}

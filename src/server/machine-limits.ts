@@ -1,0 +1,55 @@
+/**
+ * The memory and processors that this process may use. Its control group and each group above it can set a limit, in
+ * the files of cgroup v1 or v2.
+ */
+import { readFileSync } from "node:fs";
+import { availableParallelism, totalmem } from "node:os";
+import { join } from "node:path";
+
+export interface MachineLimits {
+  readonly memoryBytes: number;
+  readonly processors: number;
+}
+
+const ROOT = "/sys/fs/cgroup";
+
+/** Null: this machine has no such file. */
+export function readText(path: string): string | null {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    return null;
+  }
+}
+
+export function machineLimits(): MachineLimits {
+  const { memoryBytes, processors } = controlGroupLimits(readText);
+  return { memoryBytes: Math.min(totalmem(), memoryBytes), processors: Math.min(availableParallelism(), processors) };
+}
+
+/** Infinite where no group sets a limit. */
+export function controlGroupLimits(read: typeof readText): MachineLimits {
+  const memory: number[] = [];
+  const processors: number[] = [];
+  for (const folder of foldersOf(read("/proc/self/cgroup") ?? "0::/")) {
+    const text = (name: string): string => read(join(folder, name)) ?? "";
+    const [quota, period] = text("cpu.max").split(" ");
+    memory.push(Number(text("memory.max")), Number(text("memory.limit_in_bytes")));
+    processors.push(
+      Number(quota) / Number(period),
+      Number(text("cpu.cfs_quota_us")) / Number(text("cpu.cfs_period_us")),
+    );
+  }
+  // "max", -1 and a missing file all mean that there is no limit.
+  const least = (limits: readonly number[]): number => Math.min(...limits.filter((limit) => limit > 0));
+  return { memoryBytes: least(memory), processors: least(processors) };
+}
+
+/** The folders of the process's groups and of all groups above. A container may see its own group as the root. */
+function foldersOf(memberships: string): string[] {
+  return [...memberships.matchAll(/^\d+:([^:]*):(.*)$/gm)].flatMap(([, controllers = "", path = ""]) => {
+    if (!controllers.split(",").some((name) => ["", "cpu", "memory"].includes(name))) return [];
+    const names = path.split("/");
+    return names.map((_, at) => join(ROOT, controllers, ...names.slice(0, at + 1)));
+  });
+}

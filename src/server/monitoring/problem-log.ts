@@ -1,0 +1,41 @@
+/** Writes problems to the log: when they begin, once per hour while they last, and when they end. */
+import type { Logger } from "pino";
+import type { Problem } from "./cluster-report.js";
+
+/** Shorter problems are usual, for example while the nodes start. A problem must also be gone for this long to end. */
+const LASTING_MS = 1500;
+const REPEAT_MS = 3_600_000;
+const LEVELS = { critical: "error", warning: "warn", note: "info" } as const;
+
+interface Known {
+  dueMs: number;
+  seenMs: number;
+  isLogged: boolean;
+}
+
+export class ProblemLog {
+  readonly #log: Logger;
+  readonly #known = new Map<string, Known>();
+
+  constructor(log: Logger) {
+    this.#log = log;
+  }
+
+  /** `problems`: all that exist now. */
+  update(problems: readonly Problem[], nowMs: number): void {
+    for (const { kind, severity, text, remedy } of problems) {
+      const known = this.#known.get(kind) ?? { dueMs: nowMs + LASTING_MS, seenMs: nowMs, isLogged: false };
+      this.#known.set(kind, known);
+      known.seenMs = nowMs;
+      if (nowMs < known.dueMs) continue;
+      known.dueMs = nowMs + REPEAT_MS;
+      known.isLogged = true;
+      this.#log[LEVELS[severity]]({ problem: kind }, `${text} ${remedy}`);
+    }
+    for (const [kind, { seenMs, isLogged }] of this.#known) {
+      if (nowMs - seenMs <= (isLogged ? LASTING_MS : 0)) continue;
+      this.#known.delete(kind);
+      if (isLogged) this.#log.info({ ended: kind }, `the problem ${kind} has ended`);
+    }
+  }
+}

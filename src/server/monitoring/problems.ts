@@ -1,0 +1,243 @@
+/**
+ * The one list of problems and their remedies. The log, `cluster status`, `doctor`, the console and the metrics all show
+ * it. It judges reports, so it also covers nodes of older releases, as far as they report.
+ */
+import { listed } from "../../base/listed.js";
+import type { CertificateReport, Problem, ReplicaStatus } from "./cluster-report.js";
+
+/** The oldest release lacks these fields. */
+type Later = "deadKeys" | "space" | "clockAheadMs";
+export type JudgedStatus = Omit<ReplicaStatus, Later> & Partial<Pick<ReplicaStatus, Later>>;
+
+/** A remedy is also a label of the metric, so it names no node and no number. */
+interface Rule extends Omit<Problem, "text"> {
+  /** Describes the problem. Null: the node does not have it. */
+  readonly find: (status: JudgedStatus, nowMs: number) => string | null;
+}
+
+const DAY_MS = 86_400_000;
+const MIB = 2 ** 20;
+const EXPIRES_SOON_MS = 14 * DAY_MS;
+const FULL_SOON_SECONDS = 3 * 86_400;
+const MEMORY_SHARE = 0.85;
+/** Smaller differences between clocks are usual. */
+const NOTED_CLOCK_MS = 1000;
+/** Fewer dead keys take too little space to matter. */
+const NOTED_DEAD_KEYS = 1000;
+
+export const RENEW = "Renew it and send SIGHUP to the node: see docs/operations.md#encrypt-connections.";
+const MAKE_SPACE = "Delete keys, or enlarge the store or its file system: see docs/operations.md#manage-disk-space.";
+
+export const RULES: readonly Rule[] = [
+  {
+    kind: "lost-twice",
+    severity: "critical",
+    remedy: "Bring a lost disk back, or decide on plogdb cluster accept-loss: see docs/repair.md.",
+    find: ({ node, verification: { found } }) => {
+      if (found.lostDisks > 0) return `${node} and another node have both lost their disks.`;
+      return found.lostTwice > 0 ? `${node} and another node have both lost ${keys(found.lostTwice)}.` : null;
+    },
+  },
+  {
+    kind: "no-majority",
+    severity: "critical",
+    remedy: "Start or reconnect the nodes that do not answer. plogdb cluster status shows why a node does not vote.",
+    find: missingMajority,
+  },
+  {
+    kind: "stopped",
+    severity: "critical",
+    remedy: "Its log says why. If its disk has failed, replace the node: see docs/machines.md.",
+    find: ({ node, state }) => (state === "failed" ? `${node} has stopped serving after a failure.` : null),
+  },
+  {
+    kind: "diverged",
+    severity: "critical",
+    remedy: "The protocol excludes this. Keep all data directories and report it.",
+    find: ({ node, verification: { found } }) =>
+      found.diverged > 0 ? `${node} found different values at one position of ${keys(found.diverged)}.` : null,
+  },
+  {
+    kind: "full",
+    severity: "critical",
+    remedy: MAKE_SPACE,
+    find: ({ node, space }) => (space?.level === "full" ? `${node} is full and refuses writes.` : null),
+  },
+  {
+    kind: "certificate-invalid",
+    severity: "critical",
+    remedy: RENEW,
+    find: (status, nowMs) => aboutCertificates(status, (one) => whyInvalid(one, nowMs)),
+  },
+  {
+    kind: "certificate-expires",
+    severity: "warning",
+    remedy: RENEW,
+    find: (status, nowMs) => aboutCertificates(status, (one) => expiresSoon(one, nowMs)),
+  },
+  {
+    kind: "waiting",
+    severity: "warning",
+    remedy: "It serves when it has met them. Start them, and check the network.",
+    find: ({ node, state, waitingFor }) =>
+      state === "waiting" ? `${node} waits for ${waitingFor.length > 0 ? listed(waitingFor) : "other nodes"}.` : null,
+  },
+  {
+    kind: "restoring",
+    severity: "warning",
+    remedy: "Keep all other nodes running until it votes: see docs/repair.md.",
+    find: ({ node, state, mode, loss }) => {
+      if (state !== "serving" || loss.needsDecision || (mode !== "learner" && !loss.restoring)) return null;
+      const waits = loss.unfenced.length === 0 ? "" : ` It waits for ${listed(loss.unfenced)}.`;
+      return `${node} lost state, and has restored its votes for ${keys(loss.keysRestored)}.${waits}`;
+    },
+  },
+  {
+    kind: "peer-unreachable",
+    severity: "warning",
+    remedy: "Check that they run, the network between the nodes, and the certificates under peerTls.",
+    find: ({ node, peers, groups }) => {
+      const silent = groups?.flatMap((group) => group.silent);
+      const names = peers
+        .filter((peer) => silent?.includes(peer.node) ?? ["connecting", "refused"].includes(peer.state))
+        .map((peer) => (peer.detail === "" ? peer.node : `${peer.node} (${peer.detail})`));
+      return names.length > 0 ? `${node} has no working connection to ${listed(names)}.` : null;
+    },
+  },
+  {
+    kind: "low-on-space",
+    severity: "warning",
+    remedy: MAKE_SPACE,
+    find: ({ node, space }) => {
+      if (space?.level === "hard") return `Writes at ${node} wait for merge.`;
+      const seconds = space?.secondsToFull ?? Number.POSITIVE_INFINITY;
+      if (space?.level === "full" || seconds > FULL_SOON_SECONDS) return null;
+      return `${node} is full within ${Math.max(1, Math.ceil(seconds / 3600))} h if it grows on like this.`;
+    },
+  },
+  {
+    kind: "low-on-memory",
+    severity: "warning",
+    remedy: "Give it more memory, lower storage.cache, or delete keys. A restart needs the same memory for the keys.",
+    find: ({ node, memory }) =>
+      memory !== undefined && memory.usedBytes > MEMORY_SHARE * memory.limitBytes
+        ? `${node} uses ${Math.round(memory.usedBytes / MIB)} of ${Math.round(memory.limitBytes / MIB)} MiB of memory.`
+        : null,
+  },
+  {
+    kind: "damaged",
+    severity: "warning",
+    remedy: "The other nodes repair them. If the number grows, replace the disk: see docs/repair.md.",
+    find: ({ node, corruptKeys }) => (corruptKeys > 0 ? `${node} has damaged records of ${keys(corruptKeys)}.` : null),
+  },
+  {
+    kind: "dead-keys",
+    severity: "warning",
+    remedy: "Their removal needs all nodes: see docs/operations.md#deleted-and-expired-names.",
+    find: ({ node, deadKeys }) =>
+      deadKeys !== undefined && deadKeys.problem !== "" && deadKeys.waiting >= NOTED_DEAD_KEYS
+        ? `At ${node}, ${deadKeys.waiting} dead keys wait: ${deadKeys.problem}.`
+        : null,
+  },
+  {
+    kind: "clock",
+    severity: "warning",
+    remedy: "No deadline follows it. Run NTP there.",
+    find: ({ node, clockAheadMs: ms = 0 }) =>
+      Math.abs(ms) >= NOTED_CLOCK_MS
+        ? `The clock of ${node} is ${(Math.abs(ms) / 1000).toFixed(1)} s ${ms > 0 ? "ahead" : "behind"}.`
+        : null,
+  },
+  {
+    kind: "log",
+    severity: "warning",
+    remedy: "Make space for the log, or restart the program that reads it.",
+    find: ({ node, logFailure = null }) =>
+      logFailure === null ? null : `${node} cannot write its log (${logFailure}).`,
+  },
+  {
+    kind: "learner-by-order",
+    severity: "note",
+    remedy: "plogdb cluster learner NODE off lets it vote again.",
+    find: ({ node, mode }) => (mode === "learner-by-order" ? `${node} does not vote, by an operator's order.` : null),
+  },
+];
+
+function keys(count: number): string {
+  return count === 1 ? "1 key" : `${count} keys`;
+}
+
+function missingMajority({ node, groups = [], cutOff }: JudgedStatus): string | null {
+  const lacking = groups.filter(({ hasMajority }) => !hasMajority);
+  if (lacking.length === 0) return null;
+  const reason = (role: "silent" | "learners", verb: string): string[] => {
+    const names = [...new Set(lacking.flatMap((group) => group[role]))].toSorted();
+    return names.length === 0 ? [] : [`${listed(names)} ${names.length === 1 ? "does" : "do"} not ${verb}`];
+  };
+  const where = groups.length === 1 ? "" : ` in ${lacking.length} of its ${groups.length} groups`;
+  const why = [...reason("silent", "answer"), ...reason("learners", "vote")].join("; ");
+  return `${node} has too few voters for a majority${where}: ${why}. Reads and writes fail${cutOff === true ? " at once" : ""}.`;
+}
+
+/** Null: the certificate is valid now. */
+export function whyInvalid({ validFromMs, validUntilMs }: CertificateReport, nowMs: number): string | null {
+  if (nowMs >= validUntilMs) return `expired on ${dateOf(validUntilMs)}`;
+  return nowMs < validFromMs ? `is not valid before ${dateOf(validFromMs)}` : null;
+}
+
+/** Null: the certificate has expired, or has much time left. */
+export function expiresSoon({ validUntilMs }: CertificateReport, nowMs: number): string | null {
+  return nowMs < validUntilMs && validUntilMs < nowMs + EXPIRES_SOON_MS ? `expires on ${dateOf(validUntilMs)}` : null;
+}
+
+function dateOf(ms: number): string {
+  return `${new Date(ms).toISOString().slice(0, 16).replace("T", " ")} UTC`;
+}
+
+function aboutCertificates(status: JudgedStatus, judge: (one: CertificateReport) => string | null): string | null {
+  const texts = (status.certificates ?? []).flatMap((one) => {
+    const verdict = judge(one);
+    return verdict === null ? [] : [`The certificate ${one.setting} of ${status.node} ${verdict}.`];
+  });
+  return texts.length > 0 ? texts.join(" ") : null;
+}
+
+/** The problems of one node, the worst first. */
+export function problemsOf(status: JudgedStatus, nowMs: number): Problem[] {
+  return RULES.flatMap(({ kind, severity, remedy, find }) => {
+    const text = find(status, nowMs);
+    return text === null ? [] : [{ kind, severity, text, remedy }];
+  });
+}
+
+interface JudgedNode {
+  readonly id: string;
+  /** Null: the node did not answer. */
+  readonly report: (JudgedStatus & { readonly version?: string }) | null;
+}
+
+const SEVERITIES: readonly Problem["severity"][] = ["critical", "warning", "note"];
+
+/** The problems of all nodes, and those that only a view of all nodes shows. The worst comes first. */
+export function problemsOfCluster(nodes: readonly JudgedNode[], nowMs: number): Problem[] {
+  const missing = nodes.filter(({ report }) => report === null).map(({ id }) => id);
+  const reports = nodes.flatMap(({ report }) => report ?? []);
+  // A missing node is one problem, and not one at each of its peers.
+  const found = reports.flatMap((report) =>
+    problemsOf({ ...report, peers: report.peers.filter(({ node }) => !missing.includes(node)) }, nowMs),
+  );
+  if (missing.length > 0) {
+    const text = `${listed(missing)} ${missing.length === 1 ? "is" : "are"} not reached.`;
+    const remedy = "Start what is missing, or replace it before more nodes fail. Its log says why it has ended.";
+    found.unshift({ kind: "node-missing", severity: "warning", text, remedy });
+  }
+  const versions = [...new Set(reports.flatMap(({ version }) => version ?? []))].toSorted();
+  if (versions.length > 1) {
+    const text = `The nodes run several releases: ${versions.join(", ")}.`;
+    found.push({ kind: "releases", severity: "note", text, remedy: "Finish the upgrade." });
+  }
+  const place = (problem: Problem): number => RULES.findIndex(({ kind }) => kind === problem.kind);
+  return found.toSorted(
+    (a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity) || place(a) - place(b),
+  );
+}

@@ -1,0 +1,83 @@
+// Goal: probes, metrics, reports and the log agree on the state of a node, and a node that is cut off sends its clients away.
+// Method: real nodes over stores in memory.
+import { pino } from "pino";
+import { describe, expect, it } from "vitest";
+import type { ClusterReport } from "../../src/server/monitoring/cluster-report.js";
+import { ProblemLog } from "../../src/server/monitoring/problem-log.js";
+import type { RunningServer } from "../../src/server/server.js";
+import { freePort, until } from "../support/processes.mjs";
+import { ask, startHttpNode } from "./http/http-harness.js";
+import { startNodes } from "./three-nodes.js";
+
+function get(server: RunningServer | undefined, path: string) {
+  return ask(`http://127.0.0.1:${server?.http?.port}${path}`);
+}
+
+it("reports one voter with two learners as not ready everywhere, until a learner votes", async () => {
+  const { servers, connect } = await startNodes();
+  for (const node of [1, 2]) await connect(node).ask("REPLICA", "LEARNER", "ON");
+  for (const [node, server] of servers.entries()) {
+    await until("the node is not ready", async () => (await get(server, "/readyz")).status === 503);
+    expect(JSON.stringify(await connect(node).ask("CLUSTER", "INFO"))).toContain("cluster_state:fail");
+    expect((await get(server, "/metrics")).text).toMatch(/^plogdb_problem\{kind="no-majority".* 1$/m);
+  }
+  const { slots, problems } = JSON.parse((await get(servers[0], "/v1/cluster")).text) as ClusterReport;
+  expect(slots.served).toBe(0);
+  expect(problems[0]?.text).toContain("n2 and n3 do not vote");
+  await connect(1).ask("REPLICA", "LEARNER", "OFF");
+  for (const server of servers) await until("it is ready", async () => (await get(server, "/readyz")).status === 200);
+});
+
+describe("a node without a majority", () => {
+  async function leftAlone(cutOffMs: number) {
+    const { servers, connect } = await startNodes(undefined, { timeouts: { requestMs: 1500, cutOffMs } });
+    const [client, subscriber, waiter] = [connect(0), connect(0), connect(0)];
+    await subscriber.ask("SUBSCRIBE", "news");
+    const waited = waiter.ask("VWAIT", "key", "0", "60000");
+    const has = async (field: string) => JSON.stringify(await client.ask("INFO", "clients")).includes(field);
+    await until("the client waits", () => has("blocked_clients:1"));
+    await client.ask("GET", "key");
+    for (const server of servers.slice(1)) await server.close();
+    return { client, waited, has };
+  }
+
+  it("ends subscriptions and waits, refuses requests, and can be inspected", async () => {
+    const { client, waited, has } = await leftAlone(200);
+    await until("the subscriber is gone", () => has("pubsub_clients:0"));
+    expect(await has("blocked_clients:0")).toBe(true);
+    expect(JSON.stringify(await waited)).toContain("cut off");
+    for (const words of [
+      ["GET", "a"],
+      ["SET", "a", "1"],
+      ["PUBLISH", "news", "lost"],
+    ]) {
+      expect(JSON.stringify(await client.ask(...words))).toContain("NOQUORUM this node is cut off");
+    }
+    expect(JSON.stringify(await client.ask("REPLICA", "STATUS"))).toContain("Reads and writes fail at once");
+  });
+
+  it("keeps its clients with cutOffMs: 0", async () => {
+    const { client, has } = await leftAlone(0);
+    expect(JSON.stringify(await client.ask("GET", "a"))).toMatch(/NOQUORUM.*in time/);
+    expect(await has("pubsub_clients:1")).toBe(true);
+  });
+});
+
+it("answers nothing but the probes on their own port", async () => {
+  const port = await freePort();
+  await startHttpNode({ probes: { host: "127.0.0.1", port } });
+  const answers = await Promise.all(
+    ["livez", "readyz?verbose", "metrics"].map((path) => ask(`http://127.0.0.1:${port}/${path}`)),
+  );
+  expect(answers).toMatchObject([{ status: 200 }, { status: 200, text: "ready\n" }, { status: 404 }]);
+});
+
+it("logs a lasting problem with its remedy once per hour, and its end", () => {
+  const lines: unknown[] = [];
+  const log = new ProblemLog(pino({}, { write: (line) => lines.push(JSON.parse(line)) }));
+  const full = { kind: "full", severity: "critical", text: "Full.", remedy: "Delete." } as const;
+  for (let second = 0; second < 5000; second++)
+    log.update(second === 1 || (second > 9 && second < 4000) ? [full] : [], second * 1000);
+  const line = { level: 50, problem: "full", msg: "Full. Delete." };
+  expect(lines).toMatchObject([line, line, { ended: "full" }]);
+});
