@@ -15,7 +15,7 @@ export class RecordModel {
     this.#plans.push(plan);
     const faults: Fault[] = [];
     const { highest, damaged = 0, held } = survey;
-    if (damaged > 0) faults.push({ kind: "corrupt", what: `${damaged} records or places of the store are damaged` });
+    if (damaged > 0) faults.push({ kind: "corrupt", what: `damaged records or places in the store: ${damaged}` });
     if (highest < through) {
       const what = `puts up to ${through} were acknowledged, but the store ends with the older put ${highest}`;
       faults.push({ kind: "lost", what, serial: highest + 1, count: through - highest });

@@ -8,6 +8,8 @@ import { type DataKind, FAULT_KINDS, type Fault, type FaultKind, type Round } fr
 
 /** A log in a file or a pipe loses its last lines in a power cut. If it lacks more than this, it proves too little. */
 const MAX_LOG_LAG_MS = 250;
+/** The same for the writes of version 0.1.0, which have no times. */
+const MAX_LOG_LAG_WRITES = 50_000;
 const EXAMPLES_PER_KIND = 3;
 
 const MEANINGS: Readonly<Record<FaultKind, string>> = {
@@ -69,6 +71,8 @@ export class Verdict {
       if (!this.#known.has(survey.round)) this.doubt = "the disk has writes of a round that is not in the log";
       else if (this.newer > 2 * IN_FLIGHT && lagMs > MAX_LOG_LAG_MS) {
         this.doubt = `the log lacks at least the last ${Math.round(lagMs)} ms of round ${this.rounds}`;
+      } else if (plan.round === undefined && this.newer > MAX_LOG_LAG_WRITES) {
+        this.doubt = `the log lacks the last ${this.newer} writes of round ${this.rounds}`;
       }
     }
     if (this.faults.length > 0) this.lostMs = lostMsOf(round, this.faults);
@@ -110,6 +114,11 @@ export class Verdict {
     if (this.faults.length === 0) {
       if (this.doubt !== null) return [`NO VERDICT: ${this.doubt}`];
       return [
+        ...(this.newer > 2 * IN_FLIGHT
+          ? [
+              `The disk has ${this.newer} writes more than the log. A loss after these would go unseen; a log at tcp:// has no such gap.`,
+            ]
+          : []),
         `PASSED: ${counted(this.acknowledged, "acknowledged write")} in ${counted(this.rounds, "round")}, 0 wrong`,
       ];
     }

@@ -130,7 +130,7 @@ export class EngineLoad {
     isOver: () => boolean,
   ): Promise<void> {
     let open = 0;
-    const onDone = (): void => void open--;
+    const onDone = (): number => open--;
     for (let next = 0; next < rate * seconds && !isOver(); ) {
       const [now, due] = [performance.now(), start + (next * 1000) / rate];
       if (now < due || open >= this.#window) await setTimeout(1);

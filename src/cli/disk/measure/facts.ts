@@ -25,6 +25,7 @@ function deviceDetails(disk: string): Details {
     firmware: read("device/firmware_rev") ?? read("device/rev"),
     capacity: byteSize(Number(read("size")) * 512),
     sectors: `${read("queue/logical_block_size") ?? "?"} B logical, ${read("queue/physical_block_size") ?? "?"} B physical`,
+    "claims to rotate": read("queue/rotational") === "1" ? "yes" : "no",
     "write cache": read("queue/write_cache"),
     scheduler: read("queue/scheduler")?.replace(/.*\[(.*)\].*/, "$1"),
     zones: read("queue/zoned")?.replace("none", ""),
@@ -52,12 +53,12 @@ export function factsOf(path: string): Facts {
   }
   if (disk !== null) details = { ...deviceDetails(disk), ...details };
   const known = Object.entries(details).flatMap(([name, value = ""]) => (value === "" ? [] : [[name, value] as const]));
-  return { kind: kindOf(disk, details), details: Object.fromEntries(known) };
+  return { kind: kindOf(details), details: Object.fromEntries(known) };
 }
 
-function kindOf(disk: string | null, { device = "", model = "", "file system": type }: Details): Facts["kind"] {
+function kindOf({ "claims to rotate": rotates, device = "", model = "", "file system": type }: Details): Facts["kind"] {
   if (type === "tmpfs" || type === "ramfs" || /^z?ram/.test(device)) return "memory";
-  if (disk === null) return "unknown";
+  if (rotates === undefined) return "unknown";
   if (VIRTUAL.test(`${device} ${model}`)) return "virtual";
-  return readText(join(disk, "queue/rotational"))?.trim() === "1" ? "rotating" : "solid state";
+  return rotates === "yes" ? "rotating" : "solid state";
 }

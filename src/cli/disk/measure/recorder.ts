@@ -4,7 +4,7 @@ import { BUCKETS, type Latency, type Operation, OPERATIONS, PERCENTILES, type Po
 
 const LEAST_INTERVAL_SECONDS = 0.1;
 /** Intervals in the expected time. If a measurement takes longer, they grow. */
-const INTERVALS = 300;
+const INTERVALS = 100;
 
 function latencyOf(histogram: Histogram): Latency {
   const { count, min, max, mean, stddev } = histogram;

@@ -2,7 +2,7 @@
 import { type DiskResult, type Measurement, percentileOf, type Run, titleOf } from "../measure/results.js";
 import { ETCD } from "../measure/workloads.js";
 import { byteSize, duration, figure, percent } from "../units.js";
-import { cliffOf, differenceOf, valueOf } from "./statistics.js";
+import { CLIFF, cliffOf, type Difference, differenceOf, valueOf } from "./statistics.js";
 
 const LEVELS = ["problem", "warning", "good", "note"] as const;
 
@@ -55,18 +55,31 @@ function judgeFacts({ facts: { kind, details }, error }: DiskResult): Finding[] 
   ].flat();
 }
 
+function judgePlatter(disk: DiskResult): Finding[] {
+  const { kind, details } = disk.facts;
+  const rate = singleWriter(disk)?.perSecond ?? 0;
+  if (rate <= 1.2 * MOST_TURNS_PER_SECOND) return [];
+  const figures = `${figure(rate)} per second, and no disk turns more than ${MOST_TURNS_PER_SECOND} times.`;
+  if (kind === "rotating") {
+    const risk = "A cache answers them. Unless it is protected, a power cut loses acknowledged writes.";
+    return finding(
+      "problem",
+      "faster-than-platter",
+      `Flushes are faster than this platter can turn: ${figures} ${risk}`,
+    );
+  }
+  if (details["claims to rotate"] !== "yes") return [];
+  return finding(
+    "note",
+    "virtual",
+    `This virtual disk claims to rotate, but its flushes are faster than a platter can turn: ${figures} Its host has flash memory, or a cache answers.`,
+  );
+}
+
 function judgeFlushes(disk: DiskResult): Finding[] {
   const single = singleWriter(disk);
   if (single === undefined || disk.facts.kind === "memory") return [];
   const [p99, rate] = [percentileOf(single, 99), figure(single.perSecond)];
-  if (disk.facts.kind === "rotating" && single.perSecond > 1.2 * MOST_TURNS_PER_SECOND) {
-    return finding(
-      "problem",
-      "faster-than-platter",
-      `Flushes are faster than this platter can turn: ${rate} per second, but no disk turns more than ${MOST_TURNS_PER_SECOND} times. ` +
-        "A cache answers them. Unless it is protected, a power cut loses acknowledged writes.",
-    );
-  }
   if (single.job.name === ETCD) {
     const text = `for etcd: the p99 of fdatasync is ${duration(p99)}, and should be below ${duration(GOOD_FLUSH_NS)}.`;
     return p99 < GOOD_FLUSH_NS
@@ -88,7 +101,8 @@ function judgeFlushes(disk: DiskResult): Finding[] {
 function judgeCourse(measurement: Measurement): Finding[] {
   const { job, perSecond, latency } = measurement;
   const title = titleOf(measurement);
-  if (perSecond < KEPT_RATE * job.rate) {
+  // fio rounds the rate of each of its threads.
+  if (measurement.tool !== "fio" && perSecond < KEPT_RATE * job.rate) {
     return finding(
       "warning",
       "rate",
@@ -165,9 +179,12 @@ function judgeOddness(disk: DiskResult, others: readonly DiskResult[]): Finding[
       const best = peers.at(-1);
       if (middle === undefined || best === undefined) continue;
       const [down, up] = [differenceOf(middle, own, metric), differenceOf(best, own, metric)];
-      const isSlow = down.result === "worse" && down.ratio ** -sign > ODD[metric];
+      // If the noise is unknown, only a large difference of the rates counts.
+      const exceeds = ({ noise }: Difference, factor: number): boolean =>
+        noise === null ? metric === "rate" && factor > 2 * ODD.rate : factor > Math.max(ODD[metric], 1 + noise);
+      const isSlow = exceeds(down, down.ratio ** -sign);
       // A disk that beats all of its kind may be skipping flushes.
-      const isFast = metric === "rate" && peers.length > 1 && up.result === "better" && up.ratio > ODD.rate;
+      const isFast = metric === "rate" && peers.length > 1 && exceeds(up, up.ratio);
       if (!isSlow && !isFast) continue;
       const show = (one: Measurement): string =>
         metric === "rate"
@@ -190,6 +207,7 @@ export function findingsOf({ disks, interrupted }: Run): Finding[] {
     const own = [
       judgeFacts(disk),
       judgeOddness(disk, others),
+      judgePlatter(disk),
       judgeFlushes(disk),
       ...disk.measurements.map(judgeCourse),
       judgeMerge(disk),
@@ -201,7 +219,15 @@ export function findingsOf({ disks, interrupted }: Run): Finding[] {
   const has = (...codes: string[]): boolean => all.some(({ code }) => codes.includes(code));
   if (interrupted)
     all.push(...finding("warning", "interrupted", "The run was stopped, so the figures are incomplete."));
-  else if (!has("failed")) {
+  else if (!disks.some(({ measurements }) => measurements.some(({ seconds }) => seconds >= CLIFF.leastSeconds))) {
+    all.push(
+      ...finding(
+        "note",
+        "short",
+        `Measurements of less than ${CLIFF.leastSeconds} s cannot show whether the speed lasts.`,
+      ),
+    );
+  } else if (!has("failed")) {
     if (!has("rate", "cliff", "stall"))
       all.push(
         ...finding(

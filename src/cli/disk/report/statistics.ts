@@ -9,7 +9,7 @@ const BATCHES = 5;
 const T_99 = 3.36;
 /** Two runs differ in ways that neither shows by itself, such as the place of their files. */
 const LEAST_NOISE: Readonly<Record<Metric, number>> = { rate: 0.1, p50: 0.1, p99: 0.2 };
-const CLIFF = { parts: 40, leastPartsAfter: 6, leastSeconds: 4, mean: 0.5, peak: 0.75 };
+export const CLIFF = { parts: 40, leastPartsAfter: 6, leastSeconds: 4, mean: 0.5, peak: 0.75 };
 
 export function mean(values: readonly number[]): number {
   return values.length === 0 ? 0 : values.reduce((sum, value) => sum + value, 0) / values.length;

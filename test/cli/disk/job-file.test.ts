@@ -1,0 +1,56 @@
+// Goal: a job file means what it means to fio, or is refused by name. Method: examples, and generated files.
+import fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import { parseJobFile } from "../../../src/cli/disk/measure/job-file.js";
+import { CommandError } from "../../../src/cli/exit.js";
+
+const parse = (words: string) => parseJobFile(words.replaceAll(" ", "\r\n"), "a.fio", 1 << 20);
+
+describe("a job file", () => {
+  it("has global options, comments, and groups of jobs", () => {
+    const text =
+      "[global] bs=8k;note direct=1 [a] rw=randrw rwmixwrite=30 #note [a] numjobs=2 iodepth=4 ioengine=libaio [global] bs=1m [c] stonewall iodepth=9 runtime=2m time_based";
+    expect(parse(text)).toMatchObject([
+      [
+        { name: "a", bytes: 8192, readShare: 0.7, order: 0, operations: 128 },
+        { name: "a #2", callers: 8, readShare: 1, order: "sequential" },
+      ],
+      [{ bytes: 1 << 20, callers: 1, seconds: 120, direct: true }],
+    ]);
+  });
+
+  it.each([
+    ["[a] verify=md5 constructor", /a.fio:2: the option verify .*\na.fio:3: the option constructor/],
+    ["[a] rw=trim", /rw=trim/],
+    ["[a] filename=a:b", /filename=a:b/],
+    ["[a] size=50%", /size=50%/],
+    ["[a] time_based", /needs a runtime/],
+    ["[a] bs=4KiB direct=1", /has 4000/],
+    ["[a] numjobs=2000", /at most 1024/],
+    ["bs=4k [a]", /before the first/],
+    ["", /no job/],
+  ])("%j is refused", (text, message) => {
+    expect(() => parse(text)).toThrow(message);
+  });
+
+  it("is either refused or can be run, whatever it contains", () => {
+    const name = fc.constantFrom(
+      ..."bs size io_size loops runtime time_based numjobs rate direct fsync rwmixwrite".split(" "),
+    );
+    const value = fc.oneof(fc.constantFrom("0", "1", "7", "4k", "2m", "999999999999999t"), fc.nat(99), fc.string());
+    const line = fc.oneof({ weight: 9, arbitrary: fc.tuple(name, value).map((pair) => pair.join("=")) }, fc.string());
+    const property = fc.property(fc.array(line, { maxLength: 4 }), (lines) => {
+      try {
+        for (const job of parse(`[a] ${lines.join(" ")}`).flat()) {
+          expect(
+            Math.min(job.bytes, job.callers, job.regionBytes / job.bytes, job.operations ?? 1),
+          ).toBeGreaterThanOrEqual(1);
+          expect(Math.min(job.seconds, job.operations ?? Infinity)).toBeLessThan(2 ** 53);
+        }
+      } catch (error) {
+        if (!(error instanceof CommandError)) throw error;
+      }
+    });
+    fc.assert(property, { seed: 1, numRuns: 2000 });
+  });
+});
