@@ -28,6 +28,7 @@ const STEPS = [
   ["model mutants", "model", "--mutants"],
   ["crash images", "nightly:crash"],
   ["damage", "nightly:damage"],
+  ["crashes of writers", "bench:disk", "crash", "--rounds", scaled(100), "--seed", today],
   ["native, sanitizers", "test:sanitize", "--workloads", scaled(100)],
   ["fuzz, engine", "fuzz", "--seconds", scaled(3600)],
   ["fuzz, bytes", "fuzz:bytes", "--seconds", scaled(720), "--seed", today],
