@@ -101,13 +101,13 @@ Napi::Value StoreCalls::Submit(const Napi::CallbackInfo& info) {
   if (error != nullptr) return Refuse(env, error);
   if ((token == 0) != request_.ops.empty())
     return Refuse(env, "submit: a batch needs a token above 0, and reads alone need token 0");
-  if (token != 0) {
-    const Status status = store_->SubmitBatch(request_.ops, token);
-    if (!status.ok()) return Refuse(env, "submit: " + status.message());
-  }
   for (const ReadOp& read : request_.reads) {
     const Status status = store_->Read(read.key, read.position, read.tag);
     if (!status.ok()) return Refuse(env, "read: " + status.message());
+  }
+  if (token != 0) {
+    const Status status = store_->SubmitBatch(request_.ops, token);
+    if (!status.ok()) return Refuse(env, "submit: " + status.message());
   }
   return env.Undefined();
 }

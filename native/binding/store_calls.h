@@ -32,7 +32,8 @@ class StoreCalls {
   // get(slab, keyBytes, slabAt) copies the newest value of one key to slabAt, without allocation. It returns the
   // value's length or a negative code of batch_layout.h.
   Napi::Value Get(const Napi::CallbackInfo& info);
-  // submit(request, requestBytes, token) starts the reads, and the batch if the token is not 0.
+  // submit(request, requestBytes, token) starts the reads, and then the batch if the token is not 0. So the reads
+  // never see the batch.
   Napi::Value Submit(const Napi::CallbackInfo& info);
   // drain(events, slab, slabAt) returns the number of events, or 0 if none are left. If the first value does not fit,
   // it returns the negated number of bytes needed.
@@ -45,6 +46,10 @@ class StoreCalls {
   // iterate(cursor, keys) returns an ArrayBuffer with about `keys` keys, and advances the cursor. With a time as third
   // argument, it examines about `keys` keys and returns those whose deadline is at or before that time (IterateDue).
   Napi::Value Iterate(const Napi::CallbackInfo& info);
+  // buildOrder(keys) returns whether all keys are in order.
+  Napi::Value BuildOrder(const Napi::CallbackInfo& info);
+  // range(bounds, boundsBytes, lowBytes, flags, keys, slab, slabAt) writes a page of keys and returns like load.
+  Napi::Value Range(const Napi::CallbackInfo& info);
   // keyHash(buffer, keyBytes) returns the hash of a key, as a BigInt. Iterations follow the order of hashes.
   Napi::Value HashOfKey(const Napi::CallbackInfo& info);
   // digests(first, count, buffer) writes eight bytes per bucket.
@@ -64,6 +69,7 @@ class StoreCalls {
   Request request_;
   std::vector<std::span<const uint8_t>> keys_;
   std::vector<LoadedKey> loaded_;
+  KeyList listed_;
   std::vector<Completion> completions_;
   size_t next_completion_ = 0;
 };

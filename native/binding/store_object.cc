@@ -51,6 +51,8 @@ Napi::Function StoreObject::Define(Napi::Env env) {
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::HashOfKey>>("keyHash"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::Digests>>("digests"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::CountLive>>("countLive"),
+                         InstanceMethod<&StoreObject::Forward<&StoreCalls::BuildOrder>>("buildOrder"),
+                         InstanceMethod<&StoreObject::Forward<&StoreCalls::Range>>("range"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::SetMerge>>("setMerge"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::SetScrub>>("setScrub"),
                          InstanceMethod<&StoreObject::Close>("close"),

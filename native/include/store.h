@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "include/block_device.h"
+#include "include/key_span.h"
 #include "include/status.h"
 #include "include/value_ref.h"
 
@@ -295,6 +296,13 @@ class Store {
   // ends after the bucket in which it has examined `limit` keys, and returns the next cursor as Iterate does (D24).
   virtual uint64_t IterateDue(uint64_t cursor, uint64_t until, size_t limit, uint32_t now, KeyVisitor visit,
                               void* context) = 0;
+
+  // Adds about `limit` further keys to the order of bytes, and returns true when it has all. From the first call on,
+  // writes keep the order current (D28). For one thread at a time.
+  virtual bool BuildOrder(size_t limit) = 0;
+  // Replaces `*out` by the first keys of the span: at most `limit`, and fewer if they are long. Returns true if the
+  // span has more. BuildOrder must have returned true.
+  virtual bool ListOrdered(const KeySpan& span, size_t limit, KeyList* out) const = 0;
 
   // Copies the digests of buckets first, first + 1, ... into `out`. Two stores with the same keys, positions and record
   // hashes have the same digests (D20). BucketOfKey gives the bucket of a key. kInvalidArgument: the range exceeds

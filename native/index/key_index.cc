@@ -21,7 +21,7 @@ KeyIndex::KeyIndex(uint64_t cache_bytes, uint32_t digest_offset)
     : digest_offset_(digest_offset), budget_(cache_bytes, kShards) {
   PLOGDB_ASSERT(digest_offset == kNoDigestOffset || digest_offset <= kCallerHeaderBytes - 8, "D20");
   for (auto& shard : shards_)
-    shard = std::make_unique<LockedShard>(&budget_, &pages_, &slots_, &tombstones_, digest_offset);
+    shard = std::make_unique<LockedShard>(&budget_, &pages_, &slots_, &tombstones_, &order_, digest_offset);
 }
 
 KeyIndex::~KeyIndex() = default;
@@ -358,6 +358,14 @@ uint64_t KeyIndex::IterateDue(uint64_t cursor, uint64_t until, size_t limit, uin
   return bucket >= end ? until : uint64_t{bucket} << 48;
 }
 
+bool KeyIndex::BuildOrder(size_t limit) {
+  order_.Enable();
+  order_cursor_ = VisitSome(order_cursor_, limit, [this](const KeyEntry& entry) {
+    if (entry.slots > 0) order_.Insert(entry.key);
+  });
+  return order_cursor_ == kIterationEnd;
+}
+
 void KeyIndex::Digests(uint32_t first, std::span<uint64_t> out) const {
   PLOGDB_ASSERT(first + out.size() <= kDigestBuckets, "D20");
   for (size_t i = 0; i < out.size();) {
@@ -369,7 +377,7 @@ void KeyIndex::Digests(uint32_t first, std::span<uint64_t> out) const {
 }
 
 void KeyIndex::AddStats(StoreStats* stats) const {
-  stats->index_bytes += sizeof(*this) + pages_.memory_bytes() + slots_.memory_bytes();
+  stats->index_bytes += sizeof(*this) + pages_.memory_bytes() + slots_.memory_bytes() + order_.memory_bytes();
   stats->tombstones += tombstones_.records.load(std::memory_order_relaxed);
   for (const auto& one : shards_) {
     const Locked shard(*one);

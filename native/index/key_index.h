@@ -136,6 +136,10 @@ class KeyIndex {
   // See Store::Digests. The caller checks the range.
   void Digests(uint32_t first, std::span<uint64_t> out) const;
 
+  // See Store::BuildOrder.
+  bool BuildOrder(size_t limit);
+  const KeyOrder& order() const { return order_; }
+
   // See Store::CountLive.
   void CountLive(uint8_t database, std::span<uint32_t, kHashSlots> out) const { slots_.Copy(database, out); }
 
@@ -145,9 +149,9 @@ class KeyIndex {
 
  private:
   struct LockedShard {
-    LockedShard(CacheBudget* budget, PagePool* pages, SlotCounts* slots, TombstoneTotal* tombstones,
+    LockedShard(CacheBudget* budget, PagePool* pages, SlotCounts* slots, TombstoneTotal* tombstones, KeyOrder* order,
                 uint32_t digest_offset)
-        : shard(budget, pages, slots, tombstones, digest_offset) {}
+        : shard(budget, pages, slots, tombstones, order, digest_offset) {}
     std::mutex mutex;  // guards shard
     KeyShard shard;
   };
@@ -203,6 +207,8 @@ class KeyIndex {
   PagePool pages_{SlabArena::kPageBytes};  // outlives the shards, as do the counts
   SlotCounts slots_;
   TombstoneTotal tombstones_;
+  KeyOrder order_;
+  uint64_t order_cursor_ = 0;  // the keys with lower hashes are in order_
   std::array<std::unique_ptr<LockedShard>, kShards> shards_;
   std::atomic<uint32_t> next_to_evict_{0};  // relaxed: shards may take turns in any order
 };

@@ -46,12 +46,13 @@ Contribution ContributionOf(const Record& record, uint64_t hash, uint32_t digest
   return out;
 }
 
-KeyShard::KeyShard(CacheBudget* budget, PagePool* pages, SlotCounts* slots, TombstoneTotal* tombstones,
+KeyShard::KeyShard(CacheBudget* budget, PagePool* pages, SlotCounts* slots, TombstoneTotal* tombstones, KeyOrder* order,
                    uint32_t digest_offset)
     : digest_offset_(digest_offset),
       budget_(budget),
       slots_(digest_offset == kNoDigestOffset ? nullptr : slots),
       tombstones_(tombstones),
+      order_(order),
       arena_(pages),
       cache_(budget) {}
 
@@ -91,6 +92,8 @@ void KeyShard::Count(std::string_view key, uint64_t hash, const Contribution& be
   const int32_t live = (after.live != 0 && after.header_class == kLiveClass ? 1 : 0) -
                        (before.live != 0 && before.header_class == kLiveClass ? 1 : 0);
   if (live != 0 && slots_ != nullptr) slots_->Add(key, live);
+  if (after.live > before.live && order_->enabled()) order_->Insert(key);
+  if (after.live < before.live && order_->enabled()) order_->Erase(key);
   tombstones_->Change(before.tombstone_bytes, after.tombstone_bytes);
   sums_.live_keys += uint64_t{after.live} - before.live;
   sums_.corrupt_keys += uint64_t{after.corrupt} - before.corrupt;

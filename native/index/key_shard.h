@@ -12,6 +12,7 @@
 #include "index/digest.h"
 #include "index/entry_codec.h"
 #include "index/key_entry.h"
+#include "index/key_order.h"
 #include "index/key_table.h"
 #include "index/slab_arena.h"
 #include "index/slot_counts.h"
@@ -88,7 +89,8 @@ class KeyShard {
     Contribution before;
   };
 
-  KeyShard(CacheBudget* budget, PagePool* pages, SlotCounts* slots, TombstoneTotal* tombstones, uint32_t digest_offset);
+  KeyShard(CacheBudget* budget, PagePool* pages, SlotCounts* slots, TombstoneTotal* tombstones, KeyOrder* order,
+           uint32_t digest_offset);
 
   // For KeyLoader: the table grows at most once for the next `more` keys.
   void ReserveMore(size_t more) { table_.ReserveMore(more); }
@@ -152,6 +154,7 @@ class KeyShard {
   CacheBudget* const budget_;
   SlotCounts* const slots_;           // of all shards; null for stores that do not count by slot
   TombstoneTotal* const tombstones_;  // of all shards
+  KeyOrder* const order_;             // of all shards
   KeyTable table_;
   SlabArena arena_;
   SieveQueue cache_;

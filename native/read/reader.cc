@@ -99,8 +99,8 @@ void Reader::Serve(std::vector<ReadRequest> requests, AlignedBuffer* buffer) {
   }
 }
 
-// Reads the record. If that fails, and the record was moved or replaced meanwhile, its damage does not matter any more.
-// The request then gets what a later read would get.
+// Reads the record. If that fails, and merge has moved the record meanwhile, tries again at the new place. If the
+// record was replaced meanwhile, it is not found: the key itself has no damage.
 StatusCode Reader::ReadMoving(ReadRequest* request, AlignedBuffer* buffer, ValueRef* value) {
   ExtentMap* extents = volumes_[request->volume].extents;
   const auto key = AsBytes(request->key);
@@ -110,7 +110,10 @@ StatusCode Reader::ReadMoving(ReadRequest* request, AlignedBuffer* buffer, Value
     if (tries == kTries || index_->Judge(key, request->hash, plan.lsn, plan.place, false).live)
       return StatusCode::kCorrupt;
     ReadPlan moved = index_->PlanRead(key, request->hash, request->position, extents);
-    if (!moved.found) return StatusCode::kNotFound;
+    if (!moved.found || moved.lsn != plan.lsn) {
+      if (moved.found && !moved.corrupt && !moved.value.present()) extents->UnpinForRead(moved.place.block);
+      return StatusCode::kNotFound;
+    }
     if (moved.corrupt) return StatusCode::kCorrupt;
     if (moved.value.present()) {
       *value = std::move(moved.value);

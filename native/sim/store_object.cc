@@ -36,6 +36,8 @@ Napi::Function SimStoreObject::Define(Napi::Env env) {
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::HashOfKey>>("keyHash"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::Digests>>("digests"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::CountLive>>("countLive"),
+                         InstanceMethod<&SimStoreObject::Forward<&StoreCalls::BuildOrder>>("buildOrder"),
+                         InstanceMethod<&SimStoreObject::Forward<&StoreCalls::Range>>("range"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::SetMerge>>("setMerge"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::SetScrub>>("setScrub"),
                      });

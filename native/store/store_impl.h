@@ -52,6 +52,10 @@ class StoreImpl : public Store, private WriterObserver {
     return index_.IterateDue(cursor, until, limit, now, visit, context);
   }
   Status Digests(uint32_t first, std::span<uint64_t> out) const override;
+  bool BuildOrder(size_t limit) override { return index_.BuildOrder(limit); }
+  bool ListOrdered(const KeySpan& span, size_t limit, KeyList* out) const override {
+    return index_.order().List(span, limit, out);
+  }
   void CountLive(uint8_t database, std::span<uint32_t, kHashSlots> out) const override {
     index_.CountLive(database, out);
   }

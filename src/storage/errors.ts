@@ -42,6 +42,10 @@ export type StoreErrorCode =
    */
   | "busy"
   | "closed"
+  /** A snapshot or transaction has ended, because too much was written since it began (`maxSnapshotMemory`). */
+  | "snapshot-too-old"
+  /** A transaction met other writes in all its attempts. Nothing was written. */
+  | "conflict"
   /** The backup is damaged or incomplete, or a newer release wrote it. The store is unchanged. */
   | "bad-backup"
   | StoreOpenCode;

@@ -133,7 +133,7 @@ CASE("damage: a read of a damaged record that was replaced meanwhile does not re
     fixture.Drain();
     const auto read = std::ranges::find(fixture.completions, CompletionKind::kRead, &Completion::kind);
     REQUIRE(read != fixture.completions.end());
-    CHECK(position == 1 ? AsText(read->value.bytes()) == "new" : read->status == StatusCode::kNotFound);
+    CHECK(read->status == StatusCode::kNotFound);
     CHECK(fixture.Holds("key", position, "new"));
   }
 }

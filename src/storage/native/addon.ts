@@ -76,6 +76,18 @@ export interface StoreCalls {
   isShort(): boolean;
   stats(into: ArrayBuffer): void;
   iterate(cursor: ArrayBuffer, keys: number, due?: number): ArrayBuffer;
+  buildOrder(keys: number): boolean;
+  range(
+    ...call: [
+      bounds: ArrayBuffer,
+      boundsBytes: number,
+      lowBytes: number,
+      flags: number,
+      keys: number,
+      slab: ArrayBuffer,
+      slabAt: number,
+    ]
+  ): number;
   keyHash(key: ArrayBuffer, keyBytes: number): bigint;
   digests(first: number, count: number, into: ArrayBuffer): void;
   countLive(database: number, into: ArrayBuffer): void;

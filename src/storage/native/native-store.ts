@@ -14,6 +14,7 @@ import { LAYOUT } from "./layout.js";
 import { resultAt } from "../loaded-key.js";
 import { NativeCursor } from "./native-cursor.js";
 import { readStats } from "./native-stats.js";
+import { type KeySpan, OrderedPages, type Page, type PageFilter } from "./ordered-pages.js";
 import { checkDue, checkKey, checkHeaderUpdate, checkPut, RequestWriter, writeKey } from "./request-writer.js";
 import {
   type Cursor,
@@ -92,6 +93,8 @@ export class NativeStore implements ReleasedStore, HandleOwner {
   readonly #single: LoadedKey[] = [];
   readonly #stats = new Float64Array(LAYOUT.statCount);
 
+  /** Null until all keys are in order. */
+  #pages: OrderedPages | null = null;
   #phase: "open" | "closing" | "closed" = "open";
   readonly #closing: (() => void)[] = [];
   #lastWatermark = 0;
@@ -403,6 +406,20 @@ export class NativeStore implements ReleasedStore, HandleOwner {
     assert(cursor instanceof NativeCursor, "the cursor belongs to another kind of store");
     checkDue(limit, second);
     cursor.advance(this.#handle, Math.min(limit, LAYOUT.maxScanKeys), visit, second);
+  }
+
+  /** Adds about `keys` further keys to the ordered index. True: it has all, and writes keep it current (D28). */
+  buildOrder(keys: number): boolean {
+    assert(this.#phase === "open", "buildOrder after close");
+    if (this.#pages === null && this.#handle.buildOrder(keys)) this.#pages = new OrderedPages(this.#handle);
+    return this.#pages !== null;
+  }
+
+  /** The first keys of a span. The page can end before `limit`, which is at least 1. */
+  range(span: KeySpan, limit: number, withValues: boolean, filter?: PageFilter): Page {
+    assert(this.#phase === "open", "range after close");
+    assert(this.#pages !== null, "the ordered index is built before its first use");
+    return this.#pages.read(span, limit, withValues, filter);
   }
 
   forEachKey(visit: KeyVisitor): void {

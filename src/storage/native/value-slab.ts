@@ -38,8 +38,12 @@ export class ValueSlab {
   take(bytes: number): Uint8Array {
     if (bytes === 0) return EMPTY;
     const { at } = this;
-    this.at = alignUp(at + bytes); // never beyond the buffer, whose length is aligned too
+    this.skip(bytes);
     return new Uint8Array(this.buffer, at, bytes);
+  }
+
+  skip(bytes: number): void {
+    this.at = alignUp(this.at + bytes); // never beyond the buffer, whose length is aligned too
   }
 }
 

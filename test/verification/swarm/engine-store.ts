@@ -94,6 +94,8 @@ class DrivenHandle implements OpenHandle {
   readonly iterate: OpenHandle["iterate"];
   readonly keyHash: OpenHandle["keyHash"];
   readonly digests: OpenHandle["digests"];
+  readonly buildOrder: OpenHandle["buildOrder"];
+  readonly range: OpenHandle["range"];
   readonly countLive: OpenHandle["countLive"];
   readonly #below: SteppedHandle;
   readonly #options: EngineStoreOptions;
@@ -115,6 +117,8 @@ class DrivenHandle implements OpenHandle {
     this.iterate = below.iterate.bind(below);
     this.keyHash = below.keyHash.bind(below);
     this.digests = below.digests.bind(below);
+    this.buildOrder = below.buildOrder.bind(below);
+    this.range = below.range.bind(below);
     this.countLive = below.countLive.bind(below);
     this.pump();
   }
