@@ -1,13 +1,13 @@
 // Compares the storage engine with other stores and with fio, on one file system in one run. Run `npm run build` first.
 //
 // npm run bench:engine -- [--seconds 2] [--runs 5] [--keys 1000000] [--points a,b] [--systems a,b] [--dir D]
-//     [--size-mib 4096] [--steady-mib 256] [--steady-full 0.8] [--json]
+//     [--size-mib 4096] [--steady-mib 256] [--steady-full 0.8] [--against CHECKOUT] [--json]
 //
 // bench/README.md explains the columns and has the newest results.
 import { execFile, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { FIO_MISSING, fioVersion, runFio } from "../dist/cli/disk/measure/fio.js";
@@ -24,6 +24,9 @@ const FIO_BYTES = 256 << 20;
 /** Only on request: it shows what the growth of a file costs. */
 const PREALLOCATED = "plogdb-preallocated";
 const BASE = ["plogdb", "lmdb", "leveldb", "rocksdb", "sqlite"];
+/** The public interface, `openStore`. */
+const STORES = ["store", "store-ordered", "store-against"];
+const ORDERED = ["store-ordered", "lmdb", "leveldb"];
 const TEN_MILLION = 10_000_000;
 const TEN_MILLION_BYTES = 6 * 2 ** 30;
 
@@ -31,9 +34,12 @@ const TEN_MILLION_BYTES = 6 * 2 ** 30;
 const POINTS = {
   put1: { systems: ["fio", ...BASE, PREALLOCATED], unit: "puts/s", better: "more" },
   put64: { systems: ["fio", ...Object.keys(SYSTEMS)], unit: "puts/s", better: "more" },
-  batch100: { systems: [...BASE, PREALLOCATED], unit: "puts/s", better: "more" },
+  batch100: { systems: [...BASE, PREALLOCATED, ...STORES], unit: "puts/s", better: "more" },
   get: { systems: BASE, unit: "reads/s", better: "more" },
   get64: { systems: ["plogdb"], unit: "reads/s", better: "more" },
+  first: { systems: ORDERED, unit: "us", better: "less" },
+  range100: { systems: ORDERED, unit: "ranges/s", better: "more" },
+  insert64: { systems: STORES, unit: "puts/s", better: "more" },
   stream: { systems: ["plogdb", "fio"], unit: "bytes/s", better: "more" },
   beside: { systems: BASE, unit: "ms p99", better: "less" },
   open: { systems: BASE, unit: "ms", better: "less" },
@@ -41,6 +47,8 @@ const POINTS = {
   merge: { systems: ["plogdb"], unit: "p99 merging / idle", better: "less", fresh: true },
   open10m: { systems: ["plogdb"], unit: "ms", better: "less", fresh: true },
 };
+
+const isPeer = (name) => !/^(plogdb|store|fio)/.test(name);
 
 function readOptions() {
   const systems = ["fio", ...Object.keys(SYSTEMS)];
@@ -55,6 +63,7 @@ function readOptions() {
     points: [Object.keys(POINTS).filter((point) => point !== "open10m"), namesFrom(Object.keys(POINTS))],
     systems: [systems.filter((name) => name !== PREALLOCATED), namesFrom(systems)],
     dir: tmpdir(),
+    against: "",
   });
 }
 
@@ -73,8 +82,9 @@ async function work(job) {
 async function findSystems(options) {
   const available = new Map();
   const missing = [];
-  if (options.systems.some((name) => !name.startsWith("plogdb") && name !== "fio")) installPeers();
+  if (options.systems.some((name) => isPeer(name))) installPeers();
   for (const name of options.systems) {
+    if (name === "store-against" && !options.against) continue;
     if (name === "fio") {
       const version = fioVersion();
       if (version === null) missing.push(FIO_MISSING);
@@ -135,6 +145,7 @@ class Bench {
       seconds,
       valueBytes: this.#options.valueBytes,
       seed: run,
+      checkout: system === "store-against" ? resolve(this.#options.against) : undefined,
       sizeBytes: sizeMib * 2 ** 20,
       full: this.#options.steadyFull,
     };
@@ -250,13 +261,14 @@ function summarise(rows, options) {
     }
     const lines = [...here].map(([system, own]) => lineOf(point, system, own));
     const sign = POINTS[point].better === "more" ? 1 : -1;
-    const peers = lines.filter(({ system }) => system !== "plogdb" && system !== "fio");
+    const peers = lines.filter(({ system }) => isPeer(system) || system === PREALLOCATED);
     const best = peers.sort((a, b) => sign * (b.median - a.median))[0]?.system;
     for (const line of lines) {
       const own = here.get(line.system);
-      if (line.system === "plogdb" && best !== undefined) {
+      if (["plogdb", "store-ordered"].includes(line.system) && best !== undefined) {
         Object.assign(line, { bestPeer: best, timesBestPeer: ratioOf(own, here.get(best)) });
       }
+      if (STORES.includes(line.system) && here.has("store")) line.timesStore = ratioOf(own, here.get("store"));
       if (line.system !== "fio" && here.has("fio")) line.timesFio = ratioOf(own, here.get("fio"));
     }
     return lines;
@@ -264,6 +276,9 @@ function summarise(rows, options) {
 }
 
 const EXTRA = [
+  "timesStore",
+  "orderPerKey",
+  "orderMs",
   "p99Us",
   "bytesPerUserByte",
   "enginePerUserByte",

@@ -24,5 +24,5 @@ export function deviceBytes() {
 export async function openSystem(more = {}) {
   const { open } = await loadSystem(job.system);
   const options = { cacheBytes: CACHE_BYTES, sizeBytes: job.sizeBytes, ...SYSTEMS[job.system].options, ...more };
-  return open(more.dir ?? job.dir, options);
+  return open(more.dir ?? job.dir, { ...options, checkout: job.checkout });
 }

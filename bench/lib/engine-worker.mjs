@@ -91,6 +91,52 @@ async function readsOfMany(system) {
   });
 }
 
+/** Queries at random keys, one after the other. Each has run before, so its values are cached. Returns their rate. */
+async function queries(count, query, isRight) {
+  const keyspace = new Keyspace(job.keys - BATCH, job.valueBytes, job.seed);
+  const keys = Array.from({ length: count }, () => keyspace.randomKey());
+  const askAll = async () => {
+    for (const key of keys) {
+      const answer = query(key); // a synchronous system does not pay for an await
+      if (!isRight(answer instanceof Promise ? await answer : answer))
+        throw new Error(`${job.system}: keys are missing`);
+    }
+  };
+  await askAll();
+  const begun = performance.now();
+  let rounds = 0;
+  for (; performance.now() < begun + job.seconds * 1000; rounds++) await askAll();
+  return (rounds * count * 1000) / (performance.now() - begun);
+}
+
+async function first(system) {
+  const rate = await queries(
+    20_000,
+    (key) => system.first(key.slice(0, -2)),
+    (key) => key !== undefined,
+  );
+  return { value: 1e6 / rate, ...system.order };
+}
+
+async function ranges(system) {
+  return {
+    value: await queries(
+      300,
+      (key) => system.range(key, BATCH),
+      ({ length }) => length === BATCH,
+    ),
+  };
+}
+
+/** New keys between the existing ones. Only such writes change an ordered index. */
+async function inserts(system) {
+  const keyspace = new Keyspace(job.keys, job.valueBytes, job.seed);
+  let next = 0;
+  const put = (done) => system.put(`${keyspace.randomKey()}.${job.seed}.${next++}`, keyspace.value(), done);
+  const { count, seconds } = await closedLoop(CALLERS, job.seconds, put);
+  return { value: count / seconds };
+}
+
 function timed(rounds) {
   const begun = performance.now();
   const end = begun + job.seconds * 1000;
@@ -167,6 +213,9 @@ const ON_OPEN_SYSTEM = {
   batch100: batches,
   get: reads,
   get64: readsOfMany,
+  first,
+  range100: ranges,
+  insert64: inserts,
   stream,
   beside,
 };

@@ -5,6 +5,8 @@
 import { describe, expect, it } from "vitest";
 import { KvStore } from "../../src/api/storage/storage.js";
 import { StoreTurn } from "../../src/api/storage/turn.js";
+import { PresentView } from "../../src/api/storage/views.js";
+import { type Engine, Writer } from "../../src/api/storage/writer.js";
 import { userKey } from "../../src/base/key.js";
 import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
 import { type MemoryFaults, type MemoryStore, openMemoryStore } from "../../src/sim/store/memory-store.js";
@@ -29,7 +31,9 @@ function storeWith(
     },
   );
   turn = new StoreTurn(inner, { atomicBytes: BOUNDS.maxBatchBytes, maxPendingBytes: 64 << 20 });
-  return { kv: new KvStore(inner, turn, BOUNDS, { merge: DEFAULT_MERGE, scrub: NO_SCRUB }), inner, disk };
+  const engine = inner as unknown as Engine; // these tests use no ranges
+  const writer = new Writer(engine, turn, { ...BOUNDS, maxSnapshotBytes: 1 << 20 }, () => undefined);
+  return { kv: new KvStore(new PresentView(writer), { merge: DEFAULT_MERGE, scrub: NO_SCRUB }), inner, disk };
 }
 
 describe("a disk that fails", () => {

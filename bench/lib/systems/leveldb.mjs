@@ -30,6 +30,8 @@ export async function open(dir, { cacheBytes }) {
       for (const pairs of batches) await db.batch(puts(pairs));
     },
     get: (key) => db.getSync(key),
+    first: async (prefix) => (await db.keys({ gte: prefix, lt: `${prefix}~`, limit: 1 }).all())[0],
+    range: (gte, limit) => db.iterator({ gte, limit }).all(),
     close: () => db.close(),
   };
 }

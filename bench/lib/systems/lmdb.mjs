@@ -36,6 +36,11 @@ export async function open(dir, { sizeBytes }) {
       }
     },
     get: (key) => db.getBinaryFast(key),
+    first(prefix) {
+      for (const key of db.getKeys({ start: prefix, end: `${prefix}~`, limit: 1 })) return key;
+      return undefined;
+    },
+    range: (start, limit) => [...db.getRange({ start, limit })],
     close: () => db.close(),
   };
 }

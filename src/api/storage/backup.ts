@@ -19,7 +19,7 @@ import { emptyLoadedKey } from "../../storage/loaded-key.js";
 import { DIGEST_BUCKETS, type LoadedKey, type Store } from "../../storage/store.js";
 import { loadKey, readRecord } from "./reads.js";
 import type { StoreTurn } from "./turn.js";
-import { keyBytes, type RecordWrite, type StoredRecord } from "./values.js";
+import { JOURNAL_KEY, keyBytes, type RecordWrite, type StoredRecord } from "./values.js";
 
 export interface BackupOptions {
   /** Directory of an earlier backup of this store. Only what has changed is written, and unchanged files are shared. */
@@ -154,7 +154,9 @@ class StoreBackup {
     const results: LoadedKey[] = [emptyLoadedKey()];
     while (!cursor.done) {
       const keys: Key[] = [];
-      store.iterate(cursor, KEYS_PER_SCAN, (key) => keys.push(key));
+      store.iterate(cursor, KEYS_PER_SCAN, (key) => {
+        if (key !== JOURNAL_KEY) keys.push(key);
+      });
       if (keys.length > 0) store.load(keys, results);
       for (const [at, key] of keys.entries()) {
         const { bucket, slots, slot, corrupt } = results[at] ?? emptyLoadedKey();

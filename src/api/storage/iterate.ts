@@ -3,17 +3,19 @@
  * them. All disk reads of a step run in parallel.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Key } from "../../base/key.js";
+import { type Key, rawKey } from "../../base/key.js";
 import type { Store } from "../../storage/store.js";
 import { StoreError } from "../../storage/errors.js";
-import { loadKey, readRecord, slotOf } from "./reads.js";
+import { expiryOf } from "./expiry.js";
+import type { RangeIterator } from "./range.js";
+import { readRecord, stateOf } from "./reads.js";
 import type { StoreTurn } from "./turn.js";
-import { keyBytes, type RecordInfo } from "./values.js";
+import { infoOf, JOURNAL_KEY, keyBytes, type RecordInfo } from "./values.js";
 
-export interface Entry {
+export interface Entry<Value = Uint8Array> {
   readonly key: Uint8Array;
   /** Value of the key's newest record. Null: the record is damaged on the disk. Absent keys have no entry. */
-  readonly value: Uint8Array | null;
+  readonly value: Value | null;
   readonly record: RecordInfo | null;
 }
 
@@ -37,7 +39,10 @@ async function* steps(store: Store): AsyncGenerator<readonly Key[]> {
   const cursor = store.beginIteration();
   while (!cursor.done) {
     const keys: Key[] = [];
-    store.iterate(cursor, KEYS_PER_STEP, (key) => keys.push(key));
+    const nowMs = Date.now();
+    store.iterate(cursor, KEYS_PER_STEP, (key, _position, header) => {
+      if (key !== JOURNAL_KEY && expiryOf(header) > nowMs) keys.push(key);
+    });
     yield keys;
     await nextTurn();
   }
@@ -48,7 +53,36 @@ export function iterateKeys(store: Store, turn: StoreTurn): AsyncGenerator<Uint8
 }
 
 export function iterateEntries(store: Store, turn: StoreTurn): AsyncGenerator<Entry> {
-  return callByCall(turn, allEntries(store, turn));
+  return callByCall(turn, allEntries(store, turn, steps(store)));
+}
+
+/** The entries of the keys of a range. */
+export function orderedEntries(
+  store: Store,
+  turn: StoreTurn,
+  range: RangeIterator<undefined>,
+  { values }: { readonly values: boolean },
+): AsyncGenerator<Entry<Uint8Array | undefined>> {
+  return callByCall<Entry<Uint8Array | undefined>>(
+    turn,
+    values ? allEntries(store, turn, pages(range)) : allRecords(store, pages(range)),
+  );
+}
+
+async function* pages(range: RangeIterator<undefined>): AsyncGenerator<readonly Key[]> {
+  for (let page = await range.nextPage(); page.length > 0; page = await range.nextPage()) {
+    yield page.map(({ key }) => rawKey(Buffer.from(key).toString("latin1")));
+  }
+}
+
+async function* allRecords(store: Store, source: AsyncGenerator<readonly Key[]>): AsyncGenerator<Entry<undefined>> {
+  for await (const keys of source) {
+    for (const key of keys) {
+      const state = stateOf(store, key);
+      if (state !== null)
+        yield { key: keyBytes(key), value: undefined, record: state === "corrupt" ? null : infoOf(state) };
+    }
+  }
 }
 
 async function* allKeys(store: Store): AsyncGenerator<Uint8Array> {
@@ -57,8 +91,12 @@ async function* allKeys(store: Store): AsyncGenerator<Uint8Array> {
   }
 }
 
-async function* allEntries(store: Store, turn: StoreTurn): AsyncGenerator<Entry> {
-  for await (const keys of steps(store)) {
+async function* allEntries(
+  store: Store,
+  turn: StoreTurn,
+  source: AsyncGenerator<readonly Key[]>,
+): AsyncGenerator<Entry> {
+  for await (const keys of source) {
     for (const group of groups(keys, store, turn)) {
       for (const entry of await Promise.all(group)) if (entry !== null) yield entry;
     }
@@ -83,12 +121,8 @@ function* groups(keys: readonly Key[], store: Store, turn: StoreTurn): Generator
 }
 
 function sizeOf(key: Key, store: Store): number {
-  try {
-    return slotOf(loadKey(store, key), "newest")?.valueBytes ?? 0;
-  } catch (error) {
-    if (error instanceof StoreError && error.code === "corrupt") return 0;
-    throw error;
-  }
+  const state = stateOf(store, key);
+  return state === null || state === "corrupt" ? 0 : state.valueBytes;
 }
 
 /** Null: the key was deleted in the meantime. */

@@ -83,6 +83,13 @@ export interface StoreOptions {
   readonly scrub?: ScrubSettings;
   /** Most bytes of unfinished writes; default 64 MiB. Further writes are rejected with "busy". */
   readonly maxPending?: Size;
+  /** Puts the keys in order while the store opens, instead of at the first range. Default: false. */
+  readonly ordered?: boolean;
+  /**
+   * Memory for the replaced values that snapshots and transactions need; default 64 MiB. Beyond it, the oldest ones end
+   * with "snapshot-too-old".
+   */
+  readonly maxSnapshotMemory?: Size;
   /** Threads that read values from the disk; default 2. */
   readonly readerThreads?: number;
   /**
@@ -97,7 +104,7 @@ export interface StoreOptions {
 
 export const MERGE_NAMES: OptionNames<MergeSettings> = { rate: true, operations: true, hours: true, paused: true };
 export const SCRUB_NAMES: OptionNames<ScrubSettings> = { rate: true };
-const STORE_NAMES: OptionNames<StoreOptions> = {
+export const STORE_NAMES: OptionNames<StoreOptions> = {
   path: true,
   size: true,
   preallocate: true,
@@ -108,6 +115,8 @@ const STORE_NAMES: OptionNames<StoreOptions> = {
   merge: MERGE_NAMES,
   scrub: SCRUB_NAMES,
   maxPending: true,
+  ordered: true,
+  maxSnapshotMemory: true,
   readerThreads: true,
   digestOffset: true,
   onDamaged: true,
@@ -154,6 +163,14 @@ export function scrubOptions(settings: ScrubSettings, present: ScrubOptions = NO
 export function maxPendingBytes(options: StoreOptions): number {
   const { maxPending } = options;
   return maxPending === undefined ? DEFAULT_MAX_PENDING_BYTES : take("maxPending", parseSize(maxPending));
+}
+
+export function maxSnapshotBytes({ maxSnapshotMemory = "64MiB" }: StoreOptions): number {
+  return take("maxSnapshotMemory", parseSize(maxSnapshotMemory));
+}
+
+export function isOrdered({ ordered = false }: StoreOptions): boolean {
+  return typeof ordered === "boolean" ? ordered : refuse("ordered", "must be true or false");
 }
 
 /** Checked at run time, because callers in JavaScript can pass anything. */

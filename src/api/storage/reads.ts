@@ -22,6 +22,13 @@ export function loadKey(store: Store, key: Key): LoadedKey {
   return loaded;
 }
 
+/** The newest record of a key, valid until the next call. Null: the key is absent. */
+export function stateOf(store: Store, key: Key): SlotView | null | "corrupt" {
+  store.load([key], results);
+  const loaded = results[0] ?? emptyLoadedKey();
+  return loaded.corrupt ? "corrupt" : slotOf(loaded, "newest");
+}
+
 /** The in-memory view of the key's record at a position, or of its newest record. Null: there is none. */
 export function slotOf(loaded: LoadedKey, position: number | "newest"): SlotView | null {
   for (let i = loaded.slots - 1; i >= 0; i--) {

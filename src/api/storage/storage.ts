@@ -13,10 +13,8 @@
  * headers.
  *
  * Operating errors are StoreErrors with a code. Programming errors are TypeErrors and RangeErrors. `get` and
- * `getRecord` reject with a programming error, and all other methods throw it. There are no transactions over several
- * batches, and no reads in key order.
+ * `getRecord` reject with a programming error, and all other methods throw it.
  */
-import type { Key } from "../../base/key.js";
 import { type OptionNames, warnOfUnknownOptions } from "../../config/known-options.js";
 import { openNativeStore } from "../../storage/native/open-native.js";
 import {
@@ -41,9 +39,14 @@ import {
   type RestoreOptions,
   restoreStore,
 } from "./backup.js";
-import { type Entry, iterateEntries, iterateKeys } from "./iterate.js";
+import { EXPIRY_NAMES, type ExpiryOptions, expiryFrom, expiryOption, headerWithExpiry } from "./expiry.js";
+import { sweepPeriodically } from "./expiry-sweep.js";
+import { type Entry, iterateEntries, iterateKeys, orderedEntries } from "./iterate.js";
+import { replayJournal } from "./journal.js";
 import {
+  isOrdered,
   maxPendingBytes,
+  maxSnapshotBytes,
   MERGE_NAMES,
   type MergeSettings,
   mergeOptions,
@@ -53,31 +56,41 @@ import {
   scrubOptions,
   type StoreOptions,
 } from "./options.js";
+import { keysIn, queryOf, type Range, RangeIterator, type RangeOptions, type ValueOf } from "./range.js";
 import { loadKey, readRecord } from "./reads.js";
+import { Snapshot } from "./snapshot.js";
+import { Transaction, Transactions } from "./transaction.js";
 import { StoreTurn } from "./turn.js";
 import {
   type BatchOperation,
   type Bytes,
+  deletionOf,
   floorOf,
   headerOf,
   infoOf,
   keyBytes,
   keyOf,
-  keyTooLong,
-  NO_HEADER,
-  NO_VALUE,
   positionOf,
+  putOf,
   type RecordInfo,
   type RecordWrite,
   type StoredRecord,
   valueOf,
+  type Write,
 } from "./values.js";
+import { MomentView, PresentView } from "./views.js";
+import { type Bounds, type Change, type Engine, Writer } from "./writer.js";
 
 export { DIGEST_BUCKETS, type LostPlace, type StoreFacts, type StoreStats } from "../../storage/store.js";
 export type { CacheStats, MergeStats, ScrubStats, SpaceLevel, SpaceStats } from "../../storage/store.js";
 export { StoreError, type StoreErrorCode } from "../../storage/errors.js";
 export type { BackupOptions, BackupResult, RestoreOptions } from "./backup.js";
+export type { ExpiryOptions } from "./expiry.js";
 export type { Entry } from "./iterate.js";
+export type { Range, RangeEntry, RangeOptions, ValueOf } from "./range.js";
+export type { Reader, Snapshot } from "./snapshot.js";
+export type { Transaction } from "./transaction.js";
+export type { Change } from "./writer.js";
 export type { DamagedRecord, MergeSettings, ScrubSettings, Size, StoreOptions } from "./options.js";
 export {
   type BatchOperation,
@@ -113,22 +126,11 @@ const RECORD_NAMES: OptionNames<StoredRecord> = {
   lsn: true,
   valueBytes: true,
 };
-const OPERATION_NAMES = { type: true, key: true, value: true, record: RECORD_NAMES } as const;
+const OPERATION_NAMES = { type: true, key: true, value: true, record: RECORD_NAMES, ...EXPIRY_NAMES } as const;
 const MARK_NAMES = { position: true, header: true, decided: true } as const;
 
-interface Bounds {
-  readonly maxValueBytes: number;
-  readonly maxBatchBytes: number;
-}
-
-interface Checked {
-  readonly key: Key;
-  readonly position: number;
-  readonly floor: number;
-  readonly header: Uint8Array;
-  /** Null: a deletion. */
-  readonly value: Uint8Array | null;
-}
+/** What `update` does with a key: a new value, null to delete the key, or undefined to leave it as it is. */
+export type Updated = Bytes | null | undefined;
 
 export class KvStore {
   /** Properties of the store and results of its recovery: paths, I/O mode, durability, losses. */
@@ -139,12 +141,19 @@ export class KvStore {
   readonly maxBatchBytes: number;
   readonly #store: Store;
   readonly #turn: StoreTurn;
+  readonly #writer: Writer;
+  readonly #present: PresentView;
+  readonly #transactions: Transactions;
   #merge: MergeOptions;
   #scrub: ScrubOptions;
   #closing: Promise<void> | null = null;
 
-  /** Use openStore. */
-  constructor(store: Store, turn: StoreTurn, bounds: Bounds, controls: { merge: MergeOptions; scrub: ScrubOptions }) {
+  /** Use openStore. @internal */
+  constructor(present: PresentView, controls: { merge: MergeOptions; scrub: ScrubOptions }) {
+    const { store, turn, bounds } = present.writer;
+    this.#writer = present.writer;
+    this.#present = present;
+    this.#transactions = new Transactions(present);
     this.facts = store.facts;
     this.maxValueBytes = bounds.maxValueBytes;
     this.maxBatchBytes = bounds.maxBatchBytes;
@@ -157,67 +166,50 @@ export class KvStore {
   // ---- Reading
 
   /**
-   * The value, if it is in memory. Null: the key is absent. Undefined: the value is only on disk, use `get`. Shows only
-   * durable writes. Throws StoreError "corrupt" and "closed".
+   * The value, if it is in memory. Null: the key is absent. Undefined: the value is only on disk, or a transaction is
+   * committing it; use `get`. Shows only durable writes. Throws StoreError "corrupt" and "closed".
    */
   peek(key: Bytes): Uint8Array | null | undefined {
     const inner = keyOf(key);
     if (this.#turn.closed) throw statusError("closed");
-    const found = inner.length > 0xffff ? null : this.#store.newest(inner);
-    if (found === "on-disk") return undefined;
-    if (found === "corrupt") throw statusError("corrupt");
-    return found;
+    return this.#present.peek(inner);
   }
 
   /** The value, from memory or disk. Null: the key is absent. Rejects with "corrupt", "closed" and "busy". */
   async get(key: Bytes): Promise<Uint8Array | null> {
     const found = this.peek(key);
-    if (found !== undefined) return found;
-    const inner = keyOf(key);
-    const record = await this.#turn.call(() => readRecord(this.#store, this.#turn, inner, "newest"));
-    return record?.value ?? null;
+    return found === undefined ? this.#present.get(keyOf(key)) : found;
   }
 
   /** Returns whether the key exists, from memory. Throws like `peek`. */
   has(key: Bytes): boolean {
-    return this.records(key).length > 0;
+    return this.expiresAt(key) !== null;
+  }
+
+  /** When the key expires, in milliseconds since 1970. Infinity: never. Null: the key is absent. Throws like `peek`. */
+  expiresAt(key: Bytes): number | null {
+    const inner = keyOf(key);
+    this.#present.check();
+    return this.#present.expiresAt(inner, Date.now());
   }
 
   // ---- Writing
 
   /**
    * Stores a value. The promise resolves when it is durable; until then, reads return the earlier value. Writes to one
-   * key take effect in the order of the calls.
+   * key take effect in the order of the calls. The value expires if the options say so.
    *
    * Rejects with "disk-full", "failed", "too-large", "busy" and "closed". All writes of one turn of the event loop
    * share a batch, so they fail together. Values of 256 KiB and more get batches of their own, so that smaller writes
    * do not wait for them.
    */
-  put(key: Bytes, value: Bytes): Promise<void> {
-    const inner = keyOf(key);
-    const bytes = valueOf(value);
-    const refused = this.#refusal(inner, bytes.length);
-    if (refused !== null) return Promise.reject(refused);
-    const done = this.#admit(inner, bytes.length);
-    this.#store.put(inner, 0, 0, NO_HEADER, bytes);
-    return done;
-  }
-
-  /** Adds a single write to the batch. `valueBytes` is null if the write has no value. */
-  #admit(key: Key, valueBytes: number | null): Promise<void> {
-    const done = this.#turn.admit(StoreTurn.costOf(key, valueBytes ?? 0), this.#turn.classOf(key, valueBytes));
-    this.#turn.note(key);
-    return done;
+  put(key: Bytes, value: Bytes, options?: ExpiryOptions): Promise<void> {
+    return this.#writer.write([putOf(keyOf(key), valueOf(value), headerWithExpiry(expiryOption("put", options)))]);
   }
 
   /** Deletes all records of a key. This works in a full store, and also for an absent key. */
   delete(key: Bytes): Promise<void> {
-    const inner = keyOf(key);
-    const refused = this.#refusal(inner, 0);
-    if (refused !== null) return Promise.reject(refused);
-    const done = this.#admit(inner, null);
-    this.#store.drop(inner);
-    return done;
+    return this.#writer.write([deletionOf(keyOf(key))]);
   }
 
   /**
@@ -229,32 +221,75 @@ export class KvStore {
    */
   batch(operations: readonly BatchOperation[]): Promise<void> {
     for (const operation of operations) warnOfUnknownOptions("batch", operation, OPERATION_NAMES);
-    const checked = operations.map(check);
-    let bytes = 0;
-    let spaceClass = StoreTurn.leastClass;
-    for (const { key, value } of checked) {
-      const valueBytes = value?.length ?? 0;
-      const refused = this.#tooLarge(key, valueBytes);
-      if (refused !== null) return Promise.reject(refused);
-      bytes += StoreTurn.costOf(key, valueBytes);
-      const own = this.#turn.classOf(key, value === null ? null : valueBytes);
-      if (own > spaceClass) spaceClass = own;
-    }
-    if (bytes > this.maxBatchBytes) {
-      const text = `a batch has at most ${this.maxBatchBytes} bytes, not ${bytes}`;
-      return Promise.reject(new StoreError("too-large", text));
-    }
-    const refused = this.#turn.refusal(bytes);
-    if (refused !== null) return Promise.reject(refused);
-    if (checked.length === 0) return Promise.resolve();
-    const done = this.#turn.admit(bytes, spaceClass);
-    for (const { key, position, floor, header, value } of checked) {
-      this.#turn.note(key);
-      if (value === null) this.#store.drop(key);
-      else this.#store.put(key, position, floor, header, value);
-    }
-    return done;
+    return this.#writer.write(operations.map(check), this.maxBatchBytes);
   }
+
+  // ---- Snapshots and transactions
+
+  /**
+   * A view of the store at one moment. It has all writes that have ended, and none that are called later. Close it soon:
+   * it keeps the values that are replaced meanwhile in memory, up to `maxSnapshotMemory`.
+   */
+  snapshot(): Snapshot {
+    this.#present.check();
+    return new Snapshot(new MomentView(this.#present, "at-rest"));
+  }
+
+  /**
+   * Runs `body` as a serializable transaction, and resolves with its result when its writes are durable. After a crash,
+   * all of them are there or none, also with several volumes. If `body` throws, nothing is written.
+   *
+   * `body` runs again if another write has changed what it read, so it should have no other effects. Rejects like `put`,
+   * and with "conflict" after eight attempts.
+   */
+  transaction<T>(body: (tx: Transaction) => T | Promise<T>): Promise<T> {
+    requireFunction("body", body);
+    return this.#transactions.run((attempt) => body(new Transaction(attempt)));
+  }
+
+  /**
+   * A transaction on one key. `change` gets the value, or null if the key is absent. Resolves with the key's new value.
+   * The key keeps its expiry, unless the options give one.
+   */
+  update(
+    key: Bytes,
+    change: (value: Uint8Array | null) => Updated | Promise<Updated>,
+    options?: ExpiryOptions,
+  ): Promise<Uint8Array | null> {
+    const [inner, expiresAtMs] = [keyOf(key), expiryOption("update", options)];
+    requireFunction("change", change);
+    return this.#transactions.run(async (attempt) => {
+      const changed = await change(await attempt.get(inner));
+      if (changed === null) attempt.write(deletionOf(inner));
+      else if (changed !== undefined) {
+        const header = headerWithExpiry(expiresAtMs ?? (await attempt.expiresAt(inner)) ?? undefined);
+        attempt.write(putOf(inner, valueOf(changed), header));
+      }
+      return attempt.get(inner);
+    });
+  }
+
+  // ---- Changes
+
+  /** Calls `listener` for each key of each later write, when the write is durable. */
+  on(event: "change", listener: (change: Change) => void): this {
+    this.#listenersOf(event, listener).add(listener);
+    return this;
+  }
+
+  /** Removes a listener. */
+  off(event: "change", listener: (change: Change) => void): this {
+    this.#listenersOf(event, listener).delete(listener);
+    return this;
+  }
+
+  #listenersOf(event: string, listener: unknown): Writer["listeners"] {
+    if (event !== "change") throw new RangeError('the only `event` is "change"');
+    requireFunction("listener", listener);
+    return this.#writer.listeners;
+  }
+
+  // ---- Many writes
 
   /**
    * Resolves when all unfinished writes are durable, and rejects with the first error among them. Writes that failed
@@ -285,13 +320,7 @@ export class KvStore {
    */
   putRecord(key: Bytes, record: RecordWrite): Promise<void> {
     warnOfUnknownOptions("putRecord", record, RECORD_NAMES);
-    const write = check({ type: "record", key, record });
-    const value = write.value ?? NO_VALUE;
-    const refused = this.#refusal(write.key, value.length);
-    if (refused !== null) return Promise.reject(refused);
-    const done = this.#admit(write.key, value.length);
-    this.#store.put(write.key, write.position, write.floor, write.header, value);
-    return done;
+    return this.#writer.write([check({ type: "record", key, record })]);
   }
 
   /**
@@ -303,13 +332,10 @@ export class KvStore {
     warnOfUnknownOptions("markRecord", mark, MARK_NAMES);
     const inner = keyOf(key);
     const position = positionOf(mark.position);
-    const refused = this.#refusal(inner, 0);
-    if (refused !== null) return Promise.reject(refused);
-    const header = headerOf(mark.header);
     const floor = mark.decided ? position : Math.max(0, position - 1);
-    const done = this.#admit(inner, null);
-    this.#store.updateHeader(inner, position, floor, header);
-    return done;
+    return this.#writer.write([
+      { kind: "mark", key: inner, position, floor, header: headerOf(mark.header), value: null },
+    ]);
   }
 
   /** The records of a key without their values: none, one or two, by rising position. Throws like `peek`. */
@@ -331,16 +357,33 @@ export class KvStore {
   // ---- Iteration
 
   /**
-   * All keys, in the order of their hashes. A key that exists during the whole iteration appears exactly once, any
-   * other key at most once. Memory is bounded, and other work continues.
+   * Keys and values in byte order. A key that exists during the whole iteration appears exactly once, any other key at
+   * most once; for the state at one moment, use a snapshot. Memory is bounded, and other work continues. The first range
+   * of a store puts all keys in order, unless the option `ordered` has done that. Rejects with "corrupt" at a damaged
+   * record, and with "closed".
    */
-  keys(): AsyncGenerator<Uint8Array> {
-    return iterateKeys(this.#store, this.#turn);
+  range<const Options extends RangeOptions>(options?: Options): Range<ValueOf<Options>> {
+    return new RangeIterator(this.#present, queryOf("range", options));
+  }
+
+  /** With options, the keys of that `range`. Without, all keys in no useful order, which needs no ordered index. */
+  keys(options?: RangeOptions): AsyncGenerator<Uint8Array> {
+    return options === undefined
+      ? iterateKeys(this.#store, this.#turn)
+      : keysIn(this.#present, queryOf("keys", options));
   }
 
   /** Like `keys`, with the newest record of each key. A damaged record has a null value. */
-  entries(): AsyncGenerator<Entry> {
-    return iterateEntries(this.#store, this.#turn);
+  entries<const Options extends RangeOptions>(options?: Options): AsyncGenerator<Entry<ValueOf<Options>>>;
+  entries(options?: RangeOptions): AsyncGenerator<Entry<Uint8Array | undefined>> {
+    if (options === undefined) return iterateEntries(this.#store, this.#turn);
+    const query = queryOf("entries", options);
+    return orderedEntries(
+      this.#store,
+      this.#turn,
+      new RangeIterator(this.#present, { ...query, values: false }),
+      query,
+    );
   }
 
   [Symbol.asyncIterator](): AsyncGenerator<Entry> {
@@ -426,9 +469,14 @@ export class KvStore {
     this.#store.setScrub(this.#scrub);
   }
 
-  /** Completes all earlier calls, then releases the volumes. Later calls are rejected with "closed". */
+  /** Completes all earlier calls and transactions, then releases the volumes. Later calls are rejected with "closed". */
   close(): Promise<void> {
-    this.#closing ??= new Promise((resolve) => this.#turn.close(() => this.#store.close(resolve)));
+    this.#closing ??= new Promise((resolve) => {
+      this.#turn.close(() => {
+        this.#writer.history.clear();
+        this.#store.close(resolve);
+      });
+    });
     return this.#closing;
   }
 
@@ -436,22 +484,20 @@ export class KvStore {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
-
-  #refusal(key: Key, valueBytes: number): StoreError | null {
-    return this.#tooLarge(key, valueBytes) ?? this.#turn.refusal(StoreTurn.costOf(key, valueBytes));
-  }
-
-  #tooLarge(key: Key, valueBytes: number): StoreError | null {
-    if (valueBytes <= this.maxValueBytes) return keyTooLong(key);
-    return new StoreError("too-large", `a value has at most ${this.maxValueBytes} bytes, not ${valueBytes}`);
-  }
 }
 
 warnOfSurplusOptions(KvStore.prototype, {
   peek: 1,
   get: 1,
   has: 1,
-  put: 2,
+  expiresAt: 1,
+  put: 3,
+  snapshot: 0,
+  transaction: 1,
+  update: 3,
+  on: 2,
+  off: 2,
+  range: 1,
   delete: 1,
   batch: 1,
   flush: 0,
@@ -460,8 +506,8 @@ warnOfSurplusOptions(KvStore.prototype, {
   markRecord: 2,
   records: 1,
   getRecord: 2,
-  keys: 0,
-  entries: 0,
+  keys: 1,
+  entries: 1,
   digests: 2,
   backup: 2,
   restore: 2,
@@ -474,17 +520,28 @@ warnOfSurplusOptions(KvStore.prototype, {
   close: 0,
 });
 
-function check(operation: BatchOperation): Checked {
+function requireFunction(name: string, given: unknown): void {
+  if (typeof given !== "function") throw new TypeError(`\`${name}\` is a function, not ${typeof given}`);
+}
+
+function check(operation: BatchOperation): Write {
   const key = keyOf(operation.key);
   switch (operation.type) {
     case "put":
-      return { key, position: 0, floor: 0, header: NO_HEADER, value: valueOf(operation.value) };
+      return putOf(key, valueOf(operation.value), headerWithExpiry(expiryFrom(operation)));
     case "delete":
-      return { key, position: 0, floor: 0, header: NO_HEADER, value: null };
+      return deletionOf(key);
     case "record": {
       const { record } = operation;
       const position = positionOf(record.position);
-      return { key, position, floor: floorOf(record), header: headerOf(record.header), value: valueOf(record.value) };
+      return {
+        kind: "put",
+        key,
+        position,
+        floor: floorOf(record),
+        header: headerOf(record.header),
+        value: valueOf(record.value),
+      };
     }
     default:
       throw new TypeError("an operation of a batch is a put, a delete or a record");
@@ -492,11 +549,12 @@ function check(operation: BatchOperation): Checked {
 }
 
 /** The limits that depend on the extent size (D1, D6). */
-function boundsOf(facts: StoreFacts, maxValueBytes: number): Bounds {
+function boundsOf(facts: StoreFacts, maxValueBytes: number, snapshotBytes: number): Bounds {
   const extentBytes = Math.min(...facts.volumes.map((volume) => volume.extentBytes));
   return {
     maxValueBytes: Math.min(maxValueBytes, Math.floor(extentBytes / 4)),
     maxBatchBytes: Math.floor(extentBytes / 8),
+    maxSnapshotBytes: snapshotBytes,
   };
 }
 
@@ -509,7 +567,11 @@ const DEFAULT_MAX_VALUE_BYTES = 16 << 20;
  */
 export async function openStore(options: StoreOptions): Promise<KvStore> {
   const native = nativeOptions(options);
-  const pendingBytes = maxPendingBytes(options);
+  const [pendingBytes, snapshotBytes, ordered] = [
+    maxPendingBytes(options),
+    maxSnapshotBytes(options),
+    isOrdered(options),
+  ];
   let turn: StoreTurn | null = null;
   const sink: StoreSink = {
     onDurable: (token, status) => turn?.onDurable(token, status),
@@ -520,13 +582,23 @@ export async function openStore(options: StoreOptions): Promise<KvStore> {
     },
     onDamaged: (key, position) => options.onDamaged?.({ key: keyBytes(key), position }),
   };
-  const store = await new Promise<Store>((resolve, reject) => {
-    openNativeStore(native, sink, (error, opened) => {
+  const store = await new Promise<Engine>((resolve, reject) => {
+    // `maxValue` limits the values of callers, and not the journal.
+    openNativeStore({ ...native, maxValueBytes: DEFAULT_MAX_VALUE_BYTES }, sink, (error, opened) => {
       if (opened !== null) resolve(opened);
       else reject(new StoreError(error?.code ?? "io", error?.message ?? "the store did not open", error));
     });
   });
-  const bounds = boundsOf(store.facts, native.maxValueBytes ?? DEFAULT_MAX_VALUE_BYTES);
+  const bounds = boundsOf(store.facts, native.maxValueBytes ?? DEFAULT_MAX_VALUE_BYTES, snapshotBytes);
   turn = new StoreTurn(store, { atomicBytes: bounds.maxBatchBytes, maxPendingBytes: pendingBytes });
-  return new KvStore(store, turn, bounds, { merge: native.merge ?? DEFAULT_MERGE, scrub: native.scrub ?? NO_SCRUB });
+  const present = new PresentView(new Writer(store, turn, bounds, (writer) => sweepPeriodically(new WeakRef(writer))));
+  const opened = new KvStore(present, { merge: native.merge ?? DEFAULT_MERGE, scrub: native.scrub ?? NO_SCRUB });
+  try {
+    await present.writer.gate.exclusive(() => replayJournal(present.writer));
+    if (ordered) await present.order();
+    return opened;
+  } catch (error) {
+    await opened.close();
+    throw error;
+  }
 }

@@ -57,6 +57,9 @@ export class StoreTurn {
   /** Number of unfinished writes per key, in batches of the classes OVERTAKEN and FOLLOWING. */
   readonly #overtaken = new Map<Key, number>();
   readonly #draining: (() => void)[] = [];
+  /** The promises of writes that wait at the gate. */
+  readonly #held = new Set<Promise<void>>();
+  readonly #settling: (() => void)[] = [];
   #current: Batch | null = null;
   #scheduled = false;
   #pendingBytes = 0;
@@ -84,6 +87,37 @@ export class StoreTurn {
   /** If true, new calls are rejected, while earlier ones continue. */
   get closed(): boolean {
     return this.#closed;
+  }
+
+  /** True if the store is closed, and all earlier calls have ended. */
+  get hasEnded(): boolean {
+    return this.#closed && this.#calls === 0;
+  }
+
+  /** True if all admitted writes have ended. */
+  get isSettled(): boolean {
+    return this.#current === null && this.#batches.length === 0;
+  }
+
+  /** Resolves when `isSettled` is true. The caller ensures that no further writes are admitted. */
+  settled(): Promise<void> {
+    return this.isSettled ? Promise.resolve() : new Promise((resolve) => this.#settling.push(resolve));
+  }
+
+  /** Counts writes as unfinished before they are admitted. `release` takes the promise of their batch. */
+  hold(bytes: number): { readonly done: Promise<void>; readonly release: (batch: Promise<void>) => void } {
+    let follow: (batch: Promise<void>) => void = () => undefined;
+    const done = new Promise<void>((resolve) => {
+      follow = resolve;
+    });
+    this.#pendingBytes += bytes;
+    this.#held.add(done);
+    const release = (batch: Promise<void>): void => {
+      this.#pendingBytes -= bytes;
+      this.#held.delete(done);
+      follow(batch);
+    };
+    return { done, release };
   }
 
   /** The bytes that a write counts towards the limits. */
@@ -164,8 +198,13 @@ export class StoreTurn {
   }
 
   /** Runs a call that takes several steps. `close` waits for it. */
-  async call<T>(run: () => Promise<T>): Promise<T> {
-    if (this.#closed) throw statusError("closed");
+  call<T>(run: () => Promise<T>): Promise<T> {
+    return this.#closed ? Promise.reject(statusError("closed")) : this.keepOpen(run);
+  }
+
+  /** Like `call`, for a step of an earlier call. */
+  async keepOpen<T>(run: () => Promise<T>): Promise<T> {
+    if (this.hasEnded) throw statusError("closed");
     this.#calls++;
     try {
       return await run();
@@ -181,6 +220,11 @@ export class StoreTurn {
       this.#readsWereRefused = true;
       return Promise.reject(new StoreError("busy", `${MAX_READS} reads are unfinished; wait for drain()`));
     }
+    return this.readWithoutLimit(key, position);
+  }
+
+  /** For callers that limit their reads themselves. */
+  readWithoutLimit(key: Key, position: number): Promise<Uint8Array | null> {
     const tag = ++this.#lastTag;
     this.#store.read(tag, key, position);
     this.#schedule();
@@ -212,7 +256,7 @@ export class StoreTurn {
   /** Resolves when all unfinished writes are durable; rejects with the first error among them. */
   async flush(): Promise<void> {
     const current = this.#current === null ? [] : [this.#current.promise];
-    await Promise.all([...this.#batches.map((batch) => batch.promise), ...current]);
+    await Promise.all([...this.#batches.map((batch) => batch.promise), ...current, ...this.#held]);
   }
 
   /**
@@ -244,6 +288,7 @@ export class StoreTurn {
     for (const key of batch.keys) this.#forget(key);
     batch.settle(status === "ok" ? null : statusError(status, this.#failure));
     if (status !== "ok") this.#full = true; // if the store is not really full, this only splits batches
+    if (this.#settling.length > 0 && this.isSettled) for (const resolve of this.#settling.splice(0)) resolve();
     this.#resolveDrained();
   }
 
@@ -264,10 +309,12 @@ export class StoreTurn {
    * Rejects further calls. `done` is called, possibly at once, when all earlier calls have been passed to the engine.
    */
   close(done: () => void): void {
-    this.#submit();
     this.#closed = true;
-    if (this.#calls === 0) done();
-    else this.#onIdle = done;
+    this.#onIdle = () => {
+      this.#submit();
+      done();
+    };
+    if (this.#calls === 0) this.#onIdle();
   }
 }
 

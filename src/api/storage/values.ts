@@ -48,12 +48,39 @@ export interface StoredRecord extends RecordInfo {
 
 /** One operation of a batch. "record" works like `putRecord`. */
 export type BatchOperation =
-  | { readonly type: "put"; readonly key: Bytes; readonly value: Bytes }
+  | {
+      readonly type: "put";
+      readonly key: Bytes;
+      readonly value: Bytes;
+      readonly ttlMs?: number;
+      readonly expiresAtMs?: number;
+    }
   | { readonly type: "delete"; readonly key: Bytes }
   | { readonly type: "record"; readonly key: Bytes; readonly record: RecordWrite };
 
 export const NO_HEADER: Uint8Array = new Uint8Array(HEADER_BYTES);
-export const NO_VALUE: Uint8Array = new Uint8Array(0);
+/** The record of a commit that spans volumes (journal.ts), and the first byte of its header. Callers never see it. */
+export const JOURNAL_KEY = rawKey("\xff\xff\0plogdb-journal\0\x8d\x1e\xc4\x57");
+export const JOURNAL_CLASS = 0xe8;
+
+/** A checked operation. "mark" updates a header. */
+export interface Write {
+  readonly kind: "put" | "delete" | "mark";
+  readonly key: Key;
+  readonly position: number;
+  readonly floor: number;
+  readonly header: Uint8Array;
+  /** Null unless it is a put. */
+  readonly value: Uint8Array | null;
+}
+
+export function putOf(key: Key, value: Uint8Array, header: Uint8Array): Write {
+  return { kind: "put", key, position: 0, floor: 0, header, value };
+}
+
+export function deletionOf(key: Key): Write {
+  return { kind: "delete", key, position: 0, floor: 0, header: NO_HEADER, value: null };
+}
 
 /**
  * Throws if `given` is not a key. The maximum length is checked separately, by `keyTooLong`: a key that is too long

@@ -1,0 +1,40 @@
+// plogdb as programs use it: `openStore`, with promises. It can be the build of another checkout.
+import { join } from "node:path";
+import { fileURLToPath, pathToFileURL } from "node:url";
+
+export const settings = "openStore, durability flush";
+export const version = () => "plogdb/storage";
+
+const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
+
+function fail(error) {
+  throw error;
+}
+
+export async function open(dir, { sizeBytes, cacheBytes, ordered = false, checkout = ROOT }) {
+  const { openStore } = await import(pathToFileURL(join(checkout, "dist/api/storage.js")).href);
+  const store = await openStore({ path: dir, size: sizeBytes, cache: cacheBytes });
+  const { indexBytes, keys } = store.stats();
+  const begun = performance.now();
+  if (ordered) await store.range().next();
+  const order = { orderMs: performance.now() - begun, orderPerKey: (store.stats().indexBytes - indexBytes) / keys };
+  return {
+    order: ordered ? order : {},
+    put(key, value, done) {
+      store.put(key, value).then(done, fail);
+    },
+    batch(pairs, done) {
+      store.batch(pairs.map(([key, value]) => ({ type: "put", key, value }))).then(done, fail);
+    },
+    async fill(batches) {
+      for (const pairs of batches) await Promise.all(pairs.map(([key, value]) => store.put(key, value)));
+    },
+    async first(prefix) {
+      for await (const { key } of store.range({ prefix, limit: 1, values: false })) return key;
+      return undefined;
+    },
+    range: (gte, limit) => store.range({ gte, limit }).toArray(),
+    stats: () => store.stats(),
+    close: () => store.close(),
+  };
+}

@@ -1,0 +1,167 @@
+/**
+ * `plogdb/level`: the interface of abstract-level on a store of `plogdb/storage`. So sublevels, encodings, hooks and the
+ * packages of the Level ecosystem work, and every write is durable when its promise resolves.
+ */
+import { existsSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { type AbstractDatabaseOptions, AbstractLevel, type AbstractOpenOptions } from "abstract-level";
+import { warnOfUnknownOptions } from "../config/known-options.js";
+import { VOLUME_FILE } from "../storage/native/open-native.js";
+import { asBuffer, type LevelRange, LevelIterator, LevelSnapshot, rangeOf, storedKey } from "./level/reads.js";
+import { STORE_NAMES } from "./storage/options.js";
+import { type KvStore, openStore, type Snapshot, StoreError, type StoreOptions } from "./storage/storage.js";
+
+/** The options of abstract-level and of `openStore`. The default `size` is 16 GiB; the file grows with its contents. */
+export interface PlogLevelOptions<K, V> extends AbstractDatabaseOptions<K, V>, Partial<Omit<StoreOptions, "path">> {}
+
+type Operation =
+  | { readonly type: "put"; readonly key: Buffer; readonly value: Buffer }
+  | { readonly type: "del"; readonly key: Buffer };
+type ReadOptions = Pick<LevelRange, "snapshot">;
+
+const MANIFEST = {
+  encodings: { buffer: true },
+  permanence: true,
+  createIfMissing: true,
+  errorIfExists: true,
+  has: true,
+  implicitSnapshots: true,
+  explicitSnapshots: true,
+};
+const LEVEL_NAMES = { keyEncoding: true, valueEncoding: true, createIfMissing: true, errorIfExists: true } as const;
+const CLEARED_AT_ONCE = 512;
+
+/** A Level database in the directory `location`. It opens by itself. */
+export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Buffer | Uint8Array, K, V> {
+  readonly location: string;
+  #store: KvStore | null = null;
+  /** Calls that take several steps. Closing waits for them. */
+  readonly #running = new Set<Promise<unknown>>();
+
+  constructor(location: string, options: PlogLevelOptions<K, V> = {}) {
+    if (typeof location !== "string" || location === "") throw new TypeError("`location` is the name of a directory");
+    warnOfUnknownOptions<object>("PlogLevel", options, { ...STORE_NAMES, ...LEVEL_NAMES });
+    super(MANIFEST, options);
+    this.location = location;
+  }
+
+  /** The store of the open database, for transactions, backups and statistics. */
+  get store(): KvStore {
+    if (this.#store === null) throw new StoreError("closed", "the database is not open: await db.open()");
+    return this.#store;
+  }
+
+  /** @internal */
+  async _open(options: AbstractOpenOptions): Promise<void> {
+    const path = this.location;
+    const exists = existsSync(path) && (!statSync(path).isDirectory() || existsSync(join(path, VOLUME_FILE)));
+    if (!exists && options.createIfMissing === false) throw new StoreError("bad-path", `${path} does not exist`);
+    if (exists && options.errorIfExists === true) throw new StoreError("bad-path", `${path} exists already`);
+    const own = Object.fromEntries(Object.entries(options).filter(([name]) => name in STORE_NAMES));
+    try {
+      this.#store = await openStore({ size: "16GiB", ...own, path });
+    } catch (error) {
+      if (!(error instanceof StoreError) || error.code !== "locked") throw error;
+      throw Object.assign(new Error(error.message, { cause: error }), { code: "LEVEL_LOCKED" });
+    }
+  }
+
+  /** @internal */
+  async _close(): Promise<void> {
+    await Promise.allSettled(this.#running);
+    await this.store.close();
+    this.#store = null;
+  }
+
+  async #track<T>(call: Promise<T>): Promise<T> {
+    this.#running.add(call);
+    return call.finally(() => this.#running.delete(call));
+  }
+
+  #withSnapshot<T>({ snapshot }: ReadOptions, read: (snapshot: Snapshot) => Promise<T>): Promise<T> {
+    if (snapshot != null) return this.#track(read(snapshot.inner));
+    const own = this.store.snapshot();
+    return this.#track(read(own).finally(() => own.close()));
+  }
+
+  /** @internal */
+  async _get(key: Buffer, options: ReadOptions): Promise<Buffer | undefined> {
+    const value = options.snapshot == null ? this.store.peek(storedKey(key)) : undefined;
+    return value === undefined ? (await this._getMany([key], options))[0] : asBuffer(value);
+  }
+
+  /** @internal */
+  _getMany(keys: readonly Buffer[], options: ReadOptions): Promise<(Buffer | undefined)[]> {
+    return this.#withSnapshot(options, (snapshot) =>
+      Promise.all(keys.map(async (key) => asBuffer(await snapshot.get(storedKey(key))))),
+    );
+  }
+
+  /** @internal */
+  _has(key: Buffer, options: ReadOptions): Promise<boolean> {
+    return this.#withSnapshot(options, (snapshot) => snapshot.has(storedKey(key)));
+  }
+
+  /** @internal */
+  _hasMany(keys: readonly Buffer[], options: ReadOptions): Promise<boolean[]> {
+    return this.#withSnapshot(options, (snapshot) => Promise.all(keys.map((key) => snapshot.has(storedKey(key)))));
+  }
+
+  /** Level has no error for too many unfinished writes. A transaction waits instead. */
+  #write(operation: Operation): Promise<void> {
+    const key = storedKey(operation.key);
+    const writing = operation.type === "put" ? this.store.put(key, operation.value) : this.store.delete(key);
+    return writing.catch((error: unknown) => {
+      if (error instanceof StoreError && error.code === "busy") return this._batch([operation]);
+      throw error;
+    });
+  }
+
+  /** @internal */
+  _put(key: Buffer, value: Buffer): Promise<void> {
+    return this.#write({ type: "put", key, value });
+  }
+
+  /** @internal */
+  _del(key: Buffer): Promise<void> {
+    return this.#write({ type: "del", key });
+  }
+
+  /** @internal */
+  _batch(operations: readonly Operation[]): Promise<void> {
+    return this.store.transaction((tx) => {
+      for (const operation of operations) {
+        if (operation.type === "put") tx.put(storedKey(operation.key), operation.value);
+        else tx.delete(storedKey(operation.key));
+      }
+    });
+  }
+
+  /** @internal */
+  _clear(options: LevelRange): Promise<void> {
+    return this.#track(this.#clear(options));
+  }
+
+  /** A snapshot of the whole range would have to keep every deleted value. So each step lists its keys in a new one. */
+  async #clear(options: LevelRange): Promise<void> {
+    let range = rangeOf(options);
+    for (let left = range.limit ?? Number.POSITIVE_INFINITY; left > 0; left -= CLEARED_AT_ONCE) {
+      const step = { ...range, limit: Math.min(left, CLEARED_AT_ONCE), values: false };
+      const entries = await this.#withSnapshot(options, (snapshot) => snapshot.range(step).toArray());
+      await this.store.drain();
+      await Promise.all(entries.map(({ key }) => this.store.delete(key)));
+      if (entries.length < CLEARED_AT_ONCE) return;
+      range = { ...range, [options.reverse ? "lt" : "gt"]: entries.at(-1)?.key };
+    }
+  }
+
+  /** @internal */
+  _iterator(options: LevelRange): LevelIterator {
+    return new LevelIterator(this, options, options.snapshot?.inner ?? this.store.snapshot());
+  }
+
+  /** @internal */
+  _snapshot(options: object): LevelSnapshot {
+    return new LevelSnapshot(options, this.store.snapshot());
+  }
+}

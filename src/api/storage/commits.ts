@@ -1,0 +1,87 @@
+/** Validates transactions, and makes their writes durable. Transactions that are ready together share their flushes. */
+import { writeAtomically } from "./journal.js";
+import type { Write } from "./values.js";
+import type { PresentView } from "./views.js";
+import { costOf } from "./writer.js";
+
+export interface Commit {
+  readonly writes: readonly Write[];
+  hasConflict(): boolean;
+}
+
+interface Group {
+  readonly commits: Commit[];
+  bytes: number;
+  /** Resolves with the commits that had no conflict. */
+  readonly done: Promise<ReadonlySet<Commit>>;
+}
+
+export class Commits {
+  readonly #present: PresentView;
+  /** The group that still takes commits. */
+  #open: Group | null = null;
+
+  constructor(present: PresentView) {
+    this.#present = present;
+  }
+
+  /** Resolves with true when the writes are durable, and with false after a conflict. */
+  async add(commit: Commit): Promise<boolean> {
+    const { bounds, store } = this.#present.writer;
+    const bytes = costOf(commit.writes);
+    // In a full store, deletions must not fail together with the values of other transactions.
+    if ((this.#open?.bytes ?? 0) + bytes > bounds.maxBatchBytes || store.isOutOfSpace()) this.#open = null;
+    const group = (this.#open ??= this.#newGroup());
+    group.commits.push(commit);
+    group.bytes += bytes;
+    return (await group.done).has(commit);
+  }
+
+  /** Like `add`, for a caller that has the gate. */
+  async alone(commit: Commit): Promise<boolean> {
+    return (await this.#commit([commit])).has(commit);
+  }
+
+  #newGroup(): Group {
+    const commits: Commit[] = [];
+    const done = this.#present.writer.gate.exclusive(() => {
+      // A later commit must follow the writes that were called before it.
+      if (this.#open?.commits === commits) this.#open = null;
+      return this.#commit(commits);
+    });
+    return { commits, bytes: 0, done };
+  }
+
+  async #commit(commits: readonly Commit[]): Promise<ReadonlySet<Commit>> {
+    const present = this.#present;
+    const { turn, history } = present.writer;
+    await turn.settled();
+    await present.committing?.done;
+    const valid = new Set<Commit>();
+    const writes: Write[] = [];
+    for (const commit of commits) {
+      if (commit.hasConflict()) continue;
+      valid.add(commit);
+      for (const write of commit.writes) {
+        history.keep(write.key); // the following commits of this group see the key as written
+        writes.push(write);
+      }
+    }
+    if (writes.length > 0) await this.#write(writes);
+    return valid;
+  }
+
+  async #write(writes: readonly Write[]): Promise<void> {
+    const present = this.#present;
+    let isTorn = false;
+    const writing = writeAtomically(present.writer, writes, () => (isTorn = true));
+    const end = (error?: unknown): void => {
+      if (isTorn) throw error; // reads that could see a part fail, until the next opening has completed the commit
+      present.committing = null;
+    };
+    const done = writing.then(end, end);
+    present.committing = { keys: new Set(writes.map(({ key }) => key)), done };
+    await done;
+    await writing;
+  }
+}

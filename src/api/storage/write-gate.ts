@@ -1,0 +1,61 @@
+/**
+ * Gives snapshots and commits a moment at which no write is under way. The engine's threads apply writes at any time,
+ * so such work first waits for the submitted writes, and new ones wait meanwhile. Without such work the gate is open,
+ * and costs nothing.
+ */
+import type { StoreTurn } from "./turn.js";
+
+export class WriteGate {
+  readonly #turn: StoreTurn;
+  readonly #moments: (() => void)[] = [];
+  readonly #writes: (() => void)[] = [];
+  readonly #sections: (() => Promise<void>)[] = [];
+  #isShut = false;
+
+  constructor(turn: StoreTurn) {
+    this.#turn = turn;
+  }
+
+  get isShut(): boolean {
+    return this.#isShut;
+  }
+
+  /** While the gate is shut: calls `write` when it may pass, in the order of these calls. */
+  hold(write: () => void): void {
+    this.#writes.push(write);
+  }
+
+  /** Calls `run`, possibly at once, when no write is under way, and before any later write passes. */
+  atRest(run: () => void): void {
+    if (!this.#isShut && this.#turn.isSettled) run();
+    else {
+      this.#moments.push(run);
+      this.#shut();
+    }
+  }
+
+  /** Calls `run` when all earlier writes have passed. No other write passes until it ends. It awaits `turn.settled`. */
+  exclusive<T>(run: () => Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.#sections.push(() => run().then(resolve, reject));
+      this.#shut();
+    });
+  }
+
+  #shut(): void {
+    if (this.#isShut) return;
+    this.#isShut = true;
+    void this.#turn.keepOpen(() => this.#work());
+  }
+
+  /** Each round serves all waiting moments and writes, so that they share their flushes, and then one section. */
+  async #work(): Promise<void> {
+    while (this.#moments.length + this.#writes.length + this.#sections.length > 0) {
+      await this.#turn.settled();
+      for (const run of this.#moments.splice(0)) run();
+      for (const write of this.#writes.splice(0)) write();
+      await this.#sections.shift()?.();
+    }
+    this.#isShut = false;
+  }
+}

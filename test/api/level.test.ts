@@ -1,0 +1,52 @@
+// Goal: the adapters for Level and Keyv behave as the users of these interfaces expect. Method: the test suite of
+// abstract-level, and the real packages on real stores.
+import { execFile } from "node:child_process";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { Keyv } from "keyv";
+import { expect, it, onTestFinished } from "vitest";
+import { keyvAdapter } from "../../src/api/keyv.js";
+import { PlogLevel } from "../../src/api/level.js";
+import { openStore } from "../../src/api/storage/storage.js";
+import "../support/built.mjs";
+import { temporaryDirectory } from "../support/temporary-directory.js";
+
+it("passes the test suite of abstract-level", { tags: "slow" }, async () => {
+  const suite = fileURLToPath(new URL("level-suite.mjs", import.meta.url));
+  const { stdout } = await promisify(execFile)(process.execPath, [suite, temporaryDirectory()], { maxBuffer: 2 ** 26 });
+  expect(stdout.match(/^not ok.*/gm)).toBeNull();
+  expect(Number(/^# pass +(\d+)/m.exec(stdout)?.[1])).toBeGreaterThan(4000);
+  for (const feature of [/^# .*explicit snapshot/m, /^# .*seek/m, /^# .*clear/m]) expect(stdout).toMatch(feature);
+});
+
+it("shares its keys with the store, is locked while open, and clears more than snapshots can keep", async () => {
+  const location = temporaryDirectory();
+  const db = new PlogLevel(location, { maxSnapshotMemory: "256KiB", maxPending: "256KiB" });
+  onTestFinished(() => db.close());
+  const people = db.sublevel<string, object>("people", { valueEncoding: "json" });
+  await Promise.all(Array.from({ length: 3000 }, (_, id) => people.put(String(id), { id })));
+  await db.batch().put("", "empty").put("\0", "zero").write();
+  expect(Buffer.from((await db.store.get("!people!7")) ?? []).toString()).toBe('{"id":7}');
+  await expect(new PlogLevel(location).open()).rejects.toMatchObject({ cause: { code: "LEVEL_LOCKED" } });
+  await people.clear();
+  expect(await db.iterator().all()).toEqual([
+    ["", "empty"],
+    ["\0", "zero"],
+  ]);
+});
+
+it("stores the entries of Keyv with their expiry, and clears one namespace", async () => {
+  const store = await openStore({ path: temporaryDirectory(), size: "16MiB" });
+  onTestFinished(() => store.close());
+  const users = new Keyv({ store: keyvAdapter(store), namespace: "users" });
+  const pages = new Keyv({ store: keyvAdapter(store), namespace: "pages" });
+  await Promise.all([users.set("a", { name: "ä" }, 3_600_000), users.set("b", 2), pages.set("a", 1)]);
+  expect([await users.get("a"), await users.delete("b"), await users.delete("b")]).toEqual([
+    { name: "ä" },
+    true,
+    false,
+  ]);
+  expect(store.expiresAt("users:a")).toBeLessThanOrEqual(Date.now() + 3_600_000);
+  await users.clear();
+  expect([await users.get("a"), await pages.get("a")]).toEqual([undefined, 1]);
+});

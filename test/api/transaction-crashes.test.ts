@@ -1,0 +1,105 @@
+// Goal: after a power failure at any call of a disk, a transaction is there completely or not at all, and an acknowledged
+// one is there. This also holds if the opening that completes it loses power too. Method: the native engine on simulated
+// disks, which lose, tear and reorder what was not flushed.
+import { expect, it } from "vitest";
+import { replayJournal } from "../../src/api/storage/journal.js";
+import { KvStore } from "../../src/api/storage/storage.js";
+import { StoreTurn } from "../../src/api/storage/turn.js";
+import { PresentView } from "../../src/api/storage/views.js";
+import { Writer } from "../../src/api/storage/writer.js";
+import { StoreOpenError } from "../../src/storage/errors.js";
+import { DEFAULT_MERGE, NO_SCRUB } from "../../src/storage/store.js";
+import { EngineDisk } from "../verification/swarm/engine-disk.js";
+import { openEngineStore } from "../verification/swarm/engine-store.js";
+
+const BOUNDS = { maxValueBytes: 16 << 10, maxBatchBytes: 16 << 10, maxSnapshotBytes: 1 << 20 };
+const ROUNDS = 3;
+const keysOf = (round: number): string[] => Array.from({ length: 6 }, (_, i) => `${round}:${i}`);
+
+/** Runs a process until `body` ends or the power fails. Then the disk loses what was not flushed. */
+async function runProcess(
+  disk: EngineDisk,
+  seed: number,
+  body: (store: KvStore, writer: Writer) => Promise<void>,
+): Promise<void> {
+  let onPowerLost = (): void => undefined;
+  const lost = new Promise<void>((resolve) => (onPowerLost = resolve));
+  const engine = openEngineStore(
+    { disk, nodeId: "kv", nowUs: () => 0, schedule: setImmediate, onPowerLost },
+    {
+      onDurable: (...event) => turn.onDurable(...event),
+      onRead: (...event) => turn.onRead(...event),
+      onFailed: () => undefined,
+      onDamaged: () => undefined,
+    },
+  );
+  if (engine instanceof StoreOpenError) throw engine;
+  const turn = new StoreTurn(engine, { atomicBytes: BOUNDS.maxBatchBytes, maxPendingBytes: 1 << 20 });
+  const writer = new Writer(engine, turn, BOUNDS, () => undefined);
+  await Promise.race([
+    lost,
+    body(new KvStore(new PresentView(writer), { merge: DEFAULT_MERGE, scrub: NO_SCRUB }), writer),
+  ]);
+  engine.crash();
+  disk.disarm();
+  disk.losePower(seed);
+}
+
+/** Replaces all keys by those of the round. */
+function advance(store: KvStore, round: number): Promise<void> {
+  return store.transaction(async (tx) => {
+    for await (const key of tx.keys()) tx.delete(key);
+    for (const key of keysOf(round)) tx.put(key, key.repeat(500));
+  });
+}
+
+async function contentOf(store: KvStore): Promise<string> {
+  const entries = await store.range().toArray();
+  for (const { key, value } of entries) expect(Buffer.from(value).toString()).toBe(String(key).repeat(500));
+  return entries.map(({ key }) => String(key)).join();
+}
+
+it.each([1, 2] as const)("transactions on %i volumes are atomic at every power failure", async (volumes) => {
+  let [torn, complete] = [0, 0];
+  for (let seed = 0; complete < 3; seed++) {
+    const disk = new EngineDisk({ seed: seed + 1, volumes });
+    const when = (["before", "within", "after"] as const)[seed % 3] ?? "before";
+    let acknowledged = 0;
+    await runProcess(disk, seed, async (store) => {
+      await advance(store, 0);
+      disk.armPowerCut({ in: 1 + Math.floor(seed / 6), when, seed });
+      for (; acknowledged < ROUNDS; acknowledged++) await advance(store, acknowledged + 1);
+      complete++;
+    });
+    const allowed = [acknowledged, acknowledged + 1].map((round) => keysOf(round).join());
+    await runProcess(disk, seed, async (store, writer) => {
+      if (!allowed.includes(await contentOf(store))) torn++;
+      disk.armPowerCut({ in: 1 + (seed % 5), when, seed });
+      await replayJournal(writer);
+    });
+    await runProcess(disk, seed, async (store, writer) => {
+      await replayJournal(writer);
+      expect(allowed, `seed ${seed}`).toContain(await contentOf(store));
+      expect(store.stats().keys).toBe(keysOf(0).length);
+    });
+    disk.discard();
+  }
+  expect(torn > 0, "without the journal, only several volumes show parts of transactions").toBe(volumes > 1);
+});
+
+it("shows no part of a transaction after one of two volumes has failed", async () => {
+  let unreadable = 0;
+  for (const volume of [0, 1]) {
+    const disk = new EngineDisk({ seed: 1, volumes: 2 });
+    await runProcess(disk, 1, async (store) => {
+      await advance(store, 0);
+      disk.arm({ kind: "flush-error", in: 1, seed: 1, volume });
+      await expect(advance(store, 1)).rejects.toMatchObject({ code: "failed" });
+      const content = await contentOf(store).catch(() => null);
+      if (content === null) unreadable++;
+      else expect(content).toBe(keysOf(0).join());
+    });
+    disk.discard();
+  }
+  expect(unreadable, "reads continue if the volume of the journal fails first").toBe(1);
+});
