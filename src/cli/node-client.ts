@@ -77,6 +77,10 @@ export function loginOf({ user, password }: Access): readonly Word[] {
   return user === null ? ["PING"] : ["AUTH", Buffer.from(user), password];
 }
 
+/** While a command takes longer than this, the node must answer PING within this time. */
+const ALIVE_MS = 5000;
+const PING_EVERY_MS = 2000;
+
 export async function askNode(
   address: Address,
   words: readonly string[],
@@ -85,6 +89,11 @@ export async function askNode(
 ): Promise<Answer> {
   const connection = new Connection(dial(address, access.tls), formatAddress(address));
   const timer = setTimeout(() => connection.close(`no reply within ${timeoutMs} ms`), timeoutMs);
+  const ping = async (): Promise<void> => {
+    const { kind, text } = await askNode(address, ["PING"], ALIVE_MS, access);
+    if (kind === "silent") connection.close(`PING: ${text}`);
+  };
+  const pings = timeoutMs > ALIVE_MS ? setInterval(() => void ping(), PING_EVERY_MS) : undefined;
   try {
     if (access.user !== null) await connection.call(...loginOf(access));
     const reply = await connection.call(...words.map((word) => Buffer.from(word)));
@@ -95,6 +104,7 @@ export async function askNode(
     throw error;
   } finally {
     clearTimeout(timer);
+    clearInterval(pings);
     connection.close();
   }
 }

@@ -191,7 +191,7 @@ export class ClusterKeys {
         problem = refusedShape.safeParse(answer).data?.problem ?? problem;
       }
       await setTimeout(RETRY_MS);
-    } while (performance.now() <= untilMs);
+    } while (performance.now() <= untilMs && !service.isCutOff);
     return problem;
   }
 

@@ -10,6 +10,7 @@ import { z } from "zod";
 import { slotOfName } from "../base/hash-slot.js";
 import { DATABASES, databaseOf, type Key } from "../base/key.js";
 import type { ClusterLayout } from "../node/index.js";
+import { CUT_OFF } from "../node/loop/request-gate.js";
 import type { KeyService } from "../node/service.js";
 import type { Admission } from "./connection/admission.js";
 import { KeyRemoval } from "./key-removal.js";
@@ -92,7 +93,8 @@ export class Flush {
   }
 
   async #run(databases: readonly number[]): Promise<string | null> {
-    const { layout, nodeId } = this.#host;
+    const { layout, nodeId, service } = this.#host;
+    if (service.isCutOff) return `${nodeId}: ${CUT_OFF.code} ${CUT_OFF.message}`;
     const untilMs = performance.now() + MAJORITY_WITHIN_MS;
     const reachable = this.#reachable();
     const shares = await this.#order({ databases, among: reachable }, reachable);

@@ -2,6 +2,7 @@
 // is reported as unknown. Method: real processes and the command line.
 import { existsSync } from "node:fs";
 import { expect, it, onTestFinished } from "vitest";
+import { askNode } from "../../src/cli/node-client.js";
 import { canMakeCertificates, Certificates } from "../support/certificates.mjs";
 import { Cluster, type ClusterNode, runCommand, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
@@ -68,5 +69,14 @@ it("refuses writes as DISKFULL while the stores fill up, and says what to do", {
     const status = await runCommand(["cluster", "status", "--config", cluster.node(0).plan.configFile], cluster.dir);
     expect(status.stdout).toMatch(/is full and refuses writes.\n.*Delete keys/);
     expect(status.exitCode).toBe(1);
+  }),
+);
+
+it("gives up a long command when its node hangs", { tags: "slow" }, () =>
+  withCluster({ nodes: 1, storage }, async (cluster) => {
+    const node = cluster.node(0);
+    process.kill(Number((await node.info()).get("process_id")), "SIGSTOP");
+    const address = { host: "127.0.0.1", port: node.plan.clientPort };
+    expect(await askNode(address, ["REPLICA", "VERIFY"], 3_600_000)).toMatchObject({ kind: "silent" });
   }),
 );

@@ -48,6 +48,8 @@ describe("a node without a majority", () => {
     expect(JSON.stringify(await waited)).toContain("cut off");
     for (const words of [
       ["GET", "a"],
+      ["FLUSHALL"],
+      ["EVAL", "return redis.call('get', KEYS[1])", "1", "a"],
       ["SET", "a", "1"],
       ["PUBLISH", "news", "lost"],
     ]) {

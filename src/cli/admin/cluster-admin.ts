@@ -40,7 +40,11 @@ export async function statusOf({ id, client }: Pick<NodeEntry, "id" | "client">,
 /** Exit code 1 if a node cannot be reached, or if there is a critical problem. */
 export async function clusterStatus(options: AdminOptions, output: Output): Promise<ExitCode> {
   const access = accessOf(options);
-  const all = await Promise.all((await clusterNodes(options, access)).map((node) => statusOf(node, access)));
+  const nodes = await clusterNodes(options, access);
+  const [moves, ...all] = await Promise.all([
+    currentMoves(options, access),
+    ...nodes.map((node) => statusOf(node, access)),
+  ]);
   for (const one of all) {
     if (!one.reached) output.event("node", { node: one.node, address: one.address, reached: false, why: one.why });
     else output.event("node", { ...one.status, node: one.node, address: one.address, reached: true });
@@ -60,7 +64,7 @@ export async function clusterStatus(options: AdminOptions, output: Output): Prom
     "",
   ];
   for (const line of table([head, ...all.map(rowOf)])) output.line(line);
-  await reportMoves(options, access, output);
+  reportMoves(moves, output);
   const reports = all.map((one) => ({ id: one.node, report: one.reached ? one.status : null }));
   const problems = problemsOfCluster(reports, Date.now());
   if (problems.length > 0) output.line("");
@@ -73,8 +77,7 @@ export async function clusterStatus(options: AdminOptions, output: Output): Prom
 }
 
 /** Prints nothing if no slots are to move. */
-async function reportMoves(options: AdminOptions, access: Access, output: Output): Promise<void> {
-  const now = await currentMoves(options, access);
+function reportMoves(now: Awaited<ReturnType<typeof currentMoves>>, output: Output): void {
   if (now?.map.order === undefined) return;
   const { text, ...progress } = moveProgress(now.map, now.waitsFor);
   output.event("moves", { ...progress, text });

@@ -54,14 +54,33 @@ const learner: Handler = (args) => {
 
 const acceptLoss = ask((answer, service) => answer(service.acceptLoss() ? "OK" : "NOTHING"));
 
+/** Interval at which a running comparison checks that it still has a peer. */
+const VERIFY_CHECK_MS = 1000;
+
 const verify = ask((answer, service) => {
-  const { peers } = service.stats();
-  // Without a connected peer, the comparison would wait until one connects.
-  if (peers.length > 1 && !peers.some(({ state }) => state === "connected")) {
-    answer(`${NO_PEER}no other node can be reached to compare with`);
+  // Without a peer in one of the groups, the comparison would wait until one connects.
+  const isAlone = (): boolean =>
+    service
+      .groupStats()
+      .some(
+        ({ stats: { peers } }) =>
+          peers.length > 1 && peers.every(({ state, role }) => state === "self" || role === "silent"),
+      );
+  const refusal = `${NO_PEER}no other node can be reached to compare with`;
+  if (isAlone()) {
+    answer(refusal);
     return;
   }
-  service.verifyNow((found) => answer(JSON.stringify(found)));
+  let timer: NodeJS.Timeout | undefined;
+  void new Promise<string>((resolve) => {
+    timer = setInterval(() => {
+      if (isAlone()) resolve(refusal);
+    }, VERIFY_CHECK_MS);
+    service.verifyNow((found) => resolve(JSON.stringify(found)));
+  }).then((text) => {
+    clearInterval(timer);
+    answer(text);
+  });
 });
 
 /**
