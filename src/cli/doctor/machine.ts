@@ -70,4 +70,3 @@ export function judgeClock(isSynchronized: boolean | null): Finding {
   if (isSynchronized === false) return problem("clock", "not synchronized", action);
   return unknown("clock", "timedatectl does not answer here; a container has the clock of its host", action);
 }
-export { readText };

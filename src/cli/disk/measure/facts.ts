@@ -2,7 +2,7 @@
 import { realpathSync, statfsSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 import { mountOf } from "../../doctor/disk.js";
-import { readText } from "../../doctor/machine.js";
+import { readText } from "../../../server/machine-limits.js";
 import { diskOf } from "../target.js";
 import { byteSize } from "../units.js";
 import type { Facts } from "./results.js";
