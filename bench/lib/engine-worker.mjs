@@ -109,7 +109,7 @@ async function queries(count, query, isRight) {
   return (rounds * count * 1000) / (performance.now() - begun);
 }
 
-async function first(system) {
+async function firstKeys(system) {
   const rate = await queries(
     20_000,
     (key) => system.first(key.slice(0, -2)),
@@ -213,7 +213,7 @@ const ON_OPEN_SYSTEM = {
   batch100: batches,
   get: reads,
   get64: readsOfMany,
-  first,
+  first: firstKeys,
   range100: ranges,
   insert64: inserts,
   stream,

@@ -34,6 +34,7 @@ const CLEARED_AT_ONCE = 512;
 /** A Level database in the directory `location`. It opens by itself. */
 export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Buffer | Uint8Array, K, V> {
   readonly location: string;
+  readonly #options: object;
   #store: KvStore | null = null;
   /** Calls that take several steps. Closing waits for them. */
   readonly #running = new Set<Promise<unknown>>();
@@ -41,7 +42,8 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
   constructor(location: string, options: PlogLevelOptions<K, V> = {}) {
     if (typeof location !== "string" || location === "") throw new TypeError("`location` is the name of a directory");
     warnOfUnknownOptions<object>("PlogLevel", options, { ...STORE_NAMES, ...LEVEL_NAMES });
-    super(MANIFEST, options);
+    super(MANIFEST, Object.fromEntries(Object.entries(options).filter(([name]) => !(name in STORE_NAMES))));
+    this.#options = options;
     this.location = location;
   }
 
@@ -57,7 +59,9 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
     const exists = existsSync(path) && (!statSync(path).isDirectory() || existsSync(join(path, VOLUME_FILE)));
     if (!exists && options.createIfMissing === false) throw new StoreError("bad-path", `${path} does not exist`);
     if (exists && options.errorIfExists === true) throw new StoreError("bad-path", `${path} exists already`);
-    const own = Object.fromEntries(Object.entries(options).filter(([name]) => name in STORE_NAMES));
+    const own = Object.fromEntries(
+      Object.entries({ ...this.#options, ...options }).filter(([name]) => name in STORE_NAMES),
+    );
     try {
       this.#store = await openStore({ size: "16GiB", ...own, path });
     } catch (error) {
@@ -79,14 +83,14 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
   }
 
   #withSnapshot<T>({ snapshot }: ReadOptions, read: (snapshot: Snapshot) => Promise<T>): Promise<T> {
-    if (snapshot != null) return this.#track(read(snapshot.inner));
+    if (snapshot) return this.#track(read(snapshot.inner));
     const own = this.store.snapshot();
     return this.#track(read(own).finally(() => own.close()));
   }
 
   /** @internal */
   async _get(key: Buffer, options: ReadOptions): Promise<Buffer | undefined> {
-    const value = options.snapshot == null ? this.store.peek(storedKey(key)) : undefined;
+    const value = options.snapshot ? undefined : this.store.peek(storedKey(key));
     return value === undefined ? (await this._getMany([key], options))[0] : asBuffer(value);
   }
 

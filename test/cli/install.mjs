@@ -3,7 +3,16 @@
 // scripts; "git" installs from a git URL, which compiles. Needs the npm registry, and `npm run build`.
 // @ts-check
 import { spawn, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -105,8 +114,13 @@ try {
       writeFileSync(join(folder, "use.mjs"), USE);
       const said = run("node", ["use.mjs"], folder, environment);
       if (said !== "hello\n") throw new Error(`the store returned ${said}`);
+      const queue = ["queue.mjs", "queue"];
+      copyFileSync(join(folder, "node_modules/plogdb/examples/storage/queue.mjs"), join(folder, "queue.mjs"));
+      run("node", [...queue, "add", "first", "second"], folder, environment);
+      const worked = run("node", [...queue, "work"], folder, environment);
+      if (worked !== "done 1: first\ndone 2: second\n") throw new Error(`the job queue printed ${worked}`);
       await tryCluster(folder, environment);
-      console.log(`${way}: installed in ${seconds} s; store and cluster work`);
+      console.log(`${way}: installed in ${seconds} s; store, job queue and cluster work`);
     } catch (error) {
       failed++;
       console.log(`${way}: ${error instanceof Error ? error.message : error}`);

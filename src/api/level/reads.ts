@@ -23,7 +23,7 @@ export function storedKey(key: Buffer): Buffer {
 }
 
 export function asBuffer(bytes: Uint8Array | null | undefined): Buffer | undefined {
-  return bytes == null ? undefined : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  return !bytes ? undefined : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
 /** In Level, `gte` takes the place of `gt`, and `lte` that of `lt`. */
@@ -82,7 +82,7 @@ export class LevelIterator extends AbstractIterator<unknown, Buffer, Buffer> {
   }
 
   _close(): Promise<void> {
-    if (this.#options.snapshot == null) this.#snapshot.close();
+    if (!this.#options.snapshot) this.#snapshot.close();
     return Promise.resolve();
   }
 }
