@@ -158,10 +158,12 @@ class CrashTest {
   /** Null: the user has stopped the test. */
   async #writeAndCrash(data: DataKind, crasher: Crasher): Promise<Round | null> {
     const { size, keys, seed, durability, defect } = this.#options;
-    const flags = Object.entries({ verify: "write", state: "-", dir: crasher.dir, data, size, keys, seed, durability });
+    // The writer inherits its directory. Given the name, it would create the directory anew if this process had died.
+    const [cwd, dir] = isBlockDevice(crasher.dir) ? [".", crasher.dir] : [crasher.dir, "/proc/self/cwd"];
+    const flags = Object.entries({ verify: "write", state: "-", dir, data, size, keys, seed, durability });
     const words = [MAIN, "bench", "disk", "--destroy", ...flags.map(([name, value]) => `--${name}=${value}`)];
     // Ctrl-C must not reach the writer. If this process dies, the writer ends at its next line.
-    const child = spawn(process.execPath, words, { stdio: ["ignore", "pipe", "pipe"], detached: true });
+    const child = spawn(process.execPath, words, { cwd, stdio: ["ignore", "pipe", "pipe"], detached: true });
     const closed = once(child, "close");
     let errors = "";
     child.stderr.on("data", (chunk) => (errors += String(chunk)));

@@ -94,7 +94,7 @@ function judgeFlushes(disk: DiskResult): Finding[] {
       `${text} That is too slow for a node: look for other load, or use another disk.`,
     );
   if (p99 > GOOD_FLUSH_NS)
-    return finding("note", "flushes", `${text} That is the speed of a mechanical disk: throughput needs many callers.`);
+    return finding("note", "flushes", `${text} Such a tail is usual for a mechanical or a busy disk.`);
   return finding("good", "flushes", `${text} That is fast enough for a replicated log.`);
 }
 
