@@ -47,7 +47,7 @@ const SCRIPTS = {
   "nightly:damage": {
     about: "Damages every byte of small volumes, and fails every call of the device.",
     options: ["seed", "jobs"],
-    tests: [{ words: ["--all", "damage:"] }, { words: ["--all", "failure:"] }],
+    tests: [{ words: ["--all", "damage:"] }, { words: ["--all", "echoes:"] }, { words: ["--all", "failure:"] }],
   },
   crash: {
     about: "Cuts the power at every flush of random workloads, and checks what each opening finds.",

@@ -16,7 +16,7 @@ it("passes the test suite of abstract-level", { tags: "slow" }, async () => {
   const { stdout } = await promisify(execFile)(process.execPath, [suite, temporaryDirectory()], { maxBuffer: 2 ** 26 });
   expect(stdout.match(/^not ok.*/gm)).toBeNull();
   expect(Number(/^# pass +(\d+)/m.exec(stdout)?.[1])).toBeGreaterThan(4000);
-  for (const feature of [/^# .*explicit snapshot/m, /^# .*seek/m, /^# .*clear/m]) expect(stdout).toMatch(feature);
+  for (const feature of [/^# snapshot\(\) on open db/m, /^# .*seek/m, /^# .*clear/m]) expect(stdout).toMatch(feature);
 });
 
 it("shares its keys with the store, is locked while open, and clears more than snapshots can keep", async () => {

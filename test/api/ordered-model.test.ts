@@ -7,6 +7,7 @@ import { expect, it } from "vitest";
 import { decodeJournal, encodeJournal } from "../../src/api/storage/journal.js";
 import { type KvStore, openStore, type Reader, type Snapshot } from "../../src/api/storage/storage.js";
 import { deletionOf, headerOf, keyOf, putOf } from "../../src/api/storage/values.js";
+import { LONG } from "../support/cluster.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 
 type Model = Map<string, string>;
@@ -119,7 +120,7 @@ it.each([
     await play(store, model, sequence).finally(() => store.close());
   });
   // The sequences build on each other, so that merge has work. So a failure is not shrunk.
-  await fc.assert(property, { numRuns: Number(process.env["PLOGDB_SEEDS"] ?? 30), endOnFailure: true });
+  await fc.assert(property, { numRuns: Number(process.env["PLOGDB_SEEDS"] ?? (LONG ? 1000 : 30)), endOnFailure: true });
 });
 
 it("a journal is read as it was written, and other bytes are refused or give valid writes", () => {

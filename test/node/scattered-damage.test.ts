@@ -7,13 +7,14 @@ import type { Key } from "../../src/base/key.js";
 import { Random } from "../../src/base/random.js";
 import type { Operation } from "../../src/paxos/operation.js";
 import type { SimulatedCluster } from "../../src/sim/cluster.js";
+import { LONG } from "../support/cluster.mjs";
 import { scatteredOffsets } from "../support/scattered.js";
 import { EngineDisk } from "../verification/swarm/engine-disk.js";
 import { engineMedium } from "../verification/swarm/engine-medium.js";
 import { answered, keysOf, restart, runUntil, set, started, statsOf, textOf } from "./harness.js";
 
 const FIRST_SEED = Number(process.env["PLOGDB_SEED"] ?? 1);
-const SEEDS = Number(process.env["PLOGDB_SEEDS"] ?? 4);
+const SEEDS = Number(process.env["PLOGDB_SEEDS"] ?? (LONG ? 100 : 4));
 const REPLICAS = [0, 1, 2];
 const KEYS = keysOf(2000);
 const DISK_BYTES = 32 << 20;
