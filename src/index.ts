@@ -5,7 +5,12 @@
 export { type OpenErrorCode, PlogError, type PlogErrorCode, type WriteDoubt } from "./base/plog-error.js";
 export { type Bytes, MAX_KEY_BYTES, openNode, PlogNode, type SetOptions, type Versioned } from "./api/node.js";
 export { loadConfig } from "./api/config.js";
-export type { NodeOptions } from "./api/options.js";
+export type { KeyList, KeysOptions } from "./api/node/keys.js";
+export type { MemberStatus, NodeStatus, Problem } from "./api/node/status.js";
+export type { KeyState, Watch, WatchOptions } from "./api/node/watch.js";
+export type { NodeBackupOptions, NodeBackupResult } from "./api/node/backup.js";
+export type { MoveOptions } from "./api/node/members.js";
+export type { NodeAddress, NodeOptions } from "./api/options.js";
 export { ConfigError, type ConfigProblem, type ServerConfig } from "./config/index.js";
 export type { NodeStats, PeerView, PLogView } from "./node/index.js";
 export { OpenError, openServer, type RunningServer } from "./server/index.js";

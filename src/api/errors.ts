@@ -45,3 +45,15 @@ export function failureError(reason: FailReason): PlogError | null {
 export function asPlogError(error: unknown): unknown {
   return error instanceof OpenError ? new PlogError(error.code, error.message, undefined, error) : error;
 }
+
+export function closedError(): PlogError {
+  return new PlogError("FAILED", "the node was closed");
+}
+
+const PROBLEM_CODES = ["NOQUORUM", "BUSY", "LOADING", "CORRUPT", "DISKFULL", "ELSEWHERE", "FAILED"] as const;
+
+/** `problem`: an error as the server replies it, with its code as the first word. */
+export function problemError(problem: string): PlogError {
+  const code = PROBLEM_CODES.find((one) => problem.startsWith(`${one} `));
+  return code === undefined ? new PlogError("FAILED", problem) : new PlogError(code, problem.slice(code.length + 1));
+}

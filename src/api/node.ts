@@ -4,6 +4,7 @@
  *
  * A condition that does not hold is a result, not an error. Errors are PlogErrors.
  */
+import { setMaxListeners } from "node:events";
 import { pino } from "pino";
 import { type Key, userKey } from "../base/key.js";
 import { type OptionNames, warnOfUnknownOptions } from "../config/known-options.js";
@@ -19,20 +20,37 @@ import {
   valueBytes,
   type WriteOutcome,
 } from "../paxos/operation.js";
-import { Admission } from "../server/connection/admission.js";
+import type { Admission } from "../server/connection/admission.js";
 import { runInTurn } from "../server/connection/run-in-turn.js";
 import { type OpenError } from "../server/index.js";
-import { ClusterKeys } from "../server/cluster-keys.js";
-import { Flush } from "../server/flush.js";
-import { NodeCalls } from "../server/node-calls.js";
-import { KeyWaits } from "../server/notifications/key-waits.js";
-import { openRunningReplica, type ReplicaSettings, type RunningReplica } from "../server/replica.js";
+import { openEmbedded } from "../server/embedded.js";
+import type { MoveCommand } from "../server/move-slots.js";
+import { ChangeFeed } from "../server/notifications/change-feed.js";
+import { REAL_TIMERS, type Timers } from "../server/notifications/key-waits.js";
+import { ReplyWriter } from "../server/resp/reply-writer.js";
+import type { ServerContext } from "../server/server-context.js";
 import { type Bytes, bytesOf } from "./bytes.js";
-import { asPlogError, failureError, readError, writeError } from "./errors.js";
+import { asPlogError, closedError, failureError, readError, writeError } from "./errors.js";
 import { warnOfSurplusOptions } from "./no-options.js";
 import { type NodeOptions, settingsOf } from "./options.js";
+import {
+  checkOptions,
+  flagOf,
+  isOptions,
+  limitOf,
+  MAX_KEY_BYTES,
+  nodeNameOf,
+  nodeNamesOf,
+  prefixOf,
+  signalOf,
+} from "./node/arguments.js";
+import { backUp, type NodeBackupOptions, type NodeBackupResult } from "./node/backup.js";
+import { type KeyList, keyList, type KeysOptions, pagesOfCluster, pagesOfReplica } from "./node/keys.js";
+import { awaitOrder, giveOrder, type MoveOptions } from "./node/members.js";
+import { type NodeStatus, statusOfCluster, statusOfReplica } from "./node/status.js";
+import { abortedBy, type Watch, type WatchHost, watchKey, type WatchOptions, watchPrefix } from "./node/watch.js";
 
-export type { Bytes };
+export { type Bytes, MAX_KEY_BYTES };
 
 export interface Versioned {
   readonly value: Uint8Array;
@@ -55,11 +73,8 @@ export interface SetOptions {
 const CONDITIONS: readonly string[] = ["none", "absent", "present"];
 const SET_NAMES: OptionNames<SetOptions> = { when: true, expiresAtMs: true };
 
-export const MAX_KEY_BYTES = 16 * 1024;
 /** Most unanswered calls of one node. Further calls are rejected with BUSY. */
 const MAX_PENDING = 16_384;
-/** Most bytes of unfinished writes in the node. Further writes wait. */
-const MAX_VALUE_BYTES_IN_FLIGHT = 256 * 2 ** 20;
 
 type WriteAnswer = Extract<WriteOutcome, { status: "ok" | "failed" }>;
 
@@ -68,11 +83,16 @@ interface ServingReplica {
   readonly service: KeyService;
   /** Resolves if the replica stops because of an error. */
   readonly failed: Promise<OpenError>;
+  /** Absent in simulations. */
+  readonly server?: ServerContext;
+  /** Default: real time. */
+  readonly timers?: Timers;
   close(): Promise<void>;
 }
 
 type ReadAnswer = Extract<ReadOutcome, { readonly status: "ok" }>;
 
+/** A node of a cluster in this process. {@link openNode} opens one. */
 export class PlogNode {
   readonly #service: KeyService;
   readonly #replica: ServingReplica;
@@ -82,15 +102,25 @@ export class PlogNode {
   /** Number of unanswered calls. */
   #pending = 0;
   #onIdle: (() => void) | null = null;
-  #waits: KeyWaits | null = null;
+  #feed: ChangeFeed | null;
+  readonly #timers: Timers;
+  /** Ends the calls that have no time limit. */
+  readonly #closed = new AbortController();
+  #failure: PlogError | null = null;
   #closing: Promise<void> | null = null;
 
-  /** Use openNode. */
+  /** @internal */
   constructor(replica: ServingReplica, maxValueBytes: number | (() => number), admission: Admission | null = null) {
     this.#replica = replica;
     this.#service = replica.service;
     this.#maxValueBytes = typeof maxValueBytes === "number" ? () => maxValueBytes : maxValueBytes;
     this.#admission = admission;
+    this.#feed = replica.server?.feed ?? null;
+    this.#timers = replica.timers ?? REAL_TIMERS;
+    setMaxListeners(0, this.#closed.signal);
+    void this.failed.then((failure) => {
+      this.#failure = failure;
+    });
   }
 
   /** Resolves if the node stops because of an error: its disk failed, or has lost state. */
@@ -177,22 +207,168 @@ export class PlogNode {
    */
   async waitForChange(key: Bytes, version: number, signal?: AbortSignal): Promise<Versioned | null> {
     if (!Number.isSafeInteger(version) || version < 0) throw invalid("a version is a whole number from 0");
-    const inner = keyOf(key);
+    return this.#waitForChange(keyOf(key), version, signal);
+  }
+
+  async #waitForChange(inner: Key, version: number, signal?: AbortSignal): Promise<Versioned | null> {
     this.#admit(undefined);
-    if (this.#waits === null) {
-      const waits = new KeyWaits(this.#service);
-      this.#waits = waits;
-      this.#service.listen((changed, to, live) => waits.onChange(changed, to, live));
-    }
-    const waits = this.#waits;
+    const { waits } = this.#changes();
+    if (waits === null) throw closedError();
     for (;;) {
       if (signal?.aborted === true) throw invalid("the wait was aborted");
       if (waits.isFull) throw new PlogError("BUSY", "too many calls wait for changes");
       const outcome = await waits.changed(inner, version, signal);
-      if (this.#closing !== null) throw new PlogError("FAILED", "the node was closed");
+      if (this.#closing !== null) throw closedError();
       if (outcome === null) continue;
       if (outcome.status === "refused") throw readError(outcome);
       return outcome.found ? versionedOf(outcome) : null;
+    }
+  }
+
+  /**
+   * Lists the keys of the whole cluster, in no particular order. The list is no snapshot: each key existed at some
+   * moment of the listing, and a key that exists all the time comes once. A new key can be missing, usually for
+   * milliseconds. If keys move to other nodes meanwhile, the listing rejects with BUSY; it can miss keys that move in
+   * its last moment.
+   *
+   * It examines all keys, unless the nodes have `storage.ordered` and at most 10,000 keys of a group have the prefix.
+   */
+  keys(options: KeysOptions = {}): KeyList {
+    checkOptions("keys", options, { prefix: true, limit: true });
+    const prefix = prefixOf(options.prefix);
+    const { server } = this.#replica;
+    const pages =
+      server === undefined ? pagesOfReplica(this.#service, this.#timers, prefix) : pagesOfCluster(server, prefix);
+    const checkOpen = (): void => this.#closed.signal.throwIfAborted();
+    return keyList((cursor) => this.#runLong(undefined, () => pages(cursor)), limitOf(options.limit), checkOpen);
+  }
+
+  /**
+   * Follows one key: yields its present state, then each newer one. It can skip states, but never misses the latest.
+   *
+   * @example
+   * ```js
+   * await node.set("job:7", "done");
+   * for await (const { value } of node.watch("job:7")) {
+   *   if (value !== null && Buffer.from(value).toString() === "done") break;
+   * }
+   * ```
+   */
+  watch(key: Bytes, options?: Pick<WatchOptions, "signal">): Watch;
+  /**
+   * Yields the state of each key of the cluster that changes after this call. It can skip states, and yield one twice.
+   * The states of a key never go back in time. Different keys have no order.
+   *
+   * Changes can be missed while nodes or connections fail, and while keys move. The watch rejects with NOQUORUM if the
+   * node is cut off, and with BUSY if 100,000 changed keys wait to be read.
+   *
+   * @example
+   * ```js
+   * const changes = node.watch({ prefix: "price:" });
+   * await node.set("price:tea", "3");
+   * for await (const { key, value } of changes) {
+   *   console.log(Buffer.from(key).toString(), value === null ? "is gone" : "has changed");
+   *   break;
+   * }
+   * ```
+   */
+  watch(options: WatchOptions): Watch;
+  watch(target: Bytes | WatchOptions, keyOptions: Pick<WatchOptions, "signal"> = {}): Watch {
+    checkOptions("watch", keyOptions, { signal: true });
+    this.#closed.signal.throwIfAborted();
+    // isOptions tells the two forms apart, and keyOf refuses all that is no key.
+    if (!isOptions(target)) return watchKey(this.#watchHost(), keyOf(target as Bytes), signalOf(keyOptions.signal));
+    const options = { ...keyOptions, ...(target as WatchOptions) };
+    checkOptions("watch", options, { prefix: true, signal: true });
+    return watchPrefix(this.#watchHost(), prefixOf(options.prefix), signalOf(options.signal));
+  }
+
+  #watchHost(): WatchHost {
+    return {
+      feed: this.#changes(),
+      timers: this.#timers,
+      closed: this.#closed.signal,
+      whyUninformed: () => this.#failure ?? whyUninformed(this.#replica),
+      read: (key) => this.#read(key).then((outcome) => (outcome.found ? versionedOf(outcome) : null)),
+      waitForChange: (key, version, signal) => this.#waitForChange(key, version, signal),
+    };
+  }
+
+  #changes(): ChangeFeed {
+    if (this.#feed === null) {
+      this.#feed = new ChangeFeed({ scratch: new ReplyWriter(), onMissed: () => undefined });
+      this.#feed.attach(this.#service, this.#timers);
+    }
+    return this.#feed;
+  }
+
+  /** The state of this node and of its cluster. It needs no majority. Facts about members can be half a second old. */
+  status(): Promise<NodeStatus> {
+    const { server, service } = this.#replica;
+    return this.#runLong(undefined, () =>
+      server === undefined ? Promise.resolve(statusOfReplica(service)) : statusOfCluster(server, service),
+    );
+  }
+
+  /**
+   * Writes all keys of the cluster into a new or empty directory, for `plogdb restore`. Clients continue meanwhile. The
+   * backup contains every write that was acknowledged before the call. It is no snapshot: it may contain any of the
+   * later ones. It needs a majority of each group, and rejects with BUSY if keys move to other nodes.
+   */
+  async backup(directory: string, options: NodeBackupOptions = {}): Promise<NodeBackupResult> {
+    checkOptions("backup", options, { since: true, rate: true, signal: true });
+    const server = this.#serverFor("backup");
+    return this.#runLong(signalOf(options.signal), (signal) => backUp(server, directory, options, signal));
+  }
+
+  /**
+   * Gives a share of the keys to nodes that were opened with `join`. Call it at a node that holds keys. Rejects with
+   * REFUSED if the cluster cannot do it. It may be repeated.
+   */
+  async addNodes(nodes: readonly string[], options: MoveOptions = {}): Promise<void> {
+    await this.#order("addNodes", { kind: "add", nodes: nodeNamesOf(nodes) }, options);
+  }
+
+  /**
+   * Moves all keys away from these nodes. Keep them running until that is done. Rejects with REFUSED if the keys would
+   * be less safe.
+   */
+  async removeNodes(nodes: readonly string[], options: MoveOptions = {}): Promise<void> {
+    await this.#order("removeNodes", { kind: "remove", nodes: nodeNamesOf(nodes) }, options);
+  }
+
+  /** Lets `by`, which was opened with `join`, take the place of `node`, which may be dead. Otherwise like `addNodes`. */
+  async replaceNode(node: string, by: string, options: MoveOptions = {}): Promise<void> {
+    const command = { kind: "replace", node: nodeNameOf("node", node), by: nodeNameOf("by", by) } as const;
+    await this.#order("replaceNode", command, options);
+  }
+
+  #order(call: string, command: MoveCommand, options: MoveOptions): Promise<void> {
+    checkOptions(call, options, { wait: true, signal: true });
+    const waits = flagOf("wait", options.wait);
+    const server = this.#serverFor(call);
+    return this.#runLong(signalOf(options.signal), async (signal) => {
+      const version = await giveOrder(server, command);
+      if (waits) await awaitOrder(server, command, version, signal);
+    });
+  }
+
+  #serverFor(call: string): ServerContext {
+    if (this.#replica.server === undefined) throw new PlogError("INVALID", `a simulated node has no ${call}`);
+    return this.#replica.server;
+  }
+
+  /** Runs a call of many steps. Its signal is aborted by `given` and by `close`, which waits for the call's end. */
+  async #runLong<T>(given: AbortSignal | undefined, run: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    this.#admit(undefined);
+    given?.throwIfAborted();
+    const ended = abortedBy(this.#closed.signal, given);
+    try {
+      return await this.#count(run(ended.signal));
+    } catch (error) {
+      throw ended.signal.aborted ? ended.signal.reason : error;
+    } finally {
+      ended.abort();
     }
   }
 
@@ -208,11 +384,15 @@ export class PlogNode {
     return this.#service.stats();
   }
 
-  /** Completes all earlier calls, then stops the node. Rejects calls of `waitForChange`. It may be called again. */
+  /**
+   * Completes all earlier reads and writes, then stops the node. Watches end. Listings, backups and waits that are
+   * under way reject with FAILED. It may be called again.
+   */
   close(): Promise<void> {
     if (this.#closing === null) {
       this.#closing = this.#idle().then(() => this.#replica.close());
-      this.#waits?.close();
+      this.#closed.abort(closedError());
+      this.#feed?.close();
     }
     return this.#closing;
   }
@@ -289,10 +469,24 @@ warnOfSurplusOptions(PlogNode.prototype, {
   now: 0,
   expire: 2,
   waitForChange: 2,
+  keys: 1,
+  watch: 2,
+  status: 0,
+  backup: 2,
+  addNodes: 2,
+  removeNodes: 2,
+  replaceNode: 3,
   inspect: 1,
   stats: 0,
   close: 0,
 });
+
+/** Why the node learns of no changes now, or null. */
+function whyUninformed({ service, server }: ServingReplica): PlogError | null {
+  if (service.isCutOff) return new PlogError("NOQUORUM", "the node is cut off from the majority");
+  const holdsKeys = server?.layout.isMember(server.config.nodeId) ?? service.groupKeys(0) !== null;
+  return holdsKeys ? null : new PlogError("LOADING", "the node serves no keys, so it learns of no changes");
+}
 
 function keyOf(key: Bytes): Key {
   const bytes = bytesOf(key, "key");
@@ -323,38 +517,10 @@ function invalid(message: string): PlogError {
 export async function openNode(options: NodeOptions): Promise<PlogNode> {
   const settings = settingsOf(options);
   try {
-    const replica = await openRunningReplica(settings, options.log ?? pino({ level: "silent" }));
-    const { timeouts } = settings;
-    const admission = new Admission({
-      most: MAX_PENDING,
-      requestMs: timeouts.requestMs,
-      maxBytes: MAX_VALUE_BYTES_IN_FLIGHT,
-      nowUs: () => performance.now() * 1000,
-    });
-    return new PlogNode(withNodeCalls(replica, settings, admission), () => replica.maxValueBytes, admission);
+    const replica = await openEmbedded(settings, MAX_PENDING, options.log ?? pino({ level: "silent" }));
+    const { server } = replica;
+    return new PlogNode(replica, () => server.limits.maxValueBytes, server.admission);
   } catch (error) {
     throw asPlogError(error);
   }
-}
-
-/** Lets the replica do its part when a server of the same cluster runs FLUSHDB or SCAN. */
-function withNodeCalls(
-  replica: RunningReplica,
-  { nodeId, timeouts: { requestMs } }: ReplicaSettings,
-  admission: Admission,
-): RunningReplica {
-  const { service, relay, layout } = replica;
-  const calls = new NodeCalls(relay);
-  const flush = new Flush({ service, calls, admission, layout, nodeId });
-  const distanceTo = relay.distanceTo.bind(relay);
-  const keys = new ClusterKeys({ service, calls, admission, layout, nodeId, requestMs, distanceTo });
-  return {
-    ...replica,
-    close: () => {
-      flush.close();
-      keys.close();
-      calls.close();
-      return replica.close();
-    },
-  };
 }

@@ -7,7 +7,7 @@ import type { Logger } from "pino";
 import { replicaOrder } from "../config/config.js";
 import type { Address, Durability, NodeEntry } from "../config/index.js";
 import { type OptionNames, warnOfUnknownOptions } from "../config/known-options.js";
-import { placementOf } from "../topology/placement.js";
+import { NO_PLACEMENT, placementOf } from "../topology/placement.js";
 import { DEFAULT_SCRUB_BYTES_PER_SECOND, DEFAULT_SIZE_BYTES, largestValueBytes } from "../config/schema.js";
 import { parseAddress, type Parsed, parseName, parseSize } from "../config/units.js";
 import { DEFAULT_REPAIR } from "../node/repair/options.js";
@@ -23,6 +23,16 @@ import {
   scrubOptions,
 } from "./storage/options.js";
 
+/** A node of the cluster, with more than its address. */
+export interface NodeAddress {
+  /** The address on which it listens for the other nodes. */
+  readonly peer: string;
+  /** Nodes that can fail together share a zone. The copies of a key are in different zones. Default: the node's name. */
+  readonly zone?: string;
+  /** The address of its Redis port, if it is a server. */
+  readonly client?: string;
+}
+
 export interface NodeOptions {
   /** Name of the cluster. Nodes of other clusters are rejected. */
   readonly cluster: string;
@@ -33,9 +43,14 @@ export interface NodeOptions {
   /**
    * All nodes of the cluster, each with the address on which it listens for the others: { n1: "10.0.0.1:7101" }. With
    * 1, 3, 5 or 7 nodes, each holds all keys. With 6, 9, 12 and so on, they form groups of three, and each group holds a
-   * part of the keys.
+   * part of the keys. All these nodes need the same list, and keep it when the cluster changes. With `join`, the list
+   * has only this node.
    */
-  readonly nodes: Readonly<Record<string, string>>;
+  readonly nodes: Readonly<Record<string, string | NodeAddress>>;
+  /** Addresses of some nodes of a running cluster. This node gets keys when it is added, or replaces another one. */
+  readonly join?: readonly string[];
+  /** The zone of a node that is alone in `nodes`, as with `join`. Otherwise give each node its zone in `nodes`. */
+  readonly zone?: string;
   /** Address on which this node listens, if it differs from its address in `nodes`, such as "0.0.0.0:7101". */
   readonly listen?: string;
   readonly storage?: {
@@ -46,6 +61,8 @@ export interface NodeOptions {
     readonly size?: number | string;
     /** Allocates files completely when the node opens, instead of in steps. Default: false. */
     readonly preallocate?: boolean;
+    /** Keeps an ordered index in memory, so that `keys` need not examine all keys for a prefix. Default: false. */
+    readonly ordered?: boolean;
     /** When a write is acknowledged. "flush", the default: when a majority has flushed it to disk. */
     readonly durability?: Durability;
     /** Memory for cached values; default 256 MiB. */
@@ -82,10 +99,13 @@ const NODE_NAMES: OptionNames<NodeOptions> = {
   node: true,
   data: true,
   nodes: true,
+  join: true,
+  zone: true,
   listen: true,
   storage: {
     size: true,
     preallocate: true,
+    ordered: true,
     durability: true,
     cache: true,
     maxValue: true,
@@ -116,16 +136,22 @@ function sizeOf(option: string, given: number | string | undefined, otherwise: n
 
 /** Throws a PlogError with code CONFIG. */
 export function settingsOf(options: NodeOptions): ReplicaSettings {
+  if (!isObject(options))
+    throw new TypeError("the `options` of openNode are an object: { cluster, node, data, nodes }");
   warnOfUnknownOptions("openNode", options, NODE_NAMES);
-  const nodes = nodeEntries(options.nodes);
-  const placement = placementOf(nodes);
+  const nodes = nodeEntries(options);
+  const join = options.join === undefined ? undefined : joinOf(options.join, nodes);
+  const placement = join === undefined ? placementOf(nodes) : NO_PLACEMENT;
   if (typeof placement === "string") refuse("nodes", placement);
   const own = nodes.find((entry) => entry.id === options.node);
   if (own === undefined) {
     refuse("node", `${JSON.stringify(options.node)} is not among the nodes (${Object.keys(options.nodes).join(", ")})`);
   }
+  if (options.zone !== undefined && options.zone !== own.zone) {
+    refuse("zone", `all first nodes must know it: give it to each as nodes: { ${own.id}: { peer, zone }, ... }`);
+  }
   const data = typeof options.data === "string" ? [options.data] : options.data;
-  if (data.length === 0) refuse("data", "name at least one directory or block device");
+  if (!isList(data) || data.length === 0) refuse("data", "name at least one directory or block device");
   const requestMs = options.requestMs ?? DEFAULT_REQUEST_MS;
   if (!Number.isSafeInteger(requestMs) || requestMs < 1)
     refuse("requestMs", "is a whole number of milliseconds from 1");
@@ -135,6 +161,7 @@ export function settingsOf(options: NodeOptions): ReplicaSettings {
     data: data.map((path) => resolve(path)),
     peer: options.listen === undefined ? own.peer : take("listen", parseAddress(options.listen)),
     nodes,
+    ...(join === undefined ? {} : { join }),
     placement,
     storage: storageOf(options.storage ?? {}, data.length),
     repair: repairOf(options.repair ?? {}),
@@ -163,6 +190,7 @@ function repairOf(given: NonNullable<NodeOptions["repair"]>): ReplicaSettings["r
 function storageOf(given: NonNullable<NodeOptions["storage"]>, volumes: number): ReplicaSettings["storage"] {
   if (!["flush", "device", "none"].includes(given.durability ?? "flush"))
     refuse("storage.durability", "must be flush, device or none");
+  if (typeof (given.ordered ?? false) !== "boolean") refuse("storage.ordered", "is true or false");
   const size = sizeOf("storage.size", given.size, DEFAULT_SIZE_BYTES);
   const sizeBytes = Math.floor(size / BLOCK_BYTES) * BLOCK_BYTES;
   const bound = largestValueBytes(sizeBytes, volumes);
@@ -172,6 +200,7 @@ function storageOf(given: NonNullable<NodeOptions["storage"]>, volumes: number):
     sizeBytes,
     keepsSize: given.size === undefined,
     preallocate: given.preallocate ?? false,
+    ordered: given.ordered ?? false,
     durability: given.durability ?? "flush",
     cacheBytes: sizeOf("storage.cache", given.cache, DEFAULT_CACHE_BYTES),
     maxValueBytes,
@@ -190,12 +219,32 @@ function checked<T>(read: () => T): T {
   }
 }
 
-function nodeEntries(nodes: NodeOptions["nodes"]): readonly NodeEntry[] {
+const isList = (given: unknown): boolean => Array.isArray(given);
+const isObject = (given: unknown): boolean => typeof given === "object" && given !== null;
+
+function dialled(option: string, given: unknown): Address {
+  const address = take(option, parseAddress(given));
+  return address.port === 0 ? refuse(option, "has no port; the other nodes need it to connect") : address;
+}
+
+function joinOf(join: readonly string[], nodes: readonly NodeEntry[]): readonly Address[] {
+  if (!isList(join) || join.length === 0) refuse("join", 'is a list of addresses, such as ["10.0.0.1:7101"]');
+  if (nodes.length > 1) refuse("nodes", "with join, the running cluster names the other nodes: list only this one");
+  return Array.from(join, (address) => dialled("join", address));
+}
+
+function nodeEntries({ nodes, zone: ownZone }: NodeOptions): readonly NodeEntry[] {
+  if (!isObject(nodes)) refuse("nodes", 'names each node with its address, as in { n1: "10.0.0.1:7101" }');
   const ids = replicaOrder(Object.keys(nodes));
+  const loneZone = ids.length === 1 && ownZone !== undefined ? take("zone", parseName(ownZone)) : undefined;
   return ids.map((id, replica): NodeEntry => {
-    take(`nodes.${id}`, parseName(id));
-    const peer: Address = take(`nodes.${id}`, parseAddress(nodes[id]));
-    if (peer.port === 0) refuse(`nodes.${id}`, "has no port; the other nodes need it to connect");
-    return { id, replica, peer, client: peer, zone: id };
+    const option = `nodes.${id}`;
+    take(option, parseName(id));
+    const given = nodes[id] ?? "";
+    const entry: NodeAddress = typeof given === "object" ? given : { peer: given };
+    warnOfUnknownOptions(`openNode: ${option}`, entry, { peer: true, zone: true, client: true });
+    const peer = dialled(option, entry.peer);
+    const client = entry.client === undefined ? peer : dialled(`${option}.client`, entry.client);
+    return { id, replica, peer, client, zone: take(`${option}.zone`, parseName(entry.zone ?? loneZone ?? id)) };
   });
 }

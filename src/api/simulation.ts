@@ -15,9 +15,13 @@ import { FaultInjector, WEATHER_KINDS, type WeatherKind } from "../sim/fault-inj
 import { type OptionNames, warnOfUnknownOptions } from "../config/known-options.js";
 import { warnOfSurplusOptions } from "./no-options.js";
 import { PlogNode } from "./node.js";
+import type { Timers } from "../server/notifications/key-waits.js";
 
 export { PlogError, type PlogErrorCode, type WriteDoubt } from "../base/plog-error.js";
 export type { Bytes, PlogNode, SetOptions, Versioned } from "./node.js";
+export type { KeyList, KeysOptions } from "./node/keys.js";
+export type { MemberStatus, NodeStatus, Problem } from "./node/status.js";
+export type { KeyState, Watch, WatchOptions } from "./node/watch.js";
 export { WEATHER_KINDS, type WeatherKind };
 
 export interface SimulationOptions {
@@ -80,7 +84,7 @@ export class Simulation {
   /** The nodes n1, n2 and so on. A node that is not running rejects calls with LOADING. */
   readonly nodes: readonly PlogNode[];
 
-  /** Use `simulate`. */
+  /** @internal */
   constructor(options: SimulationOptions) {
     const { seed = DEFAULT_SEED, replicas = QUIET.replicas, requestMs = QUIET.requestMs, clockSkewMs = 0 } = options;
     const { leastDelayUs, mostDelayUs } = QUIET.network;
@@ -96,7 +100,10 @@ export class Simulation {
       leastFlushUs,
       mostFlushUs,
       wallSkewMs: clockSkewMs,
-      watch: { onKilled: (replica) => this.#services[replica]?.lose() },
+      watch: {
+        onKilled: (replica) => this.#services[replica]?.lose(),
+        onOpened: (replica) => this.#services[replica]?.onOpened(),
+      },
     });
     const { faults = WEATHER_KINDS, faultEveryMs = FAULT_EVERY_MS } = options;
     const weatherRandom = new Random(seed ^ 0x77656174);
@@ -106,7 +113,16 @@ export class Simulation {
       this.#isAwaited = true;
     };
     this.#services = this.#cluster.disks.map((_, replica) => new LastingService(this.#cluster, replica, wake));
-    this.nodes = this.#services.map((service) => new PlogNode(runningOf(service), MAX_VALUE_BYTES));
+    const { time } = this.#cluster;
+    const timers: Timers = {
+      nowMs: () => time.nowUs / 1000,
+      after: (delayMs, run) =>
+        time.after(delayMs * 1000, () => {
+          run();
+          wake();
+        }),
+    };
+    this.nodes = this.#services.map((service) => new PlogNode(runningOf(service, timers), MAX_VALUE_BYTES));
   }
 
   /** The virtual wall clock, in ms since 1970. Use it instead of Date.now. */
@@ -164,7 +180,7 @@ export class Simulation {
     throw new Error(`not every node serves ${START_MS} ms after all faults ended`);
   }
 
-  /** Starts the cluster, then runs the scenario. */
+  /** Starts the cluster, then runs the scenario. @internal */
   async live<T>(scenario: (simulation: Simulation) => Promise<T>, limitMs: number): Promise<SimulationReport<T>> {
     try {
       return await this.#live(scenario, limitMs);
@@ -226,8 +242,8 @@ const MAX_VALUE_BYTES = 1 << 20;
 /** One year. */
 const MAX_MS = 365 * 86_400_000;
 
-function runningOf(service: LastingService) {
-  return { service, failed: new Promise<never>(() => undefined), close: () => Promise.resolve() };
+function runningOf(service: LastingService, timers: Timers) {
+  return { service, timers, failed: new Promise<never>(() => undefined), close: () => Promise.resolve() };
 }
 
 /**

@@ -41,6 +41,8 @@ export type PlogErrorCode =
   | "OVERFLOW"
   /** A key or a value exceeds its limit. */
   | "TOO_LARGE"
+  /** The cluster cannot change its members as ordered. The message says what it needs. */
+  | "REFUSED"
   /** An argument is invalid. */
   | "INVALID"
   | OpenErrorCode;

@@ -26,6 +26,7 @@ export const CONFIG_NAMES: OptionNames<ServerConfig> = {
     sizeBytes: true,
     keepsSize: true,
     preallocate: true,
+    ordered: true,
     durability: true,
     cacheBytes: true,
     maxValueBytes: true,

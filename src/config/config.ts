@@ -192,6 +192,7 @@ function assemble(file: ConfigFile, baseDir: string): ServerConfig {
       sizeBytes,
       keepsSize: file.storage?.size === undefined,
       preallocate: file.storage?.preallocate ?? false,
+      ...(file.storage?.ordered === undefined ? {} : { ordered: file.storage.ordered }),
       durability: file.storage?.durability ?? "flush",
       cacheBytes: file.storage?.cache ?? 256 * 2 ** 20,
       maxValueBytes: file.storage?.maxValue ?? largestValueBytes(sizeBytes, file.data.length),

@@ -9,6 +9,7 @@ export {
   type Address,
   type Durability,
   formatAddress,
+  hasClientPort,
   type LogLevel,
   type NodeEntry,
   type PeerTlsFiles,

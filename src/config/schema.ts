@@ -140,6 +140,7 @@ const collectionShape = mapOf({
 const storageShape = mapOf({
   size: sizeFrom(MIN_SIZE_BYTES, "size: 4GiB").optional(),
   preallocate: yesOrNo.optional(),
+  ordered: yesOrNo.optional(),
   durability: oneOf(["flush", "device", "none"]).optional(),
   cache: sizeFrom(0, "cache: 256MiB").optional(),
   maxValue: sizeFrom(1, "maxValue: 1MiB").optional(),

@@ -112,6 +112,8 @@ export interface ServerConfig {
     readonly keepsSize?: boolean;
     /** Allocates files completely at the start, instead of in steps. */
     readonly preallocate?: boolean;
+    /** Keeps an ordered index of the keys in memory, for listings by prefix. */
+    readonly ordered?: boolean;
     readonly durability: Durability;
     readonly cacheBytes: number;
     readonly maxValueBytes: number;
@@ -155,4 +157,9 @@ export interface ServerConfig {
 export function formatAddress(address: Address): string {
   const host = address.host.includes(":") ? `[${address.host}]` : address.host;
   return `${host}:${address.port}`;
+}
+
+/** False for a node inside a program (`openNode`), whose entry repeats its peer address. */
+export function hasClientPort({ client, peer }: Pick<NodeEntry, "client" | "peer">): boolean {
+  return client.host !== peer.host || client.port !== peer.port;
 }

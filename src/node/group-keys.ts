@@ -16,6 +16,7 @@ import type { SlotGate } from "./moves/slot-gate.js";
 import { rangeOfBucket } from "./collection/survey.js";
 import { digestBytes } from "./repair/answers.js";
 import type { NodeStats } from "./stats/statistics.js";
+import { indexedKeys, mostIndexed } from "./key-scan.js";
 
 /** Limits of a page, so that clients wait only a millisecond or two. A single larger value is a page of its own. */
 const PAGE_BYTES = 256 << 10;
@@ -83,25 +84,30 @@ export class GroupKeys {
 
   /**
    * True if this replica has compared all keys with the others since it was last cut off, and fetched what it had
-   * missed.
+   * missed. The only replica of a group misses nothing.
    */
   get hasCompared(): boolean {
-    return this.#stats().hasCompared;
+    const { hasCompared, peers } = this.#stats();
+    return hasCompared || peers.length === 1;
   }
 
   /**
    * Visits the live keys among about `limit` keys from `place` on; 0n is the beginning. A place is a point in the order
    * of the keys' hashes, which is the same at all replicas. It is a multiple of PLACE_UNIT (storage/store.ts). It is
-   * below 2^60 if the group has a namespace.
+   * below 2^60 if the group has a namespace. Keys that do not begin with `prefix` may be left out.
    */
-  list(place: bigint, limit: number, visit: (key: Key) => void): NamePage {
+  list(place: bigint, limit: number, visit: (key: Key) => void, prefix = ""): NamePage {
     const { store, slots, keysInMemory } = this.#parts;
     const begin = store.placeOfBucket(0);
     if (begin + place >= store.placeOfBucket(DIGEST_BUCKETS)) return { examined: 0, next: null };
-    const stored: Key[] = [];
-    const { examined, next } = this.#listStored(place, limit, (key) => stored.push(key));
-    const span = { from: begin + place, until: next === null ? null : begin + next };
-    const page = keysInMemory(span, limit);
+    const indexed = place === 0n && prefix !== "" ? indexedKeys(store, [prefix], limit) : null;
+    const stored = indexed?.filter((key) => !slots.isElsewhere(key)) ?? [];
+    const { examined, next } =
+      indexed === null
+        ? this.#listStored(place, limit, (key) => stored.push(key))
+        : { examined: indexed.length, next: null };
+    const span = { from: begin + place, until: next === null ? null : begin + next, prefix };
+    const page = keysInMemory(span, indexed === null ? limit : mostIndexed(limit));
     const inMemory = page.keys.filter((key) => !slots.isElsewhere(key));
     const keys = new Set([...stillOnPage(store, stored, span, page), ...inMemory]);
     for (const key of keys) visit(key);

@@ -22,11 +22,39 @@ export function countBySlot(store: Store, database: number): Uint32Array {
   return store.countLive(databaseNamespace(database));
 }
 
+/** A page from the ordered index may have this many times the keys that were asked for, and at least LEAST_INDEXED. */
+const INDEXED_FACTOR = 10;
+const LEAST_INDEXED = 1000;
+const INDEXED_BYTES = 1 << 20;
+
+export function mostIndexed(limit: number): number {
+  return Math.max(LEAST_INDEXED, INDEXED_FACTOR * limit);
+}
+
+/**
+ * All stored live keys with one of these prefixes, expired ones included. Null: the store has no ordered index, or the
+ * keys are too many for one page. A cursor is a place in the order of hashes, so the index cannot continue a listing.
+ */
+export function indexedKeys(store: Store, prefixes: readonly string[], limit: number): Key[] | null {
+  const budget = { keys: mostIndexed(limit), bytes: INDEXED_BYTES };
+  const found: Key[][] = [];
+  for (const prefix of prefixes) {
+    const keys = store.keysWithPrefix?.(prefix, CLASS_LIVE, budget) ?? null;
+    if (keys === null) return null;
+    found.push(keys);
+  }
+  return found.flat();
+}
+
 export interface ScanSource {
   readonly store: Store;
   /** The present time. */
   readonly wallMs: number;
   readonly keysInMemory: KeysInMemory;
+  /** Keys that do not begin with it may be left out. "" = all keys are wanted. */
+  readonly prefix?: string;
+  /** What the store puts in front of the keys. Default: nothing. */
+  readonly namespaces?: readonly string[];
   /** Maps a key of the store to the key that its users know. */
   readonly nameOf?: (stored: Key) => Key;
 }
@@ -37,15 +65,22 @@ export interface ScanSource {
  */
 export function scanLiveKeys(source: ScanSource, cursor: bigint, limit: number, visit: (key: Key) => void): bigint {
   if (cursor > LAST_CURSOR) return 0n;
-  const { store, wallMs, keysInMemory, nameOf = (stored: Key): Key => stored } = source;
-  const place = store.beginIteration(cursor << 1n);
+  const { store, keysInMemory, prefix = "", namespaces = [""], nameOf = (stored: Key): Key => stored } = source;
+  const prefixes = namespaces.map((namespace) => namespace + prefix);
+  const indexed = cursor === 0n && prefix !== "" ? indexedKeys(store, prefixes, limit) : null;
+  const { live, until } = indexed === null ? storedFrom(source, cursor << 1n, limit) : { live: indexed, until: null };
+  const span = { from: cursor << 1n, until, prefix };
+  const page = keysInMemory(span, indexed === null ? limit : mostIndexed(limit));
+  const stored = stillOnPage(store, live, span, page).map(nameOf).filter(isUserKey);
+  for (const key of new Set([...stored, ...page.keys])) visit(key);
+  return (page.until ?? 0n) >> 1n;
+}
+
+function storedFrom({ store, wallMs }: ScanSource, from: bigint, limit: number): { live: Key[]; until: bigint | null } {
+  const place = store.beginIteration(from);
   const live: Key[] = [];
   store.iterate(place, limit, (stored, _position, header) => {
     if (header[0] === CLASS_LIVE && !isPastDeadline(header, wallMs)) live.push(stored);
   });
-  const span = { from: cursor << 1n, until: place.done ? null : place.position };
-  const page = keysInMemory(span, limit);
-  const stored = stillOnPage(store, live, span, page).map(nameOf).filter(isUserKey);
-  for (const key of new Set([...stored, ...page.keys])) visit(key);
-  return (page.until ?? 0n) >> 1n;
+  return { live, until: place.done ? null : place.position };
 }

@@ -312,9 +312,9 @@ export class ReplicaNode implements KeyService, StoreSink {
     return countBySlot(this.#parts.store, database);
   }
 
-  scanKeys(cursor: bigint, limit: number, visit: (key: Key) => void): bigint {
+  scanKeys(cursor: bigint, limit: number, visit: (key: Key) => void, prefix = ""): bigint {
     const source = { store: this.#parts.store, wallMs: this.#context.wallMs, keysInMemory: this.keysInMemory };
-    return this.#isOver() ? 0n : scanLiveKeys(source, cursor, limit, visit);
+    return this.#isOver() ? 0n : scanLiveKeys({ ...source, prefix }, cursor, limit, visit);
   }
 
   groupKeys(group: number): GroupKeys | null {

@@ -85,9 +85,10 @@ export interface KeyService {
   countBySlot(database: number): Uint32Array;
   /**
    * Visits the live user keys among about `limit` keys from `cursor` on (0 = the beginning). Returns the next cursor, 0
-   * at the end. A key that exists during the whole scan is visited exactly once.
+   * at the end. A key that exists during the whole scan is visited exactly once. Keys that do not begin with
+   * `prefix` may be left out.
    */
-  scanKeys(cursor: bigint, limit: number, visit: (key: Key) => void): bigint;
+  scanKeys(cursor: bigint, limit: number, visit: (key: Key) => void, prefix?: string): bigint;
   /** The keys of one group, for backups. Null: this node is no member, or does not serve. */
   groupKeys(group: number): GroupKeys | null;
 }

@@ -21,6 +21,7 @@ import type { Admission } from "./connection/admission.js";
 import { selectExisting } from "./existing-keys.js";
 import type { NodeCalls } from "./node-calls.js";
 import { encodeMessage, keyShape } from "./node-message.js";
+import { prefixOfPattern } from "./key-prefix.js";
 
 /** A member that reports nothing for this long is not waited for. */
 const SILENCE_MS = 1000;
@@ -142,6 +143,11 @@ export class ClusterKeys {
     return cursor < 2n * HIGH && isKnown;
   }
 
+  /** True if the page before this cursor has listed its groups completely. */
+  isBetweenGroups(cursor: bigint): boolean {
+    return cursor < PLACE_UNIT;
+  }
+
   /** `cursor`: 0n, or `next` of the page before. Resolves with the text of an error if a group does not answer. */
   async page(cursor: bigint, { database, pattern, count }: WantedKeys): Promise<KeyPage | string> {
     const keys: Key[] = [];
@@ -223,11 +229,13 @@ export class ClusterKeys {
     }
     const { pattern } = list;
     const found: Key[] = [];
-    const { examined, next } = held.list(BigInt(list.place), list.count, (key) => {
+    const visit = (key: Key): void => {
       // While slots move, a member has keys that its group holds no more, or not yet.
       if (!databases.includes(databaseOf(key)) || layout.groupOf(key) !== number) return;
       if (pattern === null || globMatches(pattern, key.slice(1))) found.push(key);
-    });
+    };
+    const prefix = databases.length === 1 ? prefixOfPattern(databases[0] ?? 0, pattern) : "";
+    const { examined, next } = held.list(BigInt(list.place), list.count, visit, prefix);
     const existing = await selectExisting(service, admission, found);
     return "problem" in existing ? existing : { ...existing, examined, next: next === null ? null : String(next) };
   }

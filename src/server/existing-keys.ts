@@ -4,6 +4,7 @@ import { readKey } from "../node/promises.js";
 import type { KeyService } from "../node/service.js";
 import type { Admission } from "./connection/admission.js";
 import { runInTurn } from "./connection/run-in-turn.js";
+import type { ReadOutcome } from "../paxos/operation.js";
 
 /** The keys that exist, or why this is not known. */
 export type Existing = { readonly keys: readonly Key[] } | { readonly problem: string };
@@ -13,21 +14,35 @@ const WINDOW = 16;
 
 export async function selectExisting(
   service: KeyService,
-  admission: Admission,
+  admission: Admission | null,
   keys: readonly Key[],
 ): Promise<Existing> {
-  const existing = new Set<Key>();
+  const exists: boolean[] = [];
+  const problem = await readEach(service, admission, keys, (at, { found }) => {
+    exists[at] = found;
+  });
+  return problem === null ? { keys: keys.filter((_key, at) => exists[at]) } : { problem };
+}
+
+/** Makes a strong read of each key. Returns the text of the first error, or null. */
+export async function readEach(
+  service: KeyService,
+  admission: Admission | null,
+  keys: readonly Key[],
+  onRead: (at: number, outcome: Extract<ReadOutcome, { status: "ok" }>) => void,
+): Promise<string | null> {
   let problem: string | null = null;
-  const left = keys.values();
+  const left = keys.entries();
   const readAll = async (): Promise<void> => {
-    for (const key of left) {
-      const outcome = await runInTurn(admission, 0, () => readKey(service, key));
+    for (const [at, key] of left) {
+      const read = (): Promise<ReadOutcome> => readKey(service, key);
+      const outcome = await (admission === null ? read() : runInTurn(admission, 0, read));
       if (outcome === null) problem ??= "BUSY too many requests are under way, try again later";
       else if (outcome.status === "refused") problem ??= `${outcome.code} ${outcome.message}`;
-      else if (outcome.found) existing.add(key);
+      else onRead(at, outcome);
       if (problem !== null) return;
     }
   };
   await Promise.all(Array.from({ length: WINDOW }, readAll));
-  return problem === null ? { keys: keys.filter((key) => existing.has(key)) } : { problem };
+  return problem;
 }

@@ -4,6 +4,9 @@
  * space. All other checks need only the map, and are in topology/move-orders.ts.
  */
 import { randomBytes } from "node:crypto";
+import { z } from "zod";
+import type { ServerConfig } from "../config/index.js";
+import type { ClusterMapService } from "../topology/cluster-map-service.js";
 import type { ClusterMap, MapNode } from "../topology/index.js";
 import {
   type FirstOrder,
@@ -18,23 +21,37 @@ import {
 } from "../topology/move-orders.js";
 import { type NodeSpace, objection } from "../topology/move-objections.js";
 import { orderedNodes } from "../topology/move-plan.js";
-import { missingJoin } from "./lone-node.js";
+import { type ConfigSource, missingJoin } from "./lone-node.js";
 import type { NodeReport } from "./monitoring/cluster-report.js";
-import type { ServerContext } from "./server-context.js";
+import type { ClusterQueries } from "./monitoring/cluster-queries.js";
+import type { SlotSizes } from "./slot-sizes.js";
 
-export type MoveCommand =
-  | { readonly kind: "add"; readonly nodes: readonly string[] }
-  | { readonly kind: "remove"; readonly nodes: readonly string[]; readonly isForced?: boolean }
-  | { readonly kind: "replicas"; readonly copies: number; readonly isForced?: boolean }
-  | { readonly kind: "replace"; readonly node: string; readonly by: string }
-  | { readonly kind: "move"; readonly first: number; readonly last: number; readonly nodes: readonly string[] }
-  | { readonly kind: "rebalance-bytes" }
-  | { readonly kind: "rebalance" | "pause" | "resume" };
+const nodesShape = z.array(z.string()).readonly();
+const isForced = z.boolean().optional();
 
-type Parts = Pick<ServerContext, "map" | "queries" | "slotSizes" | "spares" | "config" | "source">;
+export const moveCommandShape = z.discriminatedUnion("kind", [
+  z.object({ kind: z.literal("add"), nodes: nodesShape }),
+  z.object({ kind: z.literal("remove"), nodes: nodesShape, isForced }),
+  z.object({ kind: z.literal("replicas"), copies: z.int(), isForced }),
+  z.object({ kind: z.literal("replace"), node: z.string(), by: z.string() }),
+  z.object({ kind: z.literal("move"), first: z.int(), last: z.int(), nodes: nodesShape }),
+  z.object({ kind: z.literal("rebalance-bytes") }),
+  z.object({ kind: z.enum(["rebalance", "pause", "resume"]) }),
+]);
+export type MoveCommand = z.infer<typeof moveCommandShape>;
+
+/** The parts of a server that an order needs. Some are null during recovery. */
+export interface OrderParts {
+  readonly map: ClusterMapService | null;
+  readonly queries: ClusterQueries | null;
+  readonly slotSizes: SlotSizes | null;
+  readonly spares: () => readonly MapNode[];
+  readonly config: ServerConfig;
+  readonly source: ConfigSource | null;
+}
 
 /** Resolves with the text of a refusal, or null. */
-export async function orderMoves(context: Parts, command: MoveCommand): Promise<string | null> {
+export async function orderMoves(context: OrderParts, command: MoveCommand): Promise<string | null> {
   const { map, queries, spares, config, source } = context;
   if (map === null || queries === null) return "the node is starting: try again";
   const reports = await queries.reports();
@@ -61,7 +78,7 @@ export async function orderMoves(context: Parts, command: MoveCommand): Promise<
   }
 }
 
-function newNodesOf(command: MoveCommand): readonly string[] {
+export function newNodesOf(command: MoveCommand): readonly string[] {
   if (command.kind === "replace") return [command.by];
   return command.kind === "add" ? command.nodes : [];
 }

@@ -20,6 +20,8 @@ const KINDS = [
   "slot-sizes",
   "largest-entries",
   "subscribers",
+  "order",
+  "backup",
 ] as const;
 export type CallKind = (typeof KINDS)[number];
 
@@ -122,7 +124,10 @@ export class NodeCalls {
     );
   }
 
-  /** Serves requests that are JSON and match `shape`. Reports progress to the caller until `run` has a result. */
+  /**
+   * Serves requests that are JSON and match `shape`. Reports progress to the caller until `run` has a result,
+   * which is sent as JSON unless it is bytes.
+   */
   serve<Request>(kind: CallKind, shape: z.ZodType<Request>, run: (request: Request) => Promise<unknown>): void {
     this.handle(kind, (bytes, { progress, answer }) => {
       const request = decodeMessage(shape, bytes);
@@ -130,7 +135,7 @@ export class NodeCalls {
       const timer = setInterval(progress, PROGRESS_MS);
       void run(request).then((result) => {
         clearInterval(timer);
-        answer(encodeMessage(result));
+        answer(result instanceof Uint8Array ? result : encodeMessage(result));
       });
     });
   }
@@ -156,7 +161,7 @@ export class NodeCalls {
       this.#relay.send("servers", [from], message(form, kind, number, body));
     const handler = this.#handlers.get(kind);
     if (handler === undefined)
-      send(ANSWER, NOTHING); // a node embedded in a program lacks some handlers, such as that of "publish"
+      send(ANSWER, NOTHING); // the caller need not wait
     else {
       handler(request, { progress: () => send(PROGRESS, NOTHING), answer: (bytes) => send(ANSWER, bytes) });
     }

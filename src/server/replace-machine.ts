@@ -3,16 +3,11 @@
  * node gets its data only from them.
  */
 import type { MapNode } from "../topology/index.js";
-import { orderMoves } from "./move-slots.js";
+import { type OrderParts, orderMoves } from "./move-slots.js";
 import type { NodeReport } from "./monitoring/cluster-report.js";
-import type { ServerContext } from "./server-context.js";
 
 /** Resolves with the text of a refusal, or null. */
-export async function replaceMachine(
-  context: Pick<ServerContext, "map" | "queries" | "slotSizes" | "spares" | "config" | "source">,
-  node: string,
-  by: string,
-): Promise<string | null> {
+export async function replaceMachine(context: OrderParts, node: string, by: string): Promise<string | null> {
   const { map, queries, spares } = context;
   if (map === null || queries === null) return "the node is starting: try again";
   // If slots have ever been ordered to move, the replacement is a move too: the old node's slots go to groups that
@@ -37,7 +32,7 @@ export async function replaceMachine(
 
 /** Why the cluster cannot do without the node now, or null. */
 export async function whyNeeded(
-  { map, queries }: Pick<ServerContext, "map" | "queries">,
+  { map, queries }: Pick<OrderParts, "map" | "queries">,
   node: string,
 ): Promise<string | null> {
   const reports = await queries?.reports();

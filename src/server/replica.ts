@@ -146,6 +146,7 @@ function optionsOf(settings: ReplicaSettings): Omit<GroupsOptions, keyof Shared>
     repair,
     collection,
     ...(peerTls === null ? {} : { peerTls: peerTlsOf(peerTls) }),
+    isOrdered: storage.ordered ?? false,
     seed: Math.floor(Math.random() * 0x1_0000_0000),
     storage: {
       volumes: data,

@@ -32,6 +32,8 @@ import type { SlotSizes } from "./slot-sizes.js";
 import { SlowLog } from "./monitoring/slow-log.js";
 import { REDIS_VERSION } from "./version.js";
 import { Users } from "./users.js";
+import type { BackupCalls } from "./backup-calls.js";
+import type { Orders } from "./orders.js";
 
 export interface Flushable {
   /** Sends finished replies, and continues with delayed input. */
@@ -106,6 +108,8 @@ export class ServerContext {
   flush: Flush | null = null;
   clusterKeys: ClusterKeys | null = null;
   queries: ClusterQueries | null = null;
+  orders: Orders | null = null;
+  backups: BackupCalls | null = null;
   slotSizes: SlotSizes | null = null;
   /** The port in use. The configuration can contain 0. */
   port = 0;

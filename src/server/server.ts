@@ -33,6 +33,8 @@ import { nodeReport } from "./monitoring/node-report.js";
 import { RemoteChanges } from "./notifications/remote-changes.js";
 import { Publisher } from "./notifications/publisher.js";
 import { whyNeeded } from "./replace-machine.js";
+import { BackupCalls } from "./backup-calls.js";
+import { Orders } from "./orders.js";
 
 /** The parts of a replica that a server uses. */
 export type OpenReplica = Pick<
@@ -102,18 +104,11 @@ export async function startServer(
     await Promise.all([resp.close(), probes.close(), httpAddress === null ? undefined : http?.close()]);
     throw error;
   }
-  followLargestValue(context, replica, log);
-  context.feed.attach(replica.service);
-  const calls = connectServers(context, replica);
+  const detach = attachReplica(context, replica, log);
   log.info({ client: formatAddress(client), ...replica.facts }, "listening for clients");
-  const endWatch = watchHealth(context, replica.service, log);
   let closing: Promise<void> | null = null;
   const end = async (): Promise<void> => {
-    endWatch();
-    context.feed.close(); // clients that wait for changes would delay the end
-    context.flush?.close();
-    context.clusterKeys?.close();
-    calls.close();
+    detach();
     await Promise.all([resp.close(), probes.close()]);
     await http?.close();
     await context.scripts.close();
@@ -137,6 +132,25 @@ export async function startServer(
     },
     close,
     [Symbol.asyncDispose]: close,
+  };
+}
+
+/**
+ * Starts all parts of a server that need no port for clients. A node inside a program runs only these. Returns the
+ * function that ends them.
+ */
+export function attachReplica(context: ServerContext, replica: OpenReplica, log: Logger): () => void {
+  followLargestValue(context, replica, log);
+  context.feed.attach(replica.service);
+  const calls = connectServers(context, replica);
+  const endWatch = watchHealth(context, replica.service, log);
+  return () => {
+    endWatch();
+    context.feed.close(); // clients that wait for changes would delay the end
+    context.flush?.close();
+    context.clusterKeys?.close();
+    context.orders?.close();
+    calls.close();
   };
 }
 
@@ -192,6 +206,9 @@ function connectServers(
   const { hotKeys, load } = context;
   context.queries = new ClusterQueries({ calls, service, hotKeys, load, layout, nodeId, report });
   context.slotSizes = new SlotSizes({ storeLimits, calls, service, layout, nodeId });
+  context.orders = new Orders(context, calls);
+  const mapVersion = (): number => map?.map.version ?? 0;
+  context.backups = new BackupCalls({ service, calls, admission, layout, nodeId, mapVersion });
   if (map !== null) map.whyNeeded = (node) => whyNeeded(context, node);
   return calls;
 }

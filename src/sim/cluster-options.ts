@@ -63,6 +63,8 @@ export interface ClusterParameters {
 /** Observes the processes and stores of the cluster. */
 export interface ClusterWatch extends StoreWatch {
   onStarted(replica: ReplicaId): void;
+  /** The node of the started process exists from now on. */
+  onOpened?(replica: ReplicaId): void;
   onKilled(replica: ReplicaId): void;
   /** The node stopped with an error, while it ran or while it started. */
   onFatal(replica: ReplicaId, error: NodeError): void;

@@ -176,6 +176,7 @@ export class SimulatedCluster {
       }
       process.node = opened.node;
       process.service = this.options.tamper?.serviceOf?.(this, replica, opened.node) ?? opened.node;
+      this.options.watch?.onOpened?.(replica);
     });
   }
 

@@ -27,6 +27,7 @@ export class LastingService implements KeyService {
   /** Called after every answer, so that the simulation lets the waiting caller continue. */
   readonly #onAnswer: () => void;
   readonly #pending = new Set<Call>();
+  #listener: ChangeListener | null = null;
   #lastStats: NodeStats | null = null;
 
   constructor(cluster: SimulatedCluster, replica: ReplicaId, onAnswer: () => void) {
@@ -111,9 +112,18 @@ export class LastingService implements KeyService {
     return [{ group: 0, stats: this.stats() }];
   }
 
-  /** The listener does not survive a restart. */
   listen(listener: ChangeListener | null): void {
-    this.#cluster.opened(this.#replica)?.listen(listener);
+    this.#listener = listener;
+    this.onOpened();
+  }
+
+  /** Call this when the replica has a new process. */
+  onOpened(): void {
+    if (this.#listener === null) return;
+    this.#cluster.opened(this.#replica)?.listen((...change) => {
+      this.#listener?.(...change);
+      this.#onAnswer();
+    });
   }
 
   get isCutOff(): boolean {

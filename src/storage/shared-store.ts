@@ -351,6 +351,11 @@ class NamespacedStore implements Store {
     return this.#store.placeOfKey(this.#inStore(key));
   }
 
+  keysWithPrefix(prefix: string, headerClass: number, budget: { keys: number; bytes: number }): Key[] | null {
+    const keys = this.#store.keysWithPrefix?.(this.#prefix + prefix, headerClass, budget);
+    return keys?.filter((key) => namespaceOf(key) === this.#number).map(keyInNamespace) ?? null;
+  }
+
   iterate(cursor: Cursor, limit: number, visit: KeyVisitor): void {
     this.#store.iterate(cursor, limit, this.#visitorOf(visit));
   }

@@ -338,6 +338,13 @@ export interface Store {
   placeOfKey(key: Key): bigint;
 
   /**
+   * From the ordered index: the keys with this prefix whose newest header begins with `headerClass`, which is not 0.
+   * Null: the store has no such index, or the keys of all classes with this prefix exceed the budget. The call takes
+   * what it examines from the budget.
+   */
+  keysWithPrefix?(prefix: string, headerClass: number, budget: { keys: number; bytes: number }): Key[] | null;
+
+  /**
    * Visits the newest records of about `limit` keys and advances the cursor. The order is that of the keys' hashes. A
    * key that exists during the whole iteration is visited exactly once, any other key at most once. `visit` may use the
    * store.

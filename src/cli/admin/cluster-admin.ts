@@ -3,7 +3,7 @@
  * `replace`. They find the nodes of a running cluster in the configuration of any one node.
  */
 import { existsSync, renameSync, statSync } from "node:fs";
-import { formatAddress, formatSize, loadConfig, type NodeEntry } from "../../config/index.js";
+import { formatAddress, hasClientPort, formatSize, loadConfig, type NodeEntry } from "../../config/index.js";
 import type { Findings } from "../../server/monitoring/cluster-report.js";
 import { type JudgedStatus, problemsOfCluster } from "../../server/monitoring/problems.js";
 import { CommandError, EXIT, type ExitCode } from "../exit.js";
@@ -12,8 +12,9 @@ import { type Output, table } from "../output.js";
 import { runServer } from "../server-command.js";
 import { accessOf, type AdminOptions } from "./access.js";
 import { clusterNodes, runningCluster } from "./cluster-nodes.js";
-import { currentMoves, moveProgress } from "./move-progress.js";
+import { currentMoves } from "./move-progress.js";
 import { type Ask, stopNode } from "./stop-node.js";
+import { moveProgress } from "../../topology/move-progress.js";
 
 const ASK_MS = 5000;
 /** A full comparison has a limited speed, so it can take long. */
@@ -37,13 +38,30 @@ export async function statusOf({ id, client }: Pick<NodeEntry, "id" | "client">,
   return { node: id, address, reached: true, status: JSON.parse(answer.text) as JudgedStatus }; // the format of our own server
 }
 
+/** Like `statusOf`. A node inside a program has no Redis port, so one of the servers among `nodes` asks it. */
+export async function statusOfMember(
+  node: NodeEntry,
+  nodes: readonly NodeEntry[],
+  access: Access,
+): Promise<NodeStatus> {
+  if (hasClientPort(node)) return statusOf(node, access);
+  const place = { node: node.id, address: formatAddress(node.peer) };
+  let why = "it has no Redis port";
+  for (const { client } of nodes.filter(hasClientPort)) {
+    const { kind, text } = await askNode(client, ["REPLICA", "STATUS", node.id], ASK_MS, access);
+    if (kind === "text") return { ...place, reached: true, status: JSON.parse(text) as JudgedStatus }; // as above
+    if (kind === "error") why = text;
+  }
+  return { ...place, reached: false, why };
+}
+
 /** Exit code 1 if a node cannot be reached, or if there is a critical problem. */
 export async function clusterStatus(options: AdminOptions, output: Output): Promise<ExitCode> {
   const access = accessOf(options);
   const nodes = await clusterNodes(options, access);
   const [moves, ...all] = await Promise.all([
     currentMoves(options, access),
-    ...nodes.map((node) => statusOf(node, access)),
+    ...nodes.map((node) => statusOfMember(node, nodes, access)),
   ]);
   for (const one of all) {
     if (!one.reached) output.event("node", { node: one.node, address: one.address, reached: false, why: one.why });
@@ -165,7 +183,7 @@ export async function clusterAcceptLoss(options: AdminOptions, id: string, outpu
   const nodes = await clusterNodes(options, access);
   const { client } = nodeIn(nodes, id);
   for (const other of nodes.filter((node) => node.id !== id)) {
-    const one = await statusOf(other, access);
+    const one = await statusOfMember(other, nodes, access);
     if (!one.reached)
       throw new CommandError(
         EXIT.failed,
@@ -221,7 +239,7 @@ export async function clusterReplace(options: AdminOptions, id: string, output: 
   }
   const nodes = await clusterNodes(options, access);
   for (const other of nodes.filter((node) => node.id !== id)) {
-    const one = await statusOf(other, access);
+    const one = await statusOfMember(other, nodes, access);
     const problem = one.reached ? (one.status.mode === "voter" ? "" : `is a ${one.status.mode}`) : one.why;
     if (problem !== "")
       throw new CommandError(EXIT.failed, `${other.id} ${problem}: replace ${id} when all others vote`);

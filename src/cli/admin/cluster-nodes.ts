@@ -2,8 +2,8 @@
  * Finds the nodes of a running cluster. A configuration file names the nodes of the cluster's first start. If nodes
  * were added or replaced since then, only the cluster map names all nodes. Any running node can send the map.
  */
-import { loadConfig, type NodeEntry } from "../../config/index.js";
-import { hashBytes } from "../../base/hash.js";
+import { hasClientPort, loadConfig, type NodeEntry } from "../../config/index.js";
+import { digestOf, holdingGroups, placesOf } from "../../topology/places.js";
 import {
   type ClusterMap,
   decodeMap,
@@ -51,20 +51,9 @@ export async function runningCluster(options: AdminOptions, access = accessOf(op
   return {
     nodes: map.nodes.filter(({ id }) => members.has(id)).map((node, replica) => ({ ...entryOf(node), replica })),
     placement: { groups: placed, digest: digestOf(map, placement) },
-    groups: [...new Map(placed.map((group) => [group.number, group])).values()].toSorted((a, b) => a.number - b.number),
+    groups: holdingGroups(map),
     holders: mapHolders(map),
   };
-}
-
-/** A number that changes when slots get another group. */
-function digestOf(map: ClusterMap, placement: Placement): number {
-  if (map.order === undefined) return map.placement ?? placement.digest;
-  return hashBytes(new TextEncoder().encode(placesOf(placedGroups(map)))) >>> 0;
-}
-
-/** A text for comparisons: two lists give the same text if they assign every slot to the same group. */
-export function placesOf(groups: readonly Group[]): string {
-  return JSON.stringify(groups.map(({ number, first, last }) => [number, first, last]));
 }
 
 /**
@@ -102,7 +91,9 @@ async function askForMap(
   nodes: readonly NodeEntry[],
   access: Access,
 ): Promise<{ readonly map: ClusterMap | null; readonly refusal: string | null }> {
-  const answers = await Promise.all(nodes.map(({ client }) => askNode(client, ["REPLICA", "MAP"], ASK_MS, access)));
+  const answers = await Promise.all(
+    nodes.filter(hasClientPort).map(({ client }) => askNode(client, ["REPLICA", "MAP"], ASK_MS, access)),
+  );
   let newest: ClusterMap | null = null;
   for (const { kind, text } of answers) {
     const map = kind === "text" ? decodeMap(new TextEncoder().encode(text)) : null;

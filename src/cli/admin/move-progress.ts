@@ -1,44 +1,11 @@
-/** Describes how far the slots have moved between groups, for `plogdb cluster status` and `--wait`. */
-import { type ClusterMap, SLOTS } from "../../topology/index.js";
-import { nextHomes, nextStep, plannedMoves, sizeOf } from "../../topology/move-plan.js";
+/** Asks the nodes how far the slots have moved between groups, for `plogdb cluster status` and `--wait`. */
+import type { ClusterMap } from "../../topology/index.js";
 import { type Access, askNode } from "../node-client.js";
 import type { AdminOptions } from "./access.js";
 import { newestMap, runningCluster } from "./cluster-nodes.js";
+import { hasClientPort } from "../../config/index.js";
 
 const STATUS_MS = 5000;
-
-export interface MoveProgress {
-  /** Slots that have not reached their group yet. */
-  readonly slotsLeft: number;
-  readonly isPaused: boolean;
-  /** Every slot is where it was ordered to be, and nodes that leave hold nothing any more. */
-  readonly isDone: boolean;
-  /** One line for operators, empty = nothing moves. */
-  readonly text: string;
-}
-
-/** `waitsFor`: what the node that moves the slots reports. */
-export function moveProgress(map: ClusterMap, waitsFor = ""): MoveProgress {
-  const moving = map.ranges.filter(({ stage }) => stage !== "held");
-  const planned = plannedMoves(map).filter((move) => !moving.some(({ first }) => first === move.first));
-  const slotsLeft = [...planned, ...moving].reduce((sum, one) => sum + sizeOf(one), 0);
-  const isHomeLeft = nextHomes(map).length > 0;
-  const isPaused = map.order?.isPaused === true;
-  const isDone = slotsLeft === 0 && !isHomeLeft && map.replacement === undefined && nextStep(map).kind === "none";
-  const membersOf = (group: number): string =>
-    (map.groups.find(({ number }) => number === group)?.members ?? []).join(",");
-  const [now] = moving;
-  const parts = [
-    slotsLeft > 0 ? `${String(slotsLeft)} of ${String(SLOTS)} slots are still to move` : "",
-    now === undefined
-      ? ""
-      : `now ${String(now.first)}-${String(now.last)} from ${membersOf(now.group)} to ${membersOf(now.to)} (${now.stage})`,
-    slotsLeft === 0 && isHomeLeft ? "the cluster map is still to move to other nodes" : "",
-    isPaused && !isDone ? "paused: plogdb cluster moves resume" : "",
-    waitsFor === "" ? "" : `waiting: ${waitsFor}`,
-  ];
-  return { slotsLeft, isPaused, isDone, text: parts.filter((part) => part !== "").join("; ") };
-}
 
 /** The newest map, and the reason why the node that moves slots waits; "" = it does not wait. */
 export async function currentMoves(
@@ -50,7 +17,7 @@ export async function currentMoves(
   if (map?.order === undefined) return map === null ? null : { map, waitsFor: "" };
   const reports = await Promise.all(
     nodes
-      .filter(({ id }) => holders.includes(id))
+      .filter((node) => holders.includes(node.id) && hasClientPort(node))
       .map(({ client }) => askNode(client, ["REPLICA", "STATUS"], STATUS_MS, access)),
   );
   const texts = reports.map(({ kind, text }) => (kind === "text" ? waitReason(text) : ""));

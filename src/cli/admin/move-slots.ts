@@ -4,13 +4,14 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { listed } from "../../base/listed.js";
-import { formatAddress } from "../../config/index.js";
+import { formatAddress, hasClientPort } from "../../config/index.js";
 import { CommandError, EXIT, type ExitCode } from "../exit.js";
 import { type Access, askNode } from "../node-client.js";
 import type { Output } from "../output.js";
 import { accessOf, type AdminOptions } from "./access.js";
 import { clusterNodes, newestMap, runningCluster } from "./cluster-nodes.js";
-import { currentMoves, moveProgress } from "./move-progress.js";
+import { currentMoves } from "./move-progress.js";
+import { moveProgress } from "../../topology/move-progress.js";
 
 /** Time limit for the reply to an order. The nodes compare their states before the reply is sent. */
 const ORDER_MS = 15_000;
@@ -102,7 +103,10 @@ async function order(
 ): Promise<void> {
   const { nodes, holders } = await runningCluster(options, access);
   const problems: string[] = [];
-  for (const node of nodes.filter(({ id }) => holders.includes(id))) {
+  const servers = nodes.filter(hasClientPort);
+  const holding = servers.filter(({ id }) => holders.includes(id));
+  // If only nodes inside programs hold the map, a server passes the order on.
+  for (const node of holding.length > 0 ? holding : servers) {
     const answer = await askNode(node.client, ["REPLICA", "MOVES", ...words], answerMs, access);
     if (answer.kind === "text") return;
     if (answer.kind === "error") throw new CommandError(EXIT.failed, `refused: ${answer.text.replace(/^ERR /, "")}`);

@@ -3,12 +3,12 @@
  * themselves (P33). This command only sends the order, and with --wait it shows the progress until the end.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { formatAddress } from "../../config/index.js";
+import { formatAddress, hasClientPort } from "../../config/index.js";
 import { CommandError, EXIT, type ExitCode } from "../exit.js";
 import { askNode } from "../node-client.js";
 import type { Output } from "../output.js";
 import { accessOf, type AdminOptions } from "./access.js";
-import { statusOf } from "./cluster-admin.js";
+import { statusOfMember } from "./cluster-admin.js";
 import { clusterNodes, newestMap } from "./cluster-nodes.js";
 
 /** Time limit for the reply to the order. The node checks the states of the other nodes before it replies. */
@@ -29,7 +29,7 @@ export async function replaceMachine(
   const nodes = await clusterNodes(options, access);
   const problems: string[] = [];
   // The old node may be down or slow, so it is tried last.
-  for (const node of nodes.toSorted((a, b) => Number(a.id === old) - Number(b.id === old))) {
+  for (const node of nodes.filter(hasClientPort).toSorted((a, b) => Number(a.id === old) - Number(b.id === old))) {
     const answer = await askNode(node.client, ["REPLICA", "REPLACE", old, by], ORDER_MS, access);
     if (answer.kind === "text") {
       output.event("replace", { node: old, by });
@@ -65,11 +65,12 @@ async function missing(options: AdminOptions, old: string, by: string): Promise<
   const access = accessOf(options);
   const map = await newestMap(await clusterNodes(options, access), access);
   if (map === null) return "no node answers";
-  const member = (await clusterNodes(options, access)).find(({ id }) => id === by);
+  const nodes = await clusterNodes(options, access);
+  const member = nodes.find(({ id }) => id === by);
   if (map.replacement !== undefined) return `${old} keeps its place until all other nodes are reached and vote`;
   if (member === undefined)
     throw new CommandError(EXIT.failed, `${old} keeps its place: the replacement was called off`);
-  const one = await statusOf(member, access);
+  const one = await statusOfMember(member, nodes, access);
   if (!one.reached) return `${by} is not reached`;
   return one.status.mode === "voter" && !one.status.loss.open ? null : `${by} copies the keys from the others`;
 }

@@ -6,10 +6,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { itemBytes, type KeyValue, readKeyValue } from "../../codec/key-value.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
-import { type BucketRange, bucketRanges, workerCount, StepSize } from "./bucket-ranges.js";
-import { GroupReader, NotNow } from "./group-reader.js";
+import { type BucketRange, bucketRanges, workerCount, StepSize } from "../../backup/cluster/bucket-ranges.js";
+import { GroupReader } from "../../backup/cluster/group-reader.js";
 import type { Nodes } from "./nodes.js";
-import { shareWork } from "./share-work.js";
+import { shareWork } from "../../backup/cluster/share-work.js";
+import { NotNow } from "../../backup/cluster/members.js";
 
 /** Intended size of a step. Each worker keeps all keys and values of one step in memory. */
 const STEP_BYTES = 2 << 20;

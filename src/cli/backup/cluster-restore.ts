@@ -15,8 +15,8 @@ import { KeyClient } from "./key-client.js";
 import { compareKey, isExpired, type Policy, writeKey } from "./key-writer.js";
 import { Nodes } from "./nodes.js";
 import { Progress } from "./progress.js";
-import { Rate } from "./rate.js";
-import { shareWork } from "./share-work.js";
+import { Rate } from "../../backup/cluster/rate.js";
+import { shareWork } from "../../backup/cluster/share-work.js";
 import { SlotSums } from "./slot-sums.js";
 
 const WORKERS = 4;

@@ -10,7 +10,7 @@ import { CommandError, EXIT } from "../exit.js";
 import type { Connection } from "../connection.js";
 import { type Nodes, transientProblem } from "./nodes.js";
 import { type Reply, ReplyError } from "../reply-parser.js";
-import { RetryLimit } from "./retry-limit.js";
+import { NotServed, RetryLimit } from "../../backup/cluster/retry-limit.js";
 
 const RETRY_MS = 300;
 /** Resumed calls are removed from `#waiting` together, when this many have accumulated. */
@@ -38,7 +38,7 @@ export class KeyClient {
   /** By number of the group. */
   readonly #limits: RetryLimit[] = [];
   /** Ends all calls, after one of them has given up. */
-  #failure: CommandError | null = null;
+  #failure: NotServed | null = null;
   /** By node and database. */
   readonly #connections = new Map<string, Connection[]>();
   /** When each node failed last. */
@@ -63,7 +63,7 @@ export class KeyClient {
     this.#onProblem = onProblem;
   }
 
-  /** `key` and all other strings have one character per byte (Latin-1). Throws a CommandError. */
+  /** `key` and all other strings have one character per byte (Latin-1). Throws a CommandError or NotServed. */
   async call(database: number, key: string, name: string, ...rest: readonly (string | Uint8Array)[]): Promise<Reply> {
     const slot = slotOfName(databaseKey(database, key));
     const limit = (this.#limits[this.#groups[slot]?.number ?? 0] ??= new RetryLimit());
@@ -122,7 +122,7 @@ export class KeyClient {
     try {
       limit.onFailure(problem);
     } catch (error) {
-      if (error instanceof CommandError) this.#failure = error;
+      if (error instanceof NotServed) this.#failure = error;
       throw error;
     }
   }

@@ -2,15 +2,17 @@
  * Connections to the nodes of a cluster, made when they are needed. After a failed attempt to connect, further attempts
  * to that node fail at once for a moment, so that the callers do not each wait for the same failure.
  */
-import { formatAddress, loadConfig, type NodeEntry } from "../../config/index.js";
+import { formatAddress, hasClientPort, loadConfig, type NodeEntry } from "../../config/index.js";
 import type { Group, Placement } from "../../topology/index.js";
 import { type AdminOptions, accessOf } from "../admin/access.js";
-import { currentPlaces, placesOf, type RunningCluster, runningCluster } from "../admin/cluster-nodes.js";
+import { currentPlaces, type RunningCluster, runningCluster } from "../admin/cluster-nodes.js";
 import { CommandError, EXIT } from "../exit.js";
 import { type Access, dial, loginOf } from "../node-client.js";
 import { Connection, ConnectionLost, ConnectionPool } from "../connection.js";
-import { Pace } from "./pace.js";
-import { ReplyError } from "../reply-parser.js";
+import { Pace } from "../../backup/cluster/pace.js";
+import { listOf, ReplyError } from "../reply-parser.js";
+import { type Buckets, type MemberLink, NotNow, Refused, unexpected } from "../../backup/cluster/members.js";
+import { placesOf } from "../../topology/places.js";
 
 const AVOIDED_MS = 1000;
 
@@ -30,6 +32,29 @@ export function transientProblem(error: unknown): string {
   throw error instanceof ReplyError ? new CommandError(EXIT.failed, error.message) : error;
 }
 
+function rethrow(error: unknown): never {
+  const problem = transientProblem(error);
+  throw error instanceof ReplyError ? new Refused(problem) : new NotNow(problem);
+}
+
+function linkOver(connection: Connection): MemberLink {
+  const ask = async (name: string, { group, first, end }: Buckets, ...rest: readonly string[]) =>
+    listOf(await connection.call("REPLICA", name, ...[group, first, end].map(String), ...rest).catch(rethrow));
+  return {
+    digests: async (buckets) => {
+      const [isComplete, bytes] = await ask("DIGESTS", buckets);
+      if (!Buffer.isBuffer(bytes)) throw unexpected();
+      return isComplete === 1 ? bytes : null;
+    },
+    page: async (buckets, cursor, isCurrent) => {
+      const [next, count, damaged, items] = await ask("EXPORT", buckets, cursor, ...(isCurrent ? ["CURRENT"] : []));
+      if (!Buffer.isBuffer(next) || !Buffer.isBuffer(items)) throw unexpected();
+      if (typeof count !== "number" || typeof damaged !== "number") throw unexpected();
+      return { next: next.toString("latin1"), count, damaged, items };
+    },
+  };
+}
+
 export class Nodes {
   readonly entries: readonly NodeEntry[];
   readonly placement: Placement;
@@ -40,6 +65,7 @@ export class Nodes {
   readonly maxValueBytes: number;
   readonly #access: Access;
   readonly #connections = new ConnectionPool();
+  readonly #links = new WeakMap<Connection, MemberLink>();
   readonly #paces = new Map<string, Pace>();
   readonly #avoided = new Map<string, { readonly untilMs: number; readonly error: unknown }>();
 
@@ -70,6 +96,7 @@ export class Nodes {
       if (avoided !== undefined && performance.now() < avoided.untilMs) throw avoided.error;
       const entry = this.entries.find((node) => node.id === id);
       if (entry === undefined) throw new Error("a group consists of nodes of the cluster");
+      if (!hasClientPort(entry)) throw new ConnectionLost(id, "runs inside a program, and has no Redis port");
       try {
         const { client } = entry;
         const to = dial(client, this.#access.tls);
@@ -81,6 +108,13 @@ export class Nodes {
         throw error;
       }
     });
+  }
+
+  async link(id: string, purpose: string): Promise<MemberLink> {
+    const connection = await this.connect(id, purpose).catch(rethrow);
+    const link = this.#links.get(connection) ?? linkOver(connection);
+    this.#links.set(connection, link);
+    return link;
   }
 
   /** The Pace of the node. All workers that read pages from the node share it. */

@@ -27,14 +27,14 @@ export class Progress {
   };
 
   /** Runs a part of the command, and shows how far it is. */
-  async during(what: string, read: () => Done, run: () => Promise<void>): Promise<void> {
+  async during<T>(what: string, read: () => Done, run: () => Promise<T>): Promise<T> {
     const { json } = this.#output;
     this.#startedMs = performance.now();
     this.#problem = "";
     const isShown = json || process.stderr.isTTY;
     const timer = isShown ? setInterval(() => this.#show(what, read()), json ? EVENT_MS : LINE_MS) : undefined;
     try {
-      await run();
+      return await run();
     } finally {
       clearInterval(timer);
       if (isShown && !json) process.stderr.write("\r\u001b[K");

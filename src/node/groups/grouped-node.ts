@@ -5,7 +5,7 @@
  */
 import { isUserKey, type Key, rawKey } from "../../base/key.js";
 import type { Operation } from "../../paxos/operation.js";
-import { keyInNamespace, namespaceOf } from "../../storage/namespace.js";
+import { keyInNamespace, NAMESPACES, namespaceOf, namespacePrefix } from "../../storage/namespace.js";
 import type { Store } from "../../storage/store.js";
 import type { Clock } from "../clock.js";
 import type { ClusterTime } from "../cluster-time.js";
@@ -49,6 +49,7 @@ export interface GroupedParts {
 
 /** Replaces the name of a stored key that a scan must leave out. */
 const NO_KEY = rawKey("");
+const ALL_PREFIXES = ["", ...Array.from({ length: NAMESPACES }, (_, namespace) => namespacePrefix(namespace))];
 /** Nodes pass operations on keys to each other only if their groups have at least this protocol level (P34). */
 const REMOTE_LEVEL = 8;
 
@@ -295,15 +296,16 @@ export class GroupedNode implements KeyService {
   }
 
   /** Scans the keys of all groups in one walk of the store. */
-  scanKeys(cursor: bigint, limit: number, visit: (key: Key) => void): bigint {
+  scanKeys(cursor: bigint, limit: number, visit: (key: Key) => void, prefix = ""): bigint {
     const only = this.#only();
-    if (only !== null) return only.scanKeys(cursor, limit, visit);
+    if (only !== null) return only.scanKeys(cursor, limit, visit, prefix);
     const { store, layout } = this.#parts;
     const serving = this.#all().find((replica) => replica.isServing);
     if (serving === undefined) return 0n;
     const nameOf = layout.groups.some(({ isAdded }) => isAdded === true) ? this.#nameHere : keyInNamespace;
     const keysInMemory = keysOfAll(this.#replicas.all.map(([group, replica]) => this.#keysInMemory(group, replica)));
-    return scanLiveKeys({ store, wallMs: serving.facts.wallMs, keysInMemory, nameOf }, cursor, limit, visit);
+    const source = { store, wallMs: serving.facts.wallMs, keysInMemory, nameOf, prefix, namespaces: ALL_PREFIXES };
+    return scanLiveKeys(source, cursor, limit, visit);
   }
 
   /** The keys in a replica's memory that its group decides. */

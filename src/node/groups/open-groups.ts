@@ -49,6 +49,8 @@ export interface GroupsOptions extends Omit<ReplicaFacts, "nodes" | "group" | "r
   readonly join: readonly DialledAddress[];
   readonly listen: DialledAddress;
   readonly storage: Omit<NativeStoreOptions, "nodeId" | "digestOffset">;
+  /** Keeps the keys in byte order too, for listings by prefix. */
+  readonly isOrdered?: boolean;
   /** Seed of back-off and nonces; it must differ between starts. */
   readonly seed: number;
   readonly transportLimits?: Partial<TcpLimits>;
@@ -72,6 +74,7 @@ type OnGroups = (error: Error | null, opened: OpenedGroups | null) => void;
 const PLACEMENT_NOTE = "placement";
 const MAP_NOTE = "map";
 const KEYS_PER_STEP = 1024;
+const ORDERED_PER_STEP = 20_000;
 /** Pause before a cluster map that could not be stored is stored again. */
 const SAVE_AGAIN_TICKS = 1000;
 
@@ -98,7 +101,8 @@ export function openGroups(options: GroupsOptions, opened: OnGroups): void {
       }
       notes.read(MAP_NOTE, (map) => {
         const begin = (): void => {
-          start(options, { clock, shared, store, notes }, opened);
+          if (options.isOrdered === true && !store.buildOrder(ORDERED_PER_STEP)) clock.after(1, begin);
+          else start(options, { clock, shared, store, notes }, opened);
         };
         if (map !== null) options.map.offer(map);
         if (map !== null || options.join.length === 0) begin();

@@ -17,6 +17,8 @@ export interface PageSpan {
   readonly from: bigint;
   /** Null: the page is the last one. */
   readonly until: bigint | null;
+  /** Only keys that begin with it belong on the page. */
+  readonly prefix?: string;
 }
 
 export interface MemoryPage {
@@ -35,7 +37,7 @@ interface Parts {
 }
 
 export function keysInMemory(instances: InstanceTable, { store, context }: Parts): KeysInMemory {
-  return ({ from, until }, limit) => {
+  return ({ from, until, prefix = "" }, limit) => {
     const keys: Key[] = [];
     if (instances.size === 0) return { keys, until };
     const last = until === null ? HASH_RANGES - 1 : rangeAt(store, until);
@@ -44,7 +46,7 @@ export function keysInMemory(instances: InstanceTable, { store, context }: Parts
       if (keys.length > limit || bytes > MOST_BYTES) return { keys, until: placeOfRange(store, range) };
       for (const { instance } of instances.in(range)) {
         const { key, plog } = instance;
-        if (plog.chosen.tombstone || isExpired(plog.chosen, context.wallMs)) continue;
+        if (!key.startsWith(prefix) || plog.chosen.tombstone || isExpired(plog.chosen, context.wallMs)) continue;
         const place = store.placeOfKey(key);
         if (place < from || (until !== null && place >= until)) continue;
         keys.push(key);
@@ -58,9 +60,8 @@ export function keysInMemory(instances: InstanceTable, { store, context }: Parts
 /** One page for the replicas of several groups that share a store. It ends where the shortest of their pages ends. */
 export function keysOfAll(replicas: readonly KeysInMemory[]): KeysInMemory {
   return (span, limit) => {
-    const { from } = span;
-    const until = replicas.reduce((end, replica) => replica({ from, until: end }, limit).until, span.until);
-    return { keys: replicas.flatMap((replica) => replica({ from, until }, limit).keys), until };
+    const until = replicas.reduce((end, replica) => replica({ ...span, until: end }, limit).until, span.until);
+    return { keys: replicas.flatMap((replica) => replica({ ...span, until }, limit).keys), until };
   };
 }
 

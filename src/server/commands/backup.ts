@@ -1,20 +1,14 @@
 /**
- * REPLICA DIGESTS and REPLICA EXPORT, with which `plogdb backup` reads a group of nodes (cli/backup). If a majority has
+ * REPLICA DIGESTS and REPLICA EXPORT, with which `plogdb backup` reads a group of nodes (backup/cluster). If a majority has
  * equal digests for a bucket, each of these nodes has all keys of the bucket, and its values are at least as new as
  * they were at the comparison. With the option CURRENT, REPLICA EXPORT returns the values that the node has. Without
  * the option, it makes a strong read of each key.
  */
-import { ByteWriter } from "../../base/cursor.js";
-import { clientBytes, databaseOf } from "../../base/key.js";
-import { writeKeyValue } from "../../codec/key-value.js";
-import type { ListedKey } from "../../node/group-keys.js";
-import type { Entry } from "../../paxos/entry.js";
-import type { ReadOutcome } from "../../paxos/operation.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import { cursorAt, digitsAt, NOT_INTEGER, SYNTAX_ERROR } from "./arguments.js";
 import { type Entry as CommandEntry, VARYING } from "./command-entry.js";
-import type { ManyKeys } from "./many-keys.js";
+import { itemsOf } from "../backup-items.js";
 import { type ErrorPlan, error, type Handler, reply } from "./plan.js";
 import { writeData } from "./reply-data.js";
 import { readRefused } from "./replies.js";
@@ -65,38 +59,11 @@ const exportKeys: Handler = (args, _client, server) => {
     keeping: "values",
     render: (out, many) => {
       if (readRefused(out, many)) return;
-      const { count, bytes } = itemsOf(keys, many, wallMs);
+      const { count, bytes } = itemsOf(keys, many.reads, wallMs);
       writeData(out, [String(page.next), count, page.damaged, bytes]);
     },
   };
 };
-
-function itemsOf(
-  keys: readonly ListedKey[],
-  { reads }: ManyKeys,
-  wallMs: number,
-): { count: number; bytes: Uint8Array } {
-  const out = new ByteWriter(64 * 1024);
-  let [count, read] = [0, 0];
-  for (const { key, bucket, entry } of keys) {
-    const found = entry === null ? foundBy(reads[read++]) : isLive(entry, wallMs) ? entry : null;
-    if (found === null) continue;
-    const { version, expiryMs, value } = found;
-    writeKeyValue(out, { bucket, database: databaseOf(key), key: clientBytes(key), version, expiryMs, value });
-    count++;
-  }
-  return { count, bytes: out.view() };
-}
-
-type Valued = Pick<Entry, "version" | "expiryMs" | "value">;
-
-function foundBy(read: ReadOutcome | null | undefined): Valued | null {
-  return read?.status === "ok" && read.found ? read : null;
-}
-
-function isLive({ tombstone, expiryMs }: Entry, wallMs: number): boolean {
-  return !tombstone && (expiryMs === 0 || expiryMs > wallMs);
-}
 
 export const BACKUP_ENTRIES: readonly CommandEntry[] = [
   ["replica|digests", 5, "0.1.0", "Returns the digests of a group's hash buckets, for backups.", digests, VARYING],

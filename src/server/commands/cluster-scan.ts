@@ -87,11 +87,13 @@ export function findInCluster(database: number, pattern: string, limits: SearchL
     if (typeof count === "string") return count;
     const found: Key[] = [];
     let cursor = 0n;
-    for (let pages = 0; count <= limits.keys && pages <= limits.pages; pages++) {
+    for (let pages = 0; found.length <= limits.keys && pages <= limits.pages; pages++) {
       const page = await keys.page(cursor, wanted);
       if (typeof page === "string") return page;
       found.push(...page.keys);
       if (page.next === 0n) return found;
+      // Among many keys, the search goes on only while ordered indexes answer for whole groups.
+      if (count > limits.keys && !keys.isBetweenGroups(page.next)) break;
       cursor = page.next;
     }
     return tooMany;

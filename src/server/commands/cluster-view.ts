@@ -98,7 +98,8 @@ function ranked(order: readonly Member[]): Member[] {
   return order.toSorted((a, b) => rankOf(a) - rankOf(b)); // a stable sort
 }
 
-function rankOf({ health, isSlow, isDrained }: Member): number {
+function rankOf({ health, isSlow, isDrained, port, peerPort }: Member): number {
+  if (port === peerPort) return 4; // a node inside a program has no port for clients
   if (health === "failed") return 3;
   if (isDrained) return 2;
   return isSlow ? 1 : 0;

@@ -3,22 +3,34 @@
  * give up data that two replicas have lost (P31), and start a full comparison with the peers (P28). Others change the
  * cluster: they drain and replace nodes, and move slots.
  */
-import { type MoveCommand, orderMoves } from "../move-slots.js";
-import { replaceMachine } from "../replace-machine.js";
+import type { MoveCommand } from "../move-slots.js";
 import { replicaStatus } from "../monitoring/replica-status.js";
 import { mapText } from "../../topology/index.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
 import type { Arguments } from "../resp/stored-arguments.js";
-import { wordsFrom } from "./arguments.js";
+import { SYNTAX_ERROR, wordsFrom } from "./arguments.js";
 import { BACKUP_ENTRIES } from "./backup.js";
 import { ADMIN, ANY_TIME, entries, flags, help, VARYING } from "./command-entry.js";
-import { type AskPlan, error, type Handler, LOADING, reply, type ServerState } from "./plan.js";
+import { type AskPlan, error, type Handler, LOADING, reply } from "./plan.js";
 
-const status = reply((out, server) => {
+const ownStatus = reply((out, server) => {
   const { service } = server;
   if (service === null) out.error(LOADING.text);
   else out.verbatim(JSON.stringify(replicaStatus(server, service)));
 });
+
+/** With the name of another member, this node asks that member. */
+const status: Handler = (args) => {
+  if (args.argc === 2) return ownStatus;
+  if (args.argc > 3) return SYNTAX_ERROR;
+  const nodeId = args.latin1(2);
+  return ask((answer, _service, { queries }) => {
+    void queries?.reports().then((reports) => {
+      const report = reports.get(nodeId);
+      answer(report === undefined ? `${REFUSED}no member of this name answers` : JSON.stringify(report));
+    });
+  });
+};
 
 const map = reply((out, server) => {
   if (server.service === null) out.error(LOADING.text);
@@ -99,17 +111,13 @@ const drain: Handler = (args) => {
   });
 };
 
-/** `give` resolves with the reason of a refusal, or null. */
-function order(give: (server: ServerState) => Promise<string | null>): AskPlan {
-  return ask((answer, _service, server) => {
-    void give(server).then((refusal) => answer(refusal === null ? "OK" : `${REFUSED}${refusal}`));
+function order(command: MoveCommand): AskPlan {
+  return ask((answer, _service, { orders }) => {
+    void orders?.give(command).then((result) => answer("refusal" in result ? `${REFUSED}${result.refusal}` : "OK"));
   });
 }
 
-const replace: Handler = (args) => {
-  const [node, by] = [args.latin1(2), args.latin1(3)];
-  return order((server) => replaceMachine(server, node, by));
-};
+const replace: Handler = (args) => order({ kind: "replace", node: args.latin1(2), by: args.latin1(3) });
 
 const SYNTAX = error(
   "ERR syntax error, say ADD node [node ...], REMOVE node [node ...], REPLICAS 3|5, MOVE first-slot last-slot node [node ...], REBALANCE, PAUSE or RESUME",
@@ -134,7 +142,7 @@ function moveCommand(args: Arguments): MoveCommand | null {
 
 const moves: Handler = (args) => {
   const command = moveCommand(args);
-  return command === null ? SYNTAX : order((server) => orderMoves(server, command));
+  return command === null ? SYNTAX : order(command);
 };
 
 const REPLICA = [
@@ -151,7 +159,7 @@ const REPLICA = [
     ["replica|map", 2, "0.1.0", "Returns the cluster map, as JSON.", () => map, VARYING],
     ["replica|moves", -3, "0.1.0", "Changes which nodes hold which slots.", moves],
     ["replica|replace", 4, "0.1.0", "Lets a new node take the place of another one.", replace],
-    ["replica|status", 2, "0.1.0", "Returns the state of this replica, as JSON.", () => status, VARYING],
+    ["replica|status", -2, "0.1.0", "Returns the state of this replica or another one, as JSON.", status, VARYING],
     ["replica|verify", 2, "0.1.0", "Compares all data with the other replicas now.", () => verify, VARYING],
     ...BACKUP_ENTRIES,
   ]),

@@ -22,6 +22,7 @@ import type { ManyKeys } from "./many-keys.js";
 import { type ErrorPlan, error, type Handler, reply, type ServerFacts } from "./plan.js";
 import { writeData } from "./reply-data.js";
 import { readRefused } from "./replies.js";
+import { prefixOfPattern } from "../key-prefix.js";
 
 const USUAL_COUNT = 10;
 /** A larger COUNT is reduced to this. */
@@ -110,9 +111,11 @@ const scan: Handler = (args, client, server) => {
   if (refusal !== null) return refusal;
   const keys: Key[] = [];
   const isListed = listedKeys(server, client);
-  const next = server.service?.scanKeys(cursor, Math.min(count, MAX_COUNT), (key) => {
+  const visit = (key: Key): void => {
     if ((type === null || type === "string") && isListed(key) && matches(key, pattern)) keys.push(key);
-  });
+  };
+  const prefix = prefixOfPattern(client.database, pattern);
+  const next = server.service?.scanKeys(cursor, Math.min(count, MAX_COUNT), visit, prefix);
   return {
     kind: "read-many",
     keys,
@@ -159,18 +162,22 @@ export function findKeys(
   service: ServerFacts["service"],
   isWanted: (key: Key) => boolean,
   most = Number.POSITIVE_INFINITY,
+  prefix = "",
 ): readonly Key[] | ErrorPlan {
   const found: Key[] = [];
   let cursor = 0n;
   let steps = 0;
+  // An ordered index finds the keys of a prefix in one step, however many other keys there are.
+  const stepsAmongMany = prefix === "" ? 0 : 1;
+  const mostSteps = (service?.countKeys() ?? 0) > MAX_KEYS ? stepsAmongMany : MAX_STEPS;
+  const visit = (key: Key): void => {
+    if (found.length < most && isWanted(key)) found.push(key);
+  };
   do {
-    if ((service?.countKeys() ?? 0) > MAX_KEYS || steps++ === MAX_STEPS) {
+    if (steps++ === mostSteps) {
       return error(`ERR this node holds too many keys to search all of them (at most ${MAX_KEYS}); use SCAN`);
     }
-    cursor =
-      service?.scanKeys(cursor, MAX_COUNT, (key) => {
-        if (found.length < most && isWanted(key)) found.push(key);
-      }) ?? 0n;
+    cursor = service?.scanKeys(cursor, MAX_COUNT, visit, prefix) ?? 0n;
   } while (cursor !== 0n && found.length < most);
   return found;
 }
@@ -181,7 +188,9 @@ const keys: Handler = (args, client, server) => {
     return findInCluster(client.database, pattern, { keys: MAX_KEYS, pages: MAX_PAGES, keysPerPage: MAX_COUNT });
   }
   const isListed = listedKeys(server, client);
-  const found = refusalOfOwnList(server) ?? findKeys(server.service, (key) => isListed(key) && matches(key, pattern));
+  const isWanted = (key: Key): boolean => isListed(key) && matches(key, pattern);
+  const prefix = prefixOfPattern(client.database, pattern);
+  const found = refusalOfOwnList(server) ?? findKeys(server.service, isWanted, Number.POSITIVE_INFINITY, prefix);
   if ("kind" in found) return found;
   return {
     kind: "read-many",

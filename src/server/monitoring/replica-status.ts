@@ -12,7 +12,9 @@ const TELLING_SHARE = 0.5;
 
 export type OwnStatus = ReplicaStatus & Required<Pick<ReplicaStatus, "problems" | "groups">>;
 
-export function replicaStatus(context: ServerContext, service: KeyService): OwnStatus {
+type Surroundings = Pick<ServerContext, "map" | "certificates" | "memoryLimitBytes" | "logFailure">;
+
+export function replicaStatus(context: Surroundings, service: KeyService): OwnStatus {
   const status = {
     ...statusOfData(service, context.map),
     groups: service.groupStats().map(groupReport),

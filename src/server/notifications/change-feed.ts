@@ -18,7 +18,7 @@ import { hasEventClass } from "../../config/parameters.js";
 import { CREATED, DEADLINE_DROPPED, DEADLINE_SET } from "../../node/change-details.js";
 import type { KeyService } from "../../node/service.js";
 import type { Client } from "../connection/client.js";
-import { KeyWaits } from "./key-waits.js";
+import { KeyWaits, type Timers } from "./key-waits.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
 import { Subscriptions } from "./subscriptions.js";
 
@@ -45,6 +45,7 @@ export class ChangeFeed {
   #classes = "";
   /** Null until the node is open. */
   waits: KeyWaits | null = null;
+  readonly #followers = new Set<(key: Key) => void>();
   readonly #host: FeedHost;
 
   constructor(host: FeedHost) {
@@ -57,8 +58,16 @@ export class ChangeFeed {
     this.onInterest();
   }
 
+  /** Reports changed keys of the whole cluster to a caller in this process. Returns the function that ends this. */
+  follow(onKey: (key: Key) => void): () => void {
+    this.#followers.add(onKey);
+    if (this.#followers.size === 1) this.onInterest();
+    return () => this.#followers.delete(onKey);
+  }
+
   /** Some subscriber wants the changes of all keys, wherever they are held. */
   get wantsAllChanges(): boolean {
+    if (this.#followers.size > 0) return true;
     return this.#isEnabled() && this.subscriptions.has((client) => client.audience === "single");
   }
 
@@ -66,12 +75,13 @@ export class ChangeFeed {
     return this.#classes.includes("K") || this.#classes.includes("E");
   }
 
-  attach(service: KeyService): void {
-    const waits = new KeyWaits(service);
+  attach(service: KeyService, timers?: Timers): void {
+    const waits = new KeyWaits(service, timers);
     this.waits = waits;
     service.listen((key, version, live, expired, details = 0) => {
       waits.onChange(key, version, live);
       this.onChange(key, live, expired, details);
+      if (this.#followers.size > 0) for (const onKey of this.#followers) onKey(key);
       if (this.subscriptions.isEmpty || !this.#isEnabled()) return;
       const isListed = this.isListed(key);
       this.#notify(key, live, expired, details, ({ audience }) => audience !== "cluster" || isListed);
@@ -80,6 +90,7 @@ export class ChangeFeed {
 
   /** Another node reports a change of a key that this one does not hold. */
   onRemoteChange(key: Key, live: boolean, expired: boolean, details: number): void {
+    for (const onKey of this.#followers) onKey(key);
     this.#notify(key, live, expired, details, ({ audience }) => audience === "single");
   }
 

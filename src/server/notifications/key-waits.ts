@@ -8,6 +8,7 @@
 import type { Key } from "../../base/key.js";
 import type { KeyService, ReplySink } from "../../node/service.js";
 import { NO_EXPIRY, type ReadOutcome } from "../../paxos/operation.js";
+import type { TimerHandle } from "../../node/clock.js";
 
 /** Most waits at one node. */
 const MAX_WAITS = 10_000;
@@ -20,6 +21,20 @@ const POLL_MS = 10_000;
 const POLL_ELSEWHERE_MS = 250;
 /** Clocks differ, so the key is read this long after its deadline. */
 const EXPIRY_SLACK_MS = 20;
+
+/** Monotonic time. A simulation has its own. */
+export interface Timers {
+  nowMs(): number;
+  after(delayMs: number, run: () => void): TimerHandle;
+}
+
+export const REAL_TIMERS: Timers = {
+  nowMs: () => performance.now(),
+  after: (delayMs, run) => {
+    const timer = setTimeout(run, delayMs);
+    return { cancel: () => clearTimeout(timer) };
+  },
+};
 
 type Answer = Extract<ReadOutcome, { status: "ok" }>;
 
@@ -46,17 +61,19 @@ interface Watched {
   reading: ReadonlySet<Wait> | null;
   /** Read again when the present read ends. */
   readAgain: boolean;
-  timer: NodeJS.Timeout | null;
+  timer: TimerHandle | null;
 }
 
 export class KeyWaits implements ReplySink {
   readonly #service: KeyService;
+  readonly #timers: Timers;
   readonly #byKey = new Map<Key, Watched>();
   readonly #reads = new Map<number, Watched>();
   #waiting = 0;
   #lastTag = 0;
 
-  constructor(service: KeyService) {
+  constructor(service: KeyService, timers = REAL_TIMERS) {
+    this.#timers = timers;
     this.#service = service;
   }
 
@@ -79,7 +96,7 @@ export class KeyWaits implements ReplySink {
     isWanted: () => boolean,
     done: (outcome: WaitOutcome) => void,
   ): Wait {
-    const wait: Wait = { key, version, untilMs: performance.now() + timeoutMs, isWanted, done };
+    const wait: Wait = { key, version, untilMs: this.#timers.nowMs() + timeoutMs, isWanted, done };
     let watched = this.#byKey.get(key);
     if (watched === undefined) {
       watched = { key, waits: new Set(), reading: null, readAgain: false, timer: null };
@@ -131,7 +148,7 @@ export class KeyWaits implements ReplySink {
     if (watched === undefined) return;
     const waits = watched.reading ?? new Set();
     watched.reading = null;
-    const nowMs = performance.now();
+    const nowMs = this.#timers.nowMs();
     for (const wait of waits) {
       if (!wait.isWanted()) this.#end(wait);
       else if (outcome.status === "refused" || versionOf(outcome) !== wait.version) this.#finish(wait, outcome);
@@ -156,7 +173,7 @@ export class KeyWaits implements ReplySink {
       watched.readAgain = true;
       return;
     }
-    if (watched.timer !== null) clearTimeout(watched.timer);
+    watched.timer?.cancel();
     watched.timer = null;
     watched.reading = new Set(watched.waits);
     watched.readAgain = false;
@@ -167,19 +184,16 @@ export class KeyWaits implements ReplySink {
 
   /** Schedules the next read: at the first timeout, at the key's deadline or after the polling interval. */
   #scheduleRead(watched: Watched, { found, expiryMs }: Answer): void {
-    const nowMs = performance.now();
+    const nowMs = this.#timers.nowMs();
     let delayMs = this.#service.holds(watched.key) ? POLL_MS : POLL_ELSEWHERE_MS;
     for (const { untilMs } of watched.waits) delayMs = Math.min(delayMs, untilMs - nowMs);
     if (found && expiryMs !== NO_EXPIRY)
       delayMs = Math.min(delayMs, expiryMs - this.#service.now().wallMs + EXPIRY_SLACK_MS);
-    watched.timer = setTimeout(
-      () => {
-        watched.timer = null;
-        for (const wait of [...watched.waits]) if (!wait.isWanted()) this.#end(wait);
-        if (watched.waits.size > 0) this.#read(watched);
-      },
-      Math.max(1, delayMs),
-    );
+    watched.timer = this.#timers.after(Math.max(1, delayMs), () => {
+      watched.timer = null;
+      for (const wait of [...watched.waits]) if (!wait.isWanted()) this.#end(wait);
+      if (watched.waits.size > 0) this.#read(watched);
+    });
   }
 
   #finish(wait: Wait, outcome: WaitOutcome): void {
@@ -192,7 +206,7 @@ export class KeyWaits implements ReplySink {
     if (watched?.waits.delete(wait) !== true) return false;
     this.#waiting--;
     if (watched.waits.size > 0) return true;
-    if (watched.timer !== null) clearTimeout(watched.timer);
+    watched.timer?.cancel();
     this.#byKey.delete(wait.key);
     return true;
   }

@@ -1,5 +1,4 @@
 /** Decides how long a command repeats requests that a group of nodes does not serve. */
-import { CommandError, EXIT } from "../exit.js";
 
 /** Before the first success, no work is lost by giving up. */
 const AT_START_MS = 4000;
@@ -7,6 +6,18 @@ const AT_START_MS = 4000;
 const UNDER_WAY_MS = 15_000;
 /** A busy node works, and serves again when its other clients leave it time. */
 const WHILE_BUSY_MS = 120_000;
+
+/** The failures have lasted too long. */
+export class NotServed extends Error {
+  override readonly name = "NotServed";
+  readonly code = "FAILED";
+  readonly problem: string;
+
+  constructor(problem: string) {
+    super(`${problem}. plogdb cluster status shows what the nodes need; then run this command again`);
+    this.problem = problem;
+  }
+}
 
 export class RetryLimit {
   #limitMs = AT_START_MS;
@@ -18,12 +29,11 @@ export class RetryLimit {
     this.#failedMs = null;
   }
 
-  /** Throws a CommandError if the failures have lasted too long. */
+  /** Throws NotServed if the failures have lasted too long. */
   onFailure(problem: string): void {
     this.#failedMs ??= performance.now();
     if (/\bBUSY\b/.test(problem)) this.#limitMs = WHILE_BUSY_MS;
     if (performance.now() - this.#failedMs < this.#limitMs) return;
-    const remedy = "plogdb cluster status shows what the nodes need; then run this command again";
-    throw new CommandError(EXIT.failed, `${problem}. ${remedy}`);
+    throw new NotServed(problem);
   }
 }

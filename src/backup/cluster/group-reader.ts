@@ -6,13 +6,19 @@
  * each node of a majority lists its keys and reads them linearizably, which finds the newest value wherever it is.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { BucketsRead } from "../../backup/writer.js";
+import type { BucketsRead } from "../writer.js";
 import { itemBytes, readKeyValue } from "../../codec/key-value.js";
-import type { Group } from "../../topology/index.js";
 import { type Agreement, agreementOf, extend, type Report } from "./agreement.js";
-import type { Connection } from "../connection.js";
-import { type Nodes, transientProblem } from "./nodes.js";
-import { type Reply, ReplyError } from "../reply-parser.js";
+import {
+  type Buckets,
+  type MemberGroup,
+  type MemberLink,
+  type Members,
+  NotNow,
+  type Page,
+  Refused,
+  unexpected,
+} from "./members.js";
 import { RetryLimit } from "./retry-limit.js";
 
 /**
@@ -36,14 +42,9 @@ const RETRY_MS = 200;
 /** When a majority has sent its digests, the remaining members get this much time to send theirs. */
 const GRACE_MS = 100;
 
-/** Reading did not succeed now, and can succeed later. */
-export class NotNow extends Error {
-  override readonly name = "NotNow";
-}
-
 interface Member extends Report {
   readonly id: string;
-  readonly connection: Connection;
+  readonly connection: MemberLink;
 }
 
 interface Comparison extends Agreement<Member> {
@@ -64,13 +65,13 @@ export interface GroupRead extends BucketsRead {
 }
 
 export class GroupReader {
-  readonly #nodes: Nodes;
-  readonly #group: Group;
+  readonly #nodes: Members;
+  readonly #group: MemberGroup;
   readonly #purpose: string;
   /** For the caller, which decides whether a read has succeeded. */
   readonly retries = new RetryLimit();
 
-  constructor(nodes: Nodes, group: Group, purpose: string) {
+  constructor(nodes: Members, group: MemberGroup, purpose: string) {
     this.#nodes = nodes;
     this.#group = group;
     this.#purpose = purpose;
@@ -92,10 +93,10 @@ export class GroupReader {
     const isRead = withoutGaps(wanted, GAP);
     const isOpen = isAgreed.map((agreed) => !agreed);
     const agreed = bucketFilter(first, isAgreed, sink);
-    let damaged = await this.#exportRuns(source, first, isRead, agreed, ["CURRENT"]);
+    let damaged = await this.#exportRuns(source, first, isRead, agreed, true);
     const open = bucketFilter(first, isOpen, firstOfEach(sink));
     for (const one of majority) {
-      damaged += await this.#exportRuns(one, first, withoutGaps(isOpen, OPEN_GAP), open, []);
+      damaged += await this.#exportRuns(one, first, withoutGaps(isOpen, OPEN_GAP), open, false);
     }
     const after = isRead.includes(true) ? await this.#digestsAfter(source, first, end) : digests;
     // The repair of a damaged key does not change the digest. So after damage no digest is returned, which makes the
@@ -125,7 +126,7 @@ export class GroupReader {
     const members: Member[] = [];
     const asked = this.#group.members.map(async (id): Promise<void> => {
       try {
-        const connection = await this.#nodes.connect(id, this.#purpose);
+        const connection = await this.#nodes.link(id, this.#purpose);
         const digests = await this.#digests(connection, first, end);
         if (digests === null) problems.push(`${id}: restores lost data`);
         else members.push({ id, connection, digests });
@@ -144,11 +145,11 @@ export class GroupReader {
   }
 
   /** Null: the node has lost state, so a key that it does not list may still exist. */
-  async #digests(connection: Connection, first: number, end: number): Promise<BigUint64Array | null> {
-    const reply = await connection.call("REPLICA", "DIGESTS", ...this.#words(first, end));
-    const [isComplete, bytes] = listOf(reply);
-    if (!Buffer.isBuffer(bytes) || bytes.length !== (end - first) * 8) throw unexpected();
-    return isComplete === 1 ? new BigUint64Array(new Uint8Array(bytes).buffer) : null;
+  async #digests(connection: MemberLink, first: number, end: number): Promise<BigUint64Array | null> {
+    const bytes = await connection.digests(this.#buckets(first, end));
+    if (bytes === null) return null;
+    if (bytes.length !== (end - first) * 8) throw unexpected();
+    return new BigUint64Array(new Uint8Array(bytes).buffer);
   }
 
   /**
@@ -169,20 +170,20 @@ export class GroupReader {
     first: number,
     isRead: readonly boolean[],
     sink: ItemSink,
-    mode: readonly string[],
+    isCurrent: boolean,
   ): Promise<number> {
     let damaged = 0;
     for (const run of runsOf(isRead)) {
-      damaged += await this.#export(from, this.#words(first + run.first, first + run.end), sink, mode);
+      damaged += await this.#export(from, this.#buckets(first + run.first, first + run.end), sink, isCurrent);
     }
     return damaged;
   }
 
-  async #export(from: Member, buckets: readonly string[], sink: ItemSink, mode: readonly string[]): Promise<number> {
+  async #export(from: Member, buckets: Buckets, sink: ItemSink, isCurrent: boolean): Promise<number> {
     let cursor = "0";
     let damaged = 0;
     do {
-      const page = await this.#page(from, [...buckets, cursor, ...mode]);
+      const page = await this.#page(from, buckets, cursor, isCurrent);
       if (addItems(page.items, sink) !== page.count) throw unexpected();
       damaged += page.damaged;
       cursor = page.next;
@@ -191,25 +192,25 @@ export class GroupReader {
     return damaged;
   }
 
-  async #page({ id, connection }: Member, words: readonly string[]): Promise<Page> {
+  async #page({ id, connection }: Member, buckets: Buckets, cursor: string, isCurrent: boolean): Promise<Page> {
     const pace = this.#nodes.pace(id);
     for (let request = 1; ; request++) {
       await pace.turn();
       const requestedMs = performance.now();
       try {
-        const page = pageOf(await connection.call("REPLICA", "EXPORT", ...words));
+        const page = await connection.page(buckets, cursor, isCurrent);
         if (page.next !== "0") pace.took(performance.now() - requestedMs);
         return page;
       } catch (error) {
         const problem = `${id}: ${transientProblem(error)}`;
-        if (!(error instanceof ReplyError) || request === MOST_REQUESTS) throw new NotNow(problem);
+        if (!(error instanceof Refused) || request === MOST_REQUESTS) throw new NotNow(problem);
         await sleep(RETRY_MS);
       }
     }
   }
 
-  #words(first: number, end: number): string[] {
-    return [this.#group.number, first, end].map(String);
+  #buckets(first: number, end: number): Buckets {
+    return { group: this.#group.number, first, end };
   }
 }
 
@@ -251,29 +252,10 @@ function addItems(items: Buffer, sink: ItemSink): number {
   return count;
 }
 
-interface Page {
-  /** Cursor of the next page; "0" = this was the last one. */
-  readonly next: string;
-  readonly count: number;
-  readonly damaged: number;
-  readonly items: Buffer;
-}
-
-function pageOf(reply: Reply): Page {
-  const [next, count, damaged, items] = listOf(reply);
-  if (!Buffer.isBuffer(next) || typeof count !== "number" || typeof damaged !== "number" || !Buffer.isBuffer(items)) {
-    throw unexpected();
-  }
-  return { next: next.toString("latin1"), count, damaged, items };
-}
-
-function listOf(reply: Reply): readonly Reply[] {
-  if (!Array.isArray(reply)) throw unexpected();
-  return reply as readonly Reply[]; // isArray does not narrow a readonly array
-}
-
-function unexpected(): Error {
-  return new Error("the node sent a reply of an unknown form: use the release that runs there");
+/** Returns the text of the error if a retry can succeed. Throws any other error. */
+function transientProblem(error: unknown): string {
+  if (error instanceof NotNow) return error.message;
+  throw error;
 }
 
 interface Run {

@@ -14,10 +14,10 @@ export class Rate {
   }
 
   /** Called after a transfer; resolves when the next one may begin. */
-  async took(bytes: number): Promise<void> {
+  async took(bytes: number, signal?: AbortSignal): Promise<void> {
     if (this.#bytesPerSecond === 0) return;
     const nowMs = performance.now();
     this.#nextMs = Math.max(this.#nextMs, nowMs - SAVED_MS) + (bytes * 1000) / this.#bytesPerSecond;
-    if (this.#nextMs > nowMs) await sleep(this.#nextMs - nowMs);
+    if (this.#nextMs > nowMs) await sleep(this.#nextMs - nowMs, undefined, { signal });
   }
 }

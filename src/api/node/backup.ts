@@ -1,0 +1,145 @@
+/** The backup of `plogdb backup`, made by a node. It reads the members over its connections to them. */
+import { resolve } from "node:path";
+import { BackupError } from "../../backup/backup-error.js";
+import { type BackupSource, ClusterBackup } from "../../backup/cluster/cluster-backup.js";
+import { type MemberLink, NotNow, Refused } from "../../backup/cluster/members.js";
+import { Pace } from "../../backup/cluster/pace.js";
+import { NotServed } from "../../backup/cluster/retry-limit.js";
+import { PlogError } from "../../base/plog-error.js";
+import { parseSize } from "../../config/index.js";
+import type { BackupAnswer, BackupRequest } from "../../server/backup-calls.js";
+import type { ServerContext } from "../../server/server-context.js";
+import { type ClusterMap, placedGroups } from "../../topology/index.js";
+import { digestOf, holdingGroups, placesOf } from "../../topology/places.js";
+import { pathOf } from "./arguments.js";
+
+export interface NodeBackupOptions {
+  /** Directory of an earlier backup of this cluster. Only what has changed is read, and unchanged files are shared. */
+  readonly since?: string | undefined;
+  /** Most bytes per second: a number, or text such as "20MiB". Default: no limit. */
+  readonly rate?: number | string | undefined;
+  /** Abandons the backup, and rejects with the signal's reason. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface NodeBackupResult {
+  /** Number of keys in the backup. */
+  readonly keys: number;
+  /** Number of keys that were read. The remaining keys are in files of the earlier backup. */
+  readonly keysRead: number;
+  /** Keys that are missing, because their records are damaged at every node. */
+  readonly unreadable: number;
+}
+
+/** Few, because the pages share their connections with consensus. */
+const WORKERS = 3;
+
+export async function backUp(
+  server: ServerContext,
+  directory: string,
+  options: NodeBackupOptions,
+  signal: AbortSignal,
+): Promise<NodeBackupResult> {
+  const to = resolve(pathOf("directory", directory));
+  const since = options.since === undefined ? undefined : resolve(pathOf("since", options.since));
+  const settings = { to, since, rate: rateOf(options.rate), workers: WORKERS, signal, onProblem: () => undefined };
+  try {
+    const backup = await ClusterBackup.create(sourceOf(server, signal), settings);
+    const { keys, unreadable } = await backup.run();
+    return { keys, keysRead: backup.writer.items, unreadable };
+  } catch (error) {
+    throw converted(error);
+  }
+}
+
+function rateOf(rate: unknown): number {
+  if (rate === undefined) return 0;
+  if (typeof rate !== "number" && typeof rate !== "string") throw new TypeError('`rate` is a size, such as "20MiB"');
+  const size = parseSize(rate);
+  if (size.ok && size.value > 0) return size.value;
+  throw new RangeError(`\`rate\`: ${size.ok ? "0 would never end" : size.problem}`);
+}
+
+function converted(error: unknown): unknown {
+  if (error instanceof NotServed) return new PlogError("NOQUORUM", error.problem);
+  if (error instanceof BackupError)
+    return new PlogError(error.code === "data" ? "DAMAGED" : "INVALID", error.message, undefined, error);
+  return error instanceof Error && "syscall" in error ? new PlogError("IO", error.message, undefined, error) : error;
+}
+
+function sourceOf(server: ServerContext, signal: AbortSignal): BackupSource {
+  const { config, map, layout } = server;
+  if (map === null || !layout.isMember(config.nodeId)) {
+    throw new PlogError("LOADING", "this node holds no keys: make the backup at a node that does");
+  }
+  const places = restingPlaces(map.map);
+  const links = new Map<string, PeerLink>();
+  const paces = new Map<string, Pace>();
+  /** The newest cluster map by which a member has answered. */
+  let mapVersion = 0;
+  const ask = async (id: string, request: BackupRequest): Promise<BackupAnswer | null> => {
+    signal.throwIfAborted();
+    const answer = (await server.backups?.ask(id, request)) ?? null;
+    mapVersion = Math.max(mapVersion, answer?.mapVersion ?? 0);
+    return answer;
+  };
+  return {
+    clusterId: config.clusterId,
+    groups: holdingGroups(map.map),
+    placement: { digest: digestOf(map.map, config.placement) },
+    link: (id) => {
+      const known = links.get(id);
+      const link = known === undefined || known.isLost ? new PeerLink((request) => ask(id, request)) : known;
+      links.set(id, link);
+      return Promise.resolve(link);
+    },
+    pace: (id) => {
+      const pace = paces.get(id) ?? new Pace();
+      paces.set(id, pace);
+      return pace;
+    },
+    whileSlotsStay: async (read) => {
+      await read();
+      if (map.map.version < mapVersion || restingPlaces(map.map) !== places) throw movingError();
+    },
+  };
+}
+
+function restingPlaces(map: ClusterMap): string {
+  if (map.ranges.some(({ stage }) => stage !== "held")) throw movingError();
+  return placesOf(placedGroups(map));
+}
+
+function movingError(): PlogError {
+  return new PlogError("BUSY", "keys are moving to other nodes: make the backup when status() shows no moves");
+}
+
+class PeerLink implements MemberLink {
+  readonly #send: (request: BackupRequest) => Promise<BackupAnswer | null>;
+  #process: string | undefined;
+  isLost = false;
+
+  constructor(send: (request: BackupRequest) => Promise<BackupAnswer | null>) {
+    this.#send = send;
+  }
+
+  readonly digests: MemberLink["digests"] = async (buckets) => {
+    const { isComplete, bytes } = await this.#ask({ ...buckets, page: null });
+    return isComplete ? bytes : null;
+  };
+
+  readonly page: MemberLink["page"] = async (buckets, cursor, isCurrent) => {
+    const { next, count, damaged, bytes } = await this.#ask({ ...buckets, page: { cursor, isCurrent } });
+    return { next, count, damaged, items: bytes };
+  };
+
+  async #ask(request: BackupRequest): Promise<BackupAnswer> {
+    const answer = await this.#send(request);
+    if (answer === null) throw new NotNow("is not reached, or runs an older release");
+    this.#process ??= answer.process;
+    this.isLost ||= answer.process !== this.#process;
+    if (this.isLost) throw new NotNow("has restarted");
+    if (answer.problem !== undefined) throw new Refused(answer.problem);
+    return answer;
+  }
+}

@@ -1,0 +1,53 @@
+/** Changes the members of a cluster, as `plogdb cluster add`, `remove` and `replace` do. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { assert } from "../../base/assert.js";
+import { PlogError } from "../../base/plog-error.js";
+import { type MoveCommand, newNodesOf } from "../../server/move-slots.js";
+import type { ServerContext } from "../../server/server-context.js";
+import { moveProgress } from "../../topology/move-progress.js";
+
+export interface MoveOptions {
+  /** Resolves when all keys have moved, however long that takes. Default: when the cluster has stored the order. */
+  readonly wait?: boolean | undefined;
+  /** Ends the wait, and rejects with the signal's reason. The keys move on. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+const POLL_MS = 100;
+/** A node that was just opened needs some time to find all members. */
+const CONNECT_MS = 3000;
+
+/** Returns the version of the cluster map that contains the order. */
+export async function giveOrder({ orders }: ServerContext, command: MoveCommand): Promise<number> {
+  assert(orders !== null, "an open node takes orders");
+  const result = await orders.give(command, CONNECT_MS);
+  if ("refusal" in result) throw new PlogError("REFUSED", result.refusal);
+  return result.version;
+}
+
+export async function awaitOrder(
+  server: ServerContext,
+  command: MoveCommand,
+  version: number,
+  signal: AbortSignal,
+): Promise<void> {
+  while (!(await isCarriedOut(server, command, version))) await sleep(POLL_MS, undefined, { signal });
+}
+
+async function isCarriedOut(
+  { map, layout, queries }: ServerContext,
+  command: MoveCommand,
+  version: number,
+): Promise<boolean> {
+  if (map === null || map.map.version < version || !moveProgress(map.map).isDone) return false;
+  const added = newNodesOf(command);
+  const removed = command.kind === "remove" ? command.nodes : [];
+  if (added.some((id) => !layout.isMember(id)) || removed.some((id) => layout.isMember(id))) {
+    throw new PlogError("REFUSED", "a later order has called this one off");
+  }
+  const reports = await queries?.reports();
+  return added.every((id) => {
+    const report = reports?.get(id);
+    return report?.mode === "voter" && !report.loss.open && report.mapVersion >= map.map.version;
+  });
+}

@@ -1,0 +1,75 @@
+/** The state of a node and its cluster, from the reports that `plogdb cluster status` and the console show. */
+import { PlogError } from "../../base/plog-error.js";
+import type { KeyService } from "../../node/index.js";
+import { hasMajority } from "../../node/stats/peer-view.js";
+import type { Problem } from "../../server/monitoring/cluster-report.js";
+import { problemsOfCluster } from "../../server/monitoring/problems.js";
+import { isReady } from "../../server/monitoring/readiness.js";
+import { replicaStatus } from "../../server/monitoring/replica-status.js";
+import type { ServerContext } from "../../server/server-context.js";
+import { moveProgress } from "../../topology/move-progress.js";
+
+export type { Problem };
+
+export interface MemberStatus {
+  readonly node: string;
+  readonly zone: string;
+  /** A `learner` runs, but does not vote for every key yet. A `silent` node does not answer. */
+  readonly role: "voter" | "learner" | "silent";
+}
+
+export interface NodeStatus {
+  readonly cluster: string;
+  readonly node: string;
+  readonly zone: string;
+  /** The node holds keys, serves, and reaches a majority in each of its groups. A server's /readyz says the same. */
+  readonly ready: boolean;
+  /** Number of keys that this node stores. */
+  readonly keys: number;
+  /** The nodes that hold keys. */
+  readonly members: readonly MemberStatus[];
+  /** Connected nodes that hold no keys, and can be added. */
+  readonly spares: readonly string[];
+  /** Null: no change of the members is under way. `text` is for people. */
+  readonly moves: { readonly slotsLeft: number; readonly text: string } | null;
+  /** Of all members, the worst first. */
+  readonly problems: readonly Problem[];
+}
+
+export async function statusOfCluster(server: ServerContext, service: KeyService): Promise<NodeStatus> {
+  const { config, layout, map, queries } = server;
+  const reports = await queries?.reports();
+  const nodes = layout.nodes
+    .filter(({ id }) => layout.isMember(id))
+    .map(({ id, zone }) => ({ id, zone, report: reports?.get(id) ?? null }));
+  const waitsFor = nodes.map(({ report }) => report?.movesWaitFor ?? "").find((text) => text !== "");
+  const progress = map === null || nodes.length === 0 ? null : moveProgress(map.map, waitsFor);
+  // A node that was never added cannot ask the members, so their silence is no problem.
+  const canAsk = layout.nodeIds.includes(config.nodeId) && nodes.length > 0;
+  return {
+    cluster: config.clusterId,
+    node: config.nodeId,
+    zone: config.nodes.find(({ id }) => id === config.nodeId)?.zone ?? config.nodeId,
+    ready: isReady(server),
+    keys: service.countKeys(),
+    members: nodes.map(({ id, zone, report }) => {
+      if (report === null) return { node: id, zone, role: "silent" };
+      return { node: id, zone, role: report.mode === "voter" && !report.loss.open ? "voter" : "learner" };
+    }),
+    spares: server.spares().map(({ id }) => id),
+    moves: progress === null || progress.isDone ? null : { slotsLeft: progress.slotsLeft, text: progress.text },
+    problems: canAsk ? problemsOfCluster(nodes, Date.now()) : replicaStatus(server, service).problems,
+  };
+}
+
+const NO_MACHINE = { map: null, certificates: [], memoryLimitBytes: Number.POSITIVE_INFINITY, logFailure: () => null };
+
+/** For a simulated node. It has only its own view. */
+export function statusOfReplica(service: KeyService): NodeStatus {
+  if (service.groupKeys(0) === null) throw new PlogError("LOADING", "the node does not serve");
+  const { clusterId, nodeId, peers } = service.stats();
+  const { keys, problems } = replicaStatus(NO_MACHINE, service);
+  const members = peers.map(({ nodeId: node, role }) => ({ node, zone: node, role }));
+  const ready = hasMajority(peers);
+  return { cluster: clusterId, node: nodeId, zone: nodeId, ready, keys, members, spares: [], moves: null, problems };
+}

@@ -1,0 +1,41 @@
+/** A server without ports for clients, for `openNode`. To the other nodes, it is a server like them. */
+import type { Logger } from "pino";
+import type { ServerConfig } from "../config/index.js";
+import { certificatesOf } from "./certificates.js";
+import { CommandTable } from "./commands/command-table.js";
+import { limitsFrom } from "./limits.js";
+import { openRunningReplica, type ReplicaSettings, type RunningReplica } from "./replica.js";
+import { ServerContext } from "./server-context.js";
+import { attachReplica } from "./server.js";
+
+interface EmbeddedServer extends Pick<RunningReplica, "service" | "failed" | "close"> {
+  readonly server: ServerContext;
+}
+
+/** Rejects with an OpenError, and leaves nothing open then. */
+export async function openEmbedded(
+  settings: ReplicaSettings,
+  maxPending: number,
+  log: Logger,
+): Promise<EmbeddedServer> {
+  const config: ServerConfig = {
+    ...settings,
+    replica: settings.nodes.findIndex(({ id }) => id === settings.nodeId),
+    listen: settings.peer,
+    http: null,
+    users: [],
+    tls: null,
+    httpTls: null,
+    limits: { maxClients: 0, maxPending, maxOutputBytes: 0 },
+    logLevel: "silent",
+  };
+  const server = new ServerContext(config, limitsFrom(config), new CommandTable([]));
+  server.certificates = certificatesOf(config);
+  const replica = await openRunningReplica(settings, log);
+  const detach = attachReplica(server, replica, log);
+  const close = (): Promise<void> => {
+    detach();
+    return replica.close();
+  };
+  return { server, service: replica.service, failed: replica.failed, close };
+}

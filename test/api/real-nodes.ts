@@ -1,0 +1,74 @@
+// Clusters of `openNode` and `openServer` in this process, on real stores and sockets. They close when the test ends.
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished } from "vitest";
+import { type KeyList, loadConfig, type NodeOptions, openNode, openServer, type PlogNode } from "../../src/index.js";
+import { freePorts } from "../support/processes.mjs";
+import { RespClient } from "../support/resp-client.mjs";
+import { temporaryDirectory } from "../support/temporary-directory.js";
+
+export const PATIENT = { timeout: 60_000 };
+export const STORAGE = { size: "64MiB", durability: "none" } as const;
+
+export async function addresses(count: number): Promise<string[]> {
+  return (await freePorts(count)).map((port) => `127.0.0.1:${port}`);
+}
+
+export async function open(options: Partial<NodeOptions> & Pick<NodeOptions, "node" | "nodes">): Promise<PlogNode> {
+  const node = await openNode({
+    cluster: "test",
+    data: temporaryDirectory(),
+    storage: STORAGE,
+    requestMs: 10_000,
+    ...options,
+  });
+  onTestFinished(() => node.close());
+  return node;
+}
+
+export async function openCluster(count: number, options: Partial<NodeOptions> = {}) {
+  const peers = await addresses(count);
+  const nodes = Object.fromEntries(peers.map((peer, at) => [`n${at + 1}`, { peer, zone: `z${at % 3}` }]));
+  const all = await Promise.all(Object.keys(nodes).map((node) => open({ node, nodes, ...options })));
+  for (const node of all) await expect.poll(() => node.status(), PATIENT).toMatchObject({ ready: true });
+  return { all, peers, first: all[0] as PlogNode, last: all.at(-1) as PlogNode };
+}
+
+export async function openSpare(node: string, peers: readonly string[], options: Partial<NodeOptions> = {}) {
+  const [peer = ""] = await addresses(1);
+  return open({ node, nodes: { [node]: peer }, join: peers, ...options });
+}
+
+export async function openServers(count: number, settings: object = {}) {
+  const directory = temporaryDirectory();
+  const free = await addresses(2 * count);
+  const peers = free.slice(0, count);
+  const nodes = Object.fromEntries(peers.map((peer, at) => [`n${at + 1}`, { peer, client: free[count + at] }]));
+  const servers = await Promise.all(
+    Object.entries(nodes).map(async ([node, { peer, client }]) => {
+      const file = join(directory, `${node}.yaml`);
+      const own = { node, data: [node], listen: client, peer };
+      writeFileSync(file, JSON.stringify({ cluster: "test", ...own, nodes, storage: STORAGE, ...settings }));
+      const server = await openServer(loadConfig(file, {}, {}));
+      onTestFinished(() => server.close());
+      return server;
+    }),
+  );
+  const clients = servers.map((server) => new RespClient(server.client.port));
+  for (const client of clients) {
+    onTestFinished(() => client.close());
+    await expect.poll(() => client.ask("GET", "-"), PATIENT).toBeNull();
+  }
+  return { servers, peers, directory, config: join(directory, "n1.yaml"), clients, client: clients[0] as RespClient };
+}
+
+/** Returns the keys, sorted. Each value equals its key. */
+export async function fill(node: PlogNode, prefix: string, count: number): Promise<string[]> {
+  const keys = Array.from({ length: count }, (_, at) => `${prefix}${at}`).sort();
+  for (let at = 0; at < count; at += 200) await Promise.all(keys.slice(at, at + 200).map((key) => node.set(key, key)));
+  return keys;
+}
+
+export async function sorted(list: KeyList): Promise<string[]> {
+  return (await list.toArray()).map((key) => Buffer.from(key).toString("latin1")).sort();
+}
