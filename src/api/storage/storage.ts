@@ -220,7 +220,9 @@ export class KvStore {
    * volume and succeed on the others. Rejects like `put`, and with "too-large" above `maxBatchBytes`.
    */
   batch(operations: readonly BatchOperation[]): Promise<void> {
-    for (const operation of operations) warnOfUnknownOptions("batch", operation, OPERATION_NAMES);
+    for (const operation of operations) {
+      if (!hasUsualNames(operation)) warnOfUnknownOptions("batch", operation, OPERATION_NAMES);
+    }
     return this.#writer.write(operations.map(check), this.maxBatchBytes);
   }
 
@@ -522,6 +524,12 @@ warnOfSurplusOptions(KvStore.prototype, {
 
 function requireFunction(name: string, given: unknown): void {
   if (typeof given !== "function") throw new TypeError(`\`${name}\` is a function, not ${typeof given}`);
+}
+
+/** A quick test for puts and deletions: the general check would add a third to their cost in JavaScript. */
+function hasUsualNames(operation: BatchOperation): boolean {
+  for (const name in operation) if (name !== "type" && name !== "key" && name !== "value") return false;
+  return true;
 }
 
 function check(operation: BatchOperation): Write {
