@@ -1,6 +1,8 @@
 /**
  * The public API: a replica in your process (`openNode`), a node behind a Redis port (`openServer`), and the errors of
  * both. Everything else is internal.
+ *
+ * @module plogdb
  */
 export { type OpenErrorCode, PlogError, type PlogErrorCode, type WriteDoubt } from "./base/plog-error.js";
 export { type Bytes, MAX_KEY_BYTES, openNode, PlogNode, type SetOptions, type Versioned } from "./api/node.js";

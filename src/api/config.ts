@@ -5,7 +5,16 @@ import type { Environment } from "../config/settings.js";
 
 const FLAG_NAMES = Object.fromEntries(SETTINGS.map(({ option }) => [option, true] as const));
 
-/** Reads and checks the file at `path`. Variables override the file, and flags override both. Throws ConfigError. */
+/**
+ * Reads and checks the file at `path`. Variables override the file, and flags override both. Throws ConfigError.
+ *
+ * @example
+ * ```js
+ * import { loadConfig } from "plogdb";
+ *
+ * loadConfig("n1.yaml", process.env, {}).nodeId; // => "n1"
+ * ```
+ */
 export function loadConfig(path: string, environment: Environment, flags: FlagValues): ServerConfig {
   warnOfUnknownOptions("loadConfig", flags, FLAG_NAMES);
   return load(path, environment, flags);

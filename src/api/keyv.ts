@@ -1,4 +1,8 @@
-/** `plogdb/keyv`: a store of `plogdb/storage` as a storage adapter of Keyv 5. */
+/**
+ * `plogdb/keyv`: a store of `plogdb/storage` as a storage adapter of Keyv 5.
+ *
+ * @module plogdb/keyv
+ */
 import type { KvStore } from "./storage/storage.js";
 
 /** What Keyv calls. It sets `namespace`, and begins each key with it. */
@@ -12,7 +16,19 @@ export interface KeyvAdapter {
 
 const CLEARED_AT_ONCE = 512;
 
-/** The adapter for one Keyv instance. The store also frees expired entries that nobody reads. Its owner closes it. */
+/**
+ * The adapter for one Keyv instance. The store also frees expired entries that nobody reads. Its owner closes it.
+ *
+ * @example
+ * ```js
+ * import Keyv from "keyv";
+ * import { keyvAdapter } from "plogdb/keyv";
+ *
+ * const cache = new Keyv({ store: keyvAdapter(store) });
+ * await cache.set("user:7", { name: "ann" }, 300_000);
+ * await cache.get("user:7"); // => { name: "ann" }
+ * ```
+ */
 export function keyvAdapter(store: KvStore): KeyvAdapter {
   const adapter: KeyvAdapter = {
     get: async (key) => {

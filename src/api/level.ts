@@ -1,6 +1,8 @@
 /**
  * `plogdb/level`: the interface of abstract-level on a store of `plogdb/storage`. So sublevels, encodings, hooks and the
  * packages of the Level ecosystem work, and every write is durable when its promise resolves.
+ *
+ * @module plogdb/level
  */
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -39,6 +41,20 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
   /** Calls that take several steps. Closing waits for them. */
   readonly #running = new Set<Promise<unknown>>();
 
+  /**
+   * Opens the database in the directory `location`, or creates it.
+   *
+   * @example
+   * ```js
+   * import { PlogLevel } from "plogdb/level";
+   *
+   * const db = new PlogLevel("data", { size: "64MiB" });
+   * const users = db.sublevel("users");
+   * await users.put("7", "ann");
+   * await users.get("7"); // => "ann"
+   * await db.close();
+   * ```
+   */
   constructor(location: string, options: PlogLevelOptions<K, V> = {}) {
     if (typeof location !== "string" || location === "") throw new TypeError("`location` is the name of a directory");
     warnOfUnknownOptions<object>("PlogLevel", options, { ...STORE_NAMES, ...LEVEL_NAMES });
@@ -47,7 +63,19 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
     this.location = location;
   }
 
-  /** The store of the open database, for transactions, backups and statistics. */
+  /**
+   * The store of the open database, for transactions, backups and statistics.
+   *
+   * @example
+   * ```js
+   * import { PlogLevel } from "plogdb/level";
+   *
+   * const db = new PlogLevel("data", { size: "64MiB" });
+   * await db.open();
+   * await db.store.backup("monday");
+   * await db.close();
+   * ```
+   */
   get store(): KvStore {
     if (this.#store === null) throw new StoreError("closed", "the database is not open: await db.open()");
     return this.#store;

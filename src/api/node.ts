@@ -123,27 +123,66 @@ export class PlogNode {
     });
   }
 
-  /** Resolves if the node stops because of an error: its disk failed, or has lost state. */
+  /**
+   * Resolves if the node stops because of an error: its disk failed, or has lost state.
+   *
+   * @example
+   * ```js
+   * node.failed.then((error) => console.error(`the node has stopped: ${error.message}`));
+   * ```
+   */
   get failed(): Promise<PlogError> {
     return this.#replica.failed.then((error) => new PlogError(error.code, error.message, undefined, error));
   }
 
-  /** The newest value. Null: the key is absent. */
+  /**
+   * The newest value. Null: the key is absent.
+   *
+   * @example
+   * ```js
+   * await node.set("greeting", "hello");
+   * Buffer.from(await node.get("greeting")).toString(); // => "hello"
+   * ```
+   */
   async get(key: Bytes): Promise<Uint8Array | null> {
     return (await this.getWithVersion(key))?.value ?? null;
   }
 
-  /** The newest value and its version, for `compareAndSet`. Null: the key is absent. */
+  /**
+   * The newest value and its version, for `compareAndSet`. Null: the key is absent.
+   *
+   * @example
+   * ```js
+   * await node.set("greeting", "hello");
+   * const { value, version } = await node.getWithVersion("greeting");
+   * ```
+   */
   async getWithVersion(key: Bytes): Promise<Versioned | null> {
     const outcome = await this.#read(keyOf(key));
     return outcome.found ? versionedOf(outcome) : null;
   }
 
+  /**
+   * Whether the key exists.
+   *
+   * @example
+   * ```js
+   * await node.has("nothing"); // => false
+   * ```
+   */
   async has(key: Bytes): Promise<boolean> {
     return (await this.#read(keyOf(key))).found;
   }
 
-  /** Returns the new version. Null: the condition did not hold. */
+  /**
+   * Returns the new version. Null: the condition did not hold.
+   *
+   * @example
+   * ```js
+   * await node.set("lock", "ann", { when: "absent", expiresAtMs: node.now() + 300_000 }); // => 1
+   * await node.set("lock", "bob", { when: "absent" }); // => null
+   * ```
+   */
   async set(key: Bytes, value: Bytes, options: SetOptions = {}): Promise<number | null> {
     warnOfUnknownOptions("set", options, SET_NAMES);
     const condition: Condition = { kind: options.when ?? "none" };
@@ -151,7 +190,16 @@ export class PlogNode {
     return this.#set(key, value, condition, expiryOf(options.expiresAtMs));
   }
 
-  /** Sets the value if the key still has this version; 0 = the key is absent. Returns the new version, or null. */
+  /**
+   * Sets the value if the key still has this version; 0 = the key is absent. Returns the new version, or null.
+   *
+   * @example
+   * ```js
+   * const version = await node.set("state", "new");
+   * await node.compareAndSet("state", "paid", version); // => 2
+   * await node.compareAndSet("state", "cancelled", version); // => null
+   * ```
+   */
   async compareAndSet(key: Bytes, value: Bytes, version: number): Promise<number | null> {
     if (!Number.isSafeInteger(version) || version < 0) throw invalid("a version is a whole number from 0");
     return this.#set(key, value, { kind: "version", version }, NO_EXPIRY);
@@ -163,19 +211,41 @@ export class PlogNode {
     return outcome.status === "ok" ? outcome.version : null;
   }
 
-  /** True if the key existed. */
+  /**
+   * True if the key existed.
+   *
+   * @example
+   * ```js
+   * await node.set("session", "ann");
+   * await node.delete("session"); // => true
+   * ```
+   */
   async delete(key: Bytes): Promise<boolean> {
     return (await this.#write(key, { kind: "delete" })).status === "ok";
   }
 
-  /** Adds to a decimal 64-bit integer and returns the sum. An absent key counts as 0. */
+  /**
+   * Adds to a decimal 64-bit integer and returns the sum. An absent key counts as 0.
+   *
+   * @example
+   * ```js
+   * await node.increment("visits", 5); // => 5n
+   * ```
+   */
   async increment(key: Bytes, by: bigint | number = 1n): Promise<bigint> {
     if (typeof by === "number" && !Number.isSafeInteger(by)) throw invalid("an increment is a whole number");
     const { result } = await this.#write(key, { kind: "add", delta: BigInt(by).toString() });
     return BigInt(typeof result === "string" ? result : 0);
   }
 
-  /** Appends to the value and returns the new length. */
+  /**
+   * Appends to the value and returns the new length.
+   *
+   * @example
+   * ```js
+   * await node.append("log", "one;"); // => 4
+   * ```
+   */
   async append(key: Bytes, value: Bytes): Promise<number> {
     const maxBytes = this.#maxValueBytes();
     const { result } = await this.#write(key, { kind: "append", value: this.#valueOf(value), maxBytes });
@@ -185,6 +255,11 @@ export class PlogNode {
   /**
    * The time of the cluster in ms since 1970. Count expiry times from it and not from Date.now(), because the clock of this
    * machine can be wrong. Throws a PlogError (NOQUORUM) while too few nodes are reachable to know the time.
+   *
+   * @example
+   * ```js
+   * await node.set("session", "ann", { expiresAtMs: node.now() + 60_000 });
+   * ```
    */
   now(): number {
     const { wallMs, refusal } = this.#service.now();
@@ -192,7 +267,15 @@ export class PlogNode {
     return wallMs;
   }
 
-  /** Sets the expiry time in ms since 1970; null removes it. False: nothing changed. */
+  /**
+   * Sets the expiry time in ms since 1970; null removes it. False: nothing changed.
+   *
+   * @example
+   * ```js
+   * await node.set("session", "ann");
+   * await node.expire("session", node.now() + 60_000); // => true
+   * ```
+   */
   async expire(key: Bytes, atMs: number | null): Promise<boolean> {
     const operation: Operation = atMs === null ? { kind: "persist" } : { kind: "expire", expiryMs: expiryOf(atMs) };
     return (await this.#write(key, operation)).status === "ok";
@@ -204,10 +287,17 @@ export class PlogNode {
    *
    * To follow a key, repeat the call with the returned version. Changes between two calls are not reported one by one.
    * Rejects with a PlogError, also when `signal` is aborted (code INVALID).
+   *
+   * @example
+   * ```js
+   * const created = node.waitForChange("result", 0);
+   * await node.set("result", "42");
+   * (await created).version; // => 1
+   * ```
    */
   async waitForChange(key: Bytes, version: number, signal?: AbortSignal): Promise<Versioned | null> {
     if (!Number.isSafeInteger(version) || version < 0) throw invalid("a version is a whole number from 0");
-    return this.#waitForChange(keyOf(key), version, signal);
+    return this.#waitForChange(keyOf(key), version, signalOf(signal));
   }
 
   async #waitForChange(inner: Key, version: number, signal?: AbortSignal): Promise<Versioned | null> {
@@ -232,6 +322,13 @@ export class PlogNode {
    * its last moment.
    *
    * It examines all keys, unless the nodes have `storage.ordered` and at most 10,000 keys of a group have the prefix.
+   *
+   * @example
+   * ```js
+   * await node.set("user:1", "ann");
+   * for await (const key of node.keys({ prefix: "user:" })) await node.delete(key);
+   * await node.has("user:1"); // => false
+   * ```
    */
   keys(options: KeysOptions = {}): KeyList {
     checkOptions("keys", options, { prefix: true, limit: true });
@@ -302,7 +399,15 @@ export class PlogNode {
     return this.#feed;
   }
 
-  /** The state of this node and of its cluster. It needs no majority. Facts about members can be half a second old. */
+  /**
+   * The state of this node and of its cluster. It needs no majority. Facts about members can be half a second old.
+   *
+   * @example
+   * ```js
+   * const { ready, problems } = await node.status();
+   * for (const { text, remedy } of problems) console.warn(text, remedy);
+   * ```
+   */
   status(): Promise<NodeStatus> {
     const { server, service } = this.#replica;
     return this.#runLong(undefined, () =>
@@ -314,6 +419,13 @@ export class PlogNode {
    * Writes all keys of the cluster into a new or empty directory, for `plogdb restore`. Clients continue meanwhile. The
    * backup contains every write that was acknowledged before the call. It is no snapshot: it may contain any of the
    * later ones. It needs a majority of each group, and rejects with BUSY if keys move to other nodes.
+   *
+   * @example
+   * ```js
+   * await node.backup("monday");
+   * await node.set("greeting", "hello");
+   * await node.backup("tuesday", { since: "monday" }); // => { keys: 1, keysRead: 1, unreadable: 0 }
+   * ```
    */
   async backup(directory: string, options: NodeBackupOptions = {}): Promise<NodeBackupResult> {
     checkOptions("backup", options, { since: true, rate: true, signal: true });
@@ -324,6 +436,12 @@ export class PlogNode {
   /**
    * Gives a share of the keys to nodes that were opened with `join`. Call it at a node that holds keys. Rejects with
    * REFUSED if the cluster cannot do it. It may be repeated.
+   *
+   * @example
+   * ```js
+   * await node.addNodes(["n7"]);
+   * console.log((await node.status()).moves?.text);
+   * ```
    */
   async addNodes(nodes: readonly string[], options: MoveOptions = {}): Promise<void> {
     await this.#order("addNodes", { kind: "add", nodes: nodeNamesOf(nodes) }, options);
@@ -332,12 +450,24 @@ export class PlogNode {
   /**
    * Moves all keys away from these nodes. Keep them running until that is done. Rejects with REFUSED if the keys would
    * be less safe.
+   *
+   * @example
+   * ```js
+   * await node.removeNodes(["n6"]);
+   * ```
    */
   async removeNodes(nodes: readonly string[], options: MoveOptions = {}): Promise<void> {
     await this.#order("removeNodes", { kind: "remove", nodes: nodeNamesOf(nodes) }, options);
   }
 
-  /** Lets `by`, which was opened with `join`, take the place of `node`, which may be dead. Otherwise like `addNodes`. */
+  /**
+   * Lets `by`, which was opened with `join`, take the place of `node`, which may be dead. Otherwise like `addNodes`.
+   *
+   * @example
+   * ```js
+   * await node.replaceNode("n6", "n7");
+   * ```
+   */
   async replaceNode(node: string, by: string, options: MoveOptions = {}): Promise<void> {
     const command = { kind: "replace", node: nodeNameOf("node", node), by: nodeNameOf("by", by) } as const;
     await this.#order("replaceNode", command, options);
@@ -372,14 +502,28 @@ export class PlogNode {
     }
   }
 
-  /** The state of the key at every replica, for diagnosis. */
+  /**
+   * The state of the key at every replica, for diagnosis.
+   *
+   * @example
+   * ```js
+   * for (const { nodeId, chosenIndex } of await node.inspect("greeting")) console.log(nodeId, chosenIndex);
+   * ```
+   */
   inspect(key: Bytes): Promise<readonly PLogView[]> {
     const inner = keyOf(key);
     const views = new Promise<readonly PLogView[]>((resolve) => this.#service.inspect(inner, resolve));
     return this.#count(views);
   }
 
-  /** Properties and statistics of this node. */
+  /**
+   * Properties and statistics of this node.
+   *
+   * @example
+   * ```js
+   * node.stats().state; // => "serving"
+   * ```
+   */
   stats(): NodeStats {
     return this.#service.stats();
   }
@@ -387,6 +531,13 @@ export class PlogNode {
   /**
    * Completes all earlier reads and writes, then stops the node. Watches end. Listings, backups and waits that are
    * under way reject with FAILED. It may be called again.
+   *
+   * @example
+   * ```js
+   * const written = node.set("greeting", "bye");
+   * await node.close();
+   * await written; // => 1
+   * ```
    */
   close(): Promise<void> {
     if (this.#closing === null) {
@@ -397,7 +548,14 @@ export class PlogNode {
     return this.#closing;
   }
 
-  /** `await using` closes at the end of the block. */
+  /**
+   * `await using` closes at the end of the block.
+   *
+   * @example
+   * ```js
+   * await node[Symbol.asyncDispose](); // what `await using` calls
+   * ```
+   */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
@@ -513,7 +671,18 @@ function invalid(message: string): PlogError {
   return new PlogError("INVALID", message, "not-applied");
 }
 
-/** Opens one replica of a cluster in this process. Rejects with a PlogError and leaves nothing open. */
+/**
+ * Opens one replica of a cluster in this process. Rejects with a PlogError and leaves nothing open.
+ *
+ * @example
+ * ```js
+ * import { openNode } from "plogdb";
+ *
+ * const node = await openNode({ cluster: "demo", node: "n1", data: "data/n1", nodes: { n1: "127.0.0.1:7101" } });
+ * await node.set("greeting", "hello");
+ * await node.close();
+ * ```
+ */
 export async function openNode(options: NodeOptions): Promise<PlogNode> {
   const settings = settingsOf(options);
   try {

@@ -5,6 +5,8 @@
  *
  * The nodes are PlogNode objects like those of `openNode`, so an application can be tested unchanged. The application
  * itself is not simulated: a scenario that waits for real timers, files or sockets is not repeatable.
+ *
+ * @module plogdb/sim
  */
 import { setImmediate } from "node:timers/promises";
 import { Random } from "../base/random.js";
@@ -125,12 +127,28 @@ export class Simulation {
     this.nodes = this.#services.map((service) => new PlogNode(runningOf(service, timers), MAX_VALUE_BYTES));
   }
 
-  /** The virtual wall clock, in ms since 1970. Use it instead of Date.now. */
+  /**
+   * The virtual wall clock, in ms since 1970. Use it instead of Date.now.
+   *
+   * @example
+   * ```js
+   * await sim.nodes[0].set("lease", "ann", { expiresAtMs: sim.now() + 1000 });
+   * ```
+   */
   now(): number {
     return wallMsAt(this.#cluster.time.nowUs);
   }
 
-  /** Resolves after this much virtual time. */
+  /**
+   * Resolves after this much virtual time.
+   *
+   * @example
+   * ```js
+   * await sim.nodes[0].set("lease", "ann", { expiresAtMs: sim.now() + 1000 });
+   * await sim.sleep(2000);
+   * await sim.nodes[0].has("lease"); // => false
+   * ```
+   */
   sleep(ms: number): Promise<void> {
     return new Promise((resolve) => {
       this.#cluster.time.after(ms * 1000, () => {
@@ -140,35 +158,96 @@ export class Simulation {
     });
   }
 
-  /** A random integer from 0 to `bound` - 1, determined by the seed. Use it instead of Math.random. */
+  /**
+   * A random integer from 0 to `bound` - 1, determined by the seed. Use it instead of Math.random.
+   *
+   * @example
+   * ```js
+   * await sim.nodes[sim.random(3)].increment("visits");
+   * ```
+   */
   random(bound: number): number {
     return this.#random.below(bound);
   }
 
-  /** Kills the process of nodes[index]. Writes that are not yet durable are lost. */
+  /**
+   * Kills the process of nodes[index]. Writes that are not yet durable are lost.
+   *
+   * @example
+   * ```js
+   * await sim.nodes[0].set("greeting", "hello");
+   * sim.kill(0);
+   * await sim.nodes[1].has("greeting"); // => true
+   * ```
+   */
   kill(index: number): void {
     this.#cluster.kill(index);
   }
 
-  /** Restarts a killed node on its disk. Has no effect on a running node. */
+  /**
+   * Restarts a killed node on its disk. Has no effect on a running node.
+   *
+   * @example
+   * ```js
+   * sim.kill(0);
+   * sim.start(0);
+   * sim.isRunning(0); // => true
+   * ```
+   */
   start(index: number): void {
     if (!this.#cluster.isUp(index)) this.#cluster.start(index);
   }
 
-  /** Messages from nodes[from] to nodes[to] are lost until `heal` is called. */
+  /**
+   * Messages from nodes[from] to nodes[to] are lost until `heal` is called.
+   *
+   * @example
+   * ```js
+   * sim.cut(0, 1);
+   * sim.cut(0, 2);
+   * await sim.nodes[0].get("greeting").catch((error) => error.code); // => "NOQUORUM"
+   * ```
+   */
   cut(from: number, to: number): void {
     this.#cluster.network.cut(from, to);
   }
 
+  /**
+   * Repairs all links.
+   *
+   * @example
+   * ```js
+   * sim.cut(0, 1);
+   * sim.heal();
+   * ```
+   */
   heal(): void {
     this.#cluster.network.heal();
   }
 
+  /**
+   * Whether the process of nodes[index] runs.
+   *
+   * @example
+   * ```js
+   * sim.kill(2);
+   * sim.isRunning(2); // => false
+   * ```
+   */
   isRunning(index: number): boolean {
     return this.#cluster.isUp(index);
   }
 
-  /** Ends the random faults, repairs the network, starts all nodes, and waits until they serve. */
+  /**
+   * Ends the random faults, repairs the network, starts all nodes, and waits until they serve.
+   *
+   * @example
+   * ```js
+   * sim.kill(2);
+   * await sim.calm();
+   * sim.isRunning(2); // => true
+   * ```
+   */
   async calm(): Promise<void> {
     this.#faultInjector?.end();
     this.#cluster.network.heal();
@@ -249,6 +328,14 @@ function runningOf(service: LastingService, timers: Timers) {
 /**
  * Runs `scenario` with a simulated cluster. Rejects with the scenario's error, or if the scenario exceeds `limitMs` of
  * virtual time.
+ *
+ * @example
+ * ```js
+ * import { simulate } from "plogdb/sim";
+ *
+ * const report = await simulate({ seed: 7, faults: [] }, ({ nodes }) => nodes[0].increment("visits"));
+ * report.result; // => 1n
+ * ```
  */
 export function simulate<T>(
   options: SimulationOptions,

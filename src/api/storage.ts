@@ -1,2 +1,6 @@
-/** `plogdb/storage`: the storage engine alone, as a durable key-value store on one machine. See docs/storage.md. */
+/**
+ * `plogdb/storage`: the storage engine alone, as a durable key-value store on one machine. See docs/storage.md.
+ *
+ * @module plogdb/storage
+ */
 export * from "./storage/storage.js";

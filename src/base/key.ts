@@ -79,7 +79,14 @@ export function databaseOf(key: Key): number {
   return code > 0 && code < DATABASES ? code : -1;
 }
 
-/** A key with its namespace, as read from a disk or a peer. */
+/**
+ * A key with its namespace, as read from a disk or a peer.
+ *
+ * @example
+ * ```js
+ * engine.newest(rawKey(Buffer.from("café").toString("latin1"))); // => null
+ * ```
+ */
 export function rawKey(latin1: string): Key {
   return latin1 as Key;
 }

@@ -67,6 +67,12 @@ export class PlogError extends Error {
   /**
    * True if the same call can succeed later and is safe to repeat. False for UNKNOWN: a repeated increment could count
    * twice. Read the key first, or use compareAndSet.
+   *
+   * @example
+   * ```js
+   * await node.set("name", "ann");
+   * await node.increment("name").catch((error) => [error.code, error.retryable]); // => ["NOT_INTEGER", false]
+   * ```
    */
   get retryable(): boolean {
     return RETRYABLE.has(this.code);

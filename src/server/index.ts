@@ -31,6 +31,15 @@ export { checkFiles } from "./certificates.js";
  *
  * `source` reads the configuration that the next start will use. Pass it if that configuration can change while the
  * server runs.
+ *
+ * @example
+ * ```js
+ * import { loadConfig, openServer } from "plogdb";
+ *
+ * const server = await openServer(loadConfig("n1.yaml", process.env, {}));
+ * console.log(`Redis clients connect to port ${server.client.port}`);
+ * await server.close();
+ * ```
  */
 export function openServer(
   config: ServerConfig,

@@ -63,11 +63,32 @@ export interface RunningServer {
   /**
    * Applies the parts of a new configuration that can change at run time: users and certificates. Throws an OpenError
    * and changes nothing if they are invalid.
+   *
+   * @example
+   * ```js
+   * import { loadConfig } from "plogdb";
+   *
+   * server.reload(loadConfig("n1.yaml", process.env, {}));
+   * ```
    */
   reload(config: ServerConfig): void;
-  /** Completes pending requests, then closes the ports and the replica. It may be called again. */
+  /**
+   * Completes pending requests, then closes the ports and the replica. It may be called again.
+   *
+   * @example
+   * ```js
+   * await server.close();
+   * ```
+   */
   close(): Promise<void>;
-  /** `await using` closes at the end of the block. */
+  /**
+   * `await using` closes at the end of the block.
+   *
+   * @example
+   * ```js
+   * await server[Symbol.asyncDispose](); // what `await using` calls
+   * ```
+   */
   [Symbol.asyncDispose](): Promise<void>;
 }
 

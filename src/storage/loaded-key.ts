@@ -5,7 +5,16 @@ function emptySlot(): SlotView {
   return { position: 0, floor: 0, lsn: 0, header: new Uint8Array(HEADER_BYTES), valueBytes: 0, value: null };
 }
 
-/** An absent key, with its own memory for two headers. */
+/**
+ * An absent key, with its own memory for two headers.
+ *
+ * @example
+ * ```js
+ * const results = [emptyLoadedKey()];
+ * engine.load([rawKey("nothing")], results);
+ * results[0].slots; // => 0
+ * ```
+ */
 export function emptyLoadedKey(): LoadedKey {
   return { slots: 0, corrupt: false, bucket: 0, slot: [emptySlot(), emptySlot()] };
 }

@@ -269,18 +269,37 @@ export interface Cursor {
 export interface Store {
   readonly facts: StoreFacts;
 
-  /** Fills results[0..keys.length) with the state of the keys in memory. Takes one native call for all of them. */
+  /**
+   * Fills results[0..keys.length) with the state of the keys in memory. Takes one native call for all of them.
+   *
+   * @example
+   * ```js
+   * const results = [emptyLoadedKey()];
+   * engine.load([rawKey("k")], results);
+   * ```
+   */
   load(keys: readonly Key[], results: LoadedKey[]): void;
 
   /**
    * The value of the key's newest record, as a copy that belongs to the caller. Null: the key is absent. Much cheaper
    * than `load` if only the value is needed.
+   *
+   * @example
+   * ```js
+   * engine.newest(rawKey("nothing")); // => null
+   * ```
    */
   newest(key: Key): Uint8Array | null | "on-disk" | "corrupt";
 
   /**
    * Adds a record to the current batch. Header and value are copied at once. `floor` is the lowest position that the
    * key still needs: `position`, or one less (D5).
+   *
+   * @example
+   * ```js
+   * engine.put(rawKey("k"), 1, 1, new Uint8Array(HEADER_BYTES), Buffer.from("value"));
+   * engine.submit(); // => 1
+   * ```
    */
   put(key: Key, position: number, floor: number, header: Uint8Array, value: Uint8Array): void;
 
@@ -290,50 +309,119 @@ export interface Store {
    *
    * If `floor` equals `position`, the record is decided: merge may rewrite it with this header, and drop the record
    * below. A lower `floor` has no effect (P13, D5).
+   *
+   * @example
+   * ```js
+   * engine.updateHeader(rawKey("k"), 1, 1, new Uint8Array(HEADER_BYTES).fill(1, 0, 1));
+   * engine.submit();
+   * ```
    */
   updateHeader(key: Key, position: number, floor: number, header: Uint8Array): void;
 
-  /** Adds a deletion to the current batch. Once it is durable, the key has no record at any position (D13). */
+  /**
+   * Adds a deletion to the current batch. Once it is durable, the key has no record at any position (D13).
+   *
+   * @example
+   * ```js
+   * engine.drop(rawKey("k"));
+   * engine.submit();
+   * ```
+   */
   drop(key: Key): void;
 
   /**
    * Submits the batch and all reads, in one native call. Returns the batch's token, or 0 if the batch is empty. Tokens
    * count up from 1.
+   *
+   * @example
+   * ```js
+   * engine.submit(); // => 0
+   * ```
    */
   submit(): number;
 
-  /** Reads the value of one record, with the next `submit`. The result goes to `StoreSink.onRead` with `tag`. */
+  /**
+   * Reads the value of one record, with the next `submit`. The result goes to `StoreSink.onRead` with `tag`.
+   *
+   * @example
+   * ```js
+   * engine.read(7, rawKey("k"), 1);
+   * engine.submit();
+   * ```
+   */
   read(tag: number, key: Key, position: number): void;
 
-  /** Highest durable LSN (D18). */
+  /**
+   * Highest durable LSN (D18).
+   *
+   * @example
+   * ```js
+   * const durable = engine.watermark();
+   * ```
+   */
   watermark(): number;
 
+  /**
+   * Counters of keys, space, merge, scrub and cache.
+   *
+   * @example
+   * ```js
+   * engine.stats().keys; // => 0
+   * ```
+   */
   stats(): StoreStats;
 
-  /** True if space is running out and merge can free nothing. It becomes true before any batch is rejected (D12). */
+  /**
+   * True if space is running out and merge can free nothing. It becomes true before any batch is rejected (D12).
+   *
+   * @example
+   * ```js
+   * engine.isOutOfSpace(); // => false
+   * ```
+   */
   isOutOfSpace(): boolean;
 
   /**
    * True if a batch with values may have to wait for merge, and may then be rejected. While it is false, the next batch
    * is accepted at once.
+   *
+   * @example
+   * ```js
+   * engine.isLowOnSpace(); // => false
+   * ```
    */
   isLowOnSpace(): boolean;
 
   /**
    * Begins an iteration. `from` and `until` are positions of a cursor, or results of `placeOfBucket`. By default the
    * iteration covers all keys.
+   *
+   * @example
+   * ```js
+   * const cursor = engine.beginIteration();
+   * ```
    */
   beginIteration(from?: bigint, until?: bigint): Cursor;
 
   /**
    * The position of a bucket's first key, for `beginIteration`. For DIGEST_BUCKETS, the position after the last key
    * (D20).
+   *
+   * @example
+   * ```js
+   * const cursor = engine.beginIteration(engine.placeOfBucket(7), engine.placeOfBucket(8));
+   * ```
    */
   placeOfBucket(bucket: number): bigint;
 
   /**
    * Where an iteration finds the key, or would find it. `iterate` visits a stored key if this number is at or after the
    * cursor's position before the call, and before its position after the call.
+   *
+   * @example
+   * ```js
+   * const isInFirstHalf = engine.placeOfKey(rawKey("k")) < engine.placeOfBucket(32_768);
+   * ```
    */
   placeOfKey(key: Key): bigint;
 
@@ -341,6 +429,8 @@ export interface Store {
    * From the ordered index: the keys with this prefix whose newest header begins with `headerClass`, which is not 0.
    * Null: the store has no such index, or the keys of all classes with this prefix exceed the budget. The call takes
    * what it examines from the budget.
+   *
+   * @internal
    */
   keysWithPrefix?(prefix: string, headerClass: number, budget: { keys: number; bytes: number }): Key[] | null;
 
@@ -348,37 +438,85 @@ export interface Store {
    * Visits the newest records of about `limit` keys and advances the cursor. The order is that of the keys' hashes. A
    * key that exists during the whole iteration is visited exactly once, any other key at most once. `visit` may use the
    * store.
+   *
+   * @example
+   * ```js
+   * for (const cursor = engine.beginIteration(); !cursor.done; ) engine.iterate(cursor, 1000, console.log);
+   * ```
    */
   iterate(cursor: Cursor, limit: number, visit: KeyVisitor): void;
 
   /**
    * Visits the newest records whose deadline is at or before `second`, and advances the cursor. It examines about
    * `limit` headers. Parts of the store without such a key cost almost nothing. `visit` may use the store (D24).
+   *
+   * @example
+   * ```js
+   * engine.iterateDue(engine.beginIteration(), 1000, Math.floor(Date.now() / 1000), console.log);
+   * ```
    */
   iterateDue(cursor: Cursor, limit: number, second: number, visit: KeyVisitor): void;
 
-  /** Visits all keys in one call, with bounded memory. It is slow, and meant for the start of a node. */
+  /**
+   * Visits all keys in one call, with bounded memory. It is slow, and meant for the start of a node.
+   *
+   * @example
+   * ```js
+   * engine.forEachKey((key, position) => console.log(key, position));
+   * ```
+   */
   forEachKey(visit: KeyVisitor): void;
 
   /**
    * The digests of `count` buckets from `first` on. Stores with the same keys, positions and record hashes have the
    * same digests, whatever their history. A native store and a memory store have different ones (D20).
+   *
+   * @example
+   * ```js
+   * engine.digests(0, 16).length; // => 16
+   * ```
    */
   digests(first: number, count: number): BigUint64Array;
 
   /**
    * The number of live keys in each hash slot, among the keys that begin with the character `namespace` (base/key.ts).
    * A key is live if byte 0 of its newest header is 1. Only stores of replicas count them.
+   *
+   * @example
+   * ```js
+   * engine.countLive("u").length; // => 16_384
+   * ```
    */
   countLive(namespace: string): Uint32Array;
 
+  /**
+   * Replaces the limits of merge.
+   *
+   * @example
+   * ```js
+   * engine.setMerge({ bytesPerSecond: 20 << 20, operationsPerSecond: 100, paused: false, hours: 0xff_ffff });
+   * ```
+   */
   setMerge(options: MergeOptions): void;
+  /**
+   * Replaces the rate of scrub.
+   *
+   * @example
+   * ```js
+   * engine.setScrub({ bytesPerSecond: 4 << 20 });
+   * ```
+   */
   setScrub(options: ScrubOptions): void;
 
   /**
    * Completes what was submitted, then releases files and locks. `done` is called once, after the last result. Later
    * batches and reads are answered with "closed". `load`, `iterate` and `digests` must not be called any more. `close`
    * may be called again.
+   *
+   * @example
+   * ```js
+   * engine.close(() => console.log("closed"));
+   * ```
    */
   close(done: () => void): void;
 }

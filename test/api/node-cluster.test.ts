@@ -134,6 +134,7 @@ it("names a bad argument", async () => {
     ["watch", [], "TypeError.*key"],
     ["watch", ["k", () => 1], "TypeError.*options"],
     ["watch", [{ signal: {} }], "TypeError.*signal"],
+    ["waitForChange", ["k", 0, { timeout: 1 }], "TypeError.*signal"],
     ["backup", [], "TypeError.*directory"],
     ["backup", [to, { since: 1 }], "TypeError.*since"],
     ["backup", [to, { rate: 0 }], "RangeError.*rate"],

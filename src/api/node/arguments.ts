@@ -31,7 +31,9 @@ export function limitOf(limit: unknown = Number.POSITIVE_INFINITY): number {
 }
 
 export function signalOf(signal: unknown): AbortSignal | undefined {
-  if (signal === undefined || signal instanceof AbortSignal) return signal;
+  if (signal === undefined || signal === null) return undefined;
+  // Libraries have signals of their own classes.
+  if (typeof signal === "object" && "aborted" in signal && "addEventListener" in signal) return signal as AbortSignal;
   throw new TypeError("`signal` is an AbortSignal");
 }
 

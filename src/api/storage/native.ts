@@ -25,6 +25,16 @@ const NATIVE_NAMES: OptionNames<NativeStoreOptions> = {
 /**
  * Opens or formats a store. `onOpened` is called once, after this call has returned, and reports every error. From then
  * on, `sink` receives the results until the store is closed.
+ *
+ * @example
+ * ```js
+ * import { promisify } from "node:util";
+ * import { openNativeStore } from "plogdb/storage";
+ *
+ * const sink = { onDurable: console.log, onRead: console.log, onFailed: console.error, onDamaged: console.error };
+ * const engine = await promisify(openNativeStore)({ volumes: ["data"], sizeBytes: 64 << 20, nodeId: "n1" }, sink);
+ * await new Promise((resolve) => engine.close(() => resolve()));
+ * ```
  */
 export function openNativeStore(options: NativeStoreOptions, sink: StoreSink, onOpened: OnOpened): void {
   warnOfUnknownOptions("openNativeStore", options, NATIVE_NAMES);

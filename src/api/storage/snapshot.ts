@@ -18,22 +18,56 @@ export class Reader {
     this.#view = view;
   }
 
-  /** The value, or null if the key is absent. */
+  /**
+   * The value, or null if the key is absent.
+   *
+   * @example
+   * ```js
+   * const [from, to] = await store.transaction((tx) => Promise.all([tx.get("account:1"), tx.get("account:2")]));
+   * ```
+   */
   async get(key: Bytes): Promise<Uint8Array | null> {
     return this.#view.get(keyOf(key));
   }
 
-  /** Whether the key exists. This reads nothing from the disk. */
+  /**
+   * Whether the key exists. This reads nothing from the disk.
+   *
+   * @example
+   * ```js
+   * await store.transaction((tx) => tx.has("nothing")); // => false
+   * ```
+   */
   async has(key: Bytes): Promise<boolean> {
     return (await this.#view.expiresAt(keyOf(key))) !== null;
   }
 
-  /** Keys and values in byte order. */
+  /**
+   * Keys and values in byte order.
+   *
+   * @example
+   * ```js
+   * const snapshot = store.snapshot();
+   * await store.put("job:1", "mail");
+   * await snapshot.range({ prefix: "job:" }).toArray(); // => []
+   * snapshot.close();
+   * ```
+   */
   range<const Options extends RangeOptions>(options?: Options): Range<ValueOf<Options>> {
     return new RangeIterator(this.#view, queryOf("range", options));
   }
 
-  /** Keys in byte order. */
+  /**
+   * Keys in byte order.
+   *
+   * @example
+   * ```js
+   * await store.put("cart:7:tea", "1");
+   * await store.transaction(async (tx) => {
+   *   for await (const key of tx.keys({ prefix: "cart:7:" })) tx.delete(key);
+   * });
+   * ```
+   */
   keys(options?: RangeOptions): AsyncGenerator<Uint8Array> {
     return keysIn(this.#view, queryOf("keys", options));
   }
@@ -60,13 +94,32 @@ export class Snapshot extends Reader {
     unreachable.register(view, moment, moment);
   }
 
-  /** Frees the memory of the snapshot, and rejects its unfinished reads. The garbage collector does that too, but later. */
+  /**
+   * Frees the memory of the snapshot, and rejects its unfinished reads. The garbage collector does that too, but later.
+   *
+   * @example
+   * ```js
+   * const snapshot = store.snapshot();
+   * try {
+   *   await snapshot.get("greeting");
+   * } finally {
+   *   snapshot.close();
+   * }
+   * ```
+   */
   close(): void {
     unreachable.unregister(this.#moment);
     this.#moment.close();
   }
 
-  /** `using` closes at the end of the block. */
+  /**
+   * `using` closes at the end of the block.
+   *
+   * @example
+   * ```js
+   * store.snapshot()[Symbol.dispose](); // what `using` calls
+   * ```
+   */
   [Symbol.dispose](): void {
     this.close();
   }

@@ -168,6 +168,12 @@ export class KvStore {
   /**
    * The value, if it is in memory. Null: the key is absent. Undefined: the value is only on disk, or a transaction is
    * committing it; use `get`. Shows only durable writes. Throws StoreError "corrupt" and "closed".
+   *
+   * @example
+   * ```js
+   * const cached = store.peek("greeting");
+   * const value = cached === undefined ? await store.get("greeting") : cached;
+   * ```
    */
   peek(key: Bytes): Uint8Array | null | undefined {
     const inner = keyOf(key);
@@ -175,18 +181,41 @@ export class KvStore {
     return this.#present.peek(inner);
   }
 
-  /** The value, from memory or disk. Null: the key is absent. Rejects with "corrupt", "closed" and "busy". */
+  /**
+   * The value, from memory or disk. Null: the key is absent. Rejects with "corrupt", "closed" and "busy".
+   *
+   * @example
+   * ```js
+   * await store.put("greeting", "hello");
+   * Buffer.from(await store.get("greeting")).toString(); // => "hello"
+   * ```
+   */
   async get(key: Bytes): Promise<Uint8Array | null> {
     const found = this.peek(key);
     return found === undefined ? this.#present.get(keyOf(key)) : found;
   }
 
-  /** Returns whether the key exists, from memory. Throws like `peek`. */
+  /**
+   * Returns whether the key exists, from memory. Throws like `peek`.
+   *
+   * @example
+   * ```js
+   * store.has("nothing"); // => false
+   * ```
+   */
   has(key: Bytes): boolean {
     return this.expiresAt(key) !== null;
   }
 
-  /** When the key expires, in milliseconds since 1970. Infinity: never. Null: the key is absent. Throws like `peek`. */
+  /**
+   * When the key expires, in milliseconds since 1970. Infinity: never. Null: the key is absent. Throws like `peek`.
+   *
+   * @example
+   * ```js
+   * await store.put("greeting", "hello");
+   * store.expiresAt("greeting"); // => Infinity
+   * ```
+   */
   expiresAt(key: Bytes): number | null {
     const inner = keyOf(key);
     this.#present.check();
@@ -202,12 +231,25 @@ export class KvStore {
    * Rejects with "disk-full", "failed", "too-large", "busy" and "closed". All writes of one turn of the event loop
    * share a batch, so they fail together. Values of 256 KiB and more get batches of their own, so that smaller writes
    * do not wait for them.
+   *
+   * @example
+   * ```js
+   * await store.put("greeting", "hello");
+   * await store.put("session:7", "ann", { ttlMs: 60_000 });
+   * ```
    */
   put(key: Bytes, value: Bytes, options?: ExpiryOptions): Promise<void> {
     return this.#writer.write([putOf(keyOf(key), valueOf(value), headerWithExpiry(expiryOption("put", options)))]);
   }
 
-  /** Deletes all records of a key. This works in a full store, and also for an absent key. */
+  /**
+   * Deletes all records of a key. This works in a full store, and also for an absent key.
+   *
+   * @example
+   * ```js
+   * await store.delete("session:7");
+   * ```
+   */
   delete(key: Bytes): Promise<void> {
     return this.#writer.write([deletionOf(keyOf(key))]);
   }
@@ -218,6 +260,14 @@ export class KvStore {
    *
    * While the batch becomes durable, a reader can see a part of it. With several volumes, the batch can fail on one
    * volume and succeed on the others. Rejects like `put`, and with "too-large" above `maxBatchBytes`.
+   *
+   * @example
+   * ```js
+   * await store.batch([
+   *   { type: "put", key: "done:1", value: "mail" },
+   *   { type: "delete", key: "job:1" },
+   * ]);
+   * ```
    */
   batch(operations: readonly BatchOperation[]): Promise<void> {
     for (const operation of operations) {
@@ -231,6 +281,14 @@ export class KvStore {
   /**
    * A view of the store at one moment. It has all writes that have ended, and none that are called later. Close it soon:
    * it keeps the values that are replaced meanwhile in memory, up to `maxSnapshotMemory`.
+   *
+   * @example
+   * ```js
+   * const snapshot = store.snapshot();
+   * await store.put("greeting", "hello");
+   * await snapshot.get("greeting"); // => null
+   * snapshot.close();
+   * ```
    */
   snapshot(): Snapshot {
     this.#present.check();
@@ -243,6 +301,18 @@ export class KvStore {
    *
    * `body` runs again if another write has changed what it read, so it should have no other effects. Rejects like `put`,
    * and with "conflict" after eight attempts.
+   *
+   * @example
+   * ```js
+   * await store.put("job:1", "mail");
+   * await store.transaction(async (tx) => {
+   *   for await (const { key, value } of tx.range({ prefix: "job:", limit: 1 })) {
+   *     tx.delete(key);
+   *     tx.put("running", value);
+   *   }
+   * });
+   * store.has("running"); // => true
+   * ```
    */
   transaction<T>(body: (tx: Transaction) => T | Promise<T>): Promise<T> {
     requireFunction("body", body);
@@ -252,6 +322,11 @@ export class KvStore {
   /**
    * A transaction on one key. `change` gets the value, or null if the key is absent. Resolves with the key's new value.
    * The key keeps its expiry, unless the options give one.
+   *
+   * @example
+   * ```js
+   * await store.update("visits", (old) => String(old === null ? 1 : Number(Buffer.from(old).toString()) + 1));
+   * ```
    */
   update(
     key: Bytes,
@@ -273,13 +348,30 @@ export class KvStore {
 
   // ---- Changes
 
-  /** Calls `listener` for each key of each later write, when the write is durable. */
+  /**
+   * Calls `listener` for each key of each later write, when the write is durable.
+   *
+   * @example
+   * ```js
+   * const changed = [];
+   * store.on("change", ({ key }) => changed.push(Buffer.from(key).toString()));
+   * await store.put("greeting", "hello");
+   * ```
+   */
   on(event: "change", listener: (change: Change) => void): this {
     this.#listenersOf(event, listener).add(listener);
     return this;
   }
 
-  /** Removes a listener. */
+  /**
+   * Removes a listener.
+   *
+   * @example
+   * ```js
+   * store.on("change", console.log);
+   * store.off("change", console.log);
+   * ```
+   */
   off(event: "change", listener: (change: Change) => void): this {
     this.#listenersOf(event, listener).delete(listener);
     return this;
@@ -296,12 +388,27 @@ export class KvStore {
   /**
    * Resolves when all unfinished writes are durable, and rejects with the first error among them. Writes that failed
    * before the call are reported by their own promises only.
+   *
+   * @example
+   * ```js
+   * for (const key of ["a", "b"]) store.put(key, "1").catch(console.error);
+   * await store.flush();
+   * store.has("b"); // => true
+   * ```
    */
   flush(): Promise<void> {
     return this.#turn.flush();
   }
 
-  /** Bytes of unfinished writes. When they reach `maxPending`, further writes are rejected with "busy", not queued. */
+  /**
+   * Bytes of unfinished writes. When they reach `maxPending`, further writes are rejected with "busy", not queued.
+   *
+   * @example
+   * ```js
+   * await store.flush();
+   * store.pendingBytes; // => 0
+   * ```
+   */
   get pendingBytes(): number {
     return this.#turn.pendingBytes;
   }
@@ -309,6 +416,15 @@ export class KvStore {
   /**
    * For writers that do not await each write. Resolves when at most half of `maxPending` is unfinished, and when a
    * write that was rejected with "busy" would be accepted.
+   *
+   * @example
+   * ```js
+   * for (let i = 0; i < 1000; i++) {
+   *   await store.drain();
+   *   store.put(`key:${i}`, "value").catch(console.error);
+   * }
+   * await store.flush();
+   * ```
    */
   drain(): Promise<void> {
     return this.#turn.drain();
@@ -319,6 +435,13 @@ export class KvStore {
   /**
    * Stores one of the two records of a key. `get` and `peek` return the one with the higher position. Rejects like
    * `put`.
+   *
+   * @example
+   * ```js
+   * await store.putRecord("log", { position: 1, value: "chosen" });
+   * await store.putRecord("log", { position: 2, floor: 1, value: "proposed" });
+   * store.records("log").length; // => 2
+   * ```
    */
   putRecord(key: Bytes, record: RecordWrite): Promise<void> {
     warnOfUnknownOptions("putRecord", record, RECORD_NAMES);
@@ -329,6 +452,12 @@ export class KvStore {
    * Replaces the header of a record in memory. This writes nothing, and a restart can undo it. `decided` declares the
    * key's record at the lower position obsolete: merge may then remove the obsolete record and make the new header
    * durable.
+   *
+   * @example
+   * ```js
+   * await store.putRecord("log", { position: 1, value: "proposed" });
+   * await store.markRecord("log", { position: 1, header: Uint8Array.of(1), decided: true });
+   * ```
    */
   markRecord(key: Bytes, mark: { position: number; header: Uint8Array; decided: boolean }): Promise<void> {
     warnOfUnknownOptions("markRecord", mark, MARK_NAMES);
@@ -340,7 +469,15 @@ export class KvStore {
     ]);
   }
 
-  /** The records of a key without their values: none, one or two, by rising position. Throws like `peek`. */
+  /**
+   * The records of a key without their values: none, one or two, by rising position. Throws like `peek`.
+   *
+   * @example
+   * ```js
+   * await store.putRecord("log", { position: 7, value: "entry" });
+   * store.records("log").map(({ position }) => position); // => [7]
+   * ```
+   */
   records(key: Bytes): readonly RecordInfo[] {
     const inner = keyOf(key);
     if (inner.length > 0xffff) return [];
@@ -349,7 +486,15 @@ export class KvStore {
     return loaded.slot.slice(0, loaded.slots).map(infoOf);
   }
 
-  /** The record at a position, or the newest one, with its value. Null: there is none. Rejects like `get`. */
+  /**
+   * The record at a position, or the newest one, with its value. Null: there is none. Rejects like `get`.
+   *
+   * @example
+   * ```js
+   * await store.putRecord("log", { position: 7, value: "entry" });
+   * (await store.getRecord("log")).position; // => 7
+   * ```
+   */
   async getRecord(key: Bytes, position: number | "newest" = "newest"): Promise<StoredRecord | null> {
     const inner = keyOf(key);
     const at = position === "newest" ? position : positionOf(position);
@@ -363,19 +508,43 @@ export class KvStore {
    * most once; for the state at one moment, use a snapshot. Memory is bounded, and other work continues. The first range
    * of a store puts all keys in order, unless the option `ordered` has done that. Rejects with "corrupt" at a damaged
    * record, and with "closed".
+   *
+   * @example
+   * ```js
+   * await Promise.all([store.put("job:2", "print"), store.put("job:1", "mail")]);
+   * const jobs = [];
+   * for await (const { value } of store.range({ prefix: "job:" })) jobs.push(Buffer.from(value).toString());
+   * jobs; // => ["mail", "print"]
+   * ```
    */
   range<const Options extends RangeOptions>(options?: Options): Range<ValueOf<Options>> {
     return new RangeIterator(this.#present, queryOf("range", options));
   }
 
-  /** With options, the keys of that `range`. Without, all keys in no useful order, which needs no ordered index. */
+  /**
+   * With options, the keys of that `range`. Without, all keys in no useful order, which needs no ordered index.
+   *
+   * @example
+   * ```js
+   * await store.put("session:7", "ann");
+   * for await (const key of store.keys({ prefix: "session:" })) await store.delete(key);
+   * ```
+   */
   keys(options?: RangeOptions): AsyncGenerator<Uint8Array> {
     return options === undefined
       ? iterateKeys(this.#store, this.#turn)
       : keysIn(this.#present, queryOf("keys", options));
   }
 
-  /** Like `keys`, with the newest record of each key. A damaged record has a null value. */
+  /**
+   * Like `keys`, with the newest record of each key. A damaged record has a null value.
+   *
+   * @example
+   * ```js
+   * await store.put("greeting", "hello");
+   * for await (const { key, value } of store.entries({ gte: "g", lt: "h" })) console.log(key, value);
+   * ```
+   */
   entries<const Options extends RangeOptions>(options?: Options): AsyncGenerator<Entry<ValueOf<Options>>>;
   entries(options?: RangeOptions): AsyncGenerator<Entry<Uint8Array | undefined>> {
     if (options === undefined) return iterateEntries(this.#store, this.#turn);
@@ -388,6 +557,15 @@ export class KvStore {
     );
   }
 
+  /**
+   * The same as `entries()`.
+   *
+   * @example
+   * ```js
+   * await store.put("greeting", "hello");
+   * for await (const { key, value } of store) console.log(key, value);
+   * ```
+   */
   [Symbol.asyncIterator](): AsyncGenerator<Entry> {
     return this.entries();
   }
@@ -395,6 +573,11 @@ export class KvStore {
   /**
    * The digests of `count` buckets from `first` on. The hash of a key determines its bucket. Two stores with the same
    * keys, positions and records have the same digests, whatever their history.
+   *
+   * @example
+   * ```js
+   * store.digests(0, 16).length; // => 16
+   * ```
    */
   digests(first = 0, count = DIGEST_BUCKETS - first): BigUint64Array {
     if (this.#turn.closed) throw statusError("closed");
@@ -411,9 +594,13 @@ export class KvStore {
    * before the call, and each key with its records as they are at one moment. With `since`, only what has changed since
    * that backup is read.
    *
-   *     await store.backup("/backups/tuesday", { since: "/backups/monday" });
-   *
    * Rejects with "bad-path" for a directory in use, "bad-backup" for a damaged earlier backup, and "closed".
+   *
+   * @example
+   * ```js
+   * await store.backup("monday");
+   * await store.backup("tuesday", { since: "monday" });
+   * ```
    */
   backup(directory: string, options: BackupOptions = {}): Promise<BackupResult> {
     warnOfUnknownOptions("backup", options, BACKUP_NAMES);
@@ -424,6 +611,13 @@ export class KvStore {
    * Writes the keys of a backup into this store, which must be empty unless `replace` is true. Resolves with the number
    * of keys when all are durable. A damaged backup is rejected with "bad-backup" before anything changes. After any
    * other error, repeat the call with `replace`.
+   *
+   * @example
+   * ```js
+   * await store.put("greeting", "hello");
+   * await store.backup("monday");
+   * await store.restore("monday", { replace: true }); // => 1
+   * ```
    */
   restore(directory: string, options: RestoreOptions = {}): Promise<number> {
     warnOfUnknownOptions("restore", options, RESTORE_NAMES);
@@ -432,6 +626,14 @@ export class KvStore {
 
   // ---- Statistics and settings
 
+  /**
+   * Counters of keys, space, merge, scrub and cache.
+   *
+   * @example
+   * ```js
+   * store.stats().space.level; // => "plenty"
+   * ```
+   */
   stats(): StoreStats {
     return this.#store.stats();
   }
@@ -440,23 +642,51 @@ export class KvStore {
    * Every write with an `lsn` up to this number is durable. Keep the number elsewhere and compare it after a restart. A
    * lower watermark after the restart shows that the store has lost writes, for example because an old copy was
    * restored.
+   *
+   * @example
+   * ```js
+   * await store.put("greeting", "hello");
+   * store.watermark() >= store.records("greeting")[0].lsn; // => true
+   * ```
    */
   watermark(): number {
     return this.#store.watermark();
   }
 
-  /** Changes the given settings at once and keeps the others. Throws StoreError "bad-options". */
+  /**
+   * Changes the given settings at once and keeps the others. Throws StoreError "bad-options".
+   *
+   * @example
+   * ```js
+   * store.setMerge({ rate: "20MiB" });
+   * ```
+   */
   setMerge(settings: MergeSettings): void {
     warnOfUnknownOptions("setMerge", settings, MERGE_NAMES);
     this.#merge = mergeOptions(settings, this.#merge);
     this.#store.setMerge(this.#merge);
   }
 
-  /** Pauses merge, except in a store that is nearly out of space. */
+  /**
+   * Pauses merge, except in a store that is nearly out of space.
+   *
+   * @example
+   * ```js
+   * store.pauseMerge();
+   * ```
+   */
   pauseMerge(): void {
     this.setMerge({ paused: true });
   }
 
+  /**
+   * Ends a pause of merge.
+   *
+   * @example
+   * ```js
+   * store.resumeMerge();
+   * ```
+   */
   resumeMerge(): void {
     this.setMerge({ paused: false });
   }
@@ -464,6 +694,11 @@ export class KvStore {
   /**
    * Changes the rate of scrub; 0 stops it. `onDamaged` and `stats().scrub` report the results. Throws StoreError
    * "bad-options".
+   *
+   * @example
+   * ```js
+   * store.setScrub({ rate: "4MiB" });
+   * ```
    */
   setScrub(settings: ScrubSettings): void {
     warnOfUnknownOptions("setScrub", settings, SCRUB_NAMES);
@@ -471,7 +706,14 @@ export class KvStore {
     this.#store.setScrub(this.#scrub);
   }
 
-  /** Completes all earlier calls and transactions, then releases the volumes. Later calls are rejected with "closed". */
+  /**
+   * Completes all earlier calls and transactions, then releases the volumes. Later calls are rejected with "closed".
+   *
+   * @example
+   * ```js
+   * await store.close();
+   * ```
+   */
   close(): Promise<void> {
     this.#closing ??= new Promise((resolve) => {
       this.#turn.close(() => {
@@ -482,7 +724,14 @@ export class KvStore {
     return this.#closing;
   }
 
-  /** `await using` closes at the end of the block. */
+  /**
+   * `await using` closes at the end of the block.
+   *
+   * @example
+   * ```js
+   * await store[Symbol.asyncDispose](); // what `await using` calls
+   * ```
+   */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
@@ -572,6 +821,15 @@ const DEFAULT_MAX_VALUE_BYTES = 16 << 20;
  * Opens a store, or creates it. Rejects with a StoreError and leaves nothing open: "locked", "foreign",
  * "corrupt-superblock", "no-space", "bad-size", "bad-path", "bad-options", "no-access", "io" or "no-addon". An open
  * store keeps the process alive only while an answer is outstanding.
+ *
+ * @example
+ * ```js
+ * import { openStore } from "plogdb/storage";
+ *
+ * const store = await openStore({ path: "data", size: "64MiB" });
+ * await store.put("greeting", "hello");
+ * await store.close();
+ * ```
  */
 export async function openStore(options: StoreOptions): Promise<KvStore> {
   const native = nativeOptions(options);

@@ -113,12 +113,31 @@ export class Transaction extends Reader {
     this.#attempt = attempt;
   }
 
-  /** Sets a value. Throws StoreError "too-large" if the writes to several keys exceed `maxBatchBytes`. */
+  /**
+   * Sets a value. Throws StoreError "too-large" if the writes to several keys exceed `maxBatchBytes`.
+   *
+   * @example
+   * ```js
+   * await store.transaction(async (tx) => {
+   *   if (!(await tx.has("lock"))) tx.put("lock", "ann", { ttlMs: 30_000 });
+   * });
+   * ```
+   */
   put(key: Bytes, value: Bytes, options?: ExpiryOptions): void {
     this.#attempt.write(putOf(keyOf(key), valueOf(value), headerWithExpiry(expiryOption("put", options))));
   }
 
-  /** Deletes a key, which may be absent. */
+  /**
+   * Deletes a key, which may be absent.
+   *
+   * @example
+   * ```js
+   * await store.transaction((tx) => {
+   *   tx.delete("user:7");
+   *   tx.delete("user-by-name:ann");
+   * });
+   * ```
+   */
   delete(key: Bytes): void {
     this.#attempt.write(deletionOf(keyOf(key)));
   }
