@@ -45,7 +45,7 @@ import {
   signalOf,
 } from "./node/arguments.js";
 import { backUp, type NodeBackupOptions, type NodeBackupResult } from "./node/backup.js";
-import { type KeyList, keyList, type KeysOptions, pagesOfCluster, pagesOfReplica } from "./node/keys.js";
+import { type KeyList, keyList, type KeysOptions, pagesOfCluster, pagesOfReplicas } from "./node/keys.js";
 import { awaitOrder, giveOrder, type MoveOptions } from "./node/members.js";
 import { type NodeStatus, statusOfCluster, statusOfReplica } from "./node/status.js";
 import { abortedBy, type Watch, type WatchHost, watchKey, type WatchOptions, watchPrefix } from "./node/watch.js";
@@ -85,6 +85,8 @@ interface ServingReplica {
   readonly failed: Promise<OpenError>;
   /** Absent in simulations. */
   readonly server?: ServerContext;
+  /** In simulations: all nodes of the cluster. */
+  readonly replicas?: readonly KeyService[];
   /** Default: real time. */
   readonly timers?: Timers;
   close(): Promise<void>;
@@ -317,9 +319,8 @@ export class PlogNode {
 
   /**
    * Lists the keys of the whole cluster, in no particular order. The list is no snapshot: each key existed at some
-   * moment of the listing, and a key that exists all the time comes once. A new key can be missing, usually for
-   * milliseconds. If keys move to other nodes meanwhile, the listing rejects with BUSY; it can miss keys that move in
-   * its last moment.
+   * moment of the listing. A key comes exactly once if it was written before the call, and nothing tries to delete it.
+   * If keys move to other nodes meanwhile, the listing rejects with BUSY; it can miss keys that move in its last moment.
    *
    * It examines all keys, unless the nodes have `storage.ordered` and at most 10,000 keys of a group have the prefix.
    *
@@ -333,9 +334,9 @@ export class PlogNode {
   keys(options: KeysOptions = {}): KeyList {
     checkOptions("keys", options, { prefix: true, limit: true });
     const prefix = prefixOf(options.prefix);
-    const { server } = this.#replica;
+    const { server, service, replicas = [service] } = this.#replica;
     const pages =
-      server === undefined ? pagesOfReplica(this.#service, this.#timers, prefix) : pagesOfCluster(server, prefix);
+      server === undefined ? pagesOfReplicas(service, replicas, this.#timers, prefix) : pagesOfCluster(server, prefix);
     const checkOpen = (): void => this.#closed.signal.throwIfAborted();
     return keyList((cursor) => this.#runLong(undefined, () => pages(cursor)), limitOf(options.limit), checkOpen);
   }

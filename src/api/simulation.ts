@@ -124,7 +124,9 @@ export class Simulation {
           wake();
         }),
     };
-    this.nodes = this.#services.map((service) => new PlogNode(runningOf(service, timers), MAX_VALUE_BYTES));
+    this.nodes = this.#services.map(
+      (service) => new PlogNode(runningOf(service, this.#services, timers), MAX_VALUE_BYTES),
+    );
   }
 
   /**
@@ -321,8 +323,8 @@ const MAX_VALUE_BYTES = 1 << 20;
 /** One year. */
 const MAX_MS = 365 * 86_400_000;
 
-function runningOf(service: LastingService, timers: Timers) {
-  return { service, timers, failed: new Promise<never>(() => undefined), close: () => Promise.resolve() };
+function runningOf(service: LastingService, replicas: readonly LastingService[], timers: Timers) {
+  return { service, replicas, timers, failed: new Promise<never>(() => undefined), close: () => Promise.resolve() };
 }
 
 /**

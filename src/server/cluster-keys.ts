@@ -22,6 +22,8 @@ import { selectExisting } from "./existing-keys.js";
 import type { NodeCalls } from "./node-calls.js";
 import { encodeMessage, keyShape } from "./node-message.js";
 import { prefixOfPattern } from "./key-prefix.js";
+import type { PageUnion } from "./page-union.js";
+import { majorityOf } from "../paxos/quorum.js";
 
 /** A member that reports nothing for this long is not waited for. */
 const SILENCE_MS = 1000;
@@ -86,6 +88,8 @@ export interface WantedKeys {
   readonly pattern: string | null;
   /** Index entries to examine. */
   readonly count: number;
+  /** With it, a majority of each group lists its keys, so that no acknowledged write is missed. Default: one member. */
+  readonly union?: PageUnion;
 }
 
 export interface KeyPage {
@@ -149,7 +153,7 @@ export class ClusterKeys {
   }
 
   /** `cursor`: 0n, or `next` of the page before. Resolves with the text of an error if a group does not answer. */
-  async page(cursor: bigint, { database, pattern, count }: WantedKeys): Promise<KeyPage | string> {
+  async page(cursor: bigint, { database, pattern, count, union }: WantedKeys): Promise<KeyPage | string> {
     const keys: Key[] = [];
     const first = Number(cursor % PLACE_UNIT);
     const groups = this.#groups().filter(({ place }) => place >= first);
@@ -158,8 +162,10 @@ export class ClusterKeys {
     for (const [at, { number, place }] of groups.entries()) {
       if (left <= 0 || at === GROUPS_PER_PAGE) return { keys, next: BigInt(place) };
       const list = { pattern, place: String(within), count: left };
-      const listed = await this.#ask({ group: number, databases: [database], list }, listedShape);
-      if (typeof listed === "string") return listed;
+      const needed = union === undefined ? 1 : majorityOf(this.#host.layout.membersOf(number).length);
+      const pages = await this.#ask({ group: number, databases: [database], list }, listedShape, needed);
+      if (typeof pages === "string") return pages;
+      const listed = union?.join(pages) ?? pages[0];
       keys.push(...listed.keys);
       if (listed.next !== null) return { keys, next: packPlace(BigInt(listed.next)) + BigInt(place) };
       left -= listed.examined;
@@ -174,26 +180,33 @@ export class ClusterKeys {
     let sum = 0;
     for (const counted of await Promise.all(orders.map((order) => this.#ask(order, countedShape)))) {
       if (typeof counted === "string") return counted;
-      sum += counted.count;
+      sum += counted[0].count;
     }
     return sum;
   }
 
-  /** Asks the members of a group one after the other, and repeats that until one answers or the request times out. */
-  async #ask<Expected>(order: Order, shape: z.ZodType<Expected>): Promise<Expected | string> {
+  /** Asks the members of a group one after the other, and repeats that until `needed` have answered or time is up. */
+  async #ask<Expected>(
+    order: Order,
+    shape: z.ZodType<Expected>,
+    needed = 1,
+  ): Promise<readonly [Expected, ...Expected[]] | string> {
     const { requestMs, service, nodeId, layout, distanceTo } = this.#host;
     // The nearest member is asked first, as it is for operations on the group's keys.
     const members = layout.membersOf(order.group).toSorted((a, b) => distanceTo(a) - distanceTo(b));
     const untilMs = performance.now() + requestMs;
     let problem = `NOQUORUM no answer from ${members.join(", ")}, which hold a part of the keys`;
+    const answers = new Map<string, Expected>();
     do {
       const running = members.filter((id) => id === nodeId || service.isReachable(id));
       // Waiting for a member that seems to be down costs time, so such members are asked last.
       for (const member of [...running, ...members]) {
         if (this.#isClosed) return "LOADING the node is closing";
+        if (answers.has(member)) continue;
         const answer = await this.#askMember(member, order);
         const expected = shape.safeParse(answer);
-        if (expected.success) return expected.data;
+        if (expected.success && answers.size + 1 >= needed) return [expected.data, ...answers.values()];
+        if (expected.success) answers.set(member, expected.data);
         problem = refusedShape.safeParse(answer).data?.problem ?? problem;
       }
       await setTimeout(RETRY_MS);

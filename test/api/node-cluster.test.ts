@@ -13,6 +13,8 @@ import { replaceMachine } from "../../src/cli/admin/replace-machine.js";
 import { backupCluster } from "../../src/cli/backup/cluster-backup.js";
 import { restoreCluster } from "../../src/cli/backup/cluster-restore.js";
 import type { KeyState, PlogNode, Watch } from "../../src/index.js";
+import { rawKey } from "../../src/base/key.js";
+import { type MemberPage, PageUnion } from "../../src/server/page-union.js";
 import { Printed } from "../backup/nodes.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 import { text } from "./outcomes.js";
@@ -43,6 +45,42 @@ describe("keys", () => {
     await fc.assert(step, { numRuns: 150, endOnFailure: true });
     expect(await sorted(node.keys())).toEqual([...model].sort());
     for (const limit of [0, 1, 1100]) expect(await node.keys({ limit }).toArray()).toHaveLength(limit);
+  });
+
+  it("has every acknowledged write, through whichever node", async () => {
+    const { first, all } = await openCluster(3);
+    const keys = await fill(first, "old", 1100);
+    for (const [at, node] of Array.from({ length: 20 }, () => all)
+      .flat()
+      .entries()) {
+      await first.set(`new${at}:`, "v");
+      expect(await sorted(node.keys({ prefix: `new${at}:` }))).toEqual([`new${at}:`]);
+    }
+    const [listed] = await Promise.all([sorted(first.keys({ prefix: "old" })), fill(first, "more", 400)]);
+    expect(listed).toEqual(keys);
+  });
+
+  it("joins the pages of members that differ, with each key once", () => {
+    const member = fc.record({ places: fc.uniqueArray(fc.nat(30)), size: fc.integer({ min: 1, max: 12 }) });
+    const property = fc.property(fc.array(member, { minLength: 1, maxLength: 3 }), (members) => {
+      const union = new PageUnion();
+      const listed: string[] = [];
+      for (let from: string | null = "0"; from !== null; ) {
+        const pages = members.map(({ places, size }): MemberPage => {
+          const left = places.filter((place) => place >= Number(from)).sort((a, b) => a - b);
+          return {
+            keys: left.slice(0, size).map(String).map(rawKey),
+            examined: 1,
+            next: left[size]?.toString() ?? null,
+          };
+        });
+        const page = union.join(pages);
+        listed.push(...page.keys);
+        from = page.next;
+      }
+      expect(listed.sort()).toEqual([...new Set(members.flatMap(({ places }) => places.map(String)))].sort());
+    });
+    fc.assert(property, { numRuns: 500 });
   });
 
   it("rejects at a node that has not found its cluster, instead of listing nothing", async () => {
@@ -160,7 +198,12 @@ it("lists, watches and backs up several groups, also without one node", SLOW, as
   const others = await fill(first, "b", 300);
   const keys = await fill(last, "a", 100);
   const seen = new Set<string>();
-  while (seen.size < keys.length) seen.add(await next(watch));
+  const reading = (async () => {
+    while (seen.size < keys.length) seen.add(await next(watch));
+  })();
+  // A stalled process can miss changes of other groups, so the keys change until each was reported.
+  await expect.poll(() => fill(last, "a", 100).then(() => seen.size), PATIENT).toBe(keys.length);
+  await reading;
   expect(seen).toEqual(new Set(keys.map((key) => `${key}=${key}`)));
   await expect.poll(() => sorted(first.keys({ prefix: "a" })), PATIENT).toEqual(keys);
   expect((await first.status()).keys).toBeLessThan(400);
@@ -225,7 +268,7 @@ it("lists, watches and reports in a simulation, on virtual time and across resta
     simulate({ seed: 5, faults: [] }, async (sim) => {
       const [a, b] = sim.nodes as [PlogNode, PlogNode];
       const keys = await fill(a, "k", 20);
-      expect(await sorted(a.keys({ prefix: "k" }))).toEqual(keys);
+      expect(await sorted(b.keys({ prefix: "k" }))).toEqual(keys);
       const version = await a.set("lease", "v", { expiresAtMs: sim.now() + 60_000 });
       expect(await b.waitForChange("lease", version ?? 0)).toBeNull();
       const killed = b.watch({ prefix: "w" });

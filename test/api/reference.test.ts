@@ -9,7 +9,7 @@ import "../support/built.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 
 const RUNNER = fileURLToPath(new URL("run-examples.mjs", import.meta.url));
-const CALLS = ReflectionKind.FunctionOrMethod | ReflectionKind.Constructor | ReflectionKind.Accessor;
+const CALLS = [ReflectionKind.Function, ReflectionKind.Method, ReflectionKind.Constructor, ReflectionKind.Accessor];
 /** The package calls these, and its users do not. */
 const NOT_CALLED = /Error\.constructor$|\.StoreSink\./;
 
@@ -38,7 +38,9 @@ function failuresOf(examples: readonly string[]): unknown {
 
 describe("the API reference", { tags: "slow", timeout: 300_000 }, () => {
   it("has an example for each public call, which uses that call", async () => {
-    const calls = (await project()).getReflectionsByKind(CALLS).filter((call) => !NOT_CALLED.test(call.getFullName()));
+    const calls = Object.values((await project()).reflections).filter(
+      (call) => call.kindOf(CALLS) && !NOT_CALLED.test(call.getFullName()),
+    );
     expect(calls.length).toBeGreaterThan(100);
     const bare = calls.filter((call) => {
       const isUsed = (code: string): boolean => /^\[|^constructor$/.test(call.name) || code.includes(call.name);

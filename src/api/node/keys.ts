@@ -1,4 +1,4 @@
-/** Lists keys by prefix, page by page, as SCAN does. Between two pages, a listing holds nothing in any node. */
+/** Lists keys by prefix, from a majority of each group. Between two pages, a listing holds nothing in any node. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { clientBytes, type Key, userKey } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
@@ -8,6 +8,7 @@ import type { KeyPage } from "../../server/cluster-keys.js";
 import { selectExisting } from "../../server/existing-keys.js";
 import { patternOfPrefix } from "../../server/key-prefix.js";
 import type { Timers } from "../../server/notifications/key-waits.js";
+import { PageUnion } from "../../server/page-union.js";
 import type { ServerContext } from "../../server/server-context.js";
 import type { Bytes } from "../bytes.js";
 import { problemError } from "../errors.js";
@@ -37,7 +38,7 @@ export type Pages = (cursor: bigint) => Promise<KeyPage>;
 
 const KEYS_PER_PAGE = 1000;
 const RETRY_MS = 50;
-/** How long a listing waits for a replica that is catching up. */
+/** How long a simulated listing waits for a majority. */
 const CATCH_UP_MS = 3000;
 
 export function nameOf(key: Key): Uint8Array {
@@ -68,13 +69,13 @@ async function* keysOf(pages: Pages, limit: number, checkOpen: () => void): Asyn
   }
 }
 
-export function pagesOfCluster({ clusterKeys, layout }: ServerContext, prefix: string): Pages {
-  const wanted = { database: 0, pattern: patternOfPrefix(prefix), count: KEYS_PER_PAGE };
+export function pagesOfCluster({ clusterKeys, layout, config }: ServerContext, prefix: string): Pages {
+  const wanted = { database: 0, pattern: patternOfPrefix(prefix), count: KEYS_PER_PAGE, union: new PageUnion() };
   let first: typeof layout.bySlot | undefined;
   return async (cursor) => {
     await nextTurn(); // pages without a match need no I/O, and would keep the node from serving
-    if (clusterKeys === null || layout.ranges.length === 0) {
-      throw new PlogError("LOADING", "this node does not know yet which nodes hold the keys");
+    if (clusterKeys === null || layout.ranges.length === 0 || !layout.nodeIds.includes(config.nodeId)) {
+      throw new PlogError("LOADING", "this node has not been added to its cluster yet");
     }
     first ??= layout.bySlot;
     const page = await clusterKeys.page(cursor, wanted);
@@ -85,24 +86,32 @@ export function pagesOfCluster({ clusterKeys, layout }: ServerContext, prefix: s
   };
 }
 
-/** For a simulated node, which holds all keys. */
-export function pagesOfReplica(service: KeyService, timers: Timers, prefix: string): Pages {
+/** For a simulated node. `replicas`: all nodes of its cluster. Their few keys make one page. */
+export function pagesOfReplicas(
+  service: KeyService,
+  replicas: readonly KeyService[],
+  timers: Timers,
+  prefix: string,
+): Pages {
   const wanted = userKey(prefix);
-  const attempt = async (cursor: bigint): Promise<KeyPage | string> => {
-    const held = service.groupKeys(0);
-    if (held === null) return "LOADING the node does not serve";
+  const attempt = async (): Promise<KeyPage | string> => {
+    if (service.groupKeys(0) === null) return "LOADING the node does not serve";
     if (!hasMajority(service.stats().peers)) return "NOQUORUM the node reaches no majority";
-    if (!held.isComplete || !held.hasCompared) return "LOADING the node does not have all data yet";
-    const found: Key[] = [];
-    const { next } = held.list(cursor, KEYS_PER_PAGE, (key) => {
-      if (key.startsWith(wanted)) found.push(key);
-    });
-    const existing = await selectExisting(service, null, found);
-    return "problem" in existing ? existing.problem : { keys: existing.keys, next: next ?? 0n };
+    const complete = replicas.flatMap((one) => one.groupKeys(0) ?? []).filter(({ isComplete }) => isComplete);
+    if (complete.length * 2 <= replicas.length) return "NOQUORUM no majority has all data";
+    const found = new Set<Key>();
+    const visit = (key: Key): void => {
+      if (key.startsWith(wanted)) found.add(key);
+    };
+    for (const held of complete) {
+      for (let place: bigint | null = 0n; place !== null; ) place = held.list(place, KEYS_PER_PAGE, visit).next;
+    }
+    const existing = await selectExisting(service, null, [...found]);
+    return "problem" in existing ? existing.problem : { keys: existing.keys, next: 0n };
   };
-  return async (cursor) => {
+  return async () => {
     for (const untilMs = timers.nowMs() + CATCH_UP_MS; ; ) {
-      const page = await attempt(cursor);
+      const page = await attempt();
       if (typeof page !== "string") return page;
       if (timers.nowMs() >= untilMs) throw problemError(page);
       await new Promise<void>((resolve) => timers.after(RETRY_MS, resolve));

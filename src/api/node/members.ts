@@ -48,6 +48,8 @@ async function isCarriedOut(
   const reports = await queries?.reports();
   return added.every((id) => {
     const report = reports?.get(id);
-    return report?.mode === "voter" && !report.loss.open && report.mapVersion >= map.map.version;
+    return (
+      report?.mode === "voter" && !report.loss.open && !report.loss.restoring && report.mapVersion >= map.map.version
+    );
   });
 }

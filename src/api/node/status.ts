@@ -26,7 +26,7 @@ export interface NodeStatus {
   readonly ready: boolean;
   /** Number of keys that this node stores. */
   readonly keys: number;
-  /** The nodes that hold keys. */
+  /** The nodes that hold keys. Empty until this node is added, because it cannot ask them before. */
   readonly members: readonly MemberStatus[];
   /** Connected nodes that hold no keys, and can be added. */
   readonly spares: readonly string[];
@@ -39,13 +39,12 @@ export interface NodeStatus {
 export async function statusOfCluster(server: ServerContext, service: KeyService): Promise<NodeStatus> {
   const { config, layout, map, queries } = server;
   const reports = await queries?.reports();
+  const canAsk = layout.nodeIds.includes(config.nodeId);
   const nodes = layout.nodes
-    .filter(({ id }) => layout.isMember(id))
+    .filter(({ id }) => canAsk && layout.isMember(id))
     .map(({ id, zone }) => ({ id, zone, report: reports?.get(id) ?? null }));
   const waitsFor = nodes.map(({ report }) => report?.movesWaitFor ?? "").find((text) => text !== "");
   const progress = map === null || nodes.length === 0 ? null : moveProgress(map.map, waitsFor);
-  // A node that was never added cannot ask the members, so their silence is no problem.
-  const canAsk = layout.nodeIds.includes(config.nodeId) && nodes.length > 0;
   return {
     cluster: config.clusterId,
     node: config.nodeId,
@@ -58,7 +57,7 @@ export async function statusOfCluster(server: ServerContext, service: KeyService
     }),
     spares: server.spares().map(({ id }) => id),
     moves: progress === null || progress.isDone ? null : { slotsLeft: progress.slotsLeft, text: progress.text },
-    problems: canAsk ? problemsOfCluster(nodes, Date.now()) : replicaStatus(server, service).problems,
+    problems: nodes.length > 0 ? problemsOfCluster(nodes, Date.now()) : replicaStatus(server, service).problems,
   };
 }
 

@@ -108,8 +108,8 @@ export function watchKey(host: WatchHost, key: Key, signal: AbortSignal | undefi
   const ended = new AbortController();
   let version: number | null = null;
   return watchOf(ended, async () => {
-    // Only a waiting watch is known to the node, so a forgotten one is garbage.
-    const step = abortedBy(ended.signal, host.closed, signal);
+    // Only a waiting watch is known to the node, so a forgotten one is garbage. Closing the node ends all waits.
+    const step = abortedBy(ended.signal, signal);
     try {
       step.signal.throwIfAborted();
       const state = stateOf(
@@ -119,7 +119,7 @@ export function watchKey(host: WatchHost, key: Key, signal: AbortSignal | undefi
       ({ version } = state);
       return state;
     } finally {
-      if (step.signal.aborted) ended.abort();
+      if (step.signal.aborted || host.closed.aborted) ended.abort();
       step.abort();
     }
   });
