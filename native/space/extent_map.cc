@@ -247,7 +247,14 @@ bool ExtentMap::FitsManyAhead() const { return Fits(ManyAheadNeed()); }
 // decided to write must still fit, at once or after merge. That can be the largest record and a batch of small ones.
 bool ExtentMap::IsOutOfSpace() const {
   const std::lock_guard<std::mutex> lock(mutex_);
-  return (!FitsManyAhead() || IsLowOnSpaceLocked()) && !CanReclaimLocked();
+  return IsOutOfSpaceLocked();
+}
+
+// The margin is for a replica: it still accepts the values that its peers proposed before they learned of the state.
+bool ExtentMap::IsOutOfSpaceLocked() const {
+  SpaceNeed with_margin = LowSpaceNeed();
+  with_margin.blocks += std::min(geometry_.extent_bytes, geometry_.volume_bytes / 64) / 2 / kBlockBytes;
+  return (!FitsManyAhead() || !Fits(with_margin)) && !CanReclaimLocked();
 }
 
 // Two of the largest records of one key plus 1/16 of an extent. A store without this space is low on space.
@@ -273,7 +280,8 @@ bool ExtentMap::CouldFit(const SpaceNeed& need) const {
 
 SpaceLevel ExtentMap::Level() const {
   const std::lock_guard<std::mutex> lock(mutex_);
-  if (!FitsManyAhead() || IsLowOnSpaceLocked()) return CanReclaimLocked() ? SpaceLevel::kHard : SpaceLevel::kFull;
+  if (IsOutOfSpaceLocked()) return SpaceLevel::kFull;
+  if (!FitsManyAhead() || IsLowOnSpaceLocked()) return SpaceLevel::kHard;
   return FreeLocked() < wanted_free_ ? SpaceLevel::kSoft : SpaceLevel::kPlenty;
 }
 

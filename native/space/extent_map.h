@@ -237,6 +237,7 @@ class ExtentMap {
   SpaceNeed ManyAheadNeed() const;
   bool FitsManyAhead() const;
   bool IsLowOnSpaceLocked() const;
+  bool IsOutOfSpaceLocked() const;
   uint64_t DeadBytesLocked() const;
   double Share(uint64_t records, uint64_t bytes) const;
   double LiveShare(const Extent& extent) const { return Share(extent.live_records, extent.live_bytes); }

@@ -225,5 +225,14 @@ CASE("copies that wait for padding do not make a small store low on space (D11, 
   for (const uint64_t mib : {uint64_t{64}, uint64_t{128}}) CHECK(WriteOneByOne(mib).low_on_space == 0);
 }
 
+CASE("a store that fills up reports that while values under way still fit (D12)") {
+  Opened<UncachedFixture> fixture(1, uint64_t{256} << 20);
+  const std::string value(100'000, 'v');
+  uint64_t keys = 0;
+  const auto put = [&] { return fixture.Put("key" + std::to_string(keys++), 1, 1, value); };
+  while (!fixture.store->IsOutOfSpace()) REQUIRE(put() == StatusCode::kOk);
+  for (int i = 0; i < 10; ++i) CHECK(!fixture.store->IsLowOnSpace() && put() == StatusCode::kOk);
+}
+
 }  // namespace
 }  // namespace plogdb::test
