@@ -31,7 +31,7 @@ async function cutAfter(
   disk: VolatileDisk,
   counts: readonly number[],
   bytes = BYTES,
-  damage?: () => void,
+  damage?: (rounds: Round[]) => void,
 ): Promise<Verdict> {
   const label = formatBlocks(disk, bytes);
   const rounds: Round[] = [];
@@ -61,7 +61,7 @@ async function cutAfter(
     }
     disk.restorePower();
   }
-  damage?.();
+  damage?.(rounds);
   return judgeLog(rounds, surveyBlocks(disk, label));
 }
 
@@ -77,6 +77,13 @@ describe("the verdict", () => {
       expect(verdict).toMatchObject({ exitCode: 3, rounds: 1, ignoresFlushes: defect === "ignores-flushes" });
       if (verdict.ignoresFlushes) expect(verdict.lostMs).toBe(Math.ceil(verdict.faults.length / GROUP));
     }
+  });
+
+  it("finds a fault among the writes whose acknowledgements the log has lost", async () => {
+    const verdict = await cutAfter(new VolatileDisk(BYTES, 1, "reordered"), [500], BYTES, (rounds) => {
+      for (const round of rounds) round.through = round.plan.first + GROUP - 1;
+    });
+    expect(kindsOf(verdict)).toEqual(["reordered"]);
   });
 
   it("finds nothing in 300 rounds on an honest disk, which tears and reorders what is not flushed", async () => {

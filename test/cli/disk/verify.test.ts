@@ -96,6 +96,25 @@ describe.each(["records", "blocks"] as const)("the check of %s", (data) => {
     for (const log of [a + b, a + c, a + b + begun, begun]) {
       expect((await judge(data, log)).lines()).toEqual([expect.stringContaining("NO VERDICT")]);
     }
+    expect((await judge(data, b + c)).lines().at(-1)).toMatch(/2 rounds.*earlier rounds .* NOT checked/);
+  });
+
+  it("gives no verdict if a log file lacks even a short end, and names that gap of a pipe", async () => {
+    const read = (): string => readFileSync(`${dir}.log`, "utf8");
+    const writer = new RunningCommand([...words("write", `${dir}.log`), "--data", data]);
+    await until("the log grows", () => existsSync(`${dir}.log`) && read().split("\n").length > 20);
+    await writer.end("SIGKILL");
+    const later = await round(data);
+    expect((await judge(data, read() + later)).fields()).toMatchObject({ passed: true, shortRounds: 0 });
+    // With such late times, only the count of writes shows the gap.
+    const short =
+      read()
+        .split("\n")
+        .slice(0, -7)
+        .join("\n")
+        .replaceAll(/"ms":[\d.]+\}$/gm, '"ms":1e9}') + later;
+    expect((await judge(data, short)).lines()).toEqual([expect.stringMatching(/NO VERDICT.* writes of round 1/)]);
+    expect((await judge(data, short.replace(/,"ahead":\d+/, ""))).lines()[0]).toContain("acknowledgements of 1 round");
   });
 });
 

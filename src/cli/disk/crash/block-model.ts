@@ -1,5 +1,5 @@
 /** Decides which blocks of a survey break an acknowledgement, and names each fault. docs/disks.md defines the names. */
-import { Layout, offsetOf } from "./blocks.js";
+import { GROUP, Layout, offsetOf } from "./blocks.js";
 import type { Fault, FaultKind, OddBlock, Round, Survey } from "./rounds.js";
 
 /** A missing write with this many intact ones directly after it was not waiting in a cache: the disk has dropped it. */
@@ -11,8 +11,11 @@ export class BlockModel {
   #through = -1;
 
   /** Takes the rounds in their order, each with the survey that followed it. */
-  judge({ plan, through }: Round, { highest, odd = [] }: Survey): Fault[] {
+  judge({ plan, through: logged }: Round, { highest, round, odd = [] }: Survey): Fault[] {
     this.keys = plan.keys;
+    // The log can lack the last acknowledgements. But a group begins only when the one before it is acknowledged.
+    const begun = round === plan.round ? plan.first + Math.floor((highest - plan.first) / GROUP) * GROUP : 0;
+    const through = Math.max(logged, begun - 1);
     // The first acknowledgement of a round also covers the interrupted writes of the round before.
     if (through >= plan.first) this.#through = through;
     const layout = new Layout(plan.keys);

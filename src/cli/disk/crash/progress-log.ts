@@ -58,8 +58,8 @@ export function openStdoutLog(): ProgressLog {
   };
 }
 
-/** Plans are flushed at once, other lines about ten times per second. */
-export function openFileLog(path: string): ProgressLog {
+/** Plans are flushed at once. Other lines too with `flushesEachLine`, and otherwise about ten times per second. */
+export function openFileLog(path: string, { flushesEachLine = false } = {}): ProgressLog {
   checkResultFile("--state", path, /^\{"event":"(plan|acknowledged)"/m, {});
   const fd = openSync(path, "a", 0o600);
   const isFile = fstatSync(fd).isFile();
@@ -71,7 +71,7 @@ export function openFileLog(path: string): ProgressLog {
   return {
     append(line) {
       writeFileSync(fd, textOf(line));
-      if (line.event === "plan" || performance.now() >= flushedAt + FLUSH_EVERY_MS) flush();
+      if (flushesEachLine || line.event === "plan" || performance.now() >= flushedAt + FLUSH_EVERY_MS) flush();
       return Promise.resolve();
     },
     close() {

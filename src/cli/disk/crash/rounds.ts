@@ -55,6 +55,8 @@ const planShape = z.object({
   /** Random, and part of every write. */
   round: count.optional(),
   found: surveyShape.optional(),
+  /** Only if the writer waits until the log has each line: the most writes by which the disk can be ahead of the log. */
+  ahead: count.optional(),
   /** Only if the log is on the tested disk: the kernel's boot id. */
   boot: z.string().optional(),
 });

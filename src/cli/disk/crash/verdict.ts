@@ -2,11 +2,12 @@
 import { EXIT, type ExitCode } from "../../exit.js";
 import { counted } from "../../output.js";
 import { BlockModel } from "./block-model.js";
+import { GROUP } from "./blocks.js";
 import { RecordModel } from "./record-model.js";
 import { type FullSurvey, IN_FLIGHT } from "./records.js";
 import { type DataKind, FAULT_KINDS, type Fault, type FaultKind, type Round } from "./rounds.js";
 
-/** A log in a file or a pipe loses its last lines in a power cut. If it lacks more than this, it proves too little. */
+/** A log in a pipe loses its last lines in a power cut. If it lacks more than this, it proves too little. */
 const MAX_LOG_LAG_MS = 250;
 /** The same for the writes of version 0.1.0, which have no times. */
 const MAX_LOG_LAG_WRITES = 50_000;
@@ -27,6 +28,10 @@ export class Verdict {
   acknowledged = 0;
   /** Writes of the last round on the disk that the log does not acknowledge. */
   newer = 0;
+  /** Rounds whose last acknowledgements were lost in a pipe. */
+  #shortRounds = 0;
+  /** The disk had writes of earlier rounds when the log began. */
+  #beginsLate = false;
   faults: readonly Fault[] = [];
   /** Time from the start of the oldest faulty write to the last acknowledgement. Null: unknown. */
   lostMs: number | null = 0;
@@ -49,7 +54,10 @@ export class Verdict {
   /** `survey`: the state after the round, or the reason why no data were found. */
   add(round: Round, survey: FullSurvey | string): void {
     const { plan, through } = round;
-    if (this.rounds++ === 0) this.#known.add(plan.found?.round ?? 0);
+    if (this.rounds++ === 0) {
+      this.#known.add(plan.found?.round ?? 0);
+      this.#beginsLate = plan.first > (plan.data === "blocks" ? plan.keys : 0);
+    }
     this.#known.add(plan.round ?? 0);
     this.acknowledged += through + 1 - plan.first;
     if (typeof survey === "string" || survey.store !== (plan.found?.store ?? survey.store)) {
@@ -68,10 +76,12 @@ export class Verdict {
       this.newer = Math.max(0, survey.highest - through);
       this.ignoresFlushes = survey.highest < through && plan.durability !== "device" && (survey.damaged ?? 0) === 0;
       const lagMs = survey.ms - (round.times.at(-1) ?? 0);
+      const isShort = this.newer > (plan.data === "blocks" ? GROUP : IN_FLIGHT);
+      if (isShort) this.#shortRounds++;
       if (!this.#known.has(survey.round)) this.doubt = "the disk has writes of a round that is not in the log";
-      else if (this.newer > 2 * IN_FLIGHT && lagMs > MAX_LOG_LAG_MS) {
+      else if (isShort && lagMs > MAX_LOG_LAG_MS) {
         this.doubt = `the log lacks at least the last ${Math.round(lagMs)} ms of round ${this.rounds}`;
-      } else if (plan.round === undefined && this.newer > MAX_LOG_LAG_WRITES) {
+      } else if (this.newer > (plan.round === undefined ? MAX_LOG_LAG_WRITES : (plan.ahead ?? Infinity))) {
         this.doubt = `the log lacks the last ${this.newer} writes of round ${this.rounds}`;
       }
     }
@@ -106,6 +116,8 @@ export class Verdict {
       lostMs,
       ignoresFlushes,
       doubt,
+      shortRounds: this.#shortRounds,
+      beginsLate: this.#beginsLate,
     };
   }
 
@@ -113,13 +125,14 @@ export class Verdict {
   lines(round = this.rounds): string[] {
     if (this.faults.length === 0) {
       if (this.doubt !== null) return [`NO VERDICT: ${this.doubt}`];
+      const unchecked = this.#beginsLate ? "; earlier rounds are not in this log, and were NOT checked" : "";
       return [
-        ...(this.newer > 2 * IN_FLIGHT
+        ...(this.#shortRounds > 0
           ? [
-              `The disk has ${this.newer} writes more than the log. A loss after these would go unseen; a log at tcp:// has no such gap.`,
+              `The log lacks the last acknowledgements of ${counted(this.#shortRounds, "round")}. A loss of only the newest writes would go unseen; a log at tcp:// has no such gap.`,
             ]
           : []),
-        `PASSED: ${counted(this.acknowledged, "acknowledged write")} in ${counted(this.rounds, "round")}, 0 wrong`,
+        `PASSED: ${counted(this.acknowledged, "acknowledged write")} in ${counted(this.rounds, "round")}, 0 wrong${unchecked}`,
       ];
     }
     const kinds = FAULT_KINDS.filter((kind) => this.#ofKind(kind).length > 0);

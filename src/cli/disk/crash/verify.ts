@@ -50,7 +50,12 @@ export async function verifyWrite(options: VerifyOptions, output: Output): Promi
       `--state: ${state} is on the disk that is tested: flushing the log there would also flush the data; keep it on another machine`,
     );
   }
-  const log = isRemote(state) ? await openRemoteLog(state) : state === "-" ? openStdoutLog() : openFileLog(state);
+  // A file on another disk goes through the power cut too. One on the tested disk only has to survive a kill.
+  const log = isRemote(state)
+    ? await openRemoteLog(state)
+    : state === "-"
+      ? openStdoutLog()
+      : openFileLog(state, { flushesEachLine: !isBeside });
   const writer = data === "blocks" ? openBlockWriter(options) : await openRecordWriter(options);
   const stop = watchStopSignals(exitNow);
   try {
@@ -65,6 +70,7 @@ export async function verifyWrite(options: VerifyOptions, output: Output): Promi
       durability,
       round,
       found,
+      ...(state === "-" ? {} : { ahead: writer.batch * writer.depth }),
       ...(isBeside ? { boot: bootId() } : {}),
     };
     await log.append(plan);
@@ -121,8 +127,6 @@ export async function verifyCheck(options: VerifyOptions, output: Output): Promi
       verdict.doubt ??=
         "the machine has restarted, and the log was on the tested disk, so both can have lost the same writes; keep the log on another machine";
     }
-    if (plan.first > (data === "blocks" ? plan.keys : 0))
-      output.line(`The log begins with write ${plan.first}. Earlier rounds are not checked.`);
     output.event("verified", { ...verdict.fields(), data, first: plan.first });
     for (const { kind, what } of FAULT_KINDS.flatMap((one) => verdict.examples(one)))
       output.event("wrong", { what, kind });
