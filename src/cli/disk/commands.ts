@@ -123,6 +123,9 @@ function addCrash(disk: Command): void {
     .option("--junit <file>", "write the results as JUnit XML");
   withPlace(command, "directory or block device for the rounds of kill -9", 32 * MIB);
   withWriter(command, "both in turn", 2000).action(async (flags: Flags<CrashOptions>) => {
+    const isSimulated = flags.mode === "power" || (flags.fs ?? flags.mountOptions ?? flags.defect) !== undefined;
+    if (isSimulated && flags.dir !== undefined)
+      process.stderr.write("plogdb: --dir is not tested: simulated power cuts use a disk in memory\n");
     const { crash } = await import("./crash/crash.js");
     finish(await crash({ ...flags, dir: oneDir(flags) }, makeOutput(flags)));
   });

@@ -14,7 +14,7 @@ import {
   statSync,
   writeSync,
 } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { formatSize } from "../../config/index.js";
 import { makeDirectory } from "../../storage/make-directory.js";
 import { CommandError, EXIT } from "../exit.js";
@@ -38,10 +38,15 @@ export function isBlockDevice(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isBlockDevice() === true;
 }
 
+/** A mistyped device must not become a directory: /dev is in memory, and would look like a very fast disk. */
+export function isDeviceName(path: string): boolean {
+  return /^\/dev\/(?!shm\/)/.test(resolve(path));
+}
+
 /** Refuses all but a directory, present or not, and an unused block device of this size that may be overwritten. */
 export function checkTarget(path: string, bytes: number, { destroy }: Consent): void {
   const facts = statSync(path, { throwIfNoEntry: false });
-  if (facts === undefined && /^\/dev\/(?!shm\/)/.test(path)) usage(`there is no device ${path}`);
+  if (facts === undefined && isDeviceName(path)) usage(`there is no device ${path}`);
   if (facts === undefined || facts.isDirectory()) return;
   if (!facts.isBlockDevice()) usage(`--dir ${path}: use a directory or a block device`);
   if (destroy !== true) usage(`${path} is a block device; everything on it would be lost: add --destroy`);

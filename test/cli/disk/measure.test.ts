@@ -11,6 +11,7 @@ import { fioVersion, runFio } from "../../../src/cli/disk/measure/fio.js";
 import type { Control, TimedJob } from "../../../src/cli/disk/measure/jobs.js";
 import { runPlain } from "../../../src/cli/disk/measure/plain.js";
 import { percentileOf } from "../../../src/cli/disk/measure/results.js";
+import { setUp } from "../../../src/cli/disk/measure/setup.js";
 import { readRun } from "../../../src/cli/disk/report/compare.js";
 import { Browser, hasChromium, NO_CHROMIUM } from "../../support/browser.mjs";
 import { until } from "../../support/processes.mjs";
@@ -60,6 +61,11 @@ describe("a job", () => {
     };
     expect(await written(0)).toBe(300);
     expect(await written(2)).toBeLessThan(50);
+  });
+
+  it("is refused if its device does not exist, also in a folder below /dev", () => {
+    const job = jobFile("[a] size=8k filename=/dev/mapper/plogdb-absent");
+    expect(() => setUp({ job, size: 8 << 20 })).toThrow("there is no device /dev/mapper/plogdb-absent");
   });
 
   // All operations are due at once, so the last one has waited for the whole run.

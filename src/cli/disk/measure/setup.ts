@@ -5,7 +5,7 @@ import { formatSize } from "../../../config/index.js";
 import { loadAddon } from "../../../storage/native/addon.js";
 import { LAYOUT } from "../../../storage/native/layout.js";
 import { CommandError, EXIT } from "../../exit.js";
-import { checkTarget, type Consent, isBlockDevice, openTarget, usage } from "../target.js";
+import { checkTarget, type Consent, isBlockDevice, isDeviceName, openTarget, usage } from "../target.js";
 import { FIO_MISSING, fioVersion } from "./fio.js";
 import { parseJobFile } from "./job-file.js";
 import { MAX_BUFFER_BYTES, MAX_CALLERS, type PlainJob, spanOf } from "./jobs.js";
@@ -89,7 +89,7 @@ function fromFlags(flags: SetupFlags): Omit<Setup, "tools" | "fio"> {
 /** An existing file or device that the job names, or else the directory for a temporary one. */
 function placeOf({ options: { directory = ".", filename } = {} }: PlainJob): string {
   const path = resolve(directory, filename ?? ".");
-  return filename === undefined || existsSync(path) || dirname(path) === "/dev" ? path : dirname(path);
+  return filename === undefined || existsSync(path) || isDeviceName(path) ? path : dirname(path);
 }
 
 function fromJobFile(file: string, flags: SetupFlags): Omit<Setup, "tools" | "fio"> {
