@@ -11,6 +11,8 @@ import { Nodes } from "../../src/cli/backup/nodes.js";
 import { RetryLimit } from "../../src/backup/cluster/retry-limit.js";
 import { exportCluster } from "../../src/cli/redis/redis-export.js";
 import { DIGEST_BUCKETS } from "../../src/storage/store.js";
+import { RunningCommand } from "../cli/command.js";
+import { until } from "../support/processes.mjs";
 import { bulk } from "../server/sessions.js";
 import { Printed, TestCluster } from "./nodes.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
@@ -115,6 +117,16 @@ describe("a backup of three nodes", () => {
     ];
     await Promise.all(commands.map((command) => expect(command).rejects.toThrow("plogdb cluster status")));
     expect([readdirSync(dir), readdirSync(join(dir, "bad"))]).toEqual([["bad", "good"], []]);
+  });
+
+  it("leaves no part of an export behind after Ctrl-C", async () => {
+    const [cluster, dir] = [await TestCluster.start(3), temporaryDirectory()];
+    for (const node of [1, 2]) await cluster.stop(node); // so that the export cannot finish first
+    const command = new RunningCommand(["export", "--config", cluster.config, "--to", join(dir, "keys")]);
+    await until("the export begins", () => readdirSync(dir).length > 0);
+    command.signal("SIGINT");
+    expect(await command.ended).toMatchObject({ code: 1 });
+    expect(readdirSync(dir)).toEqual([]);
   });
 
   it("keeps what it has read from a node that stops then", async () => {

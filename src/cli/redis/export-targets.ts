@@ -3,7 +3,7 @@
  * lengths, so no content can become a command.
  */
 import { createHash, randomBytes } from "node:crypto";
-import { existsSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { flushDirectory } from "../../backup/files.js";
@@ -16,6 +16,7 @@ import type { Word } from "../connection.js";
 import { CommandError, EXIT, type ExitCode } from "../exit.js";
 import { counted, type Output } from "../output.js";
 import { ReplyError } from "../reply-parser.js";
+import { exitNow, type StopSignal, watchStopSignals } from "../stop-signal.js";
 import { nameOf, type RedisAddress } from "./address.js";
 import { RedisServers } from "./redis-servers.js";
 import { Tally } from "./tally.js";
@@ -141,24 +142,36 @@ function digestOf(value: Uint8Array): Uint8Array {
   return value.length < DIGEST_BYTES ? value : createHash("sha256").update(value).digest().subarray(0, DIGEST_BYTES);
 }
 
-/** The file gets its name when it is complete and durable. */
+/** The file gets its name when it is complete and durable. Ctrl-C removes the incomplete one. */
 export class FileTarget implements ExportTarget {
   readonly #path: string;
   readonly #partial: string;
   readonly #file: FileHandle;
+  readonly #stop: StopSignal;
   #selected = 0;
 
-  private constructor(path: string, partial: string, file: FileHandle) {
+  private constructor(path: string, partial: string, file: FileHandle, stop: StopSignal) {
     this.#path = path;
     this.#partial = partial;
     this.#file = file;
+    this.#stop = stop;
+    void stop.wanted.then(() => {
+      rmSync(partial, { force: true });
+      exitNow();
+    });
   }
 
   static async open(path: string): Promise<FileTarget> {
     refuseExisting(path);
     // Always a new file: an existing one can belong to another export, or be readable for others.
     const partial = `${path}.${randomBytes(4).toString("hex")}.partial`;
-    return new FileTarget(path, partial, await open(partial, "wx", 0o600));
+    const stop = watchStopSignals(exitNow);
+    try {
+      return new FileTarget(path, partial, await open(partial, "wx", 0o600), stop);
+    } catch (error) {
+      stop.release();
+      throw error;
+    }
   }
 
   async write(items: readonly KeyValue[]): Promise<void> {
@@ -186,6 +199,7 @@ export class FileTarget implements ExportTarget {
   async close(): Promise<void> {
     await this.#file.close();
     await rm(this.#partial, { force: true });
+    this.#stop.release();
   }
 }
 
