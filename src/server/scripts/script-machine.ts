@@ -54,8 +54,10 @@ export class ScriptMachine {
     this.#redis.begin(call, commands);
     try {
       const reply = this.#execute(sandbox, call, text, commands);
-      sandbox.reset();
-      this.#idle = sandbox;
+      if (sandbox.isReusable) {
+        sandbox.reset();
+        this.#idle = sandbox;
+      }
       if (commands.otherKey !== null) throw commands.otherKey;
       return reply;
     } catch (error) {

@@ -15,13 +15,14 @@ const SHA = "a-sha";
 const NOW_MS = 1_700_000_000_123;
 const ABSENT: LiveValue = { exists: false, value: new Uint8Array(0), version: 0, expiryMs: 0 };
 
-const machine = new ScriptMachine({
+const SETTINGS = {
   limits: limitsFrom(testConfig()),
   commands: ["get", "multi", "config", "config|set", "set"],
   forbidden: { read: ["set", "config|set"], write: ["config|set"], admin: [] },
   redisVersion: "7.2.0",
   maxMemoryBytes: MAX_MEMORY_BYTES,
-});
+};
+const machine = new ScriptMachine(SETTINGS);
 
 function callOf(text: string, change: Partial<ScriptCall> = {}): ScriptCall {
   const args = ["7", "\xff\0"].map((arg) => Buffer.from(arg, "latin1"));
@@ -29,8 +30,8 @@ function callOf(text: string, change: Partial<ScriptCall> = {}): ScriptCall {
   return { ...call, writeRefusal: null, role: "write", isMonitored: false, resp3: false, isLoad: false, ...change };
 }
 
-function run(calls: readonly ScriptCall[]): RunResult {
-  return machine.run({ key: userKey("k"), live: ABSENT, now: { wallMs: NOW_MS, refusal: null }, calls });
+function run(calls: readonly ScriptCall[], on = machine): RunResult {
+  return on.run({ key: userKey("k"), live: ABSENT, now: { wallMs: NOW_MS, refusal: null }, calls });
 }
 
 /** The reply as it is sent, one character per byte; an error begins with a minus sign. */
@@ -202,6 +203,13 @@ describe("a script", () => {
     for (let i = 0; i < 100; i++) {
       expect(replyOf(`return #'${String(i).padEnd(400_000)}'`, { sha: String(i) })).toBe(":400000");
     }
+  });
+
+  it("can make a long string after a script that has cut the memory into pieces", () => {
+    const texts = ["local t = {} for i = 1, 30 do t[i] = ('x'):rep(1e6) .. i end", "return #('x'):rep(15e6)"];
+    const calls = texts.map((text) => callOf(text));
+    const { replies } = run(calls, new ScriptMachine({ ...SETTINGS, maxMemoryBytes: 2 * MAX_MEMORY_BYTES }));
+    expect(replies.map(({ kind }) => kind)).toEqual(["reply", "reply"]);
   });
 
   it("gets new random numbers, unless it sets a seed", () => {

@@ -113,6 +113,11 @@ export class Sandbox {
     return this.lua.call(0, 1, HANDLER);
   }
 
+  /** False after a large script. It leaves the free memory in pieces, which can be too small for the next one. */
+  get isReusable(): boolean {
+    return this.lua.memory.length <= this.lua.maxBytes / 2;
+  }
+
   /** Removes every trace of the last script. */
   reset(): void {
     const { lua } = this;
