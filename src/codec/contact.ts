@@ -20,6 +20,8 @@ export interface Introduction {
   readonly hasData: boolean;
   /** Of the sender's store. Older releases neither send nor read it. */
   readonly extentBytes?: number;
+  /** Of the sender's store. Sent only together with `extentBytes`. */
+  readonly storageId?: string;
 }
 
 export type ContactMessage = Introduction | MapMessage | RelayMessage;
@@ -37,7 +39,10 @@ export function encodeContact(message: ContactMessage): Pieces {
     for (const text of [id, zone, peer.host, client.host]) writeText(out, text);
     for (const port of [peer.port, client.port, clusterClientPort]) out.varint(port);
     writeFlag(out, hasData);
-    if (message.extentBytes !== undefined) out.varint(message.extentBytes);
+    if (message.extentBytes !== undefined) {
+      out.varint(message.extentBytes);
+      if (message.storageId !== undefined) writeText(out, message.storageId);
+    }
   } else {
     out.u8(KIND_CONTROL);
     encodeControl(out, message);
@@ -65,6 +70,7 @@ function readIntroduction(reader: ByteReader): Introduction | null {
   const [peerPort, clientPort, clusterClientPort] = [reader.varint(), reader.varint(), reader.varint()];
   const hasData = readFlag(reader);
   const extentBytes = reader.remaining > 0 ? reader.varint() : 0;
+  const storageId = reader.remaining > 0 ? readText(reader) : "";
   const isComplete = [id, zone, peerHost, clientHost].every((text) => text.length > 0);
   const arePorts = peerPort > 0 && clientPort > 0 && Math.max(peerPort, clientPort, clusterClientPort) <= MAX_PORT;
   if (reader.failed || !isComplete || !arePorts) return null;
@@ -77,5 +83,6 @@ function readIntroduction(reader: ByteReader): Introduction | null {
     ...(clusterClientPort === 0 ? {} : { clusterClientPort }),
     hasData,
     ...(extentBytes === 0 ? {} : { extentBytes }),
+    ...(storageId === "" ? {} : { storageId }),
   };
 }

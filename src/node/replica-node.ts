@@ -426,6 +426,11 @@ export class ReplicaNode implements KeyService, StoreSink {
     return unconfirmed.size > 0 ? "unconfirmed" : "confirmed";
   }
 
+  /** The disk that this replica remembers of a peer; empty if it knows none. */
+  storageIdOf(nodeId: string): string {
+    return this.#parts.identity.bindings.get(nodeId)?.storageId ?? "";
+  }
+
   /** The disk is an old copy. That is a loss of all state here too, unless all peers have already judged the disk. */
   distrustDisk(reason: string): void {
     if (this.disk === "unconfirmed") this.#onLostState(reason);

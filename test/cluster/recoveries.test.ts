@@ -199,6 +199,21 @@ describe.each(["three nodes", "a replacement", "growth"])("recovery with %s", (s
     expect(await repliesOf(n1, (name) => ["GET", name])).toEqual([]);
     await acceptLoss();
   });
+
+  // The last test: it ends the grown cluster.
+  recovers("a cluster that was created again ignores a member's disk from the earlier one", async () => {
+    await stop(...members);
+    members = members.slice(0, 3);
+    copyDirectory(n2.plan.dataDir, `${n2.plan.dataDir}.old`);
+    for (const node of members) node.eraseData();
+    const [first] = members.map((node) => node.spawn());
+    for (const node of members) await writeAll(node);
+    await stop(n2);
+    putOldCopyBack(n2);
+    n2.spawn();
+    await until("n1 reports the map", () => first?.stderr.includes("n2 has a newer cluster map"), WAIT_MS);
+    await until("n1 reads all keys", () => readsAll(n1), WAIT_MS);
+  });
 });
 
 it("a smaller store joins only if all values fit, and then limits the values of all nodes", async () => {

@@ -17,7 +17,7 @@ import type { ClusterMapCache } from "./cluster-map-cache.js";
 import type { ClusterLayout, LayoutNode } from "./layout.js";
 import { LeavingNodes } from "./leaving-nodes.js";
 import { MapSender } from "./map-sender.js";
-import { doubtAbout, judgeMap } from "./map-trust.js";
+import { doubtAbout, judgeMap, type MapStanding } from "./map-trust.js";
 import type { ReplicaSet } from "./replica-set.js";
 import type { Relay, RelayLink } from "./relay.js";
 import type { StoreLimits } from "./store-limits.js";
@@ -33,7 +33,8 @@ export interface ContactsParts extends NodeLinksOptions {
   readonly relay: Relay;
   readonly clock: Clock;
   readonly limits: StoreLimits;
-  readonly replicas: Pick<ReplicaSet, "isCutOff" | "isBlank" | "isConfirmed" | "suspend">;
+  readonly replicas: Pick<ReplicaSet, "isCutOff" | "isBlank" | "isConfirmed" | "storageIdsOf" | "suspend">;
+  readonly storageId: string;
   /** True if the disk holds data of a group. See Introduction in codec/contact.ts. */
   readonly hasData: () => boolean;
   /** For the log. */
@@ -46,11 +47,20 @@ const CUT_OFF_TICKS = 2000;
 /** While more bytes than this wait for a node, no map or relayed message is added. A single message may be larger. */
 const MOST_WAITING_BYTES = 4 << 20;
 
+/** A map, with the disk that its sender had. */
+interface Offer {
+  readonly sender: string;
+  readonly storageId: string | undefined;
+  readonly bytes: Uint8Array;
+}
+
 export class Contacts implements NodeLinksSink, RelayLink {
   readonly #parts: ContactsParts;
   readonly #links: NodeLinks;
   /** Connected nodes that have introduced themselves. */
   readonly #introduced = new Map<string, LayoutNode>();
+  /** The disks of connected nodes. Older releases name none. */
+  readonly #storageIds = new Map<string, string>();
   readonly #stopListening: () => void;
   readonly #maps: MapSender;
   /** Nodes that had a replica until a short time ago. */
@@ -60,7 +70,7 @@ export class Contacts implements NodeLinksSink, RelayLink {
   #isBlank = false;
   #isStarting = true;
   /** The last newer map that this node has not followed. It is judged again when the node's standing may have changed. */
-  #doubted: { readonly sender: string; readonly bytes: Uint8Array; isReported: boolean } | null = null;
+  #doubted: (Offer & { isReported: boolean }) | null = null;
   #wasHolder = false;
 
   constructor(parts: ContactsParts) {
@@ -120,8 +130,15 @@ export class Contacts implements NodeLinksSink, RelayLink {
     return layout.nodes.length === 1 ? join.length === 0 : replicas.isConfirmed;
   }
 
+  #standingOf(sender: string, storageId: string | undefined): MapStanding["sender"] {
+    if (!this.#parts.layout.hasReplica(sender)) return "stranger";
+    const remembered = this.#parts.replicas.storageIdsOf(sender);
+    if (storageId === undefined || remembered.length === 0) return "named";
+    return remembered.includes(storageId) ? "known" : "stranger";
+  }
+
   /** Follows the map if it can be trusted. Returns true if it is newer and was not followed. */
-  #takeMap(sender: string, bytes: Uint8Array): boolean {
+  #takeMap({ sender, storageId, bytes }: Offer): boolean {
     const { map, layout, self, replicas } = this.#parts;
     const offered = map.readNewer(bytes);
     if (offered === null) this.#parts.onPeer(`${sender} sent an unreadable cluster map`);
@@ -129,7 +146,7 @@ export class Contacts implements NodeLinksSink, RelayLink {
     const verdict = judgeMap(offered, {
       lineage: map.slots?.lineage,
       isSpare: !layout.isMember(self.id),
-      knowsSender: layout.hasReplica(sender),
+      sender: this.#standingOf(sender, storageId),
       isCutOff: this.#isCutOff && replicas.isCutOff,
       isBlank: this.#isBlank && replicas.isBlank,
       isConfirmed: this.#isConfirmed(),
@@ -140,7 +157,7 @@ export class Contacts implements NodeLinksSink, RelayLink {
   }
 
   #judgeDoubted(): void {
-    if (this.#doubted === null || this.#takeMap(this.#doubted.sender, this.#doubted.bytes)) return;
+    if (this.#doubted === null || this.#takeMap(this.#doubted)) return;
     this.#doubted = null;
     this.#parts.replicas.suspend(null);
   }
@@ -206,13 +223,20 @@ export class Contacts implements NodeLinksSink, RelayLink {
 
   onConnected(nodeId: string): void {
     this.#parts.onPeer(`connected to ${nodeId}, to exchange cluster maps`);
-    const { self, hasData, limits } = this.#parts;
-    this.#send(nodeId, { type: "introduction", ...self, hasData: hasData(), extentBytes: limits.ownExtentBytes });
+    const { self, hasData, limits, storageId } = this.#parts;
+    this.#send(nodeId, {
+      type: "introduction",
+      ...self,
+      hasData: hasData(),
+      extentBytes: limits.ownExtentBytes,
+      storageId,
+    });
     this.#maps.sendTo([nodeId], new Set([nodeId]));
   }
 
   onClosed(nodeId: string): void {
     this.#introduced.delete(nodeId);
+    this.#storageIds.delete(nodeId);
   }
 
   onRefused(reason: string): void {
@@ -223,20 +247,23 @@ export class Contacts implements NodeLinksSink, RelayLink {
     const message = decodeContact(payload);
     switch (message?.type) {
       case "introduction": {
-        const { type: _, hasData, extentBytes, ...node } = message;
+        const { type: _, hasData, extentBytes, storageId, ...node } = message;
+        if (storageId !== undefined) this.#storageIds.set(nodeId, storageId);
         if (extentBytes !== undefined) this.#parts.limits.note(nodeId, extentBytes);
         if (node.id === nodeId && !hasData) this.#introduced.set(nodeId, node);
         return;
       }
-      case "map":
-        if (this.#takeMap(nodeId, message.bytes)) {
+      case "map": {
+        const offer = { sender: nodeId, storageId: this.#storageIds.get(nodeId), bytes: message.bytes };
+        if (this.#takeMap(offer)) {
           this.#doubted = {
-            sender: nodeId,
+            ...offer,
             bytes: Uint8Array.from(message.bytes),
             isReported: this.#doubted?.isReported ?? false,
           };
         }
         return;
+      }
       case "relay":
         this.#parts.relay.receive(message);
         return;

@@ -10,8 +10,11 @@ export interface MapStanding {
   readonly lineage: string | undefined;
   /** This node is in no group. */
   readonly isSpare: boolean;
-  /** The sender has a replica in the layout that this node knows. */
-  readonly knowsSender: boolean;
+  /**
+   * "known": a member, on the disk that this node remembers. "named": a member whose disk cannot be compared; a cluster
+   * that is created again usually has the same names. "stranger": no member, or one on another disk.
+   */
+  readonly sender: "known" | "named" | "stranger";
   /** For some seconds, a replica of this node has reached no majority. */
   readonly isCutOff: boolean;
   /** For some seconds, all replicas have waited on an empty disk, and no peer remembers them. */
@@ -26,7 +29,8 @@ export type MapVerdict = "follow" | "suspend" | "ignore";
 export function judgeMap({ lineage }: Pick<SlotMap, "lineage">, standing: MapStanding): MapVerdict {
   if (standing.isSpare) return "follow";
   if (standing.lineage !== undefined) return lineage === standing.lineage ? "follow" : "ignore";
-  if (standing.knowsSender || standing.isBlank) return "follow";
+  if (standing.sender === "known" || standing.isBlank) return "follow";
+  if (standing.sender === "named") return standing.isCutOff ? "follow" : "ignore";
   if (standing.isConfirmed) return "ignore";
   // A map without a lineage has moved no slots, so following it deletes nothing.
   return lineage === undefined && standing.isCutOff ? "follow" : "suspend";

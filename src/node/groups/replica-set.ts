@@ -94,6 +94,11 @@ export class ReplicaSet {
     return this.all.every(([, { disk }]) => disk === "confirmed");
   }
 
+  /** The disks that the replicas remember of a node. */
+  storageIdsOf(nodeId: string): string[] {
+    return this.all.map(([, replica]) => replica.storageIdOf(nodeId)).filter((id) => id !== "");
+  }
+
   /** See ReplicaNode. */
   suspend(reason: string | null): void {
     for (const [, replica] of this.all) replica.suspend(reason);

@@ -5,7 +5,7 @@ import { judgeMap, type MapStanding } from "../../../src/node/groups/map-trust.j
 const MEMBER: MapStanding = {
   lineage: undefined,
   isSpare: false,
-  knowsSender: false,
+  sender: "stranger",
   isCutOff: false,
   isBlank: false,
   isConfirmed: false,
@@ -14,9 +14,11 @@ const MEMBER: MapStanding = {
 it.each([
   ["a spare", "a", { isSpare: true }, "follow"],
   ["the same lineage", "a", { lineage: "a" }, "follow"],
-  ["another lineage", "b", { lineage: "a", knowsSender: true, isCutOff: true }, "ignore"],
+  ["another lineage", "b", { lineage: "a", sender: "known", isCutOff: true }, "ignore"],
   ["no lineage after slots have moved", undefined, { lineage: "a" }, "ignore"],
-  ["a known sender", "a", { knowsSender: true }, "follow"],
+  ["a known sender", "a", { sender: "known" }, "follow"],
+  ["only a known name, at a node with a majority", "a", { sender: "named" }, "ignore"],
+  ["only a known name, at a node that is cut off", "a", { sender: "named", isCutOff: true }, "follow"],
   ["an unknown sender, at an empty node", "a", { isBlank: true }, "follow"],
   ["an unknown sender, at a confirmed disk", "a", { isConfirmed: true, isCutOff: true }, "ignore"],
   ["an unknown sender, at a disk that may be old", "a", { isCutOff: true }, "suspend"],
