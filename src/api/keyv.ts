@@ -5,7 +5,7 @@
  */
 import type { KvStore } from "./storage/storage.js";
 
-/** What Keyv calls. It sets `namespace`, and begins each key with it. */
+/** What Keyv calls. It sets `namespace`. */
 export interface KeyvAdapter {
   namespace?: string | undefined;
   readonly get: (key: string) => Promise<string | undefined>;
@@ -30,20 +30,23 @@ const CLEARED_AT_ONCE = 512;
  * ```
  */
 export function keyvAdapter(store: KvStore): KeyvAdapter {
+  // Keyv's own prefix can be switched off, and `clear` must find exactly the keys of this namespace.
+  const stored = (key: string): string => `keyv:${JSON.stringify(adapter.namespace ?? "")}:${key}`;
   const adapter: KeyvAdapter = {
     get: async (key) => {
-      const value = await store.get(key);
+      const value = await store.get(stored(key));
       return value === null ? undefined : Buffer.from(value).toString();
     },
-    set: (key, value, ttlMs) => store.put(key, value, typeof ttlMs === "number" ? { ttlMs: Math.max(1, ttlMs) } : {}),
+    set: (key, value, ttlMs) =>
+      store.put(stored(key), value, typeof ttlMs === "number" ? { ttlMs: Math.max(1, ttlMs) } : {}),
     delete: async (key) => {
-      const existed = store.has(key);
-      await store.delete(key);
+      const existed = store.has(stored(key));
+      await store.delete(stored(key));
       return existed;
     },
     clear: async () => {
       const keys: Uint8Array[] = [];
-      for await (const key of store.keys({ prefix: adapter.namespace === undefined ? "" : `${adapter.namespace}:` })) {
+      for await (const key of store.keys({ prefix: stored("") })) {
         if (keys.push(key) === CLEARED_AT_ONCE) await Promise.all(keys.splice(0).map((one) => store.delete(one)));
       }
       await Promise.all(keys.map((one) => store.delete(one)));

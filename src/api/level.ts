@@ -32,6 +32,7 @@ const MANIFEST = {
 };
 const LEVEL_NAMES = { keyEncoding: true, valueEncoding: true, createIfMissing: true, errorIfExists: true } as const;
 const CLEARED_AT_ONCE = 512;
+const READ_AT_ONCE = 1024;
 
 /** A Level database in the directory `location`. It opens by itself. */
 export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Buffer | Uint8Array, K, V> {
@@ -40,6 +41,7 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
   #store: KvStore | null = null;
   /** Calls that take several steps. Closing waits for them. */
   readonly #running = new Set<Promise<unknown>>();
+  #batches = 0;
 
   /**
    * Opens the database in the directory `location`, or creates it.
@@ -124,9 +126,14 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
 
   /** @internal */
   _getMany(keys: readonly Buffer[], options: ReadOptions): Promise<(Buffer | undefined)[]> {
-    return this.#withSnapshot(options, (snapshot) =>
-      Promise.all(keys.map(async (key) => asBuffer(await snapshot.get(storedKey(key))))),
-    );
+    return this.#withSnapshot(options, async (snapshot) => {
+      const values: (Buffer | undefined)[] = [];
+      while (values.length < keys.length) {
+        const step = keys.slice(values.length, values.length + READ_AT_ONCE);
+        values.push(...(await Promise.all(step.map(async (key) => asBuffer(await snapshot.get(storedKey(key)))))));
+      }
+      return values;
+    });
   }
 
   /** @internal */
@@ -139,14 +146,17 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
     return this.#withSnapshot(options, (snapshot) => Promise.all(keys.map((key) => snapshot.has(storedKey(key)))));
   }
 
-  /** Level has no error for too many unfinished writes. A transaction waits instead. */
+  /**
+   * Level has no error for too many unfinished writes. A transaction waits instead. Transactions without reads commit in
+   * the order of their calls, but a plain write would overtake them.
+   */
   #write(operation: Operation): Promise<void> {
-    const key = storedKey(operation.key);
+    if (this.#batches > 0) return this._batch([operation]);
+    const [key, { pendingBytes }] = [storedKey(operation.key), this.store];
     const writing = operation.type === "put" ? this.store.put(key, operation.value) : this.store.delete(key);
-    return writing.catch((error: unknown) => {
-      if (error instanceof StoreError && error.code === "busy") return this._batch([operation]);
-      throw error;
-    });
+    if (this.store.pendingBytes > pendingBytes) return writing;
+    writing.catch(() => undefined); // refused: the transaction reports every reason but "busy"
+    return this._batch([operation]);
   }
 
   /** @internal */
@@ -161,12 +171,14 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
 
   /** @internal */
   _batch(operations: readonly Operation[]): Promise<void> {
-    return this.store.transaction((tx) => {
+    const committing = this.store.transaction((tx) => {
       for (const operation of operations) {
         if (operation.type === "put") tx.put(storedKey(operation.key), operation.value);
         else tx.delete(storedKey(operation.key));
       }
     });
+    this.#batches++;
+    return committing.finally(() => this.#batches--);
   }
 
   /** @internal */

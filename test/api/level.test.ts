@@ -35,10 +35,20 @@ it("shares its keys with the store, is locked while open, and clears more than s
   ]);
 });
 
+it("keeps the order of writes to a key, also above maxPending and after a batch", async () => {
+  const db = new PlogLevel(temporaryDirectory(), { maxPending: "1MiB" });
+  onTestFinished(() => db.close());
+  await db.open();
+  await Promise.all([db.put("a", "a".repeat(900_000)), db.put("k", "k".repeat(300_000)), db.put("k", "new")]);
+  await Promise.all([db.batch([{ type: "put", key: "gone", value: "1" }]), db.del("gone")]);
+  const absent = Array.from({ length: 2000 }, () => "gone");
+  expect(await db.getMany([...absent, "k"])).toEqual([...absent.map(() => undefined), "new"]);
+});
+
 it("stores the entries of Keyv with their expiry, and clears one namespace", async () => {
   const store = await openStore({ path: temporaryDirectory(), size: "16MiB" });
   onTestFinished(() => store.close());
-  const users = new Keyv({ store: keyvAdapter(store), namespace: "users" });
+  const users = new Keyv({ store: keyvAdapter(store), namespace: "users", useKeyPrefix: false });
   const pages = new Keyv({ store: keyvAdapter(store), namespace: "pages" });
   await Promise.all([users.set("a", { name: "ä" }, 3_600_000), users.set("b", 2), pages.set("a", 1)]);
   expect([await users.get("a"), await users.delete("b"), await users.delete("b")]).toEqual([
@@ -46,7 +56,7 @@ it("stores the entries of Keyv with their expiry, and clears one namespace", asy
     true,
     false,
   ]);
-  expect(store.expiresAt("users:a")).toBeLessThanOrEqual(Date.now() + 3_600_000);
+  expect(store.expiresAt('keyv:"users":a')).toBeLessThanOrEqual(Date.now() + 3_600_000);
   await users.clear();
   expect([await users.get("a"), await pages.get("a")]).toEqual([undefined, 1]);
 });

@@ -247,3 +247,16 @@ it("names bad arguments", async () => {
     expect(call).toThrow(`\`${name}\``);
   }
 });
+
+it("leaves no unhandled rejection if flush reports a failure while changes have a listener", async () => {
+  const store = await opened({ size: "16MiB" });
+  store.on("change", () => undefined);
+  const fill = async (): Promise<never> => {
+    for (let key = 0; ; key++) {
+      void store.put(String(key), new Uint8Array(store.maxValueBytes));
+      await store.flush();
+    }
+  };
+  await expect(fill()).rejects.toMatchObject({ code: "disk-full" });
+  await nextTurn(); // an unhandled rejection would fail the run here
+});

@@ -66,6 +66,11 @@ export class History {
     return this.#open.has(moment);
   }
 
+  /** True if nothing was written since this open moment, so that no state matters to it. */
+  isPresent(moment: number): boolean {
+    return moment === this.#newest && !this.#wasWritten;
+  }
+
   close(moment: number): void {
     const users = this.#open.get(moment) ?? 0;
     if (users > 1) this.#open.set(moment, users - 1);

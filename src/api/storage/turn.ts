@@ -29,6 +29,7 @@ const FOLLOWING = 4;
 type SpaceClass = typeof DROP | typeof SMALL | typeof LARGE | typeof OVERTAKEN | typeof FOLLOWING;
 
 interface Batch {
+  onSuccess?: (() => void)[];
   token: number;
   bytes: number;
   spaceClass: SpaceClass;
@@ -180,6 +181,11 @@ export class StoreTurn {
     this.#overtaken.set(key, (this.#overtaken.get(key) ?? 0) + 1);
   }
 
+  /** Calls `run` if the current batch becomes durable. Unlike `then`, this neither handles nor repeats a rejection. */
+  afterSuccess(run: () => void): void {
+    if (this.#current !== null) (this.#current.onSuccess ??= []).push(run);
+  }
+
   #forget(key: Key): void {
     const writes = this.#overtaken.get(key) ?? 0;
     if (writes > 1) this.#overtaken.set(key, writes - 1);
@@ -286,6 +292,7 @@ export class StoreTurn {
     this.#batches.splice(at, 1);
     this.#pendingBytes -= batch.bytes;
     for (const key of batch.keys) this.#forget(key);
+    if (status === "ok") for (const run of batch.onSuccess ?? []) run();
     batch.settle(status === "ok" ? null : statusError(status, this.#failure));
     if (status !== "ok") this.#full = true; // if the store is not really full, this only splits batches
     if (this.#settling.length > 0 && this.isSettled) for (const resolve of this.#settling.splice(0)) resolve();

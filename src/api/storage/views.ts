@@ -149,6 +149,7 @@ export class MomentView implements View {
 
   page(span: KeySpan, limit: number, withValues: boolean): Page {
     const page = this.#present.page(span, limit, withValues, this.#nowMs);
+    if (this.#present.writer.history.isPresent(this.#moment)) return page;
     return overlay(page, span, limit, this.#present.writer.history.states, (states) => {
       const state = stateAt(states, this.#moment);
       return state === undefined ? undefined : this.#exists(state);
@@ -193,6 +194,7 @@ export class MomentView implements View {
   hasChanged(keys: Iterable<Key>, spans: readonly KeySpan[]): boolean {
     const { history } = this.#present.writer;
     if (!history.isOpen(this.#moment)) return true;
+    if (history.isPresent(this.#moment)) return false;
     const isLater = (states?: readonly Earlier[]): boolean => (states?.at(-1)?.moment ?? 0) >= this.#moment;
     for (const key of keys) if (isLater(history.states.get(key))) return true;
     for (const span of spans) {

@@ -99,8 +99,8 @@ export class Writer {
       else store.drop(key);
       if (header[0] === EXPIRING_CLASS && !this.mayExpire) this.#onExpiring();
     }
-    // A failure is reported to the caller, through the promise that this derives.
-    return this.listeners.size === 0 ? done : done.then(() => this.#announce(writes, deletion));
+    if (this.listeners.size > 0) turn.afterSuccess(() => this.#announce(writes, deletion));
+    return done;
   }
 
   #announce(writes: readonly Write[], deletion: Change["type"]): void {
