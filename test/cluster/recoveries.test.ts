@@ -211,7 +211,7 @@ describe.each(["three nodes", "a replacement", "growth"])("recovery with %s", (s
     await stop(n2);
     putOldCopyBack(n2);
     n2.spawn();
-    await until("n1 reports the map", () => first?.stderr.includes("n2 has a newer cluster map"), WAIT_MS);
+    await until("n1 reports the map", () => first?.stderr.includes("n2 has a newer cluster map") === true, WAIT_MS);
     await until("n1 reads all keys", () => readsAll(n1), WAIT_MS);
   });
 });
