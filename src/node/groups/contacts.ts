@@ -206,7 +206,11 @@ export class Contacts implements NodeLinksSink, RelayLink {
   }
 
   sendRelay(peer: number, message: RelayMessage): boolean {
-    return this.#links.send(this.nodeIds[peer] ?? "", encodeContact(message), MOST_WAITING_BYTES);
+    const { layout } = this.#parts;
+    const id = this.nodeIds[peer] ?? "";
+    // Such members are contacts only while one asks for maps. That connection is then cut, with the messages on it.
+    if (!layout.areAllConnected && !this.#needsMap() && layout.hasReplica(id)) return false;
+    return this.#links.send(id, encodeContact(message), MOST_WAITING_BYTES);
   }
 
   #send(nodeId: string, message: ContactMessage): void {
