@@ -131,10 +131,10 @@ export class Contacts implements NodeLinksSink, RelayLink {
   }
 
   #standingOf(sender: string, storageId: string | undefined): MapStanding["sender"] {
-    if (!this.#parts.layout.hasReplica(sender)) return "stranger";
+    if (!this.#parts.layout.hasReplica(sender)) return "unknown";
     const remembered = this.#parts.replicas.storageIdsOf(sender);
     if (storageId === undefined || remembered.length === 0) return "named";
-    return remembered.includes(storageId) ? "known" : "stranger";
+    return remembered.includes(storageId) ? "known" : "unknown";
   }
 
   /** Follows the map if it can be trusted. Returns true if it is newer and was not followed. */

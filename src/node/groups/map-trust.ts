@@ -12,9 +12,9 @@ export interface MapStanding {
   readonly isSpare: boolean;
   /**
    * "known": a member, on the disk that this node remembers. "named": a member whose disk cannot be compared; a cluster
-   * that is created again usually has the same names. "stranger": no member, or one on another disk.
+   * that is created again usually has the same names. "unknown": no member, or one on another disk.
    */
-  readonly sender: "known" | "named" | "stranger";
+  readonly sender: "known" | "named" | "unknown";
   /** For some seconds, a replica of this node has reached no majority. */
   readonly isCutOff: boolean;
   /** For some seconds, all replicas have waited on an empty disk, and no peer remembers them. */

@@ -92,7 +92,7 @@ export function findInCluster(database: number, pattern: string, limits: SearchL
       if (typeof page === "string") return page;
       found.push(...page.keys);
       if (page.next === 0n) return found;
-      // Among many keys, the search goes on only while ordered indexes answer for whole groups.
+      // Among many keys, the search continues only while ordered indexes answer for whole groups.
       if (count > limits.keys && !keys.isBetweenGroups(page.next)) break;
       cursor = page.next;
     }

@@ -5,7 +5,7 @@ import { judgeMap, type MapStanding } from "../../../src/node/groups/map-trust.j
 const MEMBER: MapStanding = {
   lineage: undefined,
   isSpare: false,
-  sender: "stranger",
+  sender: "unknown",
   isCutOff: false,
   isBlank: false,
   isConfirmed: false,
