@@ -11,8 +11,8 @@ import { Keyspace } from "./aof/keyspace.js";
 import { filesOfSource } from "./aof/manifest.js";
 import { possibleKeys, replay } from "./aof/replay.js";
 import { KeySet } from "./key-set.js";
-import { type ByteSource, RdbBytes } from "./rdb-bytes.js";
-import { beginsWithSnapshot, type FileItem, itemsOfRdb } from "./rdb-file.js";
+import { type ByteSource, RdbBytes } from "./rdb/bytes.js";
+import { beginsWithSnapshot, type FileItem, itemsOfRdb } from "./rdb/file.js";
 import { Tally } from "./tally.js";
 
 /** The share of the JavaScript heap that the touched keys may fill. */

@@ -1,5 +1,5 @@
 /** Reads the commands of an append-only file. Every byte must belong to a command or to an annotation. */
-import type { RdbBytes } from "../rdb-bytes.js";
+import type { RdbBytes } from "../rdb/bytes.js";
 
 const LONGEST_LINE = 1024;
 const LONGEST_OPTION = 100;

@@ -3,7 +3,7 @@
  * meanwhile: where a key had expired, the server has logged a deletion.
  */
 import { TOO_LARGE } from "../import-target.js";
-import type { FileItem } from "../rdb-file.js";
+import type { FileItem } from "../rdb/file.js";
 
 export interface StringEntry {
   readonly kind: "string";

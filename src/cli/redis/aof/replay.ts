@@ -5,7 +5,7 @@
  */
 import { addLongDoubles, formatLongDouble, parseLongDouble } from "../../../base/long-double.js";
 import { deadlineOf } from "../import-target.js";
-import { valueOfDump } from "../rdb-file.js";
+import { valueOfDump } from "../rdb/file.js";
 import { bitField, bitOperation, setBit } from "./bit-commands.js";
 import { BadCommand, integerOf, type LoggedCommand } from "./command-reader.js";
 import { type Entry, type Keyspace, valueOf } from "./keyspace.js";

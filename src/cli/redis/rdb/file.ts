@@ -2,12 +2,12 @@
  * Reads the strings of an RDB file, with their databases and deadlines. Values of other types are skipped and counted.
  * Unknown types end the reading, because nothing says how long they are.
  */
-import type { KeyValue } from "../../codec/key-value.js";
-import { CommandError } from "../exit.js";
-import { deadlineOf } from "./import-target.js";
-import { type ByteSource, RdbBytes, sourceOfBytes } from "./rdb-bytes.js";
-import { type Dialect, OTHER_TYPES, skipLengths, skipModule, skipModuleParts } from "./rdb-types.js";
-import { type KeyPlace, Tally } from "./tally.js";
+import type { KeyValue } from "../../../codec/key-value.js";
+import { CommandError } from "../../exit.js";
+import { deadlineOf } from "../import-target.js";
+import { type ByteSource, RdbBytes, sourceOfBytes } from "./bytes.js";
+import { type Dialect, OTHER_TYPES, skipLengths, skipModule, skipModuleParts } from "./types.js";
+import { type KeyPlace, Tally } from "../tally.js";
 
 /** A string, or a key that is left out. `why` is usually the name of its type. */
 export type FileItem = KeyValue | (KeyPlace & { readonly why: string; readonly expiryMs: number });

@@ -1,5 +1,5 @@
 /** The types of values in RDB files other than strings: their names, and how to find the end of a value. */
-import type { RdbBytes } from "./rdb-bytes.js";
+import type { RdbBytes } from "./bytes.js";
 
 /** Redis and Valkey give the numbers from 22 on different meanings. */
 export type Dialect = "redis" | "valkey";

@@ -2,7 +2,7 @@
  * Reads the basic elements of an RDB file: lengths, strings with their encodings, and the checksum at the end. It reads
  * the file in pieces, so memory is bounded by the longest string that is not skipped.
  */
-import { CommandError, EXIT } from "../exit.js";
+import { CommandError, EXIT } from "../../exit.js";
 
 const CHUNK_BYTES = 1 << 20;
 
