@@ -11,7 +11,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { parseSize } from "../dist/config/units.js";
-import { PROTOCOL_VERSION } from "../dist/net/transport.js";
+import { PROTOCOL_VERSION } from "../dist/base/levels.js";
 import { Cluster } from "../test/support/cluster.mjs";
 import { until } from "../test/support/processes.mjs";
 import { withHome } from "./lib/home.mjs";

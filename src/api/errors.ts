@@ -1,7 +1,7 @@
 /** Converts outcomes of the node to PlogErrors. The codes of the consensus core are also codes of the API. */
 import { unreachable } from "../base/assert.js";
 import { PlogError } from "../base/plog-error.js";
-import type { FailReason, ReadOutcome, WriteOutcome } from "../paxos/operation.js";
+import type { FailReason, ReadOutcome, WriteOutcome } from "../values/operation.js";
 import { OpenError } from "../server/index.js";
 
 type NotOk = Extract<WriteOutcome, { status: "not-applied" | "unknown" }>;

@@ -19,7 +19,7 @@ import {
   type ReadOutcome,
   valueBytes,
   type WriteOutcome,
-} from "../paxos/operation.js";
+} from "../values/operation.js";
 import type { Admission } from "../server/connection/admission.js";
 import { runInTurn } from "../server/connection/run-in-turn.js";
 import { type OpenError } from "../server/index.js";

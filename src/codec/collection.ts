@@ -6,9 +6,6 @@ import type { ByteReader } from "../base/cursor.js";
 import { type KeyState, keyState } from "./anti-entropy.js";
 import { checked, choice, flag, type Format, list, messages, optional, readMessage, record, varint } from "./format.js";
 
-/** These messages may be used when all replicas of the group support this protocol version (P34). */
-export const COLLECTION_LEVEL = 8;
-
 /** The keys of a group are divided into this many hash ranges. */
 export const HASH_RANGES = 4096;
 

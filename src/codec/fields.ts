@@ -8,8 +8,7 @@ import { type ByteReader, type ByteWriter, OWN_BUFFER_BYTES } from "../base/curs
 import { isUserKey, type Key, rawKey } from "../base/key.js";
 import { newBytes } from "../base/small-bytes.js";
 import { type Ballot, NO_BALLOT, type ReplicaId } from "../paxos/ballot.js";
-import { decodeEntry, type Entry, GENESIS } from "../paxos/entry.js";
-import type { RequestId } from "../paxos/operation.js";
+import { decodeEntry, type Entry, GENESIS, type RequestId } from "../paxos/entry.js";
 
 /** Limit in characters. A longer text is cut when it is written, and refused when it is read. */
 const MAX_TEXT = 512;

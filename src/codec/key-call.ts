@@ -5,7 +5,7 @@
 import { unreachable } from "../base/assert.js";
 import type { ByteReader, ByteWriter } from "../base/cursor.js";
 import type { Key } from "../base/key.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../paxos/operation.js";
+import type { Operation, ReadOutcome, WriteOutcome } from "../values/operation.js";
 import { readChoice, readFlag, readOwnBytes, readUserKey, writeChoice, writeFlag } from "./fields.js";
 import { readOperation, readOutcome, writeOperation, writeOutcome } from "./operation.js";
 

@@ -16,7 +16,7 @@ import {
   type Result,
   type Step,
   type WriteOutcome,
-} from "../paxos/operation.js";
+} from "../values/operation.js";
 import {
   readChoice,
   readFlag,
@@ -68,7 +68,7 @@ const REFUSE_CODES = [
 
 /** A sign and up to 19 digits. */
 const DELTA = /^-?(0|[1-9][0-9]{0,18})$/;
-/** A 64-bit mantissa and a power of two, as base/long-double.ts writes them. "inf" makes the addition fail. */
+/** A 64-bit mantissa and a power of two, as values/long-double.ts writes them. "inf" makes the addition fail. */
 const FLOAT_DELTA = /^(?:-?0x[0-9a-f]{1,16}p-?[0-9]{1,5}|inf)$/;
 /** Limit for offsets and lengths. No node accepts larger values, and a larger number could exhaust the memory. */
 const MAX_BYTES = 64 * 2 ** 20;

@@ -39,9 +39,6 @@ export const CLASS_DELETED = 2;
 /** A promise at position 1: the key never had a value here. */
 export const CLASS_NOTHING = 3;
 
-/** Format 2 may be written when all replicas of the group support this protocol version (P34). */
-export const DEADLINE_LEVEL = 8;
-
 const FORMAT_1 = 1;
 const FORMAT_2 = 2;
 const FLAG_CHOSEN = 1;

@@ -6,7 +6,8 @@
 import { ByteReader, ByteWriter } from "../base/cursor.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import type { PeerAddress } from "./options.js";
-import { type Hello, OLDEST_PROTOCOL_VERSION } from "./transport.js";
+import type { Hello } from "./transport.js";
+import { OLDEST_PROTOCOL_VERSION } from "../base/levels.js";
 
 /**
  * Version of the Hello's encoding. Programs that support only protocol version 7 accept no other number here. So the

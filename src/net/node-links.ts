@@ -11,7 +11,8 @@ import { Link, type LinkEnd } from "./link.js";
 import type { GroupTransport, PeerPort } from "./peer-port.js";
 import { dialPeer, judgeCertificate } from "./peer-tls.js";
 import { Refusals } from "./refusals.js";
-import { type Hello, PROTOCOL_VERSION } from "./transport.js";
+import type { Hello } from "./transport.js";
+import { PROTOCOL_VERSION } from "../base/levels.js";
 
 /** The group number in the Hello of these connections. No group has this number. */
 const NO_GROUP = 0xffff_ffff;

@@ -15,7 +15,8 @@ import type { GroupOptions, PeerAddress, TcpLimits } from "./options.js";
 import type { GroupTransport, PeerPort } from "./peer-port.js";
 import { dialPeer, judgeCertificate } from "./peer-tls.js";
 import { Refusals } from "./refusals.js";
-import { type Hello, OLDEST_PROTOCOL_VERSION, type Transport, type TransportSink } from "./transport.js";
+import type { Hello, Transport, TransportSink } from "./transport.js";
+import { OLDEST_PROTOCOL_VERSION } from "../base/levels.js";
 
 interface Peer {
   address: PeerAddress;

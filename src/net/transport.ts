@@ -7,16 +7,6 @@ import type { ReplicaId } from "../paxos/ballot.js";
 import type { PeerAddress } from "./options.js";
 
 /**
- * The newest protocol version that this program supports. Each message or stored format that older programs do not know
- * needs a higher one. Two peers use the lower one of their versions (P34).
- */
-export const PROTOCOL_VERSION = 10;
-/** The newest version that has changed a stored format. No group's level is higher, which keeps the way back open. */
-export const NEWEST_LEVEL = 9;
-/** Peers that support only lower versions are refused. */
-export const OLDEST_PROTOCOL_VERSION = 7;
-
-/**
  * Sent by both sides before anything else. A peer is refused if cluster, placement or epoch differ, if its protocol
  * version is too low, or if it is not the expected node (P32).
  */

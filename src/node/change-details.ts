@@ -1,6 +1,6 @@
 /** What a change did to a key besides its value, as bits. They are also sent to other nodes. */
 import type { Entry } from "../paxos/entry.js";
-import { NO_EXPIRY } from "../paxos/operation.js";
+import { NO_EXPIRY } from "../values/operation.js";
 
 export const CREATED = 1;
 /** The key has a new deadline. */

@@ -10,7 +10,7 @@ import type { TurnLoop } from "./loop/turn.js";
 import type { NodeParts } from "./node-parts.js";
 import { IDENTITY_KEYS } from "./peers/identity-record.js";
 import type { Losses } from "./peers/losses.js";
-import { IGNORE_REPLIES, type ReplySink } from "./service.js";
+import { IGNORE_REPLIES, type ReplySink } from "../values/keys.js";
 
 interface DamageHost {
   readonly parts: NodeParts;

@@ -11,7 +11,7 @@
  * - groups/ has the groups of a node, and follows their changes
  * - stats/ has what a node reports of itself
  */
-export { type Clock, SystemClock, type TimerHandle } from "./clock.js";
+export { SystemClock } from "./system-clock.js";
 export { ClusterLayout, type Layout, type LayoutGroup, type LayoutNode, type SlotRange } from "./groups/layout.js";
 export { Relay } from "./groups/relay.js";
 export { ClusterMapCache } from "./groups/cluster-map-cache.js";
@@ -21,6 +21,6 @@ export { type GroupsOptions, type OpenedGroups, openGroups } from "./groups/open
 export type { NodeEvents } from "./node-parts.js";
 export { needsDecision } from "./repair/findings.js";
 export { ReplicaNode } from "./replica-node.js";
-export type { ChangeListener, GroupStats, KeyService, PLogView, ReplySink } from "./service.js";
+export type { GroupStats, KeyService, PLogView } from "./service.js";
 export type { PeerView } from "./stats/peer-view.js";
 export { type NodeStats, NUMBERS } from "./stats/statistics.js";

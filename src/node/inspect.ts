@@ -7,7 +7,7 @@ import type { ReplicaId } from "../paxos/ballot.js";
 import { NO_BALLOT } from "../paxos/ballot.js";
 import type { Context } from "../paxos/context.js";
 import type { Message, StateReplyMessage } from "../paxos/message.js";
-import type { Clock } from "./clock.js";
+import type { Clock } from "../base/clock.js";
 import type { TurnLoop } from "./loop/turn.js";
 import type { Identity } from "./peers/identity.js";
 import type { PLogView } from "./service.js";

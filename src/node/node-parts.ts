@@ -1,10 +1,11 @@
 /**
  * The opened parts that a ReplicaNode is built from, and the events that it reports. open-replica.ts opens the parts.
  */
-import { type Hello, PROTOCOL_VERSION, type Transport } from "../net/transport.js";
+import type { Hello, Transport } from "../net/transport.js";
+import { PROTOCOL_VERSION } from "../base/levels.js";
 import type { Context } from "../paxos/context.js";
 import type { Store } from "../storage/store.js";
-import type { Clock } from "./clock.js";
+import type { Clock } from "../base/clock.js";
 import type { ClusterTime } from "./cluster-time.js";
 import type { Identity } from "./peers/identity.js";
 import type { ClusterMapCache } from "./groups/cluster-map-cache.js";

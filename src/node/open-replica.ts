@@ -8,7 +8,7 @@ import type { Context } from "../paxos/context.js";
 import { HandoffLog } from "../paxos/handoffs.js";
 import type { StoreOpenError } from "../storage/errors.js";
 import type { Store, StoreFacts, StoreSink, StoreStatus } from "../storage/store.js";
-import type { Clock } from "./clock.js";
+import type { Clock } from "../base/clock.js";
 import { ClusterTime } from "./cluster-time.js";
 import {
   firstIdentity,

@@ -3,8 +3,9 @@
  * that a simulation decides when each of them runs.
  */
 import type { Key } from "../base/key.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../paxos/operation.js";
-import { IGNORE_REPLIES, type KeyService } from "./service.js";
+import type { Operation, ReadOutcome, WriteOutcome } from "../values/operation.js";
+import { IGNORE_REPLIES } from "../values/keys.js";
+import type { KeyService } from "./service.js";
 
 export function readKey(service: KeyService, key: Key): Promise<ReadOutcome> {
   return new Promise((resolve) => {

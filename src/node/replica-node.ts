@@ -5,10 +5,10 @@
  */
 import type { Key } from "../base/key.js";
 import type { RelayMessage } from "../codec/control.js";
-import { NEWEST_LEVEL } from "../net/transport.js";
+import { NEWEST_LEVEL } from "../base/levels.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import type { Context } from "../paxos/context.js";
-import type { Operation } from "../paxos/operation.js";
+import type { Operation } from "../values/operation.js";
 import type { StoreSink, StoreStatus } from "../storage/store.js";
 import { repairDamaged } from "./damaged-records.js";
 import { Expiry } from "./expiry/expiry.js";
@@ -27,21 +27,14 @@ import { followMap, REPLACED } from "./peers/change-members.js";
 import { PeerSessions } from "./peers/peer-sessions.js";
 import { Losses } from "./peers/losses.js";
 import { RangeMoves } from "./moves/range-moves.js";
-import { Once } from "./once.js";
+import { Once } from "../base/once.js";
 import { NodeError } from "./node-error.js";
 import { PeerInput } from "./peers/peer-input.js";
 import { Repair } from "./repair/repair.js";
 import { helloOf, type NodeParts } from "./node-parts.js";
 import { readStatistics } from "./stats/statistics.js";
-import {
-  type ChangeListener,
-  type GroupStats,
-  type KeyService,
-  type NodeStats,
-  type Now,
-  type PLogView,
-  type ReplySink,
-} from "./service.js";
+import type { ChangeListener, ReplySink } from "../values/keys.js";
+import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "./service.js";
 import { Counters } from "./stats/counters.js";
 import type { PassFindings } from "./repair/findings.js";
 import { TurnLoop } from "./loop/turn.js";

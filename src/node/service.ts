@@ -3,22 +3,14 @@
  * tag; the public API wraps them in promises.
  */
 import type { Key } from "../base/key.js";
+import type { ChangeListener, Keys } from "../values/keys.js";
 import type { Now } from "./cluster-time.js";
 import type { GroupKeys } from "./group-keys.js";
 import type { PassFindings } from "./repair/findings.js";
 import type { Ballot, ReplicaId } from "../paxos/ballot.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../paxos/operation.js";
 import type { NodeStats } from "./stats/statistics.js";
 
 export type { NodeStats, Now };
-
-export interface ReplySink {
-  onWrite(tag: number, outcome: WriteOutcome): void;
-  onRead(tag: number, outcome: ReadOutcome): void;
-}
-
-/** For reads that are only made for their effect on the replicas. */
-export const IGNORE_REPLIES: ReplySink = { onWrite: () => undefined, onRead: () => undefined };
 
 /** One replica's state of a key, for operators (PLOG). */
 export interface PLogView {
@@ -38,14 +30,7 @@ export interface GroupStats {
   readonly stats: NodeStats;
 }
 
-/**
- * Called when this replica learns an entry that changed the key. Versions rise, but several entries learned at once
- * cause one call. `live` is false if the key was deleted or has expired. `expired` is true if the previous value has
- * expired, whether or not a new one follows. `details` has the bits of change-details.ts. The call comes within a turn.
- */
-export type ChangeListener = (key: Key, version: number, live: boolean, expired: boolean, details?: number) => void;
-
-export interface KeyService {
+export interface KeyService extends Keys {
   /**
    * True if the node also serves keys of other groups, by passing the operations to their nodes. Otherwise it refuses
    * such operations with ELSEWHERE.
@@ -55,10 +40,6 @@ export interface KeyService {
   readonly isCutOff: boolean;
   /** True if this node has a replica of the key's group, and so learns of changes. The key need not exist. */
   holds(key: Key): boolean;
-  /** Calls the sink once with the outcome, never during this call. */
-  write(key: Key, operation: Operation, sink: ReplySink, tag: number): void;
-  /** A strong read (P18 to P21). */
-  read(key: Key, sink: ReplySink, tag: number): void;
   now(): Now;
   /** Queries every replica for its state of the key. `done` is called once. */
   inspect(key: Key, done: (views: readonly PLogView[]) => void): void;

@@ -13,7 +13,7 @@ import { awaitsReply, forward, forwardToVoter, hasWaitedLong, passOnOutrun, take
 import type { Folded, KeyInstance, PendingOperation } from "./key-instance.js";
 import { mayUseFastBallot } from "./leader.js";
 import { hasSpaceToAccept, hasSpaceToPromise, isSmallOfCluster } from "./learner.js";
-import { valueBytes, type WriteOutcome } from "./operation.js";
+import { valueBytes, type WriteOutcome } from "../values/operation.js";
 import { endOverdue, finish, refusal, testWaiting, UNKNOWN_TIME } from "./outcome.js";
 import { leaderOf } from "./plog.js";
 import {

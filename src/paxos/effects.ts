@@ -7,7 +7,7 @@ import { empty } from "../base/lists.js";
 import type { Ballot, ReplicaId } from "./ballot.js";
 import type { Entry } from "./entry.js";
 import type { Message } from "./message.js";
-import type { ReadOutcome, WriteOutcome } from "./operation.js";
+import type { ReadOutcome, WriteOutcome } from "../values/operation.js";
 
 /** The state of one position, to be written as one record. See D5 in disk-format.md for position and floor. */
 export interface RecordWrite {

@@ -7,8 +7,19 @@ import { assert } from "../base/assert.js";
 import { ByteReader, ByteWriter } from "../base/cursor.js";
 import { hashBytes } from "../base/hash.js";
 import { newBytes } from "../base/small-bytes.js";
+import { FAIL_REASONS, type FailReason, type LiveValue, NO_EXPIRY, type Result } from "../values/operation.js";
 import type { ReplicaId } from "./ballot.js";
-import { FAIL_REASONS, type FailReason, type RequestId, type Result } from "./operation.js";
+
+/** Names one write permanently. It is never made from a clock. */
+export interface RequestId {
+  readonly replica: ReplicaId;
+  readonly incarnation: number;
+  readonly counter: number;
+}
+
+export function sameRequest(a: RequestId, b: RequestId): boolean {
+  return a.counter === b.counter && a.replica === b.replica && a.incarnation === b.incarnation;
+}
 
 /** A request that was decided at `index`, with its result (P14). */
 export interface AppliedRequest {
@@ -262,4 +273,19 @@ export function requestsOf(entry: Entry): AppliedRequest[] {
     list.push({ id: { replica, incarnation, counter }, index, refusal, result, version });
   }
   return list;
+}
+
+/** True if the value has expired by this clock, so that its tombstone is due (P25). */
+export function isExpired(entry: Entry, wallMs: number): boolean {
+  return !entry.tombstone && entry.expiryMs !== NO_EXPIRY && entry.expiryMs <= wallMs;
+}
+
+/**
+ * The value on which the next operation is evaluated. An expired one counts as absent, and the next entry replaces it.
+ */
+export function liveValueOf(entry: Entry, wallMs: number): LiveValue {
+  if (entry.tombstone || isExpired(entry, wallMs)) {
+    return { exists: false, value: EMPTY, version: entry.version, expiryMs: NO_EXPIRY };
+  }
+  return { exists: true, value: entry.value, version: entry.version, expiryMs: entry.expiryMs };
 }

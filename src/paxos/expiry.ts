@@ -5,11 +5,10 @@
 import { isBallot } from "./ballot.js";
 import type { Context } from "./context.js";
 import type { Effects } from "./effects.js";
-import { requestsOf, type Entry } from "./entry.js";
-import { isExpired } from "./evaluate.js";
+import { type Entry, isExpired, requestsOf } from "./entry.js";
 import { type KeyInstance, newPending } from "./key-instance.js";
 import { persistChosen, persistPosition } from "./learner.js";
-import { NO_EXPIRY, type WriteOutcome } from "./operation.js";
+import { NO_EXPIRY, type WriteOutcome } from "../values/operation.js";
 import { addOperation, refusal } from "./outcome.js";
 
 const NOTHING_DUE: WriteOutcome = { status: "failed", reason: "not-due", version: 0, result: null };

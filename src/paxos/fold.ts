@@ -4,10 +4,10 @@
  */
 import { assert } from "../base/assert.js";
 import type { Context } from "./context.js";
-import { type AppliedRequest, type Entry, makeEntry } from "./entry.js";
-import { evaluate, isExpired, liveValueOf } from "./evaluate.js";
+import { type AppliedRequest, type Entry, isExpired, liveValueOf, makeEntry } from "./entry.js";
+import { evaluate } from "../values/evaluate.js";
 import { type Folded, type KeyInstance, MAX_FOLD } from "./key-instance.js";
-import type { LiveValue, WriteOutcome } from "./operation.js";
+import type { LiveValue, WriteOutcome } from "../values/operation.js";
 import { carryWindow } from "./window.js";
 
 export interface Fold {

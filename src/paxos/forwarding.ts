@@ -9,7 +9,8 @@ import { type Context, isFirstDelivery, isSuspected, nextHandoff } from "./conte
 import type { Effects } from "./effects.js";
 import { type KeyInstance, MAX_INSTANCE_OPERATIONS, newPending, type PendingOperation } from "./key-instance.js";
 import type { ForwardMessage, ForwardReplyMessage } from "./message.js";
-import { sameRequest, valueBytes, type WriteOutcome } from "./operation.js";
+import { sameRequest } from "./entry.js";
+import { valueBytes, type WriteOutcome } from "../values/operation.js";
 import {
   addOperation,
   BEHIND_CODE,

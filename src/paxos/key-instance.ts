@@ -5,9 +5,9 @@
  */
 import { isUserKey, type Key } from "../base/key.js";
 import { type Ballot, isBallot, NO_BALLOT, type ReplicaId } from "./ballot.js";
-import type { Entry } from "./entry.js";
+import type { Entry, RequestId } from "./entry.js";
 import type { StateReplyMessage } from "./message.js";
-import type { Operation, RequestId, WriteOutcome } from "./operation.js";
+import type { Operation, WriteOutcome } from "../values/operation.js";
 import type { PLog, VotingRights } from "./plog.js";
 
 /** Limit for the waiting operations of a key. One more is refused as BUSY. */

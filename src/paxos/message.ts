@@ -5,8 +5,8 @@
  */
 import type { Key } from "../base/key.js";
 import type { Ballot, ReplicaId } from "./ballot.js";
-import type { Entry } from "./entry.js";
-import type { Operation, RequestId, WriteOutcome } from "./operation.js";
+import type { Entry, RequestId } from "./entry.js";
+import type { Operation, WriteOutcome } from "../values/operation.js";
 
 /** Phase one: promise to accept nothing below `ballot` at `index`. */
 export interface PrepareMessage {

@@ -8,7 +8,7 @@ import type { Effects } from "./effects.js";
 import { requestsOf } from "./entry.js";
 import type { KeyInstance, PendingOperation } from "./key-instance.js";
 import { sendChosenEntry } from "./learner.js";
-import type { RefuseCode, WriteOutcome } from "./operation.js";
+import type { RefuseCode, WriteOutcome } from "../values/operation.js";
 import { testRequest } from "./window.js";
 
 const UNKNOWN_LOST: WriteOutcome = {

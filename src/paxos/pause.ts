@@ -5,7 +5,7 @@
  */
 import { isBallot } from "./ballot.js";
 import type { KeyInstance, PendingOperation } from "./key-instance.js";
-import type { Input } from "./replica.js";
+import type { Input } from "./step.js";
 
 /** The inputs that brought the waiting requests, or null if something else is in flight. */
 export function waitingInputs(instance: KeyInstance): Input[] | null {

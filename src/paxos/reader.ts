@@ -7,7 +7,7 @@ import { mayVote } from "./acceptor.js";
 import { type Ballot, isBallot, isFastBallot, NO_BALLOT, type ReplicaId, sameBallot } from "./ballot.js";
 import { type Context, isSuspected, isSuspectedOrLagging } from "./context.js";
 import type { Effects } from "./effects.js";
-import { isExpired } from "./evaluate.js";
+import { isExpired } from "./entry.js";
 import {
   durablyAccepted,
   type KeyInstance,
@@ -17,7 +17,7 @@ import {
 } from "./key-instance.js";
 import { advanceByNotice, matchesNotice, learn, sendChosenEntry } from "./learner.js";
 import type { FetchMessage, StateQueryMessage, StateReplyMessage } from "./message.js";
-import type { ReadOutcome } from "./operation.js";
+import type { ReadOutcome } from "../values/operation.js";
 import { leaderOf } from "./plog.js";
 import { addVote, countVotes, hasVote, majorityOf } from "./quorum.js";
 

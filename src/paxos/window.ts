@@ -1,6 +1,6 @@
 /** The list of recent requests in an entry, which makes retries safe (P14). */
-import { type AppliedRequest, type Entry, requestBytes, requestsOf } from "./entry.js";
-import { type RequestId, sameRequest, type WriteOutcome } from "./operation.js";
+import { type AppliedRequest, type Entry, requestBytes, type RequestId, requestsOf, sameRequest } from "./entry.js";
+import type { WriteOutcome } from "../values/operation.js";
 
 /** The list covers at most this many positions. Those before the entry's own take at most this many bytes (P14). */
 export const WINDOW_INDEXES = 8;

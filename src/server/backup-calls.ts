@@ -1,7 +1,7 @@
 /** REPLICA DIGESTS and REPLICA EXPORT (commands/backup.ts) as calls between nodes, for backups that a node makes itself. */
 import { randomUUID } from "node:crypto";
 import { z } from "zod";
-import type { ReadOutcome } from "../paxos/operation.js";
+import type { ReadOutcome } from "../values/operation.js";
 import { DIGEST_BUCKETS } from "../storage/store.js";
 import type { ClusterKeysHost } from "./cluster-keys.js";
 import { itemsOf } from "./backup-items.js";

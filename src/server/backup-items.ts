@@ -4,7 +4,7 @@ import { clientBytes, databaseOf } from "../base/key.js";
 import { writeKeyValue } from "../codec/key-value.js";
 import type { ListedKey } from "../node/group-keys.js";
 import type { Entry } from "../paxos/entry.js";
-import type { ReadOutcome } from "../paxos/operation.js";
+import type { ReadOutcome } from "../values/operation.js";
 
 /** `reads`: the results for the keys without an entry, in their order. */
 export function itemsOf(

@@ -4,7 +4,7 @@ import { readKey } from "../node/promises.js";
 import type { KeyService } from "../node/service.js";
 import type { Admission } from "./connection/admission.js";
 import { runInTurn } from "./connection/run-in-turn.js";
-import type { ReadOutcome } from "../paxos/operation.js";
+import type { ReadOutcome } from "../values/operation.js";
 
 /** The keys that exist, or why this is not known. */
 export type Existing = { readonly keys: readonly Key[] } | { readonly problem: string };

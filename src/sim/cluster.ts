@@ -6,15 +6,15 @@
 import { assert } from "../base/assert.js";
 import type { Key } from "../base/key.js";
 import { Random } from "../base/random.js";
-import type { Clock } from "../node/clock.js";
+import type { Clock } from "../base/clock.js";
 import type { ClusterTime } from "../node/cluster-time.js";
 import { SinkRelay, startReplica } from "../node/open-replica.js";
 import type { NodeError } from "../node/node-error.js";
 import type { ReplicaNode } from "../node/replica-node.js";
-import { IGNORE_REPLIES } from "../node/service.js";
+import { IGNORE_REPLIES } from "../values/keys.js";
 import type { PeerAddress } from "../net/options.js";
 import type { ReplicaId } from "../paxos/ballot.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../paxos/operation.js";
+import type { Operation, ReadOutcome, WriteOutcome } from "../values/operation.js";
 import { SharedStore } from "../storage/shared-store.js";
 import type { Store, StoreSink } from "../storage/store.js";
 import type { ClusterParameters, Service } from "./cluster-options.js";

@@ -5,7 +5,7 @@
  */
 import { assert } from "../base/assert.js";
 import type { Random } from "../base/random.js";
-import type { TimerHandle } from "../node/clock.js";
+import type { TimerHandle } from "../base/clock.js";
 import type { SimulatedCluster } from "./cluster.js";
 
 export const WEATHER_KINDS = ["kill", "kill-all", "pause", "isolate", "one-way", "slow-disk", "clock-jump"] as const;

@@ -7,10 +7,11 @@ import { assert } from "../base/assert.js";
 import { SLOTS } from "../base/hash-slot.js";
 import type { Key } from "../base/key.js";
 import type { GroupKeys } from "../node/group-keys.js";
-import type { ChangeListener, GroupStats, KeyService, NodeStats, Now, PLogView, ReplySink } from "../node/service.js";
+import type { ChangeListener, ReplySink } from "../values/keys.js";
+import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../node/service.js";
 import type { PassFindings } from "../node/repair/findings.js";
 import type { ReplicaId } from "../paxos/ballot.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../paxos/operation.js";
+import type { Operation, ReadOutcome, WriteOutcome } from "../values/operation.js";
 import { nameOf, type SimulatedCluster } from "./cluster.js";
 import { wallMsAt } from "./virtual-time.js";
 

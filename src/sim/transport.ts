@@ -3,7 +3,8 @@
  * connection can disagree about whether it is open.
  */
 import { joinPieces, type Pieces } from "../base/cursor.js";
-import { type Hello, OLDEST_PROTOCOL_VERSION, type Transport, type TransportSink } from "../net/transport.js";
+import type { Hello, Transport, TransportSink } from "../net/transport.js";
+import { OLDEST_PROTOCOL_VERSION } from "../base/levels.js";
 import type { PeerAddress } from "../net/options.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import type { Connection } from "./connection.js";

@@ -3,7 +3,7 @@
  * which they were scheduled. Each process has a clock of its own. The clock's timers go through the gate of the process
  * (gate.ts), so they wait while the process is stopped and never fire after it has died.
  */
-import type { Clock, TimerHandle } from "../node/clock.js";
+import type { Clock, TimerHandle } from "../base/clock.js";
 import type { Gate } from "./gate.js";
 
 /** Time from the first event of an event-loop turn to the end of the turn. */

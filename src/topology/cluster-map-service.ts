@@ -29,7 +29,7 @@ import { homeOf } from "../moves/slot-map.js";
 import type { ClusterMapCache } from "../node/index.js";
 import { readKey, writeKey } from "../node/promises.js";
 import type { KeyService } from "../node/service.js";
-import { type Condition, NO_EXPIRY, type WriteOutcome } from "../paxos/operation.js";
+import { type Condition, NO_EXPIRY, type WriteOutcome } from "../values/operation.js";
 
 /**
  * Interval at which the map is read. These reads find changes that no peer announced, because the node that made them

@@ -5,17 +5,16 @@ import { type ControlMessage, RELAY_CHANNELS, SPACES, VOTES } from "../../src/co
 import type { KeyState, AntiEntropyMessage } from "../../src/codec/anti-entropy.js";
 import { type CollectionMessage, HASH_RANGES, REFUSALS } from "../../src/codec/collection.js";
 import { type Ballot, isBallot, NO_BALLOT } from "../../src/paxos/ballot.js";
-import { type Entry, makeEntry } from "../../src/paxos/entry.js";
+import { type Entry, makeEntry, type RequestId } from "../../src/paxos/entry.js";
 import type { Message } from "../../src/paxos/message.js";
 import {
   type Condition,
   EXPIRY_RULES,
   FAIL_REASONS,
   type Operation,
-  type RequestId,
   type Step,
   type WriteOutcome,
-} from "../../src/paxos/operation.js";
+} from "../../src/values/operation.js";
 
 export const REPLICAS = 3;
 

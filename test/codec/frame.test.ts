@@ -13,7 +13,7 @@ import { rawKey, userKey } from "../../src/base/key.js";
 import { type Ballot, NO_BALLOT, ordinaryBallot, fastBallot } from "../../src/paxos/ballot.js";
 import { type Entry, makeEntry } from "../../src/paxos/entry.js";
 import type { Message } from "../../src/paxos/message.js";
-import { MAX_STEPS, type Operation } from "../../src/paxos/operation.js";
+import { MAX_STEPS, type Operation } from "../../src/values/operation.js";
 import {
   anyControl,
   anyMessage,

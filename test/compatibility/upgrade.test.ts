@@ -8,7 +8,7 @@ import { existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } fro
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
-import { NEWEST_LEVEL } from "../../src/net/transport.js";
+import { NEWEST_LEVEL } from "../../src/base/levels.js";
 import { listed, lost, SlotLoad } from "../cluster/slot-load.js";
 import { nowUs, Workload } from "../cluster/workload.js";
 import { COMMAND } from "../support/built.mjs";

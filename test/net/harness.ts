@@ -5,7 +5,8 @@ import { Random } from "../../src/base/random.js";
 import type { PeerAddress, PeerTls, TcpLimits } from "../../src/net/options.js";
 import { PeerPort } from "../../src/net/peer-port.js";
 import { TcpTransport } from "../../src/net/tcp-transport.js";
-import { type Hello, PROTOCOL_VERSION, type TransportSink } from "../../src/net/transport.js";
+import type { Hello, TransportSink } from "../../src/net/transport.js";
+import { PROTOCOL_VERSION } from "../../src/base/levels.js";
 
 export function helloOf(replica: number, changes: Partial<Hello> = {}): Hello {
   return {

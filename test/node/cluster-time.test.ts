@@ -3,7 +3,7 @@
  * node's view, with clocks that the test sets.
  */
 import { beforeEach, describe, expect, it } from "vitest";
-import type { Clock, TimerHandle } from "../../src/node/clock.js";
+import type { Clock, TimerHandle } from "../../src/base/clock.js";
 import { ClusterTime } from "../../src/node/cluster-time.js";
 
 const START_MS = 1_700_000_000_000;

@@ -1,9 +1,9 @@
 /** A quiet simulated cluster, and clients that wait for one answer in virtual time. Shared by the tests of src/node. */
 import { expect } from "vitest";
 import { type Key, userKey } from "../../src/base/key.js";
-import { OLDEST_PROTOCOL_VERSION } from "../../src/net/transport.js";
+import { OLDEST_PROTOCOL_VERSION } from "../../src/base/levels.js";
 import type { NodeStats, PLogView } from "../../src/node/service.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../../src/paxos/operation.js";
+import type { Operation, ReadOutcome, WriteOutcome } from "../../src/values/operation.js";
 import { type ClusterOptions, QUIET, SimulatedCluster } from "../../src/sim/cluster.js";
 import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
 import { wallMsAt } from "../../src/sim/virtual-time.js";

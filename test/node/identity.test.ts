@@ -1,7 +1,8 @@
 // Goal: which disks a node trusts, its own and those of its peers (P29). Method: each row of the tables is tested.
 import { describe, expect, it } from "vitest";
 import type { BindingMessage } from "../../src/codec/control.js";
-import { type Hello, NEWEST_LEVEL } from "../../src/net/transport.js";
+import type { Hello } from "../../src/net/transport.js";
+import { NEWEST_LEVEL } from "../../src/base/levels.js";
 import { type Binding, judgeBinding, judgeHello } from "../../src/node/peers/binding-rules.js";
 import {
   encodeIdentity,

@@ -2,7 +2,7 @@
 // it serves again when a majority is back. Method: the simulated cluster, on virtual time.
 import { describe, expect, it } from "vitest";
 import { hasMajority } from "../../src/node/stats/peer-view.js";
-import type { WriteOutcome } from "../../src/paxos/operation.js";
+import type { WriteOutcome } from "../../src/values/operation.js";
 import type { SimulatedCluster } from "../../src/sim/cluster.js";
 import { keyLedBy } from "../verification/model/keys.js";
 import { breakRecords, keysOf, read, restart, runUntil, set, started, statsOf, textOf, write } from "./harness.js";

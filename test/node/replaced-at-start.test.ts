@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 import { Random } from "../../src/base/random.js";
 import { PeerPort } from "../../src/net/peer-port.js";
 import { TcpTransport } from "../../src/net/tcp-transport.js";
-import { SystemClock } from "../../src/node/clock.js";
+import { SystemClock } from "../../src/node/system-clock.js";
 import { ClusterMapCache } from "../../src/node/groups/cluster-map-cache.js";
 import { SinkRelay, startReplica } from "../../src/node/open-replica.js";
 import { MemoryDisk } from "../../src/sim/store/memory-disk.js";

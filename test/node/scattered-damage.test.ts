@@ -5,7 +5,7 @@
 import { expect, it } from "vitest";
 import type { Key } from "../../src/base/key.js";
 import { Random } from "../../src/base/random.js";
-import type { Operation } from "../../src/paxos/operation.js";
+import type { Operation } from "../../src/values/operation.js";
 import type { SimulatedCluster } from "../../src/sim/cluster.js";
 import { LONG } from "../support/cluster.mjs";
 import { scatteredOffsets } from "../support/scattered.js";

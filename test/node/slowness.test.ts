@@ -2,7 +2,7 @@
 // the simulated cluster, in virtual time.
 import { describe, expect, it } from "vitest";
 import { type Key, userKey } from "../../src/base/key.js";
-import type { Operation } from "../../src/paxos/operation.js";
+import type { Operation } from "../../src/values/operation.js";
 import { QUIET, SimulatedCluster } from "../../src/sim/cluster.js";
 import { keyLedBy } from "../verification/model/keys.js";
 import { engineMedium, MEDIA } from "../verification/swarm/engine-medium.js";

@@ -3,7 +3,7 @@
  * simulated cluster, in which one replica claims to be of an older release.
  */
 import { describe, expect, it } from "vitest";
-import { OLDEST_PROTOCOL_VERSION as OLD, NEWEST_LEVEL as NEW } from "../../src/net/transport.js";
+import { OLDEST_PROTOCOL_VERSION as OLD, NEWEST_LEVEL as NEW } from "../../src/base/levels.js";
 import type { SimulatedCluster } from "../../src/sim/cluster.js";
 import { claimVersion, runUntil, started, startedWithOldReplica } from "./harness.js";
 

@@ -1,6 +1,6 @@
 // Goal: the work for moves leaves most of a node's time to clients. Method: work that takes virtual time.
 import { expect, it } from "vitest";
-import type { Clock } from "../../src/node/clock.js";
+import type { Clock } from "../../src/base/clock.js";
 import { WorkPace } from "../../src/node/moves/work-pace.js";
 
 function start() {

@@ -6,7 +6,7 @@ import { describe, expect, it } from "vitest";
 import { fastBallot } from "../../src/paxos/ballot.js";
 import { makeEntry } from "../../src/paxos/entry.js";
 import type { ForwardMessage, Message } from "../../src/paxos/message.js";
-import type { WriteOutcome } from "../../src/paxos/operation.js";
+import type { WriteOutcome } from "../../src/values/operation.js";
 import { ORIGIN_BEHIND, refusal } from "../../src/paxos/outcome.js";
 import { cutRequests } from "../../src/paxos/pause.js";
 import { RETRY_TIMEOUT, set } from "../verification/model/scenario.js";

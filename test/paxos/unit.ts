@@ -7,7 +7,7 @@ import type { Envelope } from "../../src/paxos/effects.js";
 import { type AppliedRequest, type Entry, makeEntry } from "../../src/paxos/entry.js";
 import type { KeyInstance } from "../../src/paxos/key-instance.js";
 import type { AcceptMessage, Message, PrepareMessage, StateReplyMessage } from "../../src/paxos/message.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../../src/paxos/operation.js";
+import type { Operation, ReadOutcome, WriteOutcome } from "../../src/values/operation.js";
 import { keyLedBy } from "../verification/model/keys.js";
 import { RETRY_TIMEOUT, RECOVER_TICKS } from "../verification/model/scenario.js";
 import { bytes } from "../verification/model/value-model.js";

@@ -6,7 +6,7 @@ import { decodeMap, layoutOf } from "../../src/topology/index.js";
 import type { PeerAddress } from "../../src/net/options.js";
 import { PeerPort } from "../../src/net/peer-port.js";
 import { TcpTransport } from "../../src/net/tcp-transport.js";
-import { SystemClock } from "../../src/node/clock.js";
+import { SystemClock } from "../../src/node/system-clock.js";
 import { ClusterMapCache } from "../../src/node/groups/cluster-map-cache.js";
 import { ClusterLayout } from "../../src/node/groups/layout.js";
 import { Relay } from "../../src/node/groups/relay.js";

@@ -7,18 +7,11 @@ import { noFindings, type PassFindings } from "../../src/node/repair/findings.js
 import { Random } from "../../src/base/random.js";
 import { SLOTS, slotOfName } from "../../src/base/hash-slot.js";
 import { databaseOf, type Key } from "../../src/base/key.js";
-import type {
-  ChangeListener,
-  GroupStats,
-  KeyService,
-  NodeStats,
-  Now,
-  PLogView,
-  ReplySink,
-} from "../../src/node/service.js";
+import type { ChangeListener, ReplySink } from "../../src/values/keys.js";
+import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../../src/node/service.js";
 import { NO_BALLOT, ordinaryBallot } from "../../src/paxos/ballot.js";
-import { evaluate } from "../../src/paxos/evaluate.js";
-import type { LiveValue, Operation, ReadOutcome, WriteOutcome } from "../../src/paxos/operation.js";
+import { evaluate } from "../../src/values/evaluate.js";
+import type { LiveValue, Operation, ReadOutcome, WriteOutcome } from "../../src/values/operation.js";
 
 const EMPTY = new Uint8Array(0);
 /** Every number of the statistics. */

@@ -7,7 +7,7 @@ import { ClusterLayout } from "../../src/node/groups/layout.js";
 import { Relay } from "../../src/node/groups/relay.js";
 import { writeKey } from "../../src/node/promises.js";
 import type { KeyService } from "../../src/node/service.js";
-import { NO_EXPIRY } from "../../src/paxos/operation.js";
+import { NO_EXPIRY } from "../../src/values/operation.js";
 import { NodeCalls } from "../../src/server/node-calls.js";
 import { SlotSizes } from "../../src/server/slot-sizes.js";
 import { layoutOf, placementOf } from "../../src/topology/index.js";

@@ -9,32 +9,33 @@ const sources = files.filter((file) => file.path.startsWith("src/") && file.path
 /** A module may import its own files, and those of the modules listed here. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
   base: [],
-  paxos: ["base"],
-  moves: ["base", "paxos"],
-  codec: ["base", "paxos", "moves"],
-  storage: ["base", "paxos", "codec"],
-  net: ["base", "paxos", "codec"],
-  node: ["base", "paxos", "moves", "codec", "storage", "net"],
-  topology: ["base", "paxos", "moves", "storage", "node"],
-  config: ["base", "paxos", "storage", "node", "topology"],
-  backup: ["base", "codec", "storage"],
-  server: ["base", "paxos", "codec", "storage", "net", "node", "topology", "config"],
+  values: ["base"],
+  paxos: ["base", "values"],
+  moves: ["base", "values", "paxos"],
+  codec: ["base", "values", "paxos", "moves"],
+  storage: ["base", "values", "paxos", "codec"],
+  net: ["base", "values", "paxos", "codec"],
+  node: ["base", "values", "paxos", "moves", "codec", "storage", "net"],
+  topology: ["base", "values", "paxos", "moves", "storage", "node"],
+  config: ["base", "values", "paxos", "storage", "node", "topology"],
+  backup: ["base", "values", "codec", "storage"],
+  server: ["base", "values", "paxos", "codec", "storage", "net", "node", "topology", "config"],
   // api/simulation.ts is the public interface of sim.
-  api: ["base", "paxos", "codec", "storage", "net", "node", "topology", "config", "backup", "server", "sim"],
-  cli: ["base", "paxos", "codec", "storage", "net", "node", "topology", "config", "backup", "server", "api"],
-  sim: ["base", "paxos", "codec", "storage", "net", "node"],
+  api: ["base", "values", "paxos", "codec", "storage", "net", "node", "topology", "config", "backup", "server", "sim"],
+  cli: ["base", "values", "paxos", "codec", "storage", "net", "node", "topology", "config", "backup", "server", "api"],
+  sim: ["base", "values", "paxos", "codec", "storage", "net", "node"],
   "index.ts": ["api", "server", "config", "node", "storage", "paxos", "base"],
 };
 
 /** Modules without promises, clocks and random sources. */
-const BELOW_SERVER = ["base", "paxos", "codec", "moves", "storage", "net", "node", "sim"];
+const BELOW_SERVER = ["base", "values", "paxos", "codec", "moves", "storage", "net", "node", "sim"];
 /** The modules of tsconfig.pure.json, which do not use Node either. */
-const PURE = ["base", "paxos", "codec", "moves"];
+const PURE = ["base", "values", "paxos", "codec", "moves"];
 
 /** Exceptions from the bans, with their reasons. */
 const ALLOWED: readonly { readonly ban: string; readonly files: RegExp; readonly why: string }[] = [
-  { ban: "Date", files: /^src\/node\/clock\.ts$/, why: "the one place that reads the wall clock" },
-  { ban: "a timer", files: /^src\/node\/clock\.ts$/, why: "ticks are made here" },
+  { ban: "Date", files: /^src\/node\/system-clock\.ts$/, why: "the one place that reads the wall clock" },
+  { ban: "a timer", files: /^src\/node\/system-clock\.ts$/, why: "ticks are made here" },
   { ban: "a timer", files: /^src\/net\/[a-z-]+\.ts$/, why: "sockets need time-outs for dialling and handshakes" },
   {
     ban: "a timer",
@@ -42,7 +43,7 @@ const ALLOWED: readonly { readonly ban: string; readonly files: RegExp; readonly
     why: "watches real files, never simulated ones",
   },
   { ban: "a promise", files: /^src\/node\/promises\.ts$/, why: "made for the layers above" },
-  { ban: "a random source", files: /^src\/node\/clock\.ts$/, why: "seeds the node's own random" },
+  { ban: "a random source", files: /^src\/node\/system-clock\.ts$/, why: "seeds the node's own random" },
 ];
 
 const BANS: readonly { readonly name: string; readonly pattern: RegExp; readonly fix: string }[] = [
@@ -60,7 +61,7 @@ const BANS: readonly { readonly name: string; readonly pattern: RegExp; readonly
   {
     name: "a timer",
     pattern: /\bsetTimeout\b|\bsetInterval\b/,
-    fix: "count ticks; timers belong to node/clock.ts and to the sockets of net",
+    fix: "count ticks; timers belong to base/clock.ts and to the sockets of net",
   },
 ];
 

@@ -3,7 +3,8 @@
  * part in all attempts (participant.ts), and runs the attempts for its share of the hash ranges (collector.ts).
  */
 import { clusterMapKey } from "../../base/key.js";
-import { COLLECTION_LEVEL, type CollectionMessage } from "../../codec/collection.js";
+import { COLLECTION_LEVEL } from "../../base/levels.js";
+import type { CollectionMessage } from "../../codec/collection.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { StoreStatus } from "../../storage/store.js";
 import { Collector, type AttemptResult, cutoffAt } from "./collector.js";

@@ -1,14 +1,15 @@
 /** Connects the collection of dead keys with the parts of the node that it needs. */
 import type { Key } from "../../base/key.js";
-import { COLLECTION_LEVEL, type CollectionMessage } from "../../codec/collection.js";
+import { COLLECTION_LEVEL } from "../../base/levels.js";
+import type { CollectionMessage } from "../../codec/collection.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
-import type { Operation } from "../../paxos/operation.js";
+import type { Operation } from "../../values/operation.js";
 import type { TurnLoop } from "../loop/turn.js";
 import type { NodeParts } from "../node-parts.js";
 import type { Losses } from "../peers/losses.js";
 import type { PeerSessions } from "../peers/peer-sessions.js";
 import { isReady } from "../peers/peers.js";
-import type { ReplySink } from "../service.js";
+import type { ReplySink } from "../../values/keys.js";
 import { Collection } from "./collection.js";
 
 export interface ConnectedParts {

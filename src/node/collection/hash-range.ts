@@ -5,7 +5,7 @@
 import { type Key, nodeKey } from "../../base/key.js";
 import { HASH_RANGES } from "../../codec/collection.js";
 import { absentEntry, type Entry, GENESIS } from "../../paxos/entry.js";
-import type { Input } from "../../paxos/replica.js";
+import type { Input } from "../../paxos/step.js";
 import { HEADER_BYTES } from "../../storage/store.js";
 
 export interface WaitingInput {

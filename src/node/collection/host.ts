@@ -3,11 +3,11 @@ import type { Key } from "../../base/key.js";
 import type { CollectionMessage } from "../../codec/collection.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
-import type { Operation } from "../../paxos/operation.js";
+import type { Operation } from "../../values/operation.js";
 import type { RestoreInput } from "../../paxos/restore.js";
 import type { Store } from "../../storage/store.js";
 import type { SlotGate } from "../moves/slot-gate.js";
-import type { ReplySink } from "../service.js";
+import type { ReplySink } from "../../values/keys.js";
 import type { WaitingInput } from "./hash-range.js";
 
 export interface CollectionHost {

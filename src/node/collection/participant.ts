@@ -4,13 +4,8 @@
  * failed (F6).
  */
 import type { Key } from "../../base/key.js";
-import {
-  COLLECTION_LEVEL,
-  type CollectionRefusal,
-  type FreezeMessage,
-  type HoldMessage,
-  type RegisterValue,
-} from "../../codec/collection.js";
+import { COLLECTION_LEVEL } from "../../base/levels.js";
+import type { CollectionRefusal, FreezeMessage, HoldMessage, RegisterValue } from "../../codec/collection.js";
 import type { HeldState } from "../../codec/key-records.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { absentEntry } from "../../paxos/entry.js";

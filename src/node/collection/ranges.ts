@@ -8,7 +8,7 @@ import { isUserKey, type Key } from "../../base/key.js";
 import { HASH_RANGES } from "../../codec/collection.js";
 import { type Entry, GENESIS } from "../../paxos/entry.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
-import type { Input } from "../../paxos/replica.js";
+import type { Input } from "../../paxos/step.js";
 import { emptyLoadedKey } from "../../storage/loaded-key.js";
 import { HEADER_BYTES, type LoadedKey, type Store, type StoreStatus } from "../../storage/store.js";
 import type { SlotNotes } from "../moves/slot-notes.js";

@@ -4,7 +4,7 @@
  */
 import { clusterKey, type Key } from "../../base/key.js";
 import { decodeRegister, encodeRegister, HASH_RANGES, type RegisterValue } from "../../codec/collection.js";
-import { NO_EXPIRY } from "../../paxos/operation.js";
+import { NO_EXPIRY } from "../../values/operation.js";
 import type { Store } from "../../storage/store.js";
 import type { CollectionHost } from "./host.js";
 

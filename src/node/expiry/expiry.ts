@@ -11,7 +11,7 @@ import { deadlineOf, headOf } from "../../codec/record.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { isSuspected } from "../../paxos/context.js";
 import { type Cursor, DIGEST_BUCKETS, MAX_DUE_SECOND, type Store } from "../../storage/store.js";
-import type { ReplySink } from "../service.js";
+import type { ReplySink } from "../../values/keys.js";
 import type { ExpiryHost } from "./host.js";
 import { DeadlineUpgrade } from "./upgrade.js";
 

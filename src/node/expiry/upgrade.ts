@@ -4,11 +4,12 @@
  * When the walk over all keys is complete, the node stores that fact, and no later start repeats the walk.
  */
 import { type Key, isUserKey, nodeKey } from "../../base/key.js";
-import { CLASS_LIVE, DEADLINE_LEVEL, deadlineOf } from "../../codec/record.js";
-import type { WriteOutcome } from "../../paxos/operation.js";
+import { CLASS_LIVE, deadlineOf } from "../../codec/record.js";
+import { DEADLINE_LEVEL } from "../../base/levels.js";
+import type { WriteOutcome } from "../../values/operation.js";
 import { type Cursor, HEADER_BYTES, type LoadedKey } from "../../storage/store.js";
 import { Pace } from "../repair/pace.js";
-import type { ReplySink } from "../service.js";
+import type { ReplySink } from "../../values/keys.js";
 import type { ExpiryHost } from "./host.js";
 
 const DONE_KEY = nodeKey("deadlines");

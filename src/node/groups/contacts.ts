@@ -12,7 +12,7 @@ import type { Pieces } from "../../base/cursor.js";
 import type { RelayMessage } from "../../codec/control.js";
 import { type DialledAddress, NodeLinks, type NodeLinksOptions, type NodeLinksSink } from "../../net/node-links.js";
 import type { PeerPort } from "../../net/peer-port.js";
-import type { Clock, TimerHandle } from "../clock.js";
+import type { Clock, TimerHandle } from "../../base/clock.js";
 import type { ClusterMapCache } from "./cluster-map-cache.js";
 import type { ClusterLayout, LayoutNode } from "./layout.js";
 import { LeavingNodes } from "./leaving-nodes.js";

@@ -4,16 +4,17 @@
  * The groups can change while the node runs.
  */
 import { isUserKey, type Key, rawKey } from "../../base/key.js";
-import type { Operation } from "../../paxos/operation.js";
+import { REMOTE_LEVEL } from "../../base/levels.js";
+import type { Operation } from "../../values/operation.js";
 import { keyInNamespace, NAMESPACES, namespaceOf, namespacePrefix } from "../../storage/namespace.js";
 import type { Store } from "../../storage/store.js";
-import type { Clock } from "../clock.js";
+import type { Clock } from "../../base/clock.js";
 import type { ClusterTime } from "../cluster-time.js";
 import type { GroupKeys } from "../group-keys.js";
 import { countBySlot, countLiveKeys, scanLiveKeys } from "../key-scan.js";
 import { type KeysInMemory, keysOfAll } from "../loop/keys-in-memory.js";
 import type { Refusal } from "../loop/request-gate.js";
-import { Once } from "../once.js";
+import { Once } from "../../base/once.js";
 import { mergeFindings, noFindings, type PassFindings } from "../repair/findings.js";
 import { statisticsOfSpare } from "../stats/spare-statistics.js";
 import { mergeStatistics } from "../stats/statistics.js";
@@ -26,7 +27,8 @@ import type { Relay } from "./relay.js";
 import { RemoteKeys } from "./remote-keys.js";
 import type { ReplicaNode } from "../replica-node.js";
 import type { ReplicaSet } from "./replica-set.js";
-import type { ChangeListener, GroupStats, KeyService, NodeStats, Now, PLogView, ReplySink } from "../service.js";
+import type { ChangeListener, ReplySink } from "../../values/keys.js";
+import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../service.js";
 
 export interface GroupedParts {
   readonly set: ReplicaSet;
@@ -50,8 +52,6 @@ export interface GroupedParts {
 /** Replaces the name of a stored key that a scan must leave out. */
 const NO_KEY = rawKey("");
 const ALL_PREFIXES = ["", ...Array.from({ length: NAMESPACES }, (_, namespace) => namespacePrefix(namespace))];
-/** Nodes pass operations on keys to each other only if their groups have at least this protocol level (P34). */
-const REMOTE_LEVEL = 8;
 
 export class GroupedNode implements KeyService {
   readonly #parts: GroupedParts;

@@ -4,9 +4,10 @@
  */
 import { ByteWriter } from "../../base/cursor.js";
 import { encodeKeyCall, type KeyCall } from "../../codec/key-call.js";
-import type { ReadOutcome, WriteOutcome } from "../../paxos/operation.js";
-import type { Clock } from "../clock.js";
-import type { KeyService, ReplySink } from "../service.js";
+import type { ReadOutcome, WriteOutcome } from "../../values/operation.js";
+import type { Clock } from "../../base/clock.js";
+import type { KeyService } from "../service.js";
+import type { ReplySink } from "../../values/keys.js";
 
 export type KeyRequest = Extract<KeyCall, { readonly type: "read" | "write" }>;
 

@@ -4,8 +4,8 @@
  */
 import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
-import type { ReadOutcome } from "../../paxos/operation.js";
-import type { ReplySink } from "../service.js";
+import type { ReadOutcome } from "../../values/operation.js";
+import type { ReplySink } from "../../values/keys.js";
 import type { RemoteKeys } from "./remote-keys.js";
 
 export class LocalRead implements ReplySink {

@@ -6,8 +6,8 @@
  */
 import { assert } from "../../base/assert.js";
 import { type Key, rawKey } from "../../base/key.js";
-import type { Operation, WriteOutcome } from "../../paxos/operation.js";
-import { IGNORE_REPLIES, type ReplySink } from "../service.js";
+import type { Operation, WriteOutcome } from "../../values/operation.js";
+import { IGNORE_REPLIES, type ReplySink } from "../../values/keys.js";
 import type { RemoteKeys } from "./remote-keys.js";
 
 const NO_KEY = rawKey("");

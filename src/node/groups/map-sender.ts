@@ -5,7 +5,7 @@
  */
 import { encodeContact } from "../../codec/contact.js";
 import type { Pieces } from "../../base/cursor.js";
-import type { Clock, TimerHandle } from "../clock.js";
+import type { Clock, TimerHandle } from "../../base/clock.js";
 import type { ClusterMapCache } from "./cluster-map-cache.js";
 
 export interface MapSenderParts {

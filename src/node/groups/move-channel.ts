@@ -7,7 +7,7 @@ import { decodeMoveCall, encodeMoveCall, type MoveCall } from "../../codec/move-
 import type { MemberProgress, ProgressQuery } from "../../moves/agreement.js";
 import type { Member } from "../../moves/exchange.js";
 import { groupOf } from "../../moves/slot-map.js";
-import type { Clock, TimerHandle } from "../clock.js";
+import type { Clock, TimerHandle } from "../../base/clock.js";
 import type { MoveParts, MovingReplica } from "../moves/parts.js";
 import type { ClusterMapCache } from "./cluster-map-cache.js";
 import type { Relay } from "./relay.js";

@@ -19,7 +19,7 @@ import { type NativeStoreOptions, openNativeStore } from "../../storage/native/o
 import { namespaceOf, NO_NAMESPACE } from "../../storage/namespace.js";
 import { SharedStore } from "../../storage/shared-store.js";
 import type { Store, StoreFacts } from "../../storage/store.js";
-import { SystemClock } from "../clock.js";
+import { SystemClock } from "../system-clock.js";
 import { ClusterTime } from "../cluster-time.js";
 import type { MovingReplica } from "../moves/parts.js";
 import { NodeError } from "../node-error.js";

@@ -10,9 +10,9 @@
 import { ByteReader, ByteWriter, joinPieces } from "../../base/cursor.js";
 import type { Key } from "../../base/key.js";
 import { decodeKeyCalls, encodeKeyCall, type KeyCall } from "../../codec/key-call.js";
-import type { Operation, RefuseCode, WriteOutcome } from "../../paxos/operation.js";
-import type { TimerHandle } from "../clock.js";
-import { IGNORE_REPLIES, type ReplySink } from "../service.js";
+import type { Operation, RefuseCode, WriteOutcome } from "../../values/operation.js";
+import type { TimerHandle } from "../../base/clock.js";
+import { IGNORE_REPLIES, type ReplySink } from "../../values/keys.js";
 import { KeyHost, type KeyHostParts } from "./key-host.js";
 import { KeyOrder, type OrderedCall } from "./key-order.js";
 import type { Reachability } from "./reachability.js";

@@ -8,7 +8,7 @@ import type { PeerPort } from "../../net/peer-port.js";
 import { TcpTransport } from "../../net/tcp-transport.js";
 import { NO_NAMESPACE } from "../../storage/namespace.js";
 import type { SharedStore } from "../../storage/shared-store.js";
-import type { Clock } from "../clock.js";
+import type { Clock } from "../../base/clock.js";
 import type { ClusterTime } from "../cluster-time.js";
 import { NodeError } from "../node-error.js";
 import type { NodeEvents } from "../node-parts.js";

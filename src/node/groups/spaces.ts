@@ -7,7 +7,7 @@ import type { Key } from "../../base/key.js";
 import { NAMESPACES, NO_NAMESPACE } from "../../storage/namespace.js";
 import type { SharedStore } from "../../storage/shared-store.js";
 import type { Cursor, Store, StoreStatus } from "../../storage/store.js";
-import type { Clock } from "../clock.js";
+import type { Clock } from "../../base/clock.js";
 import { NodeError } from "../node-error.js";
 import { SinkRelay } from "../open-replica.js";
 import type { LayoutGroup } from "./layout.js";

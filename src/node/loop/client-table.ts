@@ -3,7 +3,7 @@
  * callback. Slots are reused, so an operation allocates nothing here.
  */
 import { assert } from "../../base/assert.js";
-import type { ReplySink } from "../service.js";
+import type { ReplySink } from "../../values/keys.js";
 
 /** Upper bound for client operations in flight. Further ones are refused with BUSY. */
 const MAX_CLIENT_OPERATIONS = 65_536;

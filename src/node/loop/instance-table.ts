@@ -9,7 +9,7 @@ import { TransientMap } from "../../base/transient-map.js";
 import { HASH_RANGES } from "../../codec/collection.js";
 import type { SlotInterval } from "../../moves/slot-map.js";
 import type { KeyInstance } from "../../paxos/key-instance.js";
-import type { Input } from "../../paxos/replica.js";
+import type { Input } from "../../paxos/step.js";
 
 /** Some client keys: those of a hash range, by its number, or those of some slots. */
 export type KeyPart = number | SlotInterval;

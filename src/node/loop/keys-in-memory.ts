@@ -5,7 +5,7 @@
 import type { Key } from "../../base/key.js";
 import { HASH_RANGES } from "../../codec/collection.js";
 import type { Context } from "../../paxos/context.js";
-import { isExpired } from "../../paxos/evaluate.js";
+import { isExpired } from "../../paxos/entry.js";
 import { DIGEST_BUCKETS, type Store } from "../../storage/store.js";
 import type { InstanceTable } from "./instance-table.js";
 

@@ -10,7 +10,7 @@ import type { Context } from "../../paxos/context.js";
 import type { Entry } from "../../paxos/entry.js";
 import { type KeyInstance, newKeyInstance } from "../../paxos/key-instance.js";
 import type { StateQueryMessage, StateReplyMessage } from "../../paxos/message.js";
-import type { Input } from "../../paxos/replica.js";
+import type { Input } from "../../paxos/step.js";
 import { rangeOfBucket } from "../collection/survey.js";
 import { isInPart, type KeyPart } from "./instance-table.js";
 

@@ -8,7 +8,7 @@ import { Effects } from "../../paxos/effects.js";
 import { refusal, UNKNOWN_TIME, WRITE_NOT_DECIDED } from "../../paxos/outcome.js";
 import { cutRequests, waitingInputs } from "../../paxos/pause.js";
 import { READ_NOT_ANSWERED } from "../../paxos/reader.js";
-import type { ReadOutcome, WriteOutcome } from "../../paxos/operation.js";
+import type { ReadOutcome, WriteOutcome } from "../../values/operation.js";
 import type { WaitingInput } from "../collection/hash-range.js";
 import type { InstanceSlot, InstanceTable, KeyPart } from "./instance-table.js";
 import type { Loader } from "./loader.js";

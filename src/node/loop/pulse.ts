@@ -3,7 +3,7 @@
  * background work. A beat every few milliseconds costs more than everything else that a node with few clients does. So
  * a node without work rests: it beats when a heartbeat is due, and at least twice a second. The first input ends the rest.
  */
-import type { Clock, TimerHandle } from "../clock.js";
+import type { Clock, TimerHandle } from "../../base/clock.js";
 import { HEARTBEAT } from "../peers/heartbeats.js";
 import { MIN_SILENCE_TICKS } from "../peers/peers.js";
 import type { EventLoopStall } from "./event-loop-stall.js";

@@ -3,7 +3,8 @@
  * is submitted early, and a large value separately. held-messages.ts has the messages that wait for a batch, and
  * batch-delay.ts decides whether a batch stays open for further turns.
  */
-import { DEADLINE_LEVEL, deadlineOf, encodeHeader, RECORD_HEADER_BYTES, recordValue } from "../../codec/record.js";
+import { DEADLINE_LEVEL } from "../../base/levels.js";
+import { deadlineOf, encodeHeader, RECORD_HEADER_BYTES, recordValue } from "../../codec/record.js";
 import { NO_BALLOT } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
 import type { Effects, RecordWrite } from "../../paxos/effects.js";

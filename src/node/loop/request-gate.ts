@@ -4,11 +4,11 @@
  */
 import { isUserKey, type Key } from "../../base/key.js";
 import type { Context } from "../../paxos/context.js";
-import type { Operation, ReadOutcome, RefuseCode, WriteOutcome } from "../../paxos/operation.js";
+import type { Operation, ReadOutcome, RefuseCode, WriteOutcome } from "../../values/operation.js";
 import type { ClientTable } from "./client-table.js";
-import type { Clock } from "../clock.js";
+import type { Clock } from "../../base/clock.js";
 import type { EventLoopStall } from "./event-loop-stall.js";
-import { IGNORE_REPLIES, type ReplySink } from "../service.js";
+import { IGNORE_REPLIES, type ReplySink } from "../../values/keys.js";
 import type { Counters } from "../stats/counters.js";
 import type { TurnLoop } from "./turn.js";
 

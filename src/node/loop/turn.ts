@@ -14,14 +14,14 @@ import type { Entry } from "../../paxos/entry.js";
 import { hasExpired } from "../../paxos/expiry.js";
 import { isIdle, type KeyInstance } from "../../paxos/key-instance.js";
 import type { Message, StateReplyMessage } from "../../paxos/message.js";
-import { type Input, step } from "../../paxos/replica.js";
+import { type Input, step } from "../../paxos/step.js";
 import type { LoadedKey, Store } from "../../storage/store.js";
 import type { HashRanges } from "../collection/ranges.js";
 import { rangeOfBucket } from "../collection/survey.js";
 import { BatchDelay, type BatchDelayHost } from "./batch-delay.js";
 import { inCallOrder } from "./call-order.js";
 import type { ClientTable } from "./client-table.js";
-import type { Clock, TimerHandle } from "../clock.js";
+import type { Clock, TimerHandle } from "../../base/clock.js";
 import type { ClusterTime } from "../cluster-time.js";
 import { HeldMessages } from "./held-messages.js";
 import type { EventLoopStall } from "./event-loop-stall.js";
@@ -36,7 +36,7 @@ import type { SlotGate } from "../moves/slot-gate.js";
 import type { SlotNotes } from "../moves/slot-notes.js";
 import type { PeerSessions } from "../peers/peer-sessions.js";
 import { changeDetails } from "../change-details.js";
-import type { ChangeListener } from "../service.js";
+import type { ChangeListener } from "../../values/keys.js";
 import type { Counters } from "../stats/counters.js";
 
 /** Bound for rounds of messages from this replica to itself within one turn. The rest follows in the next turn. */

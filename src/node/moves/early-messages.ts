@@ -6,8 +6,8 @@
 import type { Key } from "../../base/key.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Message } from "../../paxos/message.js";
-import { valueBytes } from "../../paxos/operation.js";
-import type { Input } from "../../paxos/replica.js";
+import { valueBytes } from "../../values/operation.js";
+import type { Input } from "../../paxos/step.js";
 
 /** Further messages are dropped, and so are older ones. Their senders repeat them. */
 export const MAX_EARLY_MESSAGES = 1024;

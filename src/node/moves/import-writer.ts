@@ -3,7 +3,8 @@
  * and the records go to the store directly.
  */
 import type { Key } from "../../base/key.js";
-import { DEADLINE_LEVEL, encodeHeader, RECORD_HEADER_BYTES } from "../../codec/record.js";
+import { DEADLINE_LEVEL } from "../../base/levels.js";
+import { encodeHeader, RECORD_HEADER_BYTES } from "../../codec/record.js";
 import type { KeyEntry } from "../../moves/exchange.js";
 import { NO_BALLOT } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";

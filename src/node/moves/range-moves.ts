@@ -3,6 +3,7 @@
  * a range that leaves the group, and copies and imports one that comes. While slots have never moved, it does nothing.
  */
 import { SLOTS } from "../../base/hash-slot.js";
+import { MOVES_LEVEL } from "../../base/levels.js";
 import type { FrozenState, MemberProgress, ProgressQuery } from "../../moves/agreement.js";
 import type { Member, MoveMessage, SlotHorizon } from "../../moves/exchange.js";
 import { SlotCopy } from "../../moves/slot-copy.js";
@@ -30,8 +31,6 @@ import { Source } from "./source.js";
 import { ValueReads } from "./value-reads.js";
 import { WorkPace } from "./work-pace.js";
 
-/** From this protocol level on, all replicas of a group support moves of slots and of the cluster map (P34). */
-const MOVES_LEVEL = 9;
 /** Number of slots that a replica copies at a time if it was down while they moved. */
 const LATE_SLOTS = 512;
 

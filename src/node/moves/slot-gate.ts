@@ -9,7 +9,7 @@ import { isUserKey, type Key } from "../../base/key.js";
 import type { SlotInterval, SlotMap } from "../../moves/slot-map.js";
 import { ELSEWHERE, HOLDS, type OwnSlots, OPEN, SlotStates } from "../../moves/slot-states.js";
 import type { Context } from "../../paxos/context.js";
-import type { Input } from "../../paxos/replica.js";
+import type { Input } from "../../paxos/step.js";
 import type { WaitingInput } from "../collection/hash-range.js";
 import { EarlyMessages } from "./early-messages.js";
 import type { SlotIndex } from "./slot-index.js";

@@ -2,7 +2,7 @@
  * Limits how much a replica does for moves at a time. All groups of a node share its event loop, so clients of all
  * groups wait for this work.
  */
-import type { Clock } from "../clock.js";
+import type { Clock } from "../../base/clock.js";
 import { Pace, type PaceOptions } from "../repair/pace.js";
 
 /** Limits for the number of keys in one step, and for the time that a step takes. */

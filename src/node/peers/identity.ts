@@ -5,7 +5,7 @@
  */
 import { MAX_LOSS } from "../../codec/record.js";
 import type { PeerAddress } from "../../net/options.js";
-import { OLDEST_PROTOCOL_VERSION, NEWEST_LEVEL } from "../../net/transport.js";
+import { OLDEST_PROTOCOL_VERSION, NEWEST_LEVEL } from "../../base/levels.js";
 import type { LostPlace, StoreFacts } from "../../storage/store.js";
 import type { BindingMessage } from "../../codec/control.js";
 import { type Binding, judgeBinding } from "./binding-rules.js";

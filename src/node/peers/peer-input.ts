@@ -7,7 +7,7 @@ import type { Hello, Transport, TransportSink } from "../../net/transport.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
 import type { Message } from "../../paxos/message.js";
-import type { Clock } from "../clock.js";
+import type { Clock } from "../../base/clock.js";
 import type { Collection } from "../collection/collection.js";
 import type { Inspections } from "../inspect.js";
 import type { Pulse } from "../loop/pulse.js";

@@ -4,14 +4,15 @@
  * both sides have durably bound each other.
  */
 import { assert } from "../../base/assert.js";
+import { CLOCKS_VERSION, NEWEST_LEVEL, PROTOCOL_VERSION, RELAY_VERSION, STANDING_VERSION } from "../../base/levels.js";
 import type { AntiEntropyMessage } from "../../codec/anti-entropy.js";
 import type { CollectionMessage } from "../../codec/collection.js";
 import type { BindingMessage, ControlMessage, RelayMessage } from "../../codec/control.js";
-import { type Hello, NEWEST_LEVEL, PROTOCOL_VERSION, type Transport } from "../../net/transport.js";
+import type { Hello, Transport } from "../../net/transport.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { HandoffLog } from "../../paxos/handoffs.js";
 import { type Message, needsAnswer } from "../../paxos/message.js";
-import type { Clock } from "../clock.js";
+import type { Clock } from "../../base/clock.js";
 import type { ClusterTime } from "../cluster-time.js";
 import { judgeHello, judgeRefusals, refusalTo } from "./binding-rules.js";
 import { Heartbeats } from "./heartbeats.js";
@@ -23,7 +24,6 @@ import type { Reachability } from "../groups/reachability.js";
 import type { Relay } from "../groups/relay.js";
 import { Outbox, type OutboxCounters } from "../loop/outbox.js";
 import {
-  CLOCKS_VERSION,
   GOOD_STANDING,
   isReady,
   judgePeers,
@@ -43,11 +43,6 @@ import {
 const NOTE_TICKS = 1000;
 /** Number of records that an idle peer may write before its watermark is stored again. */
 const UNNOTED_RECORDS = 16;
-
-/** The first protocol version with relayed messages. */
-const RELAY_VERSION = 8;
-/** The first protocol version in which peers report their standing. */
-const STANDING_VERSION = 10;
 
 export interface PeerSessionsHost extends MajorityHost {
   readonly clock: Clock;

@@ -3,8 +3,8 @@
  * order of peers, and the next leader (P17). A wrong suspicion costs a round trip, never safety. Suspicion applies to
  * all keys at once, so a dead leader does not cost one timeout per key.
  */
+import { CLOCKS_VERSION, OLDEST_PROTOCOL_VERSION } from "../../base/levels.js";
 import type { StandingMessage } from "../../codec/control.js";
-import { OLDEST_PROTOCOL_VERSION } from "../../net/transport.js";
 import type { Context } from "../../paxos/context.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { hasVote, majorityOf } from "../../paxos/quorum.js";
@@ -47,8 +47,6 @@ const LASTING_TICKS = 5000;
 /** Upper bound for one measurement, because a peer that was stopped answers very late. */
 const MAX_ROUND_TRIP_US = 250_000;
 
-/** Peers from this protocol version on report their clocks. */
-export const CLOCKS_VERSION = 8;
 /**
  * A peer that was restarted leads nothing for this long: V8 has not optimised its code yet, and it has entries to
  * fetch.

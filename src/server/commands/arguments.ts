@@ -3,6 +3,7 @@
  * invalid argument yields an ErrorPlan, which the handler returns.
  */
 import { DATABASES, databaseKey, type Key } from "../../base/key.js";
+import { DATABASES_VERSION } from "../../base/levels.js";
 import type { Now } from "../../node/service.js";
 import type { ClientFacts } from "../connection/client.js";
 import type { Arguments } from "../resp/stored-arguments.js";
@@ -29,11 +30,6 @@ export function keyAt(args: Arguments, index: number, { database }: DatabaseOwne
   return databaseKey(database, args.latin1(index));
 }
 
-/**
- * The first protocol version whose nodes know databases. Older nodes mistake the keys of database 1 and above for
- * internal keys of the cluster.
- */
-const DATABASES_VERSION = 8;
 const OLDER_NODES = error("ERR databases other than 0 can be selected once all nodes run this release");
 
 /** The database that SELECT names, or why it cannot be selected. */

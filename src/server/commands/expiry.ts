@@ -2,7 +2,7 @@
  * The commands that set and read deadlines. A relative time becomes absolute here, once. Whether a new deadline applies
  * (NX, XX, GT, LT) is decided by the replica that proposes the key's next entry.
  */
-import type { ExpiryRule } from "../../paxos/operation.js";
+import type { ExpiryRule } from "../../values/operation.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import { cString, deadlineOf, digitsAt, invalidExpire, keyAt, NOT_INTEGER, type TimeForm } from "./arguments.js";
 import { entries, flags, oneKey, VARYING } from "./command-entry.js";

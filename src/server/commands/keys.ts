@@ -1,5 +1,5 @@
 /** Commands on whole keys: deletion of one or all, existence, and the state of a key at every replica. */
-import type { Operation } from "../../paxos/operation.js";
+import type { Operation } from "../../values/operation.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import { keyAt, keysFrom, SYNTAX_ERROR } from "./arguments.js";
 import { ALL_DATABASES } from "./cluster-scan.js";

@@ -4,7 +4,7 @@
  * result.
  */
 import type { Key } from "../../base/key.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../../paxos/operation.js";
+import type { Operation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
 
 /** Concurrent operations of one command. */
 const WINDOW = 256;

@@ -3,8 +3,8 @@
  * the answers to these steps. So a command means the same alone, in a transaction and in a script.
  */
 import { assert } from "../../base/assert.js";
-import type { ReadOutcome, Step, WriteOutcome } from "../../paxos/operation.js";
-import type { StepAnswer } from "../../paxos/steps.js";
+import type { ReadOutcome, Step, WriteOutcome } from "../../values/operation.js";
+import type { StepAnswer } from "../../values/steps.js";
 import type { Client } from "../connection/client.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
 import { ManyKeys } from "./many-keys.js";

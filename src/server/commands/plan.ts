@@ -6,7 +6,7 @@
  */
 import type { Key } from "../../base/key.js";
 import type { KeyService, Now, PLogView } from "../../node/service.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../../paxos/operation.js";
+import type { Operation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
 import type { Client, ClientFacts } from "../connection/client.js";
 import type { ServerLimits } from "../limits.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";

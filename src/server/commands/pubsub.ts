@@ -4,7 +4,7 @@
  */
 import { assert } from "../../base/assert.js";
 import { CUT_OFF } from "../../node/loop/request-gate.js";
-import type { ReadOutcome } from "../../paxos/operation.js";
+import type { ReadOutcome } from "../../values/operation.js";
 import type { Client, ClientFacts } from "../connection/client.js";
 import { countHere, type Counts, MAX_NAME_BYTES, type Question } from "../notifications/subscriber-counts.js";
 import { MAX_SUBSCRIPTIONS, type SubscriptionKind } from "../notifications/subscriptions.js";

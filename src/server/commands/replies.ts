@@ -3,8 +3,8 @@
  * with the reason's code as prefix; unknown (-UNKNOWN).
  */
 import { unreachable } from "../../base/assert.js";
-import type { FailReason, ReadOutcome, RefuseCode, WriteOutcome } from "../../paxos/operation.js";
-import { NO_EXPIRY, resultBytes } from "../../paxos/operation.js";
+import type { FailReason, ReadOutcome, RefuseCode, WriteOutcome } from "../../values/operation.js";
+import { NO_EXPIRY, resultBytes } from "../../values/operation.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
 import { NOT_INTEGER } from "./arguments.js";
 import type { ManyKeys } from "./many-keys.js";

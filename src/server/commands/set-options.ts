@@ -2,7 +2,7 @@
  * Reads the options of SET and GETEX as Redis does. The same options may be combined or repeated as in Redis, and a
  * time is checked only after all options are parsed.
  */
-import type { Condition } from "../../paxos/operation.js";
+import type { Condition } from "../../values/operation.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import { deadlineOf, digitsAt, invalidExpire, NOT_INTEGER, SYNTAX_ERROR, type TimeForm } from "./arguments.js";
 import { type ErrorPlan, error, type ServerFacts } from "./plan.js";

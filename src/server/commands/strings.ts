@@ -2,9 +2,9 @@
  * Commands on string values. Each becomes one operation, or one per key. The replica that proposes the key's next entry
  * evaluates the operation on the latest value.
  */
-import { exactText, parseLongDouble } from "../../base/long-double.js";
-import { xxh3 } from "../../base/xxh3.js";
-import { type Condition, KEEP_EXPIRY, NO_EXPIRY, type Operation } from "../../paxos/operation.js";
+import { exactText, parseLongDouble } from "../../values/long-double.js";
+import { xxh3 } from "../../values/xxh3.js";
+import { type Condition, KEEP_EXPIRY, NO_EXPIRY, type Operation } from "../../values/operation.js";
 import type { ClientFacts } from "../connection/client.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import {

@@ -4,8 +4,8 @@
  * one key's log can change atomically.
  */
 import type { Key } from "../../base/key.js";
-import { type Condition, MAX_STEPS, type Step, type WriteOutcome } from "../../paxos/operation.js";
-import { readStepAnswers, type StepAnswer } from "../../paxos/steps.js";
+import { type Condition, MAX_STEPS, type Step, type WriteOutcome } from "../../values/operation.js";
+import { readStepAnswers, type StepAnswer } from "../../values/steps.js";
 import type { Client } from "../connection/client.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
 import { type Arguments, StoredArguments } from "../resp/stored-arguments.js";

@@ -1,5 +1,5 @@
 /** Sizes of operations on their way to the node. */
-import type { Operation } from "../../paxos/operation.js";
+import type { Operation } from "../../values/operation.js";
 
 /** Bytes of the values in an operation, including those of its condition. */
 export function valueBytes(operation: Operation): number {

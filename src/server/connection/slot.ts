@@ -3,7 +3,7 @@
  * of the tag that the node returns with an outcome, so an operation needs no closure and no promise.
  */
 import type { PLogView } from "../../node/service.js";
-import type { ReadOutcome, WriteOutcome } from "../../paxos/operation.js";
+import type { ReadOutcome, WriteOutcome } from "../../values/operation.js";
 import type { Command } from "../commands/command-table.js";
 import type { ManyKeys } from "../commands/many-keys.js";
 import type { PendingPlan } from "../commands/plan.js";

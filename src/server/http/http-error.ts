@@ -1,6 +1,6 @@
 /** An error response: a status, and the reason as JSON. */
 import type { WriteDoubt } from "../../base/plog-error.js";
-import type { RefuseCode } from "../../paxos/operation.js";
+import type { RefuseCode } from "../../values/operation.js";
 
 export class HttpError extends Error {
   readonly status: number;

@@ -6,9 +6,10 @@
  * because the node can miss changes: it was disconnected, or a commit notice was lost.
  */
 import type { Key } from "../../base/key.js";
-import type { KeyService, ReplySink } from "../../node/service.js";
-import { NO_EXPIRY, type ReadOutcome } from "../../paxos/operation.js";
-import type { TimerHandle } from "../../node/clock.js";
+import type { KeyService } from "../../node/service.js";
+import type { ReplySink } from "../../values/keys.js";
+import { NO_EXPIRY, type ReadOutcome } from "../../values/operation.js";
+import type { TimerHandle } from "../../base/clock.js";
 
 /** Most waits at one node. */
 const MAX_WAITS = 10_000;

@@ -3,10 +3,10 @@
  * the code of the proposer evaluates them on a copy of the value. Nothing is sent to the node.
  */
 import { clientBytes, type Key } from "../../base/key.js";
-import { evaluate } from "../../paxos/evaluate.js";
+import { evaluate } from "../../values/evaluate.js";
 import type { Now } from "../../node/service.js";
-import type { LiveValue, Step } from "../../paxos/operation.js";
-import type { StepAnswer } from "../../paxos/steps.js";
+import type { LiveValue, Step } from "../../values/operation.js";
+import type { StepAnswer } from "../../values/steps.js";
 import { type Command, CommandTable } from "../commands/command-table.js";
 import { EXPIRY_COMMANDS } from "../commands/expiry.js";
 import { KEY_COMMANDS } from "../commands/keys.js";

@@ -2,7 +2,7 @@
 import type { Key } from "../../base/key.js";
 import type { Role } from "../../config/index.js";
 import type { Now } from "../../node/service.js";
-import type { LiveValue, RefuseCode } from "../../paxos/operation.js";
+import type { LiveValue, RefuseCode } from "../../values/operation.js";
 import type { ServerLimits } from "../limits.js";
 
 /** Settings of the thread, which do not change. */

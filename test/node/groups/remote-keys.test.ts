@@ -8,8 +8,8 @@ import { hopsBetween } from "../../../src/node/groups/hops.js";
 import { Reachability } from "../../../src/node/groups/reachability.js";
 import { Relay } from "../../../src/node/groups/relay.js";
 import { RemoteKeys } from "../../../src/node/groups/remote-keys.js";
-import type { ReplySink } from "../../../src/node/service.js";
-import type { Operation, WriteOutcome } from "../../../src/paxos/operation.js";
+import type { ReplySink } from "../../../src/values/keys.js";
+import type { Operation, WriteOutcome } from "../../../src/values/operation.js";
 import { Gate } from "../../../src/sim/gate.js";
 import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.js";
 

@@ -2,7 +2,7 @@
 // all of them. Method: a store in memory whose process dies after each number of steps.
 import { describe, expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.js";
-import type { Clock } from "../../../src/node/clock.js";
+import type { Clock } from "../../../src/base/clock.js";
 import type { LayoutGroup } from "../../../src/node/groups/layout.js";
 import { NodeNotes } from "../../../src/node/groups/node-notes.js";
 import { Spaces } from "../../../src/node/groups/spaces.js";

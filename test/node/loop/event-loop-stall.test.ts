@@ -1,7 +1,7 @@
 // Goal: requests that arrived during an event-loop stall are treated as old, and later ones are not. Method: rows of
 // ticks.
 import { describe, expect, it } from "vitest";
-import { SystemClock } from "../../../src/node/clock.js";
+import { SystemClock } from "../../../src/node/system-clock.js";
 import { EventLoopStall } from "../../../src/node/loop/event-loop-stall.js";
 import { loadAddon } from "../../../src/storage/native/addon.js";
 

@@ -3,7 +3,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.js";
-import type { LiveValue } from "../../../src/paxos/operation.js";
+import type { LiveValue } from "../../../src/values/operation.js";
 import { limitsFrom } from "../../../src/server/limits.js";
 import type { RunResult, ScriptCall } from "../../../src/server/scripts/protocol.js";
 import { ScriptMachine } from "../../../src/server/scripts/script-machine.js";

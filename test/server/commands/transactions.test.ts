@@ -1,7 +1,7 @@
 // Goal: MULTI to EXEC is one change of one key, answers as Redis does, and WATCH notices every change in between.
 // Method: sessions on connections to a server over a service in memory that answers in random order.
 import { describe, expect, it } from "vitest";
-import { MAX_STEPS } from "../../../src/paxos/operation.js";
+import { MAX_STEPS } from "../../../src/values/operation.js";
 import { startTestServer } from "../harness.js";
 import { bulk, error, OK, playSessions, type Sessions } from "../sessions.js";
 import type { Reply } from "../../support/reply.js";

@@ -3,7 +3,7 @@
 // service for races.
 import { connect } from "node:net";
 import { describe, expect, it } from "vitest";
-import type { Condition } from "../../../src/paxos/operation.js";
+import type { Condition } from "../../../src/values/operation.js";
 import { parseRange } from "../../../src/server/http/byte-range.js";
 import { startTestServer } from "../harness.js";
 import { ask, exchange, requestText, startHttpNode } from "./http-harness.js";

@@ -5,7 +5,7 @@
 import { hashKey } from "../../../src/base/hash.js";
 import { isFastBallot, sameBallot } from "../../../src/paxos/ballot.js";
 import { type Entry, GENESIS, requestsOf } from "../../../src/paxos/entry.js";
-import type { WriteOutcome } from "../../../src/paxos/operation.js";
+import type { WriteOutcome } from "../../../src/values/operation.js";
 import { countVotes, majorityOf } from "../../../src/paxos/quorum.js";
 import { ballotName } from "../model/oracle.js";
 import { modelEvaluate, text } from "../model/value-model.js";

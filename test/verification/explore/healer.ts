@@ -7,7 +7,7 @@ import { Random } from "../../../src/base/random.js";
 import type { Effects } from "../../../src/paxos/effects.js";
 import type { Entry } from "../../../src/paxos/entry.js";
 import type { KeyInstance } from "../../../src/paxos/key-instance.js";
-import type { Input } from "../../../src/paxos/replica.js";
+import type { Input } from "../../../src/paxos/step.js";
 import type { Observer, Replica, MutantHooks, ModelCluster } from "../model/model-cluster.js";
 import { set } from "../model/scenario.js";
 import { type TransitionCache, newCluster, RETRY_TIMEOUT, REPLICAS, RECOVER_TICKS } from "./transition-cache.js";

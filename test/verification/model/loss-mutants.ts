@@ -4,7 +4,7 @@
 import { isBallot, isFastBallot, type ReplicaId } from "../../../src/paxos/ballot.js";
 import { decodeEntry, type Entry, makeEntry, requestsOf } from "../../../src/paxos/entry.js";
 import type { KeyInstance } from "../../../src/paxos/key-instance.js";
-import type { Input } from "../../../src/paxos/replica.js";
+import type { Input } from "../../../src/paxos/step.js";
 import { type Mutant, onMessage, pendingOperations } from "./mutant-hooks.js";
 import type { Replica, MutantHooks } from "./model-cluster.js";
 

@@ -6,15 +6,15 @@
 import { assert } from "../../../src/base/assert.js";
 import type { Key } from "../../../src/base/key.js";
 import { Random } from "../../../src/base/random.js";
-import { PROTOCOL_VERSION } from "../../../src/net/transport.js";
+import { PROTOCOL_VERSION } from "../../../src/base/levels.js";
 import type { ReplicaId } from "../../../src/paxos/ballot.js";
 import type { Context } from "../../../src/paxos/context.js";
 import { HandoffLog } from "../../../src/paxos/handoffs.js";
 import { Effects, SAME_WAKE, type Envelope } from "../../../src/paxos/effects.js";
 import { isIdle, type KeyInstance, newKeyInstance } from "../../../src/paxos/key-instance.js";
 import type { Message } from "../../../src/paxos/message.js";
-import type { ReadOutcome, WriteOutcome } from "../../../src/paxos/operation.js";
-import { type Input, step } from "../../../src/paxos/replica.js";
+import type { ReadOutcome, WriteOutcome } from "../../../src/values/operation.js";
+import { type Input, step } from "../../../src/paxos/step.js";
 import { type Batch, Disk } from "./disk.js";
 
 export interface SentMessage {

@@ -6,7 +6,7 @@ import { NO_BALLOT } from "../../../src/paxos/ballot.js";
 import type { KeyInstance, PendingOperation } from "../../../src/paxos/key-instance.js";
 import type { Message, StateReplyMessage } from "../../../src/paxos/message.js";
 import { leaderOf } from "../../../src/paxos/plog.js";
-import type { Input } from "../../../src/paxos/replica.js";
+import type { Input } from "../../../src/paxos/step.js";
 import type { Replica, MutantHooks, ModelCluster } from "./model-cluster.js";
 
 export interface Mutant {

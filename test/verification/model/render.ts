@@ -3,8 +3,8 @@ import type { Entry } from "../../../src/paxos/entry.js";
 import { requestsOf } from "../../../src/paxos/entry.js";
 import type { RecordWrite } from "../../../src/paxos/effects.js";
 import type { Message } from "../../../src/paxos/message.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../../../src/paxos/operation.js";
-import type { Input } from "../../../src/paxos/replica.js";
+import type { Operation, ReadOutcome, WriteOutcome } from "../../../src/values/operation.js";
+import type { Input } from "../../../src/paxos/step.js";
 import { ballotName, requestName } from "./oracle.js";
 import { plainResult, text } from "./value-model.js";
 

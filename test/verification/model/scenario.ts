@@ -5,8 +5,8 @@
 import type { Key } from "../../../src/base/key.js";
 import type { KeyInstance } from "../../../src/paxos/key-instance.js";
 import type { Message } from "../../../src/paxos/message.js";
-import type { Condition, Operation } from "../../../src/paxos/operation.js";
-import type { Input } from "../../../src/paxos/replica.js";
+import type { Condition, Operation } from "../../../src/values/operation.js";
+import type { Input } from "../../../src/paxos/step.js";
 import { keyLedBy } from "./keys.js";
 import { Oracle } from "./oracle.js";
 import { renderMessage, renderOperation, renderRead, renderRecord, renderWrite } from "./render.js";

@@ -2,9 +2,9 @@
  * A second, simple implementation of all operations, with strings as values. The oracle compares every chosen entry
  * with it. This finds errors of evaluation that all replicas make alike.
  */
-import { xxh3 } from "../../../src/base/xxh3.js";
-import type { Condition, FailReason, Operation, Result, Step } from "../../../src/paxos/operation.js";
-import { readStepAnswers } from "../../../src/paxos/steps.js";
+import { xxh3 } from "../../../src/values/xxh3.js";
+import type { Condition, FailReason, Operation, Result, Step } from "../../../src/values/operation.js";
+import { readStepAnswers } from "../../../src/values/steps.js";
 
 /** A value with its version; `text` null = absent. Bytes are latin1 characters. */
 export interface ModelValue {

@@ -6,8 +6,8 @@
 import { userKey, type Key } from "../../../src/base/key.js";
 import { Random } from "../../../src/base/random.js";
 import { isIdle } from "../../../src/paxos/key-instance.js";
-import type { Operation } from "../../../src/paxos/operation.js";
-import type { Input } from "../../../src/paxos/replica.js";
+import type { Operation } from "../../../src/values/operation.js";
+import type { Input } from "../../../src/paxos/step.js";
 import { checkHistory, describeFailures } from "../swarm/linearizability.js";
 import { Oracle, Violation } from "./oracle.js";
 import { renderInput, renderOperation, renderRead, renderRecord, renderWrite, renderMessage } from "./render.js";

@@ -2,7 +2,7 @@
 // new disks without space, and keys that the old group has forgotten. Method: two groups of real replicas on virtual time.
 import { expect, it, onTestFinished, vi } from "vitest";
 import { clusterKey, type Key, userKey } from "../../../src/base/key.js";
-import type { Operation, WriteOutcome } from "../../../src/paxos/operation.js";
+import type { Operation, WriteOutcome } from "../../../src/values/operation.js";
 import type { ClusterOptions, SimulatedCluster } from "../../../src/sim/cluster.js";
 import { MemoryStore } from "../../../src/sim/store/memory-store.js";
 import { keysOf, memoryDisk, read, set, textOf, write } from "../../node/harness.js";

@@ -8,7 +8,7 @@ import { encodeHeader, RECORD_HEADER_BYTES, recordValue } from "../../../src/cod
 import { type Ballot, NO_BALLOT, ordinaryBallot, fastBallot } from "../../../src/paxos/ballot.js";
 import type { RecordWrite } from "../../../src/paxos/effects.js";
 import { type AppliedRequest, type Entry, makeEntry } from "../../../src/paxos/entry.js";
-import type { Operation } from "../../../src/paxos/operation.js";
+import type { Operation } from "../../../src/values/operation.js";
 import { set } from "../../node/harness.js";
 import { type ClientOperation, Ledger } from "./ledger.js";
 import { Oracle } from "./oracle.js";

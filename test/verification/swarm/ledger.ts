@@ -16,7 +16,7 @@ import {
   type ReadOutcome,
   resultBytes,
   type WriteOutcome,
-} from "../../../src/paxos/operation.js";
+} from "../../../src/values/operation.js";
 import type { KeyFacts, Oracle, Report } from "./oracle.js";
 
 /** One operation of one client, from its call to its answer. */

@@ -5,7 +5,7 @@
  * - rich: all operations occur. Only the ledger can check these keys.
  */
 import type { Random } from "../../../src/base/random.js";
-import { type Condition, KEEP_EXPIRY, NO_EXPIRY, type Operation } from "../../../src/paxos/operation.js";
+import { type Condition, KEEP_EXPIRY, NO_EXPIRY, type Operation } from "../../../src/values/operation.js";
 import type { Call } from "./history.js";
 
 export type KeySort = "counter" | "register" | "mixed" | "rich";

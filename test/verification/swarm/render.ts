@@ -3,9 +3,9 @@ import { type FrameVisitor, readFrame } from "../../../src/codec/frame.js";
 import { headOf } from "../../../src/codec/record.js";
 import type { AntiEntropyMessage } from "../../../src/codec/anti-entropy.js";
 import type { Ballot } from "../../../src/paxos/ballot.js";
-import { type Entry, requestsOf } from "../../../src/paxos/entry.js";
+import { type Entry, type RequestId, requestsOf } from "../../../src/paxos/entry.js";
 import type { Message } from "../../../src/paxos/message.js";
-import type { RequestId, WriteOutcome } from "../../../src/paxos/operation.js";
+import type { WriteOutcome } from "../../../src/values/operation.js";
 import type { Renderer } from "../../../src/sim/trace.js";
 
 const decoder = new TextDecoder();

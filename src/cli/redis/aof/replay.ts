@@ -3,7 +3,7 @@
  * are applied. Of a command on another type, only the type of its key is noted. Any other command is an error, because
  * it could have changed strings.
  */
-import { addLongDoubles, formatLongDouble, parseLongDouble } from "../../../base/long-double.js";
+import { addLongDoubles, formatLongDouble, parseLongDouble } from "../../../values/long-double.js";
 import { deadlineOf } from "../import-target.js";
 import { valueOfDump } from "../rdb/file.js";
 import { bitField, bitOperation, setBit } from "./bit-commands.js";

@@ -3,9 +3,8 @@
  * new value and result.
  */
 import { unreachable } from "../base/assert.js";
-import { addLongDoubles, formatLongDouble, parseLongDouble } from "../base/long-double.js";
-import { xxh3 } from "../base/xxh3.js";
-import type { Entry } from "./entry.js";
+import { addLongDoubles, formatLongDouble, parseLongDouble } from "./long-double.js";
+import { xxh3 } from "./xxh3.js";
 import {
   type Evaluation,
   type LiveValue,
@@ -34,21 +33,6 @@ const INTEGER = /^(?:0|-?[1-9][0-9]{0,18})$/;
 const WORK_PER_ANSWER = 4;
 /** Longer values do not count as numbers. */
 const MAX_NUMBER_BYTES = 5 * 1024;
-
-/** True if the value has expired by this clock, so that its tombstone is due (P25). */
-export function isExpired(entry: Entry, wallMs: number): boolean {
-  return !entry.tombstone && entry.expiryMs !== NO_EXPIRY && entry.expiryMs <= wallMs;
-}
-
-/**
- * The value on which the next operation is evaluated. An expired one counts as absent, and the next entry replaces it.
- */
-export function liveValueOf(entry: Entry, wallMs: number): LiveValue {
-  if (entry.tombstone || isExpired(entry, wallMs)) {
-    return { exists: false, value: EMPTY, version: entry.version, expiryMs: NO_EXPIRY };
-  }
-  return { exists: true, value: entry.value, version: entry.version, expiryMs: entry.expiryMs };
-}
 
 export function evaluate(operation: Operation, live: LiveValue, wallMs: number): Evaluation {
   switch (operation.kind) {

@@ -1,26 +1,6 @@
-/**
- * Time as a node sees it. In the modules below the server, only this file reads clocks and sets timers, so the
- * simulator can replace it. A tick is a millisecond of a monotonic clock. That clock also counts while the machine is
- * suspended, so that the deadlines of requests pass. The wall clock decides expiry and nothing else (P25).
- */
+/** The clocks and timers of a real process. */
+import type { Clock, TimerHandle } from "../base/clock.js";
 import { loadAddon } from "../storage/native/addon.js";
-
-export interface TimerHandle {
-  cancel(): void;
-}
-
-export interface Clock {
-  /** Monotonic milliseconds, an integer from 1. */
-  tick(): number;
-  /** Monotonic microseconds, for measurements. */
-  microseconds(): number;
-  /** Wall clock in ms since 1970. */
-  wallMs(): number;
-  /** Runs `run` at the end of the turn: after all input of this poll of the event loop was delivered. */
-  defer(run: () => void): void;
-  /** Runs `run` once after about `ticks`. */
-  after(ticks: number, run: () => void): TimerHandle;
-}
 
 /** Returns the engine's clock, or that of Node.js if the engine is missing. */
 function findClock(): () => number {

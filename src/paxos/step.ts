@@ -18,7 +18,8 @@ import { type KeyInstance, MAX_INSTANCE_OPERATIONS, newPending } from "./key-ins
 import { onSubmit } from "./leader.js";
 import { learn, onChosen, onPersisted } from "./learner.js";
 import type { Message } from "./message.js";
-import type { Operation, RequestId } from "./operation.js";
+import type { Operation } from "../values/operation.js";
+import type { RequestId } from "./entry.js";
 import { addOperation, TOO_MANY_WRITES } from "./outcome.js";
 import { onAccepted, onBehind, onPromise, onSubmitRefused } from "./proposer.js";
 import { addRead, onFetch, onStateQuery, onStateReply } from "./reader.js";

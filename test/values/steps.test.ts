@@ -5,8 +5,8 @@
  */
 import { describe, expect, it } from "vitest";
 import type { Random } from "../../src/base/random.js";
-import { xxh3 } from "../../src/base/xxh3.js";
-import { type Condition, EXPIRY_RULES, type Operation, type Step } from "../../src/paxos/operation.js";
+import { xxh3 } from "../../src/values/xxh3.js";
+import { type Condition, EXPIRY_RULES, type Operation, type Step } from "../../src/values/operation.js";
 import { bytes } from "../verification/model/value-model.js";
 import { runWalk } from "../verification/model/walk.js";
 

@@ -2,18 +2,6 @@
  * The operations of clients and their outcomes. The proposer evaluates an operation on the chosen entry and proposes
  * the result, never a delta. The server has already turned relative times into absolute ones.
  */
-import type { ReplicaId } from "./ballot.js";
-
-/** Names one write permanently. It is never made from a clock. */
-export interface RequestId {
-  readonly replica: ReplicaId;
-  readonly incarnation: number;
-  readonly counter: number;
-}
-
-export function sameRequest(a: RequestId, b: RequestId): boolean {
-  return a.counter === b.counter && a.replica === b.replica && a.incarnation === b.incarnation;
-}
 
 export type Condition =
   | { readonly kind: "none" }
@@ -71,7 +59,7 @@ export type Operation =
   | { readonly kind: "touch"; readonly expiryMs: number }
   /** Overwrites part of the value and fills a gap before it with zeros. Result: the new length in bytes. */
   | { readonly kind: "set-range"; readonly offset: number; readonly value: Uint8Array; readonly maxBytes: number }
-  /** Adds an 80-bit floating-point number, written as by base/long-double.ts. Result: the new value as text. */
+  /** Adds an 80-bit floating-point number, written as by values/long-double.ts. Result: the new value as text. */
   | { readonly kind: "add-float"; readonly delta: string; readonly maxBytes: number }
   /**
    * Several operations on one key as a single entry, if the condition holds. Result: the answers of all steps as bytes

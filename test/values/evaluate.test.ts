@@ -1,12 +1,13 @@
 /** The results of operations, and that a fold equals evaluating them one by one (P15, P23, P25). */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { exactText, parseLongDouble } from "../../src/base/long-double.js";
-import { xxh3 } from "../../src/base/xxh3.js";
-import { evaluate, isExpired } from "../../src/paxos/evaluate.js";
-import { type Condition, EXPIRY_RULES, type LiveValue, type Operation, type Step } from "../../src/paxos/operation.js";
+import { exactText, parseLongDouble } from "../../src/values/long-double.js";
+import { xxh3 } from "../../src/values/xxh3.js";
+import { evaluate } from "../../src/values/evaluate.js";
+import { isExpired } from "../../src/paxos/entry.js";
+import { type Condition, EXPIRY_RULES, type LiveValue, type Operation, type Step } from "../../src/values/operation.js";
 import { set, Scenario } from "../verification/model/scenario.js";
-import { entryAt } from "./unit.js";
+import { entryAt } from "../paxos/unit.js";
 import { bytes, modelEvaluate, resultText, text } from "../verification/model/value-model.js";
 
 const WALL = 1000;

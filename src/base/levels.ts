@@ -1,0 +1,34 @@
+/**
+ * Protocol versions and what each allows (P34). A name with VERSION is compared with the version of one connection. A
+ * name with LEVEL is compared with the version that all replicas of a group support.
+ */
+
+/**
+ * The newest protocol version that this program supports. Each message or stored format that older programs do not know
+ * needs a higher one. Two peers use the lower one of their versions (P34).
+ */
+export const PROTOCOL_VERSION = 10;
+/** The newest version that has changed a stored format. No group's level is higher, which keeps the way back open. */
+export const NEWEST_LEVEL = 9;
+/** Peers that support only lower versions are refused. */
+export const OLDEST_PROTOCOL_VERSION = 7;
+
+/** Records of format 2, whose header has the expiry time. */
+export const DEADLINE_LEVEL = 8;
+/** The messages that collect dead keys. */
+export const COLLECTION_LEVEL = 8;
+/** Nodes pass operations on keys to each other only if their groups have at least this protocol level (P34). */
+export const REMOTE_LEVEL = 8;
+/** The first protocol version with relayed messages. */
+export const RELAY_VERSION = 8;
+/** Peers from this protocol version on report their clocks. */
+export const CLOCKS_VERSION = 8;
+/** From this protocol level on, all replicas of a group support moves of slots and of the cluster map (P34). */
+export const MOVES_LEVEL = 9;
+/** The first protocol version in which peers report their standing. */
+export const STANDING_VERSION = 10;
+/**
+ * The first protocol version whose nodes know databases. Older nodes mistake the keys of database 1 and above for
+ * internal keys of the cluster.
+ */
+export const DATABASES_VERSION = 8;
