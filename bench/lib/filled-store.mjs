@@ -18,12 +18,12 @@ const BATCHES_AT_ONCE = 4;
  * @param {number} leader of the next position
  */
 export function chosenRecord(value, leader = 0) {
-  const index = value === null ? 2 : 1;
+  const position = value === null ? 2 : 1;
   const entry = makeEntry(
     {
-      index,
+      position,
       tombstone: value === null,
-      version: index,
+      version: position,
       expiryMs: 0,
       leader,
       coveredFrom: 1,
@@ -34,9 +34,18 @@ export function chosenRecord(value, leader = 0) {
   const header = new Uint8Array(RECORD_HEADER_BYTES);
   const ballots = { promised: NO_BALLOT, accepted: NO_BALLOT };
   const rights = { learner: false, votesFrom: 0, loss: 0 };
-  const record = { ...ballots, ...rights, index, floor: index, entry, proposer: leader, chosen: true, baseHash: 0 };
+  const record = {
+    ...ballots,
+    ...rights,
+    position,
+    floor: position,
+    entry,
+    proposer: leader,
+    chosen: true,
+    baseHash: 0,
+  };
   encodeHeader({ ...record, live: value !== null, expiryMs: 0 }, header, true);
-  return { index, header, bytes: entry.bytes };
+  return { position, header, bytes: entry.bytes };
 }
 
 /**
@@ -82,7 +91,7 @@ export async function openFilledStore({ directory, sizeBytes, nodeId }, count, k
   };
   for (let i = 0; i < count; i++) {
     const { name, record } = keyAt(i);
-    store.put(userKey(name), record.index, record.index, record.header, record.bytes);
+    store.put(userKey(name), record.position, record.position, record.header, record.bytes);
     if ((i + 1) % KEYS_PER_BATCH !== 0) continue;
     submitted = store.submit();
     await untilEnded(submitted - BATCHES_AT_ONCE);

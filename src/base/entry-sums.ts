@@ -16,7 +16,7 @@ export function addEntry(
   sums: Uint32Array,
   seed: number,
   key: Key,
-  index: number,
+  position: number,
   hash: number,
   isOver: boolean,
 ): void {
@@ -30,8 +30,8 @@ export function addEntry(
   };
   for (let i = 0; i < key.length; i++) mix(key.charCodeAt(i));
   mix(key.length * 2 + (isOver ? 1 : 0));
-  mix(index);
-  mix(Math.floor(index / TWO_32));
+  mix(position);
+  mix(Math.floor(position / TWO_32));
   mix(hash);
   mix(Math.floor(hash / TWO_32));
   for (let i = 0; i < sums.length; i++) {

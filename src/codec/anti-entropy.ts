@@ -48,7 +48,7 @@ export interface KeyState {
   /** The highest position that is chosen, accepted or promised. */
   readonly top: number;
   /** Position and hash of the newest entry that is known as chosen, 0 = none. */
-  readonly chosenIndex: number;
+  readonly chosenPosition: number;
   readonly chosenHash: number;
   /** Hash of the undecided entry that is accepted at `top`, 0 = none. */
   readonly acceptedHash: number;
@@ -135,12 +135,12 @@ const u64: Format<bigint> = {
 };
 
 export const keyState: Format<KeyState> = {
-  write: (out, { key, top, chosenIndex, chosenHash, acceptedHash, votes }) => {
+  write: (out, { key, top, chosenPosition, chosenHash, acceptedHash, votes }) => {
     assert(key.length > 0 && !key.startsWith(NODE_NAMESPACE), "a node's own records never leave it");
-    assert(top >= chosenIndex && top - chosenIndex <= 1, "at most one position is undecided");
+    assert(top >= chosenPosition && top - chosenPosition <= 1, "at most one position is undecided");
     out.latin1(key);
     const flags =
-      (votes ? FLAG_VOTES : 0) | (top === chosenIndex ? FLAG_CHOSEN : 0) | (acceptedHash > 0 ? FLAG_ACCEPTED : 0);
+      (votes ? FLAG_VOTES : 0) | (top === chosenPosition ? FLAG_CHOSEN : 0) | (acceptedHash > 0 ? FLAG_ACCEPTED : 0);
     out.u8(flags);
     out.varint(top);
     out.u53(chosenHash);
@@ -154,10 +154,10 @@ export const keyState: Format<KeyState> = {
     const isChosen = (flags & FLAG_CHOSEN) !== 0;
     const isAccepted = (flags & FLAG_ACCEPTED) !== 0;
     const acceptedHash = isAccepted ? reader.u53() : 0;
-    const chosenIndex = isChosen ? top : top - 1;
+    const chosenPosition = isChosen ? top : top - 1;
     if (key.length === 0 || key.startsWith(NODE_NAMESPACE) || flags > ALL_FLAGS || top < 1) reader.failed = true;
     if ((isChosen && isAccepted) || (isAccepted && acceptedHash === 0)) reader.failed = true;
-    return { key, top, chosenIndex, chosenHash, acceptedHash, votes: (flags & FLAG_VOTES) !== 0 };
+    return { key, top, chosenPosition, chosenHash, acceptedHash, votes: (flags & FLAG_VOTES) !== 0 };
   },
 };
 

@@ -51,10 +51,10 @@ export function readUserKey(reader: ByteReader): Key {
 }
 
 /** Positions begin at 1. */
-export function readIndex(reader: ByteReader): number {
-  const index = reader.varint();
-  if (index < 1) reader.failed = true;
-  return index;
+export function readPosition(reader: ByteReader): number {
+  const position = reader.varint();
+  if (position < 1) reader.failed = true;
+  return position;
 }
 
 export function writeFlag(out: ByteWriter, flag: boolean): void {
@@ -100,7 +100,7 @@ export function writeOptionalEntry(out: ByteWriter, entry: Entry | null): void {
 }
 
 export function writeEntry(out: ByteWriter, entry: Entry): void {
-  assert(entry.index >= 1, "position 0 has no entry");
+  assert(entry.position >= 1, "position 0 has no entry");
   out.shared(entry.bytes);
 }
 
@@ -124,15 +124,15 @@ export function readEntry(reader: ByteReader): Entry {
 }
 
 /** Reads an entry of exactly this position, or none. */
-export function readOptionalEntryAt(reader: ByteReader, index: number): Entry | null {
+export function readOptionalEntryAt(reader: ByteReader, position: number): Entry | null {
   const entry = readOptionalEntry(reader);
-  if (entry !== null && entry.index !== index) reader.failed = true;
+  if (entry !== null && entry.position !== position) reader.failed = true;
   return entry;
 }
 
-export function readEntryAt(reader: ByteReader, index: number): Entry {
+export function readEntryAt(reader: ByteReader, position: number): Entry {
   const entry = readEntry(reader);
-  if (entry.index !== index) reader.failed = true;
+  if (entry.position !== position) reader.failed = true;
   return entry;
 }
 

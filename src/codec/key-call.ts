@@ -76,7 +76,7 @@ function writeRead(out: ByteWriter, outcome: ReadOutcome): void {
     return;
   }
   writeFlag(out, outcome.found);
-  for (const field of [outcome.version, outcome.expiryMs, outcome.index]) out.varint(field);
+  for (const field of [outcome.version, outcome.expiryMs, outcome.position]) out.varint(field);
   out.blob(outcome.value);
 }
 
@@ -90,6 +90,6 @@ function readRead(reader: ByteReader): ReadOutcome {
   const found = readFlag(reader);
   const version = reader.varint();
   const expiryMs = reader.varint();
-  const index = reader.varint();
-  return { status: "ok", found, version, expiryMs, index, value: readOwnBytes(reader) };
+  const position = reader.varint();
+  return { status: "ok", found, version, expiryMs, position, value: readOwnBytes(reader) };
 }

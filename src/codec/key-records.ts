@@ -54,9 +54,9 @@ export type LoadOutcome =
 
 /** The durable state of a key for a state query (P18). */
 export interface KeyState {
-  readonly chosenIndex: number;
+  readonly chosenPosition: number;
   readonly chosenBallot: Ballot;
-  /** Leader of the position above `chosenIndex`. */
+  /** Leader of the position above `chosenPosition`. */
   readonly leader: ReplicaId;
   readonly accepted: Ballot;
   readonly proposer: ReplicaId;
@@ -121,7 +121,7 @@ function loadRecords(records: KeyRecords, context: LoadContext, absent: Entry): 
   if (below !== null && below.position >= top.position) return damaged("the positions of its records do not rise");
   if (topHead.chosen) return loadChosen(top, topHead, replicas);
   if (!namesBase(topHead) && top.position > 1 && isVoid(topHead, context)) return loadWithoutEntry(topHead, GENESIS);
-  if (!isCollectedAround(top.position, topHead, context, absent.index)) {
+  if (!isCollectedAround(top.position, topHead, context, absent.position)) {
     return loadUndecided(top, topHead, below, replicas, isVoid(topHead, context) ? GENESIS : absent);
   }
   return topHead.hasEntry ? loadChosen(top, topHead, replicas) : loadWithoutEntry(topHead, absent);
@@ -167,7 +167,7 @@ function loadUndecided(
   absent: Entry,
 ): LoadOutcome {
   const baseHead = below === null || !namesBase(head) ? null : headOf(below.header, replicas);
-  const problem = baseProblem(top, head, below, baseHead, absent.index);
+  const problem = baseProblem(top, head, below, baseHead, absent.position);
   if (problem !== null) return damaged(problem);
   const plog = emptyPLog(absent);
   takeVotingRights(plog, head, baseHead);
@@ -241,12 +241,12 @@ export function stateOf(key: Key, records: KeyRecords, context: LoadContext, abs
   const below = records.slots === 2 ? first : null;
   const head = headOf(top.header, replicas);
   if (head === null || top.position < 1 || (below !== null && below.position >= top.position)) return null;
-  const wasCollectedAround = isCollectedAround(top.position, head, context, absent.index);
+  const wasCollectedAround = isCollectedAround(top.position, head, context, absent.position);
   if (wasCollectedAround && !head.hasEntry) return null;
   if (!head.chosen && !namesBase(head) && top.position > 1 && isVoid(head, context)) return null;
   if (head.chosen || wasCollectedAround) {
     return {
-      chosenIndex: top.position,
+      chosenPosition: top.position,
       chosenBallot: head.accepted,
       leader: head.leader,
       accepted: NO_BALLOT,
@@ -256,10 +256,10 @@ export function stateOf(key: Key, records: KeyRecords, context: LoadContext, abs
   }
   const base = below === null || !namesBase(head) ? null : headOf(below.header, replicas);
   // The horizon says nothing about a record whose votes are void.
-  const horizon = isVoid(head, context) ? 0 : absent.index;
+  const horizon = isVoid(head, context) ? 0 : absent.position;
   if (baseProblem(top, head, below, base, horizon) !== null) return null;
   return {
-    chosenIndex: top.position - 1,
+    chosenPosition: top.position - 1,
     chosenBallot: base === null ? NO_BALLOT : baseBallot(base),
     leader: base === null ? leaderOf(key, absent, replicas) : base.leader,
     accepted: head.accepted,
@@ -270,7 +270,7 @@ export function stateOf(key: Key, records: KeyRecords, context: LoadContext, abs
 
 /** What the newest record of a key says by itself, for anti-entropy (P28). */
 export interface HeldState {
-  readonly chosenIndex: number;
+  readonly chosenPosition: number;
   readonly chosenHash: number;
   readonly acceptedHash: number;
   readonly learner: boolean;
@@ -299,21 +299,28 @@ export function heldState(
   const chosen = head.chosen || (wasCollectedAround && hasEntry);
   const learner = head.learner || head.loss < context.lossAll;
   const loss = Math.max(head.loss, context.lossAll);
-  const chosenIndex = chosen ? position : wasCollectedAround ? above : position - 1;
+  const chosenPosition = chosen ? position : wasCollectedAround ? above : position - 1;
   const chosenHash = chosen ? entryHash : baseHash;
   const acceptedHash = !chosen && hasEntry ? entryHash : 0;
-  return { chosenIndex, chosenHash, acceptedHash, learner, votes: votesAbove(chosenIndex, head, null, context), loss };
+  return {
+    chosenPosition,
+    chosenHash,
+    acceptedHash,
+    learner,
+    votes: votesAbove(chosenPosition, head, null, context),
+    loss,
+  };
 }
 
-/** Whether the replica votes above `index`. It must agree with loadPLog. */
-function votesAbove(index: number, head: Head, base: Head | null, { lossAll }: LoadContext): boolean {
-  if (head.learner || head.loss < lossAll || index + 1 < head.votesFrom) return false;
+/** Whether the replica votes above `position`. It must agree with loadPLog. */
+function votesAbove(position: number, head: Head, base: Head | null, { lossAll }: LoadContext): boolean {
+  if (head.learner || head.loss < lossAll || position + 1 < head.votesFrom) return false;
   return base === null || (!base.learner && base.loss >= lossAll);
 }
 
 function untouched(key: Key, { replicas, lossOpen }: LoadContext, absent: Entry): KeyState {
   return {
-    chosenIndex: absent.index,
+    chosenPosition: absent.position,
     chosenBallot: NO_BALLOT,
     leader: leaderOf(key, absent, replicas),
     accepted: NO_BALLOT,
@@ -332,5 +339,5 @@ function damaged(reason: string): LoadOutcome {
 function entryOf(value: Uint8Array, slot: RecordSlot, head: Head, replicas: number): Entry | null {
   const entry = decodeEntry(value);
   if (entry === null || entry.hash !== head.entryHash) return null;
-  return entry.index === slot.position && entry.leader % replicas === head.leader ? entry : null;
+  return entry.position === slot.position && entry.leader % replicas === head.leader ? entry : null;
 }

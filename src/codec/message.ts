@@ -27,7 +27,7 @@ import {
   readEntry,
   readEntryAt,
   readFlag,
-  readIndex,
+  readPosition,
   readOptionalEntryAt,
   readReplica,
   readRequestId,
@@ -86,7 +86,7 @@ export function encodeMessage(out: ByteWriter, message: Message): void {
       writeEntry(out, message.entry);
       return;
     case "chosen":
-      out.varint(message.index);
+      out.varint(message.position);
       writeBallot(out, message.ballot);
       return;
     case "submit":
@@ -103,13 +103,13 @@ export function encodeMessage(out: ByteWriter, message: Message): void {
       return;
     case "state-query":
       out.varint(message.query);
-      out.varint(message.knownIndex);
+      out.varint(message.knownPosition);
       return;
     case "state-reply":
       encodeStateReply(out, message);
       return;
     case "fetch":
-      out.varint(message.index);
+      out.varint(message.position);
       writeFlag(out, message.recover);
       return;
     default:
@@ -143,8 +143,8 @@ function decodeFields(reader: ByteReader, replicas: number, type: Message["type"
     case "learn":
       return { type, key, entry: readEntry(reader) };
     case "chosen": {
-      const index = readIndex(reader);
-      return { type, key, index, ballot: readBallotFrom(reader, replicas, 0) };
+      const position = readPosition(reader);
+      return { type, key, position, ballot: readBallotFrom(reader, replicas, 0) };
     }
     case "submit":
       return decodeSubmit(reader, replicas, key);
@@ -156,13 +156,13 @@ function decodeFields(reader: ByteReader, replicas: number, type: Message["type"
       return decodeForwardReply(reader, replicas, key);
     case "state-query": {
       const query = reader.varint();
-      return { type, key, query, knownIndex: reader.varint() };
+      return { type, key, query, knownPosition: reader.varint() };
     }
     case "state-reply":
       return decodeStateReply(reader, replicas, key);
     case "fetch": {
-      const index = readIndex(reader);
-      return { type, key, index, recover: readFlag(reader) };
+      const position = readPosition(reader);
+      return { type, key, position, recover: readFlag(reader) };
     }
     default:
       return unreachable(type);
@@ -170,45 +170,45 @@ function decodeFields(reader: ByteReader, replicas: number, type: Message["type"
 }
 
 function encodePrepare(out: ByteWriter, message: PrepareMessage): void {
-  out.varint(message.index);
+  out.varint(message.position);
   writeBallot(out, message.ballot);
   writeBallot(out, message.baseBallot);
   writeOptionalEntry(out, message.base);
 }
 
 function decodePrepare(reader: ByteReader, replicas: number, key: Key): PrepareMessage {
-  const index = readIndex(reader);
+  const position = readPosition(reader);
   const ballot = readBallotFrom(reader, replicas, 1);
   const baseBallot = readBallot(reader, replicas);
-  const base = readOptionalEntryAt(reader, index - 1);
-  return { type: "prepare", key, index, ballot, baseBallot, base };
+  const base = readOptionalEntryAt(reader, position - 1);
+  return { type: "prepare", key, position, ballot, baseBallot, base };
 }
 
 function encodePromise(out: ByteWriter, message: PromiseMessage): void {
-  out.varint(message.index);
+  out.varint(message.position);
   writeBallot(out, message.ballot);
   writeFlag(out, message.granted);
   writeBallot(out, message.promised);
   writeBallot(out, message.accepted);
   writeOptionalEntry(out, message.entry);
-  out.varint(message.chosenIndex);
+  out.varint(message.chosenPosition);
 }
 
 function decodePromise(reader: ByteReader, replicas: number, key: Key): PromiseMessage {
-  const index = readIndex(reader);
+  const position = readPosition(reader);
   const ballot = readBallotFrom(reader, replicas, 1);
   const granted = readFlag(reader);
   const promised = readBallot(reader, replicas);
   const accepted = readBallot(reader, replicas);
-  const entry = readOptionalEntryAt(reader, index);
-  const chosenIndex = reader.varint();
+  const entry = readOptionalEntryAt(reader, position);
+  const chosenPosition = reader.varint();
   // Phase two proposes the accepted entry of the highest ballot (P11), so the Promise has to bring that entry.
   if (granted && isBallot(accepted) !== (entry !== null)) reader.failed = true;
-  return { type: "promise", key, index, ballot, granted, promised, accepted, entry, chosenIndex };
+  return { type: "promise", key, position, ballot, granted, promised, accepted, entry, chosenPosition };
 }
 
 function encodeAccept(out: ByteWriter, message: AcceptMessage): void {
-  out.varint(message.index);
+  out.varint(message.position);
   writeBallot(out, message.ballot);
   writeEntry(out, message.entry);
   out.u8(message.proposer);
@@ -217,55 +217,55 @@ function encodeAccept(out: ByteWriter, message: AcceptMessage): void {
 }
 
 function decodeAccept(reader: ByteReader, replicas: number, key: Key): AcceptMessage {
-  const index = readIndex(reader);
+  const position = readPosition(reader);
   const ballot = readBallotFrom(reader, replicas, 0);
-  const entry = readEntryAt(reader, index);
+  const entry = readEntryAt(reader, position);
   const proposer = readReplica(reader, replicas);
   const baseBallot = readBallot(reader, replicas);
-  const base = readOptionalEntryAt(reader, index - 1);
-  return { type: "accept", key, index, ballot, entry, proposer, baseBallot, base };
+  const base = readOptionalEntryAt(reader, position - 1);
+  return { type: "accept", key, position, ballot, entry, proposer, baseBallot, base };
 }
 
 function encodeAccepted(out: ByteWriter, message: AcceptedMessage): void {
-  out.varint(message.index);
+  out.varint(message.position);
   writeBallot(out, message.ballot);
   out.u53(message.entryHash);
   writeFlag(out, message.granted);
   writeBallot(out, message.promised);
   writeBallot(out, message.accepted);
-  out.varint(message.chosenIndex);
+  out.varint(message.chosenPosition);
 }
 
 function decodeAccepted(reader: ByteReader, replicas: number, key: Key): AcceptedMessage {
-  const index = readIndex(reader);
+  const position = readPosition(reader);
   const ballot = readBallotFrom(reader, replicas, 0);
   const entryHash = reader.u53();
   const granted = readFlag(reader);
   const promised = readBallot(reader, replicas);
   const accepted = readBallot(reader, replicas);
-  const chosenIndex = reader.varint();
-  return { type: "accepted", key, index, ballot, entryHash, granted, promised, accepted, chosenIndex };
+  const chosenPosition = reader.varint();
+  return { type: "accepted", key, position, ballot, entryHash, granted, promised, accepted, chosenPosition };
 }
 
 function encodeBehind(out: ByteWriter, message: BehindMessage): void {
-  out.varint(message.index);
+  out.varint(message.position);
   writeBallot(out, message.ballot);
   writeChoice(out, PHASES, message.phase);
-  out.varint(message.chosenIndex);
+  out.varint(message.chosenPosition);
   out.varint(message.sequence);
 }
 
 function decodeBehind(reader: ByteReader, replicas: number, key: Key): BehindMessage {
-  const index = readIndex(reader);
+  const position = readPosition(reader);
   const ballot = readBallot(reader, replicas);
   const phase = readChoice(reader, PHASES);
-  const chosenIndex = reader.varint();
+  const chosenPosition = reader.varint();
   const sequence = reader.varint();
-  return { type: "behind", key, index, ballot, phase, chosenIndex, sequence };
+  return { type: "behind", key, position, ballot, phase, chosenPosition, sequence };
 }
 
 function encodeSubmit(out: ByteWriter, message: SubmitMessage): void {
-  out.varint(message.index);
+  out.varint(message.position);
   writeEntry(out, message.entry);
   writeBallot(out, message.baseBallot);
   writeOptionalEntry(out, message.base);
@@ -275,31 +275,31 @@ function encodeSubmit(out: ByteWriter, message: SubmitMessage): void {
 }
 
 function decodeSubmit(reader: ByteReader, replicas: number, key: Key): SubmitMessage {
-  const index = readIndex(reader);
-  const entry = readEntryAt(reader, index);
+  const position = readPosition(reader);
+  const entry = readEntryAt(reader, position);
   const baseBallot = readBallot(reader, replicas);
-  const base = readOptionalEntryAt(reader, index - 1);
+  const base = readOptionalEntryAt(reader, position - 1);
   const incarnation = reader.varint();
   const targetIncarnation = reader.varint();
   const sequence = reader.varint();
-  return { type: "submit", key, index, entry, baseBallot, base, incarnation, targetIncarnation, sequence };
+  return { type: "submit", key, position, entry, baseBallot, base, incarnation, targetIncarnation, sequence };
 }
 
 function encodeSubmitRefused(out: ByteWriter, message: SubmitRefusedMessage): void {
-  out.varint(message.index);
+  out.varint(message.position);
   out.varint(message.sequence);
   writeBallot(out, message.promised);
-  out.varint(message.chosenIndex);
+  out.varint(message.chosenPosition);
   writeOptionalEntry(out, message.entry);
 }
 
 function decodeSubmitRefused(reader: ByteReader, replicas: number, key: Key): SubmitRefusedMessage {
-  const index = readIndex(reader);
+  const position = readPosition(reader);
   const sequence = reader.varint();
   const promised = readBallot(reader, replicas);
-  const chosenIndex = reader.varint();
-  const entry = readOptionalEntryAt(reader, chosenIndex);
-  return { type: "submit-refused", key, index, sequence, promised, chosenIndex, entry };
+  const chosenPosition = reader.varint();
+  const entry = readOptionalEntryAt(reader, chosenPosition);
+  return { type: "submit-refused", key, position, sequence, promised, chosenPosition, entry };
 }
 
 function encodeForward(out: ByteWriter, message: ForwardMessage): void {
@@ -324,21 +324,21 @@ function decodeForward(reader: ByteReader, replicas: number, key: Key): ForwardM
 function encodeForwardReply(out: ByteWriter, message: ForwardReplyMessage): void {
   writeRequestId(out, message.request);
   writeOutcome(out, message.outcome);
-  out.varint(message.index);
+  out.varint(message.position);
   out.varint(message.sequence);
 }
 
 function decodeForwardReply(reader: ByteReader, replicas: number, key: Key): ForwardReplyMessage {
   const request = readRequestId(reader, replicas);
   const outcome = readOutcome(reader);
-  const index = reader.varint();
-  return { type: "forward-reply", key, request, outcome, index, sequence: reader.varint() };
+  const position = reader.varint();
+  return { type: "forward-reply", key, request, outcome, position, sequence: reader.varint() };
 }
 
 function encodeStateReply(out: ByteWriter, message: StateReplyMessage): void {
   out.varint(message.query);
   writeFlag(out, message.votes);
-  out.varint(message.chosenIndex);
+  out.varint(message.chosenPosition);
   writeBallot(out, message.chosenBallot);
   out.u8(message.leader);
   writeBallot(out, message.accepted);
@@ -349,11 +349,11 @@ function encodeStateReply(out: ByteWriter, message: StateReplyMessage): void {
 function decodeStateReply(reader: ByteReader, replicas: number, key: Key): StateReplyMessage {
   const query = reader.varint();
   const votes = readFlag(reader);
-  const chosenIndex = reader.varint();
+  const chosenPosition = reader.varint();
   const chosenBallot = readBallot(reader, replicas);
   const leader = readReplica(reader, replicas);
   const accepted = readBallot(reader, replicas);
   const proposer = readReplica(reader, replicas);
-  const entry = readOptionalEntryAt(reader, chosenIndex);
-  return { type: "state-reply", key, query, votes, chosenIndex, chosenBallot, leader, accepted, proposer, entry };
+  const entry = readOptionalEntryAt(reader, chosenPosition);
+  return { type: "state-reply", key, query, votes, chosenPosition, chosenBallot, leader, accepted, proposer, entry };
 }

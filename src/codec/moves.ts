@@ -6,7 +6,7 @@ import { isUserKey } from "../base/key.js";
 import type { HeldKey, KeyEntry, MoveMessage, PagePlace } from "../moves/exchange.js";
 import type { SlotInterval } from "../moves/slot-map.js";
 import { decodeEntry, GENESIS } from "../paxos/entry.js";
-import { readIndex, readOwnBytes, readUserKey } from "./fields.js";
+import { readPosition, readOwnBytes, readUserKey } from "./fields.js";
 import { checked, flag, type Format, list, messages, optional, readMessage, record, varint } from "./format.js";
 
 const slots = { first: varint, last: varint };
@@ -23,16 +23,16 @@ const changes: Format<PagePlace | null> = {
 };
 
 const heldKey: Format<HeldKey> = {
-  write: (out, { key, index, hash }) => {
+  write: (out, { key, position, hash }) => {
     assert(isUserKey(key), "only clients' keys move");
     out.latin1(key);
-    out.varint(index);
+    out.varint(position);
     out.varint(hash);
   },
   read: (reader) => {
     const key = readUserKey(reader);
-    const index = readIndex(reader);
-    return { key, index, hash: reader.varint() };
+    const position = readPosition(reader);
+    return { key, position, hash: reader.varint() };
   },
 };
 

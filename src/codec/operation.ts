@@ -20,7 +20,7 @@ import {
 import {
   readChoice,
   readFlag,
-  readIndex,
+  readPosition,
   readOwnBytes,
   readText,
   writeChoice,
@@ -281,7 +281,7 @@ export function writeOutcome(out: ByteWriter, outcome: WriteOutcome): void {
   writeChoice(out, STATUSES, outcome.status);
   switch (outcome.status) {
     case "ok":
-      out.varint(outcome.index);
+      out.varint(outcome.position);
       out.varint(outcome.version);
       writeResult(out, outcome.result);
       return;
@@ -306,9 +306,9 @@ export function readOutcome(reader: ByteReader): WriteOutcome {
   const status = readChoice(reader, STATUSES);
   switch (status) {
     case "ok": {
-      const index = readIndex(reader);
+      const position = readPosition(reader);
       const version = reader.varint();
-      return { status, index, version, result: readResult(reader) };
+      return { status, position, version, result: readResult(reader) };
     }
     case "failed": {
       const reason = readChoice(reader, FAIL_REASONS);

@@ -88,7 +88,7 @@ interface BallotLayout {
 export function encodeHeader(write: RecordWrite, header: Uint8Array, withDeadline: boolean): void {
   const { entry } = write;
   assert(header.length === RECORD_HEADER_BYTES, "a header has its fixed size");
-  assert(entry === null || entry.index === write.index, "an entry is recorded at its own position");
+  assert(entry === null || entry.position === write.position, "an entry is recorded at its own position");
   assert(entry !== null || !write.chosen, "a chosen record has an entry");
   assert(write.chosen || isBallot(write.accepted) === (entry !== null), "an undecided entry was accepted at a ballot");
   header.set(ZERO_HEADER); // quicker than `fill`
@@ -119,7 +119,7 @@ export function recordValue(write: RecordWrite): Uint8Array {
 
 function classOf(write: RecordWrite): number {
   if (write.live) return CLASS_LIVE;
-  return write.entry === null && write.index === 1 ? CLASS_NOTHING : CLASS_DELETED;
+  return write.entry === null && write.position === 1 ? CLASS_NOTHING : CLASS_DELETED;
 }
 
 /** From this second on, a value that expires at `expiryMs` is expired. */

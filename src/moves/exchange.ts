@@ -20,7 +20,7 @@ export interface Member {
  */
 export interface HeldKey {
   readonly key: Key;
-  readonly index: number;
+  readonly position: number;
   readonly hash: number;
 }
 

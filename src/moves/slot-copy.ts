@@ -308,7 +308,7 @@ export class SlotCopy {
         if (own !== null) round.gone.push(listed.key);
         continue;
       }
-      if (own?.index === listed.index && own.hash === listed.hash) continue;
+      if (own?.position === listed.position && own.hash === listed.hash) continue;
       round.wanted.push(listed);
       round.differing++;
     }
@@ -322,7 +322,7 @@ export class SlotCopy {
     const isOwn = this.#isOwn(round);
     const usable = entries.filter(({ key, entry }) => {
       const listed = asked.get(key);
-      return listed !== undefined && (!isOwn || entry.index >= listed.index);
+      return listed !== undefined && (!isOwn || entry.position >= listed.position);
     });
     if (isOwn && usable.length === 0) {
       this.#giveUp(); // this source must send all that it has listed
@@ -331,7 +331,7 @@ export class SlotCopy {
     if (!this.#write(usable, [])) return;
     for (const { key, entry } of usable) {
       const listed = asked.get(key);
-      if (listed?.index !== entry.index || listed.hash !== entry.hash) round.isFinal = false;
+      if (listed?.position !== entry.position || listed.hash !== entry.hash) round.isFinal = false;
       asked.delete(key);
     }
     // A large answer comes in parts, and the rest is asked for again. An empty answer means that the source has changed

@@ -18,16 +18,16 @@ export class SlotDigest {
     this.#token = token;
   }
 
-  add({ key, index, hash }: HeldKey): void {
+  add({ key, position, hash }: HeldKey): void {
     this.#keys++;
-    addEntry(this.#sums, this.#token, key, index, hash, false);
+    addEntry(this.#sums, this.#token, key, position, hash, false);
   }
 
   /** Removes an entry that was added before. */
-  remove({ key, index, hash }: HeldKey): void {
+  remove({ key, position, hash }: HeldKey): void {
     this.#keys--;
     this.#one.fill(0);
-    addEntry(this.#one, this.#token, key, index, hash, false);
+    addEntry(this.#one, this.#token, key, position, hash, false);
     for (const [i, sum] of this.#one.entries()) this.#sums[i] = (this.#sums[i] ?? 0) - sum;
   }
 

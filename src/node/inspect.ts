@@ -42,7 +42,7 @@ export class Inspections {
       turns.afterTurn(() => this.endAll());
       return;
     }
-    const message: Message = { type: "state-query", key, query, knownIndex: Number.MAX_SAFE_INTEGER };
+    const message: Message = { type: "state-query", key, query, knownPosition: Number.MAX_SAFE_INTEGER };
     for (let to = 0; to < this.#context.replicas; to++) turns.send(to, message);
   }
 
@@ -50,9 +50,17 @@ export class Inspections {
   onReply(from: ReplicaId, message: StateReplyMessage): boolean {
     const inspection = this.#open.get(message.query);
     if (inspection === undefined) return false;
-    const { votes, chosenIndex, leader, accepted } = message;
+    const { votes, chosenPosition, leader, accepted } = message;
     const nodeId = this.#identity.nodeIds[from] ?? "";
-    inspection.views[from] = { replica: from, nodeId, answered: true, votes, chosenIndex, leader, accepted };
+    inspection.views[from] = {
+      replica: from,
+      nodeId,
+      answered: true,
+      votes,
+      chosenIndex: chosenPosition,
+      leader,
+      accepted,
+    };
     if (inspection.views.every((view) => view !== null)) this.#end(message.query, inspection);
     return true;
   }

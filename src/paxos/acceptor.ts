@@ -29,7 +29,7 @@ const MAX_ROUND_JUMP = 1_000_000;
  */
 export function mayVote(context: Context, instance: KeyInstance): boolean {
   const { plog } = instance;
-  const votesHere = !plog.learner && plog.chosen.index + 1 >= plog.votesFrom;
+  const votesHere = !plog.learner && plog.chosen.position + 1 >= plog.votesFrom;
   return context.mayVote && context.storeWorks && votesHere && !instance.quarantined;
 }
 
@@ -45,18 +45,18 @@ function positionIsOpen(
   message: PrepareMessage | AcceptMessage,
   effects: Effects,
 ): boolean {
-  if (instance.plog.chosen.index >= message.index) {
+  if (instance.plog.chosen.position >= message.position) {
     // Never answer as if a decided position were empty (P4).
     sendChosenEntry(instance, from, effects);
     return false;
   }
   if (!mayVote(context, instance)) return false;
   if (message.ballot.round > Math.max(instance.plog.promised.round, 0) + MAX_ROUND_JUMP) return false;
-  if (!catchUpTo(context, instance, message.index, message.baseBallot, message.base, effects)) {
+  if (!catchUpTo(context, instance, message.position, message.baseBallot, message.base, effects)) {
     sendBehind(instance, from, message, message.ballot, 0, effects);
     return false;
   }
-  return instance.plog.chosen.index === message.index - 1;
+  return instance.plog.chosen.position === message.position - 1;
 }
 
 /**
@@ -103,13 +103,13 @@ export function answerPrepare(
     message: {
       type: "promise",
       key: instance.key,
-      index: plog.chosen.index + 1,
+      position: plog.chosen.position + 1,
       ballot,
       granted,
       promised: plog.promised,
       accepted: plog.accepted,
       entry: plog.acceptedEntry,
-      chosenIndex: plog.chosen.index,
+      chosenPosition: plog.chosen.position,
     },
   });
 }
@@ -121,7 +121,7 @@ export function onAccept(
   message: AcceptMessage,
   effects: Effects,
 ): void {
-  if (message.entry.index !== message.index) return;
+  if (message.entry.position !== message.position) return;
   if (!positionIsOpen(context, instance, from, message, effects)) return;
   const { plog } = instance;
   const { ballot, entry } = message;
@@ -133,7 +133,7 @@ export function onAccept(
       quarantine(
         instance,
         effects,
-        `two different entries were proposed at one ballot, at position ${String(message.index)}`,
+        `two different entries were proposed at one ballot, at position ${String(message.position)}`,
       );
     answerAccept(instance, message.proposer, ballot, entry, same, effects);
     return;
@@ -189,11 +189,14 @@ export function sendAccept(
   effects: Effects,
 ): void {
   const { key, plog } = instance;
-  const { index } = entry;
+  const { position } = entry;
   const baseBallot = plog.chosenBallot;
   for (const to of context.peerOrder) {
     if (!hasVote(peers, to)) continue;
-    effects.send.push({ to, message: { type: "accept", key, index, ballot, entry, proposer, baseBallot, base: null } });
+    effects.send.push({
+      to,
+      message: { type: "accept", key, position, ballot, entry, proposer, baseBallot, base: null },
+    });
   }
 }
 
@@ -215,13 +218,13 @@ export function answerAccept(
     message: {
       type: "accepted",
       key: instance.key,
-      index: entry.index,
+      position: entry.position,
       ballot,
       entryHash: entry.hash,
       granted,
       promised: plog.promised,
       accepted: plog.accepted,
-      chosenIndex: plog.chosen.index,
+      chosenPosition: plog.chosen.position,
     },
   });
 }

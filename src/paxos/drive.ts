@@ -77,7 +77,7 @@ export function drive(context: Context, instance: KeyInstance, effects: Effects)
  */
 function endDecided(context: Context, instance: KeyInstance, effects: Effects): void {
   concludeRound(context, instance, effects);
-  if (instance.testedIndex !== instance.plog.chosen.index) testWaiting(context, instance, effects);
+  if (instance.testedPosition !== instance.plog.chosen.position) testWaiting(context, instance, effects);
   if (instance.forwarded.length === 0) return;
   takeBackForwards(context, instance, effects);
   if (instance.forwarded.length === 0) testWaiting(context, instance, effects);
@@ -116,7 +116,7 @@ function checkUndecided(context: Context, instance: KeyInstance, effects: Effect
   const rank = (context.self - leader + context.replicas) % context.replicas;
   const recoverTick = instance.undecidedSinceTick + Math.ceil(context.recoverTicks * (1 + rank / 2));
   if (mayVote(context, instance) && context.tick >= recoverTick) {
-    instance.recoverIndex = instance.plog.chosen.index + 1;
+    instance.recoverPosition = instance.plog.chosen.position + 1;
     return;
   }
   // The pause before the next check must not delay the recovery of the position.
@@ -139,7 +139,7 @@ function endLateRound(context: Context, instance: KeyInstance, effects: Effects)
 }
 
 function startNext(context: Context, instance: KeyInstance, effects: Effects): void {
-  const mustRecover = instance.recoverIndex === instance.plog.chosen.index + 1;
+  const mustRecover = instance.recoverPosition === instance.plog.chosen.position + 1;
   const isFull = (context.diskFull || context.groupSpace !== "enough") && !isReserved(instance);
   if (isFull && context.diskFull && !context.mergeFreesSpace) refuseForSpace(context, instance, NO_SPACE, effects);
   else if (isFull && context.groupSpace === "full") refuseForSpace(context, instance, NO_SPACE_AT_PEERS, effects);
@@ -163,7 +163,7 @@ function startWrite(context: Context, instance: KeyInstance, effects: Effects): 
   passOnOutrun(context, instance, leader, effects);
   if (instance.operations.length === 0) return;
   if (!isPassedOver(context, instance, leader)) {
-    if (isUntouched(instance) && instance.submitRefusedAt !== instance.plog.chosen.index + 1) {
+    if (isUntouched(instance) && instance.submitRefusedAt !== instance.plog.chosen.position + 1) {
       propose(context, instance, startSubmit, effects);
       return;
     }
@@ -238,14 +238,14 @@ function propose(context: Context, instance: KeyInstance, start: Start, effects:
 }
 
 function confirmFailures(context: Context, instance: KeyInstance, folded: readonly Folded[], effects: Effects): void {
-  const chosenIndex = instance.plog.chosen.index;
+  const chosenPosition = instance.plog.chosen.position;
   const unconfirmed: PendingOperation[] = [];
   for (const { pending, outcome } of folded) {
     if (pending.forwardedTo !== -1)
       finish(context, instance, pending, UNKNOWN_TIME, effects); // its forwarding target may still apply it
-    else if (pending.lastProposed > chosenIndex)
-      instance.recoverIndex = chosenIndex + 1; // its own proposal is undecided
-    else if (pending.confirmedAt === chosenIndex) finish(context, instance, pending, outcome, effects);
+    else if (pending.lastProposed > chosenPosition)
+      instance.recoverPosition = chosenPosition + 1; // its own proposal is undecided
+    else if (pending.confirmedAt === chosenPosition) finish(context, instance, pending, outcome, effects);
     else unconfirmed.push(pending);
   }
   instance.operations = instance.operations.filter((pending) => !pending.done);
@@ -273,7 +273,7 @@ function nextWake(context: Context, instance: KeyInstance): number {
   if (instance.operations.length > 0 || instance.forwarded.length > 0) wake = Math.min(wake, instance.nextDeadlineTick);
   const { round, read } = instance;
   if (round !== null) wake = Math.min(wake, round.untilTick, round.askAllTick > 0 ? round.askAllTick : wake);
-  else if (instance.operations.length > 0 || instance.recoverIndex > 0) {
+  else if (instance.operations.length > 0 || instance.recoverPosition > 0) {
     if (instance.retryTick > context.tick) wake = Math.min(wake, instance.retryTick);
     else if (instance.undecidedSinceTick > 0) {
       wake = Math.min(wake, instance.undecidedSinceTick + context.retryTimeoutTicks * OTHER_PROPOSER_RETRY_TIMEOUTS);

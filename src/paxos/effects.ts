@@ -11,8 +11,8 @@ import type { ReadOutcome, WriteOutcome } from "../values/operation.js";
 
 /** The state of one position, to be written as one record. See D5 in disk-format.md for position and floor. */
 export interface RecordWrite {
-  readonly index: number;
-  /** Lowest retained position: index - 1 for an undecided position, index for a chosen one. */
+  readonly position: number;
+  /** Lowest retained position: the one below an undecided position, or the chosen one itself. */
   readonly floor: number;
   readonly promised: Ballot;
   readonly accepted: Ballot;

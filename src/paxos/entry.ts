@@ -21,10 +21,10 @@ export function sameRequest(a: RequestId, b: RequestId): boolean {
   return a.counter === b.counter && a.replica === b.replica && a.incarnation === b.incarnation;
 }
 
-/** A request that was decided at `index`, with its result (P14). */
+/** A request that was decided at `position`, with its result (P14). */
 export interface AppliedRequest {
   readonly id: RequestId;
-  readonly index: number;
+  readonly position: number;
   /** Why the condition failed; null if the request was applied. */
   readonly refusal: FailReason | null;
   /** "large" stands for a result that is too large for the list. */
@@ -34,7 +34,7 @@ export interface AppliedRequest {
 }
 
 export interface Entry {
-  readonly index: number;
+  readonly position: number;
   /** True for a deleted key, and for position 0 (never written). The value is empty then. */
   readonly tombstone: boolean;
   /** Grows by one with each applied request that changes the key. No-ops keep it. */
@@ -72,7 +72,7 @@ const scratch = new ByteWriter(4096);
 
 /** Position 0: never written. Its field `leader` is unused, because leaderOf derives it from key and group. */
 export const GENESIS: Entry = {
-  index: 0,
+  position: 0,
   tombstone: true,
   version: 0,
   expiryMs: 0,
@@ -96,7 +96,7 @@ const VERSIONS_PER_POSITION = 128;
 export function absentEntry(horizon: number): Entry {
   if (horizon === 0) return GENESIS;
   const version = horizon * VERSIONS_PER_POSITION;
-  const fields = { index: horizon, tombstone: true, version, expiryMs: 0, leader: 0, value: EMPTY };
+  const fields = { position: horizon, tombstone: true, version, expiryMs: 0, leader: 0, value: EMPTY };
   const entry = makeEntry({ ...fields, coveredFrom: horizon + 1 }, []);
   // This entry is kept as long as the node runs. A copy does not keep the shared buffer of `newBytes` in memory.
   return { ...entry, value: EMPTY, bytes: new Uint8Array(entry.bytes) };
@@ -104,11 +104,11 @@ export function absentEntry(horizon: number): Entry {
 
 /** True for GENESIS, and for any other entry of a key that is not held. */
 export function isAbsent(entry: Entry): boolean {
-  return entry.coveredFrom > entry.index;
+  return entry.coveredFrom > entry.position;
 }
 
 export interface EntryFields {
-  readonly index: number;
+  readonly position: number;
   readonly tombstone: boolean;
   readonly version: number;
   readonly expiryMs: number;
@@ -119,39 +119,44 @@ export interface EntryFields {
 
 /** Encodes an entry. `requests`: the newest position first. */
 export function makeEntry(fields: EntryFields, requests: readonly AppliedRequest[]): Entry {
-  assert(fields.index >= 1, "positions begin at 1");
+  assert(fields.position >= 1, "positions begin at 1");
   assert(!fields.tombstone || fields.value.length === 0, "a tombstone has no value");
   const out = scratch;
   out.reset();
   out.u8(FORMAT);
   out.u8(fields.tombstone ? FLAG_TOMBSTONE : 0);
   out.u8(fields.leader);
-  out.varint(fields.index);
+  out.varint(fields.position);
   out.varint(fields.version);
   out.varint(fields.expiryMs);
   out.varint(fields.coveredFrom);
   out.varint(requests.length);
   let previous: AppliedRequest | null = null;
   for (const request of requests) {
-    writeRequest(out, request, fields.index, previous);
+    writeRequest(out, request, fields.position, previous);
     previous = request;
   }
   const bytes = newBytes(out.length + fields.value.length);
   bytes.set(out.view());
   bytes.set(fields.value, out.length);
-  const { index, tombstone, version, expiryMs, leader, coveredFrom } = fields;
+  const { position, tombstone, version, expiryMs, leader, coveredFrom } = fields;
   const value = bytes.subarray(out.length);
-  return { index, tombstone, version, expiryMs, leader, coveredFrom, value, bytes, hash: hashBytes(bytes) };
+  return { position, tombstone, version, expiryMs, leader, coveredFrom, value, bytes, hash: hashBytes(bytes) };
 }
 
-/** Size of the request in the list of an entry at `index`, for the limit of P14. */
-export function requestBytes(request: AppliedRequest, index: number, previous: AppliedRequest | null): number {
+/** Size of the request in the list of an entry at `position`, for the limit of P14. */
+export function requestBytes(request: AppliedRequest, position: number, previous: AppliedRequest | null): number {
   scratch.reset();
-  writeRequest(scratch, request, index, previous);
+  writeRequest(scratch, request, position, previous);
   return scratch.length;
 }
 
-function writeRequest(out: ByteWriter, request: AppliedRequest, index: number, previous: AppliedRequest | null): void {
+function writeRequest(
+  out: ByteWriter,
+  request: AppliedRequest,
+  position: number,
+  previous: AppliedRequest | null,
+): void {
   const { id } = request;
   const sameOrigin =
     previous !== null &&
@@ -173,7 +178,7 @@ function writeRequest(out: ByteWriter, request: AppliedRequest, index: number, p
     const delta = id.counter - previous.id.counter;
     out.varint(delta >= 0 ? delta * 2 : -delta * 2 - 1);
   }
-  out.varint(index - request.index);
+  out.varint(position - request.position);
   out.varint(request.version);
   if (shape === RESULT_NUMBER) out.varint(Number(request.result));
   else if (shape === RESULT_TEXT) out.latin1(String(request.result));
@@ -188,22 +193,22 @@ export function decodeEntry(bytes: Uint8Array): Entry | null {
   const format = reader.u8();
   const flags = reader.u8();
   const leader = reader.u8();
-  const index = reader.varint();
+  const position = reader.varint();
   const version = reader.varint();
   const expiryMs = reader.varint();
   const coveredFrom = reader.varint();
   const count = reader.varint();
-  if (reader.failed || format !== FORMAT || flags > FLAG_TOMBSTONE || index < 1 || count > bytes.length) return null;
-  if (coveredFrom < 1 || coveredFrom > index + 1) return null;
+  if (reader.failed || format !== FORMAT || flags > FLAG_TOMBSTONE || position < 1 || count > bytes.length) return null;
+  if (coveredFrom < 1 || coveredFrom > position + 1) return null;
   // Only the entry of an absent key covers nothing (F1).
-  const isOfAbsentKey = coveredFrom > index;
-  if (isOfAbsentKey && (flags !== FLAG_TOMBSTONE || count > 0 || version !== index * VERSIONS_PER_POSITION))
+  const isOfAbsentKey = coveredFrom > position;
+  if (isOfAbsentKey && (flags !== FLAG_TOMBSTONE || count > 0 || version !== position * VERSIONS_PER_POSITION))
     return null;
-  walkRequests(reader, count, index);
+  walkRequests(reader, count, position);
   const value = reader.bytes(reader.remaining);
   const tombstone = flags === FLAG_TOMBSTONE;
   if (reader.failed || (tombstone && value.length > 0)) return null;
-  return { index, tombstone, version, expiryMs, leader, coveredFrom, value, bytes, hash: hashBytes(bytes) };
+  return { position, tombstone, version, expiryMs, leader, coveredFrom, value, bytes, hash: hashBytes(bytes) };
 }
 
 /**
@@ -211,7 +216,7 @@ export function decodeEntry(bytes: Uint8Array): Entry | null {
  * The list is copied into the next entry. Without this check, bytes from a peer could fail an assertion while that
  * entry is encoded.
  */
-function walkRequests(reader: ByteReader, count: number, index: number): void {
+function walkRequests(reader: ByteReader, count: number, position: number): void {
   let counter = 0;
   let newestAge = 0;
   for (let i = 0; i < count && !reader.failed; i++) {
@@ -227,7 +232,7 @@ function walkRequests(reader: ByteReader, count: number, index: number): void {
       counter = reader.varint();
     }
     const age = reader.varint();
-    valid &&= counter >= 0 && counter <= Number.MAX_SAFE_INTEGER && age >= newestAge && age < index;
+    valid &&= counter >= 0 && counter <= Number.MAX_SAFE_INTEGER && age >= newestAge && age < position;
     newestAge = age;
     reader.varint();
     if ((shape & RESULT_BITS) === RESULT_NUMBER) reader.varint();
@@ -264,13 +269,13 @@ export function requestsOf(entry: Entry): AppliedRequest[] {
       incarnation = reader.varint();
       counter = reader.varint();
     }
-    const index = entry.index - reader.varint();
+    const position = entry.position - reader.varint();
     const version = reader.varint();
     let result: Result | "large" = null;
     if ((shape & RESULT_BITS) === RESULT_NUMBER) result = reader.varint();
     else if ((shape & RESULT_BITS) === RESULT_TEXT) result = reader.latin1();
     else if ((shape & RESULT_BITS) === RESULT_LARGE) result = "large";
-    list.push({ id: { replica, incarnation, counter }, index, refusal, result, version });
+    list.push({ id: { replica, incarnation, counter }, position, refusal, result, version });
   }
   return list;
 }

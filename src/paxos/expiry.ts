@@ -49,8 +49,10 @@ export function proposeTombstone(context: Context, instance: KeyInstance): void 
  */
 export function hasExpired(before: Entry, after: Entry): boolean {
   if (before.tombstone || before.expiryMs === NO_EXPIRY) return false;
-  const isNext = after.index === before.index + 1;
+  const isNext = after.position === before.position + 1;
   if (isNext && !after.tombstone && after.version === before.version + 1) return false; // the usual case: one write
-  const applied = requestsOf(after).filter(({ index, refusal }) => index === after.index && refusal === null).length;
+  const applied = requestsOf(after).filter(
+    ({ position, refusal }) => position === after.position && refusal === null,
+  ).length;
   return isNext ? after.version - before.version > applied : after.tombstone && applied === 0;
 }

@@ -18,8 +18,8 @@ export interface Fold {
 
 export function buildFold(context: Context, instance: KeyInstance): Fold {
   const base = instance.plog.chosen;
-  const index = base.index + 1;
-  assert(instance.testedIndex === base.index, "waiting operations were looked up in the list of the entry below");
+  const position = base.position + 1;
+  assert(instance.testedPosition === base.position, "waiting operations were looked up in the list of the entry below");
   let live: LiveValue = liveValueOf(base, context.wallMs);
   let changed = false;
   if (isExpired(base, context.wallMs)) {
@@ -35,7 +35,7 @@ export function buildFold(context: Context, instance: KeyInstance): Fold {
     if (result.applied) {
       live = result.next;
       changed = true;
-      outcome = { status: "ok", index, version: live.version, result: result.result };
+      outcome = { status: "ok", position, version: live.version, result: result.result };
     } else {
       outcome = {
         status: "failed",
@@ -47,7 +47,7 @@ export function buildFold(context: Context, instance: KeyInstance): Fold {
     folded.push({ pending, outcome });
     requests.push({
       id: pending.request,
-      index,
+      position,
       refusal: result.applied ? null : result.reason,
       result: result.result,
       version: outcome.version,
@@ -57,7 +57,7 @@ export function buildFold(context: Context, instance: KeyInstance): Fold {
   const window = carryWindow(base);
   const entry = makeEntry(
     {
-      index,
+      position,
       tombstone: !live.exists,
       version: live.version,
       expiryMs: live.expiryMs,
@@ -79,7 +79,7 @@ export function buildNoop(context: Context, instance: KeyInstance): Entry {
   const window = carryWindow(base);
   return makeEntry(
     {
-      index: base.index + 1,
+      position: base.position + 1,
       tombstone: base.tombstone,
       version: base.version,
       expiryMs: base.expiryMs,

@@ -51,7 +51,7 @@ const MAX_WAITED_POSITIONS_IF_LATE = 3;
 
 /** True if other replicas have decided many positions while the oldest operation waited. */
 export function hasWaitedLong({ operations: [first], plog }: KeyInstance): boolean {
-  return first !== undefined && plog.chosen.index >= first.waitsSince + MAX_WAITED_POSITIONS;
+  return first !== undefined && plog.chosen.position >= first.waitsSince + MAX_WAITED_POSITIONS;
 }
 
 /**
@@ -70,7 +70,9 @@ export function passOnOutrun(context: Context, instance: KeyInstance, leader: Re
 /** True if the oldest operation, which came by Forward, has waited long enough to return to its sender. */
 function mustReturn(context: Context, instance: KeyInstance, { waitsSince, arrivedTick }: PendingOperation): boolean {
   const isLate = context.tick >= arrivedTick + context.retryTimeoutTicks;
-  return hasWaitedLong(instance) || (isLate && instance.plog.chosen.index >= waitsSince + MAX_WAITED_POSITIONS_IF_LATE);
+  return (
+    hasWaitedLong(instance) || (isLate && instance.plog.chosen.position >= waitsSince + MAX_WAITED_POSITIONS_IF_LATE)
+  );
 }
 
 function hasLostPrepares({ client, prepares }: PendingOperation): boolean {
@@ -110,7 +112,7 @@ export function forward(context: Context, instance: KeyInstance, to: ReplicaId, 
   }
   instance.operations = instance.operations.filter((pending) => !isOwn(pending));
   instance.forwarded = [...own, ...instance.forwarded];
-  instance.forwardedAt = handsOver ? -1 : instance.plog.chosen.index;
+  instance.forwardedAt = handsOver ? -1 : instance.plog.chosen.position;
 }
 
 /**
@@ -120,7 +122,7 @@ export function forward(context: Context, instance: KeyInstance, to: ReplicaId, 
 export function follow(context: Context, instance: KeyInstance, pending: PendingOperation, effects: Effects): void {
   const last = instance.forwarded.at(-1);
   addOperation(instance, pending, instance.forwarded);
-  if (last !== undefined && last.forwardedTo !== -1 && instance.forwardedAt === instance.plog.chosen.index) {
+  if (last !== undefined && last.forwardedTo !== -1 && instance.forwardedAt === instance.plog.chosen.position) {
     sendForward(context, instance, pending, last.forwardedTo, effects);
   } else pending.submits = MAX_LOST_POSITIONS; // it is forwarded too when its turn has come
 }
@@ -141,7 +143,7 @@ function sendForward(
   effects: Effects,
 ): void {
   // From now on the target may propose the operation. This key instance may too, after it has taken it back (P14).
-  if (pending.since === 0) pending.since = instance.plog.chosen.index + 1;
+  if (pending.since === 0) pending.since = instance.plog.chosen.position + 1;
   const sequence = nextHandoff(context, to);
   const remainingTicks = Math.max(0, pending.deadlineTick - context.tick);
   effects.send.push({
@@ -216,7 +218,7 @@ export function takeBackForwards(context: Context, instance: KeyInstance, effect
   instance.forwarded = [];
   // Look the operations up again in the chosen entry's list of requests. While they were forwarded, the result
   // "unknown" of that look-up did not end them (P14).
-  instance.testedIndex = -1;
+  instance.testedPosition = -1;
 }
 
 /** Takes another replica's operation into this key instance (P16). */
@@ -245,7 +247,7 @@ export function onForward(
   pending.arrivedTick = context.tick;
   addOperation(instance, pending);
   // The new operation was not looked up in the chosen entry's list of requests yet (P14).
-  instance.testedIndex = -1;
+  instance.testedPosition = -1;
 }
 
 function replyToForward(
@@ -262,7 +264,7 @@ function replyToForward(
       key: instance.key,
       request: message.request,
       outcome,
-      index: 0,
+      position: 0,
       sequence: message.sequence,
     },
   });
@@ -283,14 +285,14 @@ export function onForwardReply(
   const final =
     outcome.status === "ok" ||
     outcome.status === "unknown" ||
-    (outcome.status === "failed" && pending.lastProposed <= message.index);
+    (outcome.status === "failed" && pending.lastProposed <= message.position);
   // The target's clock says that the value has not expired yet. Pause before asking again.
   if (pending.operation.kind === "expire-due") instance.retryTick = context.tick + context.retryTimeoutTicks;
   if (!final) {
     noteReturned(context, instance, pending, outcome.status === "not-applied" && outcome.code === BEHIND_CODE);
     return;
   }
-  if (outcome.status !== "unknown" && noteOvertaken(instance, pending)) instance.testedIndex = -1;
+  if (outcome.status !== "unknown" && noteOvertaken(instance, pending)) instance.testedPosition = -1;
   finish(context, instance, pending, outcome, effects);
   instance.forwarded = instance.forwarded.filter((other) => other !== pending);
   instance.operations = instance.operations.filter((other) => other !== pending);
@@ -304,7 +306,7 @@ function noteReturned(context: Context, instance: KeyInstance, pending: PendingO
   if (pending.lastProposed < pending.since) pending.since = pending.lastProposed = 0;
   // Look the operation up again in the chosen entry's list of requests. While it was forwarded, the result "unknown" of
   // that look-up did not end it (P14).
-  instance.testedIndex = -1;
+  instance.testedPosition = -1;
   pending.proposeHere = !wasBehind;
   pending.handsOver = wasBehind;
   // A learner tries another peer after a refusal. A target that has a vote but returns the operation did not refuse it.

@@ -113,9 +113,9 @@ export interface ProposedSoFar {
   readonly lastProposed: number;
 }
 
-/** An attempt to get an entry chosen at `index`. A key instance has at most one. */
+/** An attempt to get an entry chosen at `position`. A key instance has at most one. */
 export interface Round {
-  readonly index: number;
+  readonly position: number;
   /** "fast": own fast ballot. "submit": fast ballot of another leader. "prepare" and "accept": two phases. */
   phase: "fast" | "submit" | "prepare" | "accept";
   /** NO_BALLOT in phase "submit". */
@@ -179,7 +179,7 @@ export interface ReadRound {
 /** An accept that is being written. State replies show an accept only when it is durable (P18). */
 export interface AcceptSnapshot {
   readonly sequence: number;
-  readonly index: number;
+  readonly position: number;
   readonly accepted: Ballot;
   readonly proposer: ReplicaId;
 }
@@ -224,15 +224,15 @@ export interface KeyInstance {
    * to 0 when all peers have refused (P30).
    */
   forwardRefusals: number;
-  /** The highest round of a ballot that was seen at position `highestRoundIndex`. */
+  /** The highest round of a ballot that was seen at position `highestRoundPosition`. */
   highestRound: number;
-  highestRoundIndex: number;
+  highestRoundPosition: number;
   /** The leader refused a Submit at this position, so operations are forwarded to it (P16). 0 = none. */
   submitRefusedAt: number;
   /** Position to recover with two phases, 0 = none. */
-  recoverIndex: number;
+  recoverPosition: number;
   /** All waiting operations were looked up in the list of requests of the chosen entry at this position (P14). */
-  testedIndex: number;
+  testedPosition: number;
 
   read: ReadRound | null;
   /** Reads and failed conditions that wait for the next query. */
@@ -267,7 +267,7 @@ export interface Restore {
   /**
    * Position of the chosen entry that the replica must learn first, and the tick until which it waits for that entry.
    */
-  readonly index: number;
+  readonly position: number;
   readonly untilTick: number;
   /** Number of the record that gives the vote back, 0 = not written yet. */
   sequence: number;
@@ -285,7 +285,7 @@ export function newKeyInstance(key: Key, plog: PLog, damaged = false): KeyInstan
     durable: 0,
     durableAccept: {
       sequence: 0,
-      index: isBallot(plog.accepted) ? plog.chosen.index + 1 : 0,
+      position: isBallot(plog.accepted) ? plog.chosen.position + 1 : 0,
       accepted: plog.accepted,
       proposer: plog.acceptedProposer,
     },
@@ -304,10 +304,10 @@ export function newKeyInstance(key: Key, plog: PLog, damaged = false): KeyInstan
     attempts: 0,
     forwardRefusals: 0,
     highestRound: 0,
-    highestRoundIndex: 0,
+    highestRoundPosition: 0,
     submitRefusedAt: 0,
-    recoverIndex: 0,
-    testedIndex: plog.chosen.index,
+    recoverPosition: 0,
+    testedPosition: plog.chosen.position,
     read: null,
     nextReads: [],
     nextConfirms: [],
@@ -339,7 +339,7 @@ export function votingRightsOf(instance: KeyInstance): VotingRights {
 /** The ballot that is durably accepted above the chosen entry, or NO_BALLOT (P18). */
 export function durablyAccepted(instance: KeyInstance): Ballot {
   const { durableAccept, plog } = instance;
-  return durableAccept.index === plog.chosen.index + 1 ? durableAccept.accepted : NO_BALLOT;
+  return durableAccept.position === plog.chosen.position + 1 ? durableAccept.accepted : NO_BALLOT;
 }
 
 /** True if the node can drop the key instance: the disk holds all its state, and nobody waits for it. */
@@ -353,7 +353,7 @@ export function isIdle(instance: KeyInstance): boolean {
     instance.nextReads.length === 0 &&
     instance.nextConfirms.length === 0 &&
     instance.expiredReads.length === 0 &&
-    instance.recoverIndex === 0 &&
+    instance.recoverPosition === 0 &&
     instance.restore === null &&
     !isBallot(instance.plog.accepted) &&
     !instance.quarantined

@@ -21,7 +21,7 @@ export function mayUseFastBallot(context: Context, instance: KeyInstance): boole
     mayVote(context, instance) &&
     leaderOf(instance.key, instance.plog.chosen, context.replicas) === context.self &&
     isUntouched(instance) &&
-    instance.fastBallotUsedAt <= instance.plog.chosen.index
+    instance.fastBallotUsedAt <= instance.plog.chosen.position
   );
 }
 
@@ -56,10 +56,10 @@ export function grantFastBallot(
   voters: number,
   effects: Effects,
 ): Ballot {
-  const index = instance.plog.chosen.index + 1;
+  const position = instance.plog.chosen.position + 1;
   assert(mayUseFastBallot(context, instance), "the leader grants its fast ballot once, at an untouched position");
-  assert(entry.index === index, "the fast ballot is for the position above the newest chosen entry");
-  instance.fastBallotUsedAt = index; // it stays set even if the leader's own record fails
+  assert(entry.position === position, "the fast ballot is for the position above the newest chosen entry");
+  instance.fastBallotUsedAt = position; // it stays set even if the leader's own record fails
   const ballot = fastBallot(context.self, context.incarnation);
   accept(context, instance, ballot, entry, proposer, effects);
   sendAccept(context, instance, voters, ballot, entry, proposer, effects);
@@ -74,13 +74,13 @@ export function onSubmit(
   message: SubmitMessage,
   effects: Effects,
 ): void {
-  const { index, entry } = message;
-  if (entry.index !== index || !isFirstDelivery(context, from, message.incarnation, message)) return;
-  if (instance.plog.chosen.index >= index || !mayVote(context, instance)) {
+  const { position, entry } = message;
+  if (entry.position !== position || !isFirstDelivery(context, from, message.incarnation, message)) return;
+  if (instance.plog.chosen.position >= position || !mayVote(context, instance)) {
     refuseSubmit(instance, from, message, NO_BALLOT, effects);
     return;
   }
-  if (!catchUpTo(context, instance, index, message.baseBallot, message.base, effects)) {
+  if (!catchUpTo(context, instance, position, message.baseBallot, message.base, effects)) {
     sendBehind(instance, from, message, NO_BALLOT, message.sequence, effects);
     return;
   }
@@ -94,7 +94,7 @@ export function onSubmit(
   // A Submit can bring the commit notice that frees the position. Writes that waited here for that come first (P7).
   const [waiting] = instance.operations;
   const canStart = waiting !== undefined && !waiting.confirming && !context.diskFull;
-  const isOwnTurn = canStart && waiting.waitsSince < plog.chosen.index;
+  const isOwnTurn = canStart && waiting.waitsSince < plog.chosen.position;
   if (mayUseFastBallot(context, instance) && !isLate && !isOwnTurn) {
     grantFastBallot(context, instance, entry, from, firstVoters(context, from, entry), effects);
     return;
@@ -120,11 +120,11 @@ function refuseSubmit(
     message: {
       type: "submit-refused",
       key: instance.key,
-      index: message.index,
+      position: message.position,
       sequence: message.sequence,
       promised,
-      chosenIndex: instance.plog.chosen.index,
-      entry: instance.plog.chosen.index >= message.index ? instance.plog.chosen : null,
+      chosenPosition: instance.plog.chosen.position,
+      entry: instance.plog.chosen.position >= message.position ? instance.plog.chosen : null,
     },
   });
 }

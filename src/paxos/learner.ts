@@ -53,14 +53,14 @@ export function hasSpaceToAccept(context: Context, instance: KeyInstance, entry:
 /** Writes the state of the undecided position. The record proves that the entry below was chosen (P4, P13). */
 export function persistPosition(instance: KeyInstance, effects: Effects): void {
   const { plog } = instance;
-  const index = plog.chosen.index + 1;
+  const position = plog.chosen.position + 1;
   const newest = plog.acceptedEntry ?? plog.chosen;
   if (instance.baseUnsaved) persistChosen(instance, plog.chosen, effects);
   const { learner, votesFrom, loss } = votingRightsOf(instance);
   noteErase(instance, effects);
   effects.persist.push({
-    index,
-    floor: index - 1,
+    position,
+    floor: position - 1,
     promised: plog.promised,
     accepted: plog.accepted,
     entry: plog.acceptedEntry,
@@ -77,7 +77,7 @@ export function persistPosition(instance: KeyInstance, effects: Effects): void {
   if (isBallot(plog.accepted)) {
     const snapshot: AcceptSnapshot = {
       sequence: instance.writes,
-      index,
+      position,
       accepted: plog.accepted,
       proposer: plog.acceptedProposer,
     };
@@ -90,8 +90,8 @@ export function persistChosen(instance: KeyInstance, entry: Entry, effects: Effe
   const { learner, votesFrom, loss } = votingRightsOf(instance);
   noteErase(instance, effects);
   effects.persist.push({
-    index: entry.index,
-    floor: entry.index,
+    position: entry.position,
+    floor: entry.position,
     promised: NO_BALLOT,
     accepted: NO_BALLOT,
     entry,
@@ -149,7 +149,7 @@ export function quarantine(instance: KeyInstance, effects: Effects, finding: str
 /** Makes `entry` the chosen one. Promises and accepts at or below it have no meaning any more. */
 function advance(instance: KeyInstance, entry: Entry, ballot: Ballot): void {
   const { plog } = instance;
-  assert(entry.index > plog.chosen.index, "the chosen position only rises");
+  assert(entry.position > plog.chosen.position, "the chosen position only rises");
   plog.chosen = entry;
   plog.chosenBallot = ballot;
   plog.promised = NO_BALLOT;
@@ -164,7 +164,7 @@ function advance(instance: KeyInstance, entry: Entry, ballot: Ballot): void {
   instance.attempts = 0;
   instance.forwardRefusals = 0;
   instance.retryTick = 0;
-  if (instance.recoverIndex <= entry.index) instance.recoverIndex = 0;
+  if (instance.recoverPosition <= entry.position) instance.recoverPosition = 0;
 }
 
 /**
@@ -175,14 +175,14 @@ function advance(instance: KeyInstance, entry: Entry, ballot: Ballot): void {
 export function advanceByNotice(context: Context, instance: KeyInstance, effects: Effects): void {
   const { plog } = instance;
   const entry = plog.acceptedEntry;
-  assert(entry !== null && entry.index === plog.chosen.index + 1, "a commit notice names an accepted entry");
+  assert(entry !== null && entry.position === plog.chosen.position + 1, "a commit notice names an accepted entry");
   if (isOwnWithoutRound(context, instance, entry)) sendNotices(context, instance, effects);
   advance(instance, entry, plog.accepted);
   if (context.diskFull && context.storeWorks && entry.tombstone) {
     persistChosen(instance, entry, effects);
     return;
   }
-  effects.updateHeaderAt = entry.index;
+  effects.updateHeaderAt = entry.position;
   instance.writes++;
 }
 
@@ -196,7 +196,7 @@ function isOwnWithoutRound({ self }: Context, { plog, round }: KeyInstance, acce
 
 /** Sends the commit notice of the accepted entry to all peers. */
 function sendNotices({ peerOrder }: Context, { key, plog }: KeyInstance, effects: Effects): void {
-  const notice: ChosenMessage = { type: "chosen", key, index: plog.chosen.index + 1, ballot: plog.accepted };
+  const notice: ChosenMessage = { type: "chosen", key, position: plog.chosen.position + 1, ballot: plog.accepted };
   for (const to of peerOrder) effects.send.push({ to, message: notice });
 }
 
@@ -206,23 +206,23 @@ function sendNotices({ peerOrder }: Context, { key, plog }: KeyInstance, effects
  * recognised the copy, the replica may have used the same ballot again for another entry (P29).
  */
 export function matchesNotice({ plog }: KeyInstance, ballot: Ballot): boolean {
-  const votes = !plog.learner && plog.chosen.index + 1 >= plog.votesFrom;
+  const votes = !plog.learner && plog.chosen.position + 1 >= plog.votesFrom;
   return votes && sameBallot(plog.accepted, ballot);
 }
 
 /** Takes a chosen entry from another replica, if it is newer than the one held here. */
 export function learn(context: Context, instance: KeyInstance, entry: Entry, effects: Effects): void {
   const { plog } = instance;
-  if (entry.index <= plog.chosen.index) {
+  if (entry.position <= plog.chosen.position) {
     // A late message about an earlier lifetime of the key (F2).
     if (isAbsent(plog.chosen)) return;
-    if (entry.index === plog.chosen.index && entry.hash !== plog.chosen.hash) {
-      quarantine(instance, effects, `two different entries were chosen at position ${String(entry.index)}`);
+    if (entry.position === plog.chosen.position && entry.hash !== plog.chosen.hash) {
+      quarantine(instance, effects, `two different entries were chosen at position ${String(entry.position)}`);
     }
     return;
   }
   const accepted = plog.acceptedEntry;
-  if (accepted?.index === entry.index && accepted.hash === entry.hash && matchesNotice(instance, plog.accepted)) {
+  if (accepted?.position === entry.position && accepted.hash === entry.hash && matchesNotice(instance, plog.accepted)) {
     // One ballot has one entry, so the ballot accepted here serves as the commit notice.
     advanceByNotice(context, instance, effects);
     return;
@@ -232,30 +232,30 @@ export function learn(context: Context, instance: KeyInstance, entry: Entry, eff
   if (context.storeWorks && hasSpaceFor(context, instance, entry)) {
     const { restore } = instance;
     // The restore has waited for this entry. So the entry's record also gives the vote back (P31).
-    if (restore?.sequence === 0 && entry.index >= restore.index) restore.sequence = instance.writes + 1;
+    if (restore?.sequence === 0 && entry.position >= restore.position) restore.sequence = instance.writes + 1;
     persistChosen(instance, entry, effects);
   } else instance.baseUnsaved = true;
 }
 
 /**
- * Learns the entry at index - 1 from what a message for `index` carries. Returns false if the message is not enough, so
+ * Learns the entry at position - 1 from what a message for `position` carries. Returns false if the message is not enough, so
  * that the sender has to attach that entry (P4).
  */
 export function catchUpTo(
   context: Context,
   instance: KeyInstance,
-  index: number,
+  position: number,
   baseBallot: Ballot,
   base: Entry | null,
   effects: Effects,
 ): boolean {
   const { plog } = instance;
-  if (plog.chosen.index >= index - 1) return true;
-  if (plog.chosen.index === index - 2 && isBallot(baseBallot) && matchesNotice(instance, baseBallot)) {
+  if (plog.chosen.position >= position - 1) return true;
+  if (plog.chosen.position === position - 2 && isBallot(baseBallot) && matchesNotice(instance, baseBallot)) {
     advanceByNotice(context, instance, effects);
     return true;
   }
-  if (base === null || base.index !== index - 1) return false;
+  if (base === null || base.position !== position - 1) return false;
   learn(context, instance, base, effects);
   return !instance.quarantined;
 }
@@ -269,11 +269,11 @@ export function sendBehind(
   sequence: number,
   effects: Effects,
 ): void {
-  const { index, type: phase } = message;
-  const chosenIndex = instance.plog.chosen.index;
+  const { position, type: phase } = message;
+  const chosenPosition = instance.plog.chosen.position;
   effects.send.push({
     to,
-    message: { type: "behind", key: instance.key, index, ballot, phase, chosenIndex, sequence },
+    message: { type: "behind", key: instance.key, position, ballot, phase, chosenPosition, sequence },
   });
 }
 
@@ -286,12 +286,12 @@ export function onChosen(
   effects: Effects,
 ): void {
   const { plog } = instance;
-  if (message.index <= plog.chosen.index) return;
-  if (message.index === plog.chosen.index + 1 && matchesNotice(instance, message.ballot)) {
+  if (message.position <= plog.chosen.position) return;
+  if (message.position === plog.chosen.position + 1 && matchesNotice(instance, message.ballot)) {
     advanceByNotice(context, instance, effects);
     return;
   }
-  fetchFrom(context, instance, from, message.index, effects);
+  fetchFrom(context, instance, from, message.position, effects);
 }
 
 /** Sends at most one Fetch per retry timeout, however many messages show that this replica is behind (P26). */
@@ -299,17 +299,17 @@ export function fetchFrom(
   context: Context,
   instance: KeyInstance,
   from: ReplicaId,
-  index: number,
+  position: number,
   effects: Effects,
 ): void {
   if (from === context.self) return;
   if (instance.fetchedTick !== 0 && context.tick < instance.fetchedTick + context.retryTimeoutTicks) return;
   instance.fetchedTick = context.tick;
-  effects.send.push({ to: from, message: { type: "fetch", key: instance.key, index, recover: false } });
+  effects.send.push({ to: from, message: { type: "fetch", key: instance.key, position, recover: false } });
 }
 
 /** The newest chosen entry is all that a replica needs to catch up. */
 export function sendChosenEntry(instance: KeyInstance, to: ReplicaId, effects: Effects): void {
-  if (instance.plog.chosen.index === 0) return;
+  if (instance.plog.chosen.position === 0) return;
   effects.send.push({ to, message: { type: "learn", key: instance.key, entry: instance.plog.chosen } });
 }

@@ -1,6 +1,6 @@
 /**
  * The messages between replicas about one key. Each can be lost, duplicated, reordered, or delivered after a crash.
- * `index` is the position that a message is about. `base` is the chosen entry one position below, attached after a
+ * `position` is the position that a message is about. `base` is the chosen entry one position below, attached after a
  * Behind (P4). `baseBallot` is the ballot at which that entry was chosen: the repeated commit notice of P13.
  */
 import type { Key } from "../base/key.js";
@@ -8,11 +8,11 @@ import type { Ballot, ReplicaId } from "./ballot.js";
 import type { Entry, RequestId } from "./entry.js";
 import type { Operation, WriteOutcome } from "../values/operation.js";
 
-/** Phase one: promise to accept nothing below `ballot` at `index`. */
+/** Phase one: promise to accept nothing below `ballot` at `position`. */
 export interface PrepareMessage {
   readonly type: "prepare";
   readonly key: Key;
-  readonly index: number;
+  readonly position: number;
   readonly ballot: Ballot;
   readonly baseBallot: Ballot;
   readonly base: Entry | null;
@@ -22,22 +22,22 @@ export interface PrepareMessage {
 export interface PromiseMessage {
   readonly type: "promise";
   readonly key: Key;
-  readonly index: number;
+  readonly position: number;
   /** The ballot of the Prepare. */
   readonly ballot: Ballot;
   readonly granted: boolean;
   readonly promised: Ballot;
-  /** NO_BALLOT if nothing is accepted at `index`. */
+  /** NO_BALLOT if nothing is accepted at `position`. */
   readonly accepted: Ballot;
   readonly entry: Entry | null;
-  readonly chosenIndex: number;
+  readonly chosenPosition: number;
 }
 
 /** Phase two, and the only phase of a fast ballot. The answer goes to `proposer`, which need not be the sender (P8). */
 export interface AcceptMessage {
   readonly type: "accept";
   readonly key: Key;
-  readonly index: number;
+  readonly position: number;
   readonly ballot: Ballot;
   readonly entry: Entry;
   readonly proposer: ReplicaId;
@@ -49,23 +49,23 @@ export interface AcceptMessage {
 export interface AcceptedMessage {
   readonly type: "accepted";
   readonly key: Key;
-  readonly index: number;
+  readonly position: number;
   readonly ballot: Ballot;
   readonly entryHash: number;
   readonly granted: boolean;
   readonly promised: Ballot;
   readonly accepted: Ballot;
-  readonly chosenIndex: number;
+  readonly chosenPosition: number;
 }
 
-/** The sender does not hold the chosen entry at index - 1 (P4). `phase` names the message that this answers. */
+/** The sender does not hold the chosen entry at position - 1 (P4). `phase` names the message that this answers. */
 export interface BehindMessage {
   readonly type: "behind";
   readonly key: Key;
-  readonly index: number;
+  readonly position: number;
   readonly ballot: Ballot;
   readonly phase: "prepare" | "accept" | "submit";
-  readonly chosenIndex: number;
+  readonly chosenPosition: number;
   /** Number of the Submit that this answers: it was not taken, and never will be. 0 for the other phases. */
   readonly sequence: number;
 }
@@ -77,19 +77,19 @@ export interface LearnMessage {
   readonly entry: Entry;
 }
 
-/** The commit notice: the entry accepted at `ballot` was chosen at `index` (P13). */
+/** The commit notice: the entry accepted at `ballot` was chosen at `position` (P13). */
 export interface ChosenMessage {
   readonly type: "chosen";
   readonly key: Key;
-  readonly index: number;
+  readonly position: number;
   readonly ballot: Ballot;
 }
 
-/** An entry for the fast ballot of the leader of `index` (P7). The leader handles each Submit at most once (P16). */
+/** An entry for the fast ballot of the leader of `position` (P7). The leader handles each Submit at most once (P16). */
 export interface SubmitMessage {
   readonly type: "submit";
   readonly key: Key;
-  readonly index: number;
+  readonly position: number;
   readonly entry: Entry;
   readonly baseBallot: Ballot;
   readonly base: Entry | null;
@@ -106,12 +106,12 @@ export interface SubmitMessage {
 export interface SubmitRefusedMessage {
   readonly type: "submit-refused";
   readonly key: Key;
-  readonly index: number;
+  readonly position: number;
   /** Number of the refused Submit. */
   readonly sequence: number;
   readonly promised: Ballot;
-  readonly chosenIndex: number;
-  /** The newest chosen entry if `index` is decided. */
+  readonly chosenPosition: number;
+  /** The newest chosen entry if `position` is decided. */
   readonly entry: Entry | null;
 }
 
@@ -130,23 +130,23 @@ export interface ForwardMessage {
   readonly sequence: number;
 }
 
-/** The outcome of a forwarded operation. `index` is the position of the target's chosen entry at that time, or 0. */
+/** The outcome of a forwarded operation. `position` is the position of the target's chosen entry at that time, or 0. */
 export interface ForwardReplyMessage {
   readonly type: "forward-reply";
   readonly key: Key;
   readonly request: RequestId;
   readonly outcome: WriteOutcome;
-  readonly index: number;
+  readonly position: number;
   /** Number of the Forward that this answers. The operation may have been forwarded again since. */
   readonly sequence: number;
 }
 
-/** Asks a voter for its state of the key (P18). `knownIndex` is the position of the sender's chosen entry. */
+/** Asks a voter for its state of the key (P18). `knownPosition` is the position of the sender's chosen entry. */
 export interface StateQueryMessage {
   readonly type: "state-query";
   readonly key: Key;
   readonly query: number;
-  readonly knownIndex: number;
+  readonly knownPosition: number;
 }
 
 /** The durable state of a key at one replica (P18). */
@@ -156,12 +156,12 @@ export interface StateReplyMessage {
   readonly query: number;
   /** False for a learner. Its state does not count (P30). */
   readonly votes: boolean;
-  readonly chosenIndex: number;
-  /** The ballot at which the entry at `chosenIndex` was chosen, or NO_BALLOT if the sender does not know it. */
+  readonly chosenPosition: number;
+  /** The ballot at which the entry at `chosenPosition` was chosen, or NO_BALLOT if the sender does not know it. */
   readonly chosenBallot: Ballot;
-  /** Leader of the position above `chosenIndex`. */
+  /** Leader of the position above `chosenPosition`. */
   readonly leader: ReplicaId;
-  /** The ballot that is durably accepted above `chosenIndex`, or NO_BALLOT. */
+  /** The ballot that is durably accepted above `chosenPosition`, or NO_BALLOT. */
   readonly accepted: Ballot;
   /** Proposer of the accepted entry, if there is one. */
   readonly proposer: ReplicaId;
@@ -169,11 +169,11 @@ export interface StateReplyMessage {
   readonly entry: Entry | null;
 }
 
-/** Asks for the chosen entry at or above `index`. The answer is Learn, or nothing. */
+/** Asks for the chosen entry at or above `position`. The answer is Learn, or nothing. */
 export interface FetchMessage {
   readonly type: "fetch";
   readonly key: Key;
-  readonly index: number;
+  readonly position: number;
   /**
    * Asks the receiver to recover the position if it is undecided. A learner cannot do that itself, so it asks a voter
    * (P30).

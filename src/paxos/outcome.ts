@@ -61,8 +61,8 @@ const OVERTAKEN = refusal(
  * look-up in the list of the chosen entry raises `since` above that entry if the request was not applied (P14).
  */
 export function isOnlyHere({ plog }: KeyInstance, { forwardedTo, lastProposed, since }: PendingOperation): boolean {
-  const { index } = plog.chosen;
-  return forwardedTo === -1 && lastProposed <= index && (since === 0 || since > index);
+  const { position } = plog.chosen;
+  return forwardedTo === -1 && lastProposed <= position && (since === 0 || since > position);
 }
 
 /** Answers an operation. The caller removes it from its list. */
@@ -83,7 +83,7 @@ export function finish(
         key: instance.key,
         request: pending.request,
         outcome,
-        index: instance.plog.chosen.index,
+        position: instance.plog.chosen.position,
         sequence: pending.forwardSequence,
       },
     });
@@ -97,9 +97,9 @@ export function finish(
  * outcome follows from that list.
  */
 export function testWaiting(context: Context, instance: KeyInstance, effects: Effects): void {
-  const { index } = instance.plog.chosen;
-  instance.testedIndex = index;
-  if (isAnyListed(instance.operations, index) || isAnyListed(instance.forwarded, index)) {
+  const { position } = instance.plog.chosen;
+  instance.testedPosition = position;
+  if (isAnyListed(instance.operations, position) || isAnyListed(instance.forwarded, position)) {
     testAll(context, instance, effects);
   }
   if (instance.operations.some(isOvertaken)) endOvertaken(context, instance, effects);
@@ -142,11 +142,11 @@ function endOvertaken(context: Context, instance: KeyInstance, effects: Effects)
 }
 
 /**
- * False if none of the requests can be in the list of the entry at `index`: no replica has proposed them at or below
+ * False if none of the requests can be in the list of the entry at `position`: no replica has proposed them at or below
  * that position.
  */
-function isAnyListed(pendings: readonly PendingOperation[], index: number): boolean {
-  for (const { since } of pendings) if (since > 0 && since <= index) return true;
+function isAnyListed(pendings: readonly PendingOperation[], position: number): boolean {
+  for (const { since } of pendings) if (since > 0 && since <= position) return true;
   return false;
 }
 
@@ -157,7 +157,7 @@ function testAll(context: Context, instance: KeyInstance, effects: Effects): voi
     const verdict = testRequest(chosen, requests, pending.request, pending.since);
     if (verdict.kind === "open") {
       // The request was not applied up to here, so later tests need the list only from the next position on.
-      if (pending.since > 0) pending.since = Math.max(pending.since, chosen.index + 1);
+      if (pending.since > 0) pending.since = Math.max(pending.since, chosen.position + 1);
       return true;
     }
     if (verdict.kind === "unknown" && pending.origin !== context.self && pending.lastProposed === 0) {
@@ -211,6 +211,6 @@ export function endOverdue(context: Context, instance: KeyInstance, effects: Eff
 /** Adds an operation and takes note of its deadline. */
 export function addOperation(instance: KeyInstance, pending: PendingOperation, list = instance.operations): void {
   list.push(pending);
-  pending.waitsSince = instance.plog.chosen.index;
+  pending.waitsSince = instance.plog.chosen.position;
   instance.nextDeadlineTick = Math.min(instance.nextDeadlineTick, pending.deadlineTick);
 }

@@ -18,7 +18,7 @@ export interface PLog {
    * that it was chosen.
    */
   chosenBallot: Ballot;
-  /** The state of the undecided position, chosen.index + 1. */
+  /** The state of the undecided position, chosen.position + 1. */
   promised: Ballot;
   accepted: Ballot;
   acceptedEntry: Entry | null;

@@ -36,11 +36,11 @@ import {
   waitUntil,
 } from "./round.js";
 
-/** From now on these requests may have been proposed at `index` (P14). */
-function noteProposed(folded: readonly Folded[], index: number): void {
+/** From now on these requests may have been proposed at `position` (P14). */
+function noteProposed(folded: readonly Folded[], position: number): void {
   for (const { pending } of folded) {
-    if (pending.since === 0) pending.since = index;
-    pending.lastProposed = index;
+    if (pending.since === 0) pending.since = position;
+    pending.lastProposed = position;
   }
 }
 
@@ -55,7 +55,7 @@ export function startFastRound(
   const round = newRound(context, instance, "fast", NO_BALLOT, entry);
   round.entry = entry;
   round.folded = folded;
-  noteProposed(folded, round.index);
+  noteProposed(folded, round.position);
   instance.round = round;
   round.asked = firstVoters(context, context.self, entry);
   if (round.asked === ALL) round.askAllTick = 0;
@@ -74,8 +74,8 @@ export function startSubmit(
   round.entry = entry;
   round.folded = folded;
   round.before = folded.map(({ pending }) => ({ pending, since: pending.since, lastProposed: pending.lastProposed }));
-  for (const { pending } of folded) if (pending.lastProposed < round.index) pending.submits++;
-  noteProposed(folded, round.index);
+  for (const { pending } of folded) if (pending.lastProposed < round.position) pending.submits++;
+  noteProposed(folded, round.position);
   instance.round = round;
   sendSubmit(context, instance, round, entry, null, effects);
 }
@@ -93,14 +93,14 @@ function sendSubmit(
   round.submitSequence = sequence;
   const { incarnation } = context;
   const targetIncarnation = context.peerIncarnations[to] ?? 0;
-  const { index } = round;
+  const { position } = round;
   const baseBallot = instance.plog.chosenBallot;
   effects.send.push({
     to,
     message: {
       type: "submit",
       key: instance.key,
-      index,
+      position,
       entry,
       baseBallot,
       base,
@@ -118,16 +118,16 @@ function sendSubmit(
 export function startPrepare(context: Context, instance: KeyInstance, effects: Effects): void {
   assert(mayVote(context, instance), "only a voter proposes");
   const { plog } = instance;
-  const index = plog.chosen.index + 1;
-  const seen = instance.highestRoundIndex === index ? instance.highestRound : 0;
+  const position = plog.chosen.position + 1;
+  const seen = instance.highestRoundPosition === position ? instance.highestRound : 0;
   const round = Math.max(plog.promised.round, seen, 0) + 1;
   const ballot = ordinaryBallot(round, context.self, context.incarnation);
   const [oldest] = instance.operations;
-  if (oldest !== undefined && instance.highestRoundIndex !== index) {
+  if (oldest !== undefined && instance.highestRoundPosition !== position) {
     oldest.prepares++;
-    if (oldest.origin === context.self) oldest.waitsSince = plog.chosen.index;
+    if (oldest.origin === context.self) oldest.waitsSince = plog.chosen.position;
   }
-  instance.highestRoundIndex = index;
+  instance.highestRoundPosition = position;
   instance.highestRound = round;
   instance.round = newRound(context, instance, "prepare", ballot);
   plog.promised = ballot;
@@ -138,11 +138,14 @@ export function startPrepare(context: Context, instance: KeyInstance, effects: E
 }
 
 function sendPrepare(context: Context, instance: KeyInstance, ballot: Ballot, peers: number, effects: Effects): void {
-  const index = instance.plog.chosen.index + 1;
+  const position = instance.plog.chosen.position + 1;
   const baseBallot = instance.plog.chosenBallot;
   for (const to of context.peerOrder) {
     if (!hasVote(peers, to)) continue;
-    effects.send.push({ to, message: { type: "prepare", key: instance.key, index, ballot, baseBallot, base: null } });
+    effects.send.push({
+      to,
+      message: { type: "prepare", key: instance.key, position, ballot, baseBallot, base: null },
+    });
   }
 }
 
@@ -153,12 +156,12 @@ export function onPromise(
   message: PromiseMessage,
   effects: Effects,
 ): void {
-  const round = openRound(instance, message.index);
+  const round = openRound(instance, message.position);
   if (round === null || round.phase !== "prepare" || !sameBallot(round.ballot, message.ballot)) return;
   // The Promise names an accepted ballot but lacks the entry, so it cannot count as a vote.
   if (isBallot(message.accepted) && message.entry === null) return;
   if (message.entry !== null && compareBallots(message.accepted, round.bestBallot) > 0) {
-    if (message.entry.index !== message.index) return;
+    if (message.entry.position !== message.position) return;
     round.bestBallot = message.accepted;
     round.bestEntry = message.entry;
   }
@@ -183,7 +186,7 @@ function startAccept(context: Context, instance: KeyInstance, round: Round, effe
     entry = fold.entry ?? buildNoop(context, instance);
     if (fold.entry !== null) {
       round.folded = fold.folded;
-      noteProposed(fold.folded, round.index);
+      noteProposed(fold.folded, round.position);
     }
   }
   round.phase = "accept";
@@ -251,7 +254,7 @@ export function askAll(context: Context, instance: KeyInstance, round: Round, ef
 export function repeatRound(context: Context, instance: KeyInstance, round: Round, effects: Effects): boolean {
   // A Submit is never repeated (P12).
   if (round.phase === "submit") return false;
-  if (instance.operations.length === 0 && instance.recoverIndex !== round.index) return false;
+  if (instance.operations.length === 0 && instance.recoverPosition !== round.position) return false;
   if (!mayVote(context, instance) || isRefused(instance, round)) return false;
   if (!canReachMajority(context, 0)) {
     waitForMajority(context, round);
@@ -275,7 +278,7 @@ export function onAccepted(
   message: AcceptedMessage,
   effects: Effects,
 ): void {
-  const round = openRound(instance, message.index);
+  const round = openRound(instance, message.position);
   if (round === null || round.entry === null || message.entryHash !== round.entry.hash) return;
   const expected =
     round.phase === "accept" || round.phase === "fast"
@@ -316,7 +319,7 @@ function announce(context: Context, instance: KeyInstance, round: Round, effects
   if (!isBallot(ballot)) return; // another replica has decided the position and announces that
   for (const to of context.peerOrder) {
     if (round.askAllTick > 0 && !hasVote(round.votes | round.asked, to)) sendChosenEntry(instance, to, effects);
-    else effects.send.push({ to, message: { type: "chosen", key, index: chosen.index, ballot } });
+    else effects.send.push({ to, message: { type: "chosen", key, position: chosen.position, ballot } });
   }
 }
 
@@ -326,9 +329,9 @@ function announce(context: Context, instance: KeyInstance, round: Round, effects
  */
 export function concludeRound(context: Context, instance: KeyInstance, effects: Effects): void {
   const { round, plog } = instance;
-  if (round === null || round.index > plog.chosen.index) return;
+  if (round === null || round.position > plog.chosen.position) return;
   instance.round = null;
-  if (round.index !== plog.chosen.index || round.entry?.hash !== plog.chosen.hash) return;
+  if (round.position !== plog.chosen.position || round.entry?.hash !== plog.chosen.hash) return;
   announce(context, instance, round, effects);
   if (round.folded.length === 0) return;
   for (const { pending, outcome } of round.folded) {
@@ -344,7 +347,7 @@ export function onSubmitRefused(
   message: SubmitRefusedMessage,
   effects: Effects,
 ): void {
-  const round = openRound(instance, message.index);
+  const round = openRound(instance, message.position);
   if (round === null || round.phase !== "submit" || round.submitSequence !== message.sequence) return;
   instance.round = null;
   for (const { pending, since, lastProposed } of round.before) {
@@ -357,11 +360,11 @@ export function onSubmitRefused(
     return;
   }
   if (isBallot(message.promised)) {
-    instance.submitRefusedAt = message.index;
+    instance.submitRefusedAt = message.position;
     noteUndecided(context, instance);
   } else {
     // The leader cannot vote there. Change to two phases at once.
-    instance.recoverIndex = message.index;
+    instance.recoverPosition = message.position;
   }
 }
 
@@ -374,9 +377,9 @@ export function onBehind(
   effects: Effects,
 ): void {
   const { plog, round } = instance;
-  const { index } = message;
-  if (plog.chosen.index !== index - 1) {
-    if (plog.chosen.index > message.chosenIndex) sendChosenEntry(instance, from, effects);
+  const { position } = message;
+  if (plog.chosen.position !== position - 1) {
+    if (plog.chosen.position > message.chosenPosition) sendChosenEntry(instance, from, effects);
     return;
   }
   const { key } = instance;
@@ -385,7 +388,10 @@ export function onBehind(
   switch (message.phase) {
     case "prepare":
       if (round?.phase !== "prepare" || !sameBallot(round.ballot, message.ballot)) return;
-      effects.send.push({ to: from, message: { type: "prepare", key, index, ballot: round.ballot, baseBallot, base } });
+      effects.send.push({
+        to: from,
+        message: { type: "prepare", key, position, ballot: round.ballot, baseBallot, base },
+      });
       return;
     case "submit":
       // Only the latest Submit is repeated. An earlier one may have been replaced after a refusal (P16).
@@ -404,7 +410,7 @@ export function onBehind(
       const { ballot } = message;
       effects.send.push({
         to: from,
-        message: { type: "accept", key, index, ballot, entry, proposer, baseBallot, base },
+        message: { type: "accept", key, position, ballot, entry, proposer, baseBallot, base },
       });
       return;
     }

@@ -36,7 +36,7 @@ export function onStateQuery(
 ): void {
   const { plog } = instance;
   const accepted = durablyAccepted(instance);
-  const newer = plog.chosen.index > message.knownIndex;
+  const newer = plog.chosen.position > message.knownPosition;
   effects.send.push({
     to: from,
     message: {
@@ -44,7 +44,7 @@ export function onStateQuery(
       key: instance.key,
       query: message.query,
       votes: mayVote(context, instance),
-      chosenIndex: plog.chosen.index,
+      chosenPosition: plog.chosen.position,
       chosenBallot: plog.chosenBallot,
       leader: leaderOf(instance.key, plog.chosen, context.replicas),
       accepted,
@@ -65,13 +65,13 @@ export function onFetch(
   message: FetchMessage,
   effects: Effects,
 ): void {
-  const { index } = instance.plog.chosen;
-  if (index >= message.index) {
+  const { position } = instance.plog.chosen;
+  if (position >= message.position) {
     sendChosenEntry(instance, from, effects);
     return;
   }
-  if (message.recover && index === message.index - 1 && instance.round === null && mayVote(context, instance)) {
-    instance.recoverIndex = message.index;
+  if (message.recover && position === message.position - 1 && instance.round === null && mayVote(context, instance)) {
+    instance.recoverPosition = message.position;
   }
 }
 
@@ -150,7 +150,7 @@ function ask(context: Context, instance: KeyInstance, round: ReadRound, count: n
 }
 
 function sendQuery({ key, plog }: KeyInstance, { query }: ReadRound, to: ReplicaId, effects: Effects): void {
-  effects.send.push({ to, message: { type: "state-query", key, query, knownIndex: plog.chosen.index } });
+  effects.send.push({ to, message: { type: "state-query", key, query, knownPosition: plog.chosen.position } });
 }
 
 export function onStateReply(
@@ -173,7 +173,7 @@ export function onStateReply(
 
 interface VoterState {
   readonly replica: ReplicaId;
-  readonly chosenIndex: number;
+  readonly chosenPosition: number;
   readonly chosenBallot: Ballot;
   readonly leader: ReplicaId;
   readonly accepted: Ballot;
@@ -186,13 +186,13 @@ function voterStates(context: Context, instance: KeyInstance, round: ReadRound):
   for (let replica = 0; replica < context.replicas; replica++) {
     const state = round.states[replica];
     if (state?.votes !== true) continue;
-    const { chosenIndex, chosenBallot, leader, accepted, proposer } = state;
-    states.push({ replica, chosenIndex, chosenBallot, leader, accepted, proposer });
+    const { chosenPosition, chosenBallot, leader, accepted, proposer } = state;
+    states.push({ replica, chosenPosition, chosenBallot, leader, accepted, proposer });
   }
   if (mayVote(context, instance)) {
     states.push({
       replica: context.self,
-      chosenIndex: instance.plog.chosen.index,
+      chosenPosition: instance.plog.chosen.position,
       chosenBallot: instance.plog.chosenBallot,
       leader: leaderOf(instance.key, instance.plog.chosen, context.replicas),
       accepted: durablyAccepted(instance),
@@ -208,10 +208,10 @@ function findReadPosition(context: Context, instance: KeyInstance, round: ReadRo
   const majority = majorityOf(context.replicas);
   if (states.length < majority) return;
   let newest: VoterState | undefined;
-  for (const state of states) if (newest === undefined || state.chosenIndex > newest.chosenIndex) newest = state;
+  for (const state of states) if (newest === undefined || state.chosenPosition > newest.chosenPosition) newest = state;
   if (newest === undefined) return;
-  const top = newest.chosenIndex;
-  const holders = states.filter((state) => state.chosenIndex === top && isBallot(state.accepted));
+  const top = newest.chosenPosition;
+  const holders = states.filter((state) => state.chosenPosition === top && isBallot(state.accepted));
   if (states.length - holders.length >= majority) {
     setReadPosition(context, instance, round, top, newest.chosenBallot, effects);
     return;
@@ -264,19 +264,26 @@ function isStuck(context: Context, holder: VoterState): boolean {
 }
 
 /**
- * Recovers the position `index`, once this replica holds the entry below it. A learner asks a voter to do that (P20,
+ * Recovers the `position`, once this replica holds the entry below it. A learner asks a voter to do that (P20,
  * P30).
  */
-function recoverFor(context: Context, instance: KeyInstance, round: ReadRound, index: number, effects: Effects): void {
+function recoverFor(
+  context: Context,
+  instance: KeyInstance,
+  round: ReadRound,
+  position: number,
+  effects: Effects,
+): void {
   if (mayVote(context, instance)) {
-    if (instance.plog.chosen.index === index - 1 && instance.round === null) instance.recoverIndex = index;
+    if (instance.plog.chosen.position === position - 1 && instance.round === null) instance.recoverPosition = position;
     return;
   }
   const leader = leaderOf(instance.key, instance.plog.chosen, context.replicas);
   const isVoter = (replica: ReplicaId): boolean =>
     round.states[replica]?.votes === true && !isSuspected(context, replica);
   const to = [leader, ...context.peerOrder].find(isVoter);
-  if (to !== undefined) effects.send.push({ to, message: { type: "fetch", key: instance.key, index, recover: true } });
+  if (to !== undefined)
+    effects.send.push({ to, message: { type: "fetch", key: instance.key, position, recover: true } });
 }
 
 function setReadPosition(
@@ -298,9 +305,9 @@ function setReadPosition(
  */
 function obtainEntry(context: Context, instance: KeyInstance, round: ReadRound, effects: Effects): void {
   const { plog } = instance;
-  if (plog.chosen.index >= round.readPosition) return;
+  if (plog.chosen.position >= round.readPosition) return;
   if (
-    plog.chosen.index === round.readPosition - 1 &&
+    plog.chosen.position === round.readPosition - 1 &&
     isBallot(round.readPositionBallot) &&
     matchesNotice(instance, round.readPositionBallot)
   ) {
@@ -310,9 +317,9 @@ function obtainEntry(context: Context, instance: KeyInstance, round: ReadRound, 
   round.retryTick = context.tick + context.retryTimeoutTicks;
   for (const to of context.peerOrder) {
     const state = round.states[to];
-    const holds = state !== null && state !== undefined && state.chosenIndex >= round.readPosition;
+    const holds = state !== null && state !== undefined && state.chosenPosition >= round.readPosition;
     const accepted =
-      state?.chosenIndex === round.readPosition - 1 &&
+      state?.chosenPosition === round.readPosition - 1 &&
       isBallot(round.readPositionBallot) &&
       sameBallot(state.accepted, round.readPositionBallot);
     if (!holds && !accepted) continue;
@@ -321,12 +328,15 @@ function obtainEntry(context: Context, instance: KeyInstance, round: ReadRound, 
       const notice = {
         type: "chosen",
         key: instance.key,
-        index: round.readPosition,
+        position: round.readPosition,
         ballot: round.readPositionBallot,
       } as const;
       effects.send.push({ to, message: notice });
     }
-    effects.send.push({ to, message: { type: "fetch", key: instance.key, index: round.readPosition, recover: false } });
+    effects.send.push({
+      to,
+      message: { type: "fetch", key: instance.key, position: round.readPosition, recover: false },
+    });
     return;
   }
 }
@@ -360,7 +370,7 @@ export function driveReads(context: Context, instance: KeyInstance, effects: Eff
  */
 function askAgain(context: Context, instance: KeyInstance, round: ReadRound, effects: Effects): void {
   const undecided = instance.round === null && context.tick - round.startedTick >= context.recoverTicks;
-  if (undecided) recoverFor(context, instance, round, instance.plog.chosen.index + 1, effects);
+  if (undecided) recoverFor(context, instance, round, instance.plog.chosen.position + 1, effects);
   round.states.fill(null);
   round.asked = 0;
   round.readPosition = -1;
@@ -371,11 +381,11 @@ function askAgain(context: Context, instance: KeyInstance, round: ReadRound, eff
 /** Ends the read if the chosen entry is at or above its read position (P21). */
 function completeRead(context: Context, instance: KeyInstance, effects: Effects): void {
   const round = instance.read;
-  if (round === null || round.readPosition < 0 || instance.plog.chosen.index < round.readPosition) return;
+  if (round === null || round.readPosition < 0 || instance.plog.chosen.position < round.readPosition) return;
   instance.read = null;
   for (const pending of round.confirming) {
     pending.confirming = false;
-    pending.confirmedAt = instance.plog.chosen.index;
+    pending.confirmedAt = instance.plog.chosen.position;
   }
   if (isExpired(instance.plog.chosen, context.wallMs)) {
     // Answer after the tombstone is chosen (P25).
@@ -402,7 +412,7 @@ function readOutcome(instance: KeyInstance): ReadOutcome {
     value: chosen.tombstone ? EMPTY : chosen.value,
     version: chosen.tombstone ? 0 : chosen.version,
     expiryMs: chosen.expiryMs,
-    index: chosen.index,
+    position: chosen.position,
   };
 }
 

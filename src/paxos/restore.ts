@@ -24,26 +24,26 @@ export interface RestoreInput {
   readonly loss: number;
   readonly votesFrom: number;
   /** Position of the newest chosen entry that a peer reported, and that peer. 0 = no peer holds one. */
-  readonly index: number;
+  readonly position: number;
   readonly from: ReplicaId;
 }
 
 export function onRestore(context: Context, instance: KeyInstance, input: RestoreInput, effects: Effects): void {
   const { plog } = instance;
-  const { loss, votesFrom, index } = input;
+  const { loss, votesFrom, position } = input;
   if (!plog.learner || instance.quarantined || instance.restore !== null) return;
   if (loss < plog.loss) {
     // The damage is more recent than the poll. Write only that this replica is a learner (P30).
-    if (instance.damaged && plog.chosen.index >= index && hasSpaceToPromise(context, instance))
+    if (instance.damaged && plog.chosen.position >= position && hasSpaceToPromise(context, instance))
       persistPosition(instance, effects);
     return;
   }
   const untilTick = context.tick + context.retryTimeoutTicks * FETCH_RETRY_TIMEOUTS;
-  instance.restore = { loss, votesFrom, index, untilTick, sequence: 0 };
+  instance.restore = { loss, votesFrom, position, untilTick, sequence: 0 };
   // driveRestore writes the record.
-  if (plog.chosen.index >= index) return;
+  if (plog.chosen.position >= position) return;
   instance.fetchedTick = 0;
-  fetchFrom(context, instance, input.from, index, effects);
+  fetchFrom(context, instance, input.from, position, effects);
 }
 
 /**
@@ -54,7 +54,7 @@ export function driveRestore(context: Context, instance: KeyInstance, effects: E
   const { plog, restore } = instance;
   if (restore === null || restore.sequence > 0) return;
   const isTooLarge = plog.chosen.bytes.length > context.maxEntryBytes;
-  if (plog.chosen.index < restore.index || isTooLarge || context.diskFull || !context.storeWorks) {
+  if (plog.chosen.position < restore.position || isTooLarge || context.diskFull || !context.storeWorks) {
     if (context.tick >= restore.untilTick) instance.restore = null;
     return;
   }

@@ -66,7 +66,7 @@ export function newRound(
   entry = answerOf(instance),
 ): Round {
   return {
-    index: instance.plog.chosen.index + 1,
+    position: instance.plog.chosen.position + 1,
     phase,
     ballot,
     entry: null,
@@ -87,16 +87,16 @@ export function newRound(
   };
 }
 
-/** The current round if a message for `index` belongs to it, else null. */
-export function openRound(instance: KeyInstance, index: number): Round | null {
+/** The current round if a message for `position` belongs to it, else null. */
+export function openRound(instance: KeyInstance, position: number): Round | null {
   const { round } = instance;
-  return round !== null && round.index === index && index === instance.plog.chosen.index + 1 ? round : null;
+  return round !== null && round.position === position && position === instance.plog.chosen.position + 1 ? round : null;
 }
 
 /** Remembers the highest round of a ballot, so that the next ballot is above it (P12). */
-function noteRound(instance: KeyInstance, index: number, promised: Ballot): void {
-  if (instance.highestRoundIndex !== index) {
-    instance.highestRoundIndex = index;
+function noteRound(instance: KeyInstance, position: number, promised: Ballot): void {
+  if (instance.highestRoundPosition !== position) {
+    instance.highestRoundPosition = position;
     instance.highestRound = 0;
   }
   instance.highestRound = Math.max(instance.highestRound, promised.round);
@@ -143,7 +143,7 @@ export function noteRefusal(
   from: ReplicaId,
   promised: Ballot,
 ): void {
-  noteRound(instance, round.index, promised);
+  noteRound(instance, round.position, promised);
   round.refusals = addVote(round.refusals, from);
   giveUpIfHopeless(context, instance, round);
 }

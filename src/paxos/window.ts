@@ -3,11 +3,11 @@ import { type AppliedRequest, type Entry, requestBytes, type RequestId, requests
 import type { WriteOutcome } from "../values/operation.js";
 
 /** The list covers at most this many positions. Those before the entry's own take at most this many bytes (P14). */
-export const WINDOW_INDEXES = 8;
+export const WINDOW_POSITIONS = 8;
 export const WINDOW_BYTES = 512;
 
 /**
- * The requests that the entry at base.index + 1 copies from the list of `base`, and the lowest position for which the
+ * The requests that the entry at base.position + 1 copies from the list of `base`, and the lowest position for which the
  * copied list is complete.
  */
 export interface CarriedWindow {
@@ -16,8 +16,8 @@ export interface CarriedWindow {
 }
 
 export function carryWindow(base: Entry): CarriedWindow {
-  const index = base.index + 1;
-  const lowest = index - WINDOW_INDEXES + 1;
+  const position = base.position + 1;
+  const lowest = position - WINDOW_POSITIONS + 1;
   let coveredFrom = Math.max(base.coveredFrom, lowest, 1);
   const requests: AppliedRequest[] = [];
   let bytes = 0;
@@ -25,17 +25,17 @@ export function carryWindow(base: Entry): CarriedWindow {
   // Usually the whole list of the base fits. Then nothing has to be measured.
   const fits = base.bytes.length - base.value.length <= WINDOW_BYTES;
   for (const request of requestsOf(base)) {
-    if (request.index < coveredFrom) break; // the newest position comes first
-    if (!fits) bytes += requestBytes(request, index, newer);
+    if (request.position < coveredFrom) break; // the newest position comes first
+    if (!fits) bytes += requestBytes(request, position, newer);
     if (bytes > WINDOW_BYTES) {
-      coveredFrom = request.index + 1;
+      coveredFrom = request.position + 1;
       break;
     }
     requests.push(request);
     newer = request;
   }
   // If only some requests of the oldest position fit, drop those too: the list covers whole positions only.
-  while (requests.length > 0 && (requests[requests.length - 1]?.index ?? 0) < coveredFrom) requests.pop();
+  while (requests.length > 0 && (requests[requests.length - 1]?.position ?? 0) < coveredFrom) requests.pop();
   return { requests, coveredFrom };
 }
 
@@ -57,7 +57,7 @@ export function testRequest(
   id: RequestId,
   since: number,
 ): WindowVerdict {
-  if (since === 0 || since > entry.index) return OPEN;
+  if (since === 0 || since > entry.position) return OPEN;
   for (const request of requests) {
     if (sameRequest(request.id, id)) return { kind: "decided", outcome: outcomeOf(request) };
   }
@@ -72,6 +72,6 @@ function outcomeOf(request: AppliedRequest): WriteOutcome {
     };
   }
   const { refusal, version, result } = request;
-  if (refusal === null) return { status: "ok", index: request.index, version, result };
+  if (refusal === null) return { status: "ok", position: request.position, version, result };
   return { status: "failed", reason: refusal, version, result };
 }

@@ -137,8 +137,8 @@ export type RefuseCode =
   | "ELSEWHERE";
 
 export type WriteOutcome =
-  /** Applied exactly once, at position `index`. `version` is the key's new version. */
-  | { readonly status: "ok"; readonly index: number; readonly version: number; readonly result: Result }
+  /** Applied exactly once, at `position`. `version` is the key's new version. */
+  | { readonly status: "ok"; readonly position: number; readonly version: number; readonly result: Result }
   /** The condition did not hold on the newest value. `result` is described at each operation. */
   | { readonly status: "failed"; readonly reason: FailReason; readonly version: number; readonly result: Result }
   /** Not applied, and it never will be. */
@@ -155,7 +155,7 @@ export type ReadOutcome =
       readonly version: number;
       /** Wall-clock time of expiry in ms, 0 = none. */
       readonly expiryMs: number;
-      readonly index: number;
+      readonly position: number;
     }
   | { readonly status: "refused"; readonly code: RefuseCode; readonly message: string };
 

@@ -19,7 +19,7 @@ import {
 export const REPLICAS = 3;
 
 const wide = fc.oneof(fc.nat(300), fc.maxSafeNat());
-const index = wide.map((n) => Math.max(1, n));
+const position = wide.map((n) => Math.max(1, n));
 const replica = fc.nat(REPLICAS - 1);
 const hash = fc.maxSafeNat();
 const bytes = fc.uint8Array({ maxLength: 60 });
@@ -52,7 +52,7 @@ export function entryAt(at: number): fc.Arbitrary<Entry> {
       requests: fc.array(
         fc.record({
           id: requestId,
-          index: upTo(at),
+          position: upTo(at),
           refusal: fc.constantFrom(null, "exists", "too-large", "not-finite"),
           result: fc.oneof(fc.constant(null), wide, fc.string({ maxLength: 8 }), fc.constant("large")),
           version: wide,
@@ -62,8 +62,8 @@ export function entryAt(at: number): fc.Arbitrary<Entry> {
     })
     .map(({ requests, ...fields }) => {
       const value = fields.tombstone ? new Uint8Array(0) : fields.value;
-      const newestFirst = requests.toSorted((a, b) => b.index - a.index);
-      return makeEntry({ ...fields, index: at, value }, newestFirst);
+      const newestFirst = requests.toSorted((a, b) => b.position - a.position);
+      return makeEntry({ ...fields, position: at, value }, newestFirst);
     });
 }
 
@@ -112,7 +112,7 @@ export const operation: fc.Arbitrary<Operation> = fc.oneof(
 const result = fc.oneof(fc.constant(null), wide, text, bytes);
 const notApplied = fc.constantFrom("NOQUORUM", "BUSY", "FAILED");
 export const outcome: fc.Arbitrary<WriteOutcome> = fc.oneof(
-  fc.record({ status: fc.constant("ok"), index, version: wide, result }),
+  fc.record({ status: fc.constant("ok"), position, version: wide, result }),
   fc.record({ status: fc.constant("failed"), reason: fc.constantFrom(...FAIL_REASONS), version: wide, result }),
   fc.record({ status: fc.constant("not-applied"), code: notApplied, message: text }),
   fc.record({ status: fc.constant("unknown"), message: text }),
@@ -131,25 +131,31 @@ function byType<M extends { readonly type: string }>(
 const granted = fc.record({ accepted: anyBallot, granted: fc.boolean() });
 
 export const MESSAGES = byType<Message>({
-  prepare: index.chain((at) =>
-    fc.record({ key, index: fc.constant(at), ballot: ordinary, baseBallot: anyBallot, base: optionalEntryAt(at - 1) }),
-  ),
-  promise: fc.tuple(index, granted).chain(([at, grant]) =>
+  prepare: position.chain((at) =>
     fc.record({
       key,
-      index: fc.constant(at),
+      position: fc.constant(at),
+      ballot: ordinary,
+      baseBallot: anyBallot,
+      base: optionalEntryAt(at - 1),
+    }),
+  ),
+  promise: fc.tuple(position, granted).chain(([at, grant]) =>
+    fc.record({
+      key,
+      position: fc.constant(at),
       ballot: ordinary,
       granted: fc.constant(grant.granted),
       promised: anyBallot,
       accepted: fc.constant(grant.accepted),
       entry: isBallot(grant.accepted) ? entryAt(at) : fc.constant(null),
-      chosenIndex: wide,
+      chosenPosition: wide,
     }),
   ),
-  accept: index.chain((at) =>
+  accept: position.chain((at) =>
     fc.record({
       key,
-      index: fc.constant(at),
+      position: fc.constant(at),
       ballot: ballotFrom(0),
       entry: entryAt(at),
       proposer: replica,
@@ -159,28 +165,28 @@ export const MESSAGES = byType<Message>({
   ),
   accepted: fc.record({
     key,
-    index,
+    position,
     ballot: ballotFrom(0),
     entryHash: hash,
     granted: fc.boolean(),
     promised: anyBallot,
     accepted: anyBallot,
-    chosenIndex: wide,
+    chosenPosition: wide,
   }),
   behind: fc.record({
     key,
-    index,
+    position,
     ballot: anyBallot,
     phase: fc.constantFrom("prepare", "accept", "submit"),
-    chosenIndex: wide,
+    chosenPosition: wide,
     sequence: wide,
   }),
-  learn: fc.record({ key, entry: index.chain(entryAt) }),
-  chosen: fc.record({ key, index, ballot: ballotFrom(0) }),
-  submit: index.chain((at) =>
+  learn: fc.record({ key, entry: position.chain(entryAt) }),
+  chosen: fc.record({ key, position, ballot: ballotFrom(0) }),
+  submit: position.chain((at) =>
     fc.record({
       key,
-      index: fc.constant(at),
+      position: fc.constant(at),
       entry: entryAt(at),
       baseBallot: anyBallot,
       base: optionalEntryAt(at - 1),
@@ -192,10 +198,10 @@ export const MESSAGES = byType<Message>({
   "submit-refused": wide.chain((at) =>
     fc.record({
       key,
-      index,
+      position,
       sequence: wide,
       promised: anyBallot,
-      chosenIndex: fc.constant(at),
+      chosenPosition: fc.constant(at),
       entry: optionalEntryAt(at),
     }),
   ),
@@ -208,14 +214,14 @@ export const MESSAGES = byType<Message>({
     targetIncarnation: wide,
     sequence: wide,
   }),
-  "forward-reply": fc.record({ key, request: requestId, outcome, index: wide, sequence: wide }),
-  "state-query": fc.record({ key, query: wide, knownIndex: wide }),
+  "forward-reply": fc.record({ key, request: requestId, outcome, position: wide, sequence: wide }),
+  "state-query": fc.record({ key, query: wide, knownPosition: wide }),
   "state-reply": wide.chain((at) =>
     fc.record({
       key,
       query: wide,
       votes: fc.boolean(),
-      chosenIndex: fc.constant(at),
+      chosenPosition: fc.constant(at),
       chosenBallot: anyBallot,
       leader: replica,
       accepted: anyBallot,
@@ -223,7 +229,7 @@ export const MESSAGES = byType<Message>({
       entry: optionalEntryAt(at),
     }),
   ),
-  fetch: fc.record({ key, index, recover: fc.boolean() }),
+  fetch: fc.record({ key, position, recover: fc.boolean() }),
 });
 
 export const anyMessage = fc.oneof(...Object.values(MESSAGES));
@@ -252,11 +258,11 @@ export const CONTROLS = byType<ControlMessage>({
 export const anyControl = fc.oneof(...Object.values(CONTROLS));
 
 const keyState: fc.Arbitrary<KeyState> = fc
-  .record({ key, top: index, chosenHash: hash, acceptedHash: hash, kind: fc.nat(2), votes: fc.boolean() })
+  .record({ key, top: position, chosenHash: hash, acceptedHash: hash, kind: fc.nat(2), votes: fc.boolean() })
   .map(({ kind, top, acceptedHash, ...rest }) => ({
     ...rest,
     top,
-    chosenIndex: kind === 0 ? top : top - 1,
+    chosenPosition: kind === 0 ? top : top - 1,
     acceptedHash: kind === 1 ? Math.max(1, acceptedHash) : 0,
   }));
 const keys = fc.array(keyState, { maxLength: 8 });

@@ -75,8 +75,8 @@ function expectInRange(value: unknown, name: string): void {
   }
 }
 
-function entry(index: number, value = new Uint8Array([1, 2, 3])): Entry {
-  return makeEntry({ index, tombstone: false, version: 1, expiryMs: 0, leader: 0, coveredFrom: 1, value }, []);
+function entry(position: number, value = new Uint8Array([1, 2, 3])): Entry {
+  return makeEntry({ position, tombstone: false, version: 1, expiryMs: 0, leader: 0, coveredFrom: 1, value }, []);
 }
 
 const KEY = userKey("k");
@@ -145,8 +145,8 @@ describe("a frame of messages", () => {
   });
 
   it("never carries a node's own records", () => {
-    expect(() => frameOf([{ type: "fetch", key: rawKey("nbound"), index: 1, recover: false }])).toThrow();
-    const payload = frameOf([{ type: "fetch", key: rawKey("ubound"), index: 1, recover: false }]);
+    expect(() => frameOf([{ type: "fetch", key: rawKey("nbound"), position: 1, recover: false }])).toThrow();
+    const payload = frameOf([{ type: "fetch", key: rawKey("ubound"), position: 1, recover: false }]);
     payload[payload.indexOf("u".charCodeAt(0))] = "n".charCodeAt(0);
     expect(receive(payload)).toMatchObject({ messages: [], bad: [expect.stringContaining("malformed")] });
   });
@@ -176,7 +176,7 @@ describe("a frame of anti-entropy", () => {
   );
 
   it("never lists a node's own records", () => {
-    const state = { key: rawKey("nidentity"), top: 1, chosenIndex: 1, chosenHash: 1, acceptedHash: 0, votes: true };
+    const state = { key: rawKey("nidentity"), top: 1, chosenPosition: 1, chosenHash: 1, acceptedHash: 0, votes: true };
     const list = { type: "list", loss: 0, query: 1, keys: [state], open: false, busy: false, next: 0n } as const;
     expect(() => writer.antiEntropy(0, list)).toThrow();
   });
@@ -265,8 +265,8 @@ describe("reading a malformed frame", () => {
         for (const one of received.antiEntropy) {
           if (one.type !== "list") continue;
           expectInRange(one.keys, "keys");
-          for (const { top, chosenIndex } of one.keys)
-            expect(top - chosenIndex === 0 || top - chosenIndex === 1).toBe(true);
+          for (const { top, chosenPosition } of one.keys)
+            expect(top - chosenPosition === 0 || top - chosenPosition === 1).toBe(true);
         }
       }),
       { numRuns: 1000 },
@@ -292,13 +292,13 @@ describe("reading a malformed frame", () => {
   });
 
   it("ignores a count that the frame cannot hold", () => {
-    const payload = frameOf([{ type: "fetch", key: KEY, index: 1, recover: false }]);
+    const payload = frameOf([{ type: "fetch", key: KEY, position: 1, recover: false }]);
     payload.set([0xff, 0xff, 0xff, 0xff], 9);
     expect(receive(payload).bad).toEqual([expect.stringContaining("more messages")]);
   });
 
   it("reports bytes after the last message", () => {
-    const payload = frameOf([{ type: "fetch", key: KEY, index: 1, recover: false }]);
+    const payload = frameOf([{ type: "fetch", key: KEY, position: 1, recover: false }]);
     const received = receive(new Uint8Array([...payload, 1]));
     expect(received.messages).toHaveLength(1);
     expect(received.bad).toHaveLength(1);
@@ -311,9 +311,9 @@ describe("reading a malformed frame", () => {
 
 describe("a message is refused when", () => {
   const ballot: Ballot = ordinaryBallot(3, 1, 5);
-  const prepare: Message = { type: "prepare", key: KEY, index: 5, ballot, baseBallot: NO_BALLOT, base: null };
-  const answer = { granted: true, promised: ballot, accepted: NO_BALLOT, entry: null, chosenIndex: 4 };
-  const promise: Message = { ...answer, type: "promise", key: KEY, index: 5, ballot };
+  const prepare: Message = { type: "prepare", key: KEY, position: 5, ballot, baseBallot: NO_BALLOT, base: null };
+  const answer = { granted: true, promised: ballot, accepted: NO_BALLOT, entry: null, chosenPosition: 4 };
+  const promise: Message = { ...answer, type: "promise", key: KEY, position: 5, ballot };
   const accept: Message = { ...prepare, type: "accept", entry: entry(5), proposer: 2 };
   it.each<[string, Message]>([
     ["a replica is not in the group", { ...prepare, ballot: ordinaryBallot(1, 3, 1) }],
@@ -322,10 +322,10 @@ describe("a message is refused when", () => {
     ["an Accept has no ballot", { ...accept, ballot: NO_BALLOT }],
     ["an entry belongs to another position", { ...accept, entry: entry(6) }],
     ["a base is not the entry one position below", { ...accept, base: entry(3) }],
-    ["it is about position 0", { type: "fetch", key: KEY, index: 0, recover: false }],
+    ["it is about position 0", { type: "fetch", key: KEY, position: 0, recover: false }],
     ["a Promise withholds the accepted entry", { ...promise, accepted: ballot }],
     ["a Promise has an entry without its ballot", { ...promise, entry: entry(5) }],
-    ["a commit notice names no ballot", { type: "chosen", key: KEY, index: 5, ballot: NO_BALLOT }],
+    ["a commit notice names no ballot", { type: "chosen", key: KEY, position: 5, ballot: NO_BALLOT }],
   ])("%s", (_, message) => {
     expect(receive(frameOf([message]))).toMatchObject({ messages: [], bad: [expect.stringContaining("malformed")] });
   });

@@ -18,7 +18,7 @@ const found = fc.record({
   value: fc.uint8Array({ maxLength: 60 }),
   version: number,
   expiryMs: number,
-  index: number,
+  position: number,
 });
 const anyCall: fc.Arbitrary<KeyCall> = fc.oneof(
   fc.record({ type: fc.constant("read" as const), number, key }),

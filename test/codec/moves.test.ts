@@ -8,9 +8,9 @@ import { FIRST_PAGE, type MoveMessage } from "../../src/moves/exchange.js";
 import { makeEntry } from "../../src/paxos/entry.js";
 
 const value = new Uint8Array(40_000).fill(7);
-const fields = { index: 3, tombstone: false, version: 9, expiryMs: 0, leader: 1, coveredFrom: 1, value };
+const fields = { position: 3, tombstone: false, version: 9, expiryMs: 0, leader: 1, coveredFrom: 1, value };
 const key = userKey("greeting");
-const held = { key, index: 3, hash: 2 ** 52 };
+const held = { key, position: 3, hash: 2 ** 52 };
 const MESSAGES: readonly MoveMessage[] = [
   { type: "keys-query", query: 1, first: 0, last: 16_383, from: FIRST_PAGE },
   {
@@ -23,7 +23,7 @@ const MESSAGES: readonly MoveMessage[] = [
     changes: { edition: 5, slot: 16_384, at: 2 },
   },
   { type: "keys", query: 3, isListed: false, isFinal: false, keys: [], next: null, changes: null },
-  { type: "entries-query", query: 4, keys: [held, { key: databaseKey(3, "x"), index: 1, hash: 0 }] },
+  { type: "entries-query", query: 4, keys: [held, { key: databaseKey(3, "x"), position: 1, hash: 0 }] },
   { type: "entries", query: 5, entries: [{ key, entry: makeEntry(fields, []) }] },
   { type: "horizons-query", query: 6, first: 7, last: 7 },
   { type: "horizons", query: 7, horizons: [{ first: 1, last: 2, horizon: 2 ** 45 }] },

@@ -29,16 +29,16 @@ const KEY = userKey("k");
 const LOW = fastBallot(1, 9);
 const HIGH = ordinaryBallot(4, 2, 7);
 
-function entry(index: number, text: string, leader = 2): Entry {
+function entry(position: number, text: string, leader = 2): Entry {
   const value = new TextEncoder().encode(text);
-  return makeEntry({ index, tombstone: false, version: index, expiryMs: 0, leader, coveredFrom: 1, value }, []);
+  return makeEntry({ position, tombstone: false, version: position, expiryMs: 0, leader, coveredFrom: 1, value }, []);
 }
 
 /** An undecided position with an accepted entry. */
 function accepted(at: Entry, base: Entry | null, ballot: Ballot = LOW): RecordWrite {
   return {
-    index: at.index,
-    floor: at.index - 1,
+    position: at.position,
+    floor: at.position - 1,
     promised: ballot,
     accepted: ballot,
     entry: at,
@@ -54,21 +54,21 @@ function accepted(at: Entry, base: Entry | null, ballot: Ballot = LOW): RecordWr
 }
 
 /** A position where nothing is accepted. */
-function promised(index: number, base: Entry | null): RecordWrite {
+function promised(position: number, base: Entry | null): RecordWrite {
   const nothing = { accepted: NO_BALLOT, entry: null, proposer: 0 };
-  return { ...accepted(entry(index, ""), base, HIGH), ...nothing, live: index > 1 };
+  return { ...accepted(entry(position, ""), base, HIGH), ...nothing, live: position > 1 };
 }
 
 /** A chosen entry that was fetched, so that its ballot is unknown. */
 function learned(at: Entry): RecordWrite {
   const unknown = { promised: NO_BALLOT, accepted: NO_BALLOT, proposer: 0 };
-  return { ...accepted(at, null), ...unknown, floor: at.index, chosen: true };
+  return { ...accepted(at, null), ...unknown, floor: at.position, chosen: true };
 }
 
 function slotOf(write: RecordWrite, withDeadline = true): RecordSlot {
   const header = new Uint8Array(RECORD_HEADER_BYTES);
   encodeHeader(write, header, withDeadline);
-  return { position: write.index, header, value: recordValue(write) };
+  return { position: write.position, header, value: recordValue(write) };
 }
 
 function flagged(slot: RecordSlot): RecordSlot {
@@ -210,7 +210,7 @@ describe("loading a key", () => {
     it(`${claim}; the headers alone give the same state`, () => {
       const bare = loaded.slot.map((slot) => ({ ...slot, value: null })) as [RecordSlot, RecordSlot];
       expect(stateOf(KEY, { ...loaded, slot: bare }, CONTEXT)).toEqual({
-        chosenIndex: expected.chosen.index,
+        chosenPosition: expected.chosen.position,
         chosenBallot: expected.chosenBallot,
         leader: leaderOf(KEY, expected.chosen, REPLICAS),
         accepted: expected.accepted,
@@ -231,7 +231,7 @@ describe("loading a key", () => {
   });
 
   it("reports no vote where it was restored for later positions only (P31)", () => {
-    const votes = (write: RecordWrite): unknown => heldState(write.index, slotOf(write).header, CONTEXT)?.votes;
+    const votes = (write: RecordWrite): unknown => heldState(write.position, slotOf(write).header, CONTEXT)?.votes;
     expect(votes({ ...learned(NEXT), votesFrom: 6 })).toBe(true);
     expect(votes({ ...learned(NEXT), votesFrom: 7 })).toBe(false);
     expect(votes({ ...promised(5, BASE), votesFrom: 5 })).toBe(true);
@@ -356,7 +356,7 @@ describe("a record", () => {
         expect(outcome.kind).toBe("ready");
         if (outcome.kind !== "ready") return;
         const { learner, votesFrom, chosen, loss } = outcome.plog;
-        expect(stateOf(KEY, all[place], context)?.votes).toBe(!learner && chosen.index + 1 >= votesFrom);
+        expect(stateOf(KEY, all[place], context)?.votes).toBe(!learner && chosen.position + 1 >= votesFrom);
         expect(loss).toBeGreaterThanOrEqual(losses.lossAll);
       }),
     );

@@ -186,8 +186,8 @@ describe("bytes from peers and disks", () => {
     ({ one, header: inHeader, value: inValue, chosen }) => {
       const ballot = ordinaryBallot(3, 1, 2);
       const write: RecordWrite = {
-        index: one.index,
-        floor: chosen ? one.index : one.index - 1,
+        position: one.position,
+        floor: chosen ? one.position : one.position - 1,
         promised: chosen ? NO_BALLOT : ballot,
         accepted: chosen ? NO_BALLOT : ballot,
         entry: one,
@@ -205,7 +205,7 @@ describe("bytes from peers and disks", () => {
       const damaged = new Uint8Array(RECORD_HEADER_BYTES);
       damaged.set(changed(header, inHeader).subarray(0, RECORD_HEADER_BYTES));
       const slot = {
-        position: one.index,
+        position: one.position,
         header: damaged,
         value: new Uint8Array(changed(recordValue(write), inValue)),
       };
@@ -214,7 +214,7 @@ describe("bytes from peers and disks", () => {
       if (outcome.kind === "needs-value") return;
       const { plog } = outcome;
       if (outcome.kind === "damaged") expect(plog.learner).toBe(true);
-      expect(plog.acceptedEntry === null || plog.acceptedEntry.index === plog.chosen.index + 1).toBe(true);
+      expect(plog.acceptedEntry === null || plog.acceptedEntry.position === plog.chosen.position + 1).toBe(true);
       expect(leaderOf(rawKey("uk"), plog.chosen, REPLICAS)).toBeLessThan(REPLICAS);
     },
   );

@@ -15,15 +15,15 @@ const key = userKey("k");
 
 type Records = ReadonlyMap<Key, Entry>;
 
-const entry = (index: number, text: string): Entry =>
+const entry = (position: number, text: string): Entry =>
   makeEntry(
-    { index, tombstone: false, version: index, expiryMs: 0, leader: 0, coveredFrom: 1, value: Buffer.from(text) },
+    { position, tombstone: false, version: position, expiryMs: 0, leader: 0, coveredFrom: 1, value: Buffer.from(text) },
     [],
   );
 
 const held = (records: Records, of: Key): HeldKey | null => {
   const found = records.get(of);
-  return found === undefined ? null : { key: of, index: found.index, hash: found.hash };
+  return found === undefined ? null : { key: of, position: found.position, hash: found.hash };
 };
 
 function digestOf(records: Records): string {
@@ -135,12 +135,12 @@ describe("a range that stays closed", () => {
     copier.runUntil(() => copier.copy.digest === content.digest);
     // The next comparison is with a replica that has missed the last write.
     copier.isSlow = true;
-    copier.runUntil(() => copier.records.get(key)?.index === 4);
+    copier.runUntil(() => copier.records.get(key)?.position === 4);
     copier.follow({ stage: "take", content });
     expect(copier.imported).toEqual([]);
     copier.isSlow = false;
     copier.runUntil(() => copier.imported.length > 0);
-    expect(copier.records.get(key)?.index).toBe(5);
+    expect(copier.records.get(key)?.position).toBe(5);
   });
 
   it("is copied from another replica soon if the first one is dead", () => {

@@ -62,8 +62,11 @@ it.each(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
       cluster.run(random.below(300));
     }
     cluster.run(5000);
-    const positions = keys.map((key) => ({ key, at: viewsOf(cluster, key).map(({ chosenIndex }) => chosenIndex) }));
-    expect(positions.filter(({ at }) => at.some((index) => index > 0)).length).toBeGreaterThan(keys.length / 2);
+    const positions = keys.map((key) => ({
+      key,
+      at: viewsOf(cluster, key).map(({ chosenIndex }) => chosenIndex),
+    }));
+    expect(positions.filter(({ at }) => at.some((position) => position > 0)).length).toBeGreaterThan(keys.length / 2);
     expect(positions.filter(({ at }) => new Set(at).size > 1)).toEqual([]);
   },
 );

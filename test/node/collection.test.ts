@@ -132,8 +132,8 @@ describe("a key of the cluster", () => {
     write(cluster, 0, key, { kind: "delete" });
     expect(runUntil(cluster, 10_000, () => areForgotten(cluster, [key]))).toBe(true);
     cluster.run(100);
-    expect(write(cluster, 1, own, set("first"))).toMatchObject({ index: 1, version: 1 });
-    expect(write(cluster, 1, key, set("again"))).toMatchObject({ status: "ok", index: 4 });
+    expect(write(cluster, 1, own, set("first"))).toMatchObject({ position: 1, version: 1 });
+    expect(write(cluster, 1, key, set("again"))).toMatchObject({ status: "ok", position: 4 });
     cluster.end();
   });
 });
@@ -217,7 +217,7 @@ describe("a new key of a forgotten name", () => {
     cluster.run(100);
     const second = write(cluster, 1, key, set("two"));
     if (first.status !== "ok" || second.status !== "ok") throw new Error("not written");
-    expect(second.index).toBeGreaterThan(first.index + 2);
+    expect(second.position).toBeGreaterThan(first.position + 2);
     expect(second.version).toBeGreaterThan(first.version + 100);
     const old = { kind: "version", version: first.version } as const;
     const stale = { kind: "set", value: new Uint8Array(0), expiryMs: 0, condition: old, returnOld: false } as const;

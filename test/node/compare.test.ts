@@ -10,7 +10,7 @@ const KEY = userKey("k");
 
 /** An entry with this hash is chosen at position `chosen`. `accepted` is the hash at the next position, 0 = none. */
 function held(chosen: number, hash: number, change: Partial<OwnState> = {}): OwnState {
-  const state = { key: KEY, top: chosen, chosenIndex: chosen, chosenHash: hash, acceptedHash: 0 };
+  const state = { key: KEY, top: chosen, chosenPosition: chosen, chosenHash: hash, acceptedHash: 0 };
   return { ...state, learner: false, votes: true, loss: 0, damaged: false, ...change };
 }
 
@@ -33,8 +33,8 @@ const damaged = held(0, 0, { top: 2, learner: true, votes: false, loss: 4, damag
 it.each<[string, OwnState | null, PeerState[], Standing, Action]>([
   ["does nothing when all hold the same", held(4, 9), peers(held(4, 9), held(4, 9)), whole, { kind: "none" }],
   ["does nothing about entries that peers lack", held(4, 9), peers(held(3, 8), null), whole, { kind: "none" }],
-  ["fetches a newer entry", held(3, 8), peers(held(3, 8), held(4, 9)), whole, { kind: "fetch", from: 2, index: 4 }],
-  ["fetches a missing key", null, peers(held(4, 9), null), whole, { kind: "fetch", from: 1, index: 4 }],
+  ["fetches a newer entry", held(3, 8), peers(held(3, 8), held(4, 9)), whole, { kind: "fetch", from: 2, position: 4 }],
+  ["fetches a missing key", null, peers(held(4, 9), null), whole, { kind: "fetch", from: 1, position: 4 }],
   [
     // Anti-entropy must not record this notice itself: an instance of the key may have been opened on the old record,
     // and merge would drop the base of what that instance writes.
@@ -49,14 +49,14 @@ it.each<[string, OwnState | null, PeerState[], Standing, Action]>([
     undecided(3, 8, 7),
     peers(held(4, 9), null),
     whole,
-    { kind: "fetch", from: 1, index: 4 },
+    { kind: "fetch", from: 1, position: 4 },
   ],
   [
     "reports another entry at the same position (P6)",
     held(4, 9),
     peers(held(4, 9), held(4, 7)),
     whole,
-    { kind: "diverged", from: 2, index: 4 },
+    { kind: "diverged", from: 2, position: 4 },
   ],
   [
     "opens an instance for its own undecided position (P27)",
@@ -84,28 +84,28 @@ it.each<[string, OwnState | null, PeerState[], Standing, Action]>([
     held(3, 8, learner),
     peers(undecided(4, 9, 7), held(4, 9)),
     lost,
-    { kind: "restore", votesFrom: 6, from: 1, index: 4 },
+    { kind: "restore", votesFrom: 6, from: 1, position: 4 },
   ],
   [
     "restores a missing key (P31)",
     null,
     peers(held(4, 9), null),
     lost,
-    { kind: "restore", votesFrom: 5, from: 1, index: 4 },
+    { kind: "restore", votesFrom: 5, from: 1, position: 4 },
   ],
   [
     "restores a key with promises only (P31)",
     null,
     peers(held(0, 0, { top: 1 }), null),
     lost,
-    { kind: "restore", votesFrom: 2, from: 1, index: 0 },
+    { kind: "restore", votesFrom: 2, from: 1, position: 0 },
   ],
   [
     "restores a key that nobody else holds from position 1 on (P31)",
     held(0, 0, { top: 1, ...learner }),
     peers(null, null),
     lost,
-    { kind: "restore", votesFrom: 1, from: -1, index: 0 },
+    { kind: "restore", votesFrom: 1, from: -1, position: 0 },
   ],
   ["does nothing about a key that nobody holds (P31)", null, peers(null, null), lost, { kind: "none" }],
   [
@@ -113,7 +113,7 @@ it.each<[string, OwnState | null, PeerState[], Standing, Action]>([
     held(3, 8, learner),
     peers(held(4, 9), null),
     { ...lost, isPoll: false },
-    { kind: "fetch", from: 1, index: 4 },
+    { kind: "fetch", from: 1, position: 4 },
   ],
   [
     "does not restore a key that was damaged after the poll (P31)",
@@ -134,7 +134,7 @@ it.each<[string, OwnState | null, PeerState[], Standing, Action]>([
     held(4, 9, { ...learner, top: 5 }),
     peers(held(4, 9, learner), undecided(4, 9, 7)),
     { ...lost, acceptsLoss: true },
-    { kind: "restore", votesFrom: 5, from: 1, index: 4 },
+    { kind: "restore", votesFrom: 5, from: 1, position: 4 },
   ],
   [
     // The mutant SECOND_LOSS of test/verification/spin/repair.pml: A lost its vote for position 5. B lost its vote
@@ -151,7 +151,7 @@ it.each<[string, OwnState | null, PeerState[], Standing, Action]>([
     held(4, 9, { votes: false }),
     peers(held(3, 8), held(4, 9, { top: 5 })),
     whole,
-    { kind: "recover", from: 2, index: 5 },
+    { kind: "recover", from: 2, position: 5 },
   ],
   [
     "leaves that position alone while no voter holds the entry below it (P31)",
@@ -172,7 +172,7 @@ it.each<[string, OwnState | null, PeerState[], Standing, Action]>([
     damaged,
     peers(held(4, 9), null),
     lost,
-    { kind: "fetch", from: 1, index: 4 },
+    { kind: "fetch", from: 1, position: 4 },
   ],
   [
     // The replica was once restored from position 1 on although a peer had accepted there, and an acknowledged write

@@ -12,7 +12,11 @@ import { GENESIS } from "../../src/paxos/entry.js";
 
 function early(name: string, from = 1, tick = 1): EarlyMessage {
   const key = userKey(name);
-  return { key, tick, input: { type: "message", from, message: { type: "fetch", key, index: tick, recover: false } } };
+  return {
+    key,
+    tick,
+    input: { type: "message", from, message: { type: "fetch", key, position: tick, recover: false } },
+  };
 }
 
 function holding(...messages: EarlyMessage[]): EarlyMessages {

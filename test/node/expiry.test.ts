@@ -62,7 +62,7 @@ describe.each(ENGINES)("values with a deadline, on the %s engine", (engine) => {
       expect(statsOf(cluster, replica)).toMatchObject({ expiredKeys: 300, expiredWaiting: 0, writesNotApplied: 0 });
     }
     // One tombstone each: no replica proposed a second one.
-    expect(read(cluster, 0, brief[0] ?? userKey(""))).toMatchObject({ found: false, index: 2 });
+    expect(read(cluster, 0, brief[0] ?? userKey(""))).toMatchObject({ found: false, position: 2 });
   });
 
   it("that were extended or made permanent stay", () => {

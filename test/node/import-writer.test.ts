@@ -5,7 +5,7 @@ import type { KeyEntry } from "../../src/moves/exchange.js";
 import { ImportWriter, type ImportWriterParts } from "../../src/node/moves/import-writer.js";
 import { makeEntry } from "../../src/paxos/entry.js";
 
-const fields = { index: 1, tombstone: false, version: 1, expiryMs: 0, leader: 0, coveredFrom: 1 };
+const fields = { position: 1, tombstone: false, version: 1, expiryMs: 0, leader: 0, coveredFrom: 1 };
 const entryOf = (bytes: number): KeyEntry => ({
   key: userKey("k"),
   entry: makeEntry({ ...fields, value: new Uint8Array(bytes) }, []),

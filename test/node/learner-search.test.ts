@@ -23,11 +23,11 @@ it("finds all of them, and looks at a few thousand keys at a time", () => {
   const sink = { onDurable: ignore, onRead: ignore, onFailed: ignore, onDamaged: ignore };
   const disk = new MemoryDisk("0".repeat(32));
   const store = openMemoryStore({ disk, nodeId: "n1", schedule: (run) => void later.push(run) }, sink);
-  const fields = { index: 1, tombstone: false, version: 1, expiryMs: 0, leader: 0, coveredFrom: 1 };
+  const fields = { position: 1, tombstone: false, version: 1, expiryMs: 0, leader: 0, coveredFrom: 1 };
   const entry = makeEntry({ ...fields, value: new Uint8Array(3) }, []);
   for (let i = 0; i < KEYS; i++) {
     const write: RecordWrite = {
-      ...{ index: 1, floor: 1, promised: NO_BALLOT, accepted: NO_BALLOT, entry, proposer: 0, chosen: true },
+      ...{ position: 1, floor: 1, promised: NO_BALLOT, accepted: NO_BALLOT, entry, proposer: 0, chosen: true },
       ...{ baseHash: 0, learner: LOST.includes(i), votesFrom: 0, loss: 0, live: true, expiryMs: 0 },
     };
     const header = new Uint8Array(RECORD_HEADER_BYTES);

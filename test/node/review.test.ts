@@ -442,7 +442,7 @@ describe("a node that receives many large writes of one key at once", () => {
     cluster.resume(2);
     cluster.run(1000);
     expect(codesOf(cluster)).toEqual([]);
-    expect(read(cluster, 2, KEY)).toMatchObject({ status: "ok", index: 8 });
+    expect(read(cluster, 2, KEY)).toMatchObject({ status: "ok", position: 8 });
   });
 });
 

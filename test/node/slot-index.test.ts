@@ -43,20 +43,20 @@ class Indexed {
   }
 
   put(key: Key): void {
-    const index = (this.#tops.get(key) ?? 0) + 1;
-    this.#tops.set(key, index);
-    const value = Buffer.from(String(index));
+    const position = (this.#tops.get(key) ?? 0) + 1;
+    this.#tops.set(key, position);
+    const value = Buffer.from(String(position));
     const entry = makeEntry(
-      { index, tombstone: false, version: index, expiryMs: 0, leader: 0, coveredFrom: 1, value },
+      { position, tombstone: false, version: position, expiryMs: 0, leader: 0, coveredFrom: 1, value },
       [],
     );
     const header = new Uint8Array(RECORD_HEADER_BYTES);
     encodeHeader(
-      { ...RIGHTS, index, floor: index, entry, chosen: true, baseHash: 0, live: true, expiryMs: 0 },
+      { ...RIGHTS, position, floor: position, entry, chosen: true, baseHash: 0, live: true, expiryMs: 0 },
       header,
       false,
     );
-    this.#store.put(key, index, index, header, entry.bytes);
+    this.#store.put(key, position, position, header, entry.bytes);
     this.index.note(key, this.#store.submit());
   }
 
@@ -79,7 +79,7 @@ class Indexed {
     for (let next: PagePlace | null = from; next !== null; ) {
       const page = this.index.page(ALL, next, 7);
       if (page === null) throw new Error("the place is unknown");
-      for (const { key, index, hash } of page.keys) found.push([key, hash === 0 ? 0 : index]);
+      for (const { key, position, hash } of page.keys) found.push([key, hash === 0 ? 0 : position]);
       next = page.next;
     }
     return found;

@@ -10,7 +10,7 @@ describe("the acceptor", () => {
     const unit = new Unit(2);
     unit.receiveAndFlush(1, unit.accept(low, entryAt(1, "a")));
     const [promise] = unit.receiveAndFlush(1, unit.prepare(1, high));
-    expect(promise).toMatchObject({ type: "promise", granted: true, promised: high, accepted: low, chosenIndex: 0 });
+    expect(promise).toMatchObject({ type: "promise", granted: true, promised: high, accepted: low, chosenPosition: 0 });
     expect(promise).toHaveProperty("entry.hash", entryAt(1, "a").hash);
   });
 
@@ -85,18 +85,18 @@ describe("the acceptor", () => {
   it("answers Behind if it lacks the entry below, and writes that entry and its vote in one batch (P4)", () => {
     const unit = new Unit(2);
     expect(unit.receive(1, unit.accept(low, entryAt(2, "b")))).toMatchObject([
-      { type: "behind", phase: "accept", index: 2, chosenIndex: 0 },
+      { type: "behind", phase: "accept", position: 2, chosenPosition: 0 },
     ]);
     unit.receive(1, unit.accept(low, entryAt(2, "b"), { base: entryAt(1, "a") }));
     expect(unit.self.queue.map((batch) => batch.writes.length)).toEqual([2]);
-    expect(unit.flush()).toMatchObject([{ type: "accepted", granted: true, chosenIndex: 1 }]);
+    expect(unit.flush()).toMatchObject([{ type: "accepted", granted: true, chosenPosition: 1 }]);
   });
 
   it("takes the repeated commit notice in place of the entry, if it accepted at that ballot (P4)", () => {
     const unit = new Unit(2);
     unit.receiveAndFlush(0, unit.accept(fast, entryAt(1, "a")));
     expect(unit.receiveAndFlush(1, unit.prepare(2, low, { baseBallot: fast }))).toMatchObject([
-      { granted: true, index: 2 },
+      { granted: true, position: 2 },
     ]);
   });
 
@@ -110,7 +110,7 @@ describe("the acceptor", () => {
     const unit = new Unit(2);
     unit.learn(entryAt(3, "c"));
     for (const message of [unit.prepare(3, high), unit.prepare(1, high), unit.accept(high, entryAt(2, "b"))]) {
-      expect(unit.receive(1, message)).toMatchObject([{ type: "learn", entry: { index: 3 } }]);
+      expect(unit.receive(1, message)).toMatchObject([{ type: "learn", entry: { position: 3 } }]);
     }
   });
 

@@ -21,9 +21,9 @@ describe("an entry from a peer", () => {
         if (decoded === null) return;
         passed++;
         const { requests, coveredFrom } = carryWindow(decoded);
-        const index = decoded.index + 1;
+        const position = decoded.position + 1;
         const { version, expiryMs, leader } = decoded;
-        const fields = { index, tombstone: true, version, expiryMs, leader, coveredFrom, value: new Uint8Array(0) };
+        const fields = { position, tombstone: true, version, expiryMs, leader, coveredFrom, value: new Uint8Array(0) };
         const next = makeEntry(fields, requests);
         const again = decodeEntry(next.bytes);
         expect(again).not.toBe(null);
@@ -35,9 +35,9 @@ describe("an entry from a peer", () => {
   });
 
   it("can list counters that are too far apart for a difference", () => {
-    const request = { index: 1, refusal: null, result: null, version: 1 };
+    const request = { position: 1, refusal: null, result: null, version: 1 };
     const ids = [0, Number.MAX_SAFE_INTEGER, 3].map((counter) => ({ replica: 0, incarnation: 1, counter }));
-    const fields = { index: 1, tombstone: true, version: 1, expiryMs: 0, leader: 0, coveredFrom: 1 };
+    const fields = { position: 1, tombstone: true, version: 1, expiryMs: 0, leader: 0, coveredFrom: 1 };
     const entry = makeEntry(
       { ...fields, value: new Uint8Array(0) },
       ids.map((id) => ({ ...request, id })),

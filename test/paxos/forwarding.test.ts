@@ -30,14 +30,14 @@ function onlyForwardIn(messages: readonly Message[]): ForwardMessage {
 }
 
 function reply(unit: Unit, { request, sequence }: ForwardMessage, outcome: WriteOutcome): Message[] {
-  return unit.receive(0, { type: "forward-reply", key: unit.key, request, outcome, index: 0, sequence });
+  return unit.receive(0, { type: "forward-reply", key: unit.key, request, outcome, position: 0, sequence });
 }
 
-function learn(unit: Unit, index: number): Message[] {
-  return unit.receiveAndFlush(0, { type: "learn", key: unit.key, entry: entryAt(index, "a") });
+function learn(unit: Unit, position: number): Message[] {
+  return unit.receiveAndFlush(0, { type: "learn", key: unit.key, entry: entryAt(position, "a") });
 }
 
-const okAt = (index: number): WriteOutcome => ({ status: "ok", index, version: index, result: null });
+const okAt = (position: number): WriteOutcome => ({ status: "ok", position, version: position, result: null });
 const summaryOf = (messages: readonly Message[]): number[][] =>
   forwardsIn(messages).map(({ request, since }) => [request.counter, since]);
 
@@ -152,8 +152,8 @@ describe("a write whose Submits come too late", () => {
     const fields = { key: unit.key, request, since: 0, remainingTicks: 100, targetIncarnation: 1, sequence: 1 };
     const sent = unit.receive(2, { type: "forward", operation: set("b"), ...fields });
     const ballot = fastBallot(0, 1);
-    for (let index = 2; index <= 9; index++) {
-      const accept = unit.accept(ballot, entryAt(index, "a"), { baseBallot: ballot, proposer: 0 });
+    for (let position = 2; position <= 9; position++) {
+      const accept = unit.accept(ballot, entryAt(position, "a"), { baseBallot: ballot, proposer: 0 });
       sent.push(...unit.receiveAndFlush(0, accept));
     }
     const others = sent.filter(({ type }) => type !== "accepted");
@@ -171,9 +171,9 @@ describe("a write whose Submits come too late", () => {
     const base = entryAt(3, "a", 2);
     unit.receiveAndFlush(2, unit.accept(ballot, entryAt(4, "a", 2), { base, proposer: 2 }));
     const prepared: number[] = [];
-    for (let index = 5; index <= 12; index++) {
-      const accept = unit.accept(ballot, entryAt(index, "a", 2), { baseBallot: ballot, proposer: 2 });
-      if (unit.receiveAndFlush(2, accept).some(({ type }) => type === "prepare")) prepared.push(index);
+    for (let position = 5; position <= 12; position++) {
+      const accept = unit.accept(ballot, entryAt(position, "a", 2), { baseBallot: ballot, proposer: 2 });
+      if (unit.receiveAndFlush(2, accept).some(({ type }) => type === "prepare")) prepared.push(position);
     }
     expect(prepared).toEqual([11]);
   });

@@ -13,13 +13,13 @@ const fast = fastBallot(0, 1);
 
 let sequence = 0;
 
-function submit(unit: Unit, value: string, index = 1, targetIncarnation = 1): SubmitMessage {
+function submit(unit: Unit, value: string, position = 1, targetIncarnation = 1): SubmitMessage {
   sequence++;
   return {
     type: "submit",
     key: unit.key,
-    index,
-    entry: entryAt(index, value, 1),
+    position,
+    entry: entryAt(position, value, 1),
     baseBallot: NO_BALLOT,
     base: null,
     incarnation: 1,
@@ -74,7 +74,7 @@ describe("the leader of a position", () => {
   it("attaches the chosen entry when it refuses a Submit for a decided position (P16)", () => {
     const unit = new Unit(0);
     unit.receiveAndFlush(1, { type: "learn", key: unit.key, entry: entryAt(3, "c", 1) });
-    const refused = { type: "submit-refused", index: 1, chosenIndex: 3, entry: { index: 3 } };
+    const refused = { type: "submit-refused", position: 1, chosenPosition: 3, entry: { position: 3 } };
     expect(unit.receiveAndFlush(1, submit(unit, "a"))).toMatchObject([refused]);
   });
 
@@ -111,24 +111,24 @@ describe("the leader of a position", () => {
     const vote = {
       type: "accepted",
       key: unit.key,
-      index: 1,
+      position: 1,
       ballot: fast,
       entryHash: entry.hash,
       granted: true,
     } as const;
-    const rest = { promised: fast, accepted: fast, chosenIndex: 0 };
+    const rest = { promised: fast, accepted: fast, chosenPosition: 0 };
     unit.receiveAndFlush(0, unit.accept(fast, entry));
     unit.receive(2, { ...vote, ...rest });
     expect(unit.writes).toEqual([]);
     unit.receive(0, { ...vote, ...rest });
-    expect(unit.writes).toMatchObject([{ status: "ok", index: 1 }]);
+    expect(unit.writes).toMatchObject([{ status: "ok", position: 1 }]);
   });
 
   it("never adds up the votes of two fast ballots (P5)", () => {
     const unit = new Unit(1);
     unit.ask(set("a"));
     const entryHash = unit.instance.round?.entry?.hash ?? 0;
-    const vote = { type: "accepted", key: unit.key, index: 1, entryHash, granted: true, chosenIndex: 0 } as const;
+    const vote = { type: "accepted", key: unit.key, position: 1, entryHash, granted: true, chosenPosition: 0 } as const;
     const later = fastBallot(0, 2);
     unit.receive(2, { ...vote, ballot: fast, promised: fast, accepted: fast });
     unit.receive(0, { ...vote, ballot: later, promised: later, accepted: later });
@@ -139,9 +139,9 @@ describe("the leader of a position", () => {
     const unit = new Unit(0);
     unit.ask(set("a"));
     const entryHash = unit.instance.round?.entry?.hash ?? 0;
-    const vote = { type: "accepted", key: unit.key, index: 1, ballot: fast, entryHash, granted: true } as const;
-    unit.receive(1, { ...vote, promised: fast, accepted: fast, chosenIndex: 0 });
-    unit.receive(1, { ...vote, promised: fast, accepted: fast, chosenIndex: 0 });
+    const vote = { type: "accepted", key: unit.key, position: 1, ballot: fast, entryHash, granted: true } as const;
+    unit.receive(1, { ...vote, promised: fast, accepted: fast, chosenPosition: 0 });
+    unit.receive(1, { ...vote, promised: fast, accepted: fast, chosenPosition: 0 });
     expect(unit.writes).toEqual([]);
   });
 });
@@ -184,9 +184,9 @@ describe("a Forward", () => {
   it("is looked up in the list of requests before it is proposed (P14)", () => {
     const unit = new Unit(0);
     const id = { replica: 1, incarnation: 1, counter: 4 };
-    unit.learn(entryAt(1, "x", 0, [{ id, index: 1, refusal: null, result: 3, version: 1 }]));
+    unit.learn(entryAt(1, "x", 0, [{ id, position: 1, refusal: null, result: 3, version: 1 }]));
     expect(unit.receive(1, forward(unit, 4))).toMatchObject([
-      { type: "forward-reply", outcome: { status: "ok", index: 1, result: 3 } },
+      { type: "forward-reply", outcome: { status: "ok", position: 1, result: 3 } },
     ]);
   });
 
@@ -259,7 +259,7 @@ describe("the peers that were left out", () => {
     scenario.run();
     expect(scenario.answers.get(writer)).toBe("OK at 1 (null)");
     expect(scenario.takeLog(), "no round recovered the position").not.toMatch(/prepare/i);
-    expect(scenario.instance(2).plog.chosen.index).toBe(1);
+    expect(scenario.instance(2).plog.chosen.position).toBe(1);
   });
 
   it("are none where disks are slow (P8)", () => {
@@ -272,7 +272,7 @@ describe("the peers that were left out", () => {
     const scenario = new Scenario();
     scenario.invoke(0, set("a"));
     scenario.run();
-    expect(scenario.instance(2).plog.chosen.index).toBe(1);
+    expect(scenario.instance(2).plog.chosen.position).toBe(1);
     scenario.count();
     scenario.invoke(0, set("a".repeat(20_000)));
     scenario.run();

@@ -11,22 +11,22 @@ describe("a learner", () => {
     const unit = new Unit(2);
     unit.receiveAndFlush(0, unit.accept(fast, entryAt(1, "a")));
     const { records } = unit.self.disk;
-    unit.receiveAndFlush(0, { type: "chosen", key: unit.key, index: 1, ballot: fast });
-    expect(unit.instance.plog.chosen.index).toBe(1);
+    unit.receiveAndFlush(0, { type: "chosen", key: unit.key, position: 1, ballot: fast });
+    expect(unit.instance.plog.chosen.position).toBe(1);
     expect(unit.self.disk.records).toBe(records);
   });
 
   it("records a tombstone as chosen when free space is low, so that the deleted value can go (D12, D13)", () => {
     const unit = new Unit(2);
     unit.receiveAndFlush(0, unit.accept(fast, entryAt(1, "a")));
-    unit.receiveAndFlush(0, { type: "chosen", key: unit.key, index: 1, ballot: fast });
+    unit.receiveAndFlush(0, { type: "chosen", key: unit.key, position: 1, ballot: fast });
     unit.self.context.diskFull = true;
     const deletion = makeEntry({ ...entryAt(2, ""), tombstone: true }, []);
     unit.receiveAndFlush(0, unit.accept(fast, deletion, { baseBallot: fast }));
-    unit.receiveAndFlush(0, { type: "chosen", key: unit.key, index: 2, ballot: fast });
+    unit.receiveAndFlush(0, { type: "chosen", key: unit.key, position: 2, ballot: fast });
     unit.cluster.crash(unit.self, 0, false);
     expect(unit.instance.plog, "without the commit notice too").toMatchObject({
-      chosen: { index: 2, tombstone: true },
+      chosen: { position: 2, tombstone: true },
     });
   });
 
@@ -35,10 +35,10 @@ describe("a learner", () => {
     unit.receiveAndFlush(0, unit.accept(fast, entryAt(1, "a")));
     for (const ballot of [fastBallot(0, 2), ordinaryBallot(1, 0, 1)]) {
       unit.cluster.tick += 100;
-      const sent = unit.receive(0, { type: "chosen", key: unit.key, index: 1, ballot });
+      const sent = unit.receive(0, { type: "chosen", key: unit.key, position: 1, ballot });
       expect(sent.map((message) => message.type)).toContain("fetch");
     }
-    expect(unit.instance.plog.chosen.index).toBe(0);
+    expect(unit.instance.plog.chosen.position).toBe(0);
   });
 
   // An old copy of a disk starts with a used incarnation, and can accept another entry at a used ballot before its
@@ -49,20 +49,20 @@ describe("a learner", () => {
       const unit = new Unit(2);
       unit.receiveAndFlush(0, unit.accept(fast, entryAt(1, "a")));
       Object.assign(unit.instance.plog, lost);
-      const sent = unit.receive(0, { type: "chosen", key: unit.key, index: 1, ballot: fast });
+      const sent = unit.receive(0, { type: "chosen", key: unit.key, position: 1, ballot: fast });
       expect(sent.map((message) => message.type)).toContain("fetch");
-      expect(unit.instance.plog.chosen.index).toBe(0);
+      expect(unit.instance.plog.chosen.position).toBe(0);
       unit.learn(entryAt(1, "b"));
-      expect(unit.instance.plog.chosen).toMatchObject({ index: 1, hash: entryAt(1, "b").hash });
+      expect(unit.instance.plog.chosen).toMatchObject({ position: 1, hash: entryAt(1, "b").hash });
     }
   });
 
   it("finds the position undecided again after a crash that lost the commit notice (P13)", () => {
     const unit = new Unit(2);
     unit.receiveAndFlush(0, unit.accept(fast, entryAt(1, "a")));
-    unit.receiveAndFlush(0, { type: "chosen", key: unit.key, index: 1, ballot: fast });
+    unit.receiveAndFlush(0, { type: "chosen", key: unit.key, position: 1, ballot: fast });
     unit.cluster.crash(unit.self, 0, false);
-    expect(unit.instance.plog).toMatchObject({ chosen: { index: 0 }, accepted: fast });
+    expect(unit.instance.plog).toMatchObject({ chosen: { position: 0 }, accepted: fast });
   });
 
   it("proves the entry below by a durable promise above it, across a crash (P4, P13)", () => {
@@ -70,22 +70,22 @@ describe("a learner", () => {
     unit.receiveAndFlush(0, unit.accept(fast, entryAt(1, "a")));
     unit.receiveAndFlush(1, unit.prepare(2, low, { baseBallot: fast }));
     unit.cluster.crash(unit.self, 0, false);
-    expect(unit.instance.plog).toMatchObject({ chosen: { index: 1 }, promised: low });
+    expect(unit.instance.plog).toMatchObject({ chosen: { position: 1 }, promised: low });
   });
 
   it("sends one Fetch within a retry timeout, for all signs of being behind (P26)", () => {
     const unit = new Unit(2);
-    const chosen = { type: "chosen", key: unit.key, index: 3, ballot: fast } as const;
+    const chosen = { type: "chosen", key: unit.key, position: 3, ballot: fast } as const;
     expect(unit.receive(0, chosen).length).toBe(1);
     expect(unit.receive(0, chosen).length).toBe(0);
   });
 
   it("answers a Fetch with the newest chosen entry, or not at all (P26)", () => {
     const unit = new Unit(2);
-    expect(unit.receive(0, { type: "fetch", key: unit.key, index: 1, recover: false })).toEqual([]);
+    expect(unit.receive(0, { type: "fetch", key: unit.key, position: 1, recover: false })).toEqual([]);
     unit.learn(entryAt(5, "e"));
-    expect(unit.receive(0, { type: "fetch", key: unit.key, index: 2, recover: false })).toMatchObject([
-      { type: "learn", entry: { index: 5 } },
+    expect(unit.receive(0, { type: "fetch", key: unit.key, position: 2, recover: false })).toMatchObject([
+      { type: "learn", entry: { position: 5 } },
     ]);
   });
 
@@ -93,7 +93,7 @@ describe("a learner", () => {
     const unit = new Unit(2);
     unit.learn(entryAt(5, "e"));
     unit.learn(entryAt(2, "b"));
-    expect(unit.instance.plog.chosen.index).toBe(5);
+    expect(unit.instance.plog.chosen.position).toBe(5);
     expect(unit.alarm).toBeNull();
   });
 
@@ -109,14 +109,14 @@ describe("a learner", () => {
     const unit = new Unit(2);
     unit.receiveAndFlush(1, unit.accept(high, entryAt(1, "a")));
     unit.learn(entryAt(7, "g"));
-    expect(unit.receiveAndFlush(1, unit.prepare(8, low))).toMatchObject([{ granted: true, index: 8 }]);
+    expect(unit.receiveAndFlush(1, unit.prepare(8, low))).toMatchObject([{ granted: true, position: 8 }]);
   });
 
   it("learns an entry in memory when it is out of space, and does not vote above it until space is free (D12)", () => {
     const unit = new Unit(2);
     unit.self.context.diskFull = true;
     unit.learn(entryAt(1, "a"));
-    expect(unit.instance.plog.chosen.index).toBe(1);
+    expect(unit.instance.plog.chosen.position).toBe(1);
     expect(unit.receiveAndFlush(1, unit.prepare(2, low))).toEqual([]);
     unit.self.context.diskFull = false;
     expect(unit.receiveAndFlush(1, unit.prepare(2, low))).toMatchObject([{ granted: true }]);

@@ -15,8 +15,8 @@ function alone(): { unit: Unit; ballot: Ballot; messages: Message[] } {
 }
 
 function promise(unit: Unit, ballot: Ballot, accepted: Ballot = NO_BALLOT, entry: Entry | null = null): PromiseMessage {
-  const shown = { promised: ballot, accepted, entry, chosenIndex: 0 };
-  return { type: "promise", key: unit.key, index: 1, ballot, granted: true, ...shown };
+  const shown = { promised: ballot, accepted, entry, chosenPosition: 0 };
+  return { type: "promise", key: unit.key, position: 1, ballot, granted: true, ...shown };
 }
 
 function acceptedValue(messages: readonly Message[]): Entry | undefined {
@@ -39,7 +39,7 @@ describe("two phases", () => {
     const { unit, ballot } = alone();
     unit.flush();
     const entry = acceptedValue(unit.receive(2, promise(unit, ballot)));
-    expect(entry).toMatchObject({ index: 1, leader: 1, version: 1 });
+    expect(entry).toMatchObject({ position: 1, leader: 1, version: 1 });
   });
 
   it("propose nothing for a client whose deadline passed during phase one; a no-op decides the position (P12)", () => {
@@ -130,7 +130,7 @@ describe("two phases", () => {
     scenario.run();
     const { messages } = scenario.count();
     expect([messages["submit"], messages["prepare"] ?? 0]).toEqual([1, 0]);
-    expect(scenario.instance(0).plog.chosen.index).toBe(2);
+    expect(scenario.instance(0).plog.chosen.position).toBe(2);
   });
 });
 
@@ -191,7 +191,7 @@ describe("the cost of a write", () => {
     scenario.invoke(0, set("0"));
     for (let i = 0; i < 65; i++) scenario.invoke(0, { kind: "add", delta: "1" });
     scenario.run();
-    expect(scenario.instance(0).plog.chosen.index).toBe(3);
+    expect(scenario.instance(0).plog.chosen.position).toBe(3);
     expect(scenario.count().records).toBe(9);
   });
 });

@@ -25,7 +25,7 @@ describe("a strong read", () => {
     const late = unit.state();
     expect(unit.pass(3 * RETRY_TIMEOUT).length).toBeGreaterThan(4);
     unit.receive(0, late);
-    expect(unit.reads).toMatchObject([{ status: "ok", index: 0 }]);
+    expect(unit.reads).toMatchObject([{ status: "ok", position: 0 }]);
   });
 
   it("does not count that answer for a read that began later (P18)", () => {
@@ -47,13 +47,13 @@ describe("a strong read", () => {
     unit.receive(0, unit.state({ accepted: fast }));
     expect(unit.pass(unit.self.context.lateTicks).map(({ type }) => type)).toEqual(["state-query"]);
     unit.receive(2, late);
-    expect(unit.reads).toMatchObject([{ status: "ok", index: 0 }]);
+    expect(unit.reads).toMatchObject([{ status: "ok", position: 0 }]);
   });
 
   it("returns the highest chosen entry when a majority has nothing accepted above it (P19)", () => {
     const unit = reading();
-    unit.receive(0, unit.state({ chosenIndex: 4, entry: entryAt(4, "four") }));
-    expect(unit.reads).toMatchObject([{ status: "ok", index: 4 }]);
+    unit.receive(0, unit.state({ chosenPosition: 4, entry: entryAt(4, "four") }));
+    expect(unit.reads).toMatchObject([{ status: "ok", position: 4 }]);
   });
 
   it("ignores a promise without an accepted entry (P19)", () => {
@@ -61,7 +61,7 @@ describe("a strong read", () => {
     unit.receiveAndFlush(2, unit.prepare(1, ordinaryBallot(1, 2, 1)));
     unit.ask(null);
     unit.receive(0, unit.state());
-    expect(unit.reads).toMatchObject([{ status: "ok", found: false, index: 0 }]);
+    expect(unit.reads).toMatchObject([{ status: "ok", found: false, position: 0 }]);
   });
 
   it("does not answer while an accepted entry may be chosen (P20)", () => {
@@ -69,7 +69,7 @@ describe("a strong read", () => {
     unit.receive(0, unit.state({ accepted: fast }));
     expect(unit.reads).toEqual([]);
     unit.receive(2, unit.state());
-    expect(unit.reads).toMatchObject([{ status: "ok", index: 0 }]);
+    expect(unit.reads).toMatchObject([{ status: "ok", position: 0 }]);
   });
 
   it("counts a majority of accepts with the leader as chosen, and fetches the entry (P20, P21)", () => {
@@ -79,7 +79,7 @@ describe("a strong read", () => {
     expect(unit.reads).toEqual([]);
     expect(sent.map((message) => message.type)).toEqual(["chosen", "fetch"]);
     unit.receive(0, { type: "learn", key: unit.key, entry: entryAt(1, "one") });
-    expect(unit.reads).toMatchObject([{ status: "ok", index: 1 }]);
+    expect(unit.reads).toMatchObject([{ status: "ok", position: 1 }]);
   });
 
   it("does not count a majority at a fast ballot without the leader (P20)", () => {
@@ -88,7 +88,7 @@ describe("a strong read", () => {
     unit.ask(null);
     unit.receive(2, unit.state({ accepted: fast }));
     expect(unit.reads).toEqual([]);
-    expect(unit.instance.plog.chosen.index).toBe(0);
+    expect(unit.instance.plog.chosen.position).toBe(0);
   });
 
   it("counts its own accept only when it is durable (P20)", () => {
@@ -96,7 +96,7 @@ describe("a strong read", () => {
     unit.receive(0, unit.accept(fast, entryAt(1, "a")));
     unit.ask(null);
     unit.receive(0, unit.state({ accepted: fast }));
-    expect(unit.instance.plog.chosen.index).toBe(0);
+    expect(unit.instance.plog.chosen.position).toBe(0);
   });
 
   it("recovers the position if the proposer is suspected, and only then (P20)", () => {
@@ -132,8 +132,8 @@ describe("a strong read", () => {
   it("asks another replica in the place of a learner at once (P18)", () => {
     const unit = reading(); // replica 0 was asked
     expect(unit.receive(0, unit.state({ votes: false })).map((message) => message.type)).toEqual(["state-query"]);
-    unit.receive(2, unit.state({ chosenIndex: 4, entry: entryAt(4, "four") }));
-    expect(unit.reads).toMatchObject([{ status: "ok", index: 4 }]);
+    unit.receive(2, unit.state({ chosenPosition: 4, entry: entryAt(4, "four") }));
+    expect(unit.reads).toMatchObject([{ status: "ok", position: 4 }]);
   });
 
   it("waits for a later query if it started after the current one (P18)", () => {
@@ -148,10 +148,10 @@ describe("a strong read", () => {
   it("gets only durable accepts from a voter (P18)", () => {
     const unit = new Unit(2);
     unit.receive(0, unit.accept(fast, entryAt(1, "a")));
-    const query = { type: "state-query", key: unit.key, query: 5, knownIndex: 0 } as const;
+    const query = { type: "state-query", key: unit.key, query: 5, knownPosition: 0 } as const;
     expect(unit.receive(1, query)).toMatchObject([{ accepted: NO_BALLOT }]);
     unit.flush();
-    expect(unit.receive(1, query)).toMatchObject([{ accepted: fast, chosenIndex: 0, leader: 0 }]);
+    expect(unit.receive(1, query)).toMatchObject([{ accepted: fast, chosenPosition: 0, leader: 0 }]);
   });
 
   it("confirms a failed condition before the client is answered (P21)", () => {

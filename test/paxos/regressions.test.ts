@@ -21,7 +21,7 @@ describe("regressions", () => {
     scenario.cluster.deliver(forward);
     expect(scenario.instance(0).operations.length).toBe(2); // the first write and one forwarded operation
     scenario.run();
-    expect(scenario.instance(0).plog.chosen.index).toBe(1); // adding to "a" fails, and is confirmed by a read
+    expect(scenario.instance(0).plog.chosen.position).toBe(1); // adding to "a" fails, and is confirmed by a read
   });
 
   it("does not end a Forward by the reply to an earlier one (P16)", () => {
@@ -37,7 +37,7 @@ describe("regressions", () => {
       key: scenario.key,
       request,
       outcome: { status: "not-applied", code: "LOADING", message: "" },
-      index: 1,
+      position: 1,
       sequence: 0,
     };
     scenario.cluster.forge(0, 1, back);
@@ -55,14 +55,14 @@ describe("regressions", () => {
     const writer = scenario.invoke(1, set("b"));
     const [first] = scenario.take((message) => message.type === "submit");
     if (first?.message.type !== "submit") throw new Error("no submit");
-    const { index, sequence } = first.message;
+    const { position, sequence } = first.message;
     const behind: BehindMessage = {
       type: "behind",
       key: scenario.key,
-      index,
+      position,
       ballot: NO_BALLOT,
       phase: "submit",
-      chosenIndex: index - 2,
+      chosenPosition: position - 2,
       sequence,
     };
     scenario.cluster.forge(0, 1, behind);
@@ -110,7 +110,7 @@ describe("regressions", () => {
     for (let i = 0; i < RETRY_TIMEOUT * 8; i++) cluster.advanceTick();
     scenario.run();
     expect([...scenario.answers.values()]).toEqual(["OK at 1 (1)"]);
-    expect(instance.plog.chosen.index).toBe(1);
+    expect(instance.plog.chosen.position).toBe(1);
   });
 
   it("ignores the reply to a query of an earlier incarnation (P18)", () => {

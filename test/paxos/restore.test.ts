@@ -17,7 +17,7 @@ function lost(self = 2): Unit {
 }
 
 function restore(unit: Unit, fields: Partial<RestoreInput> = {}): Message[] {
-  unit.cluster.input(unit.self, unit.key, { type: "restore", loss: 1, votesFrom: 1, index: 0, from: 0, ...fields });
+  unit.cluster.input(unit.self, unit.key, { type: "restore", loss: 1, votesFrom: 1, position: 0, from: 0, ...fields });
   return unit.sent();
 }
 
@@ -43,17 +43,17 @@ describe("a replica that lost all state", () => {
     unit.learn(entryAt(3, "old"));
     Object.assign(unit.self.context, { loss: 1, lossAll: 1, lossOpen: false });
     restart(unit);
-    expect(unit.instance.plog).toMatchObject({ learner: true, chosen: { index: 3 } });
+    expect(unit.instance.plog).toMatchObject({ learner: true, chosen: { position: 3 } });
     unit.learn(entryAt(4, "new"));
     restart(unit);
-    expect(unit.instance.plog).toMatchObject({ learner: true, chosen: { index: 4 } });
+    expect(unit.instance.plog).toMatchObject({ learner: true, chosen: { position: 4 } });
     expect(unit.receiveAndFlush(1, unit.prepare(5, low))).toEqual([]);
   });
 
   it("votes above what the peers hold, once the record that says so is durable (P31)", () => {
     const unit = lost();
     unit.learn(entryAt(3, "c"));
-    restore(unit, { votesFrom: 4, index: 3 });
+    restore(unit, { votesFrom: 4, position: 3 });
     expect(unit.receive(1, unit.prepare(4, low))).toEqual([]);
     unit.flush();
     expect(unit.receiveAndFlush(1, unit.prepare(4, low))).toMatchObject([{ type: "promise", granted: true }]);
@@ -64,36 +64,36 @@ describe("a replica that lost all state", () => {
   it("is a learner again if that record was lost before it was durable (P31)", () => {
     const unit = lost();
     unit.learn(entryAt(3, "c"));
-    restore(unit, { votesFrom: 4, index: 3 });
+    restore(unit, { votesFrom: 4, position: 3 });
     restart(unit);
     expect(unit.instance.plog.learner).toBe(true);
   });
 
   it("fetches the newest chosen entry first, and writes it once (P31)", () => {
     const unit = lost();
-    expect(restore(unit, { votesFrom: 8, index: 7, from: 1 })).toMatchObject([{ type: "fetch", index: 7 }]);
+    expect(restore(unit, { votesFrom: 8, position: 7, from: 1 })).toMatchObject([{ type: "fetch", position: 7 }]);
     unit.learn(entryAt(7, "g"));
     expect(unit.self.disk.records).toBe(1);
     restart(unit);
-    expect(unit.instance.plog).toMatchObject({ learner: false, chosen: { index: 7 }, votesFrom: 8 });
+    expect(unit.instance.plog).toMatchObject({ learner: false, chosen: { position: 7 }, votesFrom: 8 });
   });
 
   it("gives up if the entry does not come, and can be restored later (P31)", () => {
     const unit = lost();
-    restore(unit, { votesFrom: 8, index: 7, from: 1 });
+    restore(unit, { votesFrom: 8, position: 7, from: 1 });
     unit.pass(1000);
     expect(isIdle(unit.instance)).toBe(true);
-    expect(restore(unit, { votesFrom: 8, index: 7, from: 1 })).toMatchObject([{ type: "fetch", index: 7 }]);
+    expect(restore(unit, { votesFrom: 8, position: 7, from: 1 })).toMatchObject([{ type: "fetch", position: 7 }]);
   });
 
   it("does not vote up to the highest position that a peer holds undecided (P31)", () => {
     const unit = lost();
     unit.learn(entryAt(3, "c"));
-    restore(unit, { votesFrom: 5, index: 3 });
+    restore(unit, { votesFrom: 5, position: 3 });
     unit.flush();
     expect(unit.receiveAndFlush(1, unit.prepare(4, low))).toEqual([]);
     unit.ask(null);
-    expect(unit.receiveAndFlush(1, { type: "state-query", key: unit.key, query: 1, knownIndex: 3 })).toMatchObject([
+    expect(unit.receiveAndFlush(1, { type: "state-query", key: unit.key, query: 1, knownPosition: 3 })).toMatchObject([
       { type: "state-reply", votes: false },
     ]);
     unit.learn(entryAt(4, "d"));
@@ -106,7 +106,7 @@ describe("a replica that lost all state", () => {
     const unit = lost();
     Object.assign(unit.self.context, { loss: 2, lossAll: 2 });
     unit.learn(entryAt(3, "c"));
-    restore(unit, { loss: 1, votesFrom: 4, index: 3 });
+    restore(unit, { loss: 1, votesFrom: 4, position: 3 });
     unit.flush();
     expect(unit.instance.plog.learner).toBe(true);
   });
@@ -118,10 +118,10 @@ describe("a replica that lost all state", () => {
     Object.assign(unit.self.context, { loss: 1, lossAll: 1, lossOpen: true });
     restart(unit);
     expect(unit.instance.plog).toMatchObject({ learner: true, accepted: high });
-    restore(unit, { votesFrom: 4, index: 3 });
+    restore(unit, { votesFrom: 4, position: 3 });
     unit.flush();
     restart(unit);
-    expect(unit.instance.plog).toMatchObject({ learner: false, chosen: { index: 3 }, accepted: high, loss: 1 });
+    expect(unit.instance.plog).toMatchObject({ learner: false, chosen: { position: 3 }, accepted: high, loss: 1 });
   });
 });
 
@@ -137,16 +137,16 @@ describe("a key with a damaged record", () => {
       sequence: 0,
       erase: true,
       updateHeaderAt: 0,
-      writes: [{ ...NOTHING, index: 2, floor: 1, promised: low, baseHash: 5 }],
+      writes: [{ ...NOTHING, position: 2, floor: 1, promised: low, baseHash: 5 }],
     });
     restart(unit);
     expect(unit.instance).toMatchObject({ damaged: true, plog: { learner: true, loss: 1 } });
-    restore(unit, { loss: 0, votesFrom: 2, index: 1 });
+    restore(unit, { loss: 0, votesFrom: 2, position: 1 });
     unit.learn(entryAt(1, "a"));
-    expect(unit.instance.plog).toMatchObject({ learner: true, chosen: { index: 1 } });
+    expect(unit.instance.plog).toMatchObject({ learner: true, chosen: { position: 1 } });
     expect(disk.slotsOf(unit.key).map((slot) => slot.position)).toEqual([1]);
     unit.self.context.loss = 1;
-    restore(unit, { votesFrom: 2, index: 1 });
+    restore(unit, { votesFrom: 2, position: 1 });
     unit.flush();
     restart(unit);
     expect(unit.instance).toMatchObject({ damaged: false, plog: { learner: false, votesFrom: 2, loss: 1 } });
@@ -168,7 +168,7 @@ const NOTHING = {
 describe("a position that a learner finds undecided", () => {
   it("is recovered by a voter at the learner's request (P20, P30)", () => {
     const voter = new Unit(1);
-    const asked = { type: "fetch", key: voter.key, index: 1, recover: true } as const;
+    const asked = { type: "fetch", key: voter.key, position: 1, recover: true } as const;
     expect(voter.receive(2, { ...asked, recover: false })).toEqual([]);
     expect(voter.receive(2, asked).filter((message) => message.type === "prepare")).toHaveLength(2);
   });

@@ -31,7 +31,7 @@ describe("a key instance, as time passes,", () => {
     const scenario = undecided();
     scenario.crash(0);
     scenario.advance(RECOVER_TICKS * 6);
-    expect([0, 1, 2].map((id) => scenario.instance(id).plog.chosen.index)).toContain(1);
+    expect([0, 1, 2].map((id) => scenario.instance(id).plog.chosen.position)).toContain(1);
     for (const id of [0, 1, 2]) expect(isIdle(scenario.instance(id))).toBe(true);
   });
 
@@ -41,7 +41,7 @@ describe("a key instance, as time passes,", () => {
     scenario.advance(RECOVER_TICKS / 2);
     for (const { context } of scenario.cluster.replicas) context.retryTimeoutTicks = RECOVER_TICKS;
     scenario.advance(RECOVER_TICKS * 4);
-    expect([0, 1, 2].map((id) => scenario.instance(id).plog.chosen.index)).toContain(1);
+    expect([0, 1, 2].map((id) => scenario.instance(id).plog.chosen.position)).toContain(1);
   });
 
   it("asks for no wake-up when it is idle", () => {

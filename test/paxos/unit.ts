@@ -13,9 +13,9 @@ import { RETRY_TIMEOUT, RECOVER_TICKS } from "../verification/model/scenario.js"
 import { bytes } from "../verification/model/value-model.js";
 import { type Replica, ModelCluster } from "../verification/model/model-cluster.js";
 
-export function entryAt(index: number, value: string, leader = 0, requests: readonly AppliedRequest[] = []): Entry {
+export function entryAt(position: number, value: string, leader = 0, requests: readonly AppliedRequest[] = []): Entry {
   return makeEntry(
-    { index, tombstone: false, version: index, expiryMs: 0, leader, coveredFrom: 1, value: bytes(value) },
+    { position, tombstone: false, version: position, expiryMs: 0, leader, coveredFrom: 1, value: bytes(value) },
     requests,
   );
 }
@@ -108,16 +108,16 @@ export class Unit {
     return this.sent();
   }
 
-  prepare(index: number, ballot: Ballot, extra: Partial<PrepareMessage> = {}): PrepareMessage {
-    return { type: "prepare", key: this.key, index, ballot, baseBallot: NO_BALLOT, base: null, ...extra };
+  prepare(position: number, ballot: Ballot, extra: Partial<PrepareMessage> = {}): PrepareMessage {
+    return { type: "prepare", key: this.key, position, ballot, baseBallot: NO_BALLOT, base: null, ...extra };
   }
 
   accept(ballot: Ballot, entry: Entry, extra: Partial<AcceptMessage> = {}): AcceptMessage {
-    const { index } = entry;
+    const { position } = entry;
     return {
       type: "accept",
       key: this.key,
-      index,
+      position,
       ballot,
       entry,
       proposer: 1,
@@ -134,7 +134,7 @@ export class Unit {
       key: this.key,
       query: this.instance.read?.query ?? 0,
       votes: true,
-      chosenIndex: 0,
+      chosenPosition: 0,
       chosenBallot: NO_BALLOT,
       leader: 0,
       accepted: NO_BALLOT,

@@ -2,12 +2,19 @@
 import { describe, expect, it } from "vitest";
 import { type AppliedRequest, decodeEntry, type Entry, GENESIS, makeEntry, requestsOf } from "../../src/paxos/entry.js";
 import { buildNoop } from "../../src/paxos/fold.js";
-import { carryWindow, testRequest, WINDOW_BYTES, WINDOW_INDEXES } from "../../src/paxos/window.js";
+import { carryWindow, testRequest, WINDOW_BYTES, WINDOW_POSITIONS } from "../../src/paxos/window.js";
 import { set, Scenario } from "../verification/model/scenario.js";
 import { entryAt, Unit } from "./unit.js";
 
-function request(counter: number, index: number, extra: Partial<AppliedRequest> = {}): AppliedRequest {
-  return { id: { replica: 1, incarnation: 1, counter }, index, refusal: null, result: null, version: index, ...extra };
+function request(counter: number, position: number, extra: Partial<AppliedRequest> = {}): AppliedRequest {
+  return {
+    id: { replica: 1, incarnation: 1, counter },
+    position,
+    refusal: null,
+    result: null,
+    version: position,
+    ...extra,
+  };
 }
 
 /** The last of several entries. Each has the given number of requests of its own. */
@@ -16,12 +23,12 @@ function chain(perIndex: readonly number[]): Entry {
   let counter = 0;
   for (const count of perIndex) {
     const { requests, coveredFrom } = carryWindow(base);
-    const index = base.index + 1;
-    const own = Array.from({ length: count }, () => request(++counter, index));
+    const position = base.position + 1;
+    const own = Array.from({ length: count }, () => request(++counter, position));
     const fields = {
-      index,
+      position,
       tombstone: false,
-      version: index,
+      version: position,
       expiryMs: 0,
       leader: 0,
       coveredFrom,
@@ -35,8 +42,8 @@ function chain(perIndex: readonly number[]): Entry {
 describe("the list of requests", () => {
   it("covers the last positions, the newest first, and says where it starts to be complete (P14)", () => {
     const entry = chain(Array.from({ length: 20 }, () => 1));
-    expect(requestsOf(entry).map(({ index }) => index)).toEqual([20, 19, 18, 17, 16, 15, 14, 13]);
-    expect(entry.coveredFrom).toBe(20 - WINDOW_INDEXES + 1);
+    expect(requestsOf(entry).map(({ position }) => position)).toEqual([20, 19, 18, 17, 16, 15, 14, 13]);
+    expect(entry.coveredFrom).toBe(20 - WINDOW_POSITIONS + 1);
   });
 
   it("never keeps a part of a position (P14)", () => {
@@ -48,9 +55,10 @@ describe("the list of requests", () => {
     ]) {
       const entry = chain(shape);
       const kept = new Map<number, number>();
-      for (const { index } of requestsOf(entry)) kept.set(index, (kept.get(index) ?? 0) + 1);
-      for (let index = entry.coveredFrom; index <= entry.index; index++) expect(kept.get(index)).toBe(shape[index - 1]);
-      for (const index of kept.keys()) expect(index).toBeGreaterThanOrEqual(entry.coveredFrom);
+      for (const { position } of requestsOf(entry)) kept.set(position, (kept.get(position) ?? 0) + 1);
+      for (let position = entry.coveredFrom; position <= entry.position; position++)
+        expect(kept.get(position)).toBe(shape[position - 1]);
+      for (const position of kept.keys()) expect(position).toBeGreaterThanOrEqual(entry.coveredFrom);
     }
   });
 
@@ -70,7 +78,7 @@ describe("the list of requests", () => {
     const entry = entryAt(3, "x", 0, list);
     const outcomeOf = (counter: number): unknown =>
       testRequest(entry, requestsOf(entry), { replica: 1, incarnation: 1, counter }, 1);
-    expect(outcomeOf(7)).toEqual({ kind: "decided", outcome: { status: "ok", index: 3, version: 3, result: "12" } });
+    expect(outcomeOf(7)).toEqual({ kind: "decided", outcome: { status: "ok", position: 3, version: 3, result: "12" } });
     expect(outcomeOf(6)).toMatchObject({
       kind: "decided",
       outcome: { status: "failed", reason: "exists", version: 2 },
@@ -98,7 +106,7 @@ describe("the list of requests", () => {
     const unit = new Unit(0);
     unit.learn(entryAt(3, "x", 0, [request(7, 3), request(5, 2)]));
     const noop = buildNoop(unit.self.context, unit.instance);
-    expect(noop).toMatchObject({ index: 4, version: 3, tombstone: false });
+    expect(noop).toMatchObject({ position: 4, version: 3, tombstone: false });
     expect(noop.value).toEqual(unit.instance.plog.chosen.value);
     expect(requestsOf(noop).map(({ id }) => id.counter)).toEqual([7, 5]);
   });
@@ -110,7 +118,7 @@ describe("the list of requests", () => {
     scenario.invoke(0, { kind: "delete" });
     scenario.run();
     const { chosen } = scenario.instance(0).plog;
-    expect(chosen).toMatchObject({ index: 2, tombstone: true, version: 2 });
+    expect(chosen).toMatchObject({ position: 2, tombstone: true, version: 2 });
     expect(chosen.value.length).toBe(0);
     expect(requestsOf(chosen).length).toBe(2);
   });
@@ -124,7 +132,7 @@ describe("the list of requests", () => {
     ] satisfies AppliedRequest[];
     const entry = entryAt(5, "value", 2, list);
     const again = decodeEntry(entry.bytes);
-    expect(again).toMatchObject({ index: 5, leader: 2, version: 5, hash: entry.hash });
+    expect(again).toMatchObject({ position: 5, leader: 2, version: 5, hash: entry.hash });
     expect(again === null ? [] : requestsOf(again)).toEqual(list);
   });
 

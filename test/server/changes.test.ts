@@ -11,7 +11,7 @@ import { startTestServer } from "./harness.js";
 import { startHttpNode } from "./http/http-harness.js";
 import { errorLike } from "./sessions.js";
 
-const VALUE = { status: "ok", found: true, value: Buffer.from("v"), expiryMs: 0, index: 1 } as const;
+const VALUE = { status: "ok", found: true, value: Buffer.from("v"), expiryMs: 0, position: 1 } as const;
 const bulks = (...texts: string[]): Reply[] => texts.map((bulk) => ({ bulk }));
 
 describe("keyspace notifications", () => {

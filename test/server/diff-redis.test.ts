@@ -31,7 +31,7 @@ describe("the differential test", () => {
     const { ports, tampered } = await twoServers();
     tampered.service.forceRead = (key) =>
       key.endsWith("k")
-        ? { status: "ok", found: true, value: Buffer.from("?"), version: 1, expiryMs: 0, index: 1 }
+        ? { status: "ok", found: true, value: Buffer.from("?"), version: 1, expiryMs: 0, position: 1 }
         : undefined;
     const filler = Array.from({ length: 20 }, (_, i) => text("ECHO", String(i)));
     const whole = {

@@ -18,7 +18,7 @@ const EMPTY = new Uint8Array(0);
 const ZEROS = Object.fromEntries(NUMBERS.map(({ row }) => [row, 0])) as Record<(typeof NUMBERS)[number]["row"], number>;
 
 interface Stored extends LiveValue {
-  readonly index: number;
+  readonly position: number;
 }
 
 export class NaiveService implements KeyService {
@@ -65,7 +65,7 @@ export class NaiveService implements KeyService {
   }
 
   inspect(key: Key, done: (views: readonly PLogView[]) => void): void {
-    const chosenIndex = this.#values.get(key)?.index ?? 0;
+    const chosenIndex = this.#values.get(key)?.position ?? 0;
     this.#later(() => {
       const view = { nodeId: "n1", answered: true, votes: true, chosenIndex, leader: 0 };
       done([
@@ -170,7 +170,7 @@ export class NaiveService implements KeyService {
   }
 
   #live(key: Key): Stored {
-    const stored = this.#values.get(key) ?? { exists: false, value: EMPTY, version: 0, expiryMs: 0, index: 0 };
+    const stored = this.#values.get(key) ?? { exists: false, value: EMPTY, version: 0, expiryMs: 0, position: 0 };
     const expired = stored.exists && stored.expiryMs > 0 && stored.expiryMs <= Date.now();
     return expired ? { ...stored, exists: false, value: EMPTY, expiryMs: 0 } : stored;
   }
@@ -183,17 +183,17 @@ export class NaiveService implements KeyService {
     const { next } = evaluation;
     // The value is a view of received bytes: copy it, as an entry does.
     const expired = !live.exists && this.#values.get(key)?.exists === true;
-    this.#values.set(key, { ...next, value: next.value.slice(), index: live.index + 1 });
+    this.#values.set(key, { ...next, value: next.value.slice(), position: live.position + 1 });
     if (next.version !== live.version) this.#listener?.(key, next.version, next.exists, expired);
-    return { status: "ok", index: live.index + 1, version: next.version, result };
+    return { status: "ok", position: live.position + 1, version: next.version, result };
   }
 
   #look(key: Key): ReadOutcome {
     const forced = this.forceRead(key);
     if (forced !== undefined) return forced;
-    const { exists, value, version, expiryMs, index } = this.#live(key);
-    if (!exists) return { status: "ok", found: false, value: EMPTY, version: 0, expiryMs: 0, index };
-    return { status: "ok", found: true, value, version, expiryMs, index };
+    const { exists, value, version, expiryMs, position } = this.#live(key);
+    if (!exists) return { status: "ok", found: false, value: EMPTY, version: 0, expiryMs: 0, position };
+    return { status: "ok", found: true, value, version, expiryMs, position };
   }
 
   #later(job: () => void): void {
@@ -217,8 +217,8 @@ export class NaiveService implements KeyService {
     if (this.held) return;
     let count = 1 + this.#random.below(this.#jobs.length + 1);
     while (count-- > 0 && this.#jobs.length > 0) {
-      const index = this.#random.below(this.#jobs.length);
-      const [job] = this.#jobs.splice(index, 1);
+      const position = this.#random.below(this.#jobs.length);
+      const [job] = this.#jobs.splice(position, 1);
       this.pending--;
       job?.();
     }

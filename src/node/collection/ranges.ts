@@ -124,7 +124,7 @@ export class HashRanges {
     if ((this.#ranges.size === 0 && !this.#slots.hasHorizons) || !isUserKey(key)) return 0;
     const results: LoadedKey[] = [emptyLoadedKey()];
     this.#store.load([key], results);
-    return this.absentAs(key, rangeOfBucket(results[0]?.bucket ?? 0)).index;
+    return this.absentAs(key, rangeOfBucket(results[0]?.bucket ?? 0)).position;
   }
 
   /** True if this replica takes no part in one of the hash ranges of these digest buckets. */

@@ -145,7 +145,7 @@ export class HorizonRestore {
     // No replica holds the register. Such a key usually needs no restored vote, but this one does: only a write of the
     // register can end the attempt.
     else if (own === null && peers.every(({ state, open }) => state === null && (acceptsLoss || !open))) {
-      input = { type: "restore", loss, votesFrom: 1, from: -1, index: 0 };
+      input = { type: "restore", loss, votesFrom: 1, from: -1, position: 0 };
     }
     if (input !== null) this.#host.restore(key, input);
   }

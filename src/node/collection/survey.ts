@@ -67,7 +67,7 @@ export interface SurveyOptions {
 
 /** An entry of a key, by its position and hash. The hash is 0 if there is none. */
 export interface HeldEntry {
-  readonly index: number;
+  readonly position: number;
   readonly hash: number;
 }
 
@@ -76,8 +76,10 @@ export interface HeldEntry {
  * entry, no other one can be chosen there any more. So a collection need not wait for a restarted replica, which does
  * not know what was decided (F5).
  */
-export function newestOf({ chosenIndex, chosenHash, acceptedHash }: HeldState): HeldEntry {
-  return acceptedHash === 0 ? { index: chosenIndex, hash: chosenHash } : { index: chosenIndex + 1, hash: acceptedHash };
+export function newestOf({ chosenPosition, chosenHash, acceptedHash }: HeldState): HeldEntry {
+  return acceptedHash === 0
+    ? { position: chosenPosition, hash: chosenHash }
+    : { position: chosenPosition + 1, hash: acceptedHash };
 }
 
 export function survey(store: Store, context: LoadContext, range: HashRange, options: SurveyOptions): Findings {
@@ -96,8 +98,8 @@ export function survey(store: Store, context: LoadContext, range: HashRange, opt
     const held = heldState(position, header, context, () => range.horizon);
     if (held === null || held.learner || !held.votes) problem = "learner";
     else {
-      const { index, hash } = newestOf(held);
-      if (hash !== 0) addEntry(sums, seed, key, index, hash, isOver);
+      const { position, hash } = newestOf(held);
+      if (hash !== 0) addEntry(sums, seed, key, position, hash, isOver);
     }
   });
   const [a = 0, b = 0, c = 0, d = 0] = sums;

@@ -81,7 +81,7 @@ export class ClusterLayout {
 
   constructor(layout: Layout) {
     this.#layout = layout;
-    this.#index();
+    this.#position();
   }
 
   get version(): number {
@@ -187,7 +187,7 @@ export class ClusterLayout {
   adopt(layout: Layout): boolean {
     if (layout.version <= this.#layout.version) return false;
     this.#layout = layout;
-    this.#index();
+    this.#position();
     for (const listener of this.#listeners) listener();
     return true;
   }
@@ -196,7 +196,7 @@ export class ClusterLayout {
     this.#listeners.push(listener);
   }
 
-  #index(): void {
+  #position(): void {
     const { groups, ranges, moving } = this.#layout;
     this.#groups = new Map(groups.map((group) => [group.number, group]));
     const bySlot = new Array<LayoutGroup>(ranges.length === 0 ? 0 : SLOTS);

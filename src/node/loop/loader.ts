@@ -80,15 +80,15 @@ export class Loader {
     const { context } = this.#host;
     const { key } = query;
     const state = stateOf(key, records, context, this.#host.absentAs(key, rangeOfBucket(records.bucket)));
-    if (state === null || state.chosenIndex > query.knownIndex) return null; // the answer may include an entry
-    const { chosenIndex, chosenBallot, leader, accepted, proposer } = state;
+    if (state === null || state.chosenPosition > query.knownPosition) return null; // the answer may include an entry
+    const { chosenPosition, chosenBallot, leader, accepted, proposer } = state;
     const votes = state.votes && context.mayVote && context.storeWorks;
     return {
       type: "state-reply",
       key,
       query: query.query,
       votes,
-      chosenIndex,
+      chosenPosition,
       chosenBallot,
       leader,
       accepted,

@@ -36,7 +36,7 @@ export class RecordWriter {
    * `baseHash` is a floating-point number in other records.
    */
   readonly #chosen: Writable<RecordWrite> = {
-    index: 0,
+    position: 0,
     floor: 0,
     promised: NO_BALLOT,
     accepted: NO_BALLOT,
@@ -99,14 +99,14 @@ export class RecordWriter {
       // If this step also writes the record itself, the store does not hold it yet and ignores this header.
       const record = this.#chosenRecord(slot.instance);
       encodeHeader(record, this.#header, this.#namesDeadline(slot));
-      store.updateHeader(key, record.index, record.index, this.#header); // the entry is chosen: no older one is needed
+      store.updateHeader(key, record.position, record.position, this.#header); // the entry is chosen: no older one is needed
     }
     if (erase) store.drop(key); // in one run with the records that follow (D6)
     if (persist.length > 0) slot.namesDeadline = this.#writesDeadlines();
     for (const write of persist) {
       encodeHeader(write, this.#header, this.#writesDeadlines());
       const value = recordValue(write);
-      store.put(key, write.index, write.floor, this.#header, value);
+      store.put(key, write.position, write.floor, this.#header, value);
       this.#batchBytes += key.length + RECORD_HEADER_BYTES + value.length;
     }
     this.#held.addInstance(slot, slot.instance.writes);
@@ -118,7 +118,7 @@ export class RecordWriter {
     const { chosen, chosenBallot } = instance.plog;
     const { learner, votesFrom, loss } = votingRightsOf(instance);
     const record = this.#chosen;
-    record.index = record.floor = chosen.index;
+    record.position = record.floor = chosen.position;
     record.accepted = chosenBallot;
     record.entry = chosen;
     record.learner = learner;

@@ -30,20 +30,21 @@ export class HeldKeys implements RecordReader {
   }
 
   stateOf(key: Key, records: LoadedKey, wanted: Wanted): HeldKey | null {
-    if (records.corrupt) return { key, index: 1, hash: UNUSABLE_HASH };
+    if (records.corrupt) return { key, position: 1, hash: UNUSABLE_HASH };
     if (records.slots === 0) return null;
     const { position, header } = records.slot[records.slots === 2 ? 1 : 0];
     return this.stateIn(key, position, header, wanted, () => {
-      return this.#ranges.absentAs(key, rangeOfBucket(records.bucket)).index;
+      return this.#ranges.absentAs(key, rangeOfBucket(records.bucket)).position;
     });
   }
 
-  stateIn(key: Key, position: number, header: Uint8Array, wanted: Wanted, horizon: () => number): HeldKey | null {
-    const held = heldState(position, header, this.#context, horizon);
-    if (held === null || held.learner || !held.votes) return { key, index: position, hash: UNUSABLE_HASH };
-    if (held.chosenIndex > position) return null; // a leftover record from before the key was collected
-    const { index, hash } = wanted === "newest" ? newestOf(held) : { index: held.chosenIndex, hash: held.chosenHash };
-    return hash === 0 ? null : { key, index, hash };
+  stateIn(key: Key, top: number, header: Uint8Array, wanted: Wanted, horizon: () => number): HeldKey | null {
+    const held = heldState(top, header, this.#context, horizon);
+    if (held === null || held.learner || !held.votes) return { key, position: top, hash: UNUSABLE_HASH };
+    if (held.chosenPosition > top) return null; // a leftover record from before the key was collected
+    const { position, hash } =
+      wanted === "newest" ? newestOf(held) : { position: held.chosenPosition, hash: held.chosenHash };
+    return hash === 0 ? null : { key, position, hash };
   }
 
   of(keys: readonly Key[], wanted: Wanted): (HeldKey | null)[] {

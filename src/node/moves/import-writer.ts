@@ -90,14 +90,14 @@ export class ImportWriter {
     const rights = { learner: false, votesFrom: 0, loss: context.lossAll };
     const ballots = { promised: NO_BALLOT, accepted: NO_BALLOT, proposer: 0, chosen: true, baseHash: 0 };
     for (const [at, { key, entry }] of entries.entries()) {
-      const { index, expiryMs } = entry;
+      const { position, expiryMs } = entry;
       const held = this.#results[at];
       const top = held === undefined || held.slots === 0 ? 0 : held.slot[held.slots === 2 ? 1 : 0].position;
       // A copy that was given up can have left a record at this position or a higher one.
-      if (held?.corrupt === true || top >= index) store.drop(key);
-      const write = { index, floor: index, entry, ...ballots, ...rights, live: !entry.tombstone, expiryMs };
+      if (held?.corrupt === true || top >= position) store.drop(key);
+      const write = { position, floor: position, entry, ...ballots, ...rights, live: !entry.tombstone, expiryMs };
       encodeHeader(write, this.#header, context.level >= DEADLINE_LEVEL);
-      store.put(key, index, index, this.#header, entry.bytes);
+      store.put(key, position, position, this.#header, entry.bytes);
       known.note(key, turns.nextToken);
     }
   }

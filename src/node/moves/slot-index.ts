@@ -208,7 +208,7 @@ export class SlotIndex {
     const at = keys?.places.get(key);
     if (keys === undefined || at === undefined) return;
     const before = keys.held[at] ?? null;
-    if (before?.index === held?.index && before?.hash === held?.hash) return;
+    if (before?.position === held?.position && before?.hash === held?.hash) return;
     keys.held[at] = held;
     this.#digest?.replace(slot, at, before, held);
     if (this.#known[slot] !== ALL) return;
@@ -290,7 +290,7 @@ export class SlotIndex {
       if (key === undefined || slot < first || slot > last) continue;
       const keysOfSlot = this.#slots[slot];
       const held = keysOfSlot?.held[keysOfSlot.places.get(key) ?? -1] ?? null;
-      keys.set(key, held ?? { key, index: 1, hash: 0 });
+      keys.set(key, held ?? { key, position: 1, hash: 0 });
     }
     const isLast = at >= this.#changes.length;
     const next = isLast ? null : { edition: this.#edition, slot: CHANGES, at: at + this.#droppedChanges };

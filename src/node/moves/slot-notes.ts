@@ -156,7 +156,7 @@ export class SlotNotes implements OwnSlots {
    */
   absentIn(slot: number, entry: Entry): Entry {
     const horizon = this.horizonOf(slot);
-    if (horizon <= entry.index) return entry;
+    if (horizon <= entry.position) return entry;
     let absent = this.#absent.get(horizon);
     if (absent === undefined) {
       absent = absentEntry(horizon);

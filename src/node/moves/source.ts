@@ -135,7 +135,7 @@ export class Source {
     for (let at = 0; at < names.length && bytes < ENTRY_BYTES; at++) {
       held.visit(names.slice(at, at + 1), (key, records) => {
         const state = held.stateOf(key, records, wanted);
-        const record = state === null || state.hash === UNUSABLE_HASH ? undefined : recordAt(records, state.index);
+        const record = state === null || state.hash === UNUSABLE_HASH ? undefined : recordAt(records, state.position);
         if (record === undefined) return;
         const isFirst = bytes === 0;
         bytes += record.valueBytes;
@@ -162,6 +162,6 @@ export class Source {
   }
 }
 
-function recordAt({ slots, slot }: LoadedKey, index: number): LoadedKey["slot"][0] | undefined {
-  return slot.slice(0, slots).find(({ position }) => position === index);
+function recordAt({ slots, slot }: LoadedKey, wanted: number): LoadedKey["slot"][0] | undefined {
+  return slot.slice(0, slots).find(({ position }) => position === wanted);
 }

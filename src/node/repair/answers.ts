@@ -59,7 +59,7 @@ export function answerList(
     store.iterate(cursor, KEYS_PER_STEP, (key, top, header) => {
       if (!isReplicated(key) || !slots.isOpen(key)) return;
       const held = heldState(top, header, context, () => ranges.horizonOf(key));
-      if (held !== null && held.chosenIndex > top) return; // a leftover from before the key was collected
+      if (held !== null && held.chosenPosition > top) return; // a leftover from before the key was collected
       bytes += key.length + STATE_BYTES;
       keys.push(stateOf(key, top, held));
     });
@@ -71,9 +71,9 @@ export function answerList(
 
 /** A key with an unreadable header has a learner's state. This replica may have voted at positions up to `top`. */
 function stateOf(key: Key, top: number, held: HeldState | null): KeyState {
-  if (held === null) return { key, top, chosenIndex: top - 1, chosenHash: 0, acceptedHash: 0, votes: false };
-  const { chosenIndex, chosenHash, acceptedHash, votes } = held;
-  return { key, top, chosenIndex, chosenHash, acceptedHash, votes };
+  if (held === null) return { key, top, chosenPosition: top - 1, chosenHash: 0, acceptedHash: 0, votes: false };
+  const { chosenPosition, chosenHash, acceptedHash, votes } = held;
+  return { key, top, chosenPosition, chosenHash, acceptedHash, votes };
 }
 
 /** This replica has no vote for keys with a damaged record (P30). */

@@ -38,17 +38,17 @@ export interface Standing {
 export type Action =
   | { readonly kind: "none" }
   /** A peer holds a newer chosen entry. */
-  | { readonly kind: "fetch"; readonly from: ReplicaId; readonly index: number }
+  | { readonly kind: "fetch"; readonly from: ReplicaId; readonly position: number }
   /** Another entry is chosen at the same position. The key instance must see it, and stops the key (P6). */
-  | { readonly kind: "diverged"; readonly from: ReplicaId; readonly index: number }
+  | { readonly kind: "diverged"; readonly from: ReplicaId; readonly position: number }
   /** A position is undecided, and nobody is known to work on it. An instance of the key recovers it (P27). */
   | { readonly kind: "open-instance" }
   /** The position above the chosen one is undecided and this replica has no vote there, so a peer recovers it (P31). */
-  | { readonly kind: "recover"; readonly from: ReplicaId; readonly index: number }
+  | { readonly kind: "recover"; readonly from: ReplicaId; readonly position: number }
   /** The record is damaged, and no peer holds a chosen entry. A record that says "learner" replaces it (P30). */
   | { readonly kind: "record-learner" }
   /** This replica votes again from this position on (P31). */
-  | { readonly kind: "restore"; readonly votesFrom: number; readonly from: ReplicaId; readonly index: number }
+  | { readonly kind: "restore"; readonly votesFrom: number; readonly from: ReplicaId; readonly position: number }
   /** The key was collected, so its record from before the loss is deleted (F14). */
   | { readonly kind: "drop" }
   /** The key was lost again before the first loss was repaired. An operator decides (P31). */
@@ -64,40 +64,45 @@ export function compare(own: OwnState | null, peers: readonly PeerState[], stand
   for (const peer of peers) {
     if (peer.state === null) continue;
     top = Math.max(top, peer.state.top);
-    if (newest === null || peer.state.chosenIndex > (newest.state?.chosenIndex ?? 0)) newest = peer;
+    if (newest === null || peer.state.chosenPosition > (newest.state?.chosenPosition ?? 0)) newest = peer;
   }
   const from = newest?.replica ?? -1;
-  const index = newest?.state?.chosenIndex ?? 0;
+  const position = newest?.state?.chosenPosition ?? 0;
   const isLearner = own === null ? standing.lossOpen : own.learner;
   if (isLearner) {
     if (own === null && top === 0) return NONE; // no replica holds the key, so there is nothing to restore
     // A damaged record is first replaced by a readable one, which states the loss under which the key may be restored.
-    if (own?.damaged === true) return index > 0 ? { kind: "fetch", from, index } : { kind: "record-learner" };
+    if (own?.damaged === true) return position > 0 ? { kind: "fetch", from, position } : { kind: "record-learner" };
     const mayBeRestored = standing.isPoll && (own === null || own.loss <= standing.loss);
-    if (!mayBeRestored) return index > (own?.chosenIndex ?? 0) ? { kind: "fetch", from, index } : { kind: "learner" };
+    if (!mayBeRestored)
+      return position > (own?.chosenPosition ?? 0) ? { kind: "fetch", from, position } : { kind: "learner" };
     const isLostTwice = peers.some(({ state, open }) => (state === null ? open : !state.votes));
     // A key that no peer lists counts as chosen at the horizon.
     const horizon = own === null || top > 0 ? 0 : (standing.horizonOf?.(own.key) ?? 0);
     if (!isLostTwice && horizon > 0 && own !== null && own.top <= horizon) return { kind: "drop" };
-    if (!isLostTwice) return { kind: "restore", votesFrom: Math.max(top, horizon) + 1, from, index };
+    if (!isLostTwice) return { kind: "restore", votesFrom: Math.max(top, horizon) + 1, from, position };
     // The remaining voters are no majority. The position above the newest chosen entry is decided anew, or never.
-    return standing.acceptsLoss ? { kind: "restore", votesFrom: index + 1, from, index } : { kind: "refused" };
+    return standing.acceptsLoss ? { kind: "restore", votesFrom: position + 1, from, position } : { kind: "refused" };
   }
-  const ownIndex = own?.chosenIndex ?? 0;
-  if (index > ownIndex) {
+  const ownPosition = own?.chosenPosition ?? 0;
+  if (position > ownPosition) {
     // Only the commit notice is missing here. The next operation on the key brings it (P13).
-    const isAcceptedHere = own !== null && own.top === index && own.acceptedHash === newest?.state?.chosenHash;
-    return isAcceptedHere ? NONE : { kind: "fetch", from, index };
+    const isAcceptedHere = own !== null && own.top === position && own.acceptedHash === newest?.state?.chosenHash;
+    return isAcceptedHere ? NONE : { kind: "fetch", from, position };
   }
-  if (ownIndex > 0) {
-    const other = peers.find(({ state }) => state?.chosenIndex === ownIndex && state.chosenHash !== own?.chosenHash);
-    if (other !== undefined) return { kind: "diverged", from: other.replica, index: ownIndex };
+  if (ownPosition > 0) {
+    const other = peers.find(
+      ({ state }) => state?.chosenPosition === ownPosition && state.chosenHash !== own?.chosenHash,
+    );
+    if (other !== undefined) return { kind: "diverged", from: other.replica, position: ownPosition };
   }
   if (own !== null && !own.votes) {
-    const voter = peers.find(({ state }) => state?.votes === true && state.chosenIndex === ownIndex);
-    if (voter !== undefined) return { kind: "recover", from: voter.replica, index: ownIndex + 1 };
+    const voter = peers.find(({ state }) => state?.votes === true && state.chosenPosition === ownPosition);
+    if (voter !== undefined) return { kind: "recover", from: voter.replica, position: ownPosition + 1 };
   }
   const isUndecided = (own?.acceptedHash ?? 0) > 0;
-  const isUndecidedThere = peers.some(({ state }) => state !== null && state.acceptedHash > 0 && state.top > ownIndex);
+  const isUndecidedThere = peers.some(
+    ({ state }) => state !== null && state.acceptedHash > 0 && state.top > ownPosition,
+  );
   return isUndecided || isUndecidedThere ? { kind: "open-instance" } : NONE;
 }

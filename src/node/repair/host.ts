@@ -23,7 +23,7 @@ export interface AntiEntropyHost {
   send(peer: ReplicaId, message: AntiEntropyMessage): boolean;
   isReady(peer: ReplicaId): boolean;
   /** Asks a peer for its newest chosen entry. With `recover`, the peer first recovers the next position. */
-  fetch(peer: ReplicaId, key: Key, index: number, recover: boolean): void;
+  fetch(peer: ReplicaId, key: Key, position: number, recover: boolean): void;
   /** Opens an instance of the key, which recovers an undecided position (P27). */
   openInstance(key: Key): void;
   restore(key: Key, input: RestoreInput): void;

@@ -228,7 +228,7 @@ export class RangeJob {
       store.iterate(cursor, KEYS_PER_STEP, (key, top, header) => {
         if (!isReplicated(key) || !slots.isOpen(key)) return;
         const held = heldState(top, header, context, () => ranges.horizonOf(key));
-        if (held !== null && held.chosenIndex > top) return; // a leftover from before the key was collected
+        if (held !== null && held.chosenPosition > top) return; // a leftover from before the key was collected
         own.set(key, held === null ? this.#damagedState(key, top) : { key, top, ...held, damaged: false });
       });
     }
@@ -243,7 +243,7 @@ export class RangeJob {
     return {
       key,
       top,
-      chosenIndex: 0,
+      chosenPosition: 0,
       chosenHash: 0,
       acceptedHash: 0,
       learner: true,
@@ -273,20 +273,20 @@ export class RangeJob {
       case "fetch":
       case "diverged":
       case "recover":
-        this.#host.fetch(action.from, key, action.index, action.kind === "recover");
+        this.#host.fetch(action.from, key, action.position, action.kind === "recover");
         return;
       case "open-instance":
         this.#host.openInstance(key);
         return;
       case "record-learner":
-        this.#host.restore(key, { type: "restore", loss: NOT_POLLED, votesFrom: 0, from: -1, index: 0 });
+        this.#host.restore(key, { type: "restore", loss: NOT_POLLED, votesFrom: 0, from: -1, position: 0 });
         return;
       case "drop":
         if (!this.#host.hasInstance(key)) this.#host.drop(key);
         return;
       case "restore": {
-        const { votesFrom, from, index } = action;
-        this.#host.restore(key, { type: "restore", loss: this.#loss, votesFrom, from, index });
+        const { votesFrom, from, position } = action;
+        this.#host.restore(key, { type: "restore", loss: this.#loss, votesFrom, from, position });
         return;
       }
       default:

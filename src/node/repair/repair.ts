@@ -49,8 +49,8 @@ export class Repair {
       pace: new Pace(options, context.tick),
       send: (peer: ReplicaId, message: AntiEntropyMessage) => sessions.sendAntiEntropy(peer, message),
       isReady: (peer: ReplicaId) => isReady(sessions.peer(peer)),
-      fetch: (peer: ReplicaId, key: Key, index: number, recover: boolean) =>
-        turns.send(peer, { type: "fetch", key, index, recover }),
+      fetch: (peer: ReplicaId, key: Key, position: number, recover: boolean) =>
+        turns.send(peer, { type: "fetch", key, position, recover }),
       openInstance: gate.openInstance.bind(gate),
       restore: turns.enqueue.bind(turns),
       drop: (key: Key) => {

@@ -37,20 +37,20 @@ export function renderSteps(
   out: ReplyWriter,
   plan: Plan,
   answers: readonly StepAnswer[],
-  index: number,
+  position: number,
   client: Client,
   server: ServerState,
 ): boolean {
   switch (plan.kind) {
     case "read":
-      plan.render(out, readOutcome(answers[0], index), client, server);
+      plan.render(out, readOutcome(answers[0], position), client, server);
       return true;
     case "write":
-      plan.render(out, writeOutcome(answers[0], index), client, server);
+      plan.render(out, writeOutcome(answers[0], position), client, server);
       return true;
     case "read-many":
     case "write-many":
-      plan.render(out, manyOutcome(plan, answers, index), client, server);
+      plan.render(out, manyOutcome(plan, answers, position), client, server);
       return true;
     default:
       return false;
@@ -59,23 +59,23 @@ export function renderSteps(
 
 // An answer of the wrong kind may come from a peer, so nothing is asserted.
 
-function readOutcome(answer: StepAnswer | undefined, index: number): ReadOutcome {
+function readOutcome(answer: StepAnswer | undefined, position: number): ReadOutcome {
   if (answer?.kind !== "read") return LOST_READ;
-  return { status: "ok", found: answer.live.exists, ...answer.live, index };
+  return { status: "ok", found: answer.live.exists, ...answer.live, position };
 }
 
-function writeOutcome(answer: StepAnswer | undefined, index: number): WriteOutcome {
+function writeOutcome(answer: StepAnswer | undefined, position: number): WriteOutcome {
   if (answer?.kind !== "write") return LOST_WRITE;
   const { refusal: reason, result, version } = answer;
-  if (reason === null) return { status: "ok", index, version, result };
+  if (reason === null) return { status: "ok", position, version, result };
   return { status: "failed", reason, version, result };
 }
 
-function manyOutcome(plan: ReadManyPlan | WriteManyPlan, answers: readonly StepAnswer[], index: number): ManyKeys {
+function manyOutcome(plan: ReadManyPlan | WriteManyPlan, answers: readonly StepAnswer[], position: number): ManyKeys {
   const many = new ManyKeys(plan.keys, plan.kind === "write-many" ? plan.operations : null);
   answers.forEach((answer, at) => {
-    if (plan.kind === "write-many") many.addWrite(writeOutcome(answer, index));
-    else many.addRead(at, readOutcome(answer, index));
+    if (plan.kind === "write-many") many.addWrite(writeOutcome(answer, position));
+    else many.addRead(at, readOutcome(answer, position));
   });
   return many;
 }

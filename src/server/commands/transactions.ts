@@ -189,7 +189,7 @@ class Execution {
     const isDecided = outcome.status === "ok" || outcome.status === "failed";
     const answers = readStepAnswers(isDecided ? outcome.result : null, this.steps.length);
     if (answers === null) out.error("UNKNOWN the transaction was decided, but its answers were lost");
-    else this.renderAll(out, answers, outcome.status === "ok" ? outcome.index : 0);
+    else this.renderAll(out, answers, outcome.status === "ok" ? outcome.position : 0);
   }
 
   /**

@@ -63,8 +63,8 @@ function world() {
       clock.after(behaviour === "answers after a second" ? 1000 : 5, () => {
         if (isRead) {
           const value = Buffer.from(String(applied.length));
-          sink.onRead(tag, { status: "ok", found: true, value, version: 1, expiryMs: 0, index: 1 });
-        } else sink.onWrite(tag, { status: "ok", index: 1, version: 1, result: applied.length });
+          sink.onRead(tag, { status: "ok", found: true, value, version: 1, expiryMs: 0, position: 1 });
+        } else sink.onWrite(tag, { status: "ok", position: 1, version: 1, result: applied.length });
       });
     };
     const keys = {

@@ -143,7 +143,7 @@ describe("the delay of a batch", () => {
 
   it("ends when a message waits for the batch", () => {
     const { held, delay } = withRecord(0);
-    held.hold({ to: 1, message: { type: "fetch", key: KEY, index: 1, recover: false } }, held.nextToken);
+    held.hold({ to: 1, message: { type: "fetch", key: KEY, position: 1, recover: false } }, held.nextToken);
     expect(delay.submitTick(100)).toBe(0);
   });
 

@@ -11,8 +11,8 @@ function slotOf(name: string): InstanceSlot {
   return new InstanceTable().add(newKeyInstance(userKey(name), emptyPLog()));
 }
 
-function envelope(index: number): Envelope {
-  return { to: 1, message: { type: "fetch", key: userKey("k"), index, recover: false } };
+function envelope(position: number): Envelope {
+  return { to: 1, message: { type: "fetch", key: userKey("k"), position, recover: false } };
 }
 
 describe("held messages", () => {

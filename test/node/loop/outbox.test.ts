@@ -10,12 +10,12 @@ import type { Message } from "../../../src/paxos/message.js";
 
 const KEY = userKey("k");
 
-function fetch(index: number): Message {
-  return { type: "fetch", key: KEY, index, recover: false };
+function fetch(position: number): Message {
+  return { type: "fetch", key: KEY, position, recover: false };
 }
 
-function notice(index: number): Message {
-  return { type: "chosen", key: KEY, index, ballot: { round: 0, replica: 0, incarnation: 1 } };
+function notice(position: number): Message {
+  return { type: "chosen", key: KEY, position, ballot: { round: 0, replica: 0, incarnation: 1 } };
 }
 
 /** Records each frame as its watermark and its message types. */
@@ -80,7 +80,7 @@ describe("an outbox", () => {
   });
 
   it("limits the number of waiting commit notices", () => {
-    for (let index = 1; index <= 256; index++) outbox.add(notice(index), 9, 100);
+    for (let position = 1; position <= 256; position++) outbox.add(notice(position), 9, 100);
     outbox.flush(9, 100);
     expect(wire.frames).toHaveLength(1);
     expect(outbox.hasWaitingNotices).toBe(false);

@@ -22,10 +22,19 @@ it("a header update keeps the form of the record on the disk, and a new record c
   const sink = { onDurable: ignore, onRead: ignore, onFailed: ignore, onDamaged: ignore };
   const store = openMemoryStore({ disk: new MemoryDisk("0".repeat(32)), nodeId: "n1", schedule }, sink);
   const key = userKey("k");
-  const fields = { index: 1, tombstone: false, version: 1, expiryMs: 4e12, leader: 0, coveredFrom: 1 };
+  const fields = { position: 1, tombstone: false, version: 1, expiryMs: 4e12, leader: 0, coveredFrom: 1 };
   const entry = makeEntry({ ...fields, value: new Uint8Array(3) }, []);
   const write: RecordWrite = {
-    ...{ index: 1, floor: 1, promised: NO_BALLOT, accepted: NO_BALLOT, entry, proposer: 0, chosen: true, baseHash: 0 },
+    ...{
+      position: 1,
+      floor: 1,
+      promised: NO_BALLOT,
+      accepted: NO_BALLOT,
+      entry,
+      proposer: 0,
+      chosen: true,
+      baseHash: 0,
+    },
     ...{ learner: false, votesFrom: 0, loss: 0, live: true, expiryMs: entry.expiryMs },
   };
   const header = new Uint8Array(RECORD_HEADER_BYTES);

@@ -46,35 +46,37 @@ export class Facts {
       if (item.kind === "vote") votes.push(item);
     }
     const chosen: (Entry | undefined)[] = [GENESIS];
-    for (let index = 1; ; index++) {
-      const here = votes.filter((vote) => vote.entry.index === index);
+    for (let position = 1; ; position++) {
+      const here = votes.filter((vote) => vote.entry.position === position);
       if (here.length === 0) return this.#checkRequests(chosen) ?? chosen;
-      const base = chosen[index - 1];
+      const base = chosen[position - 1];
       const problem =
-        base === undefined ? `P4: votes at index ${index}, but nothing is chosen below` : this.#at(here, base, chosen);
+        base === undefined
+          ? `P4: votes at position ${position}, but nothing is chosen below`
+          : this.#at(here, base, chosen);
       if (problem !== null) return problem;
     }
   }
 
   /** Adds the entry that these votes of one index have chosen. */
   #at(votes: readonly Vote[], base: Entry, chosen: (Entry | undefined)[]): string | null {
-    const leader = base.index === 0 ? hashKey(this.#cache.key) % REPLICAS : base.leader;
+    const leader = base.position === 0 ? hashKey(this.#cache.key) % REPLICAS : base.leader;
     for (const vote of votes) {
       let voters = 0;
       for (const other of votes) {
         if (!sameBallot(other.ballot, vote.ballot)) continue;
         if (other.entry.hash !== vote.entry.hash) {
-          return `ONE BALLOT, TWO ENTRIES: ${ballotName(vote.ballot)} at index ${vote.entry.index}`;
+          return `ONE BALLOT, TWO ENTRIES: ${ballotName(vote.ballot)} at position ${vote.entry.position}`;
         }
         voters |= 1 << other.replica;
       }
       if (countVotes(voters) < majorityOf(REPLICAS)) continue;
       if (isFastBallot(vote.ballot) && ((voters >> leader) & 1) === 0) continue; // P9
-      const { index } = vote.entry;
-      if (chosen[index] !== undefined && chosen[index].hash !== vote.entry.hash) {
-        return `AGREEMENT: two entries chosen at index ${index}`;
+      const { position } = vote.entry;
+      if (chosen[position] !== undefined && chosen[position].hash !== vote.entry.hash) {
+        return `AGREEMENT: two entries chosen at position ${position}`;
       }
-      chosen[index] = vote.entry;
+      chosen[position] = vote.entry;
     }
     return null;
   }
@@ -82,16 +84,16 @@ export class Facts {
   #checkRequests(chosen: Chosen): string | null {
     const at = new Map<number, number>();
     for (const entry of chosen) {
-      if (entry === undefined || entry.index === 0) continue;
+      if (entry === undefined || entry.position === 0) continue;
       for (const operation of this.operationsIn(entry)) {
         const other = at.get(operation);
         if (other !== undefined) {
-          return `APPLIED TWICE: operation ${operation} at index ${other} and ${entry.index}`;
+          return `APPLIED TWICE: operation ${operation} at position ${other} and ${entry.position}`;
         }
-        at.set(operation, entry.index);
+        at.set(operation, entry.position);
       }
       const lacking = this.#missingRequest(entry, chosen);
-      if (lacking >= 0) return `P14: the list at index ${entry.index} lacks operation ${lacking}`;
+      if (lacking >= 0) return `P14: the list at position ${entry.position} lacks operation ${lacking}`;
     }
     return null;
   }
@@ -103,8 +105,8 @@ export class Facts {
       listed = new Set(requestsOf(entry).map((request) => request.id.counter - 1));
       this.#listed.set(entry.hash, listed);
     }
-    for (let index = Math.max(entry.coveredFrom, 1); index < entry.index; index++) {
-      const below = chosen[index];
+    for (let position = Math.max(entry.coveredFrom, 1); position < entry.position; position++) {
+      const below = chosen[position];
       if (below === undefined) continue;
       for (const operation of this.operationsIn(below)) if (!listed.has(operation)) return operation;
     }
@@ -116,7 +118,7 @@ export class Facts {
     let own = this.#own.get(entry.hash);
     if (own === undefined) {
       own = requestsOf(entry)
-        .filter((request) => request.index === entry.index && request.refusal === null)
+        .filter((request) => request.position === entry.position && request.refusal === null)
         .map((request) => request.id.counter - 1)
         .filter((operation) => operation < this.#cache.operations.length);
       this.#own.set(entry.hash, own);
@@ -132,24 +134,24 @@ export class Facts {
     lowOf: (operation: number) => number,
   ): string | null {
     const newest = this.#cache.state(transition.next).chosen;
-    const fact = chosen[newest.index];
+    const fact = chosen[newest.position];
     if (fact === undefined)
-      return `AGREEMENT: index ${newest.index} is taken as chosen, but no majority of disks holds it`;
-    if (fact.hash !== newest.hash) return `AGREEMENT: another entry is taken as chosen at index ${newest.index}`;
+      return `AGREEMENT: position ${newest.position} is taken as chosen, but no majority of disks holds it`;
+    if (fact.hash !== newest.hash) return `AGREEMENT: another entry is taken as chosen at position ${newest.position}`;
     for (const write of transition.durable) {
       if (write.chosen) {
-        if (chosen[write.index]?.hash !== write.entry?.hash)
-          return `AGREEMENT: a wrong chosen record at index ${write.index}`;
-      } else if (chosen[write.index - 1]?.hash !== write.baseHash && write.index > 1) {
-        return `P13: the record at index ${write.index} names another base than the chosen entry`;
+        if (chosen[write.position]?.hash !== write.entry?.hash)
+          return `AGREEMENT: a wrong chosen record at position ${write.position}`;
+      } else if (chosen[write.position - 1]?.hash !== write.baseHash && write.position > 1) {
+        return `P13: the record at position ${write.position} names another base than the chosen entry`;
       }
     }
     for (const entry of chosen) {
-      if (entry === undefined || entry.index === 0) continue;
+      if (entry === undefined || entry.position === 0) continue;
       for (const operation of this.operationsIn(entry)) {
         const fate = fateOf(operation);
         if (fate === "not-applied" || fate === "failed") {
-          return `NOT APPLIED (${fate}) became visible: operation ${operation} at index ${entry.index}`;
+          return `NOT APPLIED (${fate}) became visible: operation ${operation} at position ${entry.position}`;
         }
       }
     }
@@ -163,23 +165,24 @@ export class Facts {
   #checkReply({ operation, outcome }: Reply, chosen: Chosen, low: number): string | null {
     if (outcome.status === "refused" || outcome.status === "unknown") return null;
     const applied = chosen.find(
-      (entry) => entry !== undefined && entry.index > 0 && this.operationsIn(entry).includes(operation),
+      (entry) => entry !== undefined && entry.position > 0 && this.operationsIn(entry).includes(operation),
     );
     if (outcome.status === "not-applied")
       return applied === undefined ? null : `NOT APPLIED, but operation ${operation} was`;
     if (outcome.status === "failed") return this.#checkFailure(operation, outcome, chosen, low);
-    const { index } = outcome;
+    const { position } = outcome;
     if ("found" in outcome) {
-      if (index < low) return `STALE READ: answered index ${index}, index ${low} was acknowledged before it began`;
-      const entry = chosen[index];
-      if (entry === undefined) return `READ of index ${index}, which is not chosen`;
+      if (position < low)
+        return `STALE READ: answered position ${position}, position ${low} was acknowledged before it began`;
+      const entry = chosen[position];
+      if (entry === undefined) return `READ of position ${position}, which is not chosen`;
       const same = outcome.found ? !entry.tombstone && text(entry.value) === text(outcome.value) : entry.tombstone;
-      return same ? null : `READ of index ${index} returned something else than the entry there`;
+      return same ? null : `READ of position ${position} returned something else than the entry there`;
     }
-    if (applied?.index !== index) return `OK, but operation ${operation} was not applied at index ${index}`;
-    return index > low
+    if (applied?.position !== position) return `OK, but operation ${operation} was not applied at position ${position}`;
+    return position > low
       ? null
-      : `WRITE BEHIND AN ACKNOWLEDGED ONE: index ${index}, ${low} was acknowledged before it began`;
+      : `WRITE BEHIND AN ACKNOWLEDGED ONE: position ${position}, ${low} was acknowledged before it began`;
   }
 
   /** Checks that the condition fails on an entry that was the newest one at some time during the operation. */
@@ -201,11 +204,11 @@ export class Facts {
       const version = entry.tombstone ? 0 : entry.version;
       if (modelEvaluate(core, value, 0).refusal === outcome.reason && version === outcome.version) return null;
     }
-    return `FAILED (${outcome.reason}) on no entry from index ${low}: operation ${operation}`;
+    return `FAILED (${outcome.reason}) on no entry from position ${low}: operation ${operation}`;
   }
 }
 
 /** The highest index that the reply acknowledges; 0 = none. */
 export function acknowledgedIndex({ outcome }: Reply): number {
-  return outcome.status === "ok" ? outcome.index : 0;
+  return outcome.status === "ok" ? outcome.position : 0;
 }

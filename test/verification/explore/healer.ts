@@ -36,18 +36,18 @@ class HealingRecorder implements Partial<Observer> {
   onStep(_replica: Replica, instance: KeyInstance, _input: Input, effects: Effects): void {
     if (effects.alarm !== null) this.problem ??= `ALARM while healing: ${effects.alarm}`;
     const { chosen } = instance.plog;
-    if (chosen.index === 0) return;
-    const known = this.chosen.get(chosen.index);
-    if (known === undefined) this.chosen.set(chosen.index, chosen);
+    if (chosen.position === 0) return;
+    const known = this.chosen.get(chosen.position);
+    if (known === undefined) this.chosen.set(chosen.position, chosen);
     else if (known.hash !== chosen.hash)
-      this.problem ??= `AGREEMENT while healing: two entries at index ${chosen.index}`;
+      this.problem ??= `AGREEMENT while healing: two entries at position ${chosen.position}`;
   }
 
   onWriteReply(
     _replica: Replica,
     _key: string,
     client: number,
-    outcome: { readonly status: string; readonly index?: number },
+    outcome: { readonly status: string; readonly position?: number },
   ): void {
     this.#answer(client, outcome);
   }
@@ -56,15 +56,15 @@ class HealingRecorder implements Partial<Observer> {
     _replica: Replica,
     _key: string,
     client: number,
-    outcome: { readonly status: string; readonly index?: number },
+    outcome: { readonly status: string; readonly position?: number },
   ): void {
     this.#answer(client, outcome);
   }
 
-  #answer(client: number, { status, index = 0 }: { readonly status: string; readonly index?: number }): void {
+  #answer(client: number, { status, position = 0 }: { readonly status: string; readonly position?: number }): void {
     if (client < FIRST_CLIENT) return;
     this.answers.set(client, status);
-    this.top = Math.max(this.top, index);
+    this.top = Math.max(this.top, position);
   }
 }
 
@@ -108,14 +108,14 @@ export class Healer {
 
   #compare(healed: Healed, chosen: Chosen, acknowledged: number): string | null {
     for (const entry of chosen) {
-      if (entry === undefined || entry.index === 0) continue;
-      const other = healed.chosen.get(entry.index);
+      if (entry === undefined || entry.position === 0) continue;
+      const other = healed.chosen.get(entry.position);
       if (other !== undefined && other.hash !== entry.hash)
-        return `AGREEMENT: healing replaces the entry at index ${entry.index}`;
+        return `AGREEMENT: healing replaces the entry at position ${entry.position}`;
     }
-    const newest = chosen.reduce((most, entry) => Math.max(most, entry?.index ?? 0), 0);
+    const newest = chosen.reduce((most, entry) => Math.max(most, entry?.position ?? 0), 0);
     if (healed.top <= Math.max(acknowledged, newest))
-      return `LOST: index ${Math.max(acknowledged, newest)} was lost while healing`;
+      return `LOST: position ${Math.max(acknowledged, newest)} was lost while healing`;
     return null;
   }
 

@@ -27,10 +27,10 @@ export function isObsolete(
     case "submit-refused":
       return round?.phase !== "submit" || round.submitSequence !== message.sequence;
     case "chosen":
-      return !mayLoseState && message.index <= plog.chosen.index;
+      return !mayLoseState && message.position <= plog.chosen.position;
     case "learn":
-      if (mayLoseState || message.entry.index > plog.chosen.index) return false;
-      return message.entry.index < plog.chosen.index || message.entry.hash === plog.chosen.hash;
+      if (mayLoseState || message.entry.position > plog.chosen.position) return false;
+      return message.entry.position < plog.chosen.position || message.entry.hash === plog.chosen.hash;
     default:
       return false;
   }

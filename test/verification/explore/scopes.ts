@@ -116,7 +116,7 @@ export const SCOPES: readonly Scope[] = [
     lost: ["chosen"],
   },
   {
-    name: "next-index",
+    name: "next-position",
     aims: "P4, P7, P13: the base rule, piggybacked commit notices, the leader that the chosen entry names",
     operations: "w0 w1 w0",
     suspects: "1>0",

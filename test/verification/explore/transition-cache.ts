@@ -88,14 +88,14 @@ class StepRecorder implements Partial<Observer> {
   durable: RecordWrite[] = [];
   problem: string | null = null;
   /** The durable state of the undecided position. */
-  held = { index: 0, promised: NO_BALLOT, accepted: NO_BALLOT };
+  held = { position: 0, promised: NO_BALLOT, accepted: NO_BALLOT };
   checksLeaving = true;
 
   begin(replica: Replica, key: Key): void {
     this.replies = [];
     this.durable = [];
     this.problem = null;
-    this.held = { index: 0, promised: NO_BALLOT, accepted: NO_BALLOT };
+    this.held = { position: 0, promised: NO_BALLOT, accepted: NO_BALLOT };
     for (const slot of replica.disk.slotsOf(key)) this.#hold(slot.write);
   }
 
@@ -104,10 +104,10 @@ class StepRecorder implements Partial<Observer> {
   }
 
   #hold(write: RecordWrite): void {
-    const { index, promised, accepted } = write;
+    const { position, promised, accepted } = write;
     this.held = write.chosen
-      ? { index: index + 1, promised: NO_BALLOT, accepted: NO_BALLOT }
-      : { index, promised, accepted };
+      ? { position: position + 1, promised: NO_BALLOT, accepted: NO_BALLOT }
+      : { position, promised, accepted };
   }
 
   onStep(
@@ -123,22 +123,23 @@ class StepRecorder implements Partial<Observer> {
 
   onLeave(replica: Replica, _instance: KeyInstance | undefined, { message }: { readonly message: Message }): void {
     if (!this.checksLeaving || replica.disk.torn) return;
-    const holds = (index: number, ballot: Ballot, what: "promised" | "accepted"): boolean =>
-      this.held.index > index || (this.held.index === index && compareBallots(this.held[what], ballot) >= 0);
+    const holds = (position: number, ballot: Ballot, what: "promised" | "accepted"): boolean =>
+      this.held.position > position ||
+      (this.held.position === position && compareBallots(this.held[what], ballot) >= 0);
     let good = true;
-    if (message.type === "promise" && message.granted) good = holds(message.index, message.ballot, "promised");
-    else if (message.type === "accepted" && message.granted) good = holds(message.index, message.ballot, "accepted");
+    if (message.type === "promise" && message.granted) good = holds(message.position, message.ballot, "promised");
+    else if (message.type === "accepted" && message.granted) good = holds(message.position, message.ballot, "accepted");
     else if (message.type === "state-reply" && isBallot(message.accepted))
-      good = holds(message.chosenIndex + 1, message.accepted, "accepted");
+      good = holds(message.chosenPosition + 1, message.accepted, "accepted");
     if (!good) this.fail(`P2: ${message.type} leaves before its record is durable`);
   }
 
   onDurable(_replica: Replica, batch: Batch): void {
     for (const write of batch.writes) {
       const { held } = this;
-      if (write.index < held.index - 1 || (write.index < held.index && !write.chosen))
+      if (write.position < held.position - 1 || (write.position < held.position && !write.chosen))
         this.fail("P24: the disk goes back");
-      if (!write.chosen && write.index === held.index) {
+      if (!write.chosen && write.position === held.position) {
         if (compareBallots(write.promised, held.promised) < 0) this.fail("P1: the promise on the disk is lowered");
         if (compareBallots(write.accepted, held.accepted) < 0) this.fail("P1: the accept on the disk is lowered");
       }
@@ -366,7 +367,7 @@ export class TransitionCache {
   }
 
   #vote(replica: number, ballot: Ballot, entry: Entry): number {
-    const name = `${replica} ${contentName(ballot)}${entry.index} ${entry.hash}`;
+    const name = `${replica} ${contentName(ballot)}${entry.position} ${entry.hash}`;
     return this.#itemNumber(name, { kind: "vote", replica, ballot, entry });
   }
 

@@ -64,14 +64,16 @@ export class Disk {
       const header = new Uint8Array(RECORD_HEADER_BYTES);
       encodeHeader(write, header, true);
       const slot: Slot = {
-        position: write.index,
+        position: write.position,
         floor: write.floor,
         header,
         durableHeader: header,
         value: recordValue(write),
         write,
       };
-      const kept = this.slotsOf(batch.key).filter((old) => old.position >= write.floor && old.position !== write.index);
+      const kept = this.slotsOf(batch.key).filter(
+        (old) => old.position >= write.floor && old.position !== write.position,
+      );
       kept.push(slot);
       kept.sort((a, b) => a.position - b.position);
       assert(kept.length <= 2, "a key has at most two live records (D5)");

@@ -23,20 +23,20 @@ function leadsByProposing(): MutantHooks {
   const before = (replica: Replica, instance: KeyInstance, input: Input): Input => {
     const { plog } = instance;
     const self = replica.id;
-    const isMine = (index: number): boolean =>
-      index > 0 && pendingOperations(instance).some((pending) => pending.lastProposed === index);
-    const { index } = plog.chosen;
-    const leads = instance.round?.phase === "fast" && instance.round.index === index + 1;
-    if (isMine(index) || (leads && index > 0)) plog.chosen = withLeader(plog.chosen, self);
-    if (plog.acceptedEntry !== null && isMine(plog.acceptedEntry.index)) {
+    const isMine = (position: number): boolean =>
+      position > 0 && pendingOperations(instance).some((pending) => pending.lastProposed === position);
+    const { position } = plog.chosen;
+    const leads = instance.round?.phase === "fast" && instance.round.position === position + 1;
+    if (isMine(position) || (leads && position > 0)) plog.chosen = withLeader(plog.chosen, self);
+    if (plog.acceptedEntry !== null && isMine(plog.acceptedEntry.position)) {
       plog.acceptedEntry = withLeader(plog.acceptedEntry, self);
     }
     if (input.type !== "message") return input;
     const { message } = input;
-    if (message.type === "accept" && isFastBallot(message.ballot) && message.index === plog.chosen.index + 1) {
+    if (message.type === "accept" && isFastBallot(message.ballot) && message.position === plog.chosen.position + 1) {
       plog.chosen = withLeader(plog.chosen, message.ballot.replica);
     }
-    if (message.type !== "learn" || !isMine(message.entry.index)) return input;
+    if (message.type !== "learn" || !isMine(message.entry.position)) return input;
     return { ...input, message: { ...message, entry: withLeader(message.entry, self) } };
   };
   return {
@@ -53,14 +53,14 @@ function dropsRequests(): MutantHooks {
   return {
     beforeStep: (_cluster, _replica, instance, input) => {
       const { chosen } = instance.plog;
-      if (chosen.index > 0 && instance.operations.length === 0) {
+      if (chosen.position > 0 && instance.operations.length === 0) {
         instance.plog.chosen = { ...makeEntry(chosen, []), hash: chosen.hash };
       }
       return input;
     },
     afterStep: (_cluster, replica, instance) => {
       const { chosen } = instance.plog;
-      if (chosen.index === 0 || requestsOf(chosen).length > 0) return;
+      if (chosen.position === 0 || requestsOf(chosen).length > 0) return;
       const held = replica.disk.slotsOf(instance.key).find(({ write }) => write.entry?.hash === chosen.hash)
         ?.write.entry;
       const flying = replica.queue
@@ -94,7 +94,7 @@ export const LOSS_MUTANTS: readonly Mutant[] = [
     rule: "P4",
     make: () =>
       onMessage((message, _replica, { plog }) =>
-        message.type === "accept" && message.index === plog.chosen.index + 2 && plog.acceptedEntry !== null
+        message.type === "accept" && message.position === plog.chosen.position + 2 && plog.acceptedEntry !== null
           ? { ...message, baseBallot: plog.accepted }
           : message,
       ),
@@ -116,7 +116,7 @@ export const LOSS_MUTANTS: readonly Mutant[] = [
       afterCrash: (_cluster, { disk, context }) => {
         for (const key of [...disk.keys()]) {
           const { chosen, promised } = disk.load(key, context).plog;
-          if (chosen.index > 0 && chosen.tombstone && !isBallot(promised)) disk.forget(key);
+          if (chosen.position > 0 && chosen.tombstone && !isBallot(promised)) disk.forget(key);
         }
       },
     }),

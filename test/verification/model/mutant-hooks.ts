@@ -75,7 +75,7 @@ export function ownState(replica: Replica, instance: KeyInstance, query: number)
     key: instance.key,
     query,
     votes: true,
-    chosenIndex: chosen.index,
+    chosenPosition: chosen.position,
     chosenBallot,
     leader: leaderOf(instance.key, chosen, replica.context.replicas),
     accepted: NO_BALLOT,

@@ -54,7 +54,7 @@ const votes: readonly Mutant[] = [
     rule: "P5",
     make: () =>
       onMessage((message, _replica, instance) => {
-        if (message.type === "prepare" && message.index === instance.plog.chosen.index + 1)
+        if (message.type === "prepare" && message.position === instance.plog.chosen.position + 1)
           instance.plog.promised = NO_BALLOT;
         return message;
       }),
@@ -65,7 +65,9 @@ const votes: readonly Mutant[] = [
     make: () =>
       onMessage((message, _replica, instance) => {
         const low =
-          message.type === "accept" && message.ballot.round > 0 && message.index === instance.plog.chosen.index + 1;
+          message.type === "accept" &&
+          message.ballot.round > 0 &&
+          message.position === instance.plog.chosen.position + 1;
         if (low) instance.plog.promised = NO_BALLOT;
         return message;
       }),
@@ -91,10 +93,10 @@ const votes: readonly Mutant[] = [
     rule: "P4",
     make: () =>
       onMessage((message, replica, instance, from, cluster) => {
-        if (message.type === "prepare" && instance.plog.chosen.index >= message.index) {
-          const { key, index, ballot } = message;
-          const empty = { promised: ballot, accepted: NO_BALLOT, entry: null, chosenIndex: index - 1 };
-          cluster.forge(replica.id, from, { type: "promise", key, index, ballot, granted: true, ...empty });
+        if (message.type === "prepare" && instance.plog.chosen.position >= message.position) {
+          const { key, position, ballot } = message;
+          const empty = { promised: ballot, accepted: NO_BALLOT, entry: null, chosenPosition: position - 1 };
+          cluster.forge(replica.id, from, { type: "promise", key, position, ballot, granted: true, ...empty });
         }
         return message;
       }),
@@ -155,7 +157,7 @@ const fastBallotOnly: readonly Mutant[] = [
     rule: "P3",
     make: () =>
       onMessage((message, _replica, instance) => {
-        const open = message.type === "accept" && message.index === instance.plog.chosen.index + 1;
+        const open = message.type === "accept" && message.position === instance.plog.chosen.position + 1;
         const other = open && !sameBallot(message.ballot, instance.plog.accepted) && isFastBallot(message.ballot);
         if (other && isFastBallot(instance.plog.accepted)) clearVote(instance);
         return message;
@@ -231,7 +233,7 @@ const reads: readonly Mutant[] = [
     rule: "P25",
     make: () => ({
       afterStep: (cluster, replica, instance) => {
-        const { index } = instance.plog.chosen;
+        const { position } = instance.plog.chosen;
         for (const { client } of instance.expiredReads.splice(0)) {
           const absent = {
             status: "ok",
@@ -239,7 +241,7 @@ const reads: readonly Mutant[] = [
             value: new Uint8Array(0),
             version: 0,
             expiryMs: 0,
-            index,
+            position,
           } as const;
           cluster.options.observer.onReadReply?.(replica, instance.key, client, absent);
         }

@@ -41,7 +41,7 @@ interface KeyFacts {
 }
 
 interface DurableState {
-  index: number;
+  position: number;
   promised: Ballot;
   accepted: Ballot;
 }
@@ -55,7 +55,7 @@ interface ClientOperation {
   readonly request: RequestId;
   readonly deadlineTick: number;
   /** Highest acknowledged index when the operation began. */
-  readonly minIndex: number;
+  readonly minPosition: number;
   status: "running" | "lost" | WriteOutcome["status"] | "refused";
   /** Numbers of the events in which the operation began and ended. */
   readonly start: number;
@@ -112,7 +112,7 @@ export class Oracle implements Observer {
       operation,
       request,
       deadlineTick,
-      minIndex: this.factsOf(key).acked,
+      minPosition: this.factsOf(key).acked,
       status: "running",
       start: ++this.#event,
     };
@@ -126,8 +126,8 @@ export class Oracle implements Observer {
     throw new Violation(rule);
   }
 
-  #entryAt(facts: KeyFacts, index: number): Entry | null {
-    return index === 0 ? GENESIS : (facts.chosen.get(index)?.entry ?? null);
+  #entryAt(facts: KeyFacts, position: number): Entry | null {
+    return position === 0 ? GENESIS : (facts.chosen.get(position)?.entry ?? null);
   }
 
   // ---- replicas
@@ -137,19 +137,21 @@ export class Oracle implements Observer {
     if (effects.alarm !== null) this.#fail(`ALARM at ${where}: ${effects.alarm}`);
     const { chosen } = instance.plog;
     const name = `${replica.id}/${replica.context.incarnation}/${instance.key}`;
-    if (chosen.index > 0 && this.#checked.get(name) !== chosen.index) {
-      const fact = this.factsOf(instance.key).chosen.get(chosen.index);
+    if (chosen.position > 0 && this.#checked.get(name) !== chosen.position) {
+      const fact = this.factsOf(instance.key).chosen.get(chosen.position);
       if (fact === undefined) {
-        this.#fail(`AGREEMENT: ${where} takes index ${chosen.index} as chosen, but no majority of disks holds it`);
+        this.#fail(
+          `AGREEMENT: ${where} takes position ${chosen.position} as chosen, but no majority of disks holds it`,
+        );
       }
       if (fact.entry.hash !== chosen.hash) {
-        this.#fail(`AGREEMENT: ${where} holds another entry as chosen at index ${chosen.index}`);
+        this.#fail(`AGREEMENT: ${where} holds another entry as chosen at position ${chosen.position}`);
       }
-      this.#checked.set(name, chosen.index);
+      this.#checked.set(name, chosen.position);
     }
     for (const write of effects.persist) {
       if (replica.context.diskFull && write.entry !== null && !write.entry.tombstone) {
-        this.#fail(`D12: ${where} writes a value at index ${write.index} while the disk is full`);
+        this.#fail(`D12: ${where} writes a value at position ${write.position} while the disk is full`);
       }
     }
     if (!replica.context.mayVote) {
@@ -162,16 +164,16 @@ export class Oracle implements Observer {
     const { message } = envelope;
     if (!this.checksLeaving) return;
     const durable = this.#durable.get(`${replica.id}/${message.key}`);
-    const holds = (index: number, ballot: Ballot, what: "promised" | "accepted"): boolean => {
-      if (durable === undefined || durable.index < index) return false;
-      if (durable.index > index) return true;
+    const holds = (position: number, ballot: Ballot, what: "promised" | "accepted"): boolean => {
+      if (durable === undefined || durable.position < position) return false;
+      if (durable.position > position) return true;
       return compareBallots(durable[what], ballot) >= 0;
     };
     let good = true;
-    if (message.type === "promise" && message.granted) good = holds(message.index, message.ballot, "promised");
-    else if (message.type === "accepted" && message.granted) good = holds(message.index, message.ballot, "accepted");
+    if (message.type === "promise" && message.granted) good = holds(message.position, message.ballot, "promised");
+    else if (message.type === "accepted" && message.granted) good = holds(message.position, message.ballot, "accepted");
     else if (message.type === "state-reply" && isBallot(message.accepted)) {
-      good = holds(message.chosenIndex + 1, message.accepted, "accepted");
+      good = holds(message.chosenPosition + 1, message.accepted, "accepted");
     }
     if (!good) {
       this.#fail(
@@ -189,83 +191,83 @@ export class Oracle implements Observer {
   onDurable(replica: Replica, batch: Batch): void {
     const facts = this.factsOf(batch.key);
     for (const write of batch.writes) {
-      const { index } = write;
+      const { position } = write;
       const name = `${replica.id}/${batch.key}`;
-      const at = `index ${index} of replica ${replica.id}`;
-      const before = this.#durable.get(name) ?? { index: 0, promised: NO_BALLOT, accepted: NO_BALLOT };
+      const at = `position ${position} of replica ${replica.id}`;
+      const before = this.#durable.get(name) ?? { position: 0, promised: NO_BALLOT, accepted: NO_BALLOT };
       // A replica that gets its vote back writes its newest entry again (P31).
-      const isRepeated = write.chosen && index === before.index - 1;
-      if (index < before.index && !isRepeated)
-        this.#fail(`P24: the disk goes back from index ${before.index} to ${at}`);
+      const isRepeated = write.chosen && position === before.position - 1;
+      if (position < before.position && !isRepeated)
+        this.#fail(`P24: the disk goes back from position ${before.position} to ${at}`);
       if (write.chosen) {
-        if (facts.chosen.get(index)?.entry.hash !== write.entry?.hash)
+        if (facts.chosen.get(position)?.entry.hash !== write.entry?.hash)
           this.#fail(`AGREEMENT: a wrong chosen record at ${at}`);
-        if (!isRepeated) this.#durable.set(name, { index: index + 1, promised: NO_BALLOT, accepted: NO_BALLOT });
+        if (!isRepeated) this.#durable.set(name, { position: position + 1, promised: NO_BALLOT, accepted: NO_BALLOT });
         continue;
       }
-      if (index === before.index) {
+      if (position === before.position) {
         if (compareBallots(write.promised, before.promised) < 0) this.#fail(`P1: the promise at ${at} is lowered`);
         if (compareBallots(write.accepted, before.accepted) < 0) this.#fail(`P1: the accept at ${at} is lowered`);
       }
       if (compareBallots(write.accepted, write.promised) > 0) this.#fail(`P1: accepted above the promise at ${at}`);
-      const base = this.#entryAt(facts, index - 1);
-      if (base === null) this.#fail(`P4: ${at} is written, but index ${index - 1} is not chosen`);
+      const base = this.#entryAt(facts, position - 1);
+      if (base === null) this.#fail(`P4: ${at} is written, but position ${position - 1} is not chosen`);
       if (write.baseHash !== base.hash) this.#fail(`P13: ${at} names another base than the chosen entry`);
-      this.#durable.set(name, { index, promised: write.promised, accepted: write.accepted });
+      this.#durable.set(name, { position, promised: write.promised, accepted: write.accepted });
       if (isBallot(write.accepted) && write.entry !== null) {
-        this.#vote(facts, batch.key, replica.id, index, write.accepted, write.entry, base);
+        this.#vote(facts, batch.key, replica.id, position, write.accepted, write.entry, base);
       }
     }
   }
 
-  #vote(facts: KeyFacts, key: Key, voter: number, index: number, ballot: Ballot, entry: Entry, base: Entry): void {
-    const name = `${index}/${ballotName(ballot)}`;
+  #vote(facts: KeyFacts, key: Key, voter: number, position: number, ballot: Ballot, entry: Entry, base: Entry): void {
+    const name = `${position}/${ballotName(ballot)}`;
     let vote = facts.votes.get(name);
     if (vote === undefined) {
       vote = { hash: entry.hash, voters: 0 };
       facts.votes.set(name, vote);
     }
-    if (vote.hash !== entry.hash) this.#fail(`ONE BALLOT, TWO ENTRIES: ${ballotName(ballot)} at index ${index}`);
+    if (vote.hash !== entry.hash) this.#fail(`ONE BALLOT, TWO ENTRIES: ${ballotName(ballot)} at position ${position}`);
     vote.voters |= 1 << voter;
     if (countVotes(vote.voters) < majorityOf(this.#replicas)) return;
-    const leader = base.index === 0 ? hashKey(key) % this.#replicas : base.leader;
+    const leader = base.position === 0 ? hashKey(key) % this.#replicas : base.leader;
     if (isFastBallot(ballot) && ((vote.voters >> leader) & 1) === 0) return;
-    const known = facts.chosen.get(index);
+    const known = facts.chosen.get(position);
     if (known !== undefined) {
-      if (known.entry.hash !== entry.hash) this.#fail(`AGREEMENT: two entries chosen at index ${index}`);
+      if (known.entry.hash !== entry.hash) this.#fail(`AGREEMENT: two entries chosen at position ${position}`);
       return;
     }
-    this.#newFact(facts, index, ballot, entry, base);
+    this.#newFact(facts, position, ballot, entry, base);
   }
 
-  #newFact(facts: KeyFacts, index: number, ballot: Ballot, entry: Entry, base: Entry): void {
-    if (entry.index !== index) this.#fail(`an entry of index ${entry.index} was chosen at ${index}`);
+  #newFact(facts: KeyFacts, position: number, ballot: Ballot, entry: Entry, base: Entry): void {
+    if (entry.position !== position) this.#fail(`an entry of position ${entry.position} was chosen at ${position}`);
     const list = requestsOf(entry);
-    const own = list.filter((request) => request.index === index);
+    const own = list.filter((request) => request.position === position);
     for (const request of own) {
       const name = requestName(request.id);
       const other = this.#decidedAt.get(name);
-      if (other !== undefined) this.#fail(`APPLIED TWICE: request ${name} at index ${other} and ${index}`);
-      this.#decidedAt.set(name, index);
+      if (other !== undefined) this.#fail(`APPLIED TWICE: request ${name} at position ${other} and ${position}`);
+      this.#decidedAt.set(name, position);
       const status = this.#byRequest.get(name)?.status;
       if (request.refusal === null && (status === "not-applied" || status === "failed")) {
-        this.#fail(`NOT APPLIED (${status}) became visible: request ${name} at index ${index}`);
+        this.#fail(`NOT APPLIED (${status}) became visible: request ${name} at position ${position}`);
       }
     }
     const listed = new Set(list.map((request) => requestName(request.id)));
-    for (let at = Math.max(entry.coveredFrom, 1); at < index; at++) {
+    for (let at = Math.max(entry.coveredFrom, 1); at < position; at++) {
       for (const name of facts.chosen.get(at)?.results.keys() ?? []) {
-        if (!listed.has(name)) this.#fail(`P14: the list at index ${index} lacks request ${name} of ${at}`);
+        if (!listed.has(name)) this.#fail(`P14: the list at position ${position} lacks request ${name} of ${at}`);
       }
     }
-    facts.chosen.set(index, { entry, ballot, results: this.#replay(entry, base) });
+    facts.chosen.set(position, { entry, ballot, results: this.#replay(entry, base) });
     this.#count("chosen");
     if (isFastBallot(ballot)) this.#count("chosen at a fast ballot");
   }
 
   /** Checks that the entry results from its base and its requests, by any possible clock. */
   #replay(entry: Entry, base: Entry): ReadonlyMap<string, readonly ModelResult[]> {
-    const own = requestsOf(entry).filter((request) => request.index === entry.index);
+    const own = requestsOf(entry).filter((request) => request.position === entry.position);
     const clocks = new Set<number>([0]);
     if (base.expiryMs > 0) clocks.add(base.expiryMs);
     for (const { id } of own) {
@@ -297,7 +299,9 @@ export class Oracle implements Observer {
       }
     }
     if (found) return explained;
-    return this.#fail(`VALUE: the entry chosen at index ${entry.index} does not result from its base and its requests`);
+    return this.#fail(
+      `VALUE: the entry chosen at position ${entry.position} does not result from its base and its requests`,
+    );
   }
 
   // ---- answers to clients
@@ -323,19 +327,19 @@ export class Oracle implements Observer {
     const result = results?.[0];
     switch (outcome.status) {
       case "ok": {
-        if (result === undefined || result.refusal !== null || decided !== outcome.index) {
-          return this.#fail(`OK, but request ${name} was not applied at index ${outcome.index}`);
+        if (result === undefined || result.refusal !== null || decided !== outcome.position) {
+          return this.#fail(`OK, but request ${name} was not applied at position ${outcome.position}`);
         }
-        if (outcome.index <= call.minIndex)
+        if (outcome.position <= call.minPosition)
           this.#fail(
-            `WRITE BEHIND AN ACKNOWLEDGED ONE: index ${outcome.index}, ${call.minIndex} was acknowledged before it began`,
+            `WRITE BEHIND AN ACKNOWLEDGED ONE: position ${outcome.position}, ${call.minPosition} was acknowledged before it began`,
           );
         const { operation } = call;
         const answer = operation === null ? null : resultText(operation, outcome.result);
         const same = results?.some((one) => one.result === answer) ?? false;
         if (!same) this.#fail(`request ${name} is answered with a wrong result`);
         if (outcome.version !== result.next.version) this.#fail(`request ${name} is answered with a wrong version`);
-        facts.acked = Math.max(facts.acked, outcome.index);
+        facts.acked = Math.max(facts.acked, outcome.position);
         return;
       }
       case "failed":
@@ -354,15 +358,17 @@ export class Oracle implements Observer {
   #checkFailed(facts: KeyFacts, call: ClientOperation, outcome: Extract<WriteOutcome, { status: "failed" }>): void {
     const { operation } = call;
     if (operation === null) return;
-    for (let index = call.minIndex; ; index++) {
-      const entry = this.#entryAt(facts, index);
+    for (let position = call.minPosition; ; position++) {
+      const entry = this.#entryAt(facts, position);
       if (entry === null) break;
       const value = modelOf(entry);
       const result = modelEvaluate(operation, value, 0);
       const version = value.text === null ? 0 : value.version;
       if (result.refusal === outcome.reason && version === outcome.version) return;
     }
-    this.#fail(`FAILED (${outcome.reason}) at no index from ${call.minIndex}: request ${requestName(call.request)}`);
+    this.#fail(
+      `FAILED (${outcome.reason}) at no position from ${call.minPosition}: request ${requestName(call.request)}`,
+    );
   }
 
   onReadReply(replica: Replica, key: Key, client: number, outcome: ReadOutcome): void {
@@ -372,21 +378,23 @@ export class Oracle implements Observer {
     if (outcome.status !== "ok") return;
     call.seen = outcome.found ? text(outcome.value) : null;
     const facts = this.factsOf(key);
-    const { index } = outcome;
-    if (index < call.minIndex) {
-      this.#fail(`STALE READ: answered index ${index}, index ${call.minIndex} was acknowledged before it began`);
+    const { position } = outcome;
+    if (position < call.minPosition) {
+      this.#fail(
+        `STALE READ: answered position ${position}, position ${call.minPosition} was acknowledged before it began`,
+      );
     }
-    const entry = this.#entryAt(facts, index);
-    if (entry === null) return this.#fail(`READ of index ${index}, which is not chosen`);
+    const entry = this.#entryAt(facts, position);
+    if (entry === null) return this.#fail(`READ of position ${position}, which is not chosen`);
     const value = modelOf(entry);
     const same = outcome.found
       ? value.text === text(outcome.value) && value.version === outcome.version && value.expiryMs === outcome.expiryMs
       : value.text === null;
-    if (!same) this.#fail(`READ of index ${index} returned something else than the entry there`);
+    if (!same) this.#fail(`READ of position ${position} returned something else than the entry there`);
     if (outcome.found && outcome.expiryMs > 0 && outcome.expiryMs <= replica.context.wallMs) {
       this.#fail(`P25: a read returned a value that has expired by the clock of its replica`);
     }
-    facts.acked = Math.max(facts.acked, index);
+    facts.acked = Math.max(facts.acked, position);
   }
 
   /** Reads and unconditional sets as a history for the linearizability checker, which does not use positions. */

@@ -10,33 +10,33 @@ import { plainResult, text } from "./value-model.js";
 
 export function renderEntry(entry: Entry | null): string {
   if (entry === null) return "nothing";
-  const own = requestsOf(entry).filter((request) => request.index === entry.index);
+  const own = requestsOf(entry).filter((request) => request.position === entry.position);
   const names = own.map((request) => (request.refusal === null ? "" : "!") + requestName(request.id)).join(" ");
   const value = entry.tombstone ? "deleted" : JSON.stringify(text(entry.value).slice(0, 12));
-  return `e${entry.index}(${value} v${entry.version} L${entry.leader} [${names}])`;
+  return `e${entry.position}(${value} v${entry.version} L${entry.leader} [${names}])`;
 }
 
 export function renderMessage(message: Message): string {
   const based = "base" in message && message.base !== null ? ` base ${renderEntry(message.base)}` : "";
   switch (message.type) {
     case "prepare":
-      return `prepare ${message.index} ${ballotName(message.ballot)}${based}`;
+      return `prepare ${message.position} ${ballotName(message.ballot)}${based}`;
     case "promise":
-      return `promise ${message.index} ${ballotName(message.ballot)} ${message.granted ? "granted" : `refused (${ballotName(message.promised)})`} accepted ${ballotName(message.accepted)} ${renderEntry(message.entry)}`;
+      return `promise ${message.position} ${ballotName(message.ballot)} ${message.granted ? "granted" : `refused (${ballotName(message.promised)})`} accepted ${ballotName(message.accepted)} ${renderEntry(message.entry)}`;
     case "accept":
       return `accept ${ballotName(message.ballot)} ${renderEntry(message.entry)} for ${message.proposer}${based}`;
     case "accepted":
-      return `accepted ${message.index} ${ballotName(message.ballot)} ${message.granted ? "granted" : `refused (${ballotName(message.promised)})`}`;
+      return `accepted ${message.position} ${ballotName(message.ballot)} ${message.granted ? "granted" : `refused (${ballotName(message.promised)})`}`;
     case "behind":
-      return `behind ${message.chosenIndex} at ${message.phase} ${message.index}`;
+      return `behind ${message.chosenPosition} at ${message.phase} ${message.position}`;
     case "learn":
       return `learn ${renderEntry(message.entry)}`;
     case "chosen":
-      return `chosen ${message.index} ${ballotName(message.ballot)}`;
+      return `chosen ${message.position} ${ballotName(message.ballot)}`;
     case "submit":
       return `submit ${renderEntry(message.entry)}${based}`;
     case "submit-refused":
-      return `submit-refused ${message.index} (${ballotName(message.promised)})`;
+      return `submit-refused ${message.position} (${ballotName(message.promised)})`;
     case "forward":
       return `forward ${requestName(message.request)} ${message.operation.kind} since ${message.since} #${message.sequence}`;
     case "forward-reply":
@@ -44,15 +44,15 @@ export function renderMessage(message: Message): string {
     case "state-query":
       return `state-query #${message.query % 2 ** 40}`;
     case "state-reply":
-      return `state-reply #${message.query % 2 ** 40} chosen ${message.chosenIndex} accepted ${ballotName(message.accepted)}${message.votes ? "" : " no vote"}${message.entry === null ? "" : " with entry"}`;
+      return `state-reply #${message.query % 2 ** 40} chosen ${message.chosenPosition} accepted ${ballotName(message.accepted)}${message.votes ? "" : " no vote"}${message.entry === null ? "" : " with entry"}`;
     case "fetch":
-      return `fetch ${message.index}`;
+      return `fetch ${message.position}`;
   }
 }
 
 export function renderRecord(write: RecordWrite): string {
   if (write.chosen) return `record chosen ${renderEntry(write.entry)}`;
-  return `record ${write.index} promised ${ballotName(write.promised)} accepted ${ballotName(write.accepted)} ${renderEntry(write.entry)}`;
+  return `record ${write.position} promised ${ballotName(write.promised)} accepted ${ballotName(write.accepted)} ${renderEntry(write.entry)}`;
 }
 
 export function renderOperation(operation: Operation | null): string {
@@ -68,7 +68,7 @@ export function renderOperation(operation: Operation | null): string {
 export function renderWrite(outcome: WriteOutcome): string {
   switch (outcome.status) {
     case "ok":
-      return `OK at ${outcome.index} (${plainResult(outcome.result)})`;
+      return `OK at ${outcome.position} (${plainResult(outcome.result)})`;
     case "failed":
       return `FAILED ${outcome.reason}`;
     case "not-applied":
@@ -81,8 +81,8 @@ export function renderWrite(outcome: WriteOutcome): string {
 export function renderRead(outcome: ReadOutcome): string {
   if (outcome.status === "refused") return `REFUSED ${outcome.code}`;
   return outcome.found
-    ? `${JSON.stringify(text(outcome.value).slice(0, 12))} at ${outcome.index}`
-    : `absent at ${outcome.index}`;
+    ? `${JSON.stringify(text(outcome.value).slice(0, 12))} at ${outcome.position}`
+    : `absent at ${outcome.position}`;
 }
 
 export function renderInput(input: Input): string {
@@ -96,7 +96,7 @@ export function renderInput(input: Input): string {
     case "persisted":
       return `persisted ${input.sequence}`;
     case "restore":
-      return `votes from index ${input.votesFrom} after loss ${input.loss}`;
+      return `votes from position ${input.votesFrom} after loss ${input.loss}`;
     case "tick":
       return "tick";
   }

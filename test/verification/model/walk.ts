@@ -431,7 +431,7 @@ class Walk {
       for (const [key, instance] of replica.instances) {
         if (isIdle(instance)) continue;
         const { round, read, plog } = instance;
-        out += `; replica ${replica.id} ${key.slice(1)}: chosen ${plog.chosen.index}, accepted ${plog.accepted.round}, ops ${instance.operations.length}, forwarded ${instance.forwarded.length}, round ${round?.phase ?? "none"}, read ${read !== null}, expired ${instance.expiredReads.length}, recover ${instance.recoverIndex}, wake ${replica.wakes.get(key) ?? 0}`;
+        out += `; replica ${replica.id} ${key.slice(1)}: chosen ${plog.chosen.position}, accepted ${plog.accepted.round}, ops ${instance.operations.length}, forwarded ${instance.forwarded.length}, round ${round?.phase ?? "none"}, read ${read !== null}, expired ${instance.expiredReads.length}, recover ${instance.recoverPosition}, wake ${replica.wakes.get(key) ?? 0}`;
       }
     }
     return out;

@@ -17,19 +17,19 @@ const KEY = userKey("k");
 const B1 = ordinaryBallot(1, 0, 1);
 const encoder = new TextEncoder();
 
-function request(counter: number, index: number, version: number, result: string | null = null): AppliedRequest {
-  return { id: { replica: 0, incarnation: 1, counter }, index, refusal: null, result, version };
+function request(counter: number, position: number, version: number, result: string | null = null): AppliedRequest {
+  return { id: { replica: 0, incarnation: 1, counter }, position, refusal: null, result, version };
 }
 
 function entry(
-  index: number,
+  position: number,
   text: string,
   version: number,
   requests: AppliedRequest[],
   more: Partial<Entry> = {},
 ): Entry {
   const fields = {
-    index,
+    position,
     tombstone: false,
     version,
     expiryMs: 0,
@@ -50,7 +50,7 @@ class Bench {
 
   constructor() {
     const report = (checker: string): void => void this.found.push(checker);
-    this.oracle = new Oracle(3, report, (facts, index, hash) => this.ledger.onChosen(facts, index, hash));
+    this.oracle = new Oracle(3, report, (facts, position, hash) => this.ledger.onChosen(facts, position, hash));
     const clocks = {
       latestWallMs: () => this.latest,
       earliestWallMs: () => this.latest,
@@ -60,10 +60,10 @@ class Bench {
   }
 
   put(replica: number, write: Partial<RecordWrite>, status: "ok" | "failed" = "ok"): void {
-    const index = write.entry?.index ?? write.index ?? 1;
+    const position = write.entry?.position ?? write.position ?? 1;
     const whole: RecordWrite = {
-      index,
-      floor: index,
+      position,
+      floor: position,
       promised: NO_BALLOT,
       accepted: NO_BALLOT,
       entry: null,
@@ -79,7 +79,7 @@ class Bench {
     };
     const header = new Uint8Array(RECORD_HEADER_BYTES);
     encodeHeader(whole, header, true);
-    this.oracle.onPut(replica, KEY, whole.index, header, recordValue(whole));
+    this.oracle.onPut(replica, KEY, whole.position, header, recordValue(whole));
     this.#token++;
     this.oracle.onSubmit(replica, this.#token);
     this.oracle.onDurable(replica, this.#token, status);
@@ -135,7 +135,7 @@ describe("the oracle", () => {
       bench.accept(2, before, 0, ballot);
       if (others === 1) bench.accept(1, before, 0, ballot);
       bench.oracle.allowLoss(2);
-      bench.put(2, { index: 1, chosen: false, loss: 1, votesFrom: 2 });
+      bench.put(2, { position: 1, chosen: false, loss: 1, votesFrom: 2 });
       bench.accept(2, entry(2, "b", 2, []), 0, ballot);
       expect(bench.found.includes("agreement")).toBe(others === 1);
     }
@@ -160,8 +160,8 @@ describe("the oracle", () => {
 
   it("regression: reports a promise that was taken back", () => {
     const bench = new Bench();
-    bench.put(0, { index: 1, promised: ordinaryBallot(2, 0, 1) });
-    bench.put(0, { index: 1, promised: ordinaryBallot(1, 0, 1) });
+    bench.put(0, { position: 1, promised: ordinaryBallot(2, 0, 1) });
+    bench.put(0, { position: 1, promised: ordinaryBallot(1, 0, 1) });
     expect(bench.found).toContain("regression");
   });
 
@@ -209,12 +209,12 @@ describe("the ledger", () => {
   it("order: reports an answer that is older than a write acknowledged before the read began", () => {
     const bench = new Bench();
     const first = bench.choose(entry(1, "a", 1, [request(1, 1, 1)]));
-    bench.ledger.onWriteAnswer(bench.operation(set("a")), { status: "ok", index: 1, version: 1, result: null });
+    bench.ledger.onWriteAnswer(bench.operation(set("a")), { status: "ok", position: 1, version: 1, result: null });
     bench.choose(entry(2, "b", 2, [request(2, 2, 2), request(1, 1, 1)]), first.hash);
-    bench.ledger.onWriteAnswer(bench.operation(set("b")), { status: "ok", index: 2, version: 2, result: null });
+    bench.ledger.onWriteAnswer(bench.operation(set("b")), { status: "ok", position: 2, version: 2, result: null });
     expect(bench.found).toEqual([]);
     const value = encoder.encode("a");
-    const stale = { status: "ok", found: true, value, version: 1, expiryMs: 0, index: 1 } as const;
+    const stale = { status: "ok", found: true, value, version: 1, expiryMs: 0, position: 1 } as const;
     bench.ledger.onReadAnswer(bench.operation(null), stale);
     expect(bench.found).toEqual(["order"]);
   });
@@ -224,33 +224,40 @@ describe("the ledger", () => {
     const [earlier, later] = [bench.operation(set("a")), bench.operation(set("b"))];
     const first = bench.choose(entry(1, "b", 1, [request(2, 1, 1)]));
     bench.choose(entry(2, "a", 2, [request(1, 2, 2), request(2, 1, 1)]), first.hash);
-    bench.ledger.onWriteAnswer(later, { status: "ok", index: 1, version: 1, result: null });
+    bench.ledger.onWriteAnswer(later, { status: "ok", position: 1, version: 1, result: null });
     expect(bench.found).toEqual([]);
-    bench.ledger.onWriteAnswer(earlier, { status: "ok", index: 2, version: 2, result: null });
+    bench.ledger.onWriteAnswer(earlier, { status: "ok", position: 2, version: 2, result: null });
     expect(bench.found).toEqual(["call-order"]);
   });
 
   it("reads: reports an answer that differs from the entry", () => {
     const bench = new Bench();
     bench.choose(entry(1, "a", 1, [request(1, 1, 1)]));
-    const absent = { status: "ok", found: false, value: new Uint8Array(0), version: 0, expiryMs: 0, index: 1 } as const;
+    const absent = {
+      status: "ok",
+      found: false,
+      value: new Uint8Array(0),
+      version: 0,
+      expiryMs: 0,
+      position: 1,
+    } as const;
     bench.ledger.onReadAnswer(bench.operation(null), absent);
     expect(bench.found).toEqual(["reads"]);
   });
 
   it("majority: reports an acknowledged write that no replica holds", () => {
     const bench = new Bench();
-    bench.ledger.onWriteAnswer(bench.operation(set("a")), { status: "ok", index: 1, version: 1, result: null });
+    bench.ledger.onWriteAnswer(bench.operation(set("a")), { status: "ok", position: 1, version: 1, result: null });
     expect(bench.found).toEqual(["majority"]);
   });
 
   it("effects: reports an entry that its requests do not produce from the one below, and a wrong answer", () => {
     const bench = new Bench();
     const first = bench.choose(entry(1, "5", 1, [request(1, 1, 1)]));
-    bench.ledger.onWriteAnswer(bench.operation(set("5")), { status: "ok", index: 1, version: 1, result: null });
+    bench.ledger.onWriteAnswer(bench.operation(set("5")), { status: "ok", position: 1, version: 1, result: null });
     bench.choose(entry(2, "9", 2, [request(2, 2, 2, "7"), request(1, 1, 1)]), first.hash);
     const add = { kind: "add", delta: "2" } as const;
-    bench.ledger.onWriteAnswer(bench.operation(add), { status: "ok", index: 2, version: 2, result: "8" });
+    bench.ledger.onWriteAnswer(bench.operation(add), { status: "ok", position: 2, version: 2, result: "8" });
     bench.ledger.checkEffects();
     expect(bench.found).toEqual(["effects", "effects"]);
   });

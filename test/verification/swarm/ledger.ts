@@ -90,15 +90,15 @@ export class Ledger {
 
   // ---- the chain of entries
 
-  onChosen(facts: KeyFacts, index: number, hash: number): void {
+  onChosen(facts: KeyFacts, position: number, hash: number): void {
     const entry = facts.entries.get(hash);
-    const below = this.#oracle.below(facts, index);
+    const below = this.#oracle.below(facts, position);
     if (entry === undefined || below === null) return;
-    const what = `index ${index} of ${JSON.stringify(facts.key.slice(1))}`;
+    const what = `position ${position} of ${JSON.stringify(facts.key.slice(1))}`;
     const requests = requestsOf(entry);
-    this.#onceOnly(facts.key, requests, index, what);
+    this.#onceOnly(facts.key, requests, position, what);
     this.#windowIsWhole(entry, requests, below, what);
-    const applied = requests.filter((request) => request.index === index && request.refusal === null);
+    const applied = requests.filter((request) => request.position === position && request.refusal === null);
     // An expired value raises the version by one more than the requests do.
     const expired = entry.version - below.version - applied.length;
     if (expired !== 0 && expired !== 1) this.#report("versions", `the version jumps at ${what}`);
@@ -112,22 +112,24 @@ export class Ledger {
   }
 
   /** No request is applied twice (P14, P16). */
-  #onceOnly(key: Key, requests: readonly AppliedRequest[], index: number, what: string): void {
+  #onceOnly(key: Key, requests: readonly AppliedRequest[], position: number, what: string): void {
     const { applied } = this.#of(key);
-    for (const { id, index: at, refusal } of requests) {
-      if (at !== index || refusal !== null) continue;
+    for (const { id, position: at, refusal } of requests) {
+      if (at !== position || refusal !== null) continue;
       const request = `${id.replica}.${id.incarnation}.${id.counter}`;
       const before = applied.get(request);
       if (before !== undefined) this.#report("exactly-once", `request ${request} of ${what} was applied at ${before}`);
-      applied.set(request, index);
+      applied.set(request, position);
     }
   }
 
   /** The list of requests is complete from `coveredFrom` on (P14). */
   #windowIsWhole(entry: Entry, requests: readonly AppliedRequest[], below: Entry, what: string): void {
     if (isAbsent(below)) return;
-    const carried = requests.filter((request) => request.index < entry.index && request.index >= entry.coveredFrom);
-    const wanted = requestsOf(below).filter((request) => request.index >= entry.coveredFrom);
+    const carried = requests.filter(
+      (request) => request.position < entry.position && request.position >= entry.coveredFrom,
+    );
+    const wanted = requestsOf(below).filter((request) => request.position >= entry.coveredFrom);
     const isWhole = below.coveredFrom <= entry.coveredFrom && carried.length === wanted.length;
     if (!isWhole) this.#report("window", `the list of requests is not complete at ${what}`);
   }
@@ -156,18 +158,18 @@ export class Ledger {
       case "failed":
         return;
       case "ok": {
-        const entry = this.#oracle.claimAnswered(operation.key, outcome.index);
+        const entry = this.#oracle.claimAnswered(operation.key, outcome.position);
         if (entry === null) {
-          this.#report("majority", `${what} got OK at ${outcome.index}, where nothing is chosen durably`);
+          this.#report("majority", `${what} got OK at ${outcome.position}, where nothing is chosen durably`);
         }
-        if (outcome.index <= operation.low) {
-          const text = `${what} is at ${outcome.index}, but ${operation.low} was answered before it began`;
+        if (outcome.position <= operation.low) {
+          const text = `${what} is at ${outcome.position}, but ${operation.low} was answered before it began`;
           this.#report("order", text);
         }
         if (ledger.byVersion.has(outcome.version)) this.#report("order", `${what} got the version of another write`);
         if (this.checksCallOrder) this.#inCallOrder(ledger, operation, outcome.version);
         ledger.byVersion.set(outcome.version, operation);
-        ledger.acknowledged = Math.max(ledger.acknowledged, outcome.index);
+        ledger.acknowledged = Math.max(ledger.acknowledged, outcome.position);
       }
     }
   }
@@ -189,24 +191,24 @@ export class Ledger {
   onReadAnswer(operation: ClientOperation, outcome: ReadOutcome): void {
     operation.outcome = outcome;
     if (outcome.status !== "ok") return;
-    const { index } = outcome;
+    const { position } = outcome;
     const what = describe(operation);
-    if (index < operation.low) {
-      this.#report("order", `${what} returned index ${index}, but ${operation.low} was answered before it began`);
+    if (position < operation.low) {
+      this.#report("order", `${what} returned position ${position}, but ${operation.low} was answered before it began`);
     }
     const ledger = this.#of(operation.key);
-    ledger.acknowledged = Math.max(ledger.acknowledged, index);
-    if (index === 0) {
+    ledger.acknowledged = Math.max(ledger.acknowledged, position);
+    if (position === 0) {
       if (outcome.found) this.#report("reads", `${what} returned a value that was never written`);
       return;
     }
-    const entry = this.#oracle.claimAnswered(operation.key, index);
-    if (entry === null && !outcome.found && index > 1) {
-      this.#oracle.claimAbsent(what, this.#oracle.factsOf(operation.key), index);
+    const entry = this.#oracle.claimAnswered(operation.key, position);
+    if (entry === null && !outcome.found && position > 1) {
+      this.#oracle.claimAbsent(what, this.#oracle.factsOf(operation.key), position);
       return;
     }
     if (entry === null) {
-      this.#report("majority", `${what} returned index ${index}, where nothing is chosen durably`);
+      this.#report("majority", `${what} returned position ${position}, where nothing is chosen durably`);
       return;
     }
     const returned = outcome.found ? decoder.decode(outcome.value) : "";
@@ -214,7 +216,7 @@ export class Ledger {
       outcome.found === !entry.tombstone &&
       (!outcome.found ||
         (returned === textOf(entry) && outcome.version === entry.version && outcome.expiryMs === entry.expiryMs));
-    if (!isEntry) this.#report("reads", `${what} returned something else than the entry at ${index}`);
+    if (!isEntry) this.#report("reads", `${what} returned something else than the entry at ${position}`);
     if (outcome.found && outcome.expiryMs > 0 && outcome.expiryMs <= this.#clocks.expiredWallMs(operation.startUs)) {
       this.#report("expiry", `${what} returned a value that had expired on all nodes before the read began`);
     }
@@ -234,9 +236,9 @@ export class Ledger {
       if (!isUserKey(facts.key)) continue; // no client writes it
       const ledger = this.#of(facts.key);
       let unmatched = 0;
-      for (let index = 1; index <= facts.highest; index++) {
-        const entry = this.#oracle.chosenAt(facts.key, index);
-        const below = this.#oracle.below(facts, index);
+      for (let position = 1; position <= facts.highest; position++) {
+        const entry = this.#oracle.chosenAt(facts.key, position);
+        const below = this.#oracle.below(facts, position);
         if (entry !== null && below !== null) unmatched += this.#checkEntry(facts.key, ledger, below, entry);
       }
       if (unmatched > ledger.unknown) {
@@ -248,11 +250,13 @@ export class Ledger {
 
   /** Returns the number of requests in the entry that were not acknowledged. */
   #checkEntry(key: Key, ledger: KeyLedger, below: Entry, entry: Entry): number {
-    const what = `index ${entry.index} of ${JSON.stringify(key.slice(1))}`;
+    const what = `position ${entry.position} of ${JSON.stringify(key.slice(1))}`;
     if (!entry.tombstone && ledger.notApplied.has(textOf(entry))) {
       this.#report("not-applied", `a write that got NOT APPLIED is at ${what}`);
     }
-    const applied = requestsOf(entry).filter((request) => request.index === entry.index && request.refusal === null);
+    const applied = requestsOf(entry).filter(
+      (request) => request.position === entry.position && request.refusal === null,
+    );
     let version = entry.version - applied.length;
     let value: Value | null = version > below.version ? ABSENT : valueOf(below);
     let unmatched = 0;

@@ -20,7 +20,7 @@ function gapsOf(oracle: Oracle, facts: KeyFacts): Gap[] {
   const gaps: Gap[] = [];
   for (const horizon of [...facts.absentAt].sort((a, b) => a - b)) {
     if (facts.chosen.has(horizon) || !facts.chosen.has(horizon + 1)) continue; // the key was not written again there
-    const last = Math.max(0, ...[...facts.chosen.keys()].filter((index) => index <= horizon));
+    const last = Math.max(0, ...[...facts.chosen.keys()].filter((position) => position <= horizon));
     const from = oracle.chosenAt(facts.key, last)?.version ?? 0;
     gaps.push({ from, to: oracle.below(facts, horizon + 1)?.version ?? from });
   }

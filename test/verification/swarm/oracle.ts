@@ -41,8 +41,8 @@ interface Vote {
 
 /** The state of one key at one replica. */
 export interface Standing {
-  readonly chosenIndex: number;
-  /** The state of the position chosenIndex + 1. */
+  readonly chosenPosition: number;
+  /** The state of the position chosenPosition + 1. */
   readonly promised: Ballot;
   readonly accepted: Ballot;
   /** Number of the loss after which the key was restored (P31). */
@@ -63,12 +63,12 @@ export interface KeyFacts {
   horizon: number;
 }
 
-const NOTHING: Standing = { chosenIndex: 0, promised: NO_BALLOT, accepted: NO_BALLOT, loss: 0 };
+const NOTHING: Standing = { chosenPosition: 0, promised: NO_BALLOT, accepted: NO_BALLOT, loss: 0 };
 
 export class Oracle implements StoreWatch {
   readonly #replicas: number;
   readonly #report: Report;
-  readonly #onChosen: (facts: KeyFacts, index: number, hash: number) => void;
+  readonly #onChosen: (facts: KeyFacts, position: number, hash: number) => void;
   readonly #isPast: (expiryMs: number) => boolean;
   readonly #facts = new Map<Key, KeyFacts>();
   // Each of these has one item per replica.
@@ -89,7 +89,7 @@ export class Oracle implements StoreWatch {
   constructor(
     replicas: number,
     report: Report,
-    onChosen: (facts: KeyFacts, index: number, hash: number) => void = () => undefined,
+    onChosen: (facts: KeyFacts, position: number, hash: number) => void = () => undefined,
     isPast: (expiryMs: number) => boolean = () => false,
   ) {
     this.#replicas = replicas;
@@ -131,9 +131,9 @@ export class Oracle implements StoreWatch {
   }
 
   /** The chosen entry at an index; null: unknown. */
-  chosenAt(key: Key, index: number): Entry | null {
+  chosenAt(key: Key, position: number): Entry | null {
     const facts = this.#facts.get(key);
-    const hash = facts?.chosen.get(index);
+    const hash = facts?.chosen.get(position);
     return hash === undefined ? null : (facts?.entries.get(hash) ?? null);
   }
 
@@ -142,10 +142,12 @@ export class Oracle implements StoreWatch {
     return tombstone || (expiryMs > 0 && this.#isPast(expiryMs));
   }
 
-  /** The entry below `index`; null: unknown. */
-  below(facts: KeyFacts, index: number): Entry | null {
-    if (index === 1) return GENESIS;
-    return this.chosenAt(facts.key, index - 1) ?? (facts.absentAt.has(index - 1) ? absentEntry(index - 1) : null);
+  /** The entry below `position`; null: unknown. */
+  below(facts: KeyFacts, position: number): Entry | null {
+    if (position === 1) return GENESIS;
+    return (
+      this.chosenAt(facts.key, position - 1) ?? (facts.absentAt.has(position - 1) ? absentEntry(position - 1) : null)
+    );
   }
 
   /** From now on, records on this replica's disk may be damaged or old. */
@@ -200,17 +202,17 @@ export class Oracle implements StoreWatch {
     if (head === null) return;
     this.#claims(replica, this.factsOf(key), position, head);
     const before = this.#present[replica]?.get(key) ?? NOTHING;
-    if (position > before.chosenIndex) this.#present[replica]?.set(key, standingOf(position, head));
+    if (position > before.chosenPosition) this.#present[replica]?.set(key, standingOf(position, head));
   }
 
   /** From here on the key counts as deleted, whether or not the batch becomes durable. */
   onDrop(replica: ReplicaId, key: Key): void {
-    const { chosenIndex, accepted } = this.#present[replica]?.get(key) ?? NOTHING;
-    const held = this.chosenAt(key, isBallot(accepted) ? chosenIndex + 1 : chosenIndex);
+    const { chosenPosition, accepted } = this.#present[replica]?.get(key) ?? NOTHING;
+    const held = this.chosenAt(key, isBallot(accepted) ? chosenPosition + 1 : chosenPosition);
     this.#present[replica]?.delete(key);
     this.#durable[replica]?.delete(key);
     if (held !== null && !this.isDead(held) && !(this.#mayLose[replica] ?? false)) {
-      this.#report("horizon", `${name(replica)} deletes ${quote(key)}, which has a value at ${held.index}`);
+      this.#report("horizon", `${name(replica)} deletes ${quote(key)}, which has a value at ${held.position}`);
     }
   }
 
@@ -246,11 +248,11 @@ export class Oracle implements StoreWatch {
    */
   #isRestored(replica: ReplicaId, facts: KeyFacts, votesFrom: number): void {
     this.#distrusted[replica]?.delete(facts.key);
-    for (const [index, votes] of facts.votes) {
-      if (index < votesFrom) continue;
+    for (const [position, votes] of facts.votes) {
+      if (position < votesFrom) continue;
       for (const vote of votes) vote.mask &= ~(1 << replica);
       const left = votes.filter(({ mask, ballot }) => mask !== 0 || ballot.replica !== replica);
-      facts.votes.set(index, left);
+      facts.votes.set(position, left);
     }
   }
 
@@ -284,44 +286,44 @@ export class Oracle implements StoreWatch {
   claimAbsent(who: string, facts: KeyFacts, horizon: number): void {
     if (facts.absentAt.has(horizon)) return;
     const what = `${quote(facts.key)} at horizon ${horizon}`;
-    for (const index of [...facts.votes.keys()].sort((a, b) => a - b)) {
+    for (const position of [...facts.votes.keys()].sort((a, b) => a - b)) {
       // A collection can decide a position that no replica has taken for chosen, but only if all replicas hold its
       // entry.
-      const hash = index <= horizon && !facts.chosen.has(index) ? this.#decidedAt(facts, index) : 0;
-      if (hash !== 0) this.#choose(facts, index, hash);
+      const hash = position <= horizon && !facts.chosen.has(position) ? this.#decidedAt(facts, position) : 0;
+      if (hash !== 0) this.#choose(facts, position, hash);
     }
     let last = 0;
-    for (const index of facts.chosen.keys()) if (index <= horizon) last = Math.max(last, index);
+    for (const position of facts.chosen.keys()) if (position <= horizon) last = Math.max(last, position);
     const newest = this.chosenAt(facts.key, last);
     if (newest !== null && !this.isDead(newest)) {
-      this.#report("horizon", `${who} takes ${what} for absent, but index ${last} has a value`);
+      this.#report("horizon", `${who} takes ${what} for absent, but position ${last} has a value`);
     }
     facts.absentAt.add(horizon);
     facts.horizon = Math.max(facts.horizon, horizon);
   }
 
   /** `who` takes the entry with this hash for chosen. */
-  claim(who: string, facts: KeyFacts, index: number, hash: number): void {
-    const known = facts.chosen.get(index);
+  claim(who: string, facts: KeyFacts, position: number, hash: number): void {
+    const known = facts.chosen.get(position);
     if (known === hash) return;
-    const what = `index ${index} of ${quote(facts.key)}`;
+    const what = `position ${position} of ${quote(facts.key)}`;
     if (known !== undefined) {
       this.#report("agreement", `${who} has another chosen entry than others at ${what}`);
       return;
     }
-    if (facts.absentAt.has(index))
+    if (facts.absentAt.has(position))
       this.#report("horizon", `${who} has a chosen entry at ${what}, where the key was absent`);
-    if (this.#decidedAt(facts, index, hash) !== hash)
+    if (this.#decidedAt(facts, position, hash) !== hash)
       this.#report("majority", `${who} takes an entry for chosen that is not durable on a majority, at ${what}`);
-    this.#choose(facts, index, hash);
+    this.#choose(facts, position, hash);
   }
 
   /**
-   * Hash of the only entry that can still be chosen at `index`, or 0. A majority has accepted it at one ballot, or all
+   * Hash of the only entry that can still be chosen at `position`, or 0. A majority has accepted it at one ballot, or all
    * replicas have accepted it at any ballots. If `wanted` is not 0, other entries are ignored.
    */
-  #decidedAt(facts: KeyFacts, index: number, wanted = 0): number {
-    const votes = (facts.votes.get(index) ?? []).filter(({ hash }) => wanted === 0 || hash === wanted);
+  #decidedAt(facts: KeyFacts, position: number, wanted = 0): number {
+    const votes = (facts.votes.get(position) ?? []).filter(({ hash }) => wanted === 0 || hash === wanted);
     const chosen = votes.find((vote) => this.#isMajority(vote));
     if (chosen !== undefined) return chosen.hash;
     for (const { hash } of votes) {
@@ -331,22 +333,22 @@ export class Oracle implements StoreWatch {
     return 0;
   }
 
-  #choose(facts: KeyFacts, index: number, hash: number): void {
-    facts.chosen.set(index, hash);
-    facts.highest = Math.max(facts.highest, index);
+  #choose(facts: KeyFacts, position: number, hash: number): void {
+    facts.chosen.set(position, hash);
+    facts.highest = Math.max(facts.highest, position);
     this.#decisions++;
-    this.#onChosen(facts, index, hash);
+    this.#onChosen(facts, position, hash);
   }
 
   /** The entry at an index that a client got in an answer. Null: nothing is chosen there, which is a violation. */
-  claimAnswered(key: Key, index: number): Entry | null {
+  claimAnswered(key: Key, position: number): Entry | null {
     const facts = this.factsOf(key);
-    if (!facts.chosen.has(index)) {
-      const vote = facts.votes.get(index)?.find((one) => this.#isMajority(one));
+    if (!facts.chosen.has(position)) {
+      const vote = facts.votes.get(position)?.find((one) => this.#isMajority(one));
       if (vote === undefined) return null;
-      this.claim("a client's answer", facts, index, vote.hash);
+      this.claim("a client's answer", facts, position, vote.hash);
     }
-    return this.chosenAt(key, index);
+    return this.chosenAt(key, position);
   }
 
   /** True if the vote makes its entry chosen (P9, P11). */
@@ -413,17 +415,17 @@ export class Oracle implements StoreWatch {
 
 function standingOf(position: number, head: Head): Standing {
   const { promised, accepted, loss } = head;
-  if (head.chosen) return { chosenIndex: position, promised: NO_BALLOT, accepted: NO_BALLOT, loss };
-  return { chosenIndex: position - 1, promised, accepted, loss };
+  if (head.chosen) return { chosenPosition: position, promised: NO_BALLOT, accepted: NO_BALLOT, loss };
+  return { chosenPosition: position - 1, promised, accepted, loss };
 }
 
 function isAtLeast(after: Standing, before: Standing): boolean {
-  if (after.chosenIndex !== before.chosenIndex) return after.chosenIndex > before.chosenIndex;
+  if (after.chosenPosition !== before.chosenPosition) return after.chosenPosition > before.chosenPosition;
   return compareBallots(after.promised, before.promised) >= 0 && compareBallots(after.accepted, before.accepted) >= 0;
 }
 
-function describe({ chosenIndex, promised, accepted }: Standing): string {
-  return `chosen ${chosenIndex}, promised ${renderBallot(promised)}, accepted ${renderBallot(accepted)}`;
+function describe({ chosenPosition, promised, accepted }: Standing): string {
+  return `chosen ${chosenPosition}, promised ${renderBallot(promised)}, accepted ${renderBallot(accepted)}`;
 }
 
 function countBits(mask: number): number {
@@ -443,8 +445,8 @@ function quote(key: Key): string {
 /** True if the store lacks the replica's last vote for the key. */
 function lacksVotes(store: Store, { key, votes, horizon }: KeyFacts, replica: ReplicaId): boolean {
   let last = 0;
-  for (const [index, all] of votes)
-    if (all.some(({ mask }) => (mask & (1 << replica)) !== 0)) last = Math.max(last, index);
+  for (const [position, all] of votes)
+    if (all.some(({ mask }) => (mask & (1 << replica)) !== 0)) last = Math.max(last, position);
   if (last <= horizon) return false;
   const results = [emptyLoadedKey()];
   store.load([key], results);

@@ -181,11 +181,11 @@ export class QuiescenceChecks {
       for (const replica of this.#running()) {
         const found = this.#newest(replica, key);
         if (found === "damaged") continue; // the read has fetched the entry, and the next write of the key stores it
-        if (found.index < highest && this.#isKeptFull(replica)) continue;
-        if (this.#isCollected(key, found.index)) continue;
-        if (found.index !== highest || (highest > 0 && found.hash !== chosen.get(highest))) {
-          const text = `n${replica + 1} holds index ${found.index} of ${name}, ${highest} is the newest`;
-          differences.push(`${text}${found.index === highest ? ", and the entries differ" : ""}`);
+        if (found.position < highest && this.#isKeptFull(replica)) continue;
+        if (this.#isCollected(key, found.position)) continue;
+        if (found.position !== highest || (highest > 0 && found.hash !== chosen.get(highest))) {
+          const text = `n${replica + 1} holds position ${found.position} of ${name}, ${highest} is the newest`;
+          differences.push(`${text}${found.position === highest ? ", and the entries differ" : ""}`);
         }
       }
     }
@@ -193,10 +193,10 @@ export class QuiescenceChecks {
   }
 
   /** True if the replica has collected the deleted key. */
-  #isCollected(key: Key, index: number): boolean {
+  #isCollected(key: Key, position: number): boolean {
     const { oracle } = this.#host;
     const newest = oracle.chosenAt(key, oracle.factsOf(key).highest);
-    return index === 0 && newest !== null && oracle.isDead(newest);
+    return position === 0 && newest !== null && oracle.isDead(newest);
   }
 
   /** True if damaged runs keep the disk full, because their extents are never reused. */
@@ -209,20 +209,20 @@ export class QuiescenceChecks {
   }
 
   /** The newest chosen entry in the replica's store. */
-  #newest(replica: ReplicaId, key: Key): { readonly index: number; readonly hash: number } | "damaged" {
+  #newest(replica: ReplicaId, key: Key): { readonly position: number; readonly hash: number } | "damaged" {
     const { cluster, plan } = this.#host;
     const results = [emptyLoadedKey()];
     cluster.nodeStore(replica)?.load([key], results);
     const [records] = results;
     if (records === undefined || records.corrupt) return "damaged";
-    if (records.slots === 0) return { index: 0, hash: 0 };
+    if (records.slots === 0) return { position: 0, hash: 0 };
     const top = records.slot[records.slots === 2 ? 1 : 0];
     const head = headOf(top.header, plan.replicas);
     if (head === null) return "damaged";
     // The first record after a collection needs no commit notice once its hash range was collected again (F13).
     const isFirst = head.baseHash === 0 && head.hasEntry && top.position > 1;
     const wasCollected = isFirst && this.#host.oracle.factsOf(key).chosen.get(top.position) === head.entryHash;
-    if (head.chosen || wasCollected) return { index: top.position, hash: head.entryHash };
-    return { index: top.position - 1, hash: head.baseHash };
+    if (head.chosen || wasCollected) return { position: top.position, hash: head.entryHash };
+    return { position: top.position - 1, hash: head.baseHash };
   }
 }

@@ -21,10 +21,10 @@ function renderRequest({ replica, incarnation, counter }: RequestId): string {
 
 function renderEntry(entry: Entry | null): string {
   if (entry === null) return "no entry";
-  const own = requestsOf(entry).filter(({ index }) => index === entry.index);
+  const own = requestsOf(entry).filter(({ position }) => position === entry.position);
   const names = own.map(({ id, refusal }) => (refusal === null ? "" : "!") + renderRequest(id)).join(" ");
   const value = entry.tombstone ? "deleted" : JSON.stringify(decoder.decode(entry.value.subarray(0, SHOWN_BYTES)));
-  return `e${entry.index}(${value} version ${entry.version} leader n${entry.leader + 1} [${names}])`;
+  return `e${entry.position}(${value} version ${entry.version} leader n${entry.leader + 1} [${names}])`;
 }
 
 function renderOutcome(outcome: WriteOutcome): string {
@@ -41,41 +41,41 @@ function detailsOf(message: Message): string {
   const base = "base" in message && message.base !== null ? `, base ${renderEntry(message.base)}` : "";
   switch (message.type) {
     case "prepare":
-      return `${message.index} at ${renderBallot(message.ballot)}${base}`;
+      return `${message.position} at ${renderBallot(message.ballot)}${base}`;
     case "promise": {
       const granted = message.granted ? "granted" : `refused for ${renderBallot(message.promised)}`;
       const accepted = `accepted ${renderEntry(message.entry)} at ${renderBallot(message.accepted)}`;
-      return `${message.index} at ${renderBallot(message.ballot)}: ${granted}, ${accepted}`;
+      return `${message.position} at ${renderBallot(message.ballot)}: ${granted}, ${accepted}`;
     }
     case "accept":
       return `${renderEntry(message.entry)} at ${renderBallot(message.ballot)} for n${message.proposer + 1}${base}`;
     case "accepted": {
       const granted = message.granted ? "granted" : `refused for ${renderBallot(message.promised)}`;
-      return `${message.index} at ${renderBallot(message.ballot)}: ${granted}`;
+      return `${message.position} at ${renderBallot(message.ballot)}: ${granted}`;
     }
     case "behind":
-      return `${message.index} (${message.phase}): holds ${message.chosenIndex}`;
+      return `${message.position} (${message.phase}): holds ${message.chosenPosition}`;
     case "learn":
       return renderEntry(message.entry);
     case "chosen":
-      return `${message.index} at ${renderBallot(message.ballot)}`;
+      return `${message.position} at ${renderBallot(message.ballot)}`;
     case "submit":
       return `${renderEntry(message.entry)} #${message.sequence}${base}`;
     case "submit-refused":
-      return `${message.index} #${message.sequence}, chosen ${message.chosenIndex}`;
+      return `${message.position} #${message.sequence}, chosen ${message.chosenPosition}`;
     case "forward":
       return `${renderRequest(message.request)} ${message.operation.kind} since ${message.since} #${message.sequence}`;
     case "forward-reply":
       return `${renderRequest(message.request)} #${message.sequence}: ${renderOutcome(message.outcome)}`;
     case "state-query":
-      return `knows ${message.knownIndex}`;
+      return `knows ${message.knownPosition}`;
     case "state-reply": {
       const entry = message.entry === null ? "" : `, ${renderEntry(message.entry)}`;
       const vote = message.votes ? "" : ", no vote";
-      return `chosen ${message.chosenIndex}, accepted ${renderBallot(message.accepted)}${entry}${vote}`;
+      return `chosen ${message.chosenPosition}, accepted ${renderBallot(message.accepted)}${entry}${vote}`;
     }
     case "fetch":
-      return String(message.index);
+      return String(message.position);
   }
 }
 
@@ -105,9 +105,9 @@ function renderAntiEntropy(message: AntiEntropyMessage): string {
     case "list-query":
       return `asks for the keys of buckets ${message.first} to ${message.end}, loss ${message.loss}`;
     case "list": {
-      const states = message.keys.map(({ key, top, chosenIndex, votes }) => {
-        const undecided = top > chosenIndex ? `, up to ${top}` : "";
-        return `${key.slice(1)} chosen ${chosenIndex}${undecided}${votes ? "" : ", no vote"}`;
+      const states = message.keys.map(({ key, top, chosenPosition, votes }) => {
+        const undecided = top > chosenPosition ? `, up to ${top}` : "";
+        return `${key.slice(1)} chosen ${chosenPosition}${undecided}${votes ? "" : ", no vote"}`;
       });
       return `holds ${states.join("; ")}${message.open ? ", and may have lost others" : ""}`;
     }

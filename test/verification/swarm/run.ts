@@ -79,9 +79,9 @@ class Run {
     this.#plan = plan;
     this.#onEnd = options.onEnd;
     const report = (checker: string, text: string): void => this.#report(checker, text);
-    const onChosen = (facts: KeyFacts, index: number, hash: number): void => {
-      this.#cluster.trace.note("chosen", index & 255, index, hash % 0x7fff_ffff);
-      this.#ledger.onChosen(facts, index, hash);
+    const onChosen = (facts: KeyFacts, position: number, hash: number): void => {
+      this.#cluster.trace.note("chosen", position & 255, position, hash % 0x7fff_ffff);
+      this.#ledger.onChosen(facts, position, hash);
     };
     const isPast = (expiryMs: number): boolean => expiryMs <= this.#cluster.clocks.latestWallMs();
     this.#oracle = new Oracle(plan.replicas, report, onChosen, isPast);

@@ -179,8 +179,8 @@ export class Workload {
     key.open--;
     const status = outcome === null ? "lost" : outcome.status;
     this.statuses.set(status, (this.statuses.get(status) ?? 0) + 1);
-    const index = outcome !== null && "index" in outcome ? outcome.index : 0;
-    cluster.trace.note("answer", request.client, request.id, index * 8 + status.length);
+    const position = outcome !== null && "position" in outcome ? outcome.position : 0;
+    cluster.trace.note("answer", request.client, request.id, position * 8 + status.length);
     if (cluster.trace.renderer !== null) cluster.trace.log(`${describe(request)} -> ${renderOutcome(outcome)}`);
     if (outcome === null) this.#ledger.onLost(request);
     else if (request.operation === null) this.#ledger.onReadAnswer(request, outcome as ReadOutcome);
@@ -253,8 +253,8 @@ function renderOutcome(outcome: WriteOutcome | ReadOutcome | null): string {
   if (outcome === null) return "nothing";
   switch (outcome.status) {
     case "ok":
-      if (!("found" in outcome)) return `OK at ${outcome.index}, version ${outcome.version}`;
-      return `${outcome.found ? JSON.stringify(decoder.decode(outcome.value).slice(0, 16)) : "absent"} at ${outcome.index}`;
+      if (!("found" in outcome)) return `OK at ${outcome.position}, version ${outcome.version}`;
+      return `${outcome.found ? JSON.stringify(decoder.decode(outcome.value).slice(0, 16)) : "absent"} at ${outcome.position}`;
     case "failed":
       return `FAILED, ${outcome.reason}`;
     case "unknown":

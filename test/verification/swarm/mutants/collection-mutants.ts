@@ -72,8 +72,8 @@ export const COLLECTION_MUTANTS: readonly CollectionMutant[] = [
     scenario: collectUnknownWrite,
     apply: () =>
       withoutFirstPass(
-        replaced(Participant.prototype, "newestOf", () => ({ chosenIndex, chosenHash }) => ({
-          index: chosenIndex,
+        replaced(Participant.prototype, "newestOf", () => ({ chosenPosition, chosenHash }) => ({
+          position: chosenPosition,
           hash: chosenHash,
         })),
       ),

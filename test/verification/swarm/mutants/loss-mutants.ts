@@ -60,7 +60,7 @@ export const LOSS_MUTANTS: readonly ClusterMutant[] = [
     rule: "P31",
     needs: [],
     scenario: (tamper) => loseAcknowledged("down", tamper),
-    make: () => ({ frames: rewritingLists((state) => ({ ...state, top: state.chosenIndex, acceptedHash: 0 })) }),
+    make: () => ({ frames: rewritingLists((state) => ({ ...state, top: state.chosenPosition, acceptedHash: 0 })) }),
   },
   {
     name: "cluster_poll_majority",

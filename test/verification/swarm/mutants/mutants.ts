@@ -49,9 +49,9 @@ function majorityOfOne(): ClusterTamper {
       onFrame: (network, from, to, payload) => [
         rewritten(payload, (message) => {
           if (message.type !== "accept" || message.proposer !== from) return message;
-          const { key, index, ballot, entry } = message;
-          const vote = { granted: true, promised: ballot, accepted: ballot, chosenIndex: index - 1 };
-          forge(network, to, from, { type: "accepted", key, index, ballot, entryHash: entry.hash, ...vote });
+          const { key, position, ballot, entry } = message;
+          const vote = { granted: true, promised: ballot, accepted: ballot, chosenPosition: position - 1 };
+          forge(network, to, from, { type: "accepted", key, position, ballot, entryHash: entry.hash, ...vote });
           return null;
         }),
       ],
@@ -138,11 +138,11 @@ function localPLog(cluster: SimulatedCluster, replica: ReplicaId, key: Key): PLo
 const fromOwnStore: Read = (cluster, replica, key, sink, tag) => {
   const chosen = localPLog(cluster, replica, key)?.chosen;
   if (chosen === undefined) return false;
-  const { value, version, expiryMs, index, tombstone } = chosen;
+  const { value, version, expiryMs, position, tombstone } = chosen;
   const shown = tombstone
     ? { found: false, value, version: 0, expiryMs: 0 }
     : { found: true, value, version, expiryMs };
-  sink.onRead(tag, { status: "ok", index, ...shown });
+  sink.onRead(tag, { status: "ok", position, ...shown });
   return true;
 };
 
@@ -156,7 +156,7 @@ const absentByOwnClock: Read = (cluster, replica, key, sink, tag) => {
     value: new Uint8Array(0),
     version: 0,
     expiryMs: 0,
-    index: chosen.index,
+    position: chosen.position,
   });
   return true;
 };
