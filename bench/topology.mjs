@@ -6,24 +6,17 @@
 //
 // bench/README.md explains the columns.
 import { wholeNumber } from "../scripts/options.mjs";
-import { beginCopy, close, complete, take } from "../dist/moves/slot-map-changes.js";
-import { ClusterMapCache } from "../dist/node/groups/cluster-map-cache.js";
-import { ClusterLayout } from "../dist/node/groups/layout.js";
-import { Reachability } from "../dist/node/groups/reachability.js";
-import { Relay } from "../dist/node/groups/relay.js";
-import { HEARTBEAT } from "../dist/node/peers/heartbeats.js";
-import { DEFAULT_REPAIR } from "../dist/node/repair/options.js";
-import {
-  completeReplacement,
-  decodeMap,
-  encodeMap,
-  firstMap,
-  layoutOfMap,
-  placementOf,
-} from "../dist/topology/index.js";
-import { withAddedNodes, withoutNodes } from "../dist/topology/move-orders.js";
-import { nextStep } from "../dist/topology/move-plan.js";
-import { KEYS_PER_MOVE, SLOTS_PER_MOVE } from "../dist/topology/move-service.js";
+import { beginCopy, close, complete, take } from "../dist/map/slot-map-changes.js";
+import { ClusterMapCache } from "../dist/map/cluster-map-cache.js";
+import { ClusterLayout } from "../dist/map/layout.js";
+import { Reachability } from "../dist/mesh/reachability.js";
+import { Relay } from "../dist/mesh/relay.js";
+import { HEARTBEAT } from "../dist/replica/peers/heartbeats.js";
+import { DEFAULT_REPAIR } from "../dist/replica/common/options.js";
+import { completeReplacement, decodeMap, encodeMap, firstMap, layoutOfMap, placementOf } from "../dist/map/index.js";
+import { withAddedNodes, withoutNodes } from "../dist/map/move-orders.js";
+import { nextStep } from "../dist/map/move-plan.js";
+import { KEYS_PER_MOVE, SLOTS_PER_MOVE } from "../dist/node/move-service.js";
 import { readBenchOptions } from "./lib/options.mjs";
 import { printResult } from "./lib/table.mjs";
 

@@ -6,8 +6,8 @@
 // bench/README.md explains the columns.
 import { tmpdir } from "node:os";
 import { HASH_RANGES } from "../dist/codec/collection.js";
-import { newHashRange } from "../dist/node/collection/hash-range.js";
-import { deadRanges, isDead, newestOf, survey, visitRange } from "../dist/node/collection/survey.js";
+import { newHashRange } from "../dist/replica/gate/hash-range.js";
+import { deadRanges, isDead, newestOf, survey, visitRange } from "../dist/replica/gate/survey.js";
 import { chosenRecord, closeStore, openFilledStore } from "./lib/filled-store.mjs";
 import { withHome } from "./lib/home.mjs";
 import { readBenchOptions } from "./lib/options.mjs";

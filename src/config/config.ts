@@ -7,8 +7,8 @@ import { readFileSync, statSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
 import type { z } from "zod";
 import { ConfigError, type ConfigProblem } from "./config-error.js";
-import { DEFAULT_COLLECTION } from "../node/collection/schedule.js";
-import { DEFAULT_REPAIR } from "../node/repair/options.js";
+import { DEFAULT_COLLECTION } from "../replica/collection/schedule.js";
+import { DEFAULT_REPAIR } from "../replica/common/options.js";
 import { DEFAULT_MERGE } from "../storage/store.js";
 import {
   type ConfigFile,
@@ -20,7 +20,7 @@ import {
   parametersOf,
 } from "./schema.js";
 import { decodeText, falseSpaces } from "./file-text.js";
-import { NO_PLACEMENT, placementOf } from "../topology/placement.js";
+import { NO_PLACEMENT, placementOf } from "../map/placement.js";
 import type { NodeEntry, PeerTlsFiles, ServerConfig, TlsFiles } from "./server-config.js";
 import { type Environment, type FlagValues, type KeyPath, type Override, overridesFrom } from "./settings.js";
 import { formatSize, nearest, withoutPassword } from "./units.js";

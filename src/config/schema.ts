@@ -5,7 +5,7 @@
 import { z } from "zod";
 import { byParameter, type ParameterName, parameterText, parseParameter, type ServerParameters } from "./parameters.js";
 import { parsePasswordHash, type PasswordHash } from "./password.js";
-import { placementOf } from "../topology/placement.js";
+import { placementOf } from "../map/placement.js";
 import { formatAddress, type Address } from "./server-config.js";
 import { formatSize, isLoopback, type Parsed, parseAddress, parseHours, parseName, parseSize, show } from "./units.js";
 

@@ -2,10 +2,10 @@
  * The complete and checked configuration of one node. It contains no defaults, units or relative paths. config.ts
  * creates it from file, variables and flags, and tests create it from literals.
  */
-import type { Placement } from "../topology/placement.js";
+import type { Placement } from "../map/placement.js";
 import type { PasswordHash } from "./password.js";
-import type { CollectionOptions } from "../node/collection/schedule.js";
-import type { RepairOptions } from "../node/repair/options.js";
+import type { CollectionOptions } from "../replica/collection/schedule.js";
+import type { RepairOptions } from "../replica/common/options.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import type { MergeOptions, ScrubOptions } from "../storage/store.js";
 

@@ -12,15 +12,15 @@
  * - stats/ has what a node reports of itself
  */
 export { SystemClock } from "./system-clock.js";
-export { ClusterLayout, type Layout, type LayoutGroup, type LayoutNode, type SlotRange } from "./groups/layout.js";
-export { Relay } from "./groups/relay.js";
-export { ClusterMapCache } from "./groups/cluster-map-cache.js";
-export { LeavingNodes } from "./groups/leaving-nodes.js";
-export { NodeError, type NodeErrorCode } from "./node-error.js";
-export { type GroupsOptions, type OpenedGroups, openGroups } from "./groups/open-groups.js";
-export type { NodeEvents } from "./node-parts.js";
-export { needsDecision } from "./repair/findings.js";
-export { ReplicaNode } from "./replica-node.js";
-export type { GroupStats, KeyService, PLogView } from "./service.js";
-export type { PeerView } from "./stats/peer-view.js";
-export { type NodeStats, NUMBERS } from "./stats/statistics.js";
+export { ClusterLayout, type Layout, type LayoutGroup, type LayoutNode, type SlotRange } from "../map/layout.js";
+export { Relay } from "../mesh/relay.js";
+export { ClusterMapCache } from "../map/cluster-map-cache.js";
+export { LeavingNodes } from "../mesh/leaving-nodes.js";
+export { NodeError, type NodeErrorCode } from "../replica/common/node-error.js";
+export { type GroupsOptions, type OpenedGroups, openGroups } from "./open-groups.js";
+export type { NodeEvents } from "../replica/parts.js";
+export { needsDecision } from "../replica/repair/findings.js";
+export { ReplicaNode } from "../replica/replica.js";
+export type { GroupStats, KeyService, PLogView } from "../replica/service.js";
+export type { PeerView } from "../replica/stats/peer-view.js";
+export { type NodeStats, NUMBERS } from "../replica/stats/statistics.js";

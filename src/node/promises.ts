@@ -5,7 +5,7 @@
 import type { Key } from "../base/key.js";
 import type { Operation, ReadOutcome, WriteOutcome } from "../values/operation.js";
 import { IGNORE_REPLIES } from "../values/keys.js";
-import type { KeyService } from "./service.js";
+import type { KeyService } from "../replica/service.js";
 
 export function readKey(service: KeyService, key: Key): Promise<ReadOutcome> {
   return new Promise((resolve) => {

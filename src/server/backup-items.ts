@@ -2,7 +2,7 @@
 import { ByteWriter } from "../base/cursor.js";
 import { clientBytes, databaseOf } from "../base/key.js";
 import { writeKeyValue } from "../codec/key-value.js";
-import type { ListedKey } from "../node/group-keys.js";
+import type { ListedKey } from "../replica/group-keys.js";
 import type { Entry } from "../paxos/entry.js";
 import type { ReadOutcome } from "../values/operation.js";
 

@@ -14,7 +14,7 @@ import { setTimeout } from "node:timers/promises";
 import { z } from "zod";
 import { databaseOf, type Key } from "../base/key.js";
 import type { ClusterLayout } from "../node/index.js";
-import type { KeyService } from "../node/service.js";
+import type { KeyService } from "../replica/service.js";
 import { PLACE_UNIT } from "../storage/store.js";
 import { globMatches } from "./commands/glob.js";
 import type { Admission } from "./connection/admission.js";

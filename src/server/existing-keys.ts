@@ -1,7 +1,7 @@
 /** Selects the keys that exist, by a strong read of each. So a listing contains no key that was deleted or has expired. */
 import type { Key } from "../base/key.js";
 import { readKey } from "../node/promises.js";
-import type { KeyService } from "../node/service.js";
+import type { KeyService } from "../replica/service.js";
 import type { Admission } from "./connection/admission.js";
 import { runInTurn } from "./connection/run-in-turn.js";
 import type { ReadOutcome } from "../values/operation.js";

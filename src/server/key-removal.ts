@@ -6,7 +6,7 @@
 import { setImmediate, setTimeout } from "node:timers/promises";
 import type { Key } from "../base/key.js";
 import { readKey, writeKey } from "../node/promises.js";
-import type { KeyService } from "../node/service.js";
+import type { KeyService } from "../replica/service.js";
 import type { Admission } from "./connection/admission.js";
 import { runInTurn } from "./connection/run-in-turn.js";
 

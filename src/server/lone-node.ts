@@ -4,7 +4,7 @@
  * other nodes under `join` before the cluster grows.
  */
 import { formatAddress, type ServerConfig } from "../config/index.js";
-import type { ClusterMap, MapNode } from "../topology/index.js";
+import type { ClusterMap, MapNode } from "../map/index.js";
 
 /** What the next start of this node reads. */
 export interface ConfigSource {

@@ -1,13 +1,13 @@
 /**
  * The orders of operators that move slots: `plogdb cluster add`, `remove`, `replicas`, `move`, `rebalance` and `moves`.
  * This file checks what the cluster map does not show: that the nodes run, understand a map with moving slots, and have
- * space. All other checks need only the map, and are in topology/move-orders.ts.
+ * space. All other checks need only the map, and are in map/move-orders.ts.
  */
 import { randomBytes } from "node:crypto";
 import { z } from "zod";
 import type { ServerConfig } from "../config/index.js";
-import type { ClusterMapService } from "../topology/cluster-map-service.js";
-import type { ClusterMap, MapNode } from "../topology/index.js";
+import type { ClusterMapService } from "../node/cluster-map-service.js";
+import type { ClusterMap, MapNode } from "../map/index.js";
 import {
   type FirstOrder,
   rebalanced,
@@ -18,9 +18,9 @@ import {
   withoutNodes,
   withPause,
   withPinnedSlots,
-} from "../topology/move-orders.js";
-import { type NodeSpace, objection } from "../topology/move-objections.js";
-import { orderedNodes } from "../topology/move-plan.js";
+} from "../map/move-orders.js";
+import { type NodeSpace, objection } from "../map/move-objections.js";
+import { orderedNodes } from "../map/move-plan.js";
 import { type ConfigSource, missingJoin } from "./lone-node.js";
 import type { NodeReport } from "./monitoring/cluster-report.js";
 import type { ClusterQueries } from "./monitoring/cluster-queries.js";

@@ -3,7 +3,7 @@
  * configuration, 3 = data refused, 4 = I/O.
  */
 import { type OpenErrorCode, PlogError } from "../base/plog-error.js";
-import { NodeError, type NodeErrorCode } from "../node/node-error.js";
+import { NodeError, type NodeErrorCode } from "../replica/common/node-error.js";
 import { type StoreOpenCode, StoreOpenError } from "../storage/errors.js";
 
 const EXIT_CODES: Readonly<Record<OpenErrorCode, 2 | 3 | 4>> = {

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
 import type { ClusterLayout } from "../node/index.js";
-import { mapHolders } from "../topology/index.js";
+import { mapHolders } from "../map/index.js";
 import { type MoveCommand, moveCommandShape, newNodesOf, orderMoves, type OrderParts } from "./move-slots.js";
 import type { NodeCalls } from "./node-calls.js";
 import { encodeMessage } from "./node-message.js";

@@ -2,7 +2,7 @@
  * Orders that a new node takes the place of another one (P33). All other members must vote for every key, because the new
  * node gets its data only from them.
  */
-import type { MapNode } from "../topology/index.js";
+import type { MapNode } from "../map/index.js";
 import { type OrderParts, orderMoves } from "./move-slots.js";
 import type { NodeReport } from "./monitoring/cluster-report.js";
 

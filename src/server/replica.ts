@@ -4,11 +4,11 @@
  */
 import { setTimeout } from "node:timers/promises";
 import type { Logger } from "pino";
-import { type ClusterMap, decodeMap, layoutOf, layoutOfMap, withAddresses } from "../topology/index.js";
+import { type ClusterMap, decodeMap, layoutOf, layoutOfMap, withAddresses } from "../map/index.js";
 import { largestValueIn, type PeerTlsFiles, type ServerConfig } from "../config/index.js";
 import type { GroupsOptions, KeyService, LayoutNode, NodeEvents, OpenedGroups } from "../node/index.js";
 import { ClusterLayout, ClusterMapCache, openGroups, Relay } from "../node/index.js";
-import { ClusterMapService } from "../topology/cluster-map-service.js";
+import { ClusterMapService } from "../node/cluster-map-service.js";
 import { asOpenError, OpenError } from "./open-error.js";
 import { peerTlsOf } from "./tls.js";
 
@@ -75,7 +75,7 @@ export async function openRunningReplica(settings: ReplicaSettings, log: Logger)
   const layout = new ClusterLayout(layoutOf(nodes, placement));
   const relay = new Relay(layout.nodeIds, nodeId, layout.connections);
   layout.onChange(() => relay.follow(layout.nodeIds, layout.connections));
-  // This listener comes before those of the replicas: see `reroute` in node/groups/local-writes.ts.
+  // This listener comes before those of the replicas: see `reroute` in router/local-writes.ts.
   mapCache.listen(() => {
     const map = readMap(mapCache.bytes);
     const next = map === null ? null : layoutOfMap(map);

@@ -7,7 +7,7 @@ import { slotOfName } from "../base/hash-slot.js";
 import type { Address, ServerConfig } from "../config/index.js";
 import { formatAddress } from "../config/index.js";
 import { LeavingNodes } from "../node/index.js";
-import type { KeyService } from "../node/service.js";
+import type { KeyService } from "../replica/service.js";
 import { listedSlots } from "./commands/cluster-view.js";
 import { CommandTable } from "./commands/command-table.js";
 import { COMMANDS } from "./commands/commands.js";

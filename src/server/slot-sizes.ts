@@ -7,8 +7,8 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { z } from "zod";
 import type { Key } from "../base/key.js";
 import type { ClusterLayout, OpenedGroups } from "../node/index.js";
-import type { KeyService } from "../node/service.js";
-import { SLOTS, slotOfName } from "../topology/index.js";
+import type { KeyService } from "../replica/service.js";
+import { SLOTS, slotOfName } from "../map/index.js";
 import type { NodeCalls } from "./node-calls.js";
 import { encodeMessage } from "./node-message.js";
 

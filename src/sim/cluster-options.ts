@@ -1,11 +1,11 @@
 /** Parameters of a simulated cluster, and the callbacks that observe it. */
-import type { CollectionOptions } from "../node/collection/schedule.js";
-import type { ClusterMapCache } from "../node/groups/cluster-map-cache.js";
-import type { Relay } from "../node/groups/relay.js";
-import type { MoveParts } from "../node/moves/parts.js";
-import type { NodeError } from "../node/node-error.js";
-import type { RepairOptions } from "../node/repair/options.js";
-import type { KeyService } from "../node/service.js";
+import type { CollectionOptions } from "../replica/collection/schedule.js";
+import type { ClusterMapCache } from "../map/cluster-map-cache.js";
+import type { Relay } from "../mesh/relay.js";
+import type { MoveParts } from "../replica/moves/parts.js";
+import type { NodeError } from "../replica/common/node-error.js";
+import type { RepairOptions } from "../replica/common/options.js";
+import type { KeyService } from "../replica/service.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import type { Medium } from "./medium.js";
 import type { NetworkOptions } from "./network.js";
@@ -45,7 +45,7 @@ export interface ClusterParameters {
   readonly repair?: Partial<RepairOptions>;
   /** Collections of dead keys; default: none. */
   readonly collection?: Partial<CollectionOptions>;
-  /** Returns the relay, which carries messages of the modules above the node (node/groups/relay.ts); default: none. */
+  /** Returns the relay, which carries messages of the modules above the node (mesh/relay.ts); default: none. */
   readonly relayOf?: (replica: ReplicaId) => Relay;
   /** Returns the cluster map of a machine's process. Called whenever such a process starts; default: none. */
   readonly mapOf?: (machine: ReplicaId) => ClusterMapCache;

@@ -6,10 +6,10 @@
 import { assert } from "../base/assert.js";
 import { SLOTS } from "../base/hash-slot.js";
 import type { Key } from "../base/key.js";
-import type { GroupKeys } from "../node/group-keys.js";
+import type { GroupKeys } from "../replica/group-keys.js";
 import type { ChangeListener, ReplySink } from "../values/keys.js";
-import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../node/service.js";
-import type { PassFindings } from "../node/repair/findings.js";
+import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../replica/service.js";
+import type { PassFindings } from "../replica/repair/findings.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import type { Operation, ReadOutcome, WriteOutcome } from "../values/operation.js";
 import { nameOf, type SimulatedCluster } from "./cluster.js";

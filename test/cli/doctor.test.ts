@@ -7,7 +7,7 @@ import { judgeCache, judgeFileSystem, judgeFlush, mountOf } from "../../src/cli/
 import { checkClientPorts, doctor, type DoctorOptions } from "../../src/cli/doctor/doctor.js";
 import type { Finding } from "../../src/cli/doctor/finding.js";
 import { planCluster } from "../../src/cli/local/layout.js";
-import { placementOf } from "../../src/topology/index.js";
+import { placementOf } from "../../src/map/index.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 import { judgeClock, judgeFiles, judgeMemory, judgeProcessors, judgeSwap } from "../../src/cli/doctor/machine.js";
 import { controlGroupLimits } from "../../src/server/machine-limits.js";

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
 import { userKey } from "../../src/base/key.js";
-import { IDENTITY_KEYS } from "../../src/node/peers/identity-record.js";
+import { IDENTITY_KEYS } from "../../src/replica/peers/identity-record.js";
 import type { SimulatedCluster } from "../../src/sim/cluster.js";
 import { emptyLoadedKey } from "../../src/storage/loaded-key.js";
-import { runUntil, set, startedWithOldReplica, write } from "../node/harness.js";
+import { runUntil, set, startedWithOldReplica, write } from "../replica/harness.js";
 import { directoryOfFile } from "../support/temporary-directory.js";
 
 const RELEASE = "bf82c18";

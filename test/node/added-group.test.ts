@@ -1,10 +1,10 @@
 // Goal: a running node opens a replica of a further group, and closes it when the group ends. Another group can then use
 // its namespace. Method: three real nodes with files and sockets in this process; the test gives them the layouts.
 import { expect, it, onTestFinished, vi } from "vitest";
-import type { Layout, LayoutGroup } from "../../src/node/groups/layout.js";
-import { BatchDelay } from "../../src/node/loop/batch-delay.js";
+import type { Layout, LayoutGroup } from "../../src/map/layout.js";
+import { BatchDelay } from "../../src/replica/loop/batch-delay.js";
 import { NO_NAMESPACE } from "../../src/storage/namespace.js";
-import { SLOTS } from "../../src/topology/index.js";
+import { SLOTS } from "../../src/map/index.js";
 import { until } from "../support/processes.mjs";
 import { newNodes, type RealNodes } from "./real-nodes.js";
 

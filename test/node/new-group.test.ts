@@ -2,10 +2,10 @@
 // replicas report chosen states.
 import { expect, it } from "vitest";
 import { SLOTS } from "../../src/base/hash-slot.js";
-import { GroupedNode, type GroupedParts } from "../../src/node/groups/grouped-node.js";
-import { ClusterLayout, type Layout } from "../../src/node/groups/layout.js";
-import { Relay } from "../../src/node/groups/relay.js";
-import type { ReplicaNode } from "../../src/node/replica-node.js";
+import { GroupedNode, type GroupedParts } from "../../src/node/node.js";
+import { ClusterLayout, type Layout } from "../../src/map/layout.js";
+import { Relay } from "../../src/mesh/relay.js";
+import type { ReplicaNode } from "../../src/replica/replica.js";
 
 const OLD = ["n1", "n2", "n3"];
 const NEW = ["n1", "n4", "n5"];

@@ -5,11 +5,11 @@ import { expect, onTestFinished } from "vitest";
 import { userKey } from "../../src/base/key.js";
 import { readKey, writeKey } from "../../src/node/promises.js";
 import { openRunningReplica, type ReplicaSettings, type RunningReplica } from "../../src/server/replica.js";
-import { NO_PLACEMENT, placementOf } from "../../src/topology/placement.js";
+import { NO_PLACEMENT, placementOf } from "../../src/map/placement.js";
 import { testConfig } from "../server/harness.js";
 import { freePorts, until } from "../support/processes.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
-import { set } from "./harness.js";
+import { set } from "../replica/harness.js";
 
 const silent = pino({ level: "silent" });
 /** The nodes n1, n2, ... of a cluster. The last ones are not in its configuration, and join it. */

@@ -5,12 +5,12 @@ import { Random } from "../../src/base/random.js";
 import { PeerPort } from "../../src/net/peer-port.js";
 import { TcpTransport } from "../../src/net/tcp-transport.js";
 import { SystemClock } from "../../src/node/system-clock.js";
-import { ClusterMapCache } from "../../src/node/groups/cluster-map-cache.js";
-import { SinkRelay, startReplica } from "../../src/node/open-replica.js";
+import { ClusterMapCache } from "../../src/map/cluster-map-cache.js";
+import { SinkRelay, startReplica } from "../../src/replica/open-replica.js";
 import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
 import { openMemoryStore } from "../../src/sim/store/memory-store.js";
-import { fixedSlotMap } from "../../src/moves/slot-map.js";
-import { decodeMap, encodeMap } from "../../src/topology/index.js";
+import { fixedSlotMap } from "../../src/map/slot-map.js";
+import { decodeMap, encodeMap } from "../../src/map/index.js";
 
 const ignore = (): void => undefined;
 const address = { host: "127.0.0.1", port: 1 };

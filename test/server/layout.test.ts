@@ -1,13 +1,13 @@
 // Goal: a server follows the layout of its cluster while it runs: which nodes exist, and which of them hold a key. Method:
 // sessions against a server over a service in memory, whose layout the test changes as a newer cluster map does.
 import { expect, it } from "vitest";
-import type { Layout, LayoutNode } from "../../src/node/groups/layout.js";
+import type { Layout, LayoutNode } from "../../src/map/layout.js";
 import { clusterNodeId } from "../../src/server/commands/cluster-view.js";
 import { NO_NAMESPACE } from "../../src/storage/namespace.js";
-import { SLOTS } from "../../src/topology/index.js";
+import { SLOTS } from "../../src/map/index.js";
 import { until } from "../support/processes.mjs";
 import { RespFailure } from "../support/resp.mjs";
-import { NO_PLACEMENT } from "../../src/topology/placement.js";
+import { NO_PLACEMENT } from "../../src/map/placement.js";
 import { startTestServer, testConfig, type TestServer } from "./harness.js";
 import { errorLike } from "./sessions.js";
 

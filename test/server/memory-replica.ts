@@ -2,16 +2,16 @@
 // disk outlives its node, so a test can open the node again.
 import { pino } from "pino";
 import { Random } from "../../src/base/random.js";
-import { decodeMap, layoutOf } from "../../src/topology/index.js";
+import { decodeMap, layoutOf } from "../../src/map/index.js";
 import type { PeerAddress } from "../../src/net/options.js";
 import { PeerPort } from "../../src/net/peer-port.js";
 import { TcpTransport } from "../../src/net/tcp-transport.js";
 import { SystemClock } from "../../src/node/system-clock.js";
-import { ClusterMapCache } from "../../src/node/groups/cluster-map-cache.js";
-import { ClusterLayout } from "../../src/node/groups/layout.js";
-import { Relay } from "../../src/node/groups/relay.js";
-import { type OpenedReplica, SinkRelay, startReplica } from "../../src/node/open-replica.js";
-import { ClusterMapService } from "../../src/topology/cluster-map-service.js";
+import { ClusterMapCache } from "../../src/map/cluster-map-cache.js";
+import { ClusterLayout } from "../../src/map/layout.js";
+import { Relay } from "../../src/mesh/relay.js";
+import { type OpenedReplica, SinkRelay, startReplica } from "../../src/replica/open-replica.js";
+import { ClusterMapService } from "../../src/node/cluster-map-service.js";
 import type { ReplicaSettings, RunningReplica } from "../../src/server/replica.js";
 import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
 import { openMemoryStore } from "../../src/sim/store/memory-store.js";

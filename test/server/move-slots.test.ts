@@ -4,8 +4,8 @@ import { describe, expect, it } from "vitest";
 import type { ServerConfig } from "../../src/config/index.js";
 import type { NodeReport } from "../../src/server/monitoring/cluster-report.js";
 import { type MoveCommand, orderMoves } from "../../src/server/move-slots.js";
-import { type ClusterMap, firstMap, type MapNode, placementOf } from "../../src/topology/index.js";
-import { orderedNodes } from "../../src/topology/move-plan.js";
+import { type ClusterMap, firstMap, type MapNode, placementOf } from "../../src/map/index.js";
+import { orderedNodes } from "../../src/map/move-plan.js";
 
 type Parts = Parameters<typeof orderMoves>[0];
 

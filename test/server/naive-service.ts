@@ -2,13 +2,13 @@
 // before their answer, and answers in random order, so the order that a client sees is made by the server. Tests can
 // force outcomes.
 import { NUMBERS } from "../../src/node/index.js";
-import type { GroupKeys } from "../../src/node/group-keys.js";
-import { noFindings, type PassFindings } from "../../src/node/repair/findings.js";
+import type { GroupKeys } from "../../src/replica/group-keys.js";
+import { noFindings, type PassFindings } from "../../src/replica/repair/findings.js";
 import { Random } from "../../src/base/random.js";
 import { SLOTS, slotOfName } from "../../src/base/hash-slot.js";
 import { databaseOf, type Key } from "../../src/base/key.js";
 import type { ChangeListener, ReplySink } from "../../src/values/keys.js";
-import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../../src/node/service.js";
+import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../../src/replica/service.js";
 import { NO_BALLOT, ordinaryBallot } from "../../src/paxos/ballot.js";
 import { evaluate } from "../../src/values/evaluate.js";
 import type { LiveValue, Operation, ReadOutcome, WriteOutcome } from "../../src/values/operation.js";

@@ -2,7 +2,7 @@
 // relays call each other, and virtual time.
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import type { RelayMessage } from "../../src/codec/control.js";
-import { Relay } from "../../src/node/groups/relay.js";
+import { Relay } from "../../src/mesh/relay.js";
 import { type Answering, type Answers, NodeCalls } from "../../src/server/node-calls.js";
 
 const IDS = ["n1", "n2"];

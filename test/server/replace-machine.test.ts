@@ -3,7 +3,7 @@
 import { describe, expect, it } from "vitest";
 import { replaceMachine } from "../../src/server/replace-machine.js";
 import type { NodeReport } from "../../src/server/monitoring/cluster-report.js";
-import { type ClusterMap, firstMap, type MapNode, withReplacement } from "../../src/topology/index.js";
+import { type ClusterMap, firstMap, type MapNode, withReplacement } from "../../src/map/index.js";
 
 const address = { host: "h", port: 1 };
 const nodeOf = (id: string): MapNode => ({ id, peer: address, client: address, zone: id });

@@ -3,8 +3,8 @@
 import { spawnSync } from "node:child_process";
 import { createServer } from "node:net";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { placementOf } from "../../src/topology/index.js";
-import { NodeError } from "../../src/node/node-error.js";
+import { placementOf } from "../../src/map/index.js";
+import { NodeError } from "../../src/replica/common/node-error.js";
 import { asOpenError, OpenError } from "../../src/server/open-error.js";
 import { type OpenReplica, startServer } from "../../src/server/server.js";
 import { freePort } from "../support/processes.mjs";

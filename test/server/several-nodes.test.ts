@@ -2,7 +2,7 @@
 // stores in memory, connected by real sockets.
 import { Cluster } from "ioredis";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import type { KeyService } from "../../src/node/service.js";
+import type { KeyService } from "../../src/replica/service.js";
 import { until } from "../support/processes.mjs";
 import type { Reply } from "../support/reply.js";
 import { bulk, error, errorLike, OK } from "./sessions.js";

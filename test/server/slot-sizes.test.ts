@@ -3,14 +3,14 @@
 import { expect, it, onTestFinished } from "vitest";
 import { slotOfName } from "../../src/base/hash-slot.js";
 import { type Key, userKey } from "../../src/base/key.js";
-import { ClusterLayout } from "../../src/node/groups/layout.js";
-import { Relay } from "../../src/node/groups/relay.js";
+import { ClusterLayout } from "../../src/map/layout.js";
+import { Relay } from "../../src/mesh/relay.js";
 import { writeKey } from "../../src/node/promises.js";
-import type { KeyService } from "../../src/node/service.js";
+import type { KeyService } from "../../src/replica/service.js";
 import { NO_EXPIRY } from "../../src/values/operation.js";
 import { NodeCalls } from "../../src/server/node-calls.js";
 import { SlotSizes } from "../../src/server/slot-sizes.js";
-import { layoutOf, placementOf } from "../../src/topology/index.js";
+import { layoutOf, placementOf } from "../../src/map/index.js";
 import { until } from "../support/processes.mjs";
 import { testConfig } from "./harness.js";
 import { freshDisk, memoryOpener } from "./memory-replica.js";

@@ -1,7 +1,7 @@
 // Goal: the statistics of a node keep their names, order and help texts, because scripts parse them. Method: INFO and
 // /metrics of a server over a real node, compared with what the first release printed.
 import { beforeAll, expect, it } from "vitest";
-import { mergeStatistics } from "../../src/node/stats/statistics.js";
+import { mergeStatistics } from "../../src/replica/stats/statistics.js";
 import { startServer } from "../../src/server/server.js";
 import { RespClient } from "../support/resp-client.mjs";
 import { silent, testConfig } from "./harness.js";

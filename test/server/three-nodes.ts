@@ -2,7 +2,7 @@
 import { onTestFinished } from "vitest";
 import type { ServerConfig } from "../../src/config/index.js";
 import type { ClusterLayout } from "../../src/node/index.js";
-import type { KeyService } from "../../src/node/service.js";
+import type { KeyService } from "../../src/replica/service.js";
 import { type RunningServer, startServer } from "../../src/server/server.js";
 import { freePorts, until } from "../support/processes.mjs";
 import { RespClient } from "../support/resp-client.mjs";

@@ -9,8 +9,8 @@ import { PlogError } from "../../base/plog-error.js";
 import { parseSize } from "../../config/index.js";
 import type { BackupAnswer, BackupRequest } from "../../server/backup-calls.js";
 import type { ServerContext } from "../../server/server-context.js";
-import { type ClusterMap, placedGroups } from "../../topology/index.js";
-import { digestOf, holdingGroups, placesOf } from "../../topology/places.js";
+import { type ClusterMap, placedGroups } from "../../map/index.js";
+import { digestOf, holdingGroups, placesOf } from "../../map/places.js";
 import { pathOf } from "./arguments.js";
 
 export interface NodeBackupOptions {

@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { clientBytes, type Key, userKey } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
 import type { KeyService } from "../../node/index.js";
-import { hasMajority } from "../../node/stats/peer-view.js";
+import { hasMajority } from "../../replica/stats/peer-view.js";
 import type { KeyPage } from "../../server/cluster-keys.js";
 import { selectExisting } from "../../server/existing-keys.js";
 import { patternOfPrefix } from "../../server/key-prefix.js";

@@ -4,7 +4,7 @@ import { assert } from "../../base/assert.js";
 import { PlogError } from "../../base/plog-error.js";
 import { type MoveCommand, newNodesOf } from "../../server/move-slots.js";
 import type { ServerContext } from "../../server/server-context.js";
-import { moveProgress } from "../../topology/move-progress.js";
+import { moveProgress } from "../../map/move-progress.js";
 
 export interface MoveOptions {
   /** Resolves when all keys have moved, however long that takes. Default: when the cluster has stored the order. */

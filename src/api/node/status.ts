@@ -1,13 +1,13 @@
 /** The state of a node and its cluster, from the reports that `plogdb cluster status` and the console show. */
 import { PlogError } from "../../base/plog-error.js";
 import type { KeyService } from "../../node/index.js";
-import { hasMajority } from "../../node/stats/peer-view.js";
+import { hasMajority } from "../../replica/stats/peer-view.js";
 import type { Problem } from "../../server/monitoring/cluster-report.js";
 import { problemsOfCluster } from "../../server/monitoring/problems.js";
 import { isReady } from "../../server/monitoring/readiness.js";
 import { replicaStatus } from "../../server/monitoring/replica-status.js";
 import type { ServerContext } from "../../server/server-context.js";
-import { moveProgress } from "../../topology/move-progress.js";
+import { moveProgress } from "../../map/move-progress.js";
 
 export type { Problem };
 

@@ -14,7 +14,7 @@ import { accessOf, type AdminOptions } from "./access.js";
 import { clusterNodes, runningCluster } from "./cluster-nodes.js";
 import { currentMoves } from "./move-progress.js";
 import { type Ask, stopNode } from "./stop-node.js";
-import { moveProgress } from "../../topology/move-progress.js";
+import { moveProgress } from "../../map/move-progress.js";
 
 const ASK_MS = 5000;
 /** A full comparison has a limited speed, so it can take long. */

@@ -3,15 +3,8 @@
  * were added or replaced since then, only the cluster map names all nodes. Any running node can send the map.
  */
 import { hasClientPort, loadConfig, type NodeEntry } from "../../config/index.js";
-import { digestOf, holdingGroups, placesOf } from "../../topology/places.js";
-import {
-  type ClusterMap,
-  decodeMap,
-  type Group,
-  mapHolders,
-  placedGroups,
-  type Placement,
-} from "../../topology/index.js";
+import { digestOf, holdingGroups, placesOf } from "../../map/places.js";
+import { type ClusterMap, decodeMap, type Group, mapHolders, placedGroups, type Placement } from "../../map/index.js";
 import { CommandError, EXIT } from "../exit.js";
 import { type Access, askNode } from "../node-client.js";
 import { type AdminOptions, accessOf } from "./access.js";

@@ -1,5 +1,5 @@
 /** Asks the nodes how far the slots have moved between groups, for `plogdb cluster status` and `--wait`. */
-import type { ClusterMap } from "../../topology/index.js";
+import type { ClusterMap } from "../../map/index.js";
 import { type Access, askNode } from "../node-client.js";
 import type { AdminOptions } from "./access.js";
 import { newestMap, runningCluster } from "./cluster-nodes.js";

@@ -11,7 +11,7 @@ import type { Output } from "../output.js";
 import { accessOf, type AdminOptions } from "./access.js";
 import { clusterNodes, newestMap, runningCluster } from "./cluster-nodes.js";
 import { currentMoves } from "./move-progress.js";
-import { moveProgress } from "../../topology/move-progress.js";
+import { moveProgress } from "../../map/move-progress.js";
 
 /** Time limit for the reply to an order. The nodes compare their states before the reply is sent. */
 const ORDER_MS = 15_000;

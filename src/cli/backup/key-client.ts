@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { slotOfName } from "../../base/hash-slot.js";
 import { databaseKey } from "../../base/key.js";
-import { type Group, groupBySlot } from "../../topology/index.js";
+import { type Group, groupBySlot } from "../../map/index.js";
 import { CommandError, EXIT } from "../exit.js";
 import type { Connection } from "../connection.js";
 import { type Nodes, transientProblem } from "./nodes.js";

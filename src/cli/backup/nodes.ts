@@ -3,7 +3,7 @@
  * to that node fail at once for a moment, so that the callers do not each wait for the same failure.
  */
 import { formatAddress, hasClientPort, loadConfig, type NodeEntry } from "../../config/index.js";
-import type { Group, Placement } from "../../topology/index.js";
+import type { Group, Placement } from "../../map/index.js";
 import { type AdminOptions, accessOf } from "../admin/access.js";
 import { currentPlaces, type RunningCluster, runningCluster } from "../admin/cluster-nodes.js";
 import { CommandError, EXIT } from "../exit.js";
@@ -12,7 +12,7 @@ import { Connection, ConnectionLost, ConnectionPool } from "../connection.js";
 import { Pace } from "../../backup/cluster/pace.js";
 import { listOf, ReplyError } from "../reply-parser.js";
 import { type Buckets, type MemberLink, NotNow, Refused, unexpected } from "../../backup/cluster/members.js";
-import { placesOf } from "../../topology/places.js";
+import { placesOf } from "../../map/places.js";
 
 const AVOIDED_MS = 1000;
 

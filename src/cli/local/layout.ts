@@ -7,7 +7,7 @@ import { join, relative } from "node:path";
 import { parseDocument } from "yaml";
 import { ConfigError, formatSize, loadConfig, parseConfig, parseSize } from "../../config/index.js";
 import { makeDirectory } from "../../storage/make-directory.js";
-import { placementOf } from "../../topology/index.js";
+import { placementOf } from "../../map/index.js";
 import { CommandError, EXIT } from "../exit.js";
 
 const HOST = "127.0.0.1";

@@ -4,7 +4,7 @@
  */
 import type { Key } from "../../base/key.js";
 import type { Content, KeyState } from "../../values/content.js";
-import type { RefuseCode } from "../../paxos/operation.js";
+import type { RefuseCode } from "../../values/operation.js";
 
 /** The part of a commit on one key (T1). */
 export interface Branch {

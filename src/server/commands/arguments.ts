@@ -4,7 +4,7 @@
  */
 import { DATABASES, databaseKey, type Key } from "../../base/key.js";
 import { DATABASES_VERSION } from "../../base/levels.js";
-import type { Now } from "../../node/service.js";
+import type { Now } from "../../replica/service.js";
 import type { ClientFacts } from "../connection/client.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import { type ErrorPlan, error, LOADING, type ServerFacts } from "./plan.js";

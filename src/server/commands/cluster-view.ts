@@ -11,8 +11,8 @@
  */
 import { createHash } from "node:crypto";
 import type { LayoutGroup } from "../../node/index.js";
-import { hasMajority, type PeerView } from "../../node/stats/peer-view.js";
-import { slotOfKey } from "../../topology/index.js";
+import { hasMajority, type PeerView } from "../../replica/stats/peer-view.js";
+import { slotOfKey } from "../../map/index.js";
 import type { ClientFacts } from "../connection/client.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import type { ServerContext } from "../server-context.js";

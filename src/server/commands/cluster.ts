@@ -5,7 +5,7 @@
  */
 import { slotOfName } from "../../base/hash-slot.js";
 import { databaseOf } from "../../base/key.js";
-import { SLOTS, slotOfKey } from "../../topology/index.js";
+import { SLOTS, slotOfKey } from "../../map/index.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import type { ServerContext } from "../server-context.js";
 import { digitsAt, NOT_INTEGER } from "./arguments.js";

@@ -5,7 +5,7 @@
  * "change" and the renderer of an outcome may alter state, and neither of them can start an operation.
  */
 import type { Key } from "../../base/key.js";
-import type { KeyService, Now, PLogView } from "../../node/service.js";
+import type { KeyService, Now, PLogView } from "../../replica/service.js";
 import type { Operation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
 import type { Client, ClientFacts } from "../connection/client.js";
 import type { ServerLimits } from "../limits.js";

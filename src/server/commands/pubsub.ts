@@ -3,7 +3,7 @@
  * change of one key.
  */
 import { assert } from "../../base/assert.js";
-import { CUT_OFF } from "../../node/loop/request-gate.js";
+import { CUT_OFF } from "../../replica/loop/requests.js";
 import type { ReadOutcome } from "../../values/operation.js";
 import type { Client, ClientFacts } from "../connection/client.js";
 import { countHere, type Counts, MAX_NAME_BYTES, type Question } from "../notifications/subscriber-counts.js";

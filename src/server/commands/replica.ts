@@ -5,7 +5,7 @@
  */
 import type { MoveCommand } from "../move-slots.js";
 import { replicaStatus } from "../monitoring/replica-status.js";
-import { mapText } from "../../topology/index.js";
+import { mapText } from "../../map/index.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import { SYNTAX_ERROR, wordsFrom } from "./arguments.js";

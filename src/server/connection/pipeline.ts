@@ -8,7 +8,7 @@
  * The pipeline does not use the socket. It notifies its owner when the next reply is ready.
  */
 import type { Key } from "../../base/key.js";
-import type { PLogView } from "../../node/service.js";
+import type { PLogView } from "../../replica/service.js";
 import type { ReplySink } from "../../values/keys.js";
 import type { Operation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
 import type { Command } from "../commands/command-table.js";

@@ -2,7 +2,7 @@
  * A place in a connection's queue of replies, with the plan and its outcome. Slots are reused. The id of a slot is part
  * of the tag that the node returns with an outcome, so an operation needs no closure and no promise.
  */
-import type { PLogView } from "../../node/service.js";
+import type { PLogView } from "../../replica/service.js";
 import type { ReadOutcome, WriteOutcome } from "../../values/operation.js";
 import type { Command } from "../commands/command-table.js";
 import type { ManyKeys } from "../commands/many-keys.js";

@@ -4,7 +4,7 @@
  */
 import type { Key } from "../../base/key.js";
 import { readKey, writeKey } from "../../node/promises.js";
-import type { KeyService } from "../../node/service.js";
+import type { KeyService } from "../../replica/service.js";
 import { type Operation, type ReadOutcome, valueBytes, type WriteOutcome } from "../../values/operation.js";
 import { runInTurn } from "../connection/run-in-turn.js";
 import type { Histogram } from "../monitoring/histogram.js";

@@ -5,8 +5,8 @@
 import { z } from "zod";
 import { clientBytes, databaseOf, isUserKey, type Key, rawKey } from "../../base/key.js";
 import type { ClusterLayout } from "../../node/index.js";
-import type { KeyService } from "../../node/service.js";
-import { slotOfName } from "../../topology/index.js";
+import type { KeyService } from "../../replica/service.js";
+import { slotOfName } from "../../map/index.js";
 import type { CallKind, NodeCalls } from "../node-calls.js";
 import { encodeMessage, keyShape } from "../node-message.js";
 import type { LoadSample, NodeReport, PlogReport } from "./cluster-report.js";

@@ -1,6 +1,6 @@
 /** Examines a running node once per second: logs its problems, notes its load, and sends clients away while it is cut off. */
 import type { Logger } from "pino";
-import type { KeyService } from "../../node/service.js";
+import type { KeyService } from "../../replica/service.js";
 import type { ServerContext } from "../server-context.js";
 import { ProblemLog } from "./problem-log.js";
 import { replicaStatus } from "./replica-status.js";

@@ -4,7 +4,7 @@
  */
 import { arch, platform, release, totalmem } from "node:os";
 import { DATABASES } from "../../base/key.js";
-import type { NodeStats } from "../../node/service.js";
+import type { NodeStats } from "../../replica/service.js";
 import { countKeys } from "../commands/scan.js";
 import type { ServerContext } from "../server-context.js";
 import { PLOGDB_VERSION, REDIS_VERSION } from "../version.js";

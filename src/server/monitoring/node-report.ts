@@ -4,7 +4,7 @@ import { PLOGDB_VERSION } from "../version.js";
 import type { NodeReport } from "./cluster-report.js";
 import { durationsOf } from "./load-history.js";
 import { replicaStatus } from "./replica-status.js";
-import type { KeyService } from "../../node/service.js";
+import type { KeyService } from "../../replica/service.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
 
 export function nodeReport(context: ServerContext, service: KeyService): NodeReport {

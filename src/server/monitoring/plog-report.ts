@@ -1,5 +1,5 @@
 /** One key on every replica, as commands and HTTP report it. */
-import type { PLogView } from "../../node/service.js";
+import type { PLogView } from "../../replica/service.js";
 import { isBallot } from "../../paxos/ballot.js";
 import type { PlogReport } from "./cluster-report.js";
 

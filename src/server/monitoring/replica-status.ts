@@ -1,8 +1,8 @@
 /** The state of this node's replica, for people, tools and `plogdb cluster status`. */
 import { type GroupStats, needsDecision, type PeerView } from "../../node/index.js";
-import type { KeyService } from "../../node/service.js";
-import { hasMajority } from "../../node/stats/peer-view.js";
-import type { ClusterMapService } from "../../topology/cluster-map-service.js";
+import type { KeyService } from "../../replica/service.js";
+import { hasMajority } from "../../replica/stats/peer-view.js";
+import type { ClusterMapService } from "../../node/cluster-map-service.js";
 import type { ServerContext } from "../server-context.js";
 import type { GroupReport, ReplicaStatus } from "./cluster-report.js";
 import { problemsOf } from "./problems.js";

@@ -15,8 +15,8 @@
  */
 import { clientBytes, databaseOf, type Key } from "../../base/key.js";
 import { hasEventClass } from "../../config/parameters.js";
-import { CREATED, DEADLINE_DROPPED, DEADLINE_SET } from "../../node/change-details.js";
-import type { KeyService } from "../../node/service.js";
+import { CREATED, DEADLINE_DROPPED, DEADLINE_SET } from "../../replica/loop/change-details.js";
+import type { KeyService } from "../../replica/service.js";
 import type { Client } from "../connection/client.js";
 import { KeyWaits, type Timers } from "./key-waits.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";

@@ -6,7 +6,7 @@
  * because the node can miss changes: it was disconnected, or a commit notice was lost.
  */
 import type { Key } from "../../base/key.js";
-import type { KeyService } from "../../node/service.js";
+import type { KeyService } from "../../replica/service.js";
 import type { ReplySink } from "../../values/keys.js";
 import { NO_EXPIRY, type ReadOutcome } from "../../values/operation.js";
 import type { TimerHandle } from "../../base/clock.js";

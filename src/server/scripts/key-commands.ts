@@ -4,7 +4,7 @@
  */
 import { clientBytes, type Key } from "../../base/key.js";
 import { evaluate } from "../../values/evaluate.js";
-import type { Now } from "../../node/service.js";
+import type { Now } from "../../replica/service.js";
 import type { LiveValue, Step } from "../../values/operation.js";
 import type { StepAnswer } from "../../values/steps.js";
 import { type Command, CommandTable } from "../commands/command-table.js";

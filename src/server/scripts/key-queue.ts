@@ -11,7 +11,7 @@
 import { setTimeout } from "node:timers/promises";
 import type { Key } from "../../base/key.js";
 import { readKey, writeKey } from "../../node/promises.js";
-import type { KeyService } from "../../node/service.js";
+import type { KeyService } from "../../replica/service.js";
 import { type LiveValue, NO_EXPIRY, type Operation } from "../../values/operation.js";
 import type { Run, ScriptCall, ScriptReply } from "./protocol.js";
 import { MAX_RUN_MS, type RunAnswer, type RunFailure } from "./script-thread.js";

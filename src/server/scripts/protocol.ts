@@ -1,7 +1,7 @@
 /** Messages between the server and its thread for scripts. */
 import type { Key } from "../../base/key.js";
 import type { Role } from "../../config/index.js";
-import type { Now } from "../../node/service.js";
+import type { Now } from "../../replica/service.js";
 import type { LiveValue, RefuseCode } from "../../values/operation.js";
 import type { ServerLimits } from "../limits.js";
 

@@ -1,6 +1,6 @@
 /** Runs the scripts of one server. It owns their texts, their thread, and a queue for each key in use. */
 import { type Key, nodeKey } from "../../base/key.js";
-import type { KeyService } from "../../node/service.js";
+import type { KeyService } from "../../replica/service.js";
 import { type LiveValue, NO_EXPIRY } from "../../values/operation.js";
 import { failure, failureOf, KeyQueue, LOST, type OperationCount } from "./key-queue.js";
 import type { Run, ScriptCall, ScriptLine, ScriptReply, WorkerSettings } from "./protocol.js";

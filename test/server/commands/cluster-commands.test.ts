@@ -2,10 +2,10 @@
 // order of nodes from literals; sessions against a server over a service in memory. test/clients runs the clients
 // themselves.
 import { describe, expect, it } from "vitest";
-import { hasMajority } from "../../../src/node/stats/peer-view.js";
+import { hasMajority } from "../../../src/replica/stats/peer-view.js";
 import { clusterNodeId, type Member, sharesOf, type SlotRange } from "../../../src/server/commands/cluster-view.js";
 import { databaseKey, userKey } from "../../../src/base/key.js";
-import { SLOTS, slotOfKey, slotOfName } from "../../../src/topology/index.js";
+import { SLOTS, slotOfKey, slotOfName } from "../../../src/map/index.js";
 import { startTestServer } from "../harness.js";
 import { arity, bulk, error, OK, playSessions } from "../sessions.js";
 

@@ -3,7 +3,7 @@
 import { expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.js";
 import { CLASS_LIVE } from "../../../src/codec/record.js";
-import { type ScanSource, scanLiveKeys } from "../../../src/node/key-scan.js";
+import { type ScanSource, scanLiveKeys } from "../../../src/replica/key-scan.js";
 import { DEADLINE_AT, DEADLINE_FORMAT, HEADER_BYTES, HEADER_FORMAT_AT } from "../../../src/storage/store.js";
 import { closed } from "../../storage/contract-tools.js";
 import { openStore } from "../../storage/native-place.js";

@@ -6,9 +6,14 @@ import { slotOfName } from "../../../src/base/hash-slot.js";
 import { ByteReader, ByteWriter, joinPieces } from "../../../src/base/cursor.js";
 import type { Key } from "../../../src/base/key.js";
 import { Random } from "../../../src/base/random.js";
-import { decodeMove, encodeMove } from "../../../src/codec/moves.js";
-import { type MemberProgress, MoveAgreement, type MoveStep, type ProgressQuery } from "../../../src/moves/agreement.js";
-import type { Member, MoveMessage } from "../../../src/moves/exchange.js";
+import { decodeMove, encodeMove } from "../../../src/replica/moves/messages.js";
+import {
+  type MemberProgress,
+  MoveAgreement,
+  type MoveStep,
+  type ProgressQuery,
+} from "../../../src/replica/moves/agreement.js";
+import type { Member, MoveMessage } from "../../../src/replica/moves/exchange.js";
 import {
   fixedSlotMap,
   heldRange,
@@ -16,13 +21,13 @@ import {
   rangeOfSlot,
   type SlotMap,
   type SlotRange,
-} from "../../../src/moves/slot-map.js";
-import { beginCopy, close, complete, reopen, take, withGroup } from "../../../src/moves/slot-map-changes.js";
-import { ClusterMapCache } from "../../../src/node/groups/cluster-map-cache.js";
-import type { ReplicaNode } from "../../../src/node/replica-node.js";
+} from "../../../src/map/slot-map.js";
+import { beginCopy, close, complete, reopen, take, withGroup } from "../../../src/map/slot-map-changes.js";
+import { ClusterMapCache } from "../../../src/map/cluster-map-cache.js";
+import type { ReplicaNode } from "../../../src/replica/replica.js";
 import { type ClusterOptions, nameOf, QUIET, SimulatedCluster } from "../../../src/sim/cluster.js";
 import { VirtualTime } from "../../../src/sim/virtual-time.js";
-import { decodeMap, encodeMap } from "../../../src/topology/index.js";
+import { decodeMap, encodeMap } from "../../../src/map/index.js";
 
 const SLOTS = 16_384;
 /** A range that stays closed for longer is opened again. */

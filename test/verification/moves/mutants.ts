@@ -2,10 +2,10 @@
  * Mutants of the rules for moving slots (M1 to M13 in docs/moving-slots.md). Each replaces one method of the real code, or one step of the
  * coordinators, during short random walks. One of them must find a violation.
  */
-import { MoveAgreement } from "../../../src/moves/agreement.js";
-import { SlotStates } from "../../../src/moves/slot-states.js";
-import { HeldKeys } from "../../../src/node/moves/held-keys.js";
-import { SlotNotes } from "../../../src/node/moves/slot-notes.js";
+import { MoveAgreement } from "../../../src/replica/moves/agreement.js";
+import { SlotStates } from "../../../src/replica/gate/slot-states.js";
+import { HeldKeys } from "../../../src/replica/moves/held-keys.js";
+import { SlotNotes } from "../../../src/replica/gate/slot-notes.js";
 import type { MutantSuite } from "../swarm/mutants/mutant-suite.js";
 import { replaced } from "../swarm/mutants/replaced.js";
 import { coordination } from "./groups.js";

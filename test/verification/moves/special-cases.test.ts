@@ -5,7 +5,7 @@ import { clusterKey, type Key, userKey } from "../../../src/base/key.js";
 import type { Operation, WriteOutcome } from "../../../src/values/operation.js";
 import type { ClusterOptions, SimulatedCluster } from "../../../src/sim/cluster.js";
 import { MemoryStore } from "../../../src/sim/store/memory-store.js";
-import { keysOf, memoryDisk, read, set, textOf, write } from "../../node/harness.js";
+import { keysOf, memoryDisk, read, set, textOf, write } from "../../replica/harness.js";
 import { MovingGroups } from "./groups.js";
 
 const STEP_MS = 20;

@@ -7,7 +7,7 @@ import { joinPieces } from "../../../src/base/cursor.js";
 import { userKey } from "../../../src/base/key.js";
 import { FrameWriter, readFrame } from "../../../src/codec/frame.js";
 import type { ClusterTamper } from "../../../src/sim/cluster.js";
-import { read, set, textOf, write } from "../../node/harness.js";
+import { read, set, textOf, write } from "../../replica/harness.js";
 import { IGNORED } from "../ignored-frames.js";
 import { ReplacementWalk, walkReplacements } from "./walk.js";
 

@@ -5,8 +5,8 @@
  */
 import { userKey } from "../../../src/base/key.js";
 import { Random } from "../../../src/base/random.js";
-import { fixedSlotMap } from "../../../src/moves/slot-map.js";
-import { ClusterMapCache } from "../../../src/node/groups/cluster-map-cache.js";
+import { fixedSlotMap } from "../../../src/map/slot-map.js";
+import { ClusterMapCache } from "../../../src/map/cluster-map-cache.js";
 import { type ClusterTamper, nameOf, QUIET, SimulatedCluster } from "../../../src/sim/cluster.js";
 import {
   type ClusterMap,
@@ -15,7 +15,7 @@ import {
   encodeMap,
   type MapNode,
   withReplacement,
-} from "../../../src/topology/index.js";
+} from "../../../src/map/index.js";
 import type { Call, CallOutcome, HistoryOperation } from "../swarm/history.js";
 import { checkHistory, describeFailures } from "../swarm/linearizability.js";
 import { ofCall } from "../swarm/operation-generator.js";

@@ -9,7 +9,7 @@ import { type Ballot, NO_BALLOT, ordinaryBallot, fastBallot } from "../../../src
 import type { RecordWrite } from "../../../src/paxos/effects.js";
 import { type AppliedRequest, type Entry, makeEntry } from "../../../src/paxos/entry.js";
 import type { Operation } from "../../../src/values/operation.js";
-import { set } from "../../node/harness.js";
+import { set } from "../../replica/harness.js";
 import { type ClientOperation, Ledger } from "./ledger.js";
 import { Oracle } from "./oracle.js";
 

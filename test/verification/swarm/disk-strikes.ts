@@ -5,7 +5,7 @@
  */
 import type { Key } from "../../../src/base/key.js";
 import type { Random } from "../../../src/base/random.js";
-import type { NodeError } from "../../../src/node/node-error.js";
+import type { NodeError } from "../../../src/replica/common/node-error.js";
 import type { ReplicaId } from "../../../src/paxos/ballot.js";
 import type { SimulatedDisk } from "../../../src/sim/medium.js";
 import { MemoryDisk } from "../../../src/sim/store/memory-disk.js";

@@ -3,7 +3,7 @@
  * tests it only when they share one.
  */
 import { userKey } from "../../../src/base/key.js";
-import { rangeOfBucket } from "../../../src/node/collection/survey.js";
+import { rangeOfBucket } from "../../../src/replica/gate/survey.js";
 import { bucketOf } from "../../../src/sim/store/memory-scan.js";
 
 const known = new Map<string, string>();

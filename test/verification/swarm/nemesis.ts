@@ -5,7 +5,7 @@
  * peers (P29).
  */
 import type { Random } from "../../../src/base/random.js";
-import type { NodeError } from "../../../src/node/node-error.js";
+import type { NodeError } from "../../../src/replica/common/node-error.js";
 import type { ReplicaId } from "../../../src/paxos/ballot.js";
 import type { SimulatedCluster } from "../../../src/sim/cluster.js";
 import { DiskStrikes } from "./disk-strikes.js";

@@ -4,7 +4,7 @@
  * violations.
  */
 import { Random } from "../../../src/base/random.js";
-import { Expiry } from "../../../src/node/expiry/expiry.js";
+import { Expiry } from "../../../src/replica/expiry/expiry.js";
 import { type ClusterTamper, SimulatedCluster } from "../../../src/sim/cluster.js";
 import { QuiescenceChecks } from "./quiescence.js";
 import { memoryMedium } from "../../../src/sim/memory-medium.js";

@@ -1,5 +1,5 @@
 /** Mutants of the cluster time (P25). */
-import { ClusterTime } from "../../../../src/node/cluster-time.js";
+import { ClusterTime } from "../../../../src/replica/common/cluster-time.js";
 import type { ClusterMutant } from "./mutants.js";
 
 /** Ignores the peers' clocks. */

@@ -2,12 +2,12 @@
  * Mutants of the collection of dead keys (rules F1 to F18). Each replaces one method of the real code during a run, and
  * the swarm must find a violation.
  */
-import { HashRanges } from "../../../../src/node/collection/ranges.js";
-import { Collector } from "../../../../src/node/collection/collector.js";
-import { Participant } from "../../../../src/node/collection/participant.js";
-import { HorizonRestore } from "../../../../src/node/collection/restore.js";
-import { Registers } from "../../../../src/node/collection/registers.js";
-import { AntiEntropy, type AntiEntropyStats } from "../../../../src/node/repair/anti-entropy.js";
+import { HashRanges } from "../../../../src/replica/gate/ranges.js";
+import { Collector } from "../../../../src/replica/collection/collector.js";
+import { Participant } from "../../../../src/replica/collection/participant.js";
+import { HorizonRestore } from "../../../../src/replica/collection/restore.js";
+import { Registers } from "../../../../src/replica/collection/registers.js";
+import { AntiEntropy, type AntiEntropyStats } from "../../../../src/replica/repair/anti-entropy.js";
 import { GENESIS } from "../../../../src/paxos/entry.js";
 import {
   collectMissedKey,

@@ -5,8 +5,8 @@
 import { type Key, USER_NAMESPACE } from "../../../../src/base/key.js";
 import { loadPLog } from "../../../../src/codec/key-records.js";
 import { CLASS_DELETED } from "../../../../src/codec/record.js";
-import type { ReplicaNode } from "../../../../src/node/replica-node.js";
-import { IDENTITY_KEYS } from "../../../../src/node/peers/identity-record.js";
+import type { ReplicaNode } from "../../../../src/replica/replica.js";
+import { IDENTITY_KEYS } from "../../../../src/replica/peers/identity-record.js";
 import type { ReplySink } from "../../../../src/values/keys.js";
 import { NO_BALLOT, type ReplicaId } from "../../../../src/paxos/ballot.js";
 import type { Message } from "../../../../src/paxos/message.js";

@@ -1,0 +1,152 @@
+/**
+ * The placement of hash slots on groups of nodes. 1, 3, 5 or 7 nodes form one group. Six nodes, or a larger multiple of
+ * three, form groups of three, each with nodes of three zones and an equal share of the slots. Each node derives the
+ * placement from its configuration, and nodes with different placements refuse each other (P32). Pure functions.
+ */
+import { hashBytes } from "../base/hash.js";
+import { NAMESPACES } from "../storage/namespace.js";
+import { SLOTS } from "../base/hash-slot.js";
+
+const GROUP_SIZE = 3;
+const LARGEST_SINGLE_GROUP = 7;
+const LEAST_NODES_IN_GROUPS = 6;
+/** Limit for a cluster, because each node is connected with all others and has the whole cluster map. */
+export const MOST_NODES = 500;
+
+export interface PlacedNode {
+  readonly id: string;
+  readonly zone: string;
+}
+
+/** Nodes that hold the same keys. */
+export interface Group {
+  readonly number: number;
+  /** Namespace of the group's keys in its members' stores. Groups that share a member have different ones. */
+  readonly space: number;
+  /** Node ids in the order of their replica numbers. */
+  readonly members: readonly string[];
+  /** The first and the last slot, both inclusive. */
+  readonly first: number;
+  readonly last: number;
+}
+
+export interface Placement {
+  readonly groups: readonly Group[];
+  /** 32 bits that differ between placements; 0 for a single group. */
+  readonly digest: number;
+}
+
+/** For a node that joins a running cluster. Its groups are in the cluster map. */
+export const NO_PLACEMENT: Placement = { groups: [], digest: 0 };
+
+/** Returns the placement of `nodes`, sorted by id, or a text that names the problem and the fix. */
+export function placementOf(nodes: readonly PlacedNode[]): Placement | string {
+  const count = nodes.length;
+  if (count > MOST_NODES) return `has ${count} nodes; at most ${MOST_NODES}`;
+  if (count <= LARGEST_SINGLE_GROUP && count % 2 === 1) {
+    const members = nodes.map(({ id }) => id);
+    return { groups: [{ number: 0, space: 0, members, first: 0, last: SLOTS - 1 }], digest: 0 };
+  }
+  if (count < LEAST_NODES_IN_GROUPS || count % GROUP_SIZE !== 0) {
+    return `has ${count} nodes; use 1, 3, 5 or 7 for one group, or a multiple of three from 6 on: add or remove some`;
+  }
+  const rows = rowsOf(nodes);
+  if (rows === null) {
+    const zones = [...new Set(nodes.map(({ zone }) => zone))].join(", ");
+    return (
+      `has ${count} nodes in the zones ${zones}; these must fall into three parts of ${count / GROUP_SIZE} nodes ` +
+      "without dividing a zone, as with zones a, b and c of the same size: change the nodes' zones"
+    );
+  }
+  return withDigest(groupsOf(rows));
+}
+
+/**
+ * Divides the nodes into three rows of equal length without dividing a zone. So nodes of different rows are in
+ * different zones. Returns null if the zones do not allow it.
+ */
+function rowsOf(nodes: readonly PlacedNode[]): string[][] | null {
+  const zones = new Map<string, string[]>();
+  for (const { id, zone } of nodes) zones.set(zone, [...(zones.get(zone) ?? []), id]);
+  const width = nodes.length / GROUP_SIZE;
+  // The largest zones first, because they are the hardest to place.
+  const left = [...zones].toSorted(([a, x], [b, y]) => y.length - x.length || (a < b ? -1 : 1)).map(([, ids]) => ids);
+  const rows: string[][] = Array.from({ length: GROUP_SIZE }, () => []);
+  const place = (at: number): boolean => {
+    const zone = left[at];
+    if (zone === undefined) return true;
+    const tried = new Set<number>();
+    for (const row of rows) {
+      // Rows of equal length are interchangeable.
+      if (row.length + zone.length > width || tried.has(row.length)) continue;
+      tried.add(row.length);
+      row.push(...zone);
+      if (place(at + 1)) return true;
+      row.length -= zone.length;
+    }
+    return false;
+  };
+  return place(0) ? rows : null;
+}
+
+/**
+ * Forms the groups. Each node of the first row is combined with one of two neighbouring nodes of the second row, and
+ * one of two of the third row, in all four ways. So each node is in four groups and shares them with at least four
+ * other nodes, which take over its load when it dies.
+ */
+export function combinationsOf([a = [], b = [], c = []]: readonly (readonly string[])[]): string[][] {
+  const width = a.length;
+  const all: string[][] = [];
+  for (let i = 0; i < width; i++) {
+    for (const [j, k] of [
+      [0, 0],
+      [0, 1],
+      [1, 0],
+      [1, 1],
+    ] as const) {
+      all.push([a[i] ?? "", b[(i + j) % width] ?? "", c[(i + k) % width] ?? ""]);
+    }
+  }
+  return all;
+}
+
+function groupsOf(rows: readonly string[][]): Group[] {
+  const groups: Group[] = [];
+  const all = combinationsOf(rows);
+  for (const [number, members] of all.entries()) {
+    const [first, last] = [shareFrom(number, all.length), shareFrom(number + 1, all.length) - 1];
+    groups.push({ number, space: freeNamespace(groups, members), members, first, last });
+  }
+  return groups;
+}
+
+/** The first slot of share number `share`, if `slots` slots are divided into `shares` equal shares. */
+export function shareFrom(share: number, shares: number, slots = SLOTS): number {
+  return Math.ceil((share * slots) / shares);
+}
+
+/** The lowest namespace that no group with one of these members uses. */
+function freeNamespace(groups: readonly Group[], members: readonly string[]): number {
+  const neighbours = groups.filter((group) => group.members.some((id) => members.includes(id)));
+  const taken = new Set(neighbours.map(({ space }) => space));
+  let space = 0;
+  while (taken.has(space)) space++;
+  // Each of the three members is in four groups, so at most nine other groups count. The last namespace is reserved for
+  // the node's own records (node/node-notes.ts).
+  if (space >= NAMESPACES - 1) throw new Error(`${String(space)} groups share a member`);
+  return space;
+}
+
+function withDigest(groups: readonly Group[]): Placement {
+  const text = JSON.stringify(groups.map(({ space, members, first, last }) => [space, members, first, last]));
+  return { groups, digest: hashBytes(new TextEncoder().encode(text)) >>> 0 || 1 };
+}
+
+export function groupsWith(placement: Placement, id: string): readonly Group[] {
+  return placement.groups.filter(({ members }) => members.includes(id));
+}
+
+/** The group of each slot, indexed by slot. */
+export function groupBySlot({ groups }: Placement): readonly Group[] {
+  return groups.flatMap((group) => new Array<Group>(group.last - group.first + 1).fill(group));
+}

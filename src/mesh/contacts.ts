@@ -1,0 +1,287 @@
+/**
+ * Contacts are connections between two nodes, whether or not these share a group. A spare, which is a node without a
+ * group, connects to every node that it knows. It introduces itself, and receives each version of the cluster map, so
+ * it learns when it has become a member of a group. A member that reaches no majority does the same, because it may
+ * have been replaced while it was down. A member that starts asks all nodes too, because its groups may have ended.
+ *
+ * In a cluster with added groups, and in a very large one, all members are connected with each other. So slots can move
+ * between any two groups, and a new map reaches every node at once. map-trust.ts decides which maps count.
+ */
+import { type ContactMessage, decodeContact, encodeContact } from "../codec/contact.js";
+import type { Pieces } from "../base/cursor.js";
+import type { RelayMessage } from "../codec/control.js";
+import { type DialledAddress, NodeLinks, type NodeLinksOptions, type NodeLinksSink } from "../net/node-links.js";
+import type { PeerPort } from "../net/peer-port.js";
+import type { Clock, TimerHandle } from "../base/clock.js";
+import type { ClusterMapCache } from "../map/cluster-map-cache.js";
+import type { ClusterLayout, LayoutNode } from "../map/layout.js";
+import { LeavingNodes } from "./leaving-nodes.js";
+import { MapSender } from "./map-sender.js";
+import { doubtAbout, judgeMap, type MapStanding } from "./map-trust.js";
+import type { ReplicaSet } from "../node/replica-set.js";
+import type { Relay, RelayLink } from "./relay.js";
+import type { StoreLimits } from "../node/store-limits.js";
+
+export interface ContactsParts extends NodeLinksOptions {
+  readonly port: PeerPort;
+  /** This node with the addresses of its configuration. */
+  readonly self: LayoutNode;
+  /** Addresses of nodes to ask first. */
+  readonly join: readonly DialledAddress[];
+  readonly layout: ClusterLayout;
+  readonly map: ClusterMapCache;
+  readonly relay: Relay;
+  readonly clock: Clock;
+  readonly limits: StoreLimits;
+  readonly replicas: Pick<ReplicaSet, "isCutOff" | "isBlank" | "isConfirmed" | "storageIdsOf" | "suspend">;
+  readonly storageId: string;
+  /** True if the disk holds data of a group. See Introduction in codec/contact.ts. */
+  readonly hasData: () => boolean;
+  /** For the log. */
+  onPeer(text: string): void;
+  onAlarm(text: string): void;
+}
+
+/** A member that reaches no majority for this long looks for a newer map. */
+const CUT_OFF_TICKS = 2000;
+/** While more bytes than this wait for a node, no map or relayed message is added. A single message may be larger. */
+const MOST_WAITING_BYTES = 4 << 20;
+
+/** A map, with the disk that its sender had. */
+interface Offer {
+  readonly sender: string;
+  readonly storageId: string | undefined;
+  readonly bytes: Uint8Array;
+}
+
+export class Contacts implements NodeLinksSink, RelayLink {
+  readonly #parts: ContactsParts;
+  readonly #links: NodeLinks;
+  /** Connected nodes that have introduced themselves. */
+  readonly #introduced = new Map<string, LayoutNode>();
+  /** The disks of connected nodes. Older releases name none. */
+  readonly #storageIds = new Map<string, string>();
+  readonly #stopListening: () => void;
+  readonly #maps: MapSender;
+  /** Nodes that had a replica until a short time ago. */
+  readonly #leaving: LeavingNodes;
+  #timer: TimerHandle | null = null;
+  #isCutOff = false;
+  #isBlank = false;
+  #isStarting = true;
+  /** The last newer map that this node has not followed. It is judged again when the node's standing may have changed. */
+  #doubted: (Offer & { isReported: boolean }) | null = null;
+  #wasHolder = false;
+
+  constructor(parts: ContactsParts) {
+    this.#parts = parts;
+    this.#links = new NodeLinks(parts, parts.port, this);
+    const { map, clock, layout } = parts;
+    const send = (id: string, payload: Pieces): boolean =>
+      this.#links.send(id, payload, MOST_WAITING_BYTES) || !this.nodeIds.includes(id);
+    this.#maps = new MapSender({ map, clock, send });
+    this.#stopListening = map.listen(() => {
+      // The map's home is the group that keeps it. Its members write the map and send each version to all contacts,
+      // including the version that moves the map to another home. All other nodes send the map only to spares, and only
+      // in a cluster in which not all nodes are connected with each other.
+      const isWriter = this.#wasHolder || this.#isHolder();
+      this.#wasHolder = this.#isHolder();
+      const isReceiver = (id: string): boolean => isWriter || (!layout.areAllConnected && !layout.hasReplica(id));
+      this.#maps.sendTo(this.nodeIds.filter(isReceiver), this.#movingNodes());
+      clock.defer(() => this.#judgeDoubted());
+    });
+    this.#wasHolder = this.#isHolder();
+    const findHolders = (): readonly string[] => layout.groups.flatMap(({ replicas }) => replicas);
+    this.#leaving = new LeavingNodes({ layout, findHolders, nowMs: () => clock.tick() });
+    layout.onChange(this.#dial);
+    parts.relay.add(this);
+  }
+
+  start(listening: (error: Error | null) => void): void {
+    this.#links.start((error) => {
+      if (error === null) {
+        this.#dial();
+        this.#watch();
+      }
+      listening(error);
+    });
+  }
+
+  #watch(): void {
+    const { replicas } = this.#parts;
+    const { isCutOff: wasCutOff, isBlank: wasBlank } = replicas;
+    this.#timer = this.#parts.clock.after(CUT_OFF_TICKS, () => {
+      this.#isCutOff = wasCutOff && replicas.isCutOff;
+      this.#isStarting = false;
+      this.#isBlank = wasBlank && replicas.isBlank;
+      this.#judgeDoubted();
+      if (this.#doubted?.isReported === false) {
+        this.#doubted.isReported = true;
+        this.#parts.onAlarm(doubtAbout(this.#doubted.sender));
+      }
+      this.#dial();
+      this.#watch();
+    });
+  }
+
+  /** A node that is a whole cluster has no peers. With `join`, it cannot rule out that the cluster has grown since. */
+  #isConfirmed(): boolean {
+    const { replicas, layout, join } = this.#parts;
+    return layout.nodes.length === 1 ? join.length === 0 : replicas.isConfirmed;
+  }
+
+  #standingOf(sender: string, storageId: string | undefined): MapStanding["sender"] {
+    if (!this.#parts.layout.hasReplica(sender)) return "unknown";
+    const remembered = this.#parts.replicas.storageIdsOf(sender);
+    if (storageId === undefined || remembered.length === 0) return "named";
+    return remembered.includes(storageId) ? "known" : "unknown";
+  }
+
+  /** Follows the map if it can be trusted. Returns true if it is newer and was not followed. */
+  #takeMap({ sender, storageId, bytes }: Offer): boolean {
+    const { map, layout, self, replicas } = this.#parts;
+    const offered = map.readNewer(bytes);
+    if (offered === null) this.#parts.onPeer(`${sender} sent an unreadable cluster map`);
+    if (offered === null || offered === undefined) return false;
+    const verdict = judgeMap(offered, {
+      lineage: map.slots?.lineage,
+      isSpare: !layout.isMember(self.id),
+      sender: this.#standingOf(sender, storageId),
+      isCutOff: this.#isCutOff && replicas.isCutOff,
+      isBlank: this.#isBlank && replicas.isBlank,
+      isConfirmed: this.#isConfirmed(),
+    });
+    if (verdict === "follow") map.offer(bytes);
+    else replicas.suspend(verdict === "suspend" ? doubtAbout(sender) : null);
+    return verdict !== "follow";
+  }
+
+  #judgeDoubted(): void {
+    if (this.#doubted === null || this.#takeMap(this.#doubted)) return;
+    this.#doubted = null;
+    this.#parts.replicas.suspend(null);
+  }
+
+  #needsMap(): boolean {
+    const { layout, self } = this.#parts;
+    return this.#isCutOff || !layout.isMember(self.id);
+  }
+
+  /**
+   * Opens the connections that this node is responsible for. A member of a group does not dial spares, nor members that
+   * come later in the list of nodes: those dial it. A node that leaves its last group dials all others itself. The
+   * existing connections to such a node stay open while replies may still be on their way to it.
+   */
+  readonly #dial = (): void => {
+    const { layout, self, join } = this.#parts;
+    const { nodes, nodeIds, areAllConnected } = layout;
+    const earlier = areAllConnected ? nodes.slice(0, nodeIds.indexOf(self.id)) : [];
+    const asksAll = this.#needsMap() || (!areAllConnected && (this.#isStarting || !this.#isConfirmed()));
+    const wanted = asksAll ? nodes.filter(({ id }) => id !== self.id) : earlier;
+    const leaving = this.#leaving.ids;
+    const others = wanted.filter(({ id }) => layout.hasReplica(id) || leaving.includes(id)).map(({ peer }) => peer);
+    this.#links.dial(this.#needsMap() ? [...join, ...others] : others);
+  };
+
+  /** True if this node has a replica of the group that keeps the map. */
+  #isHolder(): boolean {
+    const { layout, self } = this.#parts;
+    return layout.group(layout.home)?.replicas.includes(self.id) === true;
+  }
+
+  /** Connected nodes that are in no group and have no data of one. */
+  get spares(): readonly LayoutNode[] {
+    return [...this.#introduced.values()].filter(({ id }) => !this.#parts.layout.isMember(id));
+  }
+
+  get nodeIds(): readonly string[] {
+    return this.#links.connected;
+  }
+
+  /** `reaches` only reports that a connection is open. See Reaching in reachability.ts. */
+  readonly isCoarse = true;
+
+  reaches(): boolean {
+    return true;
+  }
+
+  sendRelay(peer: number, message: RelayMessage): boolean {
+    const { layout } = this.#parts;
+    const id = this.nodeIds[peer] ?? "";
+    // Such members are contacts only while one asks for maps. That connection is then cut, with the messages on it.
+    if (!layout.areAllConnected && !this.#needsMap() && layout.hasReplica(id)) return false;
+    return this.#links.send(id, encodeContact(message), MOST_WAITING_BYTES);
+  }
+
+  #send(nodeId: string, message: ContactMessage): void {
+    this.#links.send(nodeId, encodeContact(message));
+  }
+
+  /** The members of the groups between which slots are moving, and the members of the group that keeps the map. */
+  #movingNodes(): ReadonlySet<string> {
+    const { layout, map } = this.#parts;
+    const moving = map.slots?.ranges.filter(({ stage }) => stage !== "held") ?? [];
+    const groups = [layout.home, ...moving.flatMap(({ group, to }) => [group, to])];
+    return new Set(groups.flatMap((number) => layout.group(number)?.replicas ?? []));
+  }
+
+  onConnected(nodeId: string): void {
+    this.#parts.onPeer(`connected to ${nodeId}, to exchange cluster maps`);
+    const { self, hasData, limits, storageId } = this.#parts;
+    this.#send(nodeId, {
+      type: "introduction",
+      ...self,
+      hasData: hasData(),
+      extentBytes: limits.ownExtentBytes,
+      storageId,
+    });
+    this.#maps.sendTo([nodeId], new Set([nodeId]));
+  }
+
+  onClosed(nodeId: string): void {
+    this.#introduced.delete(nodeId);
+    this.#storageIds.delete(nodeId);
+  }
+
+  onRefused(reason: string): void {
+    this.#parts.onPeer(`refused connection without a group in common: ${reason}`);
+  }
+
+  onFrame(nodeId: string, payload: Uint8Array): void {
+    const message = decodeContact(payload);
+    switch (message?.type) {
+      case "introduction": {
+        const { type: _, hasData, extentBytes, storageId, ...node } = message;
+        if (storageId !== undefined) this.#storageIds.set(nodeId, storageId);
+        if (extentBytes !== undefined) this.#parts.limits.note(nodeId, extentBytes);
+        if (node.id === nodeId && !hasData) this.#introduced.set(nodeId, node);
+        return;
+      }
+      case "map": {
+        const offer = { sender: nodeId, storageId: this.#storageIds.get(nodeId), bytes: message.bytes };
+        if (this.#takeMap(offer)) {
+          this.#doubted = {
+            ...offer,
+            bytes: Uint8Array.from(message.bytes),
+            isReported: this.#doubted?.isReported ?? false,
+          };
+        }
+        return;
+      }
+      case "relay":
+        this.#parts.relay.receive(message);
+        return;
+      case undefined:
+        this.#parts.onPeer(`${nodeId} sent an unreadable message`);
+        return;
+    }
+  }
+
+  close(done: () => void): void {
+    this.#stopListening();
+    this.#doubted = null;
+    this.#maps.close();
+    this.#timer?.cancel();
+    this.#links.close(done);
+  }
+}

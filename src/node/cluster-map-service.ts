@@ -1,0 +1,344 @@
+/**
+ * Reads and changes the cluster map. The members of the map's home, the group that keeps it, read and write it there.
+ * All other nodes receive it from their peers, through the cluster-map cache. A change is written only over the version
+ * that it was derived from. So of two concurrent changes, one is computed again.
+ *
+ * Each version names the group in which the next version is written. When that home changes, a node first copies the
+ * present version to the new home, before any further change (M13).
+ */
+import type { Logger } from "pino";
+import { clusterMapKey } from "../base/key.js";
+import {
+  type ClusterMap,
+  completeReplacement,
+  decodeMap,
+  encodeMap,
+  firstMap,
+  holdsMap,
+  isPlacedAs,
+  type MapNode,
+  mapHolders,
+  type Placement,
+  type Replacement,
+  withDrained,
+  withOwnAddresses,
+  withReplacement,
+} from "../map/index.js";
+import { type AskProgress, MoveService } from "./move-service.js";
+import { homeOf } from "../map/slot-map.js";
+import type { ClusterMapCache } from "./index.js";
+import { readKey, writeKey } from "./promises.js";
+import type { KeyService } from "../replica/service.js";
+import { type Condition, NO_EXPIRY, type WriteOutcome } from "../values/operation.js";
+
+/**
+ * Interval at which the map is read. These reads find changes that no peer announced, because the node that made them
+ * has died.
+ */
+const REFRESH_MS = 60_000;
+/** Pause between two tries, until a read has succeeded. */
+const RETRY_MS = 250;
+/**
+ * The members of the home try to complete a replacement one after the other, this far apart. So they do not compete.
+ */
+const TURN_MS = 1000;
+/** A change is repeated this many times when other nodes change the map at the same time. */
+const MAX_TRIES = 5;
+const BUSY = "BUSY other nodes keep changing the cluster map; try again";
+const WRONG_MAP =
+  "the stored cluster map does not fit this configuration and is not used: " +
+  "check that the configuration names the same nodes and zones on every node";
+
+export interface ClusterMapServiceParts {
+  readonly service: KeyService;
+  readonly mapCache: ClusterMapCache;
+  readonly placement: Placement;
+  readonly nodeId: string;
+  /** Nodes of the configuration. */
+  readonly nodes: readonly MapNode[];
+  /** Time limit of a request. */
+  readonly requestMs: number;
+  /** If this function is missing, this node coordinates no moves of slots. */
+  readonly askProgress?: AskProgress;
+  readonly log: Logger;
+}
+
+/** The map was not changed, or the outcome is unknown. The message is for operators. */
+export class MapError extends Error {
+  override readonly name = "MapError";
+  /** Only other nodes can change the map. */
+  readonly isElsewhere: boolean;
+
+  constructor(message: string, isElsewhere = false) {
+    super(message);
+    this.isElsewhere = isElsewhere;
+  }
+}
+
+/** What a group stores as the cluster map. */
+interface FoundMap {
+  readonly group: number;
+  /** Null: the group has never kept the map. */
+  readonly map: ClusterMap | null;
+  readonly keyVersion: number;
+}
+
+/** The newest map, in the group that it names as its home. */
+type StoredMap = FoundMap & { readonly map: ClusterMap };
+
+export class ClusterMapService {
+  /** Why a node must not leave its groups now, or null. The server sets this function. */
+  whyNeeded: (nodeId: string) => Promise<string | null> = () => Promise.resolve(null);
+  readonly #parts: ClusterMapServiceParts;
+  #timer: NodeJS.Timeout | null = null;
+  /** Timer for the second step of a replacement. */
+  #replacing: NodeJS.Timeout | null = null;
+  readonly #moves: MoveService | null;
+  #isClosed = false;
+  #known: ClusterMap;
+  /** The map as this node last read it from the store, or wrote it there. */
+  #stored: StoredMap | null = null;
+  #home: number;
+
+  constructor(parts: ClusterMapServiceParts) {
+    this.#parts = parts;
+    this.#known = firstMap(parts.placement);
+    this.#home = homeOf(this.map);
+    const { askProgress, nodeId, service, log } = parts;
+    const isReachable = service.isReachable.bind(service);
+    this.#moves =
+      askProgress === undefined ? null : new MoveService({ map: this, nodeId, isReachable, askProgress, log });
+  }
+
+  start(): void {
+    this.#parts.mapCache.listen(() => {
+      this.#planReplacement();
+      this.#followHome();
+    });
+    this.#planReplacement();
+    this.#moves?.start();
+    void this.#refreshPeriodically();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#moves?.close();
+    if (this.#timer !== null) clearTimeout(this.#timer);
+    if (this.#replacing !== null) clearTimeout(this.#replacing);
+  }
+
+  #isHolder(): boolean {
+    return holdsMap(this.map, this.#parts.nodeId);
+  }
+
+  /** The newest known map; at first the initial map of the configuration. */
+  get map(): ClusterMap {
+    const { mapCache } = this.#parts;
+    if (mapCache.version > this.#known.version) this.#known = decodeMap(mapCache.bytes) ?? this.#known;
+    return this.#known;
+  }
+
+  /**
+   * Why ordered moves of slots do not begin or end yet. Empty if nothing is in the way, or if another node runs them.
+   */
+  get movesWaitFor(): string {
+    return this.#moves?.waitsFor ?? "";
+  }
+
+  isDrained(nodeId: string): boolean {
+    return this.#parts.mapCache.isDrained(nodeId);
+  }
+
+  /** Marks a node as drained, or removes the mark. Rejects with a MapError. */
+  async drain(nodeId: string, on: boolean): Promise<ClusterMap> {
+    if (!this.map.groups.some(({ members }) => members.includes(nodeId))) {
+      throw new MapError(`there is no node ${nodeId} in this cluster`);
+    }
+    return this.change((map) => withDrained(map, nodeId, on));
+  }
+
+  /**
+   * Orders that `by` takes the place of `nodeId`. The members of the map's home complete the replacement as soon as the
+   * old node has answered its clients. Rejects with a MapError.
+   */
+  async replace(nodeId: string, by: MapNode): Promise<ClusterMap> {
+    return this.change((map) => withReplacement(map, this.#parts, nodeId, by));
+  }
+
+  /**
+   * Changes the map: `edit` returns the next version of the newest one, the same object to leave it, or a text that
+   * says why it is not possible. It may be called repeatedly. Rejects with a MapError.
+   */
+  async change(edit: (map: ClusterMap) => ClusterMap | string): Promise<ClusterMap> {
+    for (let tries = 0; tries < MAX_TRIES; tries++) {
+      // Clients can wait for a change while slots move. So the first try skips the read if this node seems to have the
+      // newest version. If the version is outdated, the conditional write fails, and the next try reads.
+      const recent = tries === 0 && this.#stored?.map.version === this.map.version ? this.#stored : null;
+      const now = recent ?? (await this.#read());
+      if (typeof now === "string") throw new MapError(now);
+      const edited = edit(now.map);
+      if (recent !== null && (typeof edited === "string" || edited === recent.map)) continue;
+      if (typeof edited === "string") throw new MapError(edited);
+      if (edited === now.map) return edited;
+      const next = { ...edited, version: now.map.version + 1 };
+      const outcome = await this.#write(next, now);
+      if (outcome.status === "ok") return next;
+      const problem = problemOf(outcome);
+      if (problem !== null) throw new MapError(problem);
+    }
+    throw new MapError(BUSY);
+  }
+
+  /** Calls `run` whenever a newer map is known. Returns a function that removes the listener. */
+  listen(run: () => void): () => void {
+    return this.#parts.mapCache.listen(run);
+  }
+
+  /**
+   * Plans the second step of a replacement. Since the first step, the old node sends its clients to other nodes. The
+   * second one follows when the last requests of these clients have ended (P33).
+   */
+  #planReplacement(): void {
+    const { nodeId, requestMs, service } = this.#parts;
+    const { replacement } = this.map;
+    if (this.#replacing !== null) clearTimeout(this.#replacing);
+    this.#replacing = null;
+    if (replacement === undefined || this.#isClosed) return;
+    const rank = mapHolders(this.map)
+      .filter((id) => id !== replacement.node)
+      .indexOf(nodeId);
+    if (rank < 0) return;
+    const drainMs = service.isReachable(replacement.node) ? requestMs : 0;
+    this.#replaceAfter(drainMs + TURN_MS * rank, replacement);
+  }
+
+  #replaceAfter(ms: number, replacement: Replacement): void {
+    const timer = setTimeout(() => {
+      void this.#completeReplacement(replacement).then((isDone) => {
+        // A newer map may have come meanwhile, with a timer of its own.
+        if (!isDone && this.#replacing === timer && !this.#isClosed) this.#replaceAfter(TURN_MS, replacement);
+      });
+    }, ms);
+    timer.unref();
+    this.#replacing = timer;
+  }
+
+  async #completeReplacement(replacement: Replacement): Promise<boolean> {
+    if (!this.#areReachable(replacement)) return false;
+    try {
+      if ((await this.whyNeeded(replacement.node)) !== null) return false;
+      await this.change((map) => (map.replacement?.by === replacement.by ? completeReplacement(map) : map));
+      return true;
+    } catch (error) {
+      this.#parts.log.warn({ error: String(error) }, "a machine could not be replaced yet; it is tried again");
+      return false;
+    }
+  }
+
+  /**
+   * True if the new node and all other members of the old node's groups are reachable. The old node loses its votes
+   * with the second step. If another member were missing too, a group of three would have no majority.
+   */
+  #areReachable({ node, by }: Replacement): boolean {
+    const { nodeId, service } = this.#parts;
+    const neighbours = this.map.groups.flatMap(({ members }) => (members.includes(node) ? members : []));
+    return [...neighbours, by].every((id) => id === node || id === nodeId || service.isReachable(id));
+  }
+
+  async #refreshPeriodically(): Promise<void> {
+    const isKnown = !this.#isHolder() || (await this.#refresh());
+    if (this.#isClosed) return;
+    this.#timer = setTimeout(() => void this.#refreshPeriodically(), isKnown ? REFRESH_MS : RETRY_MS);
+    this.#timer.unref();
+  }
+
+  /** When the map gets a new home, the members of that group store the map there at once. */
+  #followHome(): void {
+    const home = homeOf(this.map);
+    if (home === this.#home) return;
+    this.#home = home;
+    if (this.#isHolder() && !this.#isClosed) void this.#refresh();
+  }
+
+  /** Returns false if the map is still unknown. */
+  async #refresh(): Promise<boolean> {
+    const now = await this.#read().catch((error: unknown) => String(error));
+    if (typeof now === "string") return false;
+    await this.#reportAddresses(now.map);
+    return true;
+  }
+
+  /** Writes this node's addresses to the map, for nodes whose configuration files do not name this node. */
+  async #reportAddresses(map: ClusterMap): Promise<void> {
+    const { nodes, nodeId, log } = this.#parts;
+    const own = nodes.find(({ id }) => id === nodeId);
+    if (own === undefined || withOwnAddresses(map, own) === map) return;
+    try {
+      await this.change((newest) => withOwnAddresses(newest, own));
+    } catch (error) {
+      log.warn({ error: String(error) }, "the cluster map does not have the new addresses of this node yet");
+    }
+  }
+
+  /**
+   * Reads the newest map from its home, or returns an error text. The home can store an older version than this node
+   * knows, or none. That happens if the group has only just become the home, or if an operator has accepted the loss of
+   * a version (P31). Then this node first writes the newest version there. Rejects with a MapError if this node is no
+   * member of the home.
+   */
+  async #read(): Promise<StoredMap | string> {
+    for (let tries = 0; tries < MAX_TRIES; tries++) {
+      if (!this.#isHolder()) {
+        throw new MapError(`the cluster map is held by ${mapHolders(this.map).join(", ")}; ask one of them`, true);
+      }
+      const found = await this.#find(homeOf(this.map));
+      if (typeof found === "string") return found;
+      const { map: newest } = this;
+      // This read has shown that the map has another home by now.
+      if (homeOf(newest) !== found.group) continue;
+      if (found.map !== null && found.map.version >= newest.version)
+        return (this.#stored = { ...found, map: found.map });
+      const problem = problemOf(await this.#write(newest, found));
+      if (problem !== null) return problem;
+    }
+    return BUSY;
+  }
+
+  /** Reads the map that a group stores, with a strong read. */
+  async #find(group: number): Promise<FoundMap | string> {
+    const outcome = await readKey(this.#parts.service, clusterMapKey(group));
+    if (outcome.status === "refused") return `${outcome.code} ${outcome.message}`;
+    if (!outcome.found) return { group, map: null, keyVersion: 0 };
+    const map = decodeMap(outcome.value);
+    if (map === null || !isPlacedAs(map, this.#parts.placement)) {
+      this.#parts.log.error({ alarm: true }, WRONG_MAP);
+      return `FAILED ${WRONG_MAP}`;
+    }
+    this.#parts.mapCache.offer(outcome.value);
+    return { group, map, keyVersion: outcome.version };
+  }
+
+  /** Writes the map to a group, on the condition that the group still stores the version that was read there. */
+  async #write(map: ClusterMap, { group, map: before, keyVersion }: FoundMap): Promise<WriteOutcome> {
+    const value = encodeMap(map);
+    const condition: Condition = before === null ? { kind: "absent" } : { kind: "version", version: keyVersion };
+    const operation = { kind: "set", value, expiryMs: NO_EXPIRY, condition, returnOld: false } as const;
+    const outcome = await writeKey(this.#parts.service, clusterMapKey(group), operation);
+    if (outcome.status === "ok") {
+      this.#stored = homeOf(map) === group ? { group, map, keyVersion: outcome.version } : null;
+      this.#parts.mapCache.offer(value);
+      const { version, drained, replacement, ranges } = map;
+      const moving = ranges.find(({ stage }) => stage !== "held");
+      this.#parts.log.info({ version, drained, replacement, moving, home: group }, "the cluster map was changed");
+    }
+    return outcome;
+  }
+}
+
+/** The error text for a write. Null if the write took effect, or if it found another version and can be tried again. */
+function problemOf(outcome: WriteOutcome): string | null {
+  if (outcome.status === "not-applied") return `${outcome.code} ${outcome.message}`;
+  if (outcome.status === "unknown")
+    return `UNKNOWN ${outcome.message}: read the cluster map to see whether it was changed`;
+  return null;
+}

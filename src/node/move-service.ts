@@ -1,0 +1,378 @@
+/**
+ * Moves slots, step by step: it asks the replicas of both groups how far they are, and writes the next version of the
+ * cluster map. It runs at the members of the group that keeps the map, and the first reachable member acts. The map
+ * contains the whole state of a move, so another member can continue. Two members that act at once do no harm, because
+ * a step is written only over the version that it was computed from (M1).
+ */
+import type { Logger } from "pino";
+import { listed } from "../base/listed.js";
+import {
+  type MemberProgress,
+  MoveAgreement,
+  type MoveStep,
+  type ProgressQuery,
+  type Reports,
+} from "../replica/moves/agreement.js";
+import { groupOf, type MapGroup, type SlotInterval, type SlotMap, type SlotRange } from "../map/slot-map.js";
+import { beginCopy, cancelCopy, close, complete, moveHome, reopen, take } from "../map/slot-map-changes.js";
+import { mapHolders } from "../map/cluster-map.js";
+import { MovePace } from "./move-pace.js";
+import { nextHomes, nextStep, type PlanStep, sizeOf } from "../map/move-plan.js";
+
+/**
+ * Limits for a range that moves at once: about this many keys, and at most this many slots. Writes wait while the range
+ * is closed.
+ */
+export const KEYS_PER_MOVE = 5000;
+export const SLOTS_PER_MOVE = 2048;
+/** Pause before the replicas are asked again. There is none while writes of clients wait. */
+const ASK_MS = 50;
+/**
+ * First and highest time limit for a closed range. When it has passed, the range is opened again, because clients wait.
+ * Each further attempt gets twice the time.
+ */
+const CLOSE_MS = 30;
+const MAX_CLOSE_MS = 2000;
+/**
+ * During this first share of a closed range's time limit, the move waits until all members of the new group have copied
+ * the range. Afterwards a majority is enough.
+ */
+const COPY_SHARE = 0.25;
+/** Pause before the replicas are asked again whether slots can move. */
+const RETRY_MS = 500;
+/** Pause before a range closes again. It doubles with each failed attempt. */
+const FIRST_PAUSE_MS = 100;
+const MAX_PAUSE_MS = 30_000;
+/** How long the old group keeps its data for members of the new group that answer, but have not imported the range. */
+const PATIENCE_MS = 10_000;
+/** The same for members that do not answer. */
+const ABSENCE_MS = 500;
+/**
+ * A copy that takes longer than this continues with half of its slots. The slots may have large values, or many dead
+ * keys.
+ */
+const COPY_MS = 120_000;
+/** `waitsFor` reports a copy that takes longer than this. */
+const LATE_COPY_MS = 5000;
+const LITTLE_SPACE_BYTES = 64 * 2 ** 20;
+/** Interval at which the other members check whether they have to act. */
+const WATCH_MS = 1000;
+
+/** Asks a replica how far it is. `done` gets null if there is no answer. */
+export type AskProgress = (
+  nodeId: string,
+  group: number,
+  query: ProgressQuery,
+  done: (progress: MemberProgress | null) => void,
+) => void;
+
+/** The cluster map of a ClusterMapService. */
+export interface WritableMap {
+  readonly map: SlotMap;
+  change(edit: (map: SlotMap) => SlotMap | string): Promise<SlotMap>;
+  listen(run: () => void): () => void;
+}
+
+export interface MoveServiceParts {
+  readonly map: WritableMap;
+  readonly nodeId: string;
+  readonly isReachable: (nodeId: string) => boolean;
+  readonly askProgress: AskProgress;
+  readonly log: Logger;
+}
+
+/** What this node remembers of a range in its present stage. */
+interface Attempt {
+  /** Range and stage. */
+  readonly key: string;
+  readonly sinceMs: number;
+  readonly agreement: MoveAgreement;
+  /** Number of the attempt to close the range, as in the map. During the copy, that of the next attempt. */
+  readonly token: number;
+  /** The range is being copied, so no client waits for it. */
+  readonly isCopying: boolean;
+  mayFreeze: boolean;
+}
+
+export class MoveService {
+  readonly #parts: MoveServiceParts;
+  #isClosed = false;
+  #wake: () => void = () => undefined;
+  #hasNews = false;
+  #stopListening: () => void = () => undefined;
+  #attempt: Attempt | null = null;
+  readonly #pace = new MovePace();
+  #closePauseMs = FIRST_PAUSE_MS;
+  /** Limit for the next range. It is lower after a copy that took too long. */
+  #mostSlots = SLOTS_PER_MOVE;
+  #closeAfterMs = 0;
+  #closeMs = CLOSE_MS;
+  #waitsFor = "";
+
+  constructor(parts: MoveServiceParts) {
+    this.#parts = parts;
+  }
+
+  /** Why the next slots do not move yet, for operators. Empty if nothing is in the way, or if another node acts. */
+  get waitsFor(): string {
+    return this.#waitsFor;
+  }
+
+  start(): void {
+    this.#stopListening = this.#parts.map.listen(() => {
+      this.#hasNews = true;
+      this.#wake();
+    });
+    void this.#run();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#stopListening();
+    this.#wake();
+  }
+
+  async #run(): Promise<void> {
+    while (!this.#isClosed) {
+      let pauseMs: number;
+      try {
+        pauseMs = await this.#act();
+      } catch (error) {
+        this.#parts.log.warn({ error: String(error) }, "slots could not be moved; it is tried again");
+        pauseMs = RETRY_MS;
+      }
+      // Without a pause, the event loop still gets its turn.
+      await (pauseMs > 0 ? this.#pause(pauseMs) : new Promise(setImmediate));
+    }
+  }
+
+  /** A newer map ends the pause, also one that came during the last step. */
+  #pause(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.#hasNews || this.#isClosed) {
+        resolve();
+        return;
+      }
+      const timer = ms === Infinity ? null : setTimeout(resolve, ms);
+      timer?.unref();
+      this.#wake = () => {
+        if (timer !== null) clearTimeout(timer);
+        resolve();
+      };
+    });
+  }
+
+  /** Takes one step. Returns the time to wait before the next one. */
+  async #act(): Promise<number> {
+    this.#hasNews = false;
+    const { map } = this.#parts.map;
+    if (map.order === undefined) return Infinity;
+    if (!this.#isFirst(map)) {
+      this.#attempt = null;
+      this.#waitsFor = "";
+      return WATCH_MS;
+    }
+    const closing = map.ranges.find(({ stage }) => stage === "close" || stage === "take");
+    // Clients wait for a range in stage "close", so there is no pause in that stage.
+    const restMs = closing?.stage === "close" ? 0 : this.#pace.restMs(performance.now());
+    if (restMs > 0) return restMs;
+    if (closing !== undefined) return this.#advance(map, closing);
+    const step = nextStep(map);
+    if (step.kind === "change") {
+      if (step.map.nextGroup > map.nextGroup) this.#pace.onNewGroups(performance.now());
+      return this.#write(map, step.map);
+    }
+    const copying = map.ranges.find(({ stage }) => stage === "copy");
+    if (copying !== undefined) return this.#advance(map, copying);
+    this.#attempt = null;
+    const homes = map.order.isPaused ? [] : nextHomes(map);
+    if (homes.length > 0) {
+      const home = await this.#readyHome(map, homes);
+      if (home !== undefined) return this.#write(map, moveHome(map, home.number));
+      // If a single node keeps the map, the map moves before all slots (M13).
+      if (step.kind !== "copy" || mapHolders(map).length === 1) return RETRY_MS;
+    }
+    if (step.kind === "copy") {
+      const next = await this.#withCopy(map, step);
+      return next === null ? RETRY_MS : this.#write(map, next);
+    }
+    this.#waitsFor = "";
+    return Infinity;
+  }
+
+  /**
+   * The group that can take the cluster map over now (M13). All groups are asked, because every replica must support a
+   * move of the map. A replica whose group has too low a protocol level reports that it is not ready.
+   */
+  async #readyHome(map: SlotMap, homes: readonly MapGroup[]): Promise<MapGroup | undefined> {
+    const reports = new Map<number, Reports>();
+    const ask = async ({ number }: MapGroup): Promise<void> => {
+      reports.set(number, await this.#ask(map, number, { first: 0, last: 0 }));
+    };
+    await Promise.all(map.groups.map(ask));
+    const obstacle = ({ number }: MapGroup, isNew: boolean): string | null =>
+      this.#obstacle(map, number, reports.get(number) ?? [], isNew);
+    this.#waitsFor = map.groups.map((group) => obstacle(group, false)).find((one) => one !== null) ?? "";
+    return this.#waitsFor === "" ? homes.find((group) => obstacle(group, true) === null) : undefined;
+  }
+
+  #isFirst(map: SlotMap): boolean {
+    const { nodeId, isReachable } = this.#parts;
+    return mapHolders(map).find((id) => id === nodeId || isReachable(id)) === nodeId;
+  }
+
+  /** Writes the next version of the map. Nothing is written if another node changed the map meanwhile. */
+  async #write(seen: SlotMap, next: SlotMap | string): Promise<number> {
+    if (typeof next === "string") throw new Error(next);
+    const beganMs = performance.now();
+    await this.#parts.map.change((newest) => (newest.version === seen.version ? next : newest));
+    const nowMs = performance.now();
+    this.#pace.onStep(nowMs - beganMs, nowMs);
+    return 0;
+  }
+
+  /** The reports of all members of a group, in their order. */
+  async #ask(map: SlotMap, group: number, { first, last }: SlotInterval, attempt?: Attempt): Promise<Reports> {
+    const { nodeId, isReachable, askProgress } = this.#parts;
+    const members = groupOf(map, group)?.members ?? [];
+    const { mayFreeze = false, token = 0, isCopying = true } = attempt ?? {};
+    const query = { first, last, mayFreeze, token, version: isCopying ? 0 : map.version };
+    return Promise.all(
+      members.map((id) => {
+        return new Promise<MemberProgress | null>((resolve) => {
+          if (id === nodeId || isReachable(id)) askProgress(id, group, query, resolve);
+          else resolve(null);
+        });
+      }),
+    );
+  }
+
+  /** The map in which the next slots are copied. Null if the replicas are not ready. */
+  async #withCopy(map: SlotMap, { slots, to }: Extract<PlanStep, { kind: "copy" }>): Promise<SlotMap | string | null> {
+    const most = { first: slots.first, last: Math.min(slots.last, slots.first + this.#mostSlots - 1) };
+    const from = map.ranges.find(({ first, last }) => first <= slots.first && last >= slots.first)?.group ?? -1;
+    const [old, fresh] = await Promise.all([this.#ask(map, from, most), this.#ask(map, to, most)]);
+    this.#waitsFor = this.#obstacle(map, from, old, false) ?? this.#obstacle(map, to, fresh, true) ?? "";
+    if (this.#waitsFor !== "") return null;
+    const keys = Math.max(...old.map((one) => one?.keys ?? 0));
+    const size = Math.max(1, Math.floor((sizeOf(most) * KEYS_PER_MOVE) / Math.max(KEYS_PER_MOVE, keys)));
+    return beginCopy(map, { first: most.first, last: most.first + size - 1 }, to);
+  }
+
+  /**
+   * The map in which the range has moved. If possible, the same version begins the next copy, because each version
+   * costs all nodes some time.
+   */
+  async #withMoved(map: SlotMap, range: SlotRange): Promise<SlotMap | string> {
+    const next = complete(map, range);
+    if (typeof next === "string") return next;
+    const step = nextStep(next);
+    if (step.kind !== "copy" || nextHomes(next).length > 0) return next;
+    return (await this.#withCopy(next, step)) ?? next;
+  }
+
+  /**
+   * Why slots cannot move now, or null. All members of a new group must have been in contact once (M2). Later, a
+   * majority of each group is enough, so that slots can leave a machine that is gone.
+   */
+  #obstacle(map: SlotMap, group: number, reports: Reports, isNew: boolean): string | null {
+    const members = groupOf(map, group)?.members ?? [];
+    const hasSlots = map.ranges.some((range) => range.group === group);
+    const missing = members.filter((_, replica) => reports[replica] === null);
+    if (missing.length > 0 && ((isNew && !hasSlots) || missing.length * 2 > members.length))
+      return `${listed(missing)} ${missing.length === 1 ? "does" : "do"} not answer`;
+    const partial = members.filter((_, replica) => reports[replica]?.isWhole === false);
+    if (partial.length > 0) return `${listed(partial)} must vote for every key first`;
+    return null;
+  }
+
+  async #advance(map: SlotMap, range: SlotRange): Promise<number> {
+    const attempt = this.#attemptFor(range);
+    const askedMs = performance.now();
+    const elapsedMs = askedMs - attempt.sinceMs;
+    const [old, fresh] = await Promise.all([
+      this.#ask(map, range.group, range, attempt),
+      this.#ask(map, range.to, range, attempt),
+    ]);
+    const nowMs = performance.now();
+    const lateMs = fresh.includes(null) ? ABSENCE_MS : PATIENCE_MS;
+    const isPatient = elapsedMs < (range.stage === "take" ? lateMs : this.#closeMs * COPY_SHARE);
+    const step = attempt.agreement.next(range.stage, old, fresh, isPatient);
+    this.#waitsFor = "";
+    if (range.stage === "copy" && step.kind === "wait" && elapsedMs > LATE_COPY_MS)
+      this.#waitsFor =
+        this.#obstacle(map, range.group, old, false) ??
+        this.#obstacle(map, range.to, fresh, false) ??
+        lateCopies(groupOf(map, range.to)?.members ?? [], fresh);
+    switch (step.kind) {
+      case "close":
+        if (nowMs < this.#closeAfterMs || !this.#pace.mayClose(nowMs - askedMs)) return ASK_MS;
+        return this.#write(map, close(map, range, attempt.token));
+      case "take":
+        this.#pace.onStep(elapsedMs, nowMs);
+        this.#closePauseMs = FIRST_PAUSE_MS;
+        this.#closeMs = Math.min(MAX_CLOSE_MS, Math.max(CLOSE_MS, elapsedMs * 2));
+        return this.#write(map, take(map, range, { digest: step.digest, horizon: step.horizon }));
+      case "complete":
+        this.#mostSlots = Math.min(SLOTS_PER_MOVE, this.#mostSlots * 2);
+        return this.#write(map, await this.#withMoved(map, range));
+      case "wait":
+        return this.#wait(map, range, attempt, step, elapsedMs);
+    }
+  }
+
+  #wait(
+    map: SlotMap,
+    range: SlotRange,
+    attempt: Attempt,
+    { mayFreeze }: Extract<MoveStep, { kind: "wait" }>,
+    elapsedMs: number,
+  ): Promise<number> | number {
+    attempt.mayFreeze = mayFreeze;
+    if (range.stage === "copy" && elapsedMs > COPY_MS && sizeOf(range) > 1)
+      return this.#write(map, this.#halved(map, range));
+    if (range.stage !== "close") return ASK_MS;
+    if (elapsedMs < this.#closeMs) return 0;
+    this.#closeMs = Math.min(MAX_CLOSE_MS, this.#closeMs * 2);
+    this.#closeAfterMs = performance.now() + this.#closePauseMs;
+    this.#pace.onStep(elapsedMs, performance.now());
+    this.#closePauseMs = Math.min(MAX_PAUSE_MS, this.#closePauseMs * 2);
+    return this.#write(map, reopen(map, range));
+  }
+
+  /** The map in which only the first half of the range is copied. The next ranges are limited to the same size. */
+  #halved(map: SlotMap, { first, last }: SlotInterval): SlotMap | string {
+    const middle = (first + last) >> 1;
+    this.#mostSlots = middle - first + 1;
+    return cancelCopy(map, { first: middle + 1, last });
+  }
+
+  #attemptFor({ first, last, stage, to, token }: SlotRange): Attempt {
+    const key = [first, last, stage, to, token].join(" ");
+    if (this.#attempt?.key !== key)
+      this.#attempt = {
+        key,
+        sinceMs: performance.now(),
+        agreement: new MoveAgreement(),
+        isCopying: stage === "copy",
+        token: token ?? newToken(),
+        mayFreeze: false,
+      };
+    return this.#attempt;
+  }
+}
+
+/** A text that names the members that have not copied the range yet. */
+function lateCopies(members: readonly string[], reports: Reports): string {
+  const late = members.flatMap((id, replica) => {
+    const { missingKeys = 0, freeBytes = Infinity } = reports[replica] ?? {};
+    if (missingKeys !== -1) return [];
+    return freeBytes < LITTLE_SPACE_BYTES ? [`${id}, which has little free space`] : [id];
+  });
+  return late.length === 0 ? "" : `the slots are being copied to ${listed(late)}`;
+}
+
+/** Different for each attempt to close a range. */
+function newToken(): number {
+  return 1 + Math.floor(Math.random() * (2 ** 48 - 1));
+}

@@ -1,0 +1,342 @@
+/**
+ * A node as a service: one replica for each of its groups, over a shared store and port. An operation on a key goes to
+ * the replica of the key's group. If this node has no replica of that group, the operation goes to a node that has one.
+ * The groups can change while the node runs.
+ */
+import { isUserKey, type Key, rawKey } from "../base/key.js";
+import { REMOTE_LEVEL } from "../base/levels.js";
+import type { Operation } from "../values/operation.js";
+import { keyInNamespace, NAMESPACES, namespaceOf, namespacePrefix } from "../storage/namespace.js";
+import type { Store } from "../storage/store.js";
+import type { Clock } from "../base/clock.js";
+import type { ClusterTime } from "../replica/common/cluster-time.js";
+import type { GroupKeys } from "../replica/group-keys.js";
+import { countBySlot, countLiveKeys, scanLiveKeys } from "../replica/key-scan.js";
+import { type KeysInMemory, keysOfAll } from "../replica/loop/keys-in-memory.js";
+import type { Refusal } from "../replica/loop/requests.js";
+import { Once } from "../base/once.js";
+import { mergeFindings, noFindings, type PassFindings } from "../replica/repair/findings.js";
+import { statisticsOfSpare } from "../replica/stats/spare-statistics.js";
+import { mergeStatistics } from "../replica/stats/statistics.js";
+import type { ClusterLayout } from "../map/layout.js";
+import type { MoveChannel } from "../replica/moves/move-channel.js";
+import { LocalRead } from "../router/local-read.js";
+import { LocalWrites } from "../router/local-writes.js";
+import type { Reachability } from "../mesh/reachability.js";
+import type { Relay } from "../mesh/relay.js";
+import { RemoteKeys } from "../router/remote-keys.js";
+import type { ReplicaNode } from "../replica/replica.js";
+import type { ReplicaSet } from "./replica-set.js";
+import type { ChangeListener, ReplySink } from "../values/keys.js";
+import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../replica/service.js";
+
+export interface GroupedParts {
+  readonly set: ReplicaSet;
+  readonly clusterId: string;
+  readonly nodeId: string;
+  /** The whole store, which contains the namespaces of all groups. */
+  readonly store: Store;
+  readonly layout: ClusterLayout;
+  readonly reachability: Reachability;
+  readonly clock: Clock;
+  readonly time: ClusterTime;
+  readonly relay: Relay;
+  readonly moves: MoveChannel;
+  readonly requestTicks: number;
+  /** See RemoteKeysParts. */
+  readonly firstCall: number;
+  /** Called when all replicas are closed. */
+  readonly onClosed: (done: () => void) => void;
+}
+
+/** Replaces the name of a stored key that a scan must leave out. */
+const NO_KEY = rawKey("");
+const ALL_PREFIXES = ["", ...Array.from({ length: NAMESPACES }, (_, namespace) => namespacePrefix(namespace))];
+
+export class GroupedNode implements KeyService {
+  readonly #parts: GroupedParts;
+  readonly #replicas: ReplicaSet;
+  readonly #remote: RemoteKeys;
+  readonly #local = new LocalWrites();
+  readonly #leaving: Once;
+  #listener: ChangeListener | null = null;
+  /** Another node is about to replace this one, so its clients' requests go to the other members already. */
+  #isLeaving = false;
+  /** The groups with keys of clients, or with the cluster map. */
+  #holders: ReadonlySet<number> = new Set();
+  #isClosing = false;
+
+  constructor(parts: GroupedParts) {
+    this.#parts = parts;
+    this.#replicas = parts.set;
+    parts.set.onOpened = (replica) => {
+      replica.listen(this.#listener);
+    };
+    const judge = (): void => {
+      const { layout, nodeId } = parts;
+      this.#isLeaving = layout.groups.some(({ replicas }) => replicas.includes(nodeId)) && !layout.isMember(nodeId);
+      this.#holders = new Set([layout.home, ...layout.ranges.map(({ group }) => group)]);
+    };
+    judge();
+    parts.layout.onChange(judge);
+    this.#leaving = new Once((done) => {
+      this.#remote.close(() => {
+        parts.set.close(() => {
+          parts.onClosed(done);
+        });
+      });
+    });
+    const keys = { read: this.#readHere.bind(this), write: this.#writeHere.bind(this) };
+    const membersOf = (key: Key): readonly string[] => this.#membersOf(parts.layout.groupOf(key));
+    this.#remote = new RemoteKeys({ ...parts, keys, isCutOff: () => this.isCutOff, membersOf });
+    parts.layout.onChange(() => {
+      this.#local.reroute(this.#remote, this.#isRerouted.bind(this));
+      this.#remote.onLayout();
+    });
+  }
+
+  get isCutOff(): boolean {
+    const holding = this.#holding();
+    return holding.length > 0 && holding.every(([, replica]) => replica.isCutOff);
+  }
+
+  get servesAllKeys(): boolean {
+    const { layout, nodeId } = this.#parts;
+    if (layout.holdsAllKeys(nodeId)) return true;
+    if (this.#isClosing) return false;
+    if (layout.hasAddedGroups) return true; // no slots move while a node runs an older release
+    const passesOn = (replica: ReplicaNode): boolean =>
+      replica.facts.level >= REMOTE_LEVEL || replica.knownLevel >= REMOTE_LEVEL;
+    return this.#holding().every(([, replica]) => passesOn(replica));
+  }
+
+  /**
+   * The replicas that clients need: those of groups with slots or with the cluster map. A group that was just added
+   * gets slots only when all its members run. Until then, its state says nothing about what this node can serve.
+   */
+  #holding(): readonly (readonly [group: number, replica: ReplicaNode])[] {
+    return this.#replicas.all.filter(([group]) => this.#holders.has(group));
+  }
+
+  #all(): readonly ReplicaNode[] {
+    return this.#replicas.all.map(([, replica]) => replica);
+  }
+
+  /** This node's replica if the cluster has only one group, else null. */
+  #only(): ReplicaNode | null {
+    const { layout, nodeId } = this.#parts;
+    const [first = null] = this.#all();
+    return layout.groups.length === 1 && layout.isMember(nodeId) ? first : null;
+  }
+
+  holds(key: Key): boolean {
+    return this.#replicas.get(this.#parts.layout.groupOf(key)) !== undefined;
+  }
+
+  write(key: Key, operation: Operation, sink: ReplySink, tag: number): void {
+    const group = this.#parts.layout.groupOf(key);
+    if (this.#isRemote(group, key)) this.#remote.begin(key, operation, sink, tag);
+    else this.#writeAt(group, key, operation, this.#local, this.#local.add(group, key, operation, sink, tag));
+  }
+
+  #writeHere(key: Key, operation: Operation, sink: ReplySink, tag: number): void {
+    this.#writeAt(this.#parts.layout.groupOf(key), key, operation, sink, tag);
+  }
+
+  #writeAt(group: number, key: Key, operation: Operation, sink: ReplySink, tag: number): void {
+    const replica = this.#replicas.get(group);
+    if (replica !== undefined) {
+      replica.write(key, operation, sink, tag);
+      return;
+    }
+    this.#parts.clock.defer(() => {
+      sink.onWrite(tag, { status: "not-applied", ...this.#refusalFor(group) });
+    });
+  }
+
+  read(key: Key, sink: ReplySink, tag: number): void {
+    const group = this.#parts.layout.groupOf(key);
+    if (this.#isRemote(group, key)) this.#remote.begin(key, null, sink, tag);
+    else if (!this.#mayMove(group, key)) this.#readHere(key, sink, tag);
+    else this.#readHere(key, new LocalRead(this.#remote, key, sink, tag), 0);
+  }
+
+  #readHere(key: Key, sink: ReplySink, tag: number): void {
+    const group = this.#parts.layout.groupOf(key);
+    const replica = this.#replicas.get(group);
+    if (replica !== undefined) {
+      replica.read(key, sink, tag);
+      return;
+    }
+    this.#parts.clock.defer(() => {
+      sink.onRead(tag, { status: "refused", ...this.#refusalFor(group) });
+    });
+  }
+
+  /**
+   * True if the operation has to begin in RemoteKeys: the key is elsewhere or moves, or earlier operations on it began
+   * there.
+   */
+  #isRemote(group: number, key: Key): boolean {
+    if (this.#remote.hasCallsOn(key)) return true;
+    const isHere = this.#replicas.get(group) !== undefined && !this.#isLeaving;
+    if (isHere && !this.#parts.layout.isMoving(key)) return false;
+    return isUserKey(key) && this.#membersOf(group).length > 0 && this.servesAllKeys;
+  }
+
+  /** True if a new write of the key would not go straight to this node's replica of `group`. */
+  #isRerouted(group: number, key: Key): boolean {
+    return isUserKey(key) && (this.#parts.layout.groupOf(key) !== group || this.#isRemote(group, key));
+  }
+
+  /** True if another group can take the key over while a read of it waits at a replica of this node. */
+  #mayMove(group: number, key: Key): boolean {
+    const replica = this.#replicas.get(group);
+    if (replica === undefined || !isUserKey(key)) return false;
+    // On an old copy of the disk, the node does not know yet that groups were added.
+    return this.#parts.layout.hasAddedGroups || replica.disk !== "confirmed";
+  }
+
+  #membersOf(group: number): readonly string[] {
+    return this.#parts.layout.membersOf(group);
+  }
+
+  #refusalFor(group: number): Refusal {
+    const members = this.#membersOf(group);
+    return members.length > 0
+      ? { code: "ELSEWHERE", message: `the key is held by ${members.join(", ")}` }
+      : { code: "LOADING", message: "this node does not know yet which nodes hold the key" };
+  }
+
+  /** The result is empty for a key of another group. */
+  inspect(key: Key, done: (views: readonly PLogView[]) => void): void {
+    const replica = this.#replicas.get(this.#parts.layout.groupOf(key));
+    if (replica !== undefined) replica.inspect(key, done);
+    else {
+      this.#parts.clock.defer(() => {
+        done([]);
+      });
+    }
+  }
+
+  now(): Now {
+    const now = this.#parts.time.now();
+    // Nodes compare their clocks only with the members of their groups.
+    return this.#replicas.size > 0
+      ? now
+      : { ...now, refusal: "this node is in no group, so it does not know the time" };
+  }
+
+  stats(): NodeStats {
+    const { layout, nodeId, clusterId, store, time } = this.#parts;
+    if (this.#replicas.size === 0) return statisticsOfSpare({ nodeId, clusterId, store, time });
+    return (
+      this.#only()?.stats() ??
+      mergeStatistics(
+        this.groupStats().map(({ stats }) => stats),
+        layout.nodeIds,
+      )
+    );
+  }
+
+  /** Covers this node's groups that have slots or the cluster map. If it has no such group, covers all its groups. */
+  groupStats(): readonly GroupStats[] {
+    const holding = this.#holding();
+    const shown = holding.length > 0 ? holding : this.#replicas.all;
+    return shown.map(([group, replica]) => ({ group, stats: replica.stats() }));
+  }
+
+  listen(listener: ChangeListener | null): void {
+    this.#listener = listener;
+    for (const replica of this.#all()) replica.listen(listener);
+  }
+
+  isReachable(nodeId: string): boolean {
+    return this.#parts.reachability.has(nodeId);
+  }
+
+  setLearner(on: boolean, done: () => void): void {
+    const all = this.#all();
+    let left = all.length;
+    if (left === 0) this.#parts.clock.defer(done);
+    for (const replica of all) {
+      replica.setLearner(on, () => {
+        if (--left === 0) done();
+      });
+    }
+  }
+
+  verifyNow(done: (found: Readonly<PassFindings>) => void): void {
+    const all = this.#all();
+    const findings: Readonly<PassFindings>[] = [];
+    if (all.length === 0) {
+      this.#parts.clock.defer(() => {
+        done(noFindings());
+      });
+    }
+    for (const replica of all) {
+      replica.verifyNow((found) => {
+        findings.push(found);
+        if (findings.length === all.length) done(mergeFindings(findings));
+      });
+    }
+  }
+
+  acceptLoss(): boolean {
+    const isAccepted = this.#replicas.acceptLoss();
+    return this.#all().filter((replica) => replica.acceptLoss()).length > 0 || isAccepted;
+  }
+
+  countKeys(): number {
+    return countLiveKeys(this.#parts.store);
+  }
+
+  countBySlot(database: number): Uint32Array {
+    return countBySlot(this.#parts.store, database);
+  }
+
+  /** Scans the keys of all groups in one walk of the store. */
+  scanKeys(cursor: bigint, limit: number, visit: (key: Key) => void, prefix = ""): bigint {
+    const only = this.#only();
+    if (only !== null) return only.scanKeys(cursor, limit, visit, prefix);
+    const { store, layout } = this.#parts;
+    const serving = this.#all().find((replica) => replica.isServing);
+    if (serving === undefined) return 0n;
+    const nameOf = layout.groups.some(({ isAdded }) => isAdded === true) ? this.#nameHere : keyInNamespace;
+    const keysInMemory = keysOfAll(this.#replicas.all.map(([group, replica]) => this.#keysInMemory(group, replica)));
+    const source = { store, wallMs: serving.facts.wallMs, keysInMemory, nameOf, prefix, namespaces: ALL_PREFIXES };
+    return scanLiveKeys(source, cursor, limit, visit);
+  }
+
+  /** The keys in a replica's memory that its group decides. */
+  #keysInMemory(group: number, replica: ReplicaNode): KeysInMemory {
+    return (span, limit) => {
+      const { keys, until } = replica.keysInMemory(span, limit);
+      return { keys: keys.filter((key) => this.#parts.layout.groupOf(key) === group), until };
+    };
+  }
+
+  /**
+   * The store can hold a key for two groups of this node. Only the copy of the group that decides the key is listed.
+   */
+  readonly #nameHere = (stored: Key): Key => {
+    const { layout } = this.#parts;
+    const key = keyInNamespace(stored);
+    return layout.group(layout.groupOf(key))?.space === namespaceOf(stored) ? key : NO_KEY;
+  };
+
+  /** See MoveChannel. */
+  askProgress(...query: Parameters<MoveChannel["askProgress"]>): void {
+    this.#parts.moves.askProgress(...query);
+  }
+
+  groupKeys(group: number): GroupKeys | null {
+    return this.#replicas.get(group)?.groupKeys(group) ?? null;
+  }
+
+  /** May be called repeatedly. */
+  close(done: () => void): void {
+    this.#isClosing = true;
+    this.#leaving.run(done);
+  }
+}

@@ -1,0 +1,315 @@
+/**
+ * The replicas of a node: one for each group that the layout names it in. They share the store, the port and the clock.
+ * The set follows the layout while the node runs.
+ */
+import { Random } from "../base/random.js";
+import type { PeerAddress } from "../net/options.js";
+import type { PeerPort } from "../net/peer-port.js";
+import { TcpTransport } from "../net/tcp-transport.js";
+import { NO_NAMESPACE } from "../storage/namespace.js";
+import type { SharedStore } from "../storage/shared-store.js";
+import type { Clock } from "../base/clock.js";
+import type { ClusterTime } from "../replica/common/cluster-time.js";
+import { NodeError } from "../replica/common/node-error.js";
+import type { NodeEvents } from "../replica/parts.js";
+import { type OnReplica, type ReplicaFacts, selfOf, SinkRelay, startReplica } from "../replica/open-replica.js";
+import type { ReplicaNode } from "../replica/replica.js";
+import type { ClusterLayout, LayoutGroup } from "../map/layout.js";
+import type { MoveChannel } from "../replica/moves/move-channel.js";
+import type { Spaces } from "./spaces.js";
+
+export interface ReplicaSetParts {
+  /** Equal for all groups. */
+  readonly facts: Omit<ReplicaFacts, "nodes" | "group" | "placement">;
+  readonly layout: ClusterLayout;
+  readonly shared: SharedStore;
+  readonly spaces: Spaces;
+  readonly port: PeerPort;
+  readonly clock: Clock;
+  readonly time: ClusterTime;
+  readonly seed: number;
+  readonly moves: MoveChannel;
+}
+
+type OnFollowed = (problem: Error | null) => void;
+
+interface OpenReplica {
+  readonly group: LayoutGroup;
+  readonly replica: ReplicaNode;
+}
+
+export class ReplicaSet {
+  readonly #parts: ReplicaSetParts;
+  readonly #events: NodeEvents;
+  readonly #open = new Map<number, OpenReplica>();
+  /** Namespaces that a replica uses, or that are being emptied. */
+  readonly #used = new Set<number>();
+  /** Replicas that are being opened or closed, and namespaces that are being emptied. */
+  #changes = 0;
+  #waiting: OnFollowed[] = [];
+  #problem: Error | null = null;
+  #isClosing = false;
+  /**
+   * Groups whose only copy was on a lost disk of this node, with their namespaces. They stay closed until an operator
+   * decides.
+   */
+  readonly #lost = new Map<number, number>();
+  /** Lost groups whose loss an operator has accepted. */
+  readonly #givenUp = new Set<number>();
+  /** Called when a replica was opened. */
+  onOpened: (replica: ReplicaNode) => void = () => undefined;
+
+  constructor(parts: ReplicaSetParts) {
+    this.#parts = parts;
+    this.#events = onceFatal(parts.facts.events);
+  }
+
+  get(group: number): ReplicaNode | undefined {
+    return this.#open.get(group)?.replica;
+  }
+
+  /** The open replicas with the numbers of their groups. */
+  get all(): readonly (readonly [group: number, replica: ReplicaNode])[] {
+    return [...this.#open].map(([number, { replica }]) => [number, replica]);
+  }
+
+  get size(): number {
+    return this.#open.size;
+  }
+
+  /** True if a replica reaches no majority of its group. */
+  get isCutOff(): boolean {
+    return this.all.some(([, replica]) => {
+      const reached = replica.nodeIds.filter((id, peer) => id === this.#parts.facts.nodeId || replica.reaches(peer));
+      return reached.length * 2 <= replica.nodeIds.length;
+    });
+  }
+
+  /** True if all replicas wait for their bootstrap. */
+  get isBlank(): boolean {
+    return this.all.every(([, { disk }]) => disk === "blank");
+  }
+
+  get isConfirmed(): boolean {
+    return this.all.every(([, { disk }]) => disk === "confirmed");
+  }
+
+  /** The disks that the replicas remember of a node. */
+  storageIdsOf(nodeId: string): string[] {
+    return this.all.map(([, replica]) => replica.storageIdOf(nodeId)).filter((id) => id !== "");
+  }
+
+  /** See ReplicaNode. */
+  suspend(reason: string | null): void {
+    for (const [, replica] of this.all) replica.suspend(reason);
+  }
+
+  /** All groups share the disk. So what one peer has shown also holds for groups whose peers cannot show it (P29). */
+  readonly #onOldCopy = (reason: string): void => {
+    for (const [, replica] of this.all) replica.distrustDisk(reason);
+  };
+
+  /**
+   * Opens and closes replicas until they are those of the layout. `done` is called once, later, with the first problem.
+   * Whatever could not be opened is tried again with the next layout.
+   */
+  follow(done: OnFollowed): void {
+    this.#waiting.push(done);
+    this.#changeAll();
+    this.#endIfDone();
+  }
+
+  #changeAll(): void {
+    if (this.#isClosing) return;
+    const { layout, facts } = this.#parts;
+    const wanted = layout.groups.filter(({ replicas }) => replicas.includes(facts.nodeId));
+    for (const one of this.#open.values()) {
+      if (!wanted.some(({ number }) => number === one.group.number)) this.#closeOne(one);
+    }
+    // A group can take over the namespace of an ended group only after that namespace was emptied.
+    for (const group of wanted) if (!this.#used.has(group.space)) this.#openOne(group);
+  }
+
+  #begin(space: number): void {
+    this.#changes++;
+    this.#used.add(space);
+  }
+
+  /** Ends a change, and begins further ones if the layout has changed again meanwhile. */
+  #end(problem: Error | null): void {
+    this.#changes--;
+    this.#problem ??= problem;
+    if (problem === null) this.#changeAll();
+    this.#endIfDone();
+  }
+
+  #endIfDone(): void {
+    if (this.#changes > 0) return;
+    const [waiting, problem] = [this.#waiting, this.#problem];
+    this.#waiting = [];
+    this.#problem = null;
+    this.#parts.clock.defer(() => {
+      for (const done of waiting) done(problem);
+    });
+  }
+
+  #openOne(group: LayoutGroup): void {
+    const { number, space } = group;
+    this.#begin(space);
+    const fail = (problem: Error): void => {
+      if (problem instanceof NodeError && problem.code === "only-copy") {
+        this.#lost.set(number, space);
+        this.#eventsOf(group).onAlarm(problem.message);
+        this.#end(null);
+        return;
+      }
+      this.#used.delete(space);
+      // The problem does not count if this node has left the group while the replica was being opened.
+      const { layout, facts } = this.#parts;
+      this.#end(layout.group(number)?.replicas.includes(facts.nodeId) === true ? problem : null);
+    };
+    this.#parts.spaces.prepare(group, (problem) => {
+      if (problem !== null) {
+        fail(problem);
+        return;
+      }
+      this.#start(group, (error, opened) => {
+        if (opened === null) {
+          fail(error ?? new NodeError("io", `group ${String(number)} did not open`));
+          return;
+        }
+        this.#open.set(number, { group, replica: opened.node });
+        this.onOpened(opened.node);
+        this.#end(null);
+      });
+    });
+  }
+
+  #start(group: LayoutGroup, opened: OnReplica): void {
+    const { number, space, isAdded = false } = group;
+    const { facts, layout, shared, port, clock, time, seed } = this.#parts;
+    const relay = new SinkRelay();
+    const random = new Random(seed + number);
+    const nodes = this.#addressesOf(group);
+    // The first placement does not contain groups that were added later.
+    const placement = isAdded ? 0 : layout.placement;
+    const moves = this.#parts.moves.partsOf({ group: number, replica: group.replicas.indexOf(facts.nodeId) });
+    const whose = { nodes, group: number, isAdded, acceptsLoss: this.#givenUp.has(number), placement };
+    const own = { ...facts, ...whose, time, moves, events: { ...this.#eventsOf(group), onOldCopy: this.#onOldCopy } };
+    const connect = (members: readonly PeerAddress[] | null): TcpTransport => {
+      const all = members ?? nodes;
+      return new TcpTransport({ self: selfOf({ ...own, nodes: all }), nodes: all, random }, port);
+    };
+    startReplica(own, shared.open(space, relay), relay, connect, random, clock, opened);
+  }
+
+  /** Opens the lost groups, without data. Returns false if there is none. */
+  acceptLoss(): boolean {
+    const lost = [...this.#lost];
+    this.#lost.clear();
+    for (const [group, space] of lost) {
+      this.#givenUp.add(group);
+      this.#used.delete(space);
+    }
+    this.#changeAll();
+    return lost.length > 0;
+  }
+
+  #addressesOf({ replicas }: LayoutGroup): PeerAddress[] {
+    const { nodes } = this.#parts.layout;
+    return replicas.flatMap((nodeId, replica) => {
+      const peer = nodes.find(({ id }) => id === nodeId)?.peer;
+      return peer === undefined ? [] : [{ replica, nodeId, host: peer.host, port: peer.port }];
+    });
+  }
+
+  /** Closes a replica. Its data are deleted only if the group has ended, and not if it continues without this node. */
+  #closeOne({ group, replica }: OpenReplica): void {
+    const { time, facts, layout, spaces } = this.#parts;
+    this.#changes++;
+    this.#open.delete(group.number);
+    facts.relay?.remove(replica);
+    facts.reachability?.remove(replica);
+    replica.close(() => {
+      const others = this.all.flatMap(([, { nodeIds }]) => nodeIds);
+      time.removePeers(replica.nodeIds.filter((id) => !others.includes(id)));
+      const end = (problem: Error | null): void => {
+        this.#used.delete(group.space);
+        this.#end(problem);
+      };
+      if (layout.group(group.number) === undefined && !this.#isClosing) spaces.release(group, end);
+      else end(null);
+    });
+  }
+
+  /** Deletes the data of ended groups that the last process did not delete. */
+  emptyReleased(): void {
+    const { spaces } = this.#parts;
+    spaces.findReleased((space) => {
+      if (this.#used.has(space) || this.#isClosing) return;
+      this.#begin(space);
+      spaces.empty(space, (problem) => {
+        this.#used.delete(space);
+        this.#end(problem);
+      });
+    });
+  }
+
+  /** Closes all replicas. `done` is called when none is open or being opened. */
+  close(done: () => void): void {
+    this.#isClosing = true;
+    this.#parts.spaces.close();
+    this.follow(() => {
+      closeAll(
+        this.all.map(([, replica]) => replica),
+        done,
+      );
+    });
+  }
+
+  /** The events of one replica. Their texts name the group, unless the cluster has only one. */
+  #eventsOf({ number, space }: LayoutGroup): NodeEvents {
+    const events = this.#events;
+    if (space === NO_NAMESPACE) return events;
+    const where = `group ${String(number)}: `;
+    return {
+      onBootstrapped: () => {
+        events.onPeer(`${where}the replica votes and serves`);
+      },
+      onFatal: (error) => {
+        events.onFatal(new NodeError(error.code, where + error.message));
+      },
+      onAlarm: (text) => {
+        events.onAlarm(where + text);
+      },
+      onWarning: (text) => {
+        events.onWarning(where + text);
+      },
+      onPeer: (text) => {
+        events.onPeer(where + text);
+      },
+    };
+  }
+}
+
+/** A failure of one replica, such as a failed disk, ends the whole node and is reported once. */
+function onceFatal(events: NodeEvents): NodeEvents {
+  let isReported = false;
+  return {
+    ...events,
+    onFatal: (error) => {
+      if (!isReported) events.onFatal(error);
+      isReported = true;
+    },
+  };
+}
+
+export function closeAll(all: readonly { close(done: () => void): void }[], done: () => void): void {
+  let left = all.length;
+  if (left === 0) done();
+  for (const one of all) {
+    one.close(() => {
+      if (--left === 0) done();
+    });
+  }
+}

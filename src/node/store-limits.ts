@@ -1,0 +1,46 @@
+/**
+ * The extent size of each node's store, as the nodes have introduced themselves. It limits the size of a value, and it
+ * depends on the size with which the store was created. A value must fit at all nodes that may come to hold it.
+ */
+import type { ClusterLayout } from "../map/layout.js";
+
+export class StoreLimits {
+  readonly ownExtentBytes: number;
+  readonly #layout: ClusterLayout;
+  readonly #others = new Map<string, number>();
+  #leastExtentBytes: number;
+  /** Called when `leastExtentBytes` has changed. */
+  onChange: () => void = () => undefined;
+
+  constructor(layout: ClusterLayout, ownExtentBytes: number) {
+    this.#layout = layout;
+    this.ownExtentBytes = ownExtentBytes;
+    this.#leastExtentBytes = ownExtentBytes;
+    layout.onChange(() => this.#judge());
+  }
+
+  /** Of this node and all nodes with a replica. */
+  get leastExtentBytes(): number {
+    return this.#leastExtentBytes;
+  }
+
+  /** Undefined: the node was not met since this start, or runs an older release. */
+  extentBytesOf(nodeId: string): number | undefined {
+    return this.#others.get(nodeId);
+  }
+
+  note(nodeId: string, extentBytes: number): void {
+    this.#others.set(nodeId, extentBytes);
+    this.#judge();
+  }
+
+  #judge(): void {
+    const smaller = [...this.#others].filter(
+      ([id, bytes]) => bytes < this.ownExtentBytes && this.#layout.hasReplica(id),
+    );
+    const least = Math.min(this.ownExtentBytes, ...smaller.map(([, bytes]) => bytes));
+    if (least === this.#leastExtentBytes) return;
+    this.#leastExtentBytes = least;
+    this.onChange();
+  }
+}

@@ -1,0 +1,194 @@
+/**
+ * Deletes dead keys from all replicas together (docs/forgetting.md). This file connects the parts: each replica takes
+ * part in all attempts (participant.ts), and runs the attempts for its share of the hash ranges (collector.ts).
+ */
+import { clusterMapKey } from "../../base/key.js";
+import { COLLECTION_LEVEL } from "../../base/levels.js";
+import type { CollectionMessage } from "../../codec/collection.js";
+import type { ReplicaId } from "../../paxos/ballot.js";
+import type { StoreStatus } from "../../storage/store.js";
+import { Collector, type AttemptResult, cutoffAt } from "./collector.js";
+import type { CollectionHost } from "./host.js";
+import { Participant } from "./participant.js";
+import type { HashRanges } from "../gate/ranges.js";
+import { describeFailure, describeObstacle } from "./problems.js";
+import { HorizonRestore } from "./restore.js";
+import { HeldRegisters, Registers } from "./registers.js";
+import type { CollectionStats } from "./collection-stats.js";
+import { type CollectionOptions, type Pace, paceOf, countDead, Schedule } from "./schedule.js";
+
+/**
+ * While the retry timeout is longer than this, only urgent collections begin. A retry timeout is four times a round
+ * trip with its flush, and a mechanical disk needs some 10 ms for a flush.
+ */
+const SLOW_RETRY_TICKS = 200;
+/** Pause after a search that found no hash range to collect. A search costs more than all other work of `beat`. */
+const LOOK_TICKS = 100;
+/** Interval for counting the cluster's own keys. */
+const COUNT_TICKS = 100;
+
+export class Collection {
+  readonly #host: CollectionHost;
+  readonly #options: CollectionOptions;
+  readonly #ranges: HashRanges;
+  readonly #participant: Participant;
+  readonly #collector: Collector;
+  readonly #schedule: Schedule;
+  readonly #restore: HorizonRestore;
+  readonly #heldRegisters: HeldRegisters;
+  #countTick = 0;
+  #succeeded = 0;
+  #failed = 0;
+  #problem = "";
+  /** No search for hash ranges before this tick. */
+  #lookTick = 0;
+  /** This replica holds the cluster map, which the engine counts as a deleted key. */
+  #holdsMap = false;
+
+  constructor(host: CollectionHost, ranges: HashRanges, options: CollectionOptions) {
+    this.#host = host;
+    this.#options = options;
+    this.#ranges = ranges;
+    const registers = new Registers(host);
+    this.#participant = new Participant(host, ranges, registers);
+    this.#collector = new Collector(host, registers, {
+      attemptTimeoutTicks: () => this.#participant.attemptTimeoutTicks,
+      onEnd: this.#onEnd.bind(this),
+    });
+    this.#restore = new HorizonRestore(host, ranges, this.#participant);
+    this.#heldRegisters = new HeldRegisters(host.store);
+    this.#schedule = new Schedule(options, host.context.self, host.context.replicas, host.context.tick);
+  }
+
+  get stats(): CollectionStats {
+    const waiting = this.#countWaiting();
+    return {
+      waiting,
+      sinceTicks: this.#host.context.tick - this.#schedule.passedTick,
+      collected: this.#participant.keysCollected,
+      succeeded: this.#succeeded,
+      failed: this.#failed,
+      problem: waiting === 0 ? "" : this.#obstacle(this.#pace()) || this.#problem,
+      frozen: this.#ranges.frozen().length,
+      longestFrozenTicks: this.#participant.longestFrozenTicks,
+    };
+  }
+
+  /** True while this replica leads a collection. */
+  get isRunning(): boolean {
+    return this.#collector.running > 0;
+  }
+
+  /** Dead keys that are still held. */
+  #countWaiting(): number {
+    const dead = countDead(this.#host.store.stats(), this.#heldRegisters.count);
+    return Math.max(0, dead - (this.#holdsMap ? 1 : 0));
+  }
+
+  #onEnd(range: number, result: AttemptResult, replica: ReplicaId | -1): void {
+    this.#schedule.onEnd(range, result === "collected", this.#host.context.tick);
+    if (result === "collected") {
+      this.#succeeded++;
+      this.#problem = "";
+    } else {
+      this.#failed++;
+      this.#problem = describeFailure(result, replica === -1 ? "" : this.#host.nameOf(replica));
+    }
+  }
+
+  #pace(): Pace {
+    return paceOf(this.#options, this.#host.store.stats(), this.#host.expiredValues());
+  }
+
+  /** Why this replica cannot begin collections now, or "". */
+  #obstacle({ isUrgent }: Pace): string {
+    const { context } = this.#host;
+    // With slow disks or a slow network, a hash range would stay frozen for long, and clients would wait for it.
+    const isSlow = context.retryTimeoutTicks > SLOW_RETRY_TICKS && !isUrgent;
+    const facts = { isEnabled: this.#options.collects, hasLoss: this.#host.hasLoss(), isSlow };
+    const obstacle = describeObstacle({ ...facts, ...this.#host.missing() });
+    if (obstacle !== "" || context.replicas === 1 || context.level >= COLLECTION_LEVEL) return obstacle;
+    return "the nodes have not agreed on a protocol version with collections yet";
+  }
+
+  onMessage(from: ReplicaId, message: CollectionMessage): void {
+    switch (message.type) {
+      case "hold":
+        this.#participant.onHold(from, message);
+        return;
+      case "freeze":
+        this.#participant.onFreeze(from, message);
+        return;
+      case "decided":
+        this.#participant.onOutcome(message.range, message);
+        return;
+      case "held":
+        this.#collector.onHeld(from, message.range, message.token);
+        return;
+      case "survey":
+        this.#collector.onSurvey(from, message);
+        return;
+      case "freeze-refused":
+        this.#collector.onRefused(from, message.range, message.token, message.reason);
+        return;
+      case "horizons-query":
+        this.#restore.answer(from, message);
+        return;
+      case "horizons":
+        this.#restore.onReport(from, message);
+        return;
+    }
+  }
+
+  onDurable(token: number, status: StoreStatus): void {
+    this.#ranges.onDurable(token, status);
+  }
+
+  /** Called every few ticks while the node serves. */
+  beat(): void {
+    this.#countOwnKeys();
+    this.#participant.beat();
+    this.#collector.beat();
+    if (this.#host.context.lossOpen) this.#restore.beat();
+    if (this.#options.collects) this.#startDue();
+  }
+
+  /**
+   * Counts the cluster's own keys (the registers and the cluster map), because the engine reports them as deleted keys.
+   */
+  #countOwnKeys(): void {
+    const { context, store, slots } = this.#host;
+    if (context.tick < this.#countTick) return;
+    this.#countTick = context.tick + COUNT_TICKS;
+    if (this.#countWaiting() === 0) return;
+    this.#holdsMap ||= store.newest(clusterMapKey(slots.group)) !== null;
+    this.#heldRegisters.look();
+  }
+
+  #startDue(): void {
+    const { context, store, slots } = this.#host;
+    if (context.tick < this.#lookTick || slots.isEmpty || this.#host.mustYield()) return;
+    this.#lookTick = context.tick + LOOK_TICKS;
+    const pace = this.#pace();
+    if (this.#obstacle(pace) !== "") return;
+    const cutoff = cutoffAt(context.wallMs);
+    while (this.#collector.running < pace.atOnce) {
+      const range = this.#schedule.take(context.tick, store, slots, cutoff, pace);
+      if (range < 0) return;
+      if (!this.#collector.isRunning(range) && this.#ranges.get(range).phase === "active") this.#collector.start(range);
+    }
+    this.#lookTick = 0; // more hash ranges may be due
+  }
+
+  /** This replica has lost all state, so it discards its horizons and its attempts (F14). */
+  onLostState(): void {
+    this.#ranges.reset();
+    this.#collector.clear();
+    this.#restore.onLostState();
+  }
+
+  /** True if the horizons are known. After a loss of all state, the other replicas report them first (F14). */
+  get isRestored(): boolean {
+    return this.#restore.isRestored;
+  }
+}

@@ -1,0 +1,163 @@
+/**
+ * After a loss of all state, a replica learns from the others what it needs to take part in collections again (F14):
+ * the horizons, and the attempts for which others are frozen. The replica is frozen for those attempts too, until their
+ * registers show how they ended.
+ *
+ * If two replicas have lost a register, its votes have to be restored first. Anti-entropy cannot do that, because it
+ * waits for frozen hash ranges. So the query also asks the others for their state of those registers.
+ */
+import type { Key } from "../../base/key.js";
+import type { HorizonsQuery, HorizonsReply } from "../../codec/collection.js";
+import { heldState } from "../../codec/key-records.js";
+import type { ReplicaId } from "../../paxos/ballot.js";
+import type { RestoreInput } from "../../paxos/restore.js";
+import { emptyLoadedKey } from "../../storage/loaded-key.js";
+import type { LoadedKey } from "../../storage/store.js";
+import { compare, type OwnState, type PeerState } from "../repair/compare.js";
+import { setHorizon } from "../gate/hash-range.js";
+import type { CollectionHost } from "./host.js";
+import type { Participant } from "./participant.js";
+import type { HashRanges } from "../gate/ranges.js";
+import { registerKey } from "./registers.js";
+
+/** Pause between two queries while a horizon or an outcome is missing. */
+const RETRY_TICKS = 500;
+/** Pause between two queries when nothing is missing. The queries continue until every key is restored. */
+const REPEAT_TICKS = 5000;
+
+export class HorizonRestore {
+  readonly #host: CollectionHost;
+  readonly #ranges: HashRanges;
+  readonly #participant: Participant;
+  /**
+   * What the others have reported since the last query. Null: the peer runs an older release, which has no horizons.
+   */
+  readonly #reports = new Map<ReplicaId, HorizonsReply | null>();
+  #restoredLoss = -1;
+  #askedTick = -REPEAT_TICKS;
+
+  constructor(host: CollectionHost, ranges: HashRanges, participant: Participant) {
+    this.#host = host;
+    this.#ranges = ranges;
+    this.#participant = participant;
+  }
+
+  /** This replica has lost all state. It asks the others for the horizons before it votes again. */
+  onLostState(): void {
+    this.#reports.clear();
+    this.#restoredLoss = -1;
+    this.#askedTick = -REPEAT_TICKS;
+  }
+
+  /** True if the horizons of the other replicas are durable here. */
+  get isRestored(): boolean {
+    const { lossOpen, loss } = this.#host.context;
+    return !lossOpen || this.#restoredLoss === loss;
+  }
+
+  /** Called every few ticks after a loss of all state, until every key is restored. */
+  beat(): void {
+    const host = this.#host;
+    const { context } = host;
+    const isWaiting = !this.isRestored || this.#ranges.frozen().length > 0;
+    const pause = isWaiting ? RETRY_TICKS : REPEAT_TICKS;
+    if (context.tick < this.#askedTick + pause || !host.isFenced()) return;
+    this.#askedTick = context.tick;
+    this.#reports.clear();
+    const registers = this.#ranges.frozen().map(({ number }) => number);
+    for (const peer of context.peerOrder) {
+      if (host.isAware(peer)) host.send(peer, { type: "horizons-query", loss: context.loss, registers });
+      else this.#note(peer, null); // an older release never starts on a disk with horizons (F18)
+    }
+  }
+
+  answer(from: ReplicaId, { loss, registers: wanted }: HorizonsQuery): void {
+    const { context } = this.#host;
+    if (loss !== this.#host.boundLoss(from)) return;
+    const horizons = this.#ranges.collected().map(({ number, horizon }) => [number, horizon] as const);
+    const frozen = this.#ranges.frozen().map(({ number, attempt }) => [number, attempt] as const);
+    const registers = wanted.map((range) => ({ range, state: this.#held(registerKey(range)) }));
+    this.#host.send(from, { type: "horizons", loss, open: context.lossOpen, horizons, frozen, registers });
+  }
+
+  onReport(from: ReplicaId, report: HorizonsReply): void {
+    const { context } = this.#host;
+    if (context.lossOpen && report.loss === context.loss) this.#note(from, report);
+  }
+
+  #note(from: ReplicaId, report: HorizonsReply | null): void {
+    this.#reports.set(from, report);
+    if (this.#reports.size === this.#host.context.replicas - 1) this.#take();
+  }
+
+  /** Takes over the horizons and the frozen attempts, once all other replicas have reported. */
+  #take(): void {
+    const host = this.#host;
+    const { loss, lossAll } = host.context;
+    const reports = [...this.#reports.values()].filter((report) => report !== null);
+    const wasRestored = this.isRestored;
+    for (const [range, horizon] of wasRestored ? [] : reports.flatMap(({ horizons }) => horizons)) {
+      const own = this.#ranges.get(range);
+      if (horizon > own.horizon) setHorizon(own, horizon);
+    }
+    const frozen = new Map<number, number>();
+    for (const [range, attempt] of reports.flatMap((report) => report.frozen)) {
+      frozen.set(range, Math.max(attempt, frozen.get(range) ?? 0));
+    }
+    for (const [range, attempt] of frozen) this.#participant.adopt(range, attempt);
+    for (const { number } of this.#ranges.frozen()) this.#restoreRegister(number);
+    if (wasRestored) return;
+    const done = (): void => {
+      if (host.context.loss !== loss) return;
+      this.#restoredLoss = loss;
+      host.onHorizons();
+    };
+    const known = this.#ranges.known();
+    // Without a record there may be no batch to wait for.
+    if (known.length === 0) {
+      done();
+      return;
+    }
+    for (const range of known) this.#ranges.save(range, lossAll, host.nextToken(), () => undefined);
+    this.#ranges.whenDurable(host.nextToken(), done);
+    host.schedule();
+  }
+
+  /**
+   * Restores this replica's vote for a register, as anti-entropy does for every other key (P31). All other replicas
+   * must have reported their state of the register.
+   */
+  #restoreRegister(range: number): void {
+    const key = registerKey(range);
+    const { loss, lossOpen } = this.#host.context;
+    const peers: PeerState[] = [];
+    for (const [replica, report] of this.#reports) {
+      const register = report?.registers.find((one) => one.range === range);
+      // The hash range was frozen after the query, so only the next query asks for its register.
+      if (report !== null && register === undefined) return;
+      peers.push({ replica, state: register?.state ?? null, open: report?.open ?? false });
+    }
+    const acceptsLoss = this.#host.acceptsLoss();
+    const own = this.#held(key);
+    const action = compare(own, peers, { loss, lossOpen, isPoll: true, acceptsLoss });
+    let input: RestoreInput | null = null;
+    if (action.kind === "restore") input = { ...action, type: "restore", loss };
+    // No replica holds the register. Such a key usually needs no restored vote, but this one does: only a write of the
+    // register can end the attempt.
+    else if (own === null && peers.every(({ state, open }) => state === null && (acceptsLoss || !open))) {
+      input = { type: "restore", loss, votesFrom: 1, from: -1, position: 0 };
+    }
+    if (input !== null) this.#host.restore(key, input);
+  }
+
+  #held(key: Key): OwnState | null {
+    const { store, context } = this.#host;
+    const results: LoadedKey[] = [emptyLoadedKey()];
+    store.load([key], results);
+    const [found] = results;
+    if (found === undefined || found.slots === 0 || found.corrupt) return null;
+    const { position, header } = found.slot[found.slots === 2 ? 1 : 0];
+    const held = heldState(position, header, context);
+    return held === null ? null : { key, top: position, ...held, damaged: false };
+  }
+}

@@ -1,0 +1,107 @@
+/** Goes over the records of one hash range: for a survey (F5), to find dead keys, and to delete them (F8). */
+import { addEntry } from "../../base/entry-sums.js";
+import { isUserKey, type Key, nodeKey } from "../../base/key.js";
+import { HASH_RANGES, type CollectionRefusal } from "../../codec/collection.js";
+import { type HeldState, heldState, type LoadContext } from "../../codec/key-records.js";
+import { CLASS_LIVE, isPastDeadline } from "../../codec/record.js";
+import { DIGEST_BUCKETS, type KeyVisitor, type LoadedKey, type Store } from "../../storage/store.js";
+import type { SlotGate } from "./slot-gate.js";
+import type { HashRange } from "./hash-range.js";
+
+const BUCKETS_PER_RANGE = DIGEST_BUCKETS / HASH_RANGES;
+const KEYS_PER_STEP = 1024;
+/** The sums of a survey include the hash of the slots in which the replica takes part, under this key. */
+const OPEN_SLOTS = nodeKey("slots");
+
+export function rangeOfBucket(bucket: number): number {
+  return Math.floor(bucket / BUCKETS_PER_RANGE);
+}
+
+/**
+ * Visits the newest record of each client key of the hash range, except for slots in which this replica takes no part.
+ */
+export function visitRange(store: Store, slots: SlotGate, number: number, visit: KeyVisitor): void {
+  visitRanges(store, slots, number, number + 1, visit);
+}
+
+function visitRanges(store: Store, slots: SlotGate, from: number, to: number, visit: KeyVisitor): void {
+  const [first, end] = [from * BUCKETS_PER_RANGE, to * BUCKETS_PER_RANGE];
+  const cursor = store.beginIteration(store.placeOfBucket(first), store.placeOfBucket(end));
+  while (!cursor.done) {
+    store.iterate(cursor, KEYS_PER_STEP, (key, position, header) => {
+      if (isUserKey(key) && slots.isOpen(key)) visit(key, position, header);
+    });
+  }
+}
+
+/** True if the key has no entry, or if its newest one is a tombstone or has a deadline up to `cutoff` (F12). */
+export function isDead(header: Uint8Array, cutoff: number): boolean {
+  return header[0] !== CLASS_LIVE || isPastDeadline(header, cutoff * 1000);
+}
+
+/** The hash ranges from `from` to `to` - 1 that have dead keys. */
+export function deadRanges(store: Store, slots: SlotGate, from: number, to: number, cutoff: number): number[] {
+  const dead: Key[] = [];
+  visitRanges(store, slots, from, to, (key, _position, header) => {
+    if (isDead(header, cutoff)) dead.push(key);
+  });
+  if (dead.length === 0) return [];
+  const results: LoadedKey[] = [];
+  store.load(dead, results);
+  return [...new Set(results.map(({ bucket }) => rangeOfBucket(bucket)))];
+}
+
+export interface Findings {
+  readonly problem: CollectionRefusal | null;
+  readonly highest: number;
+  readonly sums: readonly [number, number, number, number];
+  readonly dead: number;
+}
+
+export interface SurveyOptions {
+  readonly slots: SlotGate;
+  readonly seed: number;
+  readonly cutoff: number;
+  readonly newestOf: (held: HeldState) => HeldEntry;
+}
+
+/** An entry of a key, by its position and hash. The hash is 0 if there is none. */
+export interface HeldEntry {
+  readonly position: number;
+  readonly hash: number;
+}
+
+/**
+ * The newest entry that a replica holds. An undecided entry counts like a chosen one: if all replicas hold the same
+ * entry, no other one can be chosen there any more. So a collection need not wait for a restarted replica, which does
+ * not know what was decided (F5).
+ */
+export function newestOf({ chosenPosition, chosenHash, acceptedHash }: HeldState): HeldEntry {
+  return acceptedHash === 0
+    ? { position: chosenPosition, hash: chosenHash }
+    : { position: chosenPosition + 1, hash: acceptedHash };
+}
+
+export function survey(store: Store, context: LoadContext, range: HashRange, options: SurveyOptions): Findings {
+  const { seed, cutoff, newestOf, slots } = options;
+  let problem: CollectionRefusal | null = null;
+  const sums = new Uint32Array(4);
+  let highest = 0;
+  let dead = 0;
+  // All replicas must take part in the same slots. Otherwise one replica could treat a key as dead while another has
+  // yet to import it.
+  if (slots.openSlots > 0) addEntry(sums, seed, OPEN_SLOTS, 1, slots.openSlots, false);
+  visitRange(store, slots, range.number, (key, position, header) => {
+    const isOver = isDead(header, cutoff);
+    if (isOver) dead++;
+    highest = Math.max(highest, position);
+    const held = heldState(position, header, context, () => range.horizon);
+    if (held === null || held.learner || !held.votes) problem = "learner";
+    else {
+      const { position, hash } = newestOf(held);
+      if (hash !== 0) addEntry(sums, seed, key, position, hash, isOver);
+    }
+  });
+  const [a = 0, b = 0, c = 0, d = 0] = sums;
+  return { problem, highest, sums: [a, b, c, d], dead };
+}

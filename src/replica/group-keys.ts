@@ -1,0 +1,223 @@
+/**
+ * Lists the clients' keys that this replica holds, in bounded pages. SCAN of a whole cluster needs the names of live
+ * keys. Backups need keys with their values, by digest bucket: a backup compares the digests of a majority to find out
+ * which buckets this replica holds completely.
+ */
+import { isUserKey, type Key } from "../base/key.js";
+import { loadPLog } from "../codec/key-records.js";
+import { CLASS_LIVE, isChosenTombstone, isPastDeadline } from "../codec/record.js";
+import type { Context } from "../paxos/context.js";
+import type { Entry } from "../paxos/entry.js";
+import { resultAt } from "../storage/loaded-key.js";
+import { DIGEST_BUCKETS, type LoadedKey, type Store } from "../storage/store.js";
+import type { HashRanges } from "./gate/ranges.js";
+import { type KeysInMemory, stillOnPage } from "./loop/keys-in-memory.js";
+import type { SlotGate } from "./gate/slot-gate.js";
+import { rangeOfBucket } from "./gate/survey.js";
+import { digestBytes } from "./repair/answers.js";
+import type { NodeStats } from "./stats/statistics.js";
+import { indexedKeys, mostIndexed } from "./key-scan.js";
+
+/** Limits of a page, so that clients wait only a millisecond or two. A single larger value is a page of its own. */
+const PAGE_BYTES = 256 << 10;
+const PAGE_KEYS = 250;
+const KEYS_PER_STEP = 32;
+/** Limit for the index entries that are examined for a page, because deleted keys take time too. */
+const MOST_EXAMINED = 10_000;
+
+export interface ListedKey {
+  readonly key: Key;
+  readonly bucket: number;
+  /** The newest chosen entry. Null if only a strong read can find it. */
+  readonly entry: Entry | null;
+}
+
+export interface KeyPage {
+  readonly keys: readonly ListedKey[];
+  /** Keys that are left out, because their record at this replica is damaged. */
+  readonly damaged: number;
+  /** Where the next page begins, 0n = this was the last one. Valid while the store is open. */
+  readonly next: bigint;
+}
+
+/** Limit for the stored names in a page of `list`, so that no call takes long and no message is large. */
+const NAME_BYTES = 256 << 10;
+
+export interface NamePage {
+  /** Number of examined keys. */
+  readonly examined: number;
+  /** Where the next page begins, at this or any other replica of the group; null = this was the last one. */
+  readonly next: bigint | null;
+}
+
+/** What the keys of a replica are read from. */
+interface Parts {
+  readonly store: Store;
+  readonly context: Context;
+  readonly ranges: HashRanges;
+  readonly slots: SlotGate;
+  readonly keysInMemory: KeysInMemory;
+}
+
+export class GroupKeys {
+  readonly #parts: Parts;
+  readonly #store: Store;
+  readonly #stats: () => NodeStats;
+  readonly #results: LoadedKey[] = [];
+
+  constructor(parts: Parts, stats: () => NodeStats) {
+    this.#parts = parts;
+    this.#store = parts.store;
+    this.#stats = stats;
+  }
+
+  /** True if the replica has lost no vote, so that every write that it acknowledged is in its index (P31). */
+  get isComplete(): boolean {
+    const { state, mode, restoring, lossOpen } = this.#stats();
+    return state === "serving" && mode === "voter" && !restoring && !lossOpen;
+  }
+
+  /** True after a loss of all state, until every key is restored (P31). Much cheaper than `isComplete`. */
+  get isLossOpen(): boolean {
+    return this.#parts.context.lossOpen;
+  }
+
+  /**
+   * True if this replica has compared all keys with the others since it was last cut off, and fetched what it had
+   * missed. The only replica of a group misses nothing.
+   */
+  get hasCompared(): boolean {
+    const { hasCompared, peers } = this.#stats();
+    return hasCompared || peers.length === 1;
+  }
+
+  /**
+   * Visits the live keys among about `limit` keys from `place` on; 0n is the beginning. A place is a point in the order
+   * of the keys' hashes, which is the same at all replicas. It is a multiple of PLACE_UNIT (storage/store.ts). It is
+   * below 2^60 if the group has a namespace. Keys that do not begin with `prefix` may be left out.
+   */
+  list(place: bigint, limit: number, visit: (key: Key) => void, prefix = ""): NamePage {
+    const { store, slots, keysInMemory } = this.#parts;
+    const begin = store.placeOfBucket(0);
+    if (begin + place >= store.placeOfBucket(DIGEST_BUCKETS)) return { examined: 0, next: null };
+    const indexed = place === 0n && prefix !== "" ? indexedKeys(store, [prefix], limit) : null;
+    const stored = indexed?.filter((key) => !slots.isElsewhere(key)) ?? [];
+    const { examined, next } =
+      indexed === null
+        ? this.#listStored(place, limit, (key) => stored.push(key))
+        : { examined: indexed.length, next: null };
+    const span = { from: begin + place, until: next === null ? null : begin + next, prefix };
+    const page = keysInMemory(span, indexed === null ? limit : mostIndexed(limit));
+    const inMemory = page.keys.filter((key) => !slots.isElsewhere(key));
+    const keys = new Set([...stillOnPage(store, stored, span, page), ...inMemory]);
+    for (const key of keys) visit(key);
+    return { examined: Math.max(examined, keys.size), next: page.until === null ? null : page.until - begin };
+  }
+
+  /** Like `list`, without the keys whose records are still on their way to the disk. */
+  #listStored(place: bigint, limit: number, visit: (key: Key) => void): NamePage {
+    const store = this.#store;
+    const { slots, context } = this.#parts;
+    const { wallMs } = context;
+    const begin = store.placeOfBucket(0);
+    const cursor = store.beginIteration(begin + place);
+    let [examined, bytes] = [0, 0];
+    while (!cursor.done && examined < limit && bytes < NAME_BYTES) {
+      const before = examined;
+      store.iterate(cursor, Math.min(KEYS_PER_STEP, limit - examined), (key, _position, header) => {
+        examined++;
+        if (!isUserKey(key) || slots.isElsewhere(key) || header[0] !== CLASS_LIVE || isPastDeadline(header, wallMs))
+          return;
+        bytes += key.length;
+        visit(key);
+      });
+      if (examined === before) examined++; // a step without keys counts too
+    }
+    return { examined, next: cursor.done ? null : cursor.position - begin };
+  }
+
+  /** Visits stored live keys with the sizes of their entries. Otherwise like `list`. */
+  measure(place: bigint, limit: number, visit: (key: Key, entryBytes: number) => void): NamePage {
+    const found: Key[] = [];
+    const page = this.#listStored(place, limit, (key) => found.push(key));
+    if (found.length > 0) this.#store.load(found, this.#results);
+    for (const [at, key] of found.entries()) {
+      const { slots, slot } = resultAt(this.#results, at);
+      visit(key, slot[slots === 2 ? 1 : 0].valueBytes ?? 0);
+    }
+    return page;
+  }
+
+  /** Eight bytes for each of `count` buckets. */
+  digests(first: number, count: number): Uint8Array {
+    return digestBytes(this.#store, first, count);
+  }
+
+  /**
+   * Keys of the buckets `first` to `end` - 1 that may have a value. `after`: 0n, or `next` of the page before.
+   *
+   * `isCurrent`: a majority, this replica included, has reported the same digests for all these buckets. Then this
+   * replica has accepted every write that was acknowledged before. So its chosen entry of a key includes all those
+   * writes, if it has accepted nothing above that entry. If `isCurrent` is false, the page lists keys without entries.
+   */
+  page(first: number, end: number, after: bigint, isCurrent: boolean): KeyPage {
+    const store = this.#store;
+    const until = store.placeOfBucket(end);
+    const page = { keys: [] as ListedKey[], damaged: 0 };
+    let place = after === 0n ? store.placeOfBucket(first) : after;
+    let cursor = store.beginIteration(place, until);
+    let bytes = 0;
+    let limit = KEYS_PER_STEP;
+    for (let examined = 0; page.keys.length < PAGE_KEYS && bytes < PAGE_BYTES && examined < MOST_EXAMINED; ) {
+      const found: Key[] = [];
+      store.iterate(cursor, limit, (key, _position, header) => {
+        if (isUserKey(key) && !this.#parts.slots.isElsewhere(key) && !isChosenTombstone(header)) found.push(key);
+      });
+      const sizes = this.#load(found);
+      if (limit > 1 && bytes + sizes > 2 * PAGE_BYTES) {
+        limit = 1; // these values are large: take them one by one
+        cursor = store.beginIteration(place, until);
+        continue;
+      }
+      bytes += sizes;
+      examined += limit;
+      this.#add(found, page, isCurrent);
+      if (cursor.done) return { ...page, next: 0n };
+      place = cursor.position;
+    }
+    return { ...page, next: place };
+  }
+
+  /** Loads the keys, and returns the size of their values. */
+  #load(keys: readonly Key[]): number {
+    if (keys.length === 0) return 0;
+    this.#store.load(keys, this.#results);
+    let bytes = 0;
+    for (let at = 0; at < keys.length; at++) {
+      const { slots, slot } = resultAt(this.#results, at);
+      if (slots > 0) bytes += slot[slots - 1]?.valueBytes ?? 0;
+    }
+    return bytes;
+  }
+
+  #add(keys: readonly Key[], page: { keys: ListedKey[]; damaged: number }, isCurrent: boolean): void {
+    for (const [at, key] of keys.entries()) {
+      const records = resultAt(this.#results, at);
+      if (records.corrupt) page.damaged++;
+      else page.keys.push({ key, bucket: records.bucket, entry: isCurrent ? this.#chosen(key, records) : null });
+    }
+  }
+
+  /**
+   * The newest chosen entry. Null if a newer one may have been chosen, if this replica has lost votes for the key, or
+   * if the value is only on disk.
+   */
+  #chosen(key: Key, records: LoadedKey): Entry | null {
+    const { context, ranges, slots } = this.#parts;
+    const { bucket } = records;
+    if (ranges.isFrozenAmong(bucket, bucket + 1) || !slots.isOpen(key)) return null;
+    const loaded = loadPLog(records, context, ranges.absentAs(key, rangeOfBucket(bucket)));
+    if (loaded.kind !== "ready" || loaded.plog.learner || loaded.plog.acceptedEntry !== null) return null;
+    return loaded.plog.chosen;
+  }
+}

@@ -1,0 +1,130 @@
+/**
+ * The key instances in memory, with what the turn loop stores beside each. An instance exists only while something
+ * about its key is in flight.
+ */
+import type { Sleeper } from "../../base/timing-wheel.js";
+import { slotOfName } from "../../base/hash-slot.js";
+import { isUserKey, type Key } from "../../base/key.js";
+import { TransientMap } from "../../base/transient-map.js";
+import { HASH_RANGES } from "../../codec/collection.js";
+import type { SlotInterval } from "../../map/slot-map.js";
+import type { KeyInstance } from "../../paxos/key-instance.js";
+import type { Input } from "../../paxos/step.js";
+
+/** Some client keys: those of a hash range, by its number, or those of some slots. */
+export type KeyPart = number | SlotInterval;
+
+/** `range`: number of the key's hash range. */
+export function isInPart(part: KeyPart, key: Key, range: number): boolean {
+  if (!isUserKey(key)) return false;
+  if (typeof part === "number") return range === part;
+  const slot = slotOfName(key);
+  return slot >= part.first && slot <= part.last;
+}
+
+export interface InstanceSlot extends Sleeper<InstanceSlot> {
+  readonly instance: KeyInstance;
+  /** Number of the key's hash range. */
+  readonly range: number;
+  /** Token of the last batch with a record of this instance, 0 = none. */
+  lastToken: number;
+  /** Token of the instance's last batch that was submitted separately because of a large value (D14). */
+  largeToken: number;
+  /** Whether the header of the newest record on disk names the deadline of its value; null = not known yet. */
+  namesDeadline: boolean | null;
+  /** The last turn with a step of this instance. */
+  touchedTurn: number;
+  /** Neighbours in the list of the instances of its hash range. */
+  next: InstanceSlot | null;
+  previous: InstanceSlot | null;
+}
+
+export class InstanceTable {
+  readonly #slots = new TransientMap<Key, InstanceSlot>();
+  /**
+   * The head of each hash range's list of instances. A freeze needs only the instances of one hash range, among
+   * possibly thousands.
+   */
+  readonly #first = new Array<InstanceSlot | null>(HASH_RANGES).fill(null);
+
+  get size(): number {
+    return this.#slots.size;
+  }
+
+  get(key: Key): InstanceSlot | undefined {
+    return this.#slots.get(key);
+  }
+
+  add(instance: KeyInstance, range = 0): InstanceSlot {
+    const next = this.#first[range] ?? null;
+    const slot: InstanceSlot = {
+      instance,
+      range,
+      lastToken: 0,
+      largeToken: 0,
+      namesDeadline: null,
+      touchedTurn: 0,
+      next,
+      previous: null,
+      wakeTick: 0,
+      wakeList: 0,
+      wakesAfter: null,
+      wakesBefore: null,
+    };
+    if (next !== null) next.previous = slot;
+    this.#first[range] = slot;
+    this.#slots.set(instance.key, slot);
+    return slot;
+  }
+
+  in(part: KeyPart): InstanceSlot[] {
+    const found: InstanceSlot[] = [];
+    if (typeof part !== "number") {
+      for (const slot of this.#slots.values()) if (isInPart(part, slot.instance.key, slot.range)) found.push(slot);
+      return found;
+    }
+    for (let slot = this.#first[part] ?? null; slot !== null; slot = slot.next) {
+      if (isUserKey(slot.instance.key)) found.push(slot);
+    }
+    return found;
+  }
+
+  remove(slot: InstanceSlot): void {
+    if (this.#slots.get(slot.instance.key) !== slot) return;
+    this.#slots.delete(slot.instance.key);
+    const { next, previous, range } = slot;
+    if (next !== null) next.previous = previous;
+    if (previous === null) this.#first[range] = next;
+    else previous.next = next;
+    // Otherwise a dropped slot would keep its neighbours in memory until it is garbage-collected itself.
+    slot.next = slot.previous = null;
+  }
+
+  clear(): void {
+    this.#slots.clear();
+    this.#first.fill(null);
+  }
+
+  values(): IterableIterator<InstanceSlot> {
+    return this.#slots.values();
+  }
+}
+
+/**
+ * True for inputs that answer a question of an instance. If the instance is gone, they have come too late and have no
+ * effect. That is usual for the third of three votes.
+ */
+export function isForCurrentInstance(input: Input): boolean {
+  if (input.type === "tick" || input.type === "persisted") return true;
+  if (input.type !== "message") return false;
+  switch (input.message.type) {
+    case "promise":
+    case "accepted":
+    case "submit-refused":
+    case "forward-reply":
+    case "state-reply":
+      return true;
+    default:
+      return false;
+  }
+}

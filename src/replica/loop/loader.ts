@@ -1,0 +1,180 @@
+/**
+ * Opens key instances from the store. All keys of a turn are loaded with one call. If a value is only on disk, the
+ * key's inputs wait until it was read. A state query needs no instance: the record headers answer it (P18).
+ */
+import type { Key } from "../../base/key.js";
+import { type LoadOutcome, loadPLog, stateOf } from "../../codec/key-records.js";
+import type { LoadedKey, Store, StoreStatus } from "../../storage/store.js";
+import type { ReplicaId } from "../../paxos/ballot.js";
+import type { Context } from "../../paxos/context.js";
+import type { Entry } from "../../paxos/entry.js";
+import { type KeyInstance, newKeyInstance } from "../../paxos/key-instance.js";
+import type { StateQueryMessage, StateReplyMessage } from "../../paxos/message.js";
+import type { Input } from "../../paxos/step.js";
+import { rangeOfBucket } from "../gate/survey.js";
+import { isInPart, type KeyPart } from "./instance-table.js";
+
+/** Bound for messages that wait for one key's value; more are dropped. Client operations have their own bound. */
+const MAX_WAITING_INPUTS = 1024;
+
+/** An operation of a client. */
+export type ClientInput = Extract<Input, { readonly type: "read" | "write" }>;
+
+interface Waiting {
+  readonly key: Key;
+  /** Number of the key's hash range. */
+  readonly range: number;
+  readonly inputs: Input[];
+  /** Values read so far, by position; null = none. */
+  values: Map<number, Uint8Array> | null;
+  damaged: boolean;
+}
+
+export interface LoaderHost {
+  readonly context: Context;
+  readonly store: Store;
+  /** The entry that stands for the key if this replica does not hold it (F1). `range`: the key's hash range. */
+  absentAs(key: Key, range: number): Entry;
+  /** An instance was opened, for a key of this hash range. `inputs` have waited for it. */
+  onInstance(instance: KeyInstance, range: number, inputs: readonly Input[]): void;
+  /** The key's records are damaged. This replica is a learner for the key (P30). */
+  onDamaged(key: Key, reason: string): void;
+}
+
+export class Loader {
+  readonly #host: LoaderHost;
+  readonly #results: LoadedKey[] = [];
+  readonly #waiting = new Map<Key, Waiting>();
+  readonly #reads = new Map<number, { readonly waiting: Waiting; readonly position: number }>();
+  #lastTag = 0;
+
+  constructor(host: LoaderHost) {
+    this.#host = host;
+  }
+
+  /** Number of keys whose values are being read. */
+  get waiting(): number {
+    return this.#waiting.size;
+  }
+
+  /** Returns true if the key's value is being read. The input then waits for it. */
+  enqueue(key: Key, input: Input): boolean {
+    const waiting = this.#waiting.size === 0 ? undefined : this.#waiting.get(key);
+    if (waiting === undefined) return false;
+    if (input.type !== "message" || waiting.inputs.length < MAX_WAITING_INPUTS) waiting.inputs.push(input);
+    return true;
+  }
+
+  /** Loads all `keys` with one native call and passes the records of each key to `each`. */
+  load(keys: readonly Key[], each: (key: Key, records: LoadedKey, i: number) => void): void {
+    this.#host.store.load(keys, this.#results);
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i];
+      const records = this.#results[i];
+      if (key !== undefined && records !== undefined) each(key, records, i);
+    }
+  }
+
+  /** Answers a state query from the record headers. Returns null if the answer needs a key instance. */
+  answerFromHeaders(records: LoadedKey, query: StateQueryMessage): StateReplyMessage | null {
+    const { context } = this.#host;
+    const { key } = query;
+    const state = stateOf(key, records, context, this.#host.absentAs(key, rangeOfBucket(records.bucket)));
+    if (state === null || state.chosenPosition > query.knownPosition) return null; // the answer may include an entry
+    const { chosenPosition, chosenBallot, leader, accepted, proposer } = state;
+    const votes = state.votes && context.mayVote && context.storeWorks;
+    return {
+      type: "state-reply",
+      key,
+      query: query.query,
+      votes,
+      chosenPosition,
+      chosenBallot,
+      leader,
+      accepted,
+      proposer,
+      entry: null,
+    };
+  }
+
+  /** Opens the instance of `key`, after its values were read if necessary. */
+  open(key: Key, records: LoadedKey, inputs: Input[]): void {
+    this.#proceed({ key, range: rangeOfBucket(records.bucket), inputs, values: null, damaged: false }, records);
+  }
+
+  #proceed(waiting: Waiting, records: LoadedKey): void {
+    const { context } = this.#host;
+    const { key, range } = waiting;
+    if (waiting.values !== null) fillIn(records, waiting.values);
+    if (waiting.damaged) records.corrupt = true;
+    const outcome: LoadOutcome = loadPLog(records, context, this.#host.absentAs(key, range));
+    if (outcome.kind === "needs-value") {
+      this.#waiting.set(key, waiting);
+      this.#lastTag++;
+      this.#reads.set(this.#lastTag, { waiting, position: outcome.position });
+      this.#host.store.read(this.#lastTag, key, outcome.position);
+      return;
+    }
+    if (this.#waiting.size > 0) this.#waiting.delete(key);
+    if (outcome.kind === "damaged") this.#host.onDamaged(key, outcome.reason);
+    this.#host.onInstance(newKeyInstance(key, outcome.plog, outcome.kind === "damaged"), range, waiting.inputs);
+  }
+
+  /** True if the value of a key in `part` is being read. */
+  isReading(part: KeyPart): boolean {
+    return this.#waiting.size > 0 && [...this.#waiting.values()].some(({ key, range }) => isInPart(part, key, range));
+  }
+
+  /**
+   * Removes and returns the clients' operations whose deadline has passed. None of them was started. A damaged disk can
+   * take minutes to return a value.
+   */
+  takeOverdue(tick: number): ClientInput[] {
+    const overdue: ClientInput[] = [];
+    for (const { inputs } of this.#waiting.values()) {
+      const kept = inputs.filter((input) => {
+        if ((input.type !== "read" && input.type !== "write") || input.deadlineTick > tick) return true;
+        overdue.push(input);
+        return false;
+      });
+      if (kept.length < inputs.length) inputs.splice(0, inputs.length, ...kept);
+    }
+    return overdue;
+  }
+
+  /** Drops messages that the peer sent before its loss (P31). */
+  fencePeer(replica: ReplicaId): void {
+    for (const { inputs } of this.#waiting.values()) removeMessagesFrom(inputs, replica, (input) => input);
+  }
+
+  clear(): void {
+    this.#waiting.clear();
+    this.#reads.clear();
+  }
+
+  onRead(tag: number, status: StoreStatus, value: Uint8Array | null): void {
+    const read = this.#reads.get(tag);
+    if (read === undefined) return;
+    this.#reads.delete(tag);
+    const { waiting, position } = read;
+    if (status === "ok" && value !== null) {
+      waiting.values ??= new Map();
+      waiting.values.set(position, value);
+    } else waiting.damaged = true;
+    this.load([waiting.key], (_key, records) => this.#proceed(waiting, records));
+  }
+}
+
+/** Removes the messages of `replica` from a list of items that hold inputs. */
+export function removeMessagesFrom<T>(list: T[], replica: ReplicaId, inputOf: (item: T) => Input): void {
+  const kept = list.filter((item) => {
+    const input = inputOf(item);
+    return input.type !== "message" || input.from !== replica;
+  });
+  list.splice(0, list.length, ...kept);
+}
+
+/** Puts values that were read from disk beside their headers. */
+function fillIn(records: LoadedKey, values: ReadonlyMap<number, Uint8Array>): void {
+  for (const slot of records.slot) slot.value ??= values.get(slot.position) ?? null;
+}

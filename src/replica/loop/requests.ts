@@ -1,0 +1,145 @@
+/**
+ * The entry point for client requests. Each request gets a deadline, or is refused at once. Each is answered exactly
+ * once, and never during the call that brought it.
+ */
+import { isUserKey, type Key } from "../../base/key.js";
+import type { Context } from "../../paxos/context.js";
+import type { Operation, ReadOutcome, RefuseCode, WriteOutcome } from "../../values/operation.js";
+import type { ClientTable } from "./client-table.js";
+import type { Clock } from "../../base/clock.js";
+import type { EventLoopStall } from "./event-loop-stall.js";
+import { IGNORE_REPLIES, type ReplySink } from "../../values/keys.js";
+import type { Counters } from "../common/counters.js";
+import type { TurnLoop } from "./turn.js";
+
+/** Why the node refuses requests. */
+export interface Refusal {
+  readonly code: RefuseCode;
+  readonly message: string;
+}
+
+interface RequestGateParts {
+  readonly clock: Clock;
+  readonly context: Context;
+  readonly turns: TurnLoop;
+  readonly clients: ClientTable;
+  readonly counters: Counters;
+  /** A request is decided or answered with an error within this time. */
+  readonly requestTicks: number;
+  readonly stall: EventLoopStall;
+  readonly majority: { readonly isCutOff: boolean };
+}
+
+export type NodeState = "loading" | "waiting" | "serving" | "failed" | "closed";
+
+/** Why a node in this state refuses requests. `pendingLoss`: why its disk cannot be trusted, or empty (P29). */
+export function refusalOf(
+  state: Exclude<NodeState, "serving">,
+  pendingLoss: string,
+  sessions: { waitingFor(): readonly string[] },
+  failure: string,
+): Refusal {
+  if (state === "loading") return { code: "LOADING", message: "the node is recovering its data" };
+  if (state === "failed" || state === "closed") return { code: "FAILED", message: failure };
+  const why = pendingLoss === "" ? "starts for the first time" : `lost state (${pendingLoss})`;
+  return {
+    code: "LOADING",
+    message: `the node ${why} and waits for all other nodes; missing: ${sessions.waitingFor().join(", ")}`,
+  };
+}
+
+export const CUT_OFF: Refusal = {
+  code: "NOQUORUM",
+  message:
+    "this node is cut off from a majority of voters; the request was not applied and never will be; use another node",
+};
+
+const FULL: Refusal = { code: "BUSY", message: "too many requests are in flight at this node" };
+
+export class RequestGate {
+  readonly #parts: RequestGateParts;
+
+  constructor(parts: RequestGateParts) {
+    this.#parts = parts;
+  }
+
+  write(key: Key, operation: Operation, sink: ReplySink, tag: number, closed: Refusal | null): void {
+    const { clock, context, turns, clients, counters, stall, requestTicks } = this.#parts;
+    counters.writes++;
+    const tick = clock.tick();
+    const ageTicks = stall.at(tick);
+    const refused = closed ?? this.#refusalFor(key) ?? this.#tooLate(ageTicks);
+    if (refused !== null) {
+      const outcome: WriteOutcome = { status: "not-applied", ...refused };
+      turns.afterTurn(() => sink.onWrite(tag, outcome));
+      return;
+    }
+    context.lastRequest++;
+    turns.enqueue(key, {
+      type: "write",
+      client: clients.add(sink, tag, true),
+      request: { replica: context.self, incarnation: context.incarnation, counter: context.lastRequest },
+      operation,
+      deadlineTick: tick + requestTicks - ageTicks,
+    });
+  }
+
+  read(key: Key, sink: ReplySink, tag: number, closed: Refusal | null): void {
+    const { turns, clients, counters } = this.#parts;
+    counters.reads++;
+    const refused = closed ?? this.#refusalFor(key);
+    if (refused !== null) {
+      const outcome: ReadOutcome = { status: "refused", ...refused };
+      turns.afterTurn(() => sink.onRead(tag, outcome));
+      return;
+    }
+    const client = clients.add(sink, tag, false);
+    turns.enqueue(key, { type: "read", client, deadlineTick: this.#deadlineTick() });
+  }
+
+  #refusalFor(key: Key): Refusal | null {
+    const { clients, majority } = this.#parts;
+    // The node's own work has no other node to turn to, so it waits for a majority.
+    if (majority.isCutOff && isUserKey(key)) return CUT_OFF;
+    return clients.isFull ? FULL : null;
+  }
+
+  /** Reads the key without a client. This opens an instance, which takes care of an undecided position (P27). */
+  openInstance(key: Key): void {
+    const { turns, clients } = this.#parts;
+    if (clients.isFull) return;
+    const client = clients.add(IGNORE_REPLIES, 0, false);
+    turns.enqueue(key, { type: "read", client, deadlineTick: this.#deadlineTick() });
+  }
+
+  /** Number of client requests without an answer. */
+  get inFlight(): number {
+    return this.#parts.clients.waiting;
+  }
+
+  /**
+   * Refuses a write that may be older than its time limit (P12). The write may just as well be new, so the refusal
+   * explains the reason.
+   */
+  #tooLate(ageTicks: number): Refusal | null {
+    if (ageTicks < this.#parts.requestTicks) return null;
+    const message =
+      `the event loop of this node was blocked for ${String(ageTicks)} ms; ` +
+      "the write may be that old and was not started";
+    return { code: "BUSY", message };
+  }
+
+  #deadlineTick(): number {
+    return this.#parts.clock.tick() + this.#parts.requestTicks;
+  }
+
+  /** Answers all waiting clients, because the node stops serving. The outcome of their writes is unknown. */
+  drain(why: string): void {
+    const unknown: WriteOutcome = { status: "unknown", message: `${why}; the write may have been applied` };
+    const refused: ReadOutcome = { status: "refused", code: "FAILED", message: why };
+    this.#parts.clients.drain((sink, tag, isWrite) => {
+      if (isWrite) sink.onWrite(tag, unknown);
+      else sink.onRead(tag, refused);
+    });
+  }
+}

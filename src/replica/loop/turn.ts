@@ -1,0 +1,511 @@
+/**
+ * The turn loop. A turn takes all input that one poll of the event loop brought, steps the key instances with it, and
+ * ends with one batch for the store and one frame for each peer. Messages that depend on the batch wait until it is
+ * durable (P2). A batch that nobody waits for can stay open for some more turns (batch-delay.ts). This file does not
+ * deal with handshakes or client protocols.
+ */
+import { isUserKey, type Key } from "../../base/key.js";
+import { TimingWheel } from "../../base/timing-wheel.js";
+import type { ReplicaId } from "../../paxos/ballot.js";
+import type { Context } from "../../paxos/context.js";
+import { Effects, SAME_WAKE } from "../../paxos/effects.js";
+import { forgetVotes } from "../../paxos/fence.js";
+import type { Entry } from "../../paxos/entry.js";
+import { hasExpired } from "../../paxos/expiry.js";
+import { isIdle, type KeyInstance } from "../../paxos/key-instance.js";
+import type { Message, StateReplyMessage } from "../../paxos/message.js";
+import { type Input, step } from "../../paxos/step.js";
+import type { LoadedKey, Store } from "../../storage/store.js";
+import type { HashRanges } from "../gate/ranges.js";
+import { rangeOfBucket } from "../gate/survey.js";
+import { BatchDelay, type BatchDelayHost } from "./batch-delay.js";
+import { inCallOrder } from "./call-order.js";
+import type { ClientTable } from "./client-table.js";
+import type { Clock, TimerHandle } from "../../base/clock.js";
+import type { ClusterTime } from "../common/cluster-time.js";
+import { HeldMessages } from "./held-messages.js";
+import type { EventLoopStall } from "./event-loop-stall.js";
+import { type InstanceSlot, InstanceTable, isForCurrentInstance } from "./instance-table.js";
+import { type KeysInMemory, keysInMemory } from "./keys-in-memory.js";
+import { removeMessagesFrom, Loader } from "./loader.js";
+import { NOTICE_DELAY_TICKS } from "../peers/outbox.js";
+import { Pauses } from "./pauses.js";
+import { RecordWriter } from "./record-writer.js";
+import { newSlotGate } from "../moves/connect.js";
+import type { SlotGate } from "../gate/slot-gate.js";
+import type { SlotNotes } from "../gate/slot-notes.js";
+import type { PeerSessions } from "../peers/peer-sessions.js";
+import { changeDetails } from "./change-details.js";
+import type { ChangeListener } from "../../values/keys.js";
+import type { Counters } from "../common/counters.js";
+
+/** Bound for rounds of messages from this replica to itself within one turn. The rest follows in the next turn. */
+const MAX_ROUNDS = 16;
+/** Beyond these bounds the disk or the process cannot keep up, and messages of peers are dropped (P5). */
+const MAX_PENDING_BATCHES = 1024;
+const MAX_QUEUED_INPUTS = 1 << 18;
+
+export interface TurnHost extends BatchDelayHost {
+  readonly clock: Clock;
+  readonly time: ClusterTime;
+  readonly context: Context;
+  readonly store: Store;
+  readonly clients: ClientTable;
+  readonly counters: Counters;
+  readonly stall: EventLoopStall;
+  readonly sessions: PeerSessions;
+  readonly ranges: HashRanges;
+  readonly slotNotes: SlotNotes;
+  /** A turn has input about keys. */
+  onInput(tick: number): void;
+  /** An answer of this replica to itself. Returns true if it belonged to an inspection. */
+  onOwnReply(message: StateReplyMessage): boolean;
+  onAlarm(key: Key, text: string): void;
+  /** Records of a key are damaged (P30). */
+  onDamaged(): void;
+  /** A batch was not made durable, so the records of its instances cannot be trusted. */
+  onBatchFailed(status: string): void;
+}
+
+interface QueuedInput {
+  readonly key: Key;
+  readonly input: Input;
+  /**
+   * Valid only for this instance, null = for any. Batches of one key can complete out of order, and the instance may
+   * have been dropped and reopened in between (D14).
+   */
+  readonly only: InstanceSlot | null;
+}
+
+const TICK: Input = { type: "tick" };
+
+export class TurnLoop {
+  readonly #host: TurnHost;
+  readonly #instances = new InstanceTable();
+  readonly #loader: Loader;
+  readonly #held = new HeldMessages();
+  readonly #delay: BatchDelay;
+  readonly #effects = new Effects();
+  readonly #records: RecordWriter;
+  readonly #wheel: TimingWheel<InstanceSlot>;
+  readonly pauses: Pauses;
+  readonly slots: SlotGate;
+  readonly keysInMemory: KeysInMemory;
+  #inputs: QueuedInput[] = [];
+  /** The queue has writes that were held back. Later writes must not overtake them (P15). */
+  #hasResumed = false;
+  /** The watermark for outgoing frames, read once per turn and after each flush (D18). */
+  #watermark = 0;
+  #touched: InstanceSlot[] = [];
+  #scheduled = false;
+  #stopped = false;
+  #timer: TimerHandle | null = null;
+  #timerTick = 0;
+  /** Informed of each changed user key. */
+  listener: ChangeListener | null = null;
+  /** Callbacks for the end of the next turn: answers that must not come during the call of the client. */
+  #atTurnEnd: (() => void)[] = [];
+
+  constructor(host: TurnHost) {
+    this.#host = host;
+    this.#wheel = new TimingWheel<InstanceSlot>(host.clock.tick());
+    this.#watermark = host.store.watermark();
+    this.#records = new RecordWriter(host.context, host.store, this.#held);
+    this.#delay = new BatchDelay(host, this.#held);
+    this.#loader = new Loader({
+      context: host.context,
+      store: host.store,
+      absentAs: (key, range) => host.ranges.absentAs(key, range),
+      onInstance: this.#onInstance.bind(this),
+      onDamaged: (key, reason) => {
+        host.onAlarm(key, `${reason}; this replica does not vote for the key until it is restored from the others`);
+        host.onDamaged();
+      },
+    });
+    const [instances, loader, wheel] = [this.#instances, this.#loader, this.#wheel];
+    this.slots = newSlotGate(host, this);
+    this.keysInMemory = keysInMemory(instances, host);
+    this.pauses = new Pauses({ instances, loader, wheel, reply: this.#reply.bind(this), turns: this });
+  }
+
+  #onInstance(instance: KeyInstance, range: number, inputs: readonly Input[]): void {
+    const { slots } = this;
+    const { key } = instance;
+    // The key may have left this group while its value was read.
+    let passing = slots.isOn ? inputs.filter((input) => !slots.stops(key, input)) : inputs;
+    if (slots.isOn && !slots.isOpen(key)) return;
+    // Earlier writes may wait in a hash range that is held.
+    const { ranges } = this.#host;
+    if (ranges.paused.size > 0)
+      passing = passing.filter((one) => one.type !== "write" || !ranges.stops(range, key, one));
+    if (passing.length > 1) passing = inCallOrder(passing, (input) => input);
+    const slot = this.#instances.add(instance, range);
+    // Only instances that had a step are dropped at the end of a turn. So an instance without input gets a tick.
+    for (const input of passing.length === 0 ? [TICK] : passing) this.#step(slot, input);
+  }
+
+  get instances(): number {
+    return this.#instances.size;
+  }
+
+  /** True while something about a key is in flight. */
+  get isActive(): boolean {
+    return this.#instances.size > 0 || this.#loader.waiting > 0;
+  }
+
+  /** True while the key's state is in memory, whatever the disk holds. */
+  hasInstance(key: Key): boolean {
+    return this.#instances.get(key) !== undefined;
+  }
+
+  /** Token of the batch that is being filled. */
+  get nextToken(): number {
+    return this.#held.nextToken;
+  }
+
+  /** Counts instances with an entry that is accepted and undecided, by the levels of P27. */
+  undecided(): { readonly level1: number; readonly level2: number } {
+    const { tick, recoverTicks } = this.#host.context;
+    const levels = { level1: 0, level2: 0 };
+    for (const { instance } of this.#instances.values()) {
+      if (instance.plog.acceptedEntry === null) continue;
+      if (instance.undecidedSinceTick > 0 && tick >= instance.undecidedSinceTick + recoverTicks) levels.level2++;
+      else levels.level1++;
+    }
+    return levels;
+  }
+
+  /** Answers the clients for whom the disk did not return their key's value in time. Called periodically. */
+  answerOverdue(): void {
+    if (this.#stopped || this.#loader.waiting === 0) return;
+    const overdue = this.#loader.takeOverdue(this.#host.context.tick);
+    if (overdue.length === 0) return;
+    const effects = this.#effects;
+    effects.clear();
+    const refusal = { code: "BUSY", message: "the disk did not return the key's value in time; try again" } as const;
+    for (const { type, client } of overdue) {
+      if (type === "read") effects.readReplies.push({ client, outcome: { status: "refused", ...refusal } });
+      else effects.writeReplies.push({ client, outcome: { status: "not-applied", ...refusal } });
+    }
+    this.#reply();
+  }
+
+  /** Merge frees space between turns, and the peers propose no value until they learn of it. Called periodically. */
+  checkFreeSpace(): void {
+    if (!this.#stopped && this.#host.context.diskFull) this.#records.updateFreeSpace();
+  }
+
+  /** True while values wait for merge. */
+  get waitsForMerge(): boolean {
+    return this.#host.context.mergeFreesSpace;
+  }
+
+  /** Queues an input for the end of this turn. */
+  enqueue(key: Key, input: Input): void {
+    if (this.#stopped) return;
+    this.#inputs.push({ key, input, only: null });
+    this.#schedule();
+  }
+
+  /** Queues inputs that a hash range or a slot has held back. */
+  resume(inputs: readonly { readonly key: Key; readonly input: Input }[]): void {
+    for (const { key, input } of inputs) this.enqueue(key, input);
+    this.#hasResumed ||= inputs.some(({ input }) => input.type === "write");
+  }
+
+  /** Queues a peer's message. It is dropped if too much waits already. */
+  enqueueMessage(from: ReplicaId, message: Message): void {
+    if (this.#inputs.length >= MAX_QUEUED_INPUTS || this.#held.pending >= MAX_PENDING_BATCHES) return;
+    this.enqueue(message.key, { type: "message", from, message });
+  }
+
+  /** Runs `run` at the end of the next turn. */
+  afterTurn(run: () => void): void {
+    if (this.#stopped) {
+      this.#host.clock.defer(run);
+      return;
+    }
+    this.#atTurnEnd.push(run);
+    this.#schedule();
+  }
+
+  /** Schedules a turn that submits everything that was put into the store. */
+  schedule(): void {
+    this.#delay.cancel();
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    if (this.#scheduled || this.#stopped) return;
+    this.#scheduled = true;
+    this.#host.clock.defer(this.#run);
+  }
+
+  /** Steps every instance, because suspicion or the right to vote has changed. */
+  wakeAll(): void {
+    for (const slot of this.#instances.values()) this.enqueue(slot.instance.key, TICK);
+  }
+
+  /** All batches up to this token are complete. */
+  get endedThrough(): number {
+    return this.#held.endedThrough;
+  }
+
+  hasEnded(token: number): boolean {
+    return this.#held.hasEnded(token);
+  }
+
+  /** Records that do not come from key instances form batches of up to this size. */
+  get maxBatchBytes(): number {
+    return this.#records.maxBatchBytes;
+  }
+
+  /** Submits what `put` adds to the store as a batch of its own, and returns its token. */
+  putApart(put: () => void): number {
+    this.#records.submit();
+    put();
+    const token = this.#held.nextToken;
+    this.#records.submit();
+    return token;
+  }
+
+  /** Number of batches on their way to the disk. */
+  get batches(): number {
+    return this.#held.pending;
+  }
+
+  /** Sends a message to a peer at the end of this turn. */
+  send(to: ReplicaId, message: Message): void {
+    if (this.#stopped) return;
+    this.#dispatch(to, message);
+    this.#schedule();
+  }
+
+  /** Discards the votes and the queued messages that the peer sent before it lost state (P31). */
+  fencePeer(replica: ReplicaId): void {
+    for (const { instance } of this.#instances.values()) forgetVotes(instance, replica);
+    removeMessagesFrom(this.#inputs, replica, ({ input }) => input);
+    this.#loader.fencePeer(replica);
+    this.#host.ranges.fencePeer(replica);
+    this.slots.early.fencePeer(replica);
+  }
+
+  #drop(slot: InstanceSlot): void {
+    this.#wheel.remove(slot);
+    this.#instances.remove(slot);
+  }
+
+  /** Drops everything that is only in memory, as a crash would do. */
+  clear(): void {
+    for (const slot of this.#instances.values()) this.#wheel.remove(slot);
+    this.#instances.clear();
+    this.#loader.clear();
+    this.#held.clear();
+    this.#inputs = [];
+    this.#touched = [];
+  }
+
+  onRead(...answer: Parameters<Loader["onRead"]>): void {
+    if (this.#stopped) return; // the waiting client was already answered, and a closing store accepts no further reads
+    this.#loader.onRead(...answer);
+    this.#schedule();
+  }
+
+  /** The batch `token` is durable or has failed. */
+  onDurable(token: number, status: string): void {
+    const batch = this.#held.take(token);
+    if (this.#stopped) return;
+    this.#watermark = this.#host.store.watermark();
+    if (status !== "ok") {
+      this.#host.onBatchFailed(status);
+      return; // the messages that wait for it must never leave (P2)
+    }
+    for (let i = 0; i < batch.slots.length; i++) {
+      const slot = batch.slots[i];
+      const sequence = batch.sequences[i];
+      if (slot === undefined || sequence === undefined) continue;
+      this.#inputs.push({ key: slot.instance.key, input: { type: "persisted", sequence }, only: slot });
+    }
+    for (const envelope of batch.envelopes) this.#dispatch(envelope.to, envelope.message);
+    this.#schedule();
+  }
+
+  /** Ends the loop. Records that were put into the current batch are still submitted. */
+  stop(): void {
+    if (this.#stopped) return;
+    this.#stopped = true;
+    this.#timer?.cancel();
+    this.#inputs = [];
+    this.#records.submit();
+    for (const run of this.#atTurnEnd.splice(0)) this.#host.clock.defer(run);
+  }
+
+  readonly #run = (): void => {
+    this.#scheduled = false;
+    if (this.#stopped) return;
+    const { context, clock, time, stall } = this.#host;
+    context.tick = clock.tick();
+    context.stallTicks = stall.at(context.tick);
+    context.wallMs = time.earliestMs();
+    context.turn++;
+    this.#records.updateFreeSpace(); // merge may have used space since the last batch
+    this.#watermark = this.#host.store.watermark();
+    this.#wheel.advance(context.tick, (slot) => this.#inputs.push({ key: slot.instance.key, input: TICK, only: null }));
+    if (this.#inputs.length > 0) this.#host.onInput(context.tick);
+    for (let round = 0; round < MAX_ROUNDS && this.#inputs.length > 0; round++) this.#stepAll();
+    this.#endTurn();
+    if (this.#inputs.length > 0) this.#schedule();
+  };
+
+  #stepAll(): void {
+    const inputs = this.#hasResumed ? inCallOrder(this.#inputs, ({ input }) => input) : this.#inputs;
+    const { slots } = this;
+    this.#hasResumed = false;
+    this.#inputs = [];
+    const withoutInstance = new Map<Key, Input[]>();
+    for (const { key, input, only } of inputs) {
+      const slot = this.#instances.get(key);
+      if (only !== null && only !== slot) continue;
+      if (slots.isOn && slots.stops(key, input)) continue;
+      if (slot !== undefined) {
+        if (!this.#host.ranges.stops(slot.range, key, input)) this.#step(slot, input);
+        continue;
+      }
+      if (isForCurrentInstance(input) || this.#loader.enqueue(key, input)) continue;
+      const waiting = withoutInstance.get(key);
+      if (waiting === undefined) withoutInstance.set(key, [input]);
+      else waiting.push(input);
+    }
+    if (withoutInstance.size === 0) return;
+    const waiting = [...withoutInstance.values()];
+    this.#loader.load([...withoutInstance.keys()], (key, records, i) =>
+      this.#openOrAnswer(key, records, waiting[i] ?? []),
+    );
+  }
+
+  /** Opens an instance for the key, unless its inputs are state queries that the record headers answer. */
+  #openOrAnswer(key: Key, records: LoadedKey, inputs: readonly Input[]): void {
+    const rest: Input[] = [];
+    const range = rangeOfBucket(records.bucket);
+    for (const input of inputs) {
+      if (this.#host.ranges.stops(range, key, input)) continue;
+      if (rest.length === 0 && input.type === "message" && input.message.type === "state-query") {
+        const answer = this.#loader.answerFromHeaders(records, input.message);
+        if (answer !== null) {
+          this.#dispatch(input.from, answer);
+          continue;
+        }
+      }
+      rest.push(input);
+    }
+    if (rest.length > 0) this.#loader.open(key, records, rest);
+  }
+
+  #step(slot: InstanceSlot, given: Input): void {
+    if (this.#stopped) return; // a client stopped the node during its callback
+    const mustWait = this.#hasResumed && given.type === "write";
+    if (mustWait) this.enqueue(slot.instance.key, given);
+    const input = mustWait ? TICK : given;
+    const { context } = this.#host;
+    const effects = this.#effects;
+    effects.clear();
+    const { chosen } = slot.instance.plog;
+    step(context, slot.instance, input, effects);
+    if (slot.instance.plog.chosen.version !== chosen.version) this.#reportChange(slot.instance, chosen);
+    if (effects.restored) this.#host.counters.restored++;
+    if (slot.touchedTurn !== context.turn) {
+      slot.touchedTurn = context.turn;
+      this.#touched.push(slot);
+    }
+    this.#records.write(slot, effects);
+    if (slot.instance.restore !== null) this.#delay.cancel(); // only a durable record gives the vote back (P31)
+    if (this.slots.isOn && effects.persist.length > 0) this.slots.index.note(slot.instance.key, slot.lastToken);
+    const token =
+      slot.instance.durable === slot.instance.writes || this.#held.hasEnded(slot.lastToken) ? 0 : slot.lastToken;
+    for (const envelope of effects.send) this.#dispatch(envelope.to, envelope.message);
+    for (const envelope of effects.sendWhenDurable) {
+      if (token === 0) this.#dispatch(envelope.to, envelope.message);
+      else this.#held.hold(envelope, token);
+    }
+    this.#reply();
+    if (effects.wakeAtTick === 0) this.#wheel.remove(slot);
+    else if (effects.wakeAtTick !== SAME_WAKE) {
+      this.#wheel.add(slot, effects.wakeAtTick);
+    }
+    if (effects.alarm !== null) this.#host.onAlarm(slot.instance.key, effects.alarm);
+    this.#records.submitIfLarge();
+  }
+
+  /** Reports an expired value that was deleted without a tombstone, because its hash range was collected. */
+  reportExpired(key: Key, version: number): void {
+    this.#host.counters.expired++;
+    this.listener?.(key, version, false, true);
+  }
+
+  #reportChange({ key, plog: { chosen } }: KeyInstance, before: Entry): void {
+    const expired = hasExpired(before, chosen);
+    if (expired) this.#host.counters.expired++;
+    if (this.listener === null || !isUserKey(key)) return;
+    const details = changeDetails(before.tombstone || expired ? null : before, chosen);
+    this.listener(key, chosen.version, !chosen.tombstone, expired, details);
+  }
+
+  #reply(effects = this.#effects): void {
+    const { clients, counters } = this.#host;
+    for (const { client, outcome } of effects.writeReplies) {
+      if (this.#stopped) return; // a client's callback stopped the node, which answered all other clients
+      if (!clients.isWrite(client)) {
+        // This write was not a client's, but one of the node itself.
+      } else if (outcome.status === "unknown") counters.writesUnknown++;
+      else if (outcome.status === "not-applied") counters.writesNotApplied++;
+      else counters.writesOk++;
+      const tag = clients.tagOf(client);
+      clients.take(client).onWrite(tag, outcome);
+    }
+    for (const { client, outcome } of effects.readReplies) {
+      if (this.#stopped) return;
+      const tag = clients.tagOf(client);
+      clients.take(client).onRead(tag, outcome);
+    }
+  }
+
+  /** Sends a message at once. A message to this replica becomes an input of this turn. */
+  #dispatch(to: ReplicaId, message: Message): void {
+    const { context, counters, sessions } = this.#host;
+    if (to === context.self) {
+      if (message.type === "state-reply" && this.#host.onOwnReply(message)) return;
+      this.#inputs.push({ key: message.key, input: { type: "message", from: to, message }, only: null });
+      return;
+    }
+    counters.count(message);
+    sessions.send(to, message, this.#watermark);
+  }
+
+  #endTurn(): void {
+    const { context, ranges } = this.#host;
+    // Reads of values start with the batch, and a freeze waits for the records. So neither allows a delay.
+    if (this.#loader.waiting > 0 || ranges.paused.size > 0 || this.slots.isHolding) this.#delay.cancel();
+    const submitTick = this.#delay.submitTick(this.#records.batchBytes);
+    if (submitTick === 0) this.#records.submit();
+    else this.#wakeAt(submitTick);
+    const noticesWait = this.#host.sessions.flush(this.#watermark);
+    for (const slot of this.#touched) if (isIdle(slot.instance)) this.#drop(slot);
+    this.#touched = [];
+    const atTurnEnd = this.#atTurnEnd;
+    this.#atTurnEnd = [];
+    for (const run of atTurnEnd) run();
+    if (noticesWait) this.#wakeAt(context.tick + NOTICE_DELAY_TICKS);
+    this.#wakeAt(this.#wheel.nextTick());
+  }
+
+  /** Schedules a turn at `tick` or earlier; 0 = no turn is needed. One timer serves all timeouts. */
+  #wakeAt(tick: number): void {
+    if (tick === 0 || (this.#timer !== null && this.#timerTick <= tick)) return;
+    this.#timer?.cancel();
+    this.#timerTick = tick;
+    this.#timer = this.#host.clock.after(Math.max(1, tick - this.#host.context.tick), () => {
+      this.#timer = null;
+      this.#schedule();
+    });
+  }
+}

@@ -1,0 +1,81 @@
+/**
+ * Deletes the keys of slots that have left this group, and of slots that the group has copied for a move that was then
+ * cancelled. The deletion is slow, because clients come first. After a restart, a walk over the store finds the rest.
+ */
+import { slotOfName } from "../../base/hash-slot.js";
+import { isUserKey, type Key } from "../../base/key.js";
+import type { SlotInterval } from "../../map/slot-map.js";
+import type { Context } from "../../paxos/context.js";
+import type { Cursor, Store } from "../../storage/store.js";
+import { Pace } from "../common/pace.js";
+import type { SlotIndex } from "./slot-index.js";
+
+const PACE = { keysPerSecond: 20_000, bytesPerSecond: Number.MAX_SAFE_INTEGER };
+const KEYS_PER_BEAT = 512;
+/** The first walk begins this long after the start, because other work is more urgent. */
+const FIRST_WALK_TICKS = 10_000;
+
+export interface DropperHost {
+  readonly store: Store;
+  readonly context: Context;
+  readonly index: SlotIndex;
+  /** True if this group has no part in the slot any more. */
+  readonly isGone: (slot: number) => boolean;
+  readonly schedule: () => void;
+}
+
+export class Dropper {
+  readonly #host: DropperHost;
+  readonly #pace: Pace;
+  #keys: Key[] = [];
+  #cursor: Cursor | null = null;
+  #walkTick: number;
+
+  constructor(host: DropperHost) {
+    this.#host = host;
+    this.#pace = new Pace(PACE, host.context.tick);
+    this.#walkTick = host.context.tick + FIRST_WALK_TICKS;
+  }
+
+  get isWorking(): boolean {
+    return this.#keys.length > 0 || this.#cursor !== null || this.#walkTick > 0;
+  }
+
+  /** Deletes the keys of these slots, in which the group has no part any more. */
+  drop(slots: SlotInterval): void {
+    const { index, context } = this.#host;
+    if (index.isComplete(slots)) {
+      for (const key of index.all(slots)) this.#keys.push(key); // no spread: there can be too many arguments
+      index.forget(slots);
+    } else if (this.#walkTick === 0) this.#walkTick = context.tick + 1;
+  }
+
+  /** `isLate`: clients wait for the event loop. */
+  beat(isLate: boolean): void {
+    const { context, store, isGone, schedule } = this.#host;
+    this.#pace.advance(context.tick);
+    if (isLate) this.#pace.slowDown();
+    if (this.#keys.length === 0) this.#walk();
+    if (this.#keys.length === 0) return;
+    while (this.#keys.length > 0 && this.#pace.mayTake) {
+      const key = this.#keys.pop();
+      if (key === undefined || !isGone(slotOfName(key))) continue;
+      this.#pace.takeKey();
+      store.drop(key);
+    }
+    schedule();
+  }
+
+  #walk(): void {
+    const { context, store, isGone } = this.#host;
+    if (this.#cursor === null) {
+      if (this.#walkTick === 0 || context.tick < this.#walkTick) return;
+      this.#walkTick = 0;
+      this.#cursor = store.beginIteration();
+    }
+    store.iterate(this.#cursor, KEYS_PER_BEAT, (key) => {
+      if (isUserKey(key) && isGone(slotOfName(key))) this.#keys.push(key);
+    });
+    if (this.#cursor.done) this.#cursor = null;
+  }
+}

@@ -1,0 +1,85 @@
+/** The messages of replica/moves/exchange.ts as bytes. */
+import { assert } from "../../base/assert.js";
+import type { ByteReader } from "../../base/cursor.js";
+import { SLOTS } from "../../base/hash-slot.js";
+import { isUserKey } from "../../base/key.js";
+import type { HeldKey, KeyEntry, MoveMessage, PagePlace } from "./exchange.js";
+import type { SlotInterval } from "../../map/slot-map.js";
+import { decodeEntry, GENESIS } from "../../paxos/entry.js";
+import { readPosition, readOwnBytes, readUserKey } from "../../codec/fields.js";
+import {
+  checked,
+  flag,
+  type Format,
+  list,
+  messages,
+  optional,
+  readMessage,
+  record,
+  varint,
+} from "../../codec/format.js";
+
+const slots = { first: varint, last: varint };
+const areSlots = ({ first, last }: SlotInterval): boolean => first <= last && last < SLOTS;
+
+const place = record<PagePlace>({ edition: varint, slot: varint, at: varint });
+
+/** The last field of its message. Older programs do not send it. */
+const changes: Format<PagePlace | null> = {
+  write: (out, value) => {
+    if (value !== null) place.write(out, value);
+  },
+  read: (reader) => (reader.remaining > 0 ? place.read(reader) : null),
+};
+
+const heldKey: Format<HeldKey> = {
+  write: (out, { key, position, hash }) => {
+    assert(isUserKey(key), "only clients' keys move");
+    out.latin1(key);
+    out.varint(position);
+    out.varint(hash);
+  },
+  read: (reader) => {
+    const key = readUserKey(reader);
+    const position = readPosition(reader);
+    return { key, position, hash: reader.varint() };
+  },
+};
+
+const keyEntry: Format<KeyEntry> = {
+  write: (out, { key, entry }) => {
+    out.latin1(key);
+    out.shared(entry.bytes);
+  },
+  read: (reader) => {
+    const key = readUserKey(reader);
+    const entry = decodeEntry(readOwnBytes(reader));
+    if (entry !== null) return { key, entry };
+    reader.failed = true;
+    return { key, entry: GENESIS };
+  },
+};
+
+/** The order of the types and of their fields is part of the wire format: append only. */
+export const MOVE_MESSAGE = messages<MoveMessage>({
+  "keys-query": checked(record({ query: varint, ...slots, from: place }), areSlots),
+  keys: record({
+    query: varint,
+    isListed: flag,
+    isFinal: flag,
+    next: optional(place),
+    keys: list(heldKey),
+    changes,
+  }),
+  "entries-query": record({ query: varint, keys: list(heldKey) }),
+  entries: record({ query: varint, entries: list(keyEntry) }),
+  "horizons-query": checked(record({ query: varint, ...slots }), areSlots),
+  horizons: record({ query: varint, horizons: list(checked(record({ ...slots, horizon: varint }), areSlots)) }),
+});
+
+export const encodeMove = MOVE_MESSAGE.write;
+
+/** Null for a malformed message. The reader has failed then. */
+export function decodeMove(reader: ByteReader): MoveMessage | null {
+  return readMessage(MOVE_MESSAGE, reader);
+}

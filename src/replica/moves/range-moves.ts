@@ -1,0 +1,498 @@
+/**
+ * What one replica does while slots move between groups (docs/moving-slots.md). It follows the cluster map: it freezes
+ * a range that leaves the group, and copies and imports one that comes. While slots have never moved, it does nothing.
+ */
+import { SLOTS } from "../../base/hash-slot.js";
+import { MOVES_LEVEL } from "../../base/levels.js";
+import type { FrozenState, MemberProgress, ProgressQuery } from "./agreement.js";
+import type { Member, MoveMessage, SlotHorizon } from "./exchange.js";
+import { SlotCopy } from "./slot-copy.js";
+import {
+  groupOf,
+  holderOf,
+  intervalsOf,
+  partsOf,
+  rangeOfSlot,
+  type SlotInterval,
+  type SlotMap,
+  type SlotRange,
+} from "../../map/slot-map.js";
+import { type FrozenSlots, hasMoves, needsImport } from "../gate/slot-states.js";
+import type { TurnLoop } from "../loop/turn.js";
+import type { NodeParts } from "../parts.js";
+import type { Repair } from "../repair/repair.js";
+import { Dropper } from "./dropper.js";
+import { HeldKeys } from "./held-keys.js";
+import { ImportWriter } from "./import-writer.js";
+import type { MovingReplica } from "./parts.js";
+import { countIn } from "./slot-counts.js";
+import type { SlotGate } from "../gate/slot-gate.js";
+import { Source } from "./source.js";
+import { ValueReads } from "./value-reads.js";
+import { WorkPace } from "./work-pace.js";
+
+/** Number of slots that a replica copies at a time if it was down while they moved. */
+const LATE_SLOTS = 512;
+
+export interface RangeMovesHost {
+  readonly parts: NodeParts;
+  readonly turns: TurnLoop;
+  readonly repair: Repair;
+  readonly isServing: () => boolean;
+}
+
+/** A range that this replica has frozen while the map says "close" (M5). */
+interface FrozenRange extends SlotInterval {
+  readonly token: number;
+  /** Differs for each freeze, also after a restart. */
+  readonly id: number;
+  readonly horizon: number;
+  readonly note: FreezeNote;
+}
+
+/**
+ * The record of a freeze. It is written as soon as the range closes, so that it is usually durable when the replica
+ * freezes.
+ */
+interface FreezeNote {
+  readonly token: number;
+  /** Applies the record in memory. */
+  readonly apply: () => void;
+  isDurable: boolean;
+}
+
+export class RangeMoves implements MovingReplica {
+  readonly #host: RangeMovesHost;
+  readonly #gate: SlotGate;
+  readonly #held: HeldKeys;
+  readonly #writer: ImportWriter;
+  readonly #source: Source;
+  readonly #dropper: Dropper;
+  readonly #pace: WorkPace;
+  readonly reads: ValueReads;
+  #frozen: FrozenRange | null = null;
+  #freezeNote: FreezeNote | null = null;
+  #copies: SlotCopy[] = [];
+  /** Imports whose records are being written, or cannot be written until no hash range is frozen. */
+  #imports: { readonly copy: SlotCopy; readonly horizons: readonly SlotHorizon[]; isWritten: boolean }[] = [];
+  /** By slot: 1 = the group has a part in it, by the last map. */
+  #isOwn = new Uint8Array(0);
+  /** The ranges of this group in the last map, as text. Empty = there was no map. */
+  #ownRanges = "";
+  #numbers = 0;
+
+  constructor(host: RangeMovesHost) {
+    this.#host = host;
+    const { parts, turns } = host;
+    const gate = (this.#gate = turns.slots);
+    const { store, context, ranges, slotNotes: notes, repair, group } = parts;
+    this.#held = new HeldKeys(store, context, ranges);
+    this.#pace = new WorkPace(repair, parts.clock);
+    this.reads = new ValueReads(store);
+    this.#writer = new ImportWriter({ store, context, ranges, turns, index: gate.index });
+    const schedule = turns.schedule.bind(turns);
+    const isGone = (slot: number): boolean => this.#isOwn[slot] === 0;
+    this.#dropper = new Dropper({ store, context, index: gate.index, isGone, schedule });
+    this.#source = new Source({
+      ...{ group, gate, notes, schedule },
+      held: this.#held,
+      reads: this.reads,
+      map: () => this.#map(),
+      isFrozen: ({ first, last }) => this.#digestOfFrozen({ first, last }) !== null,
+      isWhole: () => this.#isWhole(),
+      tick: () => context.tick,
+      send: this.#send.bind(this),
+    });
+    parts.map?.listen(() => {
+      this.follow();
+    });
+    this.follow();
+  }
+
+  /** The newest map. Null if no slots have moved, or if the replica has already acted on a newer one. */
+  #map(): SlotMap | null {
+    const { map, slotNotes } = this.#host.parts;
+    const newest = map?.slots ?? null;
+    return newest === null || slotNotes.isOutdated(newest) ? null : newest;
+  }
+
+  /** True if this replica serves, and has a vote for every key of its slots. */
+  #isWhole(): boolean {
+    const { parts, repair, isServing } = this.#host;
+    const { mayVote, storeWorks, lossOpen, level } = parts.context;
+    // Below MOVES_LEVEL, some replica may run a release that cannot move slots.
+    return isServing() && mayVote && storeWorks && !lossOpen && level >= MOVES_LEVEL && !repair.stats.restoring;
+  }
+
+  #send(to: Member, message: MoveMessage): boolean {
+    return this.#host.parts.moves?.send(to, message) ?? false;
+  }
+
+  #newNumber(): number {
+    const start = this.#host.parts.context.incarnation % 2 ** 32; // the product is a safe integer
+    return start * 2 ** 20 + (++this.#numbers % 2 ** 20);
+  }
+
+  /** True if there is work that needs beats. */
+  get isWorking(): boolean {
+    if (!this.#gate.isOn) return false;
+    return this.#copies.length > 0 || this.#gate.hasWaiting || this.#gate.index.isWorking || this.#dropper.isWorking;
+  }
+
+  /**
+   * True if no hash range may be frozen for a collection now (M11). A collection would change keys that are frozen here
+   * or being imported. It would also change the horizon on which all new replicas have to agree.
+   */
+  get mustYield(): boolean {
+    const { parts } = this.#host;
+    if (!this.#gate.isOn) return false;
+    const isLeaving = ({ group, stage }: SlotRange): boolean =>
+      group === parts.group && (stage === "close" || stage === "take");
+    return this.#imports.length > 0 || (this.#map()?.ranges.some(isLeaving) ?? false);
+  }
+
+  /**
+   * True if this replica still has to import slots of its group. Until then, a loss of all its state stays open (M10).
+   */
+  get hasImports(): boolean {
+    const { group } = this.#host.parts;
+    return (
+      this.#copies.length > 0 && (this.#map()?.ranges.some((range) => this.#missing(range, group).length > 0) ?? false)
+    );
+  }
+
+  /** Acts on the newest map, during the call that brings it. */
+  follow(): void {
+    const { turns, parts } = this.#host;
+    const map = this.#map();
+    this.#gate.isOn ||= (map !== null && hasMoves(map)) || parts.slotNotes.leastVersion > 0;
+    if (!this.#gate.isOn) return;
+    // Most versions change the slots of other groups only.
+    const ownRanges = map === null ? "" : this.#rangesOf(map);
+    if (map !== null && ownRanges === this.#ownRanges) return;
+    this.#ownRanges = ownRanges;
+    this.#update();
+    if (map === null) return;
+    turns.pauses.evict((key) => this.#gate.isElsewhere(key));
+    const range = this.#frozen === null ? null : rangeOfSlot(map, this.#frozen.first);
+    if (range?.token !== this.#frozen?.token) this.#frozen = null;
+    this.#expectFreeze(map);
+    this.#followCopies(map);
+    this.#dropGone(map);
+    this.#source.answerWaiting();
+  }
+
+  #rangesOf({ ranges }: SlotMap): string {
+    const { group } = this.#host.parts;
+    return `own: ${JSON.stringify(ranges.filter((range) => range.group === group || range.to === group))}`;
+  }
+
+  /** Updates the states of all slots. Inputs that have waited are tried again. */
+  #update(): void {
+    const { turns } = this.#host;
+    // Without a map, this replica does not know which slots it has a part in. So it counts as frozen, and lists no keys
+    // for anti-entropy.
+    this.#gate.isFrozen = this.#map()?.ranges.some((range) => this.#isFrozen(range)) ?? true;
+    this.#gate.update(this.#map());
+    turns.resume(this.#gate.takeWaiting());
+  }
+
+  /** True if this replica has frozen the range for its present attempt, also if that was before a restart. */
+  #isFrozen({ group, stage, token }: SlotRange): boolean {
+    const { parts } = this.#host;
+    return group === parts.group && stage === "close" && parts.slotNotes.frozen?.token === token;
+  }
+
+  #followCopies(map: SlotMap): void {
+    const { context } = this.#host.parts;
+    const before = this.#copies;
+    this.#copies = [];
+    let isLate = false;
+    for (const range of map.ranges) {
+      for (const slots of this.#slotsToCopy(range)) {
+        // This replica was down while the slots moved, and may lack all of them. So it copies and imports one part
+        // after the other.
+        if (range.stage === "held" && isLate && !context.lossOpen) continue;
+        isLate ||= range.stage === "held";
+        const isSame = (copy: SlotCopy): boolean => copy.slots.first === slots.first && copy.slots.last === slots.last;
+        const copy = before.find(isSame) ?? this.#newCopy(range, slots);
+        this.#copies.push(copy);
+        copy.follow(range, this.#sourcesOf(map, range));
+      }
+    }
+    for (const copy of before) if (!this.#copies.includes(copy)) copy.end();
+    this.#imports = this.#imports.filter(({ copy }) => this.#copies.includes(copy));
+  }
+
+  #slotsToCopy(range: SlotRange): SlotInterval[] {
+    const { group } = this.#host.parts;
+    if (range.to === group && range.stage !== "take") return [range];
+    const missing = this.#missing(range, group);
+    return range.stage === "take" ? missing : missing.flatMap((one) => partsOf(one, LATE_SLOTS));
+  }
+
+  /** The slots of the range that this replica has to import before it votes there. */
+  #missing(range: SlotRange, group: number): SlotInterval[] {
+    if (holderOf(range) !== group || !needsImport(range)) return [];
+    return intervalsOf((slot) => !this.#host.parts.slotNotes.hasImported(slot), range);
+  }
+
+  /**
+   * Replicas that may have the data of the range. The first one is on this node if possible. Otherwise each copying
+   * replica begins with a different one.
+   */
+  #sourcesOf(map: SlotMap, range: SlotRange): Member[] {
+    const { group, context, identity } = this.#host.parts;
+    const membersOf = (number: number): Member[] =>
+      (groupOf(map, number)?.members ?? []).map((_, replica) => ({ group: number, replica }));
+    const old = range.stage === "held" ? [] : membersOf(range.group);
+    const local = groupOf(map, range.group)?.members.indexOf(identity.nodeId) ?? -1;
+    const from = old.length === 0 ? 0 : (local >= 0 ? local : context.self) % old.length;
+    const own = range.stage === "copy" || range.stage === "close" ? [] : membersOf(group);
+    return [...old.slice(from), ...old.slice(0, from), ...own.filter(({ replica }) => replica !== context.self)];
+  }
+
+  #newCopy(range: SlotRange, slots: SlotInterval): SlotCopy {
+    const { parts, turns } = this.#host;
+    const { context, group } = parts;
+    // Deletions after an earlier copy may still be on their way to the disk.
+    const earlier = turns.putApart(() => undefined) - 1;
+    const copy: SlotCopy = new SlotCopy(
+      {
+        self: { group, replica: context.self },
+        held: (keys) => this.#held.of(keys, "newest"),
+        keysOf: (some) => (this.#gate.index.has(some) ? this.#gate.index.all(some) : null),
+        digestOf: this.#gate.index.digestOf.bind(this.#gate.index),
+        write: (entries, dropped, done) => {
+          for (const { entry } of entries) this.#pace.noteCopied(entry.bytes.length);
+          return this.#writer.write(entries, dropped, done);
+        },
+        isWriting: () => this.#writer.isWriting || turns.endedThrough < earlier,
+        hasOpenLoss: () => context.lossOpen,
+        mayFetch: () => this.#pace.mayCopy,
+        import: (horizons) => {
+          this.#imports.push({ copy, horizons, isWritten: false });
+          this.#writeImports();
+        },
+        newNumber: this.#newNumber.bind(this),
+        send: this.#send.bind(this),
+      },
+      range,
+      slots,
+    );
+    return copy;
+  }
+
+  /**
+   * Writes the records of imports. While a hash range is frozen for a collection, this replica must not get votes for
+   * more keys of that hash range, because no survey has covered these keys (F5).
+   */
+  #writeImports(): void {
+    const { parts, turns } = this.#host;
+    const { ranges, slotNotes: notes, context } = parts;
+    if (ranges.frozen().length > 0) return;
+    for (const one of this.#imports) {
+      if (one.isWritten) continue;
+      one.isWritten = true;
+      const apply = one.horizons.map((horizon) => notes.import(horizon, this.#map()?.version ?? 0, context.lossAll));
+      ranges.whenDurable(turns.nextToken, () => {
+        if (!this.#imports.includes(one)) return;
+        this.#imports = this.#imports.filter((other) => other !== one);
+        for (const run of apply) run();
+        for (const slots of one.horizons) this.#gate.index.forget(slots);
+        const map = this.#map();
+        if (map !== null) this.#followCopies(map);
+        this.#update();
+      });
+      turns.schedule();
+    }
+  }
+
+  /** Deletes the keys of slots in which the group has no part any more. */
+  #dropGone({ ranges }: SlotMap): void {
+    const { group } = this.#host.parts;
+    const before = this.#isOwn;
+    this.#isOwn = new Uint8Array(SLOTS);
+    for (const range of ranges) {
+      if (range.group === group || range.to === group) this.#isOwn.fill(1, range.first, range.last + 1);
+    }
+    this.#gate.isEmpty = !this.#isOwn.includes(1);
+    for (const slots of intervalsOf((slot) => before[slot] === 1 && this.#isOwn[slot] === 0)) this.#dropper.drop(slots);
+  }
+
+  receiveMove(from: Member, message: MoveMessage): void {
+    if (!this.#gate.isOn || !this.#host.isServing()) return;
+    switch (message.type) {
+      case "keys-query":
+        this.#source.onKeysQuery(from, message);
+        return;
+      case "entries-query":
+        this.#source.onEntriesQuery(from, message);
+        return;
+      case "horizons-query":
+        this.#source.onHorizonsQuery(from, message);
+        return;
+      case "keys":
+        this.#continueCopies((copy) => copy.onKeys(message));
+        return;
+      case "entries":
+        this.#continueCopies((copy) => copy.onEntries(message));
+        return;
+      case "horizons":
+        for (const copy of [...this.#copies]) copy.onHorizons(message);
+    }
+  }
+
+  #continueCopies(step: (copy: SlotCopy) => void): void {
+    this.#pace.copy(() => {
+      for (const copy of [...this.#copies]) step(copy);
+    });
+  }
+
+  moveProgress({ mayFreeze, token, version, ...slots }: ProgressQuery): MemberProgress {
+    const { parts, turns } = this.#host;
+    const { group, ranges } = parts;
+    const isWhole = this.#isWhole();
+    const map = this.#map();
+    const range = map === null ? null : rangeOfSlot(map, slots.first);
+    const isLeaving = this.#gate.isOn && range?.group === group && range.stage !== "held";
+    const isClosed = isLeaving && range.stage === "close" && range.first === slots.first && range.last === slots.last;
+    const isIndexed = isLeaving && this.#gate.index.has(slots);
+    const isQuiet = isClosed && isIndexed && ranges.frozen().length === 0 && turns.pauses.isAtRest(slots);
+    if (isClosed && isQuiet && isWhole) this.#freeze(range, mayFreeze);
+    if (token > 0 && range?.stage === "copy") this.#gate.index.prepareDigest(slots, token);
+    const copy = this.#copies.find((one) => one.slots.first === slots.first && one.slots.last === slots.last);
+    return {
+      isWhole,
+      isIndexed,
+      isQuiet,
+      frozen: isClosed ? this.#frozenState(slots) : null,
+      missingKeys: copy?.missingKeys ?? -1,
+      copy: copy?.digest ?? "",
+      hasImported: this.#gate.isOn && this.#gate.isOpenIn(slots),
+      // The next two fields take time, so they are computed only for the queries that need them.
+      keys: token === 0 && (range === null || range.group === group) ? this.#countKeys(slots) : 0,
+      freeBytes: version > 0 ? 0 : this.#freeBytes(),
+      mapVersion: map?.version ?? 0,
+    };
+  }
+
+  #countKeys(slots: SlotInterval): number {
+    const { index } = this.#gate;
+    return index.isComplete(slots) ? index.count(slots) : countIn(this.#host.parts.store, slots);
+  }
+
+  #freeBytes(): number {
+    const { space } = this.#host.parts.store.stats();
+    return Math.max(0, space.usableBytes - space.liveBytes);
+  }
+
+  hasMoveNews({ first, mayFreeze, version }: ProgressQuery, progress: MemberProgress): boolean {
+    const map = this.#map();
+    if (map === null || map.version < version) return false;
+    const { stage, group, to } = rangeOfSlot(map, first);
+    if (stage === "take") return to !== this.#host.parts.group || progress.hasImported;
+    if (stage !== "close") return true;
+    if (group === this.#host.parts.group) return mayFreeze ? progress.frozen !== null : progress.isQuiet;
+    return !mayFreeze || (this.#copies.find(({ slots }) => slots.first === first)?.isCurrent ?? true);
+  }
+
+  /**
+   * Freezes the range: this replica votes, answers and learns nothing there until a newer map ends the attempt (M5).
+   */
+  #freeze({ first, last, token = 0 }: SlotRange, mayFreeze: boolean): void {
+    const { parts, turns } = this.#host;
+    const { slotNotes: notes, ranges } = parts;
+    const wasFrozen = notes.frozen?.token === token; // also before a restart
+    if (this.#frozen !== null || (!mayFreeze && !wasFrozen)) return;
+    if (!wasFrozen && !this.#gate.isOpenIn({ first, last })) return; // this replica still has to import the slots
+    const waiting = turns.pauses.take({ first, last });
+    if (waiting === null) return;
+    const horizons = [...ranges.collected().map(({ horizon }) => horizon), ...horizonsIn({ first, last }, notes)];
+    const horizon = Math.max(0, ...horizons);
+    const note = this.#noteFreeze({ first, last, token });
+    this.#frozen = { first, last, token, id: this.#newNumber(), horizon, note };
+    note.apply();
+    this.#gate.wait(waiting);
+    this.#update();
+    this.#source.answerWaiting();
+  }
+
+  /**
+   * Writes the record of a freeze in advance, when a range of this group closes. A replica has only one such record. So
+   * nothing is written while several ranges close: one record would replace the other.
+   */
+  #expectFreeze({ ranges }: SlotMap): void {
+    const closing = ranges.filter(({ group, stage }) => group === this.#host.parts.group && stage === "close");
+    const [range] = closing;
+    if (range === undefined || closing.length > 1 || !this.#isWhole() || !this.#gate.isOpenIn(range)) return;
+    this.#noteFreeze({ first: range.first, last: range.last, token: range.token ?? 0 });
+  }
+
+  #noteFreeze(slots: FrozenSlots): FreezeNote {
+    const { parts, turns } = this.#host;
+    const { slotNotes: notes, ranges, context } = parts;
+    const { token } = slots;
+    if (this.#freezeNote?.token === token) return this.#freezeNote;
+    const isOld = notes.frozen?.token === token; // from before a restart
+    const apply = isOld ? () => undefined : notes.freeze(slots, this.#map()?.version ?? 0, context.lossAll);
+    const note = { token, apply, isDurable: isOld };
+    this.#freezeNote = note;
+    if (!isOld) {
+      ranges.whenDurable(turns.nextToken, () => {
+        note.isDurable = true;
+      });
+      turns.schedule();
+    }
+    return note;
+  }
+
+  /** The digest of frozen slots. Null if this replica takes part in them, or does not know yet what it holds there. */
+  #digestOfFrozen({ first, last }: SlotInterval): string | null {
+    const frozen = this.#frozen;
+    if (frozen === null || first < frozen.first || last > frozen.last) return null;
+    return this.#gate.index.digestOf(frozen, frozen.token);
+  }
+
+  #frozenState(slots: SlotInterval): FrozenState | null {
+    const digest = this.#digestOfFrozen(slots);
+    if (this.#frozen?.note.isDurable !== true || digest === null) return null;
+    const { id, horizon } = this.#frozen;
+    return { id, digest, horizon };
+  }
+
+  /** Called every few ticks while the node serves. */
+  beat(): void {
+    const { turns, parts, repair } = this.#host;
+    if (!this.#gate.isOn) return;
+    const { tick } = parts.context;
+    this.#pace.beat(tick, repair.isLate);
+    this.#pace.run((keys) => this.#gate.index.step(keys, tick));
+    const overdue = this.#gate.takeOverdue(tick);
+    if (overdue.length > 0) turns.pauses.refuse(overdue);
+    for (const copy of [...this.#copies]) copy.beat(tick);
+    if (this.#frozen !== null) this.#source.answerWaiting();
+    this.#writeImports();
+    this.#dropper.beat(repair.isLate);
+  }
+
+  /** Starts anew after a loss of all state (P29). The replica imports its slots again, and follows the map. */
+  onLostState(): void {
+    this.#host.parts.slotNotes.reset();
+    this.#gate.clear();
+    this.#frozen = null;
+    this.#freezeNote = null;
+    for (const copy of this.#copies) copy.end();
+    this.#copies = [];
+    this.#imports = [];
+    this.#writer.clear();
+    this.#source.clear();
+    this.#gate.index.clear();
+    this.#ownRanges = "";
+    this.follow();
+  }
+}
+
+function horizonsIn({ first, last }: SlotInterval, notes: NodeParts["slotNotes"]): number[] {
+  return Array.from({ length: last - first + 1 }, (_, i) => notes.horizonOf(first + i));
+}

@@ -1,0 +1,428 @@
+/**
+ * The receiving side of a move (M3, M8): a replica of the new group makes its records of some slots equal to those of
+ * another replica, the source. Until the replica has imported the slots, it has no vote in them, so it may store and
+ * delete whatever the source shows. Any source will do, because the digest in the map decides whether the copy is
+ * complete.
+ *
+ * If the old group has dropped the slots already, the source is a member of the replica's own group that has imported
+ * them. That member may have taken part in later decisions, but it holds everything that the old group has decided.
+ */
+import type { Key } from "../../base/key.js";
+import {
+  type EntriesReply,
+  FIRST_PAGE,
+  type HeldKey,
+  type HorizonsReply,
+  type KeyEntry,
+  type KeysReply,
+  type Member,
+  type MoveMessage,
+  type PagePlace,
+  type SlotHorizon,
+} from "./exchange.js";
+import type { SlotInterval, SlotRange } from "../../map/slot-map.js";
+
+/** Keys in one query for entries. */
+const MAX_KEYS_PER_QUERY = 64;
+/** If at least this many keys differed, the next comparison begins at once. */
+const MANY_KEYS = 100;
+/** Pause between two comparisons while the old group serves. */
+const PAUSE_TICKS = 500;
+/** A query without an answer is repeated after this time. After MAX_REPEATS repetitions, another replica is asked. */
+const ANSWER_TICKS = 250;
+const MAX_REPEATS = 3;
+/** Limit for repeated queries of entries. It is higher, because a large value can take long on a busy network. */
+const MAX_ENTRY_REPEATS = 40;
+/** Pause after a source could not answer. */
+const RETRY_TICKS = 20;
+/** Pauses while the store is out of space. They double, because the entries are fetched again after each pause. */
+const FIRST_FULL_TICKS = 50;
+const MAX_FULL_TICKS = 2000;
+
+export interface CopyHost {
+  readonly self: Member;
+  /** The newest entry that is recorded of each key, null = none. A damaged record has a hash of -1. */
+  held(keys: readonly Key[]): readonly (HeldKey | null)[];
+  /** All keys of the slots that may have a record here. Null if they are not known yet. */
+  keysOf(slots: SlotInterval): readonly Key[] | null;
+  /** Digest of what is recorded in the slots, for the attempt `token` to close them. Null if it is not known yet. */
+  digestOf(slots: SlotInterval, token: number): string | null;
+  /**
+   * Stores `entries` as chosen, in place of all records of their keys, and deletes the records of the keys in
+   * `dropped`. Calls `done` when that is durable. Returns false if there is no space.
+   */
+  write(entries: readonly KeyEntry[], dropped: readonly Key[], done: () => void): boolean;
+  /** True if this replica has lost all state and was not restored yet (P31). */
+  hasOpenLoss(): boolean;
+  /** True while this replica has a write that is not durable yet, in any of the slots that it is importing. */
+  isWriting(): boolean;
+  /** False while the copy has to rest, so that clients come first. Only called while the old group serves. */
+  mayFetch(): boolean;
+  /** Records the import. `done` is called when the record is durable, and this replica may vote from then on. */
+  import(horizons: readonly SlotHorizon[], done: () => void): void;
+  /** A number that was not used before, also not before a restart. */
+  newNumber(): number;
+  /** Returns false if the message was not sent. */
+  send(to: Member, message: MoveMessage): boolean;
+}
+
+/** One comparison with a source. */
+interface Round {
+  readonly source: Member;
+  /** True if all keys of the slots are compared, false if only those that have changed since the last comparison. */
+  readonly isComplete: boolean;
+  /** The place in the source's list of changes at which the next comparison with this source begins. */
+  changes: PagePlace | null;
+  /** The horizons of the slots, if the source is in this replica's own group. Null = not known yet. */
+  horizons: readonly SlotHorizon[] | null;
+  /** Where the next page of keys begins. Null: all keys were listed. */
+  from: PagePlace | null;
+  /** Number of the open query, 0 = none. */
+  query: number;
+  /** The query is repeated at this tick. */
+  againTick: number;
+  repeats: number;
+  /** How often in succession the query could not be sent. */
+  unsent: number;
+  /** All keys that the source has listed. */
+  readonly seen: Set<Key>;
+  /** Keys that the source does not hold any more. */
+  readonly gone: Key[];
+  /** Listed entries that this replica lacks and has not fetched yet. */
+  wanted: HeldKey[];
+  /** Number of listed entries that this replica lacked. */
+  differing: number;
+  /** The source did not send all that it had listed. */
+  hasGaps: boolean;
+  /** The open query asks for entries. */
+  isFetching: boolean;
+  /** The source's list cannot change any more, and this replica has recorded all that it lists. */
+  isFinal: boolean;
+  /** This replica has deleted what the source does not hold. */
+  isCleaned: boolean;
+}
+
+export class SlotCopy {
+  readonly slots: SlotInterval;
+  readonly #host: CopyHost;
+  #range: SlotRange;
+  #sources: readonly Member[] = [];
+  /** Index of the next source, to be taken modulo the number of sources. */
+  #next = 0;
+  #round: Round | null = null;
+  /**
+   * Result of the last comparison: this replica equals `source`, except for the keys that the source lists as changed
+   * from `changes` on.
+   */
+  #compared: { readonly source: Member; readonly changes: PagePlace } | null = null;
+  #tick = 0;
+  /** The next round, or the next query, does not begin before this tick. */
+  #waitTick = 0;
+  #fullTicks = FIRST_FULL_TICKS;
+  /** No round has ended since the stage changed. */
+  #isFirstRound = true;
+  /** The source no longer takes part in these slots, and has sent all that it holds. */
+  #isSourceDone = false;
+  /** The import is recorded, or the copy has ended. Nothing else is written from then on. */
+  #isOver = false;
+  /** Number of keys that differed in the last comparison, -1 = none has ended yet. */
+  missingKeys = -1;
+
+  constructor(host: CopyHost, range: SlotRange, slots: SlotInterval) {
+    this.#host = host;
+    this.slots = { first: slots.first, last: slots.last };
+    this.#range = range;
+    this.#next = host.self.replica;
+  }
+
+  /** Applies the stage that a newer map gives the slots. `sources`: replicas that may have the data. */
+  follow(range: SlotRange, sources: readonly Member[]): void {
+    const isSame = range.stage === this.#range.stage && range.token === this.#range.token;
+    this.#range = range;
+    this.#sources = sources;
+    if (isSame || this.#isOver) return;
+    if (this.#mayImport()) {
+      this.#import([{ ...this.slots, horizon: range.content?.horizon ?? 0 }]);
+      return;
+    }
+    if (range.stage !== "take") this.#isSourceDone = false;
+    // A source that is slow to answer may be dead.
+    if ((this.#round?.repeats ?? 0) > 0) this.#next++;
+    this.#round = null;
+    this.#waitTick = 0;
+    this.#isFirstRound = true;
+    this.beat(this.#tick);
+  }
+
+  /** Digest of what is recorded here, empty = not known yet, or not needed. */
+  get digest(): string {
+    const { stage, token = 0 } = this.#range;
+    if (stage !== "close" && stage !== "take") return "";
+    return (this.#host.isWriting() ? null : this.#host.digestOf(this.slots, token)) ?? "";
+  }
+
+  /** Nothing more comes from the source, as far as this replica knows. */
+  get isCurrent(): boolean {
+    return this.#isSourceDone && !this.#host.isWriting();
+  }
+
+  /**
+   * Ends the copy, because nobody needs it any more. It writes nothing from here on, even if an earlier write ends
+   * later.
+   */
+  end(): void {
+    this.#isOver = true;
+    this.#round = null;
+  }
+
+  /** Called every few ticks. */
+  beat(tick: number): void {
+    this.#tick = tick;
+    if (this.#isOver || tick < this.#waitTick) return;
+    // Wait until all writes are durable. Otherwise the records would change during the comparison.
+    if (this.#host.isWriting()) return;
+    const round = this.#round;
+    if (round === null) {
+      this.#begin();
+      return;
+    }
+    if (round.query === 0) this.#ask(round);
+    else if (tick >= round.againTick) {
+      const most = round.isFetching ? MAX_ENTRY_REPEATS : MAX_REPEATS;
+      if (++round.repeats > most || round.unsent > MAX_REPEATS) this.#giveUp();
+      else this.#ask(round);
+    }
+  }
+
+  #begin(): void {
+    if (this.#isSourceDone) this.#next++;
+    this.#isSourceDone = false;
+    const own = this.#sources.filter(({ group }) => group === this.#host.self.group);
+    const sources = this.#host.hasOpenLoss() ? own : this.#sources;
+    const source = sources[this.#next % Math.max(1, sources.length)];
+    if (source === undefined) return;
+    const changes = isEqual(this.#compared?.source, source) ? (this.#compared?.changes ?? null) : null;
+    this.#round = {
+      source,
+      isComplete: changes === null,
+      changes: null,
+      horizons: null,
+      from: changes ?? FIRST_PAGE,
+      query: 0,
+      againTick: 0,
+      repeats: 0,
+      unsent: 0,
+      isFetching: false,
+      seen: new Set(),
+      gone: [],
+      wanted: [],
+      differing: 0,
+      hasGaps: false,
+      isFinal: true,
+      isCleaned: false,
+    };
+    this.#ask(this.#round);
+  }
+
+  /** Ends the round without a result. The next one uses the next source. */
+  #giveUp(): void {
+    this.#next++;
+    this.#compared = null;
+    this.#round = null;
+    this.#waitTick = this.#tick + RETRY_TICKS;
+  }
+
+  #isOwn({ source }: Round): boolean {
+    return source.group === this.#host.self.group;
+  }
+
+  /** Sends the next query of the round, or ends the round. */
+  #ask(round: Round): void {
+    const { slots } = this;
+    // Clients come first; the next beat tries again.
+    if (round.query === 0 && this.#range.stage === "copy" && !this.#host.mayFetch()) return;
+    if (this.#isOwn(round) && round.horizons === null) {
+      this.#send(round, { type: "horizons-query", query: this.#queryOf(round), ...slots });
+      return;
+    }
+    const isFull = round.wanted.length >= MAX_KEYS_PER_QUERY;
+    if (round.from !== null && !isFull) {
+      this.#send(round, { type: "keys-query", query: this.#queryOf(round), ...slots, from: round.from });
+    } else if (round.wanted.length > 0) {
+      const keys = round.wanted.slice(0, MAX_KEYS_PER_QUERY);
+      this.#send(round, { type: "entries-query", query: this.#queryOf(round), keys });
+    } else this.#end(round);
+  }
+
+  /** A repeated query keeps its number, so that a late answer counts too. */
+  #queryOf(round: Round): number {
+    if (round.query === 0) round.query = this.#host.newNumber();
+    return round.query;
+  }
+
+  #send(round: Round, message: MoveMessage): void {
+    const isSent = this.#host.send(round.source, message);
+    // A dead node must not delay the search for another source.
+    round.againTick = this.#tick + (isSent ? ANSWER_TICKS : RETRY_TICKS);
+    round.unsent = isSent ? 0 : round.unsent + 1;
+    round.isFetching = message.type === "entries-query";
+  }
+
+  #roundOf(query: number): Round | null {
+    const round = this.#round;
+    if (this.#isOver || round === null || round.query === 0 || round.query !== query) return null;
+    round.query = 0;
+    round.repeats = 0;
+    return round;
+  }
+
+  onHorizons({ query, horizons }: HorizonsReply): void {
+    const round = this.#roundOf(query);
+    if (round === null) return;
+    if (!covers(horizons, this.slots)) {
+      this.#giveUp();
+      return;
+    }
+    round.horizons = horizons;
+    // After a state loss, keys are not copied. Each one is restored with its vote, when all members of the group were
+    // polled about it (P31).
+    if (this.#host.hasOpenLoss()) round.from = null;
+    this.#ask(round);
+  }
+
+  onKeys({ query, isListed, isFinal, keys, next, changes }: KeysReply): void {
+    const round = this.#roundOf(query);
+    if (round === null) return;
+    if (!isListed) {
+      this.#giveUp();
+      return;
+    }
+    round.isFinal &&= isFinal;
+    round.from = next;
+    round.changes ??= changes;
+    const held = this.#host.held(keys.map(({ key }) => key));
+    for (const [i, listed] of keys.entries()) {
+      if (round.isComplete) round.seen.add(listed.key);
+      const own = held[i] ?? null;
+      if (listed.hash === 0) {
+        if (own !== null) round.gone.push(listed.key);
+        continue;
+      }
+      if (own?.position === listed.position && own.hash === listed.hash) continue;
+      round.wanted.push(listed);
+      round.differing++;
+    }
+    this.#ask(round);
+  }
+
+  onEntries({ query, entries }: EntriesReply): void {
+    const round = this.#roundOf(query);
+    if (round === null) return;
+    const asked = new Map(round.wanted.slice(0, MAX_KEYS_PER_QUERY).map((listed) => [listed.key, listed]));
+    const isOwn = this.#isOwn(round);
+    const usable = entries.filter(({ key, entry }) => {
+      const listed = asked.get(key);
+      return listed !== undefined && (!isOwn || entry.position >= listed.position);
+    });
+    if (isOwn && usable.length === 0) {
+      this.#giveUp(); // this source must send all that it has listed
+      return;
+    }
+    if (!this.#write(usable, [])) return;
+    for (const { key, entry } of usable) {
+      const listed = asked.get(key);
+      if (listed?.position !== entry.position || listed.hash !== entry.hash) round.isFinal = false;
+      asked.delete(key);
+    }
+    // A large answer comes in parts, and the rest is asked for again. An empty answer means that the source has changed
+    // since it listed the keys.
+    if (usable.length === 0) {
+      round.isFinal = false;
+      round.hasGaps = true;
+    }
+    round.wanted = [...(usable.length === 0 ? [] : asked.values()), ...round.wanted.slice(MAX_KEYS_PER_QUERY)];
+    if (usable.length === 0) this.#ask(round);
+  }
+
+  /** The round continues when the records are durable. False: there is no space, and the round asks again later. */
+  #write(entries: readonly KeyEntry[], dropped: readonly Key[]): boolean {
+    if (entries.length === 0 && dropped.length === 0) return true;
+    const isWritten = this.#host.write(entries, dropped, () => this.beat(this.#tick));
+    if (!isWritten) this.#waitTick = this.#tick + this.#fullTicks;
+    this.#fullTicks = isWritten ? FIRST_FULL_TICKS : Math.min(MAX_FULL_TICKS, this.#fullTicks * 2);
+    return isWritten;
+  }
+
+  #end(round: Round): void {
+    const { stage } = this.#range;
+    if (!round.isCleaned && !this.#clean(round)) return;
+    this.missingKeys = round.differing;
+    this.#round = null;
+    if (this.#isOwn(round)) {
+      this.#import(round.horizons ?? []);
+      return;
+    }
+    const { source, changes, hasGaps } = round;
+    this.#compared = changes === null || hasGaps ? null : { source, changes };
+    if (this.#mayImport()) {
+      this.#import([{ ...this.slots, horizon: this.#range.content?.horizon ?? 0 }]);
+      return;
+    }
+    if (!round.isFinal) {
+      const isPause = stage === "copy" && round.differing < MANY_KEYS;
+      this.#waitTick = isPause ? this.#tick + PAUSE_TICKS : 0;
+      // The source may have learned a moment later than this replica that the range is closed, so compare again at
+      // once.
+      const isFirst = this.#isFirstRound;
+      this.#isFirstRound = false;
+      if (stage !== "copy" && isFirst) this.#begin();
+      return;
+    }
+    // The copy equals a source that no longer changes, but cannot be imported yet. Either the map with the next stage
+    // is on its way, or this source differs from the majority of the old group. So wait, and then compare with the next
+    // source.
+    this.#isSourceDone = true;
+    this.#waitTick = this.#tick + ANSWER_TICKS;
+  }
+
+  /** Deletes what the source does not hold. Returns true if there is nothing to delete. */
+  #clean(round: Round): boolean {
+    const keys = round.isComplete ? this.#host.keysOf(this.slots) : round.gone;
+    if (keys === null) return false; // the next beat tries again
+    const others = keys.filter((key) => !round.seen.has(key));
+    const held = this.#host.held(others);
+    const dropped = others.filter((_, i) => (held[i] ?? null) !== null);
+    round.isCleaned = dropped.length === 0 || this.#write([], dropped);
+    return dropped.length === 0;
+  }
+
+  /**
+   * True if the map names a digest, and this replica's records have the same digest. Then the replica holds all that
+   * the old group has decided.
+   */
+  #mayImport(): boolean {
+    const { stage, content } = this.#range;
+    if (stage !== "take" || content === undefined || this.#host.hasOpenLoss()) return false;
+    return this.digest === content.digest;
+  }
+
+  /** Records the import. Nothing else is written to the slots until that record is durable. */
+  #import(horizons: readonly SlotHorizon[]): void {
+    this.#isOver = true;
+    this.#round = null;
+    this.#host.import(horizons, () => undefined);
+  }
+}
+
+function covers(horizons: readonly SlotHorizon[], { first, last }: SlotInterval): boolean {
+  let next = first;
+  for (const one of horizons) {
+    if (one.first !== next) return false;
+    next = one.last + 1;
+  }
+  return next === last + 1;
+}
+
+function isEqual(a: Member | undefined, b: Member): boolean {
+  return a?.group === b.group && a.replica === b.replica;
+}

@@ -1,0 +1,352 @@
+/** Starts a replica on an open store: the identity with a new incarnation (P29), the transport, and the node. */
+import type { Key } from "../base/key.js";
+import type { Random } from "../base/random.js";
+import type { PeerAddress } from "../net/options.js";
+import type { Transport } from "../net/transport.js";
+import type { ReplicaId } from "../paxos/ballot.js";
+import type { Context } from "../paxos/context.js";
+import { HandoffLog } from "../paxos/handoffs.js";
+import type { StoreOpenError } from "../storage/errors.js";
+import type { Store, StoreFacts, StoreSink, StoreStatus } from "../storage/store.js";
+import type { Clock } from "../base/clock.js";
+import { ClusterTime } from "./common/cluster-time.js";
+import {
+  firstIdentity,
+  type Identity,
+  type KnownMembers,
+  numberTotalLoss,
+  nextIdentity,
+  recordRecoveredWatermark,
+  recordLostPlaces,
+  storedMembers,
+} from "./peers/identity.js";
+import { HashRanges } from "./gate/ranges.js";
+import { type CollectionOptions, DEFAULT_COLLECTION } from "./collection/schedule.js";
+import { REPLACED } from "./change-members.js";
+import { type FoundIdentity, readIdentity } from "./peers/read-identity.js";
+import type { ClusterMapCache } from "../map/cluster-map-cache.js";
+import { NodeError } from "./common/node-error.js";
+import type { Reachability } from "../mesh/reachability.js";
+import type { Relay } from "../mesh/relay.js";
+import type { MoveParts } from "./moves/parts.js";
+import { SlotNotes } from "./gate/slot-notes.js";
+import { DEFAULT_REPAIR, type RepairOptions } from "./common/options.js";
+import type { NodeEvents } from "./parts.js";
+import { CUT_OFF_TICKS } from "./peers/majority.js";
+import { ReplicaNode } from "./replica.js";
+
+/** Age of an undecided position at which a replica recovers it (P27, level 2). */
+const RECOVER_TICKS = 1000;
+const FIRST_RETRY_TIMEOUT_TICKS = 20;
+const KEYS_PER_STEP = 2048;
+/**
+ * Entries keep the ids of their requests when slots move to another group (P14). These ids contain the incarnation, and
+ * must stay unique. So the replicas of an added group begin with an incarnation that no earlier group reaches.
+ */
+const INCARNATIONS_PER_GROUP = 2 ** 20;
+
+/** What a replica needs to know, whatever its store and transport are. */
+export interface ReplicaFacts {
+  readonly clusterId: string;
+  readonly nodeId: string;
+  /** All nodes of the group by replica number, this one included. */
+  readonly nodes: readonly { readonly replica: ReplicaId; readonly nodeId: string }[];
+  readonly epoch: number;
+  /** Number of the group within the cluster, from 0, and digest of the placement of slots (Hello). */
+  readonly group: number;
+  readonly placement: number;
+  /** See LayoutGroup. An added group has a namespace of its own, which was emptied for it. */
+  readonly isAdded?: boolean;
+  /** True if an operator has accepted the loss of the group's data, which only this node had. */
+  readonly acceptsLoss?: boolean;
+  /** A client's request is decided or answered with an error within this time. */
+  readonly requestMs: number;
+  /** After this time without a majority, requests are refused at once. 0 = never. */
+  readonly cutOffMs?: number;
+  readonly events: NodeEvents;
+  readonly repair?: Partial<RepairOptions>;
+  readonly collection?: Partial<CollectionOptions>;
+  /** For a node in several groups. */
+  readonly reachability?: Reachability;
+  readonly time?: ClusterTime;
+  readonly map?: ClusterMapCache;
+  /** Carries messages between nodes for the modules above `node`. */
+  readonly relay?: Relay;
+  readonly moves?: MoveParts;
+}
+
+export interface OpenedReplica {
+  readonly node: ReplicaNode;
+  readonly store: Store;
+  readonly facts: StoreFacts;
+}
+
+export type OnReplica = (error: NodeError | StoreOpenError | null, replica: OpenedReplica | null) => void;
+
+/** Forwards the store's events: first to the reader of the identity, then to the node. */
+export class SinkRelay implements StoreSink {
+  target: StoreSink | null = null;
+
+  onDurable(token: number, status: StoreStatus): void {
+    this.target?.onDurable(token, status);
+  }
+
+  onRead(tag: number, status: StoreStatus, value: Uint8Array | null): void {
+    this.target?.onRead(tag, status, value);
+  }
+
+  onFailed(message: string): void {
+    this.target?.onFailed(message);
+  }
+
+  onDamaged(key: Key, position: number): void {
+    this.target?.onDamaged(key, position);
+  }
+}
+
+export function selfOf({ nodes, nodeId }: Pick<ReplicaFacts, "nodes" | "nodeId">): number {
+  const self = nodes.find((node) => node.nodeId === nodeId);
+  if (self === undefined) throw new NodeError("foreign", `node ${nodeId} is not one of the nodes`);
+  return self.replica;
+}
+
+/**
+ * Starts a replica on an open store and clock. `connect` creates its transport for these members of the group; null =
+ * those in the options. The simulator calls this function too.
+ */
+export function startReplica(
+  options: ReplicaFacts,
+  store: Store,
+  relay: SinkRelay,
+  connect: (members: readonly PeerAddress[] | null) => Transport,
+  random: Random,
+  clock: Clock,
+  opened: OnReplica,
+): void {
+  const giveUp = (error: NodeError): void => {
+    store.close(() => {
+      opened(error, null);
+    });
+  };
+  findIdentity(store, relay, clock, (found, hasKeys) => {
+    const members = membersOf(options, found);
+    const facts = members === null ? options : { ...options, nodes: members.nodes };
+    let identity: Identity;
+    let notes: ReturnType<typeof loadNotes>;
+    try {
+      if (members?.nodes.every(({ nodeId }) => nodeId !== options.nodeId)) throw new NodeError("foreign", REPLACED);
+      identity = identityOf(facts, members, store.facts, found, hasKeys);
+      notes = loadNotes(options, identity, store, hasKeys);
+    } catch (problem) {
+      if (!(problem instanceof NodeError)) throw problem;
+      giveUp(problem);
+      return;
+    }
+    const time = options.time ?? new ClusterTime(clock, options.nodeId, options.events.onWarning.bind(options.events));
+    time.addPeers(identity.nodeIds);
+    const node = new ReplicaNode({
+      ...notes,
+      collection: { ...DEFAULT_COLLECTION, ...options.collection },
+      context: newContext(selfOf(facts), identity, random, clock.tick(), time.earliestMs(), store.facts),
+      identity,
+      identityPosition: found.position,
+      identityDamaged: found.isDamaged,
+      store,
+      transport: connect(members?.nodes ?? null),
+      clock,
+      time,
+      epoch: options.epoch,
+      group: options.group,
+      placement: options.placement,
+      nonce: random.next32(),
+      requestTicks: options.requestMs,
+      cutOffTicks: options.cutOffMs ?? Math.max(CUT_OFF_TICKS, options.requestMs),
+      repair: { ...DEFAULT_REPAIR, ...options.repair },
+      reachability: options.reachability ?? null,
+      map: options.map ?? null,
+      relay: options.relay ?? null,
+      moves: options.moves ?? null,
+      events: options.events,
+    });
+    options.reachability?.add(node);
+    options.relay?.add(node);
+    relay.target = node;
+    node.start((problem) => {
+      if (problem === null) opened(null, { node, store, facts: store.facts });
+      else
+        node.close(() => {
+          opened(problem, null);
+        });
+    });
+  });
+}
+
+/**
+ * Reads the identity. If there is none, this function finds out whether the store has any record. It searches in steps,
+ * because it may have to skip all records of other groups on this node.
+ */
+function findIdentity(
+  store: Store,
+  relay: SinkRelay,
+  clock: Clock,
+  done: (found: FoundIdentity, hasKeys: boolean) => void,
+): void {
+  readIdentity(store, relay, (found) => {
+    let hasKeys = found.record !== null || found.isDamaged;
+    const cursor = store.beginIteration();
+    const step = (): void => {
+      if (!hasKeys) {
+        store.iterate(cursor, KEYS_PER_STEP, () => {
+          hasKeys = true;
+        });
+      }
+      if (hasKeys || cursor.done) done(found, hasKeys);
+      else clock.defer(step);
+    };
+    step();
+  });
+}
+
+/**
+ * Loads what the replica has stored about hash ranges and slots. An unreadable record counts as a loss of all state.
+ */
+function loadNotes(
+  { group, isAdded = false }: ReplicaFacts,
+  identity: Identity,
+  store: Store,
+  hasKeys: boolean,
+): { readonly ranges: HashRanges; readonly slotNotes: SlotNotes } {
+  const slotNotes = new SlotNotes(store, group);
+  const ranges = new HashRanges(store, slotNotes);
+  // Up to one note for each slot is looked up, and clients of other groups on this node wait meanwhile. So an empty
+  // store is not searched.
+  const hasSlots = slotNotes.load(identity.lossAll, isAdded && hasKeys);
+  const hasRanges = ranges.load(identity.lossAll, identity.nodeIds.length);
+  if (hasSlots && hasRanges) return { ranges, slotNotes };
+  const reason = `the record of ${hasSlots ? "a hash range" : "moved slots"} is damaged`;
+  if (identity.nodeIds.length === 1) {
+    throw new NodeError("damaged", `${reason}, and there is no other node to restore the data from`);
+  }
+  if (identity.pendingLoss === "") numberTotalLoss(identity, reason, { incarnation: 0, loss: 0 });
+  ranges.reset();
+  slotNotes.reset();
+  return { ranges, slotNotes };
+}
+
+/**
+ * The members of the group that the newest known map names. That is the map in the cache, or the one whose members the
+ * identity has stored. Null if only the configuration names them (P33).
+ */
+function membersOf({ map, group }: ReplicaFacts, { record }: FoundIdentity): KnownMembers | null {
+  const stored = storedMembers(record);
+  const nodes = map?.membersOf(group) ?? null;
+  if (map === undefined || nodes === null || map.version < (stored?.version ?? 0)) return stored;
+  return { version: map.version, nodes };
+}
+
+/**
+ * The identity for this start. If the disk has lost records of unknown keys since the last start, that loss gets its
+ * number here (P29, P31).
+ */
+function identityOf(
+  options: ReplicaFacts,
+  members: KnownMembers | null,
+  facts: StoreFacts,
+  found: FoundIdentity,
+  hasKeys: boolean,
+): Identity {
+  const nodeIds = options.nodes.map((node) => node.nodeId);
+  const { clusterId, nodeId } = options;
+  const firstIncarnation = 1 + (options.isAdded === true ? options.group * INCARNATIONS_PER_GROUP : 0);
+  const own = { clusterId, nodeId, nodeIds, storageId: facts.storageId, members, firstIncarnation };
+  if (found.record === null) {
+    // Records without an identity may belong to another cluster, so nothing that they call chosen can be trusted (P29).
+    const isEmpty = !hasKeys;
+    const isAdded = options.isAdded === true;
+    // An added group with peers can ignore lost records of unknown keys. If its own records were among them, its peers
+    // notice that. Losses from before the group was added do not concern it.
+    if (isEmpty && (facts.unknownLosses === 0 || (isAdded && nodeIds.length > 1))) {
+      // If the map names the members of one of the cluster's first groups, that group has run before. So an empty disk
+      // is not the first disk of the replica.
+      const isFirst = members === null || isAdded;
+      const isOnly = nodeIds.length === 1;
+      if (!isFirst && isOnly && options.acceptsLoss !== true) throw new NodeError("only-copy", ONLY_COPY);
+      const identity = firstIdentity(own, isFirst || isOnly ? "" : "this machine has replaced another one");
+      recordLostPlaces(identity, facts);
+      return identity;
+    }
+    const text =
+      "the disk holds records but no readable identity: " +
+      "empty the data directory, and the node restores its data from the others";
+    throw new NodeError("damaged", text);
+  }
+  const identity = nextIdentity(own, found.record);
+  recordRecoveredWatermark(identity, facts.recoveredWatermark);
+  if (recordLostPlaces(identity, facts)) {
+    const reason = `${String(facts.unknownLosses)} places on the disk have lost records of unknown keys`;
+    if (nodeIds.length === 1)
+      throw new NodeError("damaged", `${reason}, and there is no other node to restore them from`);
+    if (identity.pendingLoss === "") numberTotalLoss(identity, reason, { incarnation: 0, loss: 0 });
+  }
+  return identity;
+}
+
+const ONLY_COPY =
+  "the only copy of some keys was on a disk of this node that is lost, so nobody can read or write them: restore a backup " +
+  "into a new cluster, or continue without them by plogdb cluster accept-loss";
+
+/** The engine takes values of up to a quarter of an extent (D1 in disk-format.md). */
+function largestEntryBytes({ volumes }: StoreFacts): number {
+  return Math.min(...volumes.map((volume) => volume.extentBytes)) / 4;
+}
+
+function newContext(
+  self: number,
+  identity: Identity,
+  random: Random,
+  tick: number,
+  wallMs: number,
+  facts: StoreFacts,
+): Context {
+  const replicas = identity.nodeIds.length;
+  const peerOrder: number[] = [];
+  for (let replica = 0; replica < replicas; replica++) if (replica !== self) peerOrder.push(replica);
+  return {
+    self,
+    replicas,
+    incarnation: identity.incarnation,
+    level: identity.level,
+    random,
+    tick,
+    stallTicks: 0,
+    turn: 0,
+    wallMs,
+    mayVote: false,
+    loss: 0,
+    lossAll: 0,
+    lossOpen: false,
+    storeWorks: true,
+    diskFull: false,
+    maxEntryBytes: largestEntryBytes(facts),
+    mergeFreesSpace: false,
+    hasReserve: false,
+    groupSpace: "enough",
+    doubtsMajority: false,
+    suspected: Array.from({ length: replicas }, (_, replica) => replica !== self),
+    nextLeader: self,
+    lagging: new Array<boolean>(replicas).fill(false),
+    avoided: new Array<boolean>(replicas).fill(false),
+    slowSinceTick: new Array<number>(replicas).fill(0),
+    peerOrder,
+    retryTimeoutTicks: FIRST_RETRY_TIMEOUT_TICKS,
+    leavesOut: false,
+    lateTicks: FIRST_RETRY_TIMEOUT_TICKS,
+    lateVoters: 0,
+    recoverTicks: RECOVER_TICKS,
+    peerIncarnations: new Array<number>(replicas).fill(0),
+    handoffsSent: new Array<number>(replicas).fill(0),
+    handoffsTaken: Array.from({ length: replicas }, () => new HandoffLog()),
+    lastRequest: 0,
+    lastQuery: 0,
+  };
+}

@@ -1,0 +1,73 @@
+/**
+ * The opened parts that a ReplicaNode is built from, and the events that it reports. open-replica.ts opens the parts.
+ */
+import type { Hello, Transport } from "../net/transport.js";
+import { PROTOCOL_VERSION } from "../base/levels.js";
+import type { Context } from "../paxos/context.js";
+import type { Store } from "../storage/store.js";
+import type { Clock } from "../base/clock.js";
+import type { ClusterTime } from "./common/cluster-time.js";
+import type { Identity } from "./peers/identity.js";
+import type { ClusterMapCache } from "../map/cluster-map-cache.js";
+import type { Reachability } from "../mesh/reachability.js";
+import type { HashRanges } from "./gate/ranges.js";
+import type { CollectionOptions } from "./collection/schedule.js";
+import type { Relay } from "../mesh/relay.js";
+import type { MoveParts } from "./moves/parts.js";
+import type { SlotNotes } from "./gate/slot-notes.js";
+import type { NodeError } from "./common/node-error.js";
+import type { RepairOptions } from "./common/options.js";
+
+export interface NodeEvents {
+  /** The node votes from now on, after its bootstrap. */
+  onBootstrapped(): void;
+  /** The node cannot continue. It has stopped voting and serving. */
+  onFatal(error: NodeError): void;
+  /** An operator has to look at this (P6, P30). */
+  onAlarm(text: string): void;
+  /** An operator should look at this, but the data are safe. */
+  onWarning(text: string): void;
+  /** For the log: a connection was opened, closed or refused. */
+  onPeer(text: string): void;
+  /** A peer has shown that the disk lacks data that it once had (P29). */
+  onOldCopy?(reason: string): void;
+}
+
+export interface NodeParts {
+  readonly context: Context;
+  readonly identity: Identity;
+  /** Position of the identity record on disk, 0 = none. */
+  readonly identityPosition: number;
+  /** One of the two identity records is damaged. */
+  readonly identityDamaged: boolean;
+  readonly store: Store;
+  readonly transport: Transport;
+  readonly clock: Clock;
+  readonly time: ClusterTime;
+  readonly epoch: number;
+  readonly group: number;
+  readonly placement: number;
+  readonly nonce: number;
+  readonly requestTicks: number;
+  /** See MajorityHost. */
+  readonly cutOffTicks: number;
+  readonly repair: RepairOptions;
+  readonly ranges: HashRanges;
+  readonly slotNotes: SlotNotes;
+  readonly collection: CollectionOptions;
+  /** Null in simulations. A real node has it with any number of groups. */
+  readonly reachability: Reachability | null;
+  /** Null in simulations. */
+  readonly map: ClusterMapCache | null;
+  readonly relay: Relay | null;
+  /** Null: no slots move to or from this group. */
+  readonly moves: MoveParts | null;
+  readonly events: NodeEvents;
+}
+
+/** What a node reports of itself when it connects. */
+export function helloOf({ identity, context, nonce, epoch, group, placement }: NodeParts): Hello {
+  const { clusterId, nodeId, incarnation, storageId, loss, lossAll } = identity;
+  const whose = { protocolVersion: PROTOCOL_VERSION, clusterId, epoch, group, placement };
+  return { ...whose, nodeId, replica: context.self, incarnation, storageId, nonce, loss, lossAll };
+}

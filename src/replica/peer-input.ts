@@ -1,0 +1,122 @@
+/**
+ * Receives everything from the peers. It decodes their frames and passes each message to the part of the node that
+ * handles it, if this node may act on it.
+ */
+import { type FrameVisitor, readFrame } from "../codec/frame.js";
+import type { Hello, Transport, TransportSink } from "../net/transport.js";
+import type { ReplicaId } from "../paxos/ballot.js";
+import type { Context } from "../paxos/context.js";
+import type { Message } from "../paxos/message.js";
+import type { Clock } from "../base/clock.js";
+import type { Collection } from "./collection/collection.js";
+import type { Inspections } from "./inspect.js";
+import type { Pulse } from "./loop/pulse.js";
+import type { TurnLoop } from "./loop/turn.js";
+import type { Repair } from "./repair/repair.js";
+import type { Counters } from "./common/counters.js";
+import type { PeerSessions } from "./peers/peer-sessions.js";
+
+interface PeerInputHost {
+  readonly context: Context;
+  readonly clock: Clock;
+  readonly pulse: Pulse;
+  readonly transport: Transport;
+  readonly sessions: PeerSessions;
+  readonly turns: TurnLoop;
+  readonly repair: Repair;
+  readonly inspections: Inspections;
+  readonly collection: Collection;
+  readonly counters: Counters;
+  isServing(): boolean;
+  /** For the log. */
+  onPeer(text: string): void;
+}
+
+export class PeerInput implements TransportSink {
+  readonly #host: PeerInputHost;
+  /** One for each peer, reused for every frame. */
+  readonly #visitors: FrameVisitor[] = [];
+
+  constructor(host: PeerInputHost) {
+    this.#host = host;
+  }
+
+  onConnected(peer: ReplicaId, hello: Hello): void {
+    this.#host.onPeer(`connected to ${hello.nodeId}, incarnation ${String(hello.incarnation)}`);
+    this.#host.sessions.onConnected(peer, hello);
+  }
+
+  onClosed(peer: ReplicaId, reason: string): void {
+    const { sessions, repair } = this.#host;
+    this.#host.onPeer(`connection with ${sessions.peer(peer).nodeId} ended: ${reason}`);
+    sessions.onClosed(peer);
+    repair.antiEntropy.onGone(peer);
+  }
+
+  onRefused(peer: ReplicaId | -1, reason: string): void {
+    const { sessions } = this.#host;
+    const who = peer === -1 ? "an unauthenticated client" : sessions.peer(peer).nodeId;
+    if (peer !== -1) sessions.peer(peer).refused = reason;
+    this.#host.onPeer(`refused connection with ${who}: ${reason}`);
+  }
+
+  distrusts(peer: ReplicaId): boolean {
+    return this.#host.sessions.peer(peer).refused !== "";
+  }
+
+  onFrame(peer: ReplicaId, payload: Uint8Array): void {
+    const { context, clock, pulse, sessions } = this.#host;
+    sessions.onFrame(peer);
+    readFrame(payload, context.replicas, (this.#visitors[peer] ??= this.#visitorFor(peer)));
+    // Only a beat ends a suspicion (P10).
+    if (context.suspected[peer] === true) pulse.beatSoon(clock.tick());
+    else pulse.onAnswer();
+  }
+
+  #visitorFor(peer: ReplicaId): FrameVisitor {
+    const { sessions, repair, collection, transport } = this.#host;
+    return {
+      onWatermark: (watermark) => {
+        sessions.onWatermark(peer, watermark);
+      },
+      onMessage: (message) => {
+        this.#onMessage(peer, message);
+      },
+      onControl: (message) => {
+        sessions.onControl(peer, message);
+      },
+      onAntiEntropy: (message) => {
+        if (this.#mayAnswer(peer)) repair.onMessage(peer, message);
+      },
+      onCollection: (message) => {
+        if (this.#mayAnswer(peer)) collection.onMessage(peer, message);
+      },
+      onBad: (reason) => {
+        transport.disconnect(peer, `unreadable frame: ${reason}`);
+      },
+    };
+  }
+
+  /** Called for messages that are answered outside of a turn. */
+  #mayAnswer(peer: ReplicaId): boolean {
+    const { context, clock, pulse, sessions } = this.#host;
+    if (!sessions.mayAct(peer) || !this.#host.isServing()) return false;
+    context.tick = clock.tick();
+    pulse.beatSoon(context.tick);
+    return true;
+  }
+
+  #onMessage(from: ReplicaId, message: Message): void {
+    const { sessions, turns, repair, inspections, counters } = this.#host;
+    if (!sessions.mayAct(from)) return;
+    if (message.type === "state-reply" && inspections.onReply(from, message)) return;
+    // A node must not act on keys before its bootstrap, nor on a disk that lost state (P29).
+    if (!this.#host.isServing()) return;
+    if (message.type === "fetch") counters.catchUps++;
+    else if (message.type === "learn" && counters.fetches > 0) {
+      counters.fetches--;
+      repair.antiEntropy.noteFetched(message.entry.bytes.length);
+    }
+    turns.enqueueMessage(from, message);
+  }
+}

@@ -1,0 +1,417 @@
+/**
+ * What a node durably remembers of itself and its peers (P29 to P31): its incarnation, its bootstrap, the losses of its
+ * disk, and the binding of each peer. binding-rules.ts decides which peers are trusted, and losses.ts what follows from
+ * a loss.
+ */
+import { MAX_LOSS } from "../../codec/record.js";
+import type { PeerAddress } from "../../net/options.js";
+import { OLDEST_PROTOCOL_VERSION, NEWEST_LEVEL } from "../../base/levels.js";
+import type { LostPlace, StoreFacts } from "../../storage/store.js";
+import type { BindingMessage } from "../../codec/control.js";
+import { type Binding, judgeBinding } from "./binding-rules.js";
+import { NodeError } from "../common/node-error.js";
+import type { Peer } from "./peers.js";
+
+export interface Identity {
+  readonly clusterId: string;
+  readonly nodeId: string;
+  /** All nodes of the group in the order of their replica numbers. It changes when a machine is replaced (P33). */
+  nodeIds: readonly string[];
+  readonly storageId: string;
+  incarnation: number;
+  /** The protocol version that every replica of the group supports (P34). */
+  level: number;
+  bootstrapped: boolean;
+  /** Number of this disk's last loss, 0 = none. */
+  loss: number;
+  /** Number of the last loss of all state, 0 = none. Records with a lower number do not vote. */
+  lossAll: number;
+  /** The loss is "open": not every key was restored yet, so there may be keys that this replica does not know. */
+  lossOpen: boolean;
+  /** Places on the disk with lost records of unknown keys. These places have already been counted as a loss. */
+  lostPlaces: readonly LostPlace[];
+  /** True if an operator has ordered that this node does not vote. */
+  learnerOrder: boolean;
+  /**
+   * Why the disk lost state, from the first sign until the loss has a number; otherwise empty. It is durable because
+   * each start raises incarnation and watermark: after enough starts an old copy would look current.
+   */
+  pendingLoss: string;
+  /** Reason of the last loss of all state, for operators. */
+  lossReason: string;
+  /**
+   * For each peer, the lowest watermark that a start has found on this disk since that peer last confirmed the disk
+   * (D18). The lowest one counts, because each start writes records and so raises the watermark that the next start
+   * finds.
+   */
+  readonly unconfirmed: Map<string, number>;
+  readonly bindings: Map<string, Binding>;
+  /** Null: the configuration names the members of the group, because no machine was replaced yet. */
+  members: KnownMembers | null;
+}
+
+/** The members of the group that the cluster map names (P33). */
+export interface KnownMembers {
+  /** Version of that map. */
+  readonly version: number;
+  readonly nodes: readonly PeerAddress[];
+}
+
+export interface IdentityFacts {
+  readonly clusterId: string;
+  readonly nodeId: string;
+  /** All nodes of the group in the order of their replica numbers. */
+  readonly nodeIds: readonly string[];
+  readonly storageId: string;
+  /** The members that the cluster map names. The identity on the disk may still name others (P33). */
+  readonly members?: KnownMembers | null;
+  /** The incarnation with which a new disk begins, 1 by default. */
+  readonly firstIncarnation?: number;
+}
+
+/** Format 1 stores no losses, and format 2 no lost places. With these formats, any damage counts as a new loss. */
+const FORMATS = [1, 2, 3];
+const FORMAT = 3;
+/**
+ * Suffix of the stored cluster id above the oldest protocol level. Such a disk can hold records that releases of the
+ * oldest level misread. The suffix makes those releases refuse the disk as one of another cluster. They print the
+ * stored id, and with it this advice for the operator.
+ */
+const NEWER = " (upgraded: start a newer plogdb)";
+/** Further places are not stored and count as a new loss at each start. */
+const MOST_LOST_PLACES = 1000;
+
+export function encodeIdentity(identity: Identity): Uint8Array {
+  const { bootstrapped, pendingLoss, lossOpen, lostPlaces, learnerOrder, lossReason, level, members, ...common } =
+    identity;
+  const isFirstLevel = level === OLDEST_PROTOCOL_VERSION;
+  const record = {
+    ...common,
+    clusterId: isFirstLevel ? common.clusterId : common.clusterId + NEWER,
+    level: isFirstLevel ? undefined : level,
+    format: FORMAT,
+    born: bootstrapped,
+    unconfirmed: byWatermark(identity),
+    bindings: Object.fromEntries(identity.bindings),
+    // A field with its initial value is omitted.
+    lossOpen: lossOpen || undefined,
+    lostPlaces: lostPlaces.length > 0 ? lostPlaces : undefined,
+    learnerOrder: learnerOrder || undefined,
+    forgot: pendingLoss || undefined,
+    lossReason: lossReason || undefined,
+    members:
+      members === null
+        ? undefined
+        : { version: members.version, addresses: members.nodes.map(({ host, port }) => [host, port]) },
+  };
+  return new TextEncoder().encode(JSON.stringify(record));
+}
+
+/**
+ * Groups the peers by watermark, because most have the same one. The identity must stay small: only a record of up to
+ * 1024 bytes fits on a full disk, and the identity of a group of five is close to that.
+ */
+function byWatermark({ nodeIds, unconfirmed }: Identity): Record<string, number[]> {
+  const places: Record<string, number[]> = {};
+  for (const [nodeId, watermark] of unconfirmed) (places[String(watermark)] ??= []).push(nodeIds.indexOf(nodeId));
+  return places;
+}
+
+function fromWatermarks(nodeIds: readonly string[], places: Record<string, unknown>): Map<string, number> | null {
+  const unconfirmed = new Map<string, number>();
+  for (const [watermark, list] of Object.entries(places)) {
+    if (!isCount(Number(watermark)) || !Array.isArray(list)) return null;
+    for (const place of list) {
+      const nodeId = nodeIds[Number(place)];
+      if (nodeId === undefined) return null;
+      unconfirmed.set(nodeId, Number(watermark));
+    }
+  }
+  return unconfirmed;
+}
+
+/** Undefined if the record is unreadable. */
+function membersFrom(nodeIds: readonly string[], raw: unknown): KnownMembers | null | undefined {
+  if (raw === undefined) return null;
+  if (!isRecord(raw) || !isCount(raw["version"]) || !Array.isArray(raw["addresses"])) return undefined;
+  const nodes: PeerAddress[] = [];
+  for (const [replica, address] of (raw["addresses"] as unknown[]).entries()) {
+    const [host, port] = Array.isArray(address) ? (address as unknown[]) : [];
+    const nodeId = nodeIds[replica];
+    if (typeof host !== "string" || !isCount(port) || nodeId === undefined) return undefined;
+    nodes.push({ replica, nodeId, host, port });
+  }
+  return nodes.length === nodeIds.length ? { version: raw["version"], nodes } : undefined;
+}
+
+/** The level of a new disk. A node without peers can use the newest one at once. */
+function firstLevel({ nodeIds }: IdentityFacts): number {
+  return nodeIds.length === 1 ? NEWEST_LEVEL : OLDEST_PROTOCOL_VERSION;
+}
+
+/**
+ * The identity of a new disk. `lossReason`: why this cannot be the first disk of the replica, or empty if it can be.
+ * With a reason, the node asks its peers what they remember of earlier disks, as after any loss of all state (P29).
+ */
+export function firstIdentity(facts: IdentityFacts, lossReason = ""): Identity {
+  const { clusterId, nodeId, nodeIds, storageId, members = null, firstIncarnation = 1 } = facts;
+  return {
+    ...{ clusterId, nodeId, nodeIds, storageId, members },
+    incarnation: firstIncarnation,
+    level: firstLevel(facts),
+    bootstrapped: facts.nodeIds.length === 1,
+    loss: 0,
+    lossAll: 0,
+    lossOpen: false,
+    lostPlaces: [],
+    learnerOrder: false,
+    pendingLoss: lossReason,
+    lossReason: "",
+    unconfirmed: new Map(),
+    bindings: new Map(),
+  };
+}
+
+/**
+ * The binding that stands in for a replaced node that this node never bound. With it, the new machine is accepted only
+ * if it reports a loss of all state.
+ */
+const UNKNOWN_DISK: Binding = {
+  ...{ storageId: "", incarnation: 0, nonce: 0, first: false, loss: 0, watermark: 0, watermarkBefore: 0 },
+};
+
+/**
+ * Sets the members to `nodeIds`. Where the node id differs, another machine takes over the replica number (P33). What
+ * this node remembers of a replica stays, so the new machine is treated like the old one on an empty disk: it has lost
+ * all state. The caller saves the identity.
+ *
+ * If this node has lost its own state, it passes no binding on to the new machine. Its bindings prove nothing: since
+ * its loss, it may even have bound machines that were already replaced.
+ */
+export function replacePeers(identity: Identity, nodeIds: readonly string[]): void {
+  const { nodeIds: before, bindings, unconfirmed } = identity;
+  const changed = [...nodeIds.keys()].filter((replica) => nodeIds[replica] !== before[replica]);
+  const remembered = changed.map((replica) => bindings.get(before[replica] ?? ""));
+  for (const replica of changed) {
+    bindings.delete(before[replica] ?? "");
+    unconfirmed.delete(before[replica] ?? "");
+  }
+  const hasState = identity.bootstrapped && identity.pendingLoss === "";
+  for (const [at, replica] of hasState ? changed.entries() : []) {
+    bindings.set(nodeIds[replica] ?? "", { ...(remembered[at] ?? UNKNOWN_DISK), first: false });
+  }
+  identity.nodeIds = nodeIds;
+}
+
+/**
+ * The identity of this start, with the next incarnation. Throws NodeError: "foreign" if the record belongs to another
+ * cluster, node or disk, "damaged" if it is unreadable.
+ */
+export function nextIdentity(facts: IdentityFacts, record: Uint8Array): Identity {
+  const old = decodeIdentity(record);
+  const owner = `node ${old.nodeId} of cluster ${old.clusterId} (${old.nodeIds.join(", ")})`;
+  const here = `this data directory belongs to ${owner}`;
+  if (old.clusterId !== facts.clusterId || old.nodeId !== facts.nodeId) {
+    const wanted = `node ${facts.nodeId} of cluster ${facts.clusterId}`;
+    throw new NodeError("foreign", `${here}, not to ${wanted}; set "data" to the directory of this node`);
+  }
+  const { members = null } = facts;
+  const isReplaced = members !== null && mayReplace(old, facts.nodeIds);
+  if (!isReplaced && old.nodeIds.join(" ") !== facts.nodeIds.join(" ")) {
+    const wanted = facts.nodeIds.join(", ");
+    throw new NodeError(
+      "foreign",
+      `${here}; the configuration names ${wanted}: the nodes of a group cannot change, so restore them`,
+    );
+  }
+  if (old.storageId !== facts.storageId) {
+    throw new NodeError(
+      "foreign",
+      `${here}, but its identity was written on another disk: check the order and paths of the volumes`,
+    );
+  }
+  const next = { ...old, incarnation: old.incarnation + 1, level: Math.max(old.level, firstLevel(facts)) };
+  if (isReplaced) replacePeers(next, facts.nodeIds);
+  return { ...next, members };
+}
+
+/**
+ * The members from the cluster map that the identity record has stored. Null if the record has none, or is unreadable.
+ */
+export function storedMembers(record: Uint8Array | null): KnownMembers | null {
+  if (record === null) return null;
+  try {
+    return decodeIdentity(record).members;
+  } catch {
+    return null; // nextIdentity reports the reason
+  }
+}
+
+/** True if the node of this identity is a whole cluster. */
+export function isAlone(record: Uint8Array | null, clusterId: string, nodeId: string): boolean {
+  if (record === null) return false;
+  try {
+    const identity = decodeIdentity(record);
+    return identity.clusterId === clusterId && identity.nodeId === nodeId && identity.nodeIds.length === 1;
+  } catch {
+    return false; // nextIdentity reports the reason
+  }
+}
+
+/** True if the group has as many replicas as before, and this node still has its replica number. */
+function mayReplace({ nodeId, nodeIds }: Identity, members: readonly string[]): boolean {
+  return members.length === nodeIds.length && members.indexOf(nodeId) === nodeIds.indexOf(nodeId);
+}
+
+/** Numbers a loss of all state, above all numbers in `remembered` and in the identity (P31). The caller saves it. */
+export function numberTotalLoss(
+  identity: Identity,
+  reason: string,
+  remembered: { incarnation: number; loss: number },
+): void {
+  identity.incarnation = Math.max(identity.incarnation, remembered.incarnation) + 1;
+  identity.loss = nextLoss(Math.max(identity.loss, remembered.loss));
+  identity.lossAll = identity.loss;
+  identity.lossOpen = true;
+  identity.bootstrapped = true; // the peers remember this node
+  identity.pendingLoss = "";
+  identity.lossReason = reason;
+  identity.unconfirmed.clear(); // the peers drop the watermarks that they remember
+}
+
+/** Records the watermark that the disk was found with at this start (D18). */
+export function recordRecoveredWatermark(identity: Identity, watermark: number): void {
+  const { nodeId, nodeIds, unconfirmed } = identity;
+  for (const peer of nodeIds) {
+    if (peer !== nodeId) unconfirmed.set(peer, Math.min(unconfirmed.get(peer) ?? watermark, watermark));
+  }
+}
+
+/** Returns why this disk lost state, according to what the peer remembers of it, or null (P29). */
+export function judgeOwnDisk(
+  { bootstrapped, unconfirmed }: Identity,
+  recoveredWatermark: number,
+  peer: string,
+  message: BindingMessage,
+): string | null {
+  const found = Math.min(recoveredWatermark, unconfirmed.get(peer) ?? recoveredWatermark);
+  const reason = judgeBinding(message, peer, found);
+  if (reason !== null || bootstrapped || message.first) return reason;
+  return `${peer} has bound another disk for this node before, and this one is empty`;
+}
+
+/** Copies a peer's watermark to its binding if it is more than `slack` higher. Returns true if it did. */
+export function takeWatermark(
+  { bindings }: Identity,
+  { nodeId, incarnation, watermark }: Pick<Peer, "nodeId" | "incarnation" | "watermark">,
+  slack: number,
+): boolean {
+  const binding = bindings.get(nodeId);
+  if (binding === undefined || binding.incarnation !== incarnation) return false;
+  if (watermark <= binding.watermark + slack) return false;
+  binding.watermark = watermark;
+  return true;
+}
+
+/**
+ * Stores the places with lost records of unknown keys. Returns true if they show a new loss (P30).
+ *
+ * Comparing the number of places would not show a new loss, because damage between two places joins them into one.
+ *
+ * One kind of loss has no place: an outdated record that reappears because a newer one was lost. Restoring its key
+ * writes a new record, so the next start does not find this loss again.
+ */
+export function recordLostPlaces(identity: Identity, facts: Pick<StoreFacts, "unknownLosses" | "lostPlaces">): boolean {
+  const known = identity.lostPlaces;
+  const isNew =
+    facts.unknownLosses > facts.lostPlaces.length ||
+    facts.lostPlaces.some((place) => !known.some((other) => isWithin(place, other)));
+  identity.lostPlaces = facts.lostPlaces.slice(0, MOST_LOST_PLACES);
+  return isNew;
+}
+
+function isWithin(place: LostPlace, other: LostPlace): boolean {
+  return place.volume === other.volume && place.life === other.life && place.from >= other.from && place.to <= other.to;
+}
+
+export function nextLoss(loss: number): number {
+  if (loss >= MAX_LOSS)
+    throw new NodeError("damaged", "this disk has reached the maximum number of losses: replace the machine");
+  return loss + 1;
+}
+
+function decodeIdentity(record: Uint8Array): Identity {
+  const damaged = new NodeError("damaged", "the identity record of this node is unreadable: the disk is damaged");
+  let raw: unknown;
+  try {
+    raw = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(record));
+  } catch {
+    throw damaged;
+  }
+  if (!isRecord(raw)) throw damaged;
+  const { format, level = OLDEST_PROTOCOL_VERSION } = raw;
+  if (!isCount(format) || !isCount(level)) throw damaged;
+  if (format > FORMAT || level > NEWEST_LEVEL) {
+    const text = "this data directory was upgraded by a newer release of plogdb: start that release or a later one";
+    throw new NodeError("foreign", text);
+  }
+  if (!FORMATS.includes(format) || !isRecord(raw["bindings"])) throw damaged;
+  const { clusterId: storedId, nodeId, nodeIds, storageId, incarnation, born: bootstrapped } = raw;
+  const { loss = 0, lossAll = 0, lossOpen = false, lostPlaces = [], learnerOrder = false } = raw;
+  const { forgot: pendingLoss = "", lossReason = "", unconfirmed = {} } = raw;
+  const bindings = new Map<string, Binding>();
+  for (const [peer, value] of Object.entries(raw["bindings"])) {
+    const binding = isRecord(value) ? { loss: 0, ...value } : value;
+    if (!isBinding(binding)) throw damaged;
+    bindings.set(peer, binding);
+  }
+  if (typeof storedId !== "string" || typeof nodeId !== "string" || typeof storageId !== "string") throw damaged;
+  if (!isCount(incarnation) || !isCount(loss) || !isCount(lossAll)) throw damaged;
+  if (typeof bootstrapped !== "boolean" || typeof lossOpen !== "boolean" || typeof learnerOrder !== "boolean")
+    throw damaged;
+  if (typeof pendingLoss !== "string" || typeof lossReason !== "string" || !isTexts(nodeIds)) throw damaged;
+  if (!Array.isArray(lostPlaces) || !lostPlaces.every(isLostPlace)) throw damaged;
+  if (loss > MAX_LOSS || lossAll > loss) throw damaged;
+  const watermarks = isRecord(unconfirmed) ? fromWatermarks(nodeIds, unconfirmed) : null;
+  const members = membersFrom(nodeIds, raw["members"]);
+  if (watermarks === null || members === undefined) throw damaged;
+  const losses = { loss, lossAll, lossOpen, lostPlaces, learnerOrder, pendingLoss, lossReason };
+  return {
+    clusterId: level > OLDEST_PROTOCOL_VERSION ? storedId.slice(0, -NEWER.length) : storedId,
+    nodeId,
+    nodeIds,
+    storageId,
+    incarnation,
+    level,
+    bootstrapped,
+    ...losses,
+    unconfirmed: watermarks,
+    bindings,
+    members,
+  };
+}
+
+function isRecord(value: unknown): value is Record<string, unknown> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+function isTexts(value: unknown): value is string[] {
+  return Array.isArray(value) && value.every((item) => typeof item === "string");
+}
+
+function isLostPlace(value: unknown): value is LostPlace {
+  return isRecord(value) && ["volume", "life", "from", "to"].every((name) => isCount(value[name]));
+}
+
+function isBinding(value: unknown): value is Binding {
+  return (
+    isRecord(value) &&
+    typeof value["storageId"] === "string" &&
+    typeof value["first"] === "boolean" &&
+    ["incarnation", "nonce", "loss", "watermark", "watermarkBefore"].every((name) => isCount(value[name]))
+  );
+}
+
+function isCount(value: unknown): value is number {
+  return Number.isSafeInteger(value) && Number(value) >= 0;
+}

@@ -1,0 +1,44 @@
+/** What anti-entropy needs of its node. */
+import type { Key } from "../../base/key.js";
+import type { AntiEntropyMessage } from "../../codec/anti-entropy.js";
+import type { ReplicaId } from "../../paxos/ballot.js";
+import type { Context } from "../../paxos/context.js";
+import type { RestoreInput } from "../../paxos/restore.js";
+import type { Store } from "../../storage/store.js";
+import type { HashRanges } from "../gate/ranges.js";
+import type { SlotGate } from "../gate/slot-gate.js";
+import type { Pace } from "../common/pace.js";
+
+export interface AntiEntropyHost {
+  readonly context: Context;
+  readonly store: Store;
+  readonly pace: Pace;
+  readonly ranges: HashRanges;
+  readonly slots: SlotGate;
+  /** The peer knows which slots this replica takes part in. Otherwise it would misunderstand a list. */
+  knowsSlots(peer: ReplicaId): boolean;
+  /** This replica still has to import slots. Until then, its loss of all state does not count as repaired. */
+  hasImports(): boolean;
+  /** Returns false if the peer is not connected or its queue is full. */
+  send(peer: ReplicaId, message: AntiEntropyMessage): boolean;
+  isReady(peer: ReplicaId): boolean;
+  /** Asks a peer for its newest chosen entry. With `recover`, the peer first recovers the next position. */
+  fetch(peer: ReplicaId, key: Key, position: number, recover: boolean): void;
+  /** Opens an instance of the key, which recovers an undecided position (P27). */
+  openInstance(key: Key): void;
+  restore(key: Key, input: RestoreInput): void;
+  /** Deletes the records of the key. */
+  drop(key: Key): void;
+  /** An instance exists: something about the key is in flight. */
+  hasInstance(key: Key): boolean;
+  /** Clients come first: anti-entropy does nothing now (P26). */
+  isBusy(): boolean;
+  /** Clients wait too long: anti-entropy slows down. */
+  hasPressure(): boolean;
+  /** Every peer has bound the last loss of this node (P31). */
+  isFenced(): boolean;
+  /** Damage was found that no loss covers yet (P30). */
+  markDamaged(): void;
+  /** Every key was restored (P31). */
+  closeLoss(): void;
+}

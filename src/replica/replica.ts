@@ -1,0 +1,542 @@
+/**
+ * One replica of a group, from start to close. It builds and connects the parts of a node, and its state decides what
+ * they may do. The replica serves when its identity is durable, and votes after its bootstrap (P29). Clients use it as
+ * a KeyService.
+ */
+import type { Key } from "../base/key.js";
+import type { RelayMessage } from "../codec/control.js";
+import { NEWEST_LEVEL } from "../base/levels.js";
+import type { ReplicaId } from "../paxos/ballot.js";
+import type { Context } from "../paxos/context.js";
+import type { Operation } from "../values/operation.js";
+import type { StoreSink, StoreStatus } from "../storage/store.js";
+import { repairDamaged } from "./damaged-records.js";
+import { Expiry } from "./expiry/expiry.js";
+import { GroupKeys } from "./group-keys.js";
+import { RequestGate, type NodeState, type Refusal, refusalOf } from "./loop/requests.js";
+import { ClientTable } from "./loop/client-table.js";
+import { IdentityRecord } from "./peers/identity-record.js";
+import type { Collection } from "./collection/collection.js";
+import { connectCollection } from "./collection/connect.js";
+import { Inspections } from "./inspect.js";
+import { countBySlot, countLiveKeys, scanLiveKeys } from "./key-scan.js";
+import { EventLoopStall } from "./loop/event-loop-stall.js";
+import { connectPulse } from "./connect-pulse.js";
+import { LATE_TICKS, type Pulse } from "./loop/pulse.js";
+import { followMap, REPLACED } from "./change-members.js";
+import { PeerSessions } from "./peers/peer-sessions.js";
+import { Losses } from "./peers/losses.js";
+import { RangeMoves } from "./moves/range-moves.js";
+import { Once } from "../base/once.js";
+import { NodeError } from "./common/node-error.js";
+import { PeerInput } from "./peer-input.js";
+import { Repair } from "./repair/repair.js";
+import { helloOf, type NodeParts } from "./parts.js";
+import { readStatistics } from "./stats/statistics.js";
+import type { ChangeListener, ReplySink } from "../values/keys.js";
+import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "./service.js";
+import { Counters } from "./common/counters.js";
+import type { PassFindings } from "./repair/findings.js";
+import { TurnLoop } from "./loop/turn.js";
+
+/** Interval for reading the flush time from the store, and for judging the clocks. */
+const SAMPLE_TICKS = 128;
+
+export class ReplicaNode implements KeyService, StoreSink {
+  readonly servesAllKeys = true;
+  readonly holds = (): boolean => true;
+  readonly #parts: NodeParts;
+  readonly #context: Context;
+  readonly #counters = new Counters();
+  readonly #gate: RequestGate;
+  readonly #sessions: PeerSessions;
+  readonly #turns: TurnLoop;
+  readonly #inspections: Inspections;
+  readonly #input: PeerInput;
+  readonly #repair: Repair;
+  readonly #expiry: Expiry;
+  readonly #record: IdentityRecord;
+  readonly #losses: Losses;
+  readonly #collection: Collection;
+  readonly #stall: EventLoopStall;
+  readonly #pulse: Pulse;
+  readonly moves: RangeMoves;
+  #state: NodeState = "loading";
+  /** Callback for the result of the start; null after it was called. */
+  #starting: ((error: NodeError | null) => void) | null = null;
+  readonly #leaving: Once;
+  #failure = "";
+  #suspension: Refusal | null = null;
+  #sampleTick = 0;
+  #flushUs = 0;
+
+  constructor(parts: NodeParts) {
+    this.#parts = parts;
+    this.#context = parts.context;
+    // All connections end, so that the peers notice at once.
+    this.#leaving = new Once(parts.transport.close.bind(parts.transport));
+    const { context, identity, store, clock, requestTicks } = parts;
+    this.#stall = new EventLoopStall(clock.tick());
+    this.#record = new IdentityRecord(store, identity, parts.identityPosition, parts.identityDamaged);
+    this.#losses = this.#newLosses();
+    this.#sessions = this.#newSessions();
+    const clients = new ClientTable();
+    this.#turns = this.#newTurns(clients);
+    const [turns, counters, stall] = [this.#turns, this.#counters, this.#stall];
+    const { majority } = this.#sessions;
+    this.#gate = new RequestGate({ majority, clock, context, turns, clients, counters, requestTicks, stall });
+    this.#repair = this.#newRepair();
+    this.#collection = this.#newCollection();
+    this.#expiry = new Expiry({ context, store, clients, counters, requestTicks, turns });
+    this.#inspections = new Inspections(context, clock, identity);
+    const [save, leave] = [this.#saveIdentity.bind(this), this.#leave.bind(this)];
+    followMap({ parts, sessions: this.#sessions, isOver: () => this.#isOver(), save, leave });
+    this.moves = new RangeMoves({ parts, turns, repair: this.#repair, isServing: () => this.isServing });
+    const workers = { turns, repair: this.#repair, expiry: this.#expiry, collection: this.#collection };
+    this.#pulse = connectPulse({ ...workers, node: this, clock, stall, sessions: this.#sessions, beat: this.#beat });
+    this.#input = this.#newInput();
+  }
+
+  #newRepair(): Repair {
+    const [parts, sessions, turns] = [this.#parts, this.#sessions, this.#turns];
+    const hasHorizons = (): boolean => this.#collection.isRestored;
+    const hasImports = (): boolean => this.moves.hasImports;
+    return new Repair({ parts, sessions, turns, gate: this.#gate, losses: this.#losses, hasHorizons, hasImports });
+  }
+
+  #newCollection(): Collection {
+    return connectCollection({
+      parts: this.#parts,
+      turns: this.#turns,
+      sessions: this.#sessions,
+      losses: this.#losses,
+      acceptsLoss: () => this.#repair.antiEntropy.acceptsLoss,
+      mustYield: () => this.#repair.antiEntropy.waitsForRanges || this.moves.mustYield,
+      expiredValues: () => this.#expiry.waiting,
+      isRestoring: () => this.#repair.stats.restoring,
+      isServing: () => this.isServing,
+      read: this.read.bind(this),
+      write: this.write.bind(this),
+      onHorizons: () => {
+        this.#repair.antiEntropy.restoreLearners();
+      },
+      onAlarm: this.#alarm.bind(this),
+    });
+  }
+
+  #newInput(): PeerInput {
+    const { events } = this.#parts;
+    const [sessions, turns, repair, inspections] = [this.#sessions, this.#turns, this.#repair, this.#inspections];
+    const [pulse, collection, counters] = [this.#pulse, this.#collection, this.#counters];
+    const parts = { ...this.#parts, pulse, sessions, turns, repair, inspections, collection, counters };
+    return new PeerInput({ ...parts, isServing: () => this.isServing, onPeer: events.onPeer.bind(events) });
+  }
+
+  #newLosses(): Losses {
+    const { context, identity, transport } = this.#parts;
+    return new Losses({
+      context,
+      identity,
+      save: this.#saveIdentity.bind(this),
+      announce: () => {
+        transport.changeHello(helloOf(this.#parts));
+        this.#sessions.onLossAnnounced();
+      },
+      fencedLoss: () => this.#sessions.fencedLoss,
+    });
+  }
+
+  #newSessions(): PeerSessions {
+    const { context, identity, transport, store, clock, time, reachability, map, relay } = this.#parts;
+    return new PeerSessions({
+      reachability,
+      map,
+      relay,
+      onBadMap: (nodeId) => {
+        this.#alarm(`${nodeId} sent an unreadable cluster map, which is ignored`);
+      },
+      clock,
+      time,
+      context,
+      identity,
+      transport,
+      counters: this.#counters,
+      cutOffTicks: this.#parts.cutOffTicks,
+      isServing: () => this.isServing,
+      isRestoring: () => this.#repair.stats.restoring,
+      recoveredWatermark: store.facts.recoveredWatermark,
+      watermark: () => store.watermark(),
+      flushUs: () => (context.mayVote ? Math.round(this.#flushUs) : 0),
+      saveIdentity: this.#saveIdentity.bind(this),
+      onReadiness: () => {
+        this.#judge();
+      },
+      onBootstrapped: () => {
+        this.#beginServing();
+      },
+      onPeerLoss: (replica) => {
+        this.#turns.fencePeer(replica);
+      },
+      onLostState: (reason) => {
+        this.#onLostState(reason);
+        if (identity.bootstrapped) this.#parts.events.onOldCopy?.(reason);
+      },
+      onRemembered: (remembered) => {
+        this.#losses.recordTotalLoss(remembered, () => {
+          // Instances from before the loss would vote with state that the disk no longer holds (P31).
+          this.#turns.clear();
+          this.#collection.onLostState();
+          this.moves.onLostState();
+          this.#beginServing();
+        });
+      },
+      onFence: () => {
+        this.#repair.antiEntropy.restoreLearners();
+      },
+      onFatal: (error) => {
+        this.#fail(error);
+      },
+    });
+  }
+
+  #newTurns(clients: ClientTable): TurnLoop {
+    const { context, store, clock, time, ranges, slotNotes } = this.#parts;
+    return new TurnLoop({
+      ranges,
+      slotNotes,
+      clock,
+      time,
+      context,
+      store,
+      clients,
+      counters: this.#counters,
+      stall: this.#stall,
+      sessions: this.#sessions,
+      onInput: (tick) => {
+        this.#pulse.onInput(tick);
+      },
+      onOwnReply: (message) => this.#inspections.onReply(context.self, message),
+      onAlarm: (key, text) => {
+        this.#alarm(`${JSON.stringify(key.slice(1))}: ${text}`);
+      },
+      onDamaged: this.#losses.markDamaged.bind(this.#losses),
+      flushUs: () => this.#flushUs,
+      onBatchFailed: (status) => {
+        this.#storeFailed(`a batch could not be written (${status})`);
+      },
+    });
+  }
+
+  /** Makes the new incarnation durable and then listens. `serving` is called once, with null or an error. */
+  start(serving: (error: NodeError | null) => void): void {
+    this.#starting = serving;
+    this.#saveIdentity(() => {
+      if (this.#state === "loading") this.#listen();
+    });
+  }
+
+  #listen(): void {
+    const { transport, identity } = this.#parts;
+    transport.requireVersion(identity.level);
+    transport.start(this.#input, helloOf(this.#parts), (error) => {
+      if (this.#state !== "loading") return;
+      if (error !== null) {
+        this.#fail(new NodeError("listen", `cannot listen for peers: ${error.message}`));
+        return;
+      }
+      this.#state = "waiting";
+      if (identity.bootstrapped && identity.pendingLoss === "") this.#beginServing();
+      this.#pulse.start();
+      this.#started(null);
+    });
+  }
+
+  #started(error: NodeError | null): void {
+    const done = this.#starting;
+    this.#starting = null;
+    done?.(error);
+  }
+
+  /** May be called repeatedly and in every state. */
+  close(done: () => void): void {
+    this.#stop("closed", "the node is closing");
+    this.#leaving.run(() => {
+      this.#parts.store.close(done);
+    });
+  }
+
+  write(key: Key, operation: Operation, sink: ReplySink, tag: number): void {
+    this.#gate.write(key, operation, sink, tag, this.#refusal());
+  }
+
+  read(key: Key, sink: ReplySink, tag: number): void {
+    this.#gate.read(key, sink, tag, this.#refusal());
+  }
+
+  inspect(key: Key, done: (views: readonly PLogView[]) => void): void {
+    this.#inspections.ask(key, this.#turns, this.#isOver(), done);
+  }
+
+  #isOver(): boolean {
+    return this.#state === "failed" || this.#state === "closed";
+  }
+
+  get isCutOff(): boolean {
+    return this.#sessions.majority.isCutOff;
+  }
+
+  get isServing(): boolean {
+    return this.#state === "serving";
+  }
+
+  /** The time that decides expiry, and the protocol level of the group (P34). */
+  get facts(): Pick<Readonly<Context>, "wallMs" | "level"> {
+    return this.#context;
+  }
+
+  readonly keysInMemory: TurnLoop["keysInMemory"] = (span, limit) =>
+    this.#isOver() ? { keys: [], until: span.until } : this.#turns.keysInMemory(span, limit);
+
+  countKeys(): number {
+    return countLiveKeys(this.#parts.store);
+  }
+
+  countBySlot(database: number): Uint32Array {
+    return countBySlot(this.#parts.store, database);
+  }
+
+  scanKeys(cursor: bigint, limit: number, visit: (key: Key) => void, prefix = ""): bigint {
+    const source = { store: this.#parts.store, wallMs: this.#context.wallMs, keysInMemory: this.keysInMemory };
+    return this.#isOver() ? 0n : scanLiveKeys({ ...source, prefix }, cursor, limit, visit);
+  }
+
+  groupKeys(group: number): GroupKeys | null {
+    return this.isServing && group === this.#parts.group
+      ? new GroupKeys({ ...this.#parts, slots: this.#turns.slots, keysInMemory: this.keysInMemory }, () => this.stats())
+      : null;
+  }
+
+  now(): Now {
+    return this.#parts.time.now();
+  }
+
+  stats(): NodeStats {
+    const [sessions, counters, turns] = [this.#sessions, this.#counters, this.#turns];
+    const state = this.isServing && this.#suspension !== null ? "waiting" : this.#state;
+    const parts = { ...this.#parts, state, sessions, counters, turns, expiry: this.#expiry };
+    const [antiEntropy, collection, store] = [this.#repair.stats, this.#collection.stats, parts.store.stats()];
+    return readStatistics({ ...parts, antiEntropy, collection, store });
+  }
+
+  get nodeIds(): readonly string[] {
+    return this.#parts.identity.nodeIds;
+  }
+
+  reaches(peer: ReplicaId): boolean {
+    return this.#context.suspected[peer] === false;
+  }
+
+  sendRelay(peer: ReplicaId, message: RelayMessage): boolean {
+    return !this.#isOver() && this.#sessions.sendRelay(peer, message);
+  }
+
+  isReachable(nodeId: string): boolean {
+    return this.reaches(this.nodeIds.indexOf(nodeId));
+  }
+
+  listen(listener: ChangeListener | null): void {
+    this.#turns.listener = listener;
+  }
+
+  groupStats(): readonly GroupStats[] {
+    return [{ group: this.#parts.group, stats: this.stats() }];
+  }
+
+  verifyNow(done: (found: Readonly<PassFindings>) => void): void {
+    this.#repair.antiEntropy.verifyNow(done);
+  }
+
+  acceptLoss(): boolean {
+    const accepted = this.#repair.antiEntropy.acceptLoss();
+    if (accepted) this.#alarm("an operator accepted the loss of data that this replica and another one have lost");
+    return accepted;
+  }
+
+  #refusal(): Refusal | null {
+    return this.#state === "serving"
+      ? this.#suspension
+      : refusalOf(this.#state, this.#parts.identity.pendingLoss, this.#sessions, this.#failure);
+  }
+
+  onDurable(token: number, status: StoreStatus): void {
+    this.#turns.onDurable(token, status);
+    // A success proves the durability of a record only if all earlier batches succeeded too (P29, P31).
+    this.#record.onDurable(this.#turns.endedThrough, status);
+    this.#collection.onDurable(token, status);
+    if (status === "ok" && this.#record.putCopy()) this.#turns.schedule();
+  }
+
+  onRead(tag: number, status: StoreStatus, value: Uint8Array | null): void {
+    if (!this.moves.reads.onRead(tag, status, value)) this.#turns.onRead(tag, status, value);
+  }
+
+  onFailed(message: string): void {
+    this.#storeFailed(message);
+  }
+
+  onDamaged(key: Key, position: number): void {
+    if (this.#isOver()) return;
+    const [parts, turns, losses, isServing] = [this.#parts, this.#turns, this.#losses, this.isServing];
+    const [save, read, onAlarm] = [this.#saveIdentity.bind(this), this.read.bind(this), this.#alarm.bind(this)];
+    repairDamaged({ parts, turns, losses, isServing, save, read, onAlarm }, key, position);
+  }
+
+  #saveIdentity(done: () => void): void {
+    this.#record.put(this.#turns.nextToken, done);
+    this.#turns.schedule();
+  }
+
+  #beginServing(): void {
+    if (this.#state !== "waiting") return; // the node failed or was closed meanwhile
+    this.#state = "serving";
+    this.#judgeVote();
+    this.#parts.events.onBootstrapped();
+  }
+
+  #judgeVote(): void {
+    this.#context.mayVote = this.isServing && !this.#parts.identity.learnerOrder && this.#suspension === null;
+    this.#turns.wakeAll();
+  }
+
+  /**
+   * "blank": the disk is empty, and no peer has remembered another one. "confirmed": since this start, all peers have
+   * reported what they remember of it (P29).
+   */
+  get disk(): "blank" | "lost" | "unconfirmed" | "confirmed" {
+    const { bootstrapped, pendingLoss, unconfirmed } = this.#parts.identity;
+    if (pendingLoss !== "") return "lost";
+    if (!bootstrapped) return "blank";
+    return unconfirmed.size > 0 ? "unconfirmed" : "confirmed";
+  }
+
+  /** The disk that this replica remembers of a peer; empty if it knows none. */
+  storageIdOf(nodeId: string): string {
+    return this.#parts.identity.bindings.get(nodeId)?.storageId ?? "";
+  }
+
+  /** The disk is an old copy. That is a loss of all state here too, unless all peers have already judged the disk. */
+  distrustDisk(reason: string): void {
+    if (this.disk === "unconfirmed") this.#onLostState(reason);
+  }
+
+  /** With a reason, the replica neither votes nor serves. Null ends that. Nothing is stored (M14). */
+  suspend(reason: string | null): void {
+    if (this.#isOver() || reason === (this.#suspension?.message ?? null)) return;
+    this.#suspension = reason === null ? null : { code: "LOADING", message: reason };
+    this.#judgeVote();
+  }
+
+  /** The group's level, as far as the peers met so far show it. A new disk stores the level only when it has met all. */
+  get knownLevel(): number {
+    const met = this.#sessions.peers.filter(({ incarnation }) => incarnation > 0);
+    return Math.max(this.#context.level, Math.min(NEWEST_LEVEL, ...met.map(({ version }) => version)));
+  }
+
+  /** This disk cannot be trusted. So all work on it ends, and the peers are asked what they remember of it (P29). */
+  #onLostState(reason: string): void {
+    if (this.#isOver()) return;
+    this.#alarm(`this disk lost state: ${reason}; each key gets its vote back when it is restored`);
+    this.#parts.identity.pendingLoss = reason;
+    if (this.#state === "serving") {
+      this.#state = "waiting";
+      this.#context.mayVote = false;
+      this.#turns.clear();
+      this.#collection.onLostState();
+      this.moves.onLostState();
+      this.#gate.drain(`this disk lost state: ${reason}`);
+    }
+    this.#saveIdentity(() => undefined);
+  }
+
+  /** An operator's order: with `on`, the node stops voting. `done` is called when the order is durable (P30). */
+  setLearner(on: boolean, done: () => void): void {
+    const { identity } = this.#parts;
+    identity.learnerOrder = on;
+    if (on) this.#context.mayVote = false;
+    this.#saveIdentity(() => {
+      this.#judgeVote();
+      done();
+    });
+  }
+
+  readonly #beat = (lateTicks: number): void => {
+    const { clock, context, time, store, events, requestTicks } = this.#parts;
+    context.tick = clock.tick();
+    context.wallMs = time.earliestMs();
+    if (lateTicks > LATE_TICKS) this.#sessions.restartSilence();
+    if (lateTicks >= requestTicks) {
+      events.onPeer(`the event loop was blocked for ${String(lateTicks)} ms; waiting writes are refused as BUSY`);
+    }
+    context.stallTicks = this.#stall.at(context.tick);
+    if (context.tick >= this.#sampleTick) {
+      this.#sampleTick = context.tick + SAMPLE_TICKS;
+      this.#flushUs = store.stats().flushUs;
+      time.judge();
+    }
+    this.#turns.checkFreeSpace();
+    this.#sessions.beat(lateTicks);
+    this.#losses.beat();
+    if (this.#state === "serving") {
+      this.#repair.beat(lateTicks);
+      this.#collection.beat();
+      this.moves.beat();
+      this.#expiry.beat(this.#repair.hasPressure);
+    }
+    this.#inspections.expire(context.tick);
+    this.#turns.answerOverdue();
+    this.#judge();
+  };
+
+  #judge(): void {
+    if (this.#sessions.judge(this.#flushUs)) this.#turns.wakeAll();
+  }
+
+  #alarm(text: string): void {
+    this.#counters.alarms++;
+    this.#parts.events.onAlarm(text);
+  }
+
+  #storeFailed(message: string): void {
+    if (!this.#context.storeWorks) return;
+    this.#context.storeWorks = false;
+    this.#fail(new NodeError("io", `the store failed: ${message}`));
+  }
+
+  /** Another machine has the replica number of this node (P33). */
+  #leave(): void {
+    this.#stop("failed", REPLACED);
+    this.#parts.events.onWarning(REPLACED);
+    this.#started(new NodeError("foreign", REPLACED));
+  }
+
+  #fail(error: NodeError): void {
+    if (this.#isOver()) return;
+    this.#stop("failed", error.message);
+    if (this.#starting === null) this.#parts.events.onFatal(error);
+    else this.#started(error);
+  }
+
+  /** Stops voting and serving. The outcome of pending writes is reported as unknown. */
+  #stop(state: "failed" | "closed", why: string): void {
+    if (this.#state === "closed") return;
+    this.#state = state;
+    this.#failure = why;
+    this.#context.mayVote = false;
+    this.#pulse.stop();
+    this.#turns.stop();
+    this.#gate.drain(why);
+    this.#inspections.endAll();
+    this.#repair.antiEntropy.end();
+    if (state === "failed") this.#leaving.run(() => undefined);
+  }
+}

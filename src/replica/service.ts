@@ -1,0 +1,75 @@
+/**
+ * The service that a node offers to the modules above it: writes, strong reads and statistics. It uses callbacks with a
+ * tag; the public API wraps them in promises.
+ */
+import type { Key } from "../base/key.js";
+import type { ChangeListener, Keys } from "../values/keys.js";
+import type { Now } from "./common/cluster-time.js";
+import type { GroupKeys } from "./group-keys.js";
+import type { PassFindings } from "./repair/findings.js";
+import type { Ballot, ReplicaId } from "../paxos/ballot.js";
+import type { NodeStats } from "./stats/statistics.js";
+
+export type { NodeStats, Now };
+
+/** One replica's state of a key, for operators (PLOG). */
+export interface PLogView {
+  readonly replica: ReplicaId;
+  readonly nodeId: string;
+  /** False if the replica did not answer in time. The other fields are meaningless then. */
+  readonly answered: boolean;
+  readonly votes: boolean;
+  readonly chosenIndex: number;
+  readonly leader: ReplicaId;
+  readonly accepted: Ballot;
+}
+
+/** A group of this node, with the node's state in it. */
+export interface GroupStats {
+  readonly group: number;
+  readonly stats: NodeStats;
+}
+
+export interface KeyService extends Keys {
+  /**
+   * True if the node also serves keys of other groups, by passing the operations to their nodes. Otherwise it refuses
+   * such operations with ELSEWHERE.
+   */
+  readonly servesAllKeys: boolean;
+  /** True if none of the node's groups has had a majority for a while. Clients should use another node. */
+  readonly isCutOff: boolean;
+  /** True if this node has a replica of the key's group, and so learns of changes. The key need not exist. */
+  holds(key: Key): boolean;
+  now(): Now;
+  /** Queries every replica for its state of the key. `done` is called once. */
+  inspect(key: Key, done: (views: readonly PLogView[]) => void): void;
+  /** Merged over all groups of the node. */
+  stats(): NodeStats;
+  groupStats(): readonly GroupStats[];
+  /** Replaces the listener for changed keys; null removes it. */
+  listen(listener: ChangeListener | null): void;
+  /** Advice for clients: the node is reachable, as far as this one knows. */
+  isReachable(nodeId: string): boolean;
+  /** Orders the node to vote or not (P30). `done` is called when the order is durable and in force. */
+  setLearner(on: boolean, done: () => void): void;
+  /** Starts a pass of anti-entropy and reports its findings (P28), or those of the last pass if the node stops. */
+  verifyNow(done: (found: Readonly<PassFindings>) => void): void;
+  /**
+   * An operator gives up data that this replica and another one lost before either was repaired (P31). This replica
+   * votes for them again, and acknowledged writes may be gone permanently. Returns false if no loss waits for this
+   * decision.
+   */
+  acceptLoss(): boolean;
+  /** Number of live user keys at this replica, in all databases. */
+  countKeys(): number;
+  /** The same for one database, by hash slot. */
+  countBySlot(database: number): Uint32Array;
+  /**
+   * Visits the live user keys among about `limit` keys from `cursor` on (0 = the beginning). Returns the next cursor, 0
+   * at the end. A key that exists during the whole scan is visited exactly once. Keys that do not begin with
+   * `prefix` may be left out.
+   */
+  scanKeys(cursor: bigint, limit: number, visit: (key: Key) => void, prefix?: string): bigint;
+  /** The keys of one group, for backups. Null: this node is no member, or does not serve. */
+  groupKeys(group: number): GroupKeys | null;
+}

@@ -1,0 +1,61 @@
+/** What a node without a group reports: its store and its clock. Everything about replicas is empty. */
+import { firstIdentity } from "../peers/identity.js";
+import type { ClusterTime } from "../common/cluster-time.js";
+import type { Store } from "../../storage/store.js";
+import { noFindings } from "../repair/findings.js";
+import { DIGEST_BUCKETS } from "../../storage/store.js";
+import { Counters } from "../common/counters.js";
+import { type NodeStats, readStatistics, type ReplicaParts } from "./statistics.js";
+
+export interface SpareParts {
+  readonly nodeId: string;
+  readonly clusterId: string;
+  readonly store: Store;
+  readonly time: ClusterTime;
+}
+
+const SESSIONS: ReplicaParts["sessions"] = {
+  majority: { own: { type: "standing", votes: "none", space: "enough" }, isCutOff: false },
+  waitingFor: () => [],
+  unfenced: () => [],
+  peer: () => {
+    throw new Error("a node without a group has no peers");
+  },
+};
+
+export function statisticsOfSpare({ nodeId, clusterId, store, time }: SpareParts): NodeStats {
+  const first = firstIdentity({ clusterId, nodeId, nodeIds: [nodeId], storageId: store.facts.storageId });
+  const identity = { ...first, bootstrapped: false }; // it has no vote
+  return readStatistics({
+    state: "spare",
+    context: { self: 0, replicas: 1, level: identity.level, tick: 0, suspected: [false], slowSinceTick: [0] },
+    time,
+    identity,
+    sessions: SESSIONS,
+    turns: { instances: 0, undecided: () => ({ level1: 0, level2: 0 }) },
+    counters: new Counters(),
+    antiEntropy: {
+      restoring: false,
+      hasCompared: true,
+      passes: 0,
+      bucketsDone: DIGEST_BUCKETS,
+      backlog: 0,
+      backlogAgeTicks: 0,
+      keysFetched: 0,
+      found: noFindings(),
+      sinceTicks: -1,
+    },
+    collection: {
+      waiting: 0,
+      sinceTicks: 0,
+      collected: 0,
+      succeeded: 0,
+      failed: 0,
+      problem: "",
+      frozen: 0,
+      longestFrozenTicks: 0,
+    },
+    expiry: { waiting: 0 },
+    store: store.stats(),
+  });
+}

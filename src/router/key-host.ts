@@ -1,0 +1,85 @@
+/**
+ * Carries out operations on this node's keys for nodes that do not hold these keys (remote-keys.ts), and sends back the
+ * outcomes.
+ */
+import { ByteWriter } from "../base/cursor.js";
+import { encodeKeyCall, type KeyCall } from "../codec/key-call.js";
+import type { ReadOutcome, WriteOutcome } from "../values/operation.js";
+import type { Clock } from "../base/clock.js";
+import type { KeyService } from "../replica/service.js";
+import type { ReplySink } from "../values/keys.js";
+
+export type KeyRequest = Extract<KeyCall, { readonly type: "read" | "write" }>;
+
+export interface KeyHostParts {
+  readonly clock: Clock;
+  /** The keys of this node's own groups. */
+  readonly keys: Pick<KeyService, "read" | "write">;
+  readonly requestTicks: number;
+}
+
+/** Returns false if no peer takes the message now. */
+export type SendToNode = (node: string, bytes: Uint8Array) => boolean;
+
+interface Caller {
+  readonly node: string;
+  readonly number: number;
+}
+
+interface Unsent {
+  readonly node: string;
+  readonly bytes: Uint8Array;
+  readonly untilTick: number;
+}
+
+/** Interval for trying again to send outcomes that no connection could take. */
+const REPEAT_TICKS = 10;
+
+export class KeyHost implements ReplySink {
+  readonly #parts: KeyHostParts;
+  readonly #sendTo: SendToNode;
+  readonly #callers = new Map<number, Caller>();
+  readonly #writer = new ByteWriter();
+  #unsent: Unsent[] = [];
+  #lastTag = 0;
+
+  constructor(parts: KeyHostParts, sendTo: SendToNode) {
+    this.#parts = parts;
+    this.#sendTo = sendTo;
+  }
+
+  serve(node: string, request: KeyRequest): void {
+    const tag = ++this.#lastTag;
+    this.#callers.set(tag, { node, number: request.number });
+    if (request.type === "read") this.#parts.keys.read(request.key, this, tag);
+    else this.#parts.keys.write(request.key, request.operation, this, tag);
+  }
+
+  onRead(tag: number, outcome: ReadOutcome): void {
+    this.#answer(tag, (number) => ({ type: "read-outcome", number, outcome }));
+  }
+
+  onWrite(tag: number, outcome: WriteOutcome): void {
+    this.#answer(tag, (number) => ({ type: "write-outcome", number, outcome }));
+  }
+
+  #answer(tag: number, answerOf: (number: number) => KeyCall): void {
+    const caller = this.#callers.get(tag);
+    this.#callers.delete(tag);
+    if (caller === undefined) return;
+    this.#writer.reset();
+    encodeKeyCall(this.#writer, answerOf(caller.number));
+    const { clock, requestTicks } = this.#parts;
+    this.#send({ node: caller.node, bytes: this.#writer.copy(), untilTick: clock.tick() + requestTicks });
+  }
+
+  #send(answer: Unsent): void {
+    const { clock } = this.#parts;
+    if (this.#sendTo(answer.node, answer.bytes) || clock.tick() > answer.untilTick) return;
+    this.#unsent.push(answer);
+    if (this.#unsent.length > 1) return;
+    clock.after(REPEAT_TICKS, () => {
+      for (const one of this.#unsent.splice(0)) this.#send(one);
+    });
+  }
+}

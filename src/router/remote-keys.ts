@@ -1,0 +1,371 @@
+/**
+ * Operations on keys of groups that this node is not a member of, and on keys that are being moved. A member of the
+ * key's group carries out the operation and sends back the outcome (key-host.ts). So every node serves every key, also
+ * for clients that know a single address. Each attempt goes to the group that holds the key at that time. So a move
+ * delays an operation, but does not let it fail.
+ *
+ * A write is sent again only if it was never sent, or if a member has answered that it was not applied and never will
+ * be. If no outcome comes, the write ends as UNKNOWN. A read can be repeated at any member.
+ */
+import { ByteReader, ByteWriter, joinPieces } from "../base/cursor.js";
+import type { Key } from "../base/key.js";
+import { decodeKeyCalls, encodeKeyCall, type KeyCall } from "../codec/key-call.js";
+import type { Operation, RefuseCode, WriteOutcome } from "../values/operation.js";
+import type { TimerHandle } from "../base/clock.js";
+import { IGNORE_REPLIES, type ReplySink } from "../values/keys.js";
+import { KeyHost, type KeyHostParts } from "./key-host.js";
+import { KeyOrder, type OrderedCall } from "./key-order.js";
+import type { Reachability } from "../mesh/reachability.js";
+import type { Relay } from "../mesh/relay.js";
+
+/** Interval at which unsent batches are tried again, and members that do not answer are checked. */
+const CHECK_TICKS = 10;
+/** When a member has been unreachable for this long, another one is asked. */
+const LOST_TICKS = 500;
+/**
+ * Replaces LOST_TICKS for writes. A sent write cannot be repeated, and the member may only be overloaded, so it gets
+ * more time.
+ */
+const LOST_WRITE_TICKS = 1500;
+/** The caller waits this much longer than the member's time limit, because the outcome takes time to travel back. */
+const TRAVEL_TICKS = 500;
+
+/** Refusals after which another member may accept the operation. */
+const ANOTHER_MAY: ReadonlySet<RefuseCode> = new Set(["LOADING", "FAILED", "ELSEWHERE"]);
+
+type Outcome = Extract<KeyCall, { readonly type: "read-outcome" | "write-outcome" }>;
+
+interface Call extends OrderedCall {
+  readonly number: number;
+  readonly message: Uint8Array;
+  readonly sink: ReplySink;
+  readonly tag: number;
+  /** Null while earlier calls on the key come first. */
+  batch: Batch | null;
+  /**
+   * The call is not repeated after this tick. Otherwise members that refuse it, or do not answer, could hold it
+   * permanently.
+   */
+  repeatUntilTick: number;
+  deadlineTick: number;
+}
+
+/** A read, or writes of one key that travel together. */
+interface Batch {
+  readonly key: Key;
+  /** The calls that have not ended, in their order. */
+  readonly calls: Set<Call>;
+  /** The members of the group that held the key at the last attempt, the nearest first. */
+  members: readonly string[];
+  /** False if no peer has taken the batch yet, or if it has to be repeated. */
+  isSent: boolean;
+  /** Index in `members` of the one that is asked. */
+  at: number;
+  refusals: number;
+  /** When the member was last known to be reachable. */
+  reachedTick: number;
+  /** The member was unreachable at the last check, so messages on their way may be lost. */
+  isCut: boolean;
+  /** Calls that the member has refused, and that may be repeated. */
+  readonly refused: Map<Call, Outcome>;
+  /** Number of the last call that may have taken effect. Earlier calls must not be repeated, to keep the order. */
+  lastNumber: number;
+}
+
+export interface RemoteKeysParts extends KeyHostParts {
+  readonly nodeId: string;
+  readonly relay: Relay;
+  /** The members of the group that holds the key now. This node can be one of them. */
+  readonly membersOf: (key: Key) => readonly string[];
+  readonly reachability: Reachability;
+  /** While this is true, a call that no peer takes does not wait for one. */
+  readonly isCutOff?: () => boolean;
+  /**
+   * Calls are numbered from here. The value differs after each start, so that outcomes for an earlier process match no
+   * call.
+   */
+  readonly firstCall: number;
+}
+
+/** ELSEWHERE ends a call only if no member took it in time. A client cannot try anywhere else. */
+function forClient<T extends Outcome["outcome"]>(outcome: T): T {
+  if (!("code" in outcome) || outcome.code !== "ELSEWHERE") return outcome;
+  return { ...outcome, code: "NOQUORUM", message: `no node serves the key now: ${outcome.message}` };
+}
+
+export class RemoteKeys {
+  readonly #parts: RemoteKeysParts;
+  readonly #host: KeyHost;
+  readonly #order = new KeyOrder<Call>((calls) => this.#beginBatch(calls));
+  readonly #calls = new Map<number, Call>();
+  readonly #batches = new Set<Batch>();
+  readonly #writer = new ByteWriter();
+  #last: number;
+  #timer: TimerHandle | null = null;
+  #onIdle: (() => void) | null = null;
+
+  constructor(parts: RemoteKeysParts) {
+    this.#parts = parts;
+    this.#last = parts.firstCall;
+    this.#host = new KeyHost(parts, this.#sendTo);
+    parts.relay.listen("keys", this.#receive);
+  }
+
+  readonly #sendTo = (node: string, bytes: Uint8Array): boolean => {
+    const { nodeId, relay, clock } = this.#parts;
+    if (node !== nodeId) return relay.send("keys", [node], bytes).length === 0;
+    clock.defer(() => this.#receive(nodeId, bytes));
+    return true;
+  };
+
+  readonly #receive = (from: string, bytes: Uint8Array): void => {
+    for (const message of decodeKeyCalls(new ByteReader(bytes))) {
+      if (message.type === "read" || message.type === "write") this.#host.serve(from, message);
+      else this.#onOutcome(message);
+    }
+  };
+
+  /**
+   * True if operations on the key have begun here and not ended. A later one must begin here too, to take effect after
+   * them.
+   */
+  hasCallsOn(key: Key): boolean {
+    return this.#calls.size > 0 && this.#order.has(key);
+  }
+
+  /**
+   * Called when the layout has changed. Unsent batches are tried again at once, because another group may hold their
+   * keys.
+   */
+  onLayout(): void {
+    for (const batch of [...this.#batches]) if (!batch.isSent) this.#send(batch);
+  }
+
+  /** `operation`: null for a read. Calls the sink once, later. */
+  begin(key: Key, operation: Operation | null, sink: ReplySink, tag: number): void {
+    this.#enter(key, operation, sink, tag);
+  }
+
+  /**
+   * Adopts a write that is in flight at a replica of this node. Returns the sink for the replica's outcome. Later calls
+   * on the key wait for that outcome. If the key has moved, the write keeps its place before them and goes to the new
+   * group. A replica never answers ELSEWHERE for a write that a later one has overtaken (P15).
+   */
+  adopt(key: Key, operation: Operation, sink: ReplySink, tag: number): ReplySink {
+    const { clock, requestTicks } = this.#parts;
+    this.#order.hold(key);
+    const call = this.#enter(key, operation, sink, tag);
+    // The replica answers by its own deadline, and only the replica can report that the write was not applied.
+    call.deadlineTick = Infinity;
+    const onWrite = (_tag: number, outcome: WriteOutcome): void => {
+      if (outcome.status === "not-applied" && outcome.code === "ELSEWHERE") {
+        call.deadlineTick = call.repeatUntilTick = clock.tick() + requestTicks;
+      } else this.#end(call, { type: "write-outcome", number: call.number, outcome });
+      this.#order.end(key);
+    };
+    return { ...IGNORE_REPLIES, onWrite };
+  }
+
+  #enter(key: Key, operation: Operation | null, sink: ReplySink, tag: number): Call {
+    const { clock, requestTicks } = this.#parts;
+    const number = ++this.#last;
+    this.#writer.reset();
+    encodeKeyCall(
+      this.#writer,
+      operation === null ? { type: "read", number, key } : { type: "write", number, key, operation },
+    );
+    const message = this.#writer.copy();
+    const deadlineTick = clock.tick() + requestTicks;
+    const call: Call = {
+      number,
+      key,
+      isWrite: operation !== null,
+      bytes: message.length,
+      message,
+      sink,
+      tag,
+      batch: null,
+      repeatUntilTick: deadlineTick,
+      deadlineTick,
+    };
+    this.#calls.set(number, call);
+    this.#order.enter(call);
+    this.#watch();
+    return call;
+  }
+
+  #beginBatch(calls: readonly Call[]): void {
+    const [first] = calls;
+    if (first === undefined) return;
+    const batch: Batch = {
+      key: first.key,
+      calls: new Set(calls),
+      members: [],
+      isSent: false,
+      at: 0,
+      refusals: 0,
+      reachedTick: this.#parts.clock.tick(),
+      isCut: false,
+      refused: new Map(),
+      lastNumber: 0,
+    };
+    for (const call of calls) call.batch = batch;
+    this.#batches.add(batch);
+    this.#send(batch);
+  }
+
+  /** `done` is called when all calls have ended. So the callers must have stopped to begin new ones. */
+  close(done: () => void): void {
+    this.#onIdle = done;
+    this.#endIfIdle();
+  }
+
+  #endIfIdle(): void {
+    if (this.#calls.size > 0) return;
+    this.#timer?.cancel();
+    this.#timer = null;
+    const done = this.#onIdle;
+    this.#onIdle = null;
+    done?.();
+  }
+
+  /** The members to ask. The key may be in another group than at the last attempt. */
+  #findMembers(batch: Batch): readonly string[] {
+    const { relay, membersOf } = this.#parts;
+    const members = membersOf(batch.key);
+    if (members.length !== batch.members.length || !members.every((id) => batch.members.includes(id))) {
+      batch.members = members.toSorted((a, b) => relay.distanceTo(a) - relay.distanceTo(b));
+      batch.at = 0;
+      batch.refusals = 0;
+    }
+    return batch.members;
+  }
+
+  /** Sends the batch to the first member that can be reached, beginning with the present one. */
+  #send(batch: Batch): void {
+    const { clock, requestTicks } = this.#parts;
+    const members = this.#findMembers(batch);
+    const { calls } = batch;
+    batch.isSent = false;
+    batch.refused.clear();
+    const bytes = joinPieces([...calls].map(({ message }) => message));
+    for (let tried = 0; tried < members.length; tried++) {
+      const at = (batch.at + tried) % members.length;
+      if (!this.#sendTo(members[at] ?? "", bytes)) continue;
+      const tick = clock.tick();
+      batch.at = at;
+      batch.isSent = true;
+      batch.reachedTick = tick;
+      batch.isCut = false;
+      for (const call of calls) call.deadlineTick = Math.max(call.deadlineTick, tick + requestTicks + TRAVEL_TICKS);
+      return;
+    }
+  }
+
+  #onOutcome(message: Outcome): void {
+    const call = this.#calls.get(message.number);
+    if (call === undefined || (message.type === "write-outcome") !== call.isWrite) return;
+    const { batch } = call;
+    if (batch === null) return;
+    const { outcome } = message;
+    const isRefused = outcome.status === "refused" || outcome.status === "not-applied";
+    const isRepeated = isRefused && (outcome.code === "BUSY" || ANOTHER_MAY.has(outcome.code));
+    if (isRepeated && this.#parts.clock.tick() < call.repeatUntilTick) batch.refused.set(call, message);
+    else {
+      if (!isRefused) batch.lastNumber = Math.max(batch.lastNumber, call.number);
+      this.#end(call, message);
+    }
+    if (batch.refused.size > 0 && batch.refused.size === batch.calls.size) this.#repeat(batch);
+  }
+
+  /**
+   * Repeats the calls that the member has refused, or ends them. The member has answered all other calls of the batch.
+   */
+  #repeat(batch: Batch): void {
+    const refused = [...batch.refused];
+    const has = (code: RefuseCode): boolean =>
+      refused.some(([, { outcome }]) => "code" in outcome && outcome.code === code);
+    const isBusy = has("BUSY");
+    // A member that answers ELSEWHERE has another version of the cluster map than this node. One of the two nodes soon
+    // gets the newer version, so the calls are repeated.
+    const isElsewhere = has("ELSEWHERE");
+    const areAllAsked = !isBusy && ++batch.refusals % batch.members.length === 0;
+    const isOver = areAllAsked && !isElsewhere;
+    for (const [call, message] of refused) if (isOver || call.number < batch.lastNumber) this.#end(call, message);
+    if (batch.calls.size === 0) return;
+    batch.isSent = false;
+    if (!isBusy) batch.at++;
+    if (!isBusy && !areAllAsked) this.#send(batch);
+    // Otherwise the next check or a new layout repeats the batch.
+  }
+
+  #end(call: Call, { type, outcome }: Outcome): void {
+    const { number, sink, tag, batch } = call;
+    this.#calls.delete(number);
+    if (type === "read-outcome") sink.onRead(tag, forClient(outcome));
+    else sink.onWrite(tag, forClient(outcome));
+    if (batch === null) this.#order.leave(call);
+    else {
+      batch.refused.delete(call);
+      batch.calls.delete(call);
+      if (batch.calls.size === 0) this.#batches.delete(batch);
+      this.#order.end(call.key);
+    }
+    this.#endIfIdle();
+  }
+
+  #watch(): void {
+    this.#timer ??= this.#parts.clock.after(CHECK_TICKS, () => {
+      this.#timer = null;
+      const { clock, reachability } = this.#parts;
+      const tick = clock.tick();
+      const reached = reachability.all();
+      for (const call of [...this.#calls.values()]) if (tick >= call.deadlineTick) this.#giveUp(call);
+      for (const batch of [...this.#batches]) this.#check(batch, tick, reached);
+      if (this.#calls.size > 0) this.#watch();
+    });
+  }
+
+  #check(batch: Batch, tick: number, reached: ReadonlySet<string>): void {
+    if (!batch.isSent) this.#send(batch);
+    const calls = [...batch.calls];
+    if (!batch.isSent) {
+      if (this.#parts.isCutOff?.() === true) for (const call of calls) this.#giveUp(call);
+      return;
+    }
+    const hasWrites = calls.some(({ isWrite }) => isWrite);
+    const mayRepeat = !hasWrites && calls.every(({ repeatUntilTick }) => tick < repeatUntilTick);
+    if (reached.has(batch.members[batch.at] ?? "")) {
+      batch.reachedTick = tick;
+      if (batch.isCut && mayRepeat) this.#send(batch);
+      batch.isCut = false;
+    } else if (tick <= batch.reachedTick + (hasWrites ? LOST_WRITE_TICKS : LOST_TICKS)) batch.isCut = true;
+    else if (mayRepeat) {
+      batch.at++;
+      this.#send(batch);
+    } else for (const call of calls) this.#giveUp(call);
+  }
+
+  #giveUp(call: Call): void {
+    const { number, key, isWrite, batch } = call;
+    const refused = batch?.refused.get(call);
+    if (refused !== undefined) {
+      this.#end(call, refused);
+      return;
+    }
+    const code = batch === null ? "BUSY" : "NOQUORUM";
+    const message =
+      batch === null
+        ? "too many operations on this key wait at this node"
+        : `no answer from ${this.#parts.membersOf(key).join(", ")}, which hold the key`;
+    if (!isWrite) {
+      this.#end(call, { type: "read-outcome", number, outcome: { status: "refused", code, message } });
+    } else if (batch?.isSent === true) {
+      const unknown = `${message}; the write may be applied; read the key before you repeat the write`;
+      this.#end(call, { type: "write-outcome", number, outcome: { status: "unknown", message: unknown } });
+    } else {
+      const never = `${message}; the write was not applied and never will be`;
+      this.#end(call, { type: "write-outcome", number, outcome: { status: "not-applied", code, message: never } });
+    }
+  }
+}

@@ -1,0 +1,166 @@
+// Goal: the cluster map is written once, concurrent changes are all kept, and an unknown outcome is reported as
+// unknown. Method: the services of several nodes over one service in memory.
+import { describe, expect, it, onTestFinished } from "vitest";
+import { clusterKey, type Key } from "../../src/base/key.js";
+import { decodeMap, type MapNode, placementOf, type Placement } from "../../src/map/index.js";
+import { ClusterMapCache } from "../../src/map/cluster-map-cache.js";
+import type { ReplySink } from "../../src/values/keys.js";
+import type { Operation } from "../../src/values/operation.js";
+import { ClusterMapService } from "../../src/node/cluster-map-service.js";
+import { silent } from "../server/harness.js";
+import { NaiveService } from "../server/naive-service.js";
+
+const NODES = ["n1", "n2", "n3", "n4", "n5", "n6"];
+
+function placement(): Placement {
+  const placed = placementOf(NODES.map((id, i) => ({ id, zone: "abc".charAt(i % 3) })));
+  if (typeof placed === "string") throw new Error(placed);
+  return placed;
+}
+
+const HOLDERS = placement().groups[0]?.members ?? [];
+const [ONE = "", TWO = ""] = HOLDERS;
+const [OTHER = ""] = NODES.filter((id) => !HOLDERS.includes(id));
+
+function openNode(
+  service: NaiveService,
+  nodeId: string,
+  placed = placement(),
+  nodes: readonly MapNode[] = [],
+): { readonly maps: ClusterMapService; readonly mapCache: ClusterMapCache } {
+  const mapCache = new ClusterMapCache(decodeMap);
+  const common = { service, mapCache, nodeId, nodes, requestMs: 1, log: silent };
+  const made = new ClusterMapService({ ...common, placement: placed });
+  onTestFinished(() => {
+    made.close();
+  });
+  return { maps: made, mapCache };
+}
+
+/** Reports the next `unsure` writes as unknown. */
+class Unsure extends NaiveService {
+  unsure = 0;
+
+  override write(key: Key, operation: Operation, sink: ReplySink, tag: number): void {
+    if (this.unsure-- <= 0) {
+      super.write(key, operation, sink, tag);
+      return;
+    }
+    const onWrite = (): void => {
+      sink.onWrite(tag, { status: "unknown", message: "the time is up" });
+    };
+    super.write(key, operation, { ...sink, onWrite }, tag);
+  }
+}
+
+describe("the cluster-map service", () => {
+  it("writes the initial map once", async () => {
+    const service = new NaiveService();
+    const [one, two] = [openNode(service, ONE), openNode(service, TWO)];
+    one.maps.start();
+    two.maps.start();
+    await expect.poll(() => [one.mapCache.version, two.mapCache.version]).toEqual([1, 1]);
+    expect(one.maps.map).toEqual(two.maps.map);
+    await one.maps.drain("n2", true);
+    const late = openNode(service, ONE);
+    late.maps.start();
+    await expect.poll(() => late.mapCache.version).toBe(2);
+    expect(late.maps.map.drained).toEqual(["n2"]);
+  });
+
+  it("keeps the changes of other nodes, also concurrent ones", async () => {
+    const service = new NaiveService();
+    const [one, two] = [openNode(service, ONE).maps, openNode(service, TWO).maps];
+    const all = await Promise.all([one.drain("n2", true), two.drain("n3", true), one.drain("n4", true)]);
+    expect(all.map(({ version }) => version).toSorted()).toEqual([2, 3, 4]);
+    await one.drain("n5", true);
+    expect(one.map.drained).toEqual(["n2", "n3", "n4", "n5"]);
+    expect((await two.drain("n2", false)).drained).toEqual(["n3", "n4", "n5"]);
+  });
+
+  it("does not write when nothing changes", async () => {
+    const service = new NaiveService();
+    const one = openNode(service, ONE).maps;
+    const before = await one.drain("n2", true);
+    expect(await one.drain("n2", true)).toEqual(before);
+  });
+
+  it("refuses a change on a node that does not hold the map, and an unknown node id", async () => {
+    const service = new NaiveService();
+    await expect(openNode(service, OTHER).maps.drain("n1", true)).rejects.toMatchObject({
+      message: expect.stringContaining(`held by ${HOLDERS.join(", ")}`),
+      isElsewhere: true,
+    });
+    await expect(openNode(service, ONE).maps.drain("n7", true)).rejects.toThrow("no node n7");
+  });
+
+  it("continues with the newest map that it has seen, though the store holds an older one", async () => {
+    const lost = new NaiveService();
+    const before = openNode(lost, ONE);
+    for (const id of ["n2", "n3", "n4"]) await before.maps.drain(id, true);
+    const service = new NaiveService(); // an operator gave up the store with the newest map (P31)
+    const one = openNode(service, ONE);
+    one.mapCache.offer(before.mapCache.bytes);
+    expect((await one.maps.drain("n5", true)).version).toBeGreaterThan(before.mapCache.version);
+    expect(one.maps.map.drained).toEqual(["n2", "n3", "n4", "n5"]);
+  });
+
+  it("reports an unknown outcome, and the next attempt finds out", async () => {
+    const service = new Unsure();
+    const one = openNode(service, ONE).maps;
+    await one.drain("n2", true);
+    service.unsure = 1;
+    await expect(one.drain("n3", true)).rejects.toThrow("UNKNOWN");
+    expect((await one.drain("n3", true)).version).toBe(3);
+  });
+
+  it("neither uses nor overwrites a value that is not a map for this configuration", async () => {
+    const service = new NaiveService();
+    const value = new TextEncoder().encode("{}");
+    const operation = { kind: "set", value, expiryMs: 0, condition: { kind: "none" }, returnOld: false } as const;
+    await new Promise<void>((resolve) => {
+      const onWrite = (): void => {
+        resolve();
+      };
+      service.write(clusterKey("map"), operation, { onWrite, onRead: () => undefined }, 0);
+    });
+    const { maps: one, mapCache } = openNode(service, ONE);
+    await expect(one.drain("n2", true)).rejects.toThrow("does not fit this configuration");
+    expect([mapCache.version, one.map.version]).toEqual([0, 1]);
+  });
+
+  it("completes a replacement when all other nodes can be reached, and not before", async () => {
+    const away = new Set(["n2"]);
+    const service = new NaiveService();
+    service.isReachable = (nodeId) => !away.has(nodeId);
+    const only = placementOf(["n1", "n2", "n3"].map((id) => ({ id, zone: id })));
+    if (typeof only === "string") throw new Error(only);
+    const { maps, mapCache } = openNode(service, "n1", only);
+    maps.start();
+    await expect.poll(() => mapCache.version).toBe(1);
+    const address = { host: "h", port: 1 };
+    await maps.replace("n3", { id: "n4", peer: address, client: address, zone: "n4" });
+    await expect(maps.replace("n1", { id: "n5", peer: address, client: address, zone: "n5" })).rejects.toThrow(
+      "already replacing",
+    );
+    expect(maps.map.groups[0]?.members).toEqual(["n1", "n2", "n3"]);
+    away.clear();
+    await expect.poll(() => maps.map.groups[0]?.members, { timeout: 10_000 }).toEqual(["n1", "n2", "n4"]);
+  });
+
+  it("has the present addresses of a node, once the map names the nodes", async () => {
+    const service = new NaiveService();
+    const only = placementOf(["n1", "n2", "n3"].map((id) => ({ id, zone: id })));
+    if (typeof only === "string") throw new Error(only);
+    const nodesAt = (port: number): MapNode[] =>
+      ["n1", "n2", "n3"].map((id) => ({ id, peer: { host: id, port }, client: { host: id, port }, zone: id }));
+    const first = openNode(service, "n1", only, nodesAt(1));
+    first.maps.start();
+    await expect.poll(() => first.mapCache.version).toBe(1);
+    await first.maps.replace("n3", { ...nodesAt(1)[2], id: "n4" } as MapNode);
+    first.maps.close();
+    const moved = openNode(service, "n2", only, nodesAt(2));
+    moved.maps.start();
+    await expect.poll(() => moved.maps.map.nodes?.map(({ peer }) => peer.port)).toEqual([1, 2, 1, 1]);
+  });
+});

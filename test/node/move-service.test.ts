@@ -1,0 +1,185 @@
+// Goal: an order is carried out to its end, also when nodes that coordinate stop or act at once, and nothing moves while a
+// replica is not ready. Method: the services of several nodes over one map, with replicas that only count.
+import { describe, expect, it, onTestFinished } from "vitest";
+import type { MemberProgress, ProgressQuery } from "../../src/replica/moves/agreement.js";
+import { type MapNode, overlaps, type SlotMap } from "../../src/map/slot-map.js";
+import { ClusterMapCache } from "../../src/map/cluster-map-cache.js";
+import { decodeMap, mapHolders, placementOf } from "../../src/map/index.js";
+import { ClusterMapService } from "../../src/node/cluster-map-service.js";
+import { withAddedNodes, withPause } from "../../src/map/move-orders.js";
+import { plannedMoves } from "../../src/map/move-plan.js";
+import { MoveService } from "../../src/node/move-service.js";
+import { silent } from "../server/harness.js";
+import { NaiveService } from "../server/naive-service.js";
+
+const NODES = [1, 2, 3, 4, 5, 6].map((number): MapNode => {
+  const id = `n${String(number)}`;
+  return { id, peer: { host: id, port: 1 }, client: { host: id, port: 2 }, zone: id };
+});
+
+class Cluster {
+  readonly #service = new NaiveService();
+  readonly #maps = new Map<string, ClusterMapService>();
+  readonly #caches: ClusterMapCache[] = [];
+  readonly movers = new Map<string, MoveService>();
+  readonly down = new Set<string>();
+  /** What replicas report, beside what follows from the map. */
+  reports: Partial<MemberProgress> = {};
+  /** Called before each report. */
+  beforeReport = (): void => undefined;
+  /** Pairs such as "n2 n1": the node n2 considers n1 unreachable. */
+  readonly cuts = new Set<string>();
+
+  constructor() {
+    const nodes = NODES.slice(0, 3);
+    const placement = placementOf(nodes);
+    if (typeof placement === "string") throw new Error(placement);
+    // The added nodes coordinate too, because the map can move to them.
+    for (const { id: nodeId } of NODES) {
+      const mapCache = new ClusterMapCache(decodeMap);
+      mapCache.listen(() => {
+        for (const other of this.#caches) other.offer(mapCache.bytes);
+      });
+      this.#caches.push(mapCache);
+      const common = { service: this.#service, mapCache, nodeId, nodes, requestMs: 1, log: silent };
+      const map = new ClusterMapService({ ...common, placement });
+      this.#maps.set(nodeId, map);
+      onTestFinished(() => {
+        map.close();
+      });
+      this.startMover(nodeId);
+    }
+  }
+
+  startMover(nodeId: string): void {
+    const mover = new MoveService({
+      map: this.mapOf(nodeId),
+      nodeId,
+      isReachable: (id) => !this.down.has(id) && !this.cuts.has(`${nodeId} ${id}`),
+      askProgress: (id, group, query, done) => {
+        setImmediate(() => {
+          this.beforeReport();
+          done(this.down.has(id) ? null : this.#report(group, query));
+        });
+      },
+      log: silent,
+    });
+    mover.start();
+    this.movers.set(nodeId, mover);
+    onTestFinished(() => {
+      mover.close();
+    });
+  }
+
+  get map(): SlotMap {
+    return this.mapOf("n1").map;
+  }
+
+  mapOf(id: string): ClusterMapService {
+    const map = this.#maps.get(id);
+    if (map === undefined) throw new Error(id);
+    return map;
+  }
+
+  #report(group: number, { mayFreeze, ...slots }: ProgressQuery): MemberProgress {
+    const range = this.map.ranges.find((one) => overlaps(one, slots));
+    return {
+      ...{ isWhole: true, isIndexed: true, isQuiet: true, missingKeys: 0, keys: 0, freeBytes: 1e9 },
+      frozen: mayFreeze ? { id: 1, digest: "same", horizon: 0 } : null,
+      copy: "same",
+      hasImported: range?.stage === "take" && range.to === group,
+      mapVersion: this.map.version,
+      ...this.reports,
+    };
+  }
+
+  async add(): Promise<void> {
+    const [, , , ...added] = NODES;
+    const placement = { digest: 0 };
+    await this.mapOf("n1").change((map) =>
+      withAddedNodes(map, { nodes: NODES.slice(0, 3), placement, lineage: "1" }, added),
+    );
+  }
+
+  async ends(): Promise<void> {
+    await expect
+      .poll(() => plannedMoves(this.map).length + this.map.ranges.filter(({ stage }) => stage !== "held").length, {
+        timeout: 20_000,
+      })
+      .toBe(0);
+    expect(this.map.ranges.every(({ wasMoved }) => wasMoved)).toBe(true);
+  }
+}
+
+describe("the move service", () => {
+  it("moves all slots to the groups of the order", async () => {
+    const cluster = new Cluster();
+    await cluster.add();
+    await cluster.ends();
+    // The first group has ended: another one keeps the cluster map.
+    await expect.poll(() => cluster.map.groups.map(({ isAdded }) => isAdded)).toEqual(new Array(8).fill(true));
+  });
+
+  it("continues at another node while the first one is gone", async () => {
+    const cluster = new Cluster();
+    cluster.beforeReport = () => {
+      if (!cluster.map.ranges.some(({ wasMoved }) => wasMoved)) return;
+      cluster.movers.get("n1")?.close();
+      cluster.down.add("n1");
+      cluster.beforeReport = () => undefined;
+    };
+    await cluster.add();
+    await expect.poll(() => cluster.movers.get("n2")?.waitsFor, { timeout: 10_000 }).toBe("n1 does not answer");
+    cluster.down.delete("n1");
+    cluster.startMover("n1");
+    await cluster.ends();
+  });
+
+  it("continues at the added nodes after the map has moved to them (M13)", async () => {
+    const cluster = new Cluster();
+    cluster.down.add("n2");
+    await cluster.add();
+    await expect.poll(() => mapHolders(cluster.map), { timeout: 10_000 }).toEqual(["n4", "n5", "n6"]);
+    cluster.down.delete("n2");
+    await cluster.ends();
+  });
+
+  it("does no harm when several nodes act at once", async () => {
+    const cluster = new Cluster();
+    // In each group that can keep the map, the second member does not reach the first one. So both act.
+    cluster.cuts.add("n2 n1").add("n5 n4");
+    await cluster.add();
+    await cluster.ends();
+  });
+
+  it("waits for nodes that do not answer or do not vote, and says for which", async () => {
+    const cluster = new Cluster();
+    cluster.down.add("n5");
+    await cluster.add();
+    const waitsFor = (): string => cluster.movers.get("n1")?.waitsFor ?? "";
+    await expect.poll(waitsFor, { timeout: 10_000 }).toBe("n5 does not answer");
+    expect(plannedMoves(cluster.map)).not.toEqual([]);
+    cluster.reports = { isWhole: false };
+    cluster.down.delete("n5");
+    await expect.poll(waitsFor, { timeout: 10_000 }).toMatch(/must vote for every key first/);
+    cluster.reports = {};
+    await cluster.ends();
+    expect(waitsFor()).toBe("");
+  });
+
+  it("opens a range again that does not close in time, and moves less at a time with many keys", async () => {
+    const cluster = new Cluster();
+    cluster.reports = { isQuiet: false, keys: 50_000 };
+    await cluster.add();
+    const stage = (): string | undefined => cluster.map.ranges[0]?.stage;
+    await expect.poll(stage, { interval: 5 }).toBe("close");
+    expect(cluster.map.ranges[0]).toMatchObject({ first: 0, last: 203 });
+    await expect.poll(stage, { interval: 5, timeout: 5000 }).toBe("copy");
+    await cluster.mapOf("n2").change((map) => withPause(map, true));
+    await expect.poll(() => cluster.map.ranges.length, { timeout: 5000 }).toBe(1);
+    expect(stage()).toBe("held");
+    cluster.reports = {};
+    await cluster.mapOf("n2").change((map) => withPause(map, false));
+    await cluster.ends();
+  });
+});

@@ -1,0 +1,31 @@
+// Goal: a store never gets an entry that it cannot take: its node would end. Method: a writer whose store refuses by itself.
+import { expect, it, vi } from "vitest";
+import { userKey } from "../../../src/base/key.js";
+import type { KeyEntry } from "../../../src/replica/moves/exchange.js";
+import { ImportWriter, type ImportWriterParts } from "../../../src/replica/moves/import-writer.js";
+import { makeEntry } from "../../../src/paxos/entry.js";
+
+const fields = { position: 1, tombstone: false, version: 1, expiryMs: 0, leader: 0, coveredFrom: 1 };
+const entryOf = (bytes: number): KeyEntry => ({
+  key: userKey("k"),
+  entry: makeEntry({ ...fields, value: new Uint8Array(bytes) }, []),
+});
+
+it("refuses an entry that is larger than the store takes, and all while there is no space", () => {
+  let isFull = false;
+  const putApart = vi.fn(() => 1);
+  const writer = new ImportWriter({
+    context: { maxEntryBytes: 1000 },
+    store: { isOutOfSpace: () => isFull, isLowOnSpace: () => false },
+    turns: { putApart, maxBatchBytes: 1 << 20, afterTurn: () => undefined },
+    ranges: { whenDurable: () => undefined },
+  } as unknown as ImportWriterParts);
+  const write = (bytes: number): boolean => writer.write([entryOf(bytes)], [], () => undefined);
+  expect(write(2000)).toBe(false);
+  isFull = true;
+  expect(write(100)).toBe(false);
+  expect(putApart).not.toHaveBeenCalled();
+  isFull = false;
+  expect(write(100)).toBe(true);
+  expect(putApart).toHaveBeenCalledOnce();
+});

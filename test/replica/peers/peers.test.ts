@@ -1,0 +1,314 @@
+// Goal: suspicion (P10), the retry timeout, and leadership (P17). Method: the function, with measurements as input.
+import { describe, expect, it } from "vitest";
+import {
+  isLastinglySlow,
+  isReady,
+  isSilent,
+  judgePeers,
+  needsHeartbeat,
+  newPeer,
+  noteHeartbeat,
+  noteOwnStall,
+  noteReceived,
+  noteRoundTrip,
+  noteSent,
+  type Peer,
+  type PeerJudgement,
+} from "../../../src/replica/peers/peers.js";
+
+function judgementAt(tick: number): PeerJudgement {
+  return {
+    self: 0,
+    tick,
+    suspected: [false, true, true],
+    peerOrder: [1, 2],
+    retryTimeoutTicks: 0,
+    leavesOut: false,
+    lateTicks: 30,
+    lateVoters: 0,
+    nextLeader: 0,
+    lagging: [false, false, false],
+    avoided: [false, false, false],
+    slowSinceTick: [0, 0, 0],
+  };
+}
+
+function readyPeers(): [Peer, Peer] {
+  const peers: [Peer, Peer] = [newPeer(1, "n2"), newPeer(2, "n3")];
+  for (const peer of peers) {
+    peer.connected = true;
+    peer.boundHere = true;
+    peer.boundThere = true;
+  }
+  return peers;
+}
+
+/** The judgement of a node whose own flush takes `flushUs`. */
+function judged(peers: [Peer, Peer], tick = 1, flushUs = 0): PeerJudgement {
+  const judgement = judgementAt(tick);
+  judgePeers(judgement, peers, { flushUs, isDrained: false });
+  return judgement;
+}
+
+describe("a peer that lags", () => {
+  function peersWith(...roundTripsUs: readonly [number, number]): [Peer, Peer] {
+    const peers = readyPeers();
+    for (const [i, peer] of peers.entries()) {
+      noteRoundTrip(peer, 500);
+      peer.roundTripUs = peer.worstRoundTripUs = roundTripsUs[i] ?? 0;
+    }
+    return peers;
+  }
+
+  it("is avoided (P17)", () => {
+    expect(judged(peersWith(54_000, 1000)).avoided).toEqual([false, false, false]);
+    expect(judged(peersWith(54_001, 1000)).avoided).toEqual([false, true, false]);
+  });
+
+  it("still sets the retry timeout, because collections and keys with a learner need its answers", () => {
+    expect(judged(peersWith(80_000, 1000))).toMatchObject({ lagging: [false, true, false], retryTimeoutTicks: 250 });
+  });
+
+  it("is not confused with a distant one, which never answered quickly", () => {
+    const peers = readyPeers();
+    for (let i = 0; i < 200; i++) noteRoundTrip(peers[0], 80_000);
+    expect(judged(peers).lagging).toEqual([false, false, false]);
+  });
+
+  it("is not avoided if no majority is quicker", () => {
+    expect(judged(peersWith(200_000, 100_000)).avoided).toEqual([false, false, false]);
+    const peers = peersWith(200_000, 1000);
+    peers[1].connected = false;
+    expect(judged(peers).avoided).toEqual([false, false, false]);
+  });
+
+  it("is not named as the next leader by a drained replica, although its disk is the quickest", () => {
+    const peers = peersWith(80_000, 1000);
+    peers[0].flushUs = 300;
+    peers[1].flushUs = 400;
+    const judgement = judgementAt(1);
+    judgePeers(judgement, peers, { flushUs: 400, isDrained: true });
+    expect(judgement.nextLeader).toBe(2);
+  });
+
+  it("is noticed by its unanswered heartbeat, unless this node was blocked itself", () => {
+    const peers = peersWith(1000, 1000);
+    noteHeartbeat(peers[0], 100);
+    noteReceived(peers[0]);
+    expect([154, 155].map((tick) => judged(peers, tick).avoided[1])).toEqual([false, true]);
+    noteOwnStall(peers[0], 155);
+    expect(judged(peers, 155).avoided[1]).toBe(false);
+  });
+});
+
+describe("a leader with a slow disk", () => {
+  function avoided(own: number, theirs: number, before = false): boolean {
+    const peers = readyPeers();
+    peers[0].flushUs = theirs;
+    peers[1].flushUs = 400;
+    const judgement = { ...judgementAt(1), slowSinceTick: [0, before ? 1 : 0, 0] };
+    judgePeers(judgement, peers, { flushUs: own, isDrained: false });
+    return judgement.avoided[1] ?? false;
+  }
+
+  it("is avoided by replicas with quick disks until it is quick again (P17)", () => {
+    expect([500, 2999, 3001, 50_000].map((theirs) => avoided(500, theirs))).toEqual([false, false, true, true]);
+    expect([3001, 2001, 2000].map((theirs) => avoided(500, theirs, true))).toEqual([true, true, false]);
+  });
+
+  it("is avoided while it is drained, and not reported as slow (P17)", () => {
+    const peers = readyPeers();
+    for (const peer of peers) peer.flushUs = 400;
+    peers[0].isDrained = true;
+    const judgement = judgementAt(1);
+    judgePeers(judgement, peers, { flushUs: 400, isDrained: false });
+    expect([judgement.avoided, judgement.nextLeader]).toEqual([[false, true, false], 0]);
+    judgePeers({ ...judgement, tick: 9000 }, peers, { flushUs: 400, isDrained: false });
+    expect(isLastinglySlow({ ...judgement, tick: 9000 }, 1)).toBe(false);
+    peers[0].isDrained = false;
+    judgePeers(judgement, peers, { flushUs: 400, isDrained: false });
+    expect(judgement.avoided[1]).toBe(false);
+  });
+
+  it("is avoided for a while after it returned, and then leads again (P17)", () => {
+    const peers = readyPeers();
+    for (const peer of peers) peer.flushUs = 400;
+    peers[0].returnedTick = 5000;
+    const judgement = judgementAt(1);
+    const isAvoidedAt = (tick: number): boolean | undefined => {
+      judgePeers({ ...judgement, tick }, peers, { flushUs: 400, isDrained: false });
+      return judgement.avoided[1];
+    };
+    expect([5001, 7999, 8000].map(isAvoidedAt)).toEqual([true, true, false]);
+  });
+
+  it("is not named by a drained replica while another one can lead (P17)", () => {
+    const peers = readyPeers();
+    peers[0].flushUs = 300;
+    peers[1].flushUs = 400;
+    const judgement = judgementAt(1);
+    judgePeers(judgement, peers, { flushUs: 400, isDrained: true });
+    expect(judgement.nextLeader).toBe(1);
+    expect(judgement.slowSinceTick[0]).toBe(0);
+    peers[0].isDrained = true;
+    judgePeers(judgement, peers, { flushUs: 400, isDrained: true });
+    expect(judgement.nextLeader).toBe(2);
+    peers[1].isDrained = true;
+    judgePeers(judgement, peers, { flushUs: 400, isDrained: true });
+    expect(judgement.nextLeader).toBe(0);
+  });
+
+  it("is not avoided by a replica with an equally slow disk, nor while its flush time is unknown (P17)", () => {
+    expect([avoided(50_000, 50_000), avoided(500, 0)]).toEqual([false, false]);
+  });
+
+  it("is reported to clients only after a while", () => {
+    const context = judgementAt(1);
+    const slowAt = (tick: number, theirs: number): boolean => {
+      const peers = readyPeers();
+      peers[0].flushUs = theirs;
+      peers[1].flushUs = 500;
+      Object.assign(context, { tick });
+      judgePeers(context, peers, { flushUs: 500, isDrained: false });
+      return isLastinglySlow(context, 1);
+    };
+    expect([slowAt(1, 50_000), slowAt(5000, 50_000), slowAt(5002, 50_000)]).toEqual([false, false, true]);
+    expect([slowAt(5003, 500), slowAt(5004, 50_000), slowAt(10_005, 50_000)]).toEqual([false, false, true]);
+  });
+});
+
+describe("the next leader", () => {
+  /** The next leader that a replica names. Its flush takes `flushUs`, and those of the others take 500 and 400. */
+  function named(flushUs: number, namedBefore = 0, change: (peers: [Peer, Peer]) => void = () => undefined): number {
+    const peers = readyPeers();
+    peers[0].flushUs = 500;
+    peers[1].flushUs = 400;
+    change(peers);
+    const judgement = { ...judgementAt(1), nextLeader: namedBefore };
+    judgePeers(judgement, peers, { flushUs, isDrained: false });
+    return judgement.nextLeader;
+  }
+
+  it("is the proposer, even if its disk is slightly slower (P17)", () => {
+    expect([0, 400, 1000, 2600].map((flushUs) => named(flushUs))).toEqual([0, 0, 0, 0]);
+  });
+
+  it("is the replica with the quickest disk if the proposer's is much slower, until that changes (P17)", () => {
+    expect([2601, 50_000].map((flushUs) => named(flushUs))).toEqual([2, 2]);
+    expect([1801, 1800].map((flushUs) => named(flushUs, 2))).toEqual([2, 0]);
+  });
+
+  it("is never a suspected replica, nor one with an unknown flush time (P17)", () => {
+    const gone = ([, quickest]: [Peer, Peer]): void => {
+      quickest.connected = false;
+    };
+    expect(named(50_000, 0, gone)).toBe(1);
+    const unknown = (peers: [Peer, Peer]): void => {
+      for (const peer of peers) peer.flushUs = 0;
+    };
+    expect(named(50_000, 0, unknown)).toBe(0);
+  });
+});
+
+describe("a peer", () => {
+  it("is ready only when it is connected and bound on both sides (P29)", () => {
+    for (let bits = 0; bits < 8; bits++) {
+      const peer = newPeer(1, "n2");
+      peer.connected = (bits & 1) !== 0;
+      peer.boundHere = (bits & 2) !== 0;
+      peer.boundThere = (bits & 4) !== 0;
+      expect(isReady(peer), `bits ${bits}`).toBe(bits === 7);
+    }
+  });
+
+  it("is suspected while it is not ready, and changes are reported", () => {
+    const peers = readyPeers();
+    const judgement = judgementAt(1);
+    expect(judgePeers(judgement, peers, { flushUs: 0, isDrained: false })).toBe(true);
+    expect(judgement.suspected).toEqual([false, false, false]);
+    expect(judgePeers(judgement, peers, { flushUs: 0, isDrained: false })).toBe(false);
+    peers[1].connected = false;
+    expect(judgePeers(judgement, peers, { flushUs: 0, isDrained: false })).toBe(true);
+    expect(judgement.suspected).toEqual([false, false, true]);
+  });
+
+  it("is suspected after more than 20 ticks without an answer", () => {
+    const peers = readyPeers();
+    noteSent(peers[0], 100);
+    noteSent(peers[0], 115); // the first unanswered message counts
+    expect(judged(peers, 120).suspected).toEqual([false, false, false]);
+    expect(judged(peers, 121).suspected).toEqual([false, true, false]);
+    noteReceived(peers[0]);
+    expect(judged(peers, 121).suspected).toEqual([false, false, false]);
+  });
+
+  it("may be silent for three times its round trip plus flush", () => {
+    const peers = readyPeers();
+    noteRoundTrip(peers[0], 20_000);
+    noteSent(peers[0], 100);
+    expect([190, 191].map((tick) => judged(peers, tick, 10_000).suspected[1])).toEqual([false, true]);
+  });
+
+  it("is not trusted for longer because of one very late answer", () => {
+    const peers = readyPeers();
+    noteRoundTrip(peers[0], 60_000_000);
+    noteSent(peers[0], 100);
+    expect(judged(peers, 100 + 1000).suspected[1]).toBe(true);
+  });
+});
+
+describe("peer order and retry timeout", () => {
+  it("put the quickest peer first", () => {
+    const peers = readyPeers();
+    for (let i = 0; i < 50; i++) noteRoundTrip(peers[0], 9000);
+    expect(judged(peers).peerOrder).toEqual([2, 1]);
+  });
+
+  it("put a peer whose vote was late behind the others, until it answers quickly again (P8)", () => {
+    const peers = readyPeers();
+    const judgement = { ...judgementAt(1), lateVoters: 1 << 1 };
+    judgePeers(judgement, peers, { flushUs: 0, isDrained: false });
+    expect(judgement).toMatchObject({ peerOrder: [2, 1], lateVoters: 0 });
+    for (let i = 0; i < 50; i++) noteRoundTrip(peers[0], 400);
+    judgePeers(judgement, peers, { flushUs: 0, isDrained: false });
+    expect(judgement.peerOrder).toEqual([1, 2]);
+  });
+
+  it("let writes ask only the quickest peers unless disks are slow (P8)", () => {
+    const leavesOut = (flushUs: number): boolean => judged(readyPeers(), 1, flushUs).leavesOut;
+    expect([0, 5000, 5001].map(leavesOut)).toEqual([true, true, false]);
+  });
+
+  it("are four times the round trip plus flush, within bounds, and ignore suspected peers", () => {
+    const retryTimeoutFor = (roundTripUs: number, flushUs: number, connected: boolean): number => {
+      const peers = readyPeers();
+      peers[0].connected = connected;
+      for (let i = 0; i < 200; i++) noteRoundTrip(peers[0], roundTripUs);
+      return judged(peers, 1, flushUs).retryTimeoutTicks;
+    };
+    expect(retryTimeoutFor(100, 100, true), "least").toBe(10);
+    expect(retryTimeoutFor(8000, 2000, true)).toBe(40);
+    expect(retryTimeoutFor(8000, 2000, false)).toBe(10);
+    expect(retryTimeoutFor(200_000, 0, true), "most").toBe(250);
+  });
+});
+
+it("a peer needs a heartbeat soon after messages that it may not answer, and none after a heartbeat", () => {
+  const peer = newPeer(1, "n2");
+  Object.assign(peer, { connected: true, boundHere: true, boundThere: true });
+  expect(needsHeartbeat(peer)).toBe(false);
+  noteSent(peer, 50);
+  expect(needsHeartbeat(peer)).toBe(true);
+  peer.lastBeatTick = 58;
+  expect(needsHeartbeat(peer)).toBe(false);
+});
+
+it("a peer is silent when it has sent nothing for a while after it got a message", () => {
+  const peer = newPeer(1, "n2");
+  const isSilentAt = (tick: number): boolean => isSilent(peer, tick);
+  expect(isSilentAt(50)).toBe(false);
+  noteSent(peer, 50);
+  expect([50, 53, 54].map(isSilentAt)).toEqual([false, false, true]);
+  noteReceived(peer);
+  expect(isSilentAt(54)).toBe(false);
+});

@@ -1,0 +1,67 @@
+// Goal: anti-entropy compares every bucket that differs, in small ranges, and begins slowly (P26, P28). Method: the
+// functions, with random digests.
+import { describe, expect, it } from "vitest";
+import { Random } from "../../../src/base/random.js";
+import { DIGEST_BYTES } from "../../../src/codec/anti-entropy.js";
+import { pickDifferences, rangesOf, SlowStart } from "../../../src/replica/repair/differences.js";
+import { DIGEST_BUCKETS } from "../../../src/storage/store.js";
+
+const BUCKETS = 4096;
+
+describe("the buckets to compare", () => {
+  it("are those whose digests differ in any byte", () => {
+    const own = new Uint8Array(BUCKETS * DIGEST_BYTES).fill(7);
+    const other = own.slice();
+    const changed = [0, 1, 2, 100, 101, 2000, 4094, 4095];
+    for (const [byte, bucket] of changed.entries()) other[bucket * DIGEST_BYTES + byte] = 8;
+    const picked = new Uint8Array(BUCKETS);
+    pickDifferences(own, own.slice(), picked);
+    expect(picked.includes(1)).toBe(false);
+    pickDifferences(own, other, picked);
+    expect([...picked.keys()].filter((bucket) => picked[bucket] === 1)).toEqual(changed);
+  });
+
+  it.each([0, 100, 10_000, 1_000_000, 100_000_000])("are each in one small range, in a store of %i keys", (keys) => {
+    const random = new Random(keys);
+    for (const share of [0, 0.001, 0.1, 1]) {
+      const picked = Uint8Array.from({ length: BUCKETS }, () => (random.chance(share) ? 1 : 0));
+      const left = picked.slice();
+      let end = BUCKETS;
+      for (const range of rangesOf(picked, BUCKETS, keys)) {
+        expect(range.first).toBeGreaterThanOrEqual(end);
+        end = range.end;
+        expect([picked[range.first - BUCKETS], picked[end - BUCKETS - 1]]).toEqual([1, 1]);
+        expect(range.keys).toBeLessThanOrEqual(Math.max(250, keys / DIGEST_BUCKETS));
+        left.fill(0, range.first - BUCKETS, end - BUCKETS);
+      }
+      expect(left.includes(1)).toBe(false);
+    }
+  });
+});
+
+describe("the slow start of a pass", () => {
+  /** Keys that are listed in each second, if a pass tries to begin 16 ranges every 4 ticks. */
+  function keysPerSecond(seconds: number): number[] {
+    const start = new SlowStart(1000);
+    return Array.from({ length: seconds }, (_, second) => {
+      let keys = 0;
+      for (let tick = 0; tick < 1000; tick += 4) {
+        for (let job = 0; job < 16 && start.take(250, 1000 * (second + 1) + tick); job++) keys += 250;
+      }
+      return keys;
+    });
+  }
+
+  it("lists few keys in the first second, and is no limit after twelve", () => {
+    const rates = keysPerSecond(13);
+    expect(rates[0]).toBeGreaterThanOrEqual(2000);
+    expect(rates[0]).toBeLessThanOrEqual(4000);
+    expect(rates[12]).toBe(250 * 16 * 250);
+  });
+
+  it("never delays the first range, and does not fail in a pass of many hours", () => {
+    const start = new SlowStart(5);
+    expect([start.take(250, 5), start.take(250, 5)]).toEqual([true, false]);
+    expect([start.take(250, 1e8), start.take(250, 1e8)]).toEqual([true, true]);
+  });
+});
