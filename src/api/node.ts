@@ -79,7 +79,7 @@ const MAX_PENDING = 16_384;
 type WriteAnswer = Extract<WriteOutcome, { status: "ok" | "failed" }>;
 
 /** A running replica, real or simulated. */
-interface ServingReplica {
+interface ServingNode {
   readonly service: KeyService;
   /** Resolves if the replica stops because of an error. */
   readonly failed: Promise<OpenError>;
@@ -97,7 +97,7 @@ type ReadAnswer = Extract<ReadOutcome, { readonly status: "ok" }>;
 /** A node of a cluster in this process. {@link openNode} opens one. */
 export class PlogNode {
   readonly #service: KeyService;
-  readonly #replica: ServingReplica;
+  readonly #replica: ServingNode;
   readonly #maxValueBytes: () => number;
   /** Limits the number of concurrent requests; further ones wait. Null in simulations. */
   readonly #admission: Admission | null;
@@ -112,7 +112,7 @@ export class PlogNode {
   #closing: Promise<void> | null = null;
 
   /** @internal */
-  constructor(replica: ServingReplica, maxValueBytes: number | (() => number), admission: Admission | null = null) {
+  constructor(replica: ServingNode, maxValueBytes: number | (() => number), admission: Admission | null = null) {
     this.#replica = replica;
     this.#service = replica.service;
     this.#maxValueBytes = typeof maxValueBytes === "number" ? () => maxValueBytes : maxValueBytes;
@@ -641,7 +641,7 @@ warnOfSurplusOptions(PlogNode.prototype, {
 });
 
 /** Why the node learns of no changes now, or null. */
-function whyUninformed({ service, server }: ServingReplica): PlogError | null {
+function whyUninformed({ service, server }: ServingNode): PlogError | null {
   if (service.isCutOff) return new PlogError("NOQUORUM", "the node is cut off from the majority");
   const holdsKeys = server?.layout.isMember(server.config.nodeId) ?? service.groupKeys(0) !== null;
   return holdsKeys ? null : new PlogError("LOADING", "the node serves no keys, so it learns of no changes");

@@ -11,7 +11,7 @@ import { NO_PLACEMENT, placementOf } from "../map/placement.js";
 import { DEFAULT_SCRUB_BYTES_PER_SECOND, DEFAULT_SIZE_BYTES, largestValueBytes } from "../config/schema.js";
 import { parseAddress, type Parsed, parseName, parseSize } from "../config/units.js";
 import { DEFAULT_REPAIR } from "../replica/common/options.js";
-import type { ReplicaSettings } from "../server/replica.js";
+import type { NodeSettings } from "../server/replica.js";
 import { PlogError } from "../base/plog-error.js";
 import { StoreError } from "../storage/errors.js";
 import {
@@ -135,7 +135,7 @@ function sizeOf(option: string, given: number | string | undefined, otherwise: n
 }
 
 /** Throws a PlogError with code CONFIG. */
-export function settingsOf(options: NodeOptions): ReplicaSettings {
+export function settingsOf(options: NodeOptions): NodeSettings {
   if (!isObject(options))
     throw new TypeError("the `options` of openNode are an object: { cluster, node, data, nodes }");
   warnOfUnknownOptions("openNode", options, NODE_NAMES);
@@ -177,7 +177,7 @@ export function settingsOf(options: NodeOptions): ReplicaSettings {
   };
 }
 
-function repairOf(given: NonNullable<NodeOptions["repair"]>): ReplicaSettings["repair"] {
+function repairOf(given: NonNullable<NodeOptions["repair"]>): NodeSettings["repair"] {
   const { keysPerSecond, verifySeconds } = { ...DEFAULT_REPAIR, ...given };
   for (const [option, value] of Object.entries({ keysPerSecond, verifySeconds })) {
     if (!Number.isSafeInteger(value) || value < 1) refuse(`repair.${option}`, "is a whole number from 1");
@@ -187,7 +187,7 @@ function repairOf(given: NonNullable<NodeOptions["repair"]>): ReplicaSettings["r
   return { keysPerSecond, bytesPerSecond, verifySeconds };
 }
 
-function storageOf(given: NonNullable<NodeOptions["storage"]>, volumes: number): ReplicaSettings["storage"] {
+function storageOf(given: NonNullable<NodeOptions["storage"]>, volumes: number): NodeSettings["storage"] {
   if (!["flush", "device", "none"].includes(given.durability ?? "flush"))
     refuse("storage.durability", "must be flush, device or none");
   if (typeof (given.ordered ?? false) !== "boolean") refuse("storage.ordered", "is true or false");

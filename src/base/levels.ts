@@ -14,7 +14,7 @@ export const NEWEST_LEVEL = 9;
 export const OLDEST_PROTOCOL_VERSION = 7;
 
 /** Records of format 2, whose header has the expiry time. */
-export const DEADLINE_LEVEL = 8;
+export const EXPIRY_LEVEL = 8;
 /** The messages that collect dead keys. */
 export const COLLECTION_LEVEL = 8;
 /** Nodes pass operations on keys to each other only if their groups have at least this protocol level (P34). */

@@ -17,15 +17,15 @@ export interface Sleeper<T> {
   wakesBefore: T | null;
 }
 
-const SLOTS = 4096;
+const BUCKETS = 4096;
 /** Index of the list for distant items: those that wake more than one turn of the wheel later. */
-const FAR = SLOTS;
+const FAR = BUCKETS;
 /** Interval for moving distant items into the wheel. Half a turn, so that none is moved too late. */
-const SWEEP_TICKS = SLOTS / 2;
+const SWEEP_TICKS = BUCKETS / 2;
 
 export class TimingWheel<T extends Sleeper<T>> {
   /** The first item of each list. */
-  readonly #first = new Array<T | null>(SLOTS + 1).fill(null);
+  readonly #first = new Array<T | null>(BUCKETS + 1).fill(null);
   #sweepTick: number;
   #now: number;
   /** Number of items in the wheel, without the distant ones. No item wakes before `#earliest`. */
@@ -60,8 +60,8 @@ export class TimingWheel<T extends Sleeper<T>> {
   }
 
   #insert(item: T, wakeTick: number): void {
-    const isFar = wakeTick - this.#now >= SLOTS;
-    const list = isFar ? FAR : wakeTick % SLOTS;
+    const isFar = wakeTick - this.#now >= BUCKETS;
+    const list = isFar ? FAR : wakeTick % BUCKETS;
     const next = this.#first[list] ?? null;
     item.wakeTick = wakeTick;
     item.wakeList = list;
@@ -76,11 +76,11 @@ export class TimingWheel<T extends Sleeper<T>> {
   /** Advances to `tick` and calls `wake` for each item that is due. `wake` may add and remove items. */
   advance(tick: number, wake: (item: T) => void): void {
     assert(tick >= this.#now, "time does not go back");
-    const first = Math.max(this.#now + 1, tick - SLOTS + 1);
+    const first = Math.max(this.#now + 1, tick - BUCKETS + 1);
     this.#now = tick;
     if (tick >= this.#sweepTick) this.#sweepFar();
     const from = Math.max(first, this.#earliest);
-    for (let at = from; at <= tick && this.#entries > 0; at++) this.#wakeList(at % SLOTS, wake);
+    for (let at = from; at <= tick && this.#entries > 0; at++) this.#wakeList(at % BUCKETS, wake);
   }
 
   /** Moves the distant items that have come near into the wheel. If time has jumped past one, it is due now. */
@@ -90,7 +90,7 @@ export class TimingWheel<T extends Sleeper<T>> {
     while (item !== null) {
       const next: T | null = item.wakesBefore;
       const { wakeTick } = item;
-      if (wakeTick - this.#now < SLOTS) {
+      if (wakeTick - this.#now < BUCKETS) {
         this.remove(item);
         this.#insert(item, Math.max(wakeTick, this.#now));
       }
@@ -115,7 +115,7 @@ export class TimingWheel<T extends Sleeper<T>> {
   nextTick(): number {
     if (this.#entries === 0) return this.#first[FAR] === null ? 0 : this.#sweepTick;
     let at = Math.max(this.#now + 1, this.#earliest);
-    while (this.#first[at % SLOTS] === null) at++;
+    while (this.#first[at % BUCKETS] === null) at++;
     this.#earliest = at;
     return at;
   }

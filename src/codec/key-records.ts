@@ -29,7 +29,7 @@ import { ABSENT_HASH, emptyPLog, leaderOf, type PLog } from "../paxos/plog.js";
 import { type Head, headOf } from "./record.js";
 
 /** What loading needs of a record. */
-export interface RecordSlot {
+export interface KeyRecord {
   readonly position: number;
   readonly header: Uint8Array;
   /** Null if the value is on the disk only. These bytes are never overwritten. */
@@ -41,7 +41,7 @@ export interface KeyRecords {
   readonly slots: 0 | 1 | 2;
   /** A record of the key failed its checksum. */
   readonly corrupt: boolean;
-  readonly slot: readonly [RecordSlot, RecordSlot];
+  readonly slot: readonly [KeyRecord, KeyRecord];
 }
 
 /** The result of loading a key. */
@@ -148,9 +148,9 @@ function loadWithoutEntry(head: Head, absent: Entry): LoadOutcome {
   return { kind: "ready", plog };
 }
 
-function loadChosen(slot: RecordSlot, head: Head, replicas: number): LoadOutcome {
-  if (slot.value === null) return { kind: "needs-value", position: slot.position };
-  const chosen = entryOf(slot.value, slot, head, replicas);
+function loadChosen(record: KeyRecord, head: Head, replicas: number): LoadOutcome {
+  if (record.value === null) return { kind: "needs-value", position: record.position };
+  const chosen = entryOf(record.value, record, head, replicas);
   if (chosen === null) return damaged("an entry does not match the header of its record");
   const plog = emptyPLog();
   plog.chosen = chosen;
@@ -160,9 +160,9 @@ function loadChosen(slot: RecordSlot, head: Head, replicas: number): LoadOutcome
 }
 
 function loadUndecided(
-  top: RecordSlot,
+  top: KeyRecord,
   head: Head,
-  below: RecordSlot | null,
+  below: KeyRecord | null,
   replicas: number,
   absent: Entry,
 ): LoadOutcome {
@@ -207,9 +207,9 @@ function namesBase({ baseHash }: Head): boolean {
 
 /** Why the record below is not the chosen entry that the undecided position builds on (P13); null if it is. */
 function baseProblem(
-  top: RecordSlot,
+  top: KeyRecord,
   head: Head,
-  below: RecordSlot | null,
+  below: KeyRecord | null,
   baseHead: Head | null,
   horizon: number,
 ): string | null {
@@ -336,8 +336,8 @@ function damaged(reason: string): LoadOutcome {
 }
 
 /** The entry in a record; null if the value does not match the header. */
-function entryOf(value: Uint8Array, slot: RecordSlot, head: Head, replicas: number): Entry | null {
+function entryOf(value: Uint8Array, record: KeyRecord, head: Head, replicas: number): Entry | null {
   const entry = decodeEntry(value);
   if (entry === null || entry.hash !== head.entryHash) return null;
-  return entry.position === slot.position && entry.leader % replicas === head.leader ? entry : null;
+  return entry.position === record.position && entry.leader % replicas === head.leader ? entry : null;
 }

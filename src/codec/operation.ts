@@ -108,11 +108,11 @@ function writeAny(out: ByteWriter, operation: Operation | Step): void {
       return;
     case "expire-if":
       writeChoice(out, EXPIRY_RULES, operation.rule);
-      writeDeadline(out, operation.expiryMs);
+      writeExpiry(out, operation.expiryMs);
       return;
     case "expire":
     case "touch":
-      writeDeadline(out, operation.expiryMs);
+      writeExpiry(out, operation.expiryMs);
       return;
     case "remove":
       writeFlag(out, operation.returnOld);
@@ -132,12 +132,12 @@ function writeAny(out: ByteWriter, operation: Operation | Step): void {
 }
 
 /** A time before 1970 is valid: it has passed, so it deletes the key. */
-function writeDeadline(out: ByteWriter, expiryMs: number): void {
+function writeExpiry(out: ByteWriter, expiryMs: number): void {
   writeFlag(out, expiryMs < 0);
   out.varint(Math.abs(expiryMs));
 }
 
-function readDeadline(reader: ByteReader): number {
+function readExpiry(reader: ByteReader): number {
   const negative = readFlag(reader);
   const magnitude = reader.varint();
   if (negative && magnitude === 0) reader.failed = true;
@@ -207,11 +207,11 @@ function readAny(reader: ByteReader, kind: (typeof KINDS)[number]): Operation | 
     }
     case "expire-if": {
       const rule = readChoice(reader, EXPIRY_RULES);
-      return { kind, expiryMs: readDeadline(reader), rule };
+      return { kind, expiryMs: readExpiry(reader), rule };
     }
     case "expire":
     case "touch":
-      return { kind, expiryMs: readDeadline(reader) };
+      return { kind, expiryMs: readExpiry(reader) };
     case "remove": {
       const returnOld = readFlag(reader);
       return { kind, condition: readCondition(reader), returnOld };

@@ -52,7 +52,7 @@ const AT_FORMAT = 2;
 const AT_PROPOSER = 3;
 const AT_LEADER = 4;
 const AT_LOSS = 5;
-const AT_DEADLINE = 8;
+const AT_EXPIRY = 8;
 const BALLOTS_1: BallotLayout = {
   promised: 8,
   accepted: 24,
@@ -84,8 +84,8 @@ interface BallotLayout {
   readonly incarnationMask: number;
 }
 
-/** Writes the header of a record into `header`, which has RECORD_HEADER_BYTES. `withDeadline` allows format 2. */
-export function encodeHeader(write: RecordWrite, header: Uint8Array, withDeadline: boolean): void {
+/** Writes the header of a record into `header`, which has RECORD_HEADER_BYTES. `withExpiry` allows format 2. */
+export function encodeHeader(write: RecordWrite, header: Uint8Array, withExpiry: boolean): void {
   const { entry } = write;
   assert(header.length === RECORD_HEADER_BYTES, "a header has its fixed size");
   assert(entry === null || entry.position === write.position, "an entry is recorded at its own position");
@@ -95,10 +95,10 @@ export function encodeHeader(write: RecordWrite, header: Uint8Array, withDeadlin
   header[AT_CLASS] = classOf(write);
   header[AT_FLAGS] =
     (write.chosen ? FLAG_CHOSEN : 0) | (write.learner ? FLAG_LEARNER : 0) | (entry === null ? 0 : FLAG_ENTRY);
-  const isFormat2 = withDeadline && Math.max(write.promised.round, write.accepted.round) <= MAX_ROUND_2;
+  const isFormat2 = withExpiry && Math.max(write.promised.round, write.accepted.round) <= MAX_ROUND_2;
   const ballots = isFormat2 ? BALLOTS_2 : BALLOTS_1;
   header[AT_FORMAT] = isFormat2 ? FORMAT_2 : FORMAT_1;
-  if (isFormat2) putU32(header, AT_DEADLINE, deadlineSecond(write.expiryMs));
+  if (isFormat2) putU32(header, AT_EXPIRY, expirySecond(write.expiryMs));
   header[AT_PROPOSER] = write.proposer;
   header[AT_LEADER] = entry === null ? 0 : entry.leader;
   putBallot(header, ballots, ballots.promised, write.promised);
@@ -123,7 +123,7 @@ function classOf(write: RecordWrite): number {
 }
 
 /** From this second on, a value that expires at `expiryMs` is expired. */
-function deadlineSecond(expiryMs: number): number {
+function expirySecond(expiryMs: number): number {
   return Math.min(Math.ceil(expiryMs / 1000), MAX_U32);
 }
 
@@ -131,13 +131,13 @@ function deadlineSecond(expiryMs: number): number {
  * The second from which on the value of a record is expired, 0 = never. Null for format 1, where only the value
  * contains the deadline.
  */
-export function deadlineOf(header: Uint8Array): number | null {
-  return header[AT_FORMAT] === FORMAT_2 ? u32At(header, AT_DEADLINE) : null;
+export function expiryTimeOf(header: Uint8Array): number | null {
+  return header[AT_FORMAT] === FORMAT_2 ? u32At(header, AT_EXPIRY) : null;
 }
 
 /** True if the value has expired at `wallMs`. False also if the header does not name the deadline. */
 export function isPastDeadline(header: Uint8Array, wallMs: number): boolean {
-  const deadline = deadlineOf(header) ?? 0;
+  const deadline = expiryTimeOf(header) ?? 0;
   return deadline > 0 && deadline * 1000 <= wallMs;
 }
 

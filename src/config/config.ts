@@ -7,8 +7,7 @@ import { readFileSync, statSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
 import type { z } from "zod";
 import { ConfigError, type ConfigProblem } from "./config-error.js";
-import { DEFAULT_COLLECTION } from "../replica/collection/schedule.js";
-import { DEFAULT_REPAIR } from "../replica/common/options.js";
+import { DEFAULT_COLLECTION, DEFAULT_REPAIR } from "../replica/common/options.js";
 import { DEFAULT_MERGE } from "../storage/store.js";
 import {
   type ConfigFile,

@@ -4,8 +4,7 @@
  */
 import type { Placement } from "../map/placement.js";
 import type { PasswordHash } from "./password.js";
-import type { CollectionOptions } from "../replica/collection/schedule.js";
-import type { RepairOptions } from "../replica/common/options.js";
+import type { CollectionOptions, RepairOptions } from "../replica/common/options.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import type { MergeOptions, ScrubOptions } from "../storage/store.js";
 

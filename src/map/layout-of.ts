@@ -1,6 +1,6 @@
 /** Derives the layout of a cluster (map/layout.ts) from the configuration or from a cluster map. */
 import { BOOTSTRAP_GROUP, fixedSlotMap, holderOf, homeOf, type SlotMap } from "./slot-map.js";
-import type { Layout, LayoutNode, SlotRange } from "../node/index.js";
+import type { Layout, LayoutNode, SlotRange } from "./layout.js";
 import { NO_NAMESPACE } from "../storage/namespace.js";
 import type { Placement } from "./placement.js";
 import { isReplacedIn } from "./replacement.js";

@@ -7,7 +7,6 @@
 import { assert } from "../base/assert.js";
 import { SLOTS, slotOfName } from "../base/hash-slot.js";
 import { groupOfMapKey, isUserKey, type Key } from "../base/key.js";
-import { MASKED_NODES } from "../mesh/reachability.js";
 
 export interface NodeAddress {
   readonly host: string;
@@ -216,3 +215,8 @@ export class ClusterLayout {
     for (const { first, last } of moving) this.#isMoving?.fill(1, first, last + 1);
   }
 }
+
+/**
+ * Number of bits in the mask that a heartbeat carries. In a cluster with more nodes, all are connected with each other.
+ */
+export const MASKED_NODES = 53;

@@ -212,3 +212,10 @@ export function intervalsOf(
 export function overlaps(a: SlotInterval, b: SlotInterval): boolean {
   return a.first <= b.last && b.first <= a.last;
 }
+
+/**
+ * Neighbouring slots with the same horizon: a key that is not held is a tombstone at this horizon, or at a higher one.
+ */
+export interface SlotHorizon extends SlotInterval {
+  readonly horizon: number;
+}

@@ -7,11 +7,6 @@
 import type { ReplicaId } from "../paxos/ballot.js";
 import type { Hops } from "./hops.js";
 
-/**
- * Number of bits in the mask that a heartbeat carries. In a cluster with more nodes, all are connected with each other.
- */
-export const MASKED_NODES = 53;
-
 /** The part of a replica that is needed here. */
 export interface Reaching {
   readonly nodeIds: readonly string[];

@@ -20,7 +20,7 @@ export { NodeError, type NodeErrorCode } from "../replica/common/node-error.js";
 export { type GroupsOptions, type OpenedGroups, openGroups } from "./open-groups.js";
 export type { NodeEvents } from "../replica/parts.js";
 export { needsDecision } from "../replica/repair/findings.js";
-export { ReplicaNode } from "../replica/replica.js";
+export { Replica } from "../replica/replica.js";
 export type { GroupStats, KeyService, PLogView } from "../replica/service.js";
 export type { PeerView } from "../replica/stats/peer-view.js";
 export { type NodeStats, NUMBERS } from "../replica/stats/statistics.js";

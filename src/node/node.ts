@@ -25,7 +25,7 @@ import { LocalWrites } from "../router/local-writes.js";
 import type { Reachability } from "../mesh/reachability.js";
 import type { Relay } from "../mesh/relay.js";
 import { RemoteKeys } from "../router/remote-keys.js";
-import type { ReplicaNode } from "../replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { ReplicaSet } from "./replica-set.js";
 import type { ChangeListener, ReplySink } from "../values/keys.js";
 import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../replica/service.js";
@@ -53,7 +53,7 @@ export interface GroupedParts {
 const NO_KEY = rawKey("");
 const ALL_PREFIXES = ["", ...Array.from({ length: NAMESPACES }, (_, namespace) => namespacePrefix(namespace))];
 
-export class GroupedNode implements KeyService {
+export class Node implements KeyService {
   readonly #parts: GroupedParts;
   readonly #replicas: ReplicaSet;
   readonly #remote: RemoteKeys;
@@ -105,7 +105,7 @@ export class GroupedNode implements KeyService {
     if (layout.holdsAllKeys(nodeId)) return true;
     if (this.#isClosing) return false;
     if (layout.hasAddedGroups) return true; // no slots move while a node runs an older release
-    const passesOn = (replica: ReplicaNode): boolean =>
+    const passesOn = (replica: Replica): boolean =>
       replica.facts.level >= REMOTE_LEVEL || replica.knownLevel >= REMOTE_LEVEL;
     return this.#holding().every(([, replica]) => passesOn(replica));
   }
@@ -114,16 +114,16 @@ export class GroupedNode implements KeyService {
    * The replicas that clients need: those of groups with slots or with the cluster map. A group that was just added
    * gets slots only when all its members run. Until then, its state says nothing about what this node can serve.
    */
-  #holding(): readonly (readonly [group: number, replica: ReplicaNode])[] {
+  #holding(): readonly (readonly [group: number, replica: Replica])[] {
     return this.#replicas.all.filter(([group]) => this.#holders.has(group));
   }
 
-  #all(): readonly ReplicaNode[] {
+  #all(): readonly Replica[] {
     return this.#replicas.all.map(([, replica]) => replica);
   }
 
   /** This node's replica if the cluster has only one group, else null. */
-  #only(): ReplicaNode | null {
+  #only(): Replica | null {
     const { layout, nodeId } = this.#parts;
     const [first = null] = this.#all();
     return layout.groups.length === 1 && layout.isMember(nodeId) ? first : null;
@@ -309,7 +309,7 @@ export class GroupedNode implements KeyService {
   }
 
   /** The keys in a replica's memory that its group decides. */
-  #keysInMemory(group: number, replica: ReplicaNode): KeysInMemory {
+  #keysInMemory(group: number, replica: Replica): KeysInMemory {
     return (span, limit) => {
       const { keys, until } = replica.keysInMemory(span, limit);
       return { keys: keys.filter((key) => this.#parts.layout.groupOf(key) === group), until };

@@ -23,12 +23,12 @@ import { SystemClock } from "./system-clock.js";
 import { ClusterTime } from "../replica/common/cluster-time.js";
 import type { MovingReplica } from "../replica/moves/parts.js";
 import { NodeError } from "../replica/common/node-error.js";
-import { type ReplicaFacts, SinkRelay } from "../replica/open-replica.js";
+import { type NodeFacts, SinkRelay } from "../replica/open-replica.js";
 import { isAlone } from "../replica/peers/identity.js";
 import { readIdentity } from "../replica/peers/read-identity.js";
 import type { ClusterMapCache } from "../map/cluster-map-cache.js";
 import { Contacts } from "../mesh/contacts.js";
-import { GroupedNode } from "./node.js";
+import { Node } from "./node.js";
 import type { ClusterLayout, LayoutNode } from "../map/layout.js";
 import { MoveChannel } from "../replica/moves/move-channel.js";
 import { NodeNotes, NOTES_NAMESPACE } from "./node-notes.js";
@@ -38,7 +38,7 @@ import { ReplicaSet } from "./replica-set.js";
 import { Spaces } from "./spaces.js";
 import { StoreLimits } from "./store-limits.js";
 
-export interface GroupsOptions extends Omit<ReplicaFacts, "nodes" | "group" | "reachability" | "time"> {
+export interface GroupsOptions extends Omit<NodeFacts, "nodes" | "group" | "reachability" | "time"> {
   /** Changes with `map`. */
   readonly layout: ClusterLayout;
   readonly map: ClusterMapCache;
@@ -59,7 +59,7 @@ export interface GroupsOptions extends Omit<ReplicaFacts, "nodes" | "group" | "r
 }
 
 export interface OpenedGroups {
-  readonly node: GroupedNode;
+  readonly node: Node;
   readonly store: Store;
   readonly facts: StoreFacts;
   /** Connected nodes that are in no group. */
@@ -190,7 +190,7 @@ function start(options: GroupsOptions, { clock, shared, store, notes }: Opened, 
     onAlarm: events.onAlarm.bind(events),
   });
   reachability.add(contacts);
-  const node = new GroupedNode({
+  const node = new Node({
     ...{ set, store, layout, reachability, clock, time, relay, moves, requestTicks, nodeId, clusterId },
     firstCall: seed * 2 ** 20,
     onClosed: (done) => {

@@ -12,15 +12,15 @@ import type { Clock } from "../base/clock.js";
 import type { ClusterTime } from "../replica/common/cluster-time.js";
 import { NodeError } from "../replica/common/node-error.js";
 import type { NodeEvents } from "../replica/parts.js";
-import { type OnReplica, type ReplicaFacts, selfOf, SinkRelay, startReplica } from "../replica/open-replica.js";
-import type { ReplicaNode } from "../replica/replica.js";
+import { type OnReplica, type NodeFacts, selfOf, SinkRelay, startReplica } from "../replica/open-replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { ClusterLayout, LayoutGroup } from "../map/layout.js";
 import type { MoveChannel } from "../replica/moves/move-channel.js";
 import type { Spaces } from "./spaces.js";
 
 export interface ReplicaSetParts {
   /** Equal for all groups. */
-  readonly facts: Omit<ReplicaFacts, "nodes" | "group" | "placement">;
+  readonly facts: Omit<NodeFacts, "nodes" | "group" | "placement">;
   readonly layout: ClusterLayout;
   readonly shared: SharedStore;
   readonly spaces: Spaces;
@@ -33,15 +33,15 @@ export interface ReplicaSetParts {
 
 type OnFollowed = (problem: Error | null) => void;
 
-interface OpenReplica {
+interface OpenNode {
   readonly group: LayoutGroup;
-  readonly replica: ReplicaNode;
+  readonly replica: Replica;
 }
 
 export class ReplicaSet {
   readonly #parts: ReplicaSetParts;
   readonly #events: NodeEvents;
-  readonly #open = new Map<number, OpenReplica>();
+  readonly #open = new Map<number, OpenNode>();
   /** Namespaces that a replica uses, or that are being emptied. */
   readonly #used = new Set<number>();
   /** Replicas that are being opened or closed, and namespaces that are being emptied. */
@@ -57,19 +57,19 @@ export class ReplicaSet {
   /** Lost groups whose loss an operator has accepted. */
   readonly #givenUp = new Set<number>();
   /** Called when a replica was opened. */
-  onOpened: (replica: ReplicaNode) => void = () => undefined;
+  onOpened: (replica: Replica) => void = () => undefined;
 
   constructor(parts: ReplicaSetParts) {
     this.#parts = parts;
     this.#events = onceFatal(parts.facts.events);
   }
 
-  get(group: number): ReplicaNode | undefined {
+  get(group: number): Replica | undefined {
     return this.#open.get(group)?.replica;
   }
 
   /** The open replicas with the numbers of their groups. */
-  get all(): readonly (readonly [group: number, replica: ReplicaNode])[] {
+  get all(): readonly (readonly [group: number, replica: Replica])[] {
     return [...this.#open].map(([number, { replica }]) => [number, replica]);
   }
 
@@ -99,7 +99,7 @@ export class ReplicaSet {
     return this.all.map(([, replica]) => replica.storageIdOf(nodeId)).filter((id) => id !== "");
   }
 
-  /** See ReplicaNode. */
+  /** See Replica. */
   suspend(reason: string | null): void {
     for (const [, replica] of this.all) replica.suspend(reason);
   }
@@ -224,7 +224,7 @@ export class ReplicaSet {
   }
 
   /** Closes a replica. Its data are deleted only if the group has ended, and not if it continues without this node. */
-  #closeOne({ group, replica }: OpenReplica): void {
+  #closeOne({ group, replica }: OpenNode): void {
     const { time, facts, layout, spaces } = this.#parts;
     this.#changes++;
     this.#open.delete(group.number);

@@ -3,14 +3,14 @@
  * ignores the old machine, and treats the new one like the old one on an empty disk. So a replacement is a loss of all
  * state of one replica: the new machine votes once all others have bound that loss and it has polled them (P31).
  */
-import type { NodeParts } from "./parts.js";
+import type { ReplicaParts } from "./parts.js";
 import { type KnownMembers, replacePeers } from "./peers/identity.js";
 import type { PeerSessions } from "./peers/peer-sessions.js";
 
 export const REPLACED = "another machine has replaced this node: stop it; its data are not needed any more";
 
 interface FollowerOptions {
-  readonly parts: NodeParts;
+  readonly parts: ReplicaParts;
   readonly sessions: PeerSessions;
   /** The node was closed or has failed. */
   readonly isOver: () => boolean;
@@ -40,7 +40,7 @@ export function followMap({ parts, sessions, isOver, save, leave }: FollowerOpti
  * Returns false if another machine has the replica number of this node. The caller saves the identity. No new machine
  * is bound before that is durable, because its binding is in the same record.
  */
-function changeMembers(parts: NodeParts, sessions: PeerSessions, members: KnownMembers): boolean {
+function changeMembers(parts: ReplicaParts, sessions: PeerSessions, members: KnownMembers): boolean {
   const { context, identity, transport, time } = parts;
   const before = identity.nodeIds;
   const after = members.nodes.map(({ nodeId }) => nodeId);

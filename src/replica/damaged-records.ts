@@ -7,13 +7,13 @@
  */
 import { isReplicated, type Key } from "../base/key.js";
 import type { TurnLoop } from "./loop/turn.js";
-import type { NodeParts } from "./parts.js";
+import type { ReplicaParts } from "./parts.js";
 import { IDENTITY_KEYS } from "./peers/identity-record.js";
 import type { Losses } from "./peers/losses.js";
 import { IGNORE_REPLIES, type ReplySink } from "../values/keys.js";
 
 interface DamageHost {
-  readonly parts: NodeParts;
+  readonly parts: ReplicaParts;
   readonly turns: TurnLoop;
   readonly losses: Losses;
   readonly isServing: boolean;

@@ -21,7 +21,7 @@ import {
   storedMembers,
 } from "./peers/identity.js";
 import { HashRanges } from "./gate/ranges.js";
-import { type CollectionOptions, DEFAULT_COLLECTION } from "./collection/schedule.js";
+import { type CollectionOptions, DEFAULT_COLLECTION, DEFAULT_REPAIR, type RepairOptions } from "./common/options.js";
 import { REPLACED } from "./change-members.js";
 import { type FoundIdentity, readIdentity } from "./peers/read-identity.js";
 import type { ClusterMapCache } from "../map/cluster-map-cache.js";
@@ -30,10 +30,9 @@ import type { Reachability } from "../mesh/reachability.js";
 import type { Relay } from "../mesh/relay.js";
 import type { MoveParts } from "./moves/parts.js";
 import { SlotNotes } from "./gate/slot-notes.js";
-import { DEFAULT_REPAIR, type RepairOptions } from "./common/options.js";
 import type { NodeEvents } from "./parts.js";
 import { CUT_OFF_TICKS } from "./peers/majority.js";
-import { ReplicaNode } from "./replica.js";
+import { Replica } from "./replica.js";
 
 /** Age of an undecided position at which a replica recovers it (P27, level 2). */
 const RECOVER_TICKS = 1000;
@@ -46,7 +45,7 @@ const KEYS_PER_STEP = 2048;
 const INCARNATIONS_PER_GROUP = 2 ** 20;
 
 /** What a replica needs to know, whatever its store and transport are. */
-export interface ReplicaFacts {
+export interface NodeFacts {
   readonly clusterId: string;
   readonly nodeId: string;
   /** All nodes of the group by replica number, this one included. */
@@ -76,7 +75,7 @@ export interface ReplicaFacts {
 }
 
 export interface OpenedReplica {
-  readonly node: ReplicaNode;
+  readonly node: Replica;
   readonly store: Store;
   readonly facts: StoreFacts;
 }
@@ -104,7 +103,7 @@ export class SinkRelay implements StoreSink {
   }
 }
 
-export function selfOf({ nodes, nodeId }: Pick<ReplicaFacts, "nodes" | "nodeId">): number {
+export function selfOf({ nodes, nodeId }: Pick<NodeFacts, "nodes" | "nodeId">): number {
   const self = nodes.find((node) => node.nodeId === nodeId);
   if (self === undefined) throw new NodeError("foreign", `node ${nodeId} is not one of the nodes`);
   return self.replica;
@@ -115,7 +114,7 @@ export function selfOf({ nodes, nodeId }: Pick<ReplicaFacts, "nodes" | "nodeId">
  * those in the options. The simulator calls this function too.
  */
 export function startReplica(
-  options: ReplicaFacts,
+  options: NodeFacts,
   store: Store,
   relay: SinkRelay,
   connect: (members: readonly PeerAddress[] | null) => Transport,
@@ -144,7 +143,7 @@ export function startReplica(
     }
     const time = options.time ?? new ClusterTime(clock, options.nodeId, options.events.onWarning.bind(options.events));
     time.addPeers(identity.nodeIds);
-    const node = new ReplicaNode({
+    const node = new Replica({
       ...notes,
       collection: { ...DEFAULT_COLLECTION, ...options.collection },
       context: newContext(selfOf(facts), identity, random, clock.tick(), time.earliestMs(), store.facts),
@@ -211,7 +210,7 @@ function findIdentity(
  * Loads what the replica has stored about hash ranges and slots. An unreadable record counts as a loss of all state.
  */
 function loadNotes(
-  { group, isAdded = false }: ReplicaFacts,
+  { group, isAdded = false }: NodeFacts,
   identity: Identity,
   store: Store,
   hasKeys: boolean,
@@ -237,7 +236,7 @@ function loadNotes(
  * The members of the group that the newest known map names. That is the map in the cache, or the one whose members the
  * identity has stored. Null if only the configuration names them (P33).
  */
-function membersOf({ map, group }: ReplicaFacts, { record }: FoundIdentity): KnownMembers | null {
+function membersOf({ map, group }: NodeFacts, { record }: FoundIdentity): KnownMembers | null {
   const stored = storedMembers(record);
   const nodes = map?.membersOf(group) ?? null;
   if (map === undefined || nodes === null || map.version < (stored?.version ?? 0)) return stored;
@@ -249,7 +248,7 @@ function membersOf({ map, group }: ReplicaFacts, { record }: FoundIdentity): Kno
  * number here (P29, P31).
  */
 function identityOf(
-  options: ReplicaFacts,
+  options: NodeFacts,
   members: KnownMembers | null,
   facts: StoreFacts,
   found: FoundIdentity,

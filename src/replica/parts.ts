@@ -1,5 +1,5 @@
 /**
- * The opened parts that a ReplicaNode is built from, and the events that it reports. open-replica.ts opens the parts.
+ * The opened parts that a Replica is built from, and the events that it reports. open-replica.ts opens the parts.
  */
 import type { Hello, Transport } from "../net/transport.js";
 import { PROTOCOL_VERSION } from "../base/levels.js";
@@ -11,12 +11,11 @@ import type { Identity } from "./peers/identity.js";
 import type { ClusterMapCache } from "../map/cluster-map-cache.js";
 import type { Reachability } from "../mesh/reachability.js";
 import type { HashRanges } from "./gate/ranges.js";
-import type { CollectionOptions } from "./collection/schedule.js";
+import type { CollectionOptions, RepairOptions } from "./common/options.js";
 import type { Relay } from "../mesh/relay.js";
 import type { MoveParts } from "./moves/parts.js";
 import type { SlotNotes } from "./gate/slot-notes.js";
 import type { NodeError } from "./common/node-error.js";
-import type { RepairOptions } from "./common/options.js";
 
 export interface NodeEvents {
   /** The node votes from now on, after its bootstrap. */
@@ -33,7 +32,7 @@ export interface NodeEvents {
   onOldCopy?(reason: string): void;
 }
 
-export interface NodeParts {
+export interface ReplicaParts {
   readonly context: Context;
   readonly identity: Identity;
   /** Position of the identity record on disk, 0 = none. */
@@ -66,7 +65,7 @@ export interface NodeParts {
 }
 
 /** What a node reports of itself when it connects. */
-export function helloOf({ identity, context, nonce, epoch, group, placement }: NodeParts): Hello {
+export function helloOf({ identity, context, nonce, epoch, group, placement }: ReplicaParts): Hello {
   const { clusterId, nodeId, incarnation, storageId, loss, lossAll } = identity;
   const whose = { protocolVersion: PROTOCOL_VERSION, clusterId, epoch, group, placement };
   return { ...whose, nodeId, replica: context.self, incarnation, storageId, nonce, loss, lossAll };

@@ -13,7 +13,7 @@ import type { StoreSink, StoreStatus } from "../storage/store.js";
 import { repairDamaged } from "./damaged-records.js";
 import { Expiry } from "./expiry/expiry.js";
 import { GroupKeys } from "./group-keys.js";
-import { RequestGate, type NodeState, type Refusal, refusalOf } from "./loop/requests.js";
+import { Requests, type NodeState, type Refusal, refusalOf } from "./loop/requests.js";
 import { ClientTable } from "./loop/client-table.js";
 import { IdentityRecord } from "./peers/identity-record.js";
 import type { Collection } from "./collection/collection.js";
@@ -31,7 +31,7 @@ import { Once } from "../base/once.js";
 import { NodeError } from "./common/node-error.js";
 import { PeerInput } from "./peer-input.js";
 import { Repair } from "./repair/repair.js";
-import { helloOf, type NodeParts } from "./parts.js";
+import { helloOf, type ReplicaParts } from "./parts.js";
 import { readStatistics } from "./stats/statistics.js";
 import type { ChangeListener, ReplySink } from "../values/keys.js";
 import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "./service.js";
@@ -42,13 +42,13 @@ import { TurnLoop } from "./loop/turn.js";
 /** Interval for reading the flush time from the store, and for judging the clocks. */
 const SAMPLE_TICKS = 128;
 
-export class ReplicaNode implements KeyService, StoreSink {
+export class Replica implements KeyService, StoreSink {
   readonly servesAllKeys = true;
   readonly holds = (): boolean => true;
-  readonly #parts: NodeParts;
+  readonly #parts: ReplicaParts;
   readonly #context: Context;
   readonly #counters = new Counters();
-  readonly #gate: RequestGate;
+  readonly #requests: Requests;
   readonly #sessions: PeerSessions;
   readonly #turns: TurnLoop;
   readonly #inspections: Inspections;
@@ -70,7 +70,7 @@ export class ReplicaNode implements KeyService, StoreSink {
   #sampleTick = 0;
   #flushUs = 0;
 
-  constructor(parts: NodeParts) {
+  constructor(parts: ReplicaParts) {
     this.#parts = parts;
     this.#context = parts.context;
     // All connections end, so that the peers notice at once.
@@ -84,7 +84,7 @@ export class ReplicaNode implements KeyService, StoreSink {
     this.#turns = this.#newTurns(clients);
     const [turns, counters, stall] = [this.#turns, this.#counters, this.#stall];
     const { majority } = this.#sessions;
-    this.#gate = new RequestGate({ majority, clock, context, turns, clients, counters, requestTicks, stall });
+    this.#requests = new Requests({ majority, clock, context, turns, clients, counters, requestTicks, stall });
     this.#repair = this.#newRepair();
     this.#collection = this.#newCollection();
     this.#expiry = new Expiry({ context, store, clients, counters, requestTicks, turns });
@@ -101,7 +101,7 @@ export class ReplicaNode implements KeyService, StoreSink {
     const [parts, sessions, turns] = [this.#parts, this.#sessions, this.#turns];
     const hasHorizons = (): boolean => this.#collection.isRestored;
     const hasImports = (): boolean => this.moves.hasImports;
-    return new Repair({ parts, sessions, turns, gate: this.#gate, losses: this.#losses, hasHorizons, hasImports });
+    return new Repair({ parts, sessions, turns, gate: this.#requests, losses: this.#losses, hasHorizons, hasImports });
   }
 
   #newCollection(): Collection {
@@ -266,11 +266,11 @@ export class ReplicaNode implements KeyService, StoreSink {
   }
 
   write(key: Key, operation: Operation, sink: ReplySink, tag: number): void {
-    this.#gate.write(key, operation, sink, tag, this.#refusal());
+    this.#requests.write(key, operation, sink, tag, this.#refusal());
   }
 
   read(key: Key, sink: ReplySink, tag: number): void {
-    this.#gate.read(key, sink, tag, this.#refusal());
+    this.#requests.read(key, sink, tag, this.#refusal());
   }
 
   inspect(key: Key, done: (views: readonly PLogView[]) => void): void {
@@ -453,7 +453,7 @@ export class ReplicaNode implements KeyService, StoreSink {
       this.#turns.clear();
       this.#collection.onLostState();
       this.moves.onLostState();
-      this.#gate.drain(`this disk lost state: ${reason}`);
+      this.#requests.drain(`this disk lost state: ${reason}`);
     }
     this.#saveIdentity(() => undefined);
   }
@@ -534,7 +534,7 @@ export class ReplicaNode implements KeyService, StoreSink {
     this.#context.mayVote = false;
     this.#pulse.stop();
     this.#turns.stop();
-    this.#gate.drain(why);
+    this.#requests.drain(why);
     this.#inspections.endAll();
     this.#repair.antiEntropy.end();
     if (state === "failed") this.#leaving.run(() => undefined);

@@ -4,20 +4,16 @@ import type { ServerConfig } from "../config/index.js";
 import { certificatesOf } from "./certificates.js";
 import { CommandTable } from "./commands/command-table.js";
 import { limitsFrom } from "./limits.js";
-import { openRunningReplica, type ReplicaSettings, type RunningReplica } from "./replica.js";
+import { openRunningNode, type NodeSettings, type RunningNode } from "./replica.js";
 import { ServerContext } from "./server-context.js";
-import { attachReplica } from "./server.js";
+import { attachNode } from "./server.js";
 
-interface EmbeddedServer extends Pick<RunningReplica, "service" | "failed" | "close"> {
+interface EmbeddedServer extends Pick<RunningNode, "service" | "failed" | "close"> {
   readonly server: ServerContext;
 }
 
 /** Rejects with an OpenError, and leaves nothing open then. */
-export async function openEmbedded(
-  settings: ReplicaSettings,
-  maxPending: number,
-  log: Logger,
-): Promise<EmbeddedServer> {
+export async function openEmbedded(settings: NodeSettings, maxPending: number, log: Logger): Promise<EmbeddedServer> {
   const config: ServerConfig = {
     ...settings,
     replica: settings.nodes.findIndex(({ id }) => id === settings.nodeId),
@@ -31,8 +27,8 @@ export async function openEmbedded(
   };
   const server = new ServerContext(config, limitsFrom(config), new CommandTable([]));
   server.certificates = certificatesOf(config);
-  const replica = await openRunningReplica(settings, log);
-  const detach = attachReplica(server, replica, log);
+  const replica = await openRunningNode(settings, log);
+  const detach = attachNode(server, replica, log);
   const close = (): Promise<void> => {
     detach();
     return replica.close();

@@ -14,12 +14,12 @@ import { type Logger, pino } from "pino";
 import { CONFIG_NAMES, type ServerConfig } from "../config/index.js";
 import { warnOfUnknownOptions } from "../config/known-options.js";
 import type { ConfigSource } from "./lone-node.js";
-import { openRunningReplica } from "./replica.js";
+import { openRunningNode } from "./replica.js";
 import { type RunningServer, startServer } from "./server.js";
 
 export type { ConfigSource } from "./lone-node.js";
 export { OpenError } from "./open-error.js";
-export type { ReplicaFacts } from "./replica.js";
+export type { NodeFacts } from "./replica.js";
 export type { RunningServer } from "./server.js";
 export { checkFiles } from "./certificates.js";
 
@@ -47,5 +47,5 @@ export function openServer(
   source: ConfigSource | null = null,
 ): Promise<RunningServer> {
   warnOfUnknownOptions("openServer", config, CONFIG_NAMES);
-  return startServer(config, log, openRunningReplica, undefined, source);
+  return startServer(config, log, openRunningNode, undefined, source);
 }

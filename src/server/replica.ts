@@ -13,7 +13,7 @@ import { asOpenError, OpenError } from "./open-error.js";
 import { peerTlsOf } from "./tls.js";
 
 /** The parts of a configuration that a replica needs. */
-export type ReplicaSettings = Pick<
+export type NodeSettings = Pick<
   ServerConfig,
   | "clusterId"
   | "nodeId"
@@ -30,10 +30,10 @@ export type ReplicaSettings = Pick<
 >;
 
 /** Properties of an opened node, for ready lines and logs. */
-export type ReplicaFacts = Readonly<Record<string, string | number | boolean | null>>;
+export type NodeFacts = Readonly<Record<string, string | number | boolean | null>>;
 
 /** A replica that has recovered its data and listens for its peers. */
-export interface RunningReplica {
+export interface RunningNode {
   readonly service: KeyService;
   readonly map: ClusterMapService;
   /** The nodes and groups of the cluster, as of the newest map. */
@@ -42,7 +42,7 @@ export interface RunningReplica {
   readonly spares: () => readonly LayoutNode[];
   /** Messages to the servers of other nodes. */
   readonly relay: Relay;
-  readonly facts: ReplicaFacts;
+  readonly facts: NodeFacts;
   /** The largest value that all stores take; less than configured if one was created with a small size. */
   readonly maxValueBytes: number;
   readonly storeLimits?: OpenedGroups["limits"];
@@ -61,7 +61,7 @@ const EPOCH = 1;
 const MOST_CLOCK_WAIT_MS = 600;
 const CLOCK_POLL_MS = 5;
 
-export async function openRunningReplica(settings: ReplicaSettings, log: Logger): Promise<RunningReplica> {
+export async function openRunningNode(settings: NodeSettings, log: Logger): Promise<RunningNode> {
   let fail: (error: OpenError) => void = () => undefined;
   const failed = new Promise<OpenError>((resolve) => {
     fail = resolve;
@@ -120,7 +120,7 @@ async function awaitClusterTime(service: KeyService): Promise<void> {
 
 type Shared = Pick<GroupsOptions, "map" | "relay" | "layout" | "events">;
 
-function openWith(settings: ReplicaSettings, shared: Shared): Promise<OpenedGroups> {
+function openWith(settings: NodeSettings, shared: Shared): Promise<OpenedGroups> {
   return new Promise((resolve, reject) => {
     openGroups({ ...optionsOf(settings), ...shared }, (error, opened) => {
       if (opened !== null) resolve(opened);
@@ -129,7 +129,7 @@ function openWith(settings: ReplicaSettings, shared: Shared): Promise<OpenedGrou
   });
 }
 
-function optionsOf(settings: ReplicaSettings): Omit<GroupsOptions, keyof Shared> {
+function optionsOf(settings: NodeSettings): Omit<GroupsOptions, keyof Shared> {
   const { clusterId, nodeId, data, peer, nodes, placement, storage, repair, collection = {}, timeouts } = settings;
   const { peerTls } = settings;
   const self = nodes.find(({ id }) => id === nodeId);
@@ -176,7 +176,7 @@ function eventsTo(log: Logger, fail: (error: OpenError) => void): NodeEvents {
   };
 }
 
-function factsOf({ store, facts }: OpenedGroups): ReplicaFacts {
+function factsOf({ store, facts }: OpenedGroups): NodeFacts {
   const modes = new Set(facts.volumes.map((volume) => volume.ioMode));
   return {
     storageId: facts.storageId,

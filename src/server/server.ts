@@ -17,7 +17,7 @@ import { limitsFrom, type ServerLimits } from "./limits.js";
 import { RespListener } from "./listener.js";
 import type { ConfigSource } from "./lone-node.js";
 import type { OpenError } from "./open-error.js";
-import type { ReplicaFacts, RunningReplica } from "./replica.js";
+import type { NodeFacts, RunningNode } from "./replica.js";
 import { ServerContext } from "./server-context.js";
 import { SlotSizes } from "./slot-sizes.js";
 import { certificatesOf, checkRenewal } from "./certificates.js";
@@ -37,17 +37,17 @@ import { BackupCalls } from "./backup-calls.js";
 import { Orders } from "./orders.js";
 
 /** The parts of a replica that a server uses. */
-export type OpenReplica = Pick<
-  RunningReplica,
+export type OpenNode = Pick<
+  RunningNode,
   "layout" | "spares" | "map" | "relay" | "facts" | "failed" | "renewCertificates" | "close"
 > & {
   readonly service: KeyService;
   readonly maxValueBytes?: number;
-  readonly storeLimits?: RunningReplica["storeLimits"];
+  readonly storeLimits?: RunningNode["storeLimits"];
 };
 
 /** Opens the replica of a configuration. Rejects with an OpenError. */
-export type ReplicaOpener = (config: ServerConfig, log: Logger) => Promise<OpenReplica>;
+export type NodeOpener = (config: ServerConfig, log: Logger) => Promise<OpenNode>;
 
 export interface RunningServer {
   /** The address in use for clients. */
@@ -55,7 +55,7 @@ export interface RunningServer {
   /** The address for cluster clients; null = the same one. */
   readonly clusterClients: Address | null;
   readonly http: Address | null;
-  readonly facts: ReplicaFacts;
+  readonly facts: NodeFacts;
   /** Resolves if the node stops because of an error: its disk failed, or has lost state. */
   readonly failed: Promise<OpenError>;
   /** Resolves if a client sends SHUTDOWN. The caller must then close the server. */
@@ -98,7 +98,7 @@ const SCRIPT_WARNING = 3;
 export async function startServer(
   config: ServerConfig,
   log: Logger,
-  open: ReplicaOpener,
+  open: NodeOpener,
   limits: ServerLimits = limitsFrom(config),
   source: ConfigSource | null = null,
 ): Promise<RunningServer> {
@@ -116,7 +116,7 @@ export async function startServer(
   const [client = config.listen, clusterClients = null] = await resp.listen();
   context.port = client.port;
   let httpAddress: Address | null = null;
-  let replica: OpenReplica;
+  let replica: OpenNode;
   try {
     if (http !== null && config.http !== null) httpAddress = await http.listen(config.http);
     await probes.listen();
@@ -125,7 +125,7 @@ export async function startServer(
     await Promise.all([resp.close(), probes.close(), httpAddress === null ? undefined : http?.close()]);
     throw error;
   }
-  const detach = attachReplica(context, replica, log);
+  const detach = attachNode(context, replica, log);
   log.info({ client: formatAddress(client), ...replica.facts }, "listening for clients");
   let closing: Promise<void> | null = null;
   const end = async (): Promise<void> => {
@@ -160,7 +160,7 @@ export async function startServer(
  * Starts all parts of a server that need no port for clients. A node inside a program runs only these. Returns the
  * function that ends them.
  */
-export function attachReplica(context: ServerContext, replica: OpenReplica, log: Logger): () => void {
+export function attachNode(context: ServerContext, replica: OpenNode, log: Logger): () => void {
   followLargestValue(context, replica, log);
   context.feed.attach(replica.service);
   const calls = connectServers(context, replica);
@@ -186,7 +186,7 @@ function logScripts({ scripts }: ServerContext, log: Logger): void {
  * A store keeps the extent size that it was created with. So the limit for values can be lower than the configured one,
  * and changes when nodes join or leave.
  */
-function followLargestValue(context: ServerContext, replica: OpenReplica, log: Logger): void {
+function followLargestValue(context: ServerContext, replica: OpenNode, log: Logger): void {
   const configured = context.limits.maxValueBytes;
   const apply = (): void => {
     const maxValueBytes = Math.min(configured, replica.maxValueBytes ?? configured);
@@ -205,7 +205,7 @@ function followLargestValue(context: ServerContext, replica: OpenReplica, log: L
 /** Sets up the features that involve the servers of the other nodes. */
 function connectServers(
   context: ServerContext,
-  { relay, service, layout, map, spares, storeLimits }: OpenReplica,
+  { relay, service, layout, map, spares, storeLimits }: OpenNode,
 ): NodeCalls {
   context.layout = layout;
   context.service = service;

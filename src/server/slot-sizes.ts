@@ -12,7 +12,7 @@ import { SLOTS, slotOfName } from "../map/index.js";
 import type { NodeCalls } from "./node-calls.js";
 import { encodeMessage } from "./node-message.js";
 
-const KEYS_PER_TURN = 500;
+const KEYS_PER_STEP = 500;
 const SILENCE_MS = 5000;
 
 const groupsShape = z.array(z.int());
@@ -104,7 +104,7 @@ export class SlotSizes {
       for (let place: bigint | null = 0n; place !== null; ) {
         const keys = this.#parts.service.groupKeys(group);
         if (keys?.isComplete !== true) return null;
-        place = keys.measure(place, KEYS_PER_TURN, add).next;
+        place = keys.measure(place, KEYS_PER_STEP, add).next;
         await nextTurn();
       }
     }

@@ -1,10 +1,9 @@
 /** Parameters of a simulated cluster, and the callbacks that observe it. */
-import type { CollectionOptions } from "../replica/collection/schedule.js";
+import type { CollectionOptions, RepairOptions } from "../replica/common/options.js";
 import type { ClusterMapCache } from "../map/cluster-map-cache.js";
 import type { Relay } from "../mesh/relay.js";
 import type { MoveParts } from "../replica/moves/parts.js";
 import type { NodeError } from "../replica/common/node-error.js";
-import type { RepairOptions } from "../replica/common/options.js";
 import type { KeyService } from "../replica/service.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import type { Medium } from "./medium.js";
@@ -51,7 +50,7 @@ export interface ClusterParameters {
   readonly mapOf?: (machine: ReplicaId) => ClusterMapCache;
   /** A shared virtual time, which lets several simulated clusters run together, each as one group of nodes. */
   readonly time?: VirtualTime;
-  /** Number of the group that the replicas form, 0 by default. `isAdded`: see ReplicaFacts. */
+  /** Number of the group that the replicas form, 0 by default. `isAdded`: see NodeFacts. */
   readonly group?: { readonly number: number; readonly isAdded: boolean };
   /** Returns what a replica needs to move slots to and from other groups; default: no slots move. */
   readonly movesOf?: (replica: ReplicaId) => MoveParts;

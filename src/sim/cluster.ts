@@ -10,7 +10,7 @@ import type { Clock } from "../base/clock.js";
 import type { ClusterTime } from "../replica/common/cluster-time.js";
 import { SinkRelay, startReplica } from "../replica/open-replica.js";
 import type { NodeError } from "../replica/common/node-error.js";
-import type { ReplicaNode } from "../replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import { IGNORE_REPLIES } from "../values/keys.js";
 import type { PeerAddress } from "../net/options.js";
 import type { ReplicaId } from "../paxos/ballot.js";
@@ -19,7 +19,7 @@ import { SharedStore } from "../storage/shared-store.js";
 import type { Store, StoreSink } from "../storage/store.js";
 import type { ClusterParameters, Service } from "./cluster-options.js";
 import { FaultHits } from "./fault-kinds.js";
-import { Gate } from "./gate.js";
+import { ProcessSwitch } from "./process-switch.js";
 import type { Medium, SimulatedDisk, SimulatedStore } from "./medium.js";
 import { memoryMedium } from "./memory-medium.js";
 import { type FrameTamper, SimulatedNetwork } from "./network.js";
@@ -44,7 +44,7 @@ export interface ClusterTamper {
   /** Replaces the cluster time of a node. */
   timeOf?(clock: Clock, nodeId: string): ClusterTime;
   /** Replaces the service that clients of the replica use. */
-  serviceOf?(cluster: SimulatedCluster, replica: ReplicaId, node: ReplicaNode): Service;
+  serviceOf?(cluster: SimulatedCluster, replica: ReplicaId, node: Replica): Service;
 }
 
 /**
@@ -53,7 +53,7 @@ export interface ClusterTamper {
 export type KillMode = "closed" | "silent";
 
 interface Process {
-  readonly gate: Gate;
+  readonly gate: ProcessSwitch;
   readonly clock: VirtualClock;
   readonly store: SimulatedStore;
   /** `store`, or the node's namespace of it. */
@@ -61,7 +61,7 @@ interface Process {
   /** `nodeStore`, observed. The node uses this one. */
   readonly tapped: TappedStore;
   readonly relay: SinkRelay;
-  node: ReplicaNode | null;
+  node: Replica | null;
   service: Service | null;
 }
 
@@ -185,7 +185,7 @@ export class SimulatedCluster {
     const { options, time } = this;
     const disk = this.disks[replica];
     assert(disk !== undefined, "every replica has a disk");
-    const gate = new Gate();
+    const gate = new ProcessSwitch();
     const relay = new SinkRelay();
     const tap = { replica, watch: options.watch ?? null, tamper: options.tamper?.store ?? null, trace: this.trace };
     const nodeSink = options.delayedCompletions === true ? this.#lateSink(relay, gate) : relay;
@@ -217,7 +217,7 @@ export class SimulatedCluster {
   }
 
   /** Delays some completions, so that they arrive out of order, as with several volumes or large batches (D14). */
-  #lateSink(sink: StoreSink, gate: Gate): StoreSink {
+  #lateSink(sink: StoreSink, gate: ProcessSwitch): StoreSink {
     return {
       onDurable: (token, status) => {
         const report = (): void => sink.onDurable(token, status);
@@ -232,11 +232,11 @@ export class SimulatedCluster {
     };
   }
 
-  #newShared(gate: Gate): SharedStore {
+  #newShared(gate: ProcessSwitch): SharedStore {
     return new SharedStore((run) => this.time.after(1, () => gate.enter(run)));
   }
 
-  #openStore(replica: ReplicaId, disk: SimulatedDisk, gate: Gate, sink: StoreSink): SimulatedStore | null {
+  #openStore(replica: ReplicaId, disk: SimulatedDisk, gate: ProcessSwitch, sink: StoreSink): SimulatedStore | null {
     const { options, time } = this;
     const after = (delayUs: number, run: () => void): void => {
       time.after(delayUs, () => gate.enter(run));
@@ -363,12 +363,12 @@ export class SimulatedCluster {
   }
 
   /** The node, whether it serves or not. Null if it is not open. */
-  opened(replica: ReplicaId): ReplicaNode | null {
+  opened(replica: ReplicaId): Replica | null {
     return this.#processes[replica]?.node ?? null;
   }
 
   /** The node, or null if it does not serve. */
-  node(replica: ReplicaId): ReplicaNode | null {
+  node(replica: ReplicaId): Replica | null {
     const node = this.#processes[replica]?.node ?? null;
     return node?.isServing === true ? node : null;
   }
@@ -420,7 +420,7 @@ export class SimulatedCluster {
   }
 
   /** Runs something at the replica as an event of its process. It does not run if the replica does not serve. */
-  enterNode(replica: ReplicaId, run: (node: ReplicaNode) => void): void {
+  enterNode(replica: ReplicaId, run: (node: Replica) => void): void {
     this.#processes[replica]?.gate.enter(() => {
       const node = this.node(replica);
       if (node !== null) run(node);

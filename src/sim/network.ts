@@ -8,7 +8,7 @@ import { judgeHello, judgeVersion } from "../net/handshake.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import { Connection, type Direction, flipAndParse, type Flight } from "./connection.js";
 import { FaultHits, type FaultKind } from "./fault-kinds.js";
-import { Gate } from "./gate.js";
+import { ProcessSwitch } from "./process-switch.js";
 import { Trace } from "./trace.js";
 import { type NetworkAccess, SimulatedTransport, type TransportConnection } from "./transport.js";
 import type { VirtualTime } from "./virtual-time.js";
@@ -88,7 +88,11 @@ export class SimulatedNetwork implements NetworkAccess {
    * Creates the transport of a new process, in place of the previous one. `machines`: the machine of each replica of
    * the group. Default: all machines of the network.
    */
-  attach(replica: ReplicaId, gate: Gate = new Gate(), machines?: readonly ReplicaId[]): SimulatedTransport {
+  attach(
+    replica: ReplicaId,
+    gate: ProcessSwitch = new ProcessSwitch(),
+    machines?: readonly ReplicaId[],
+  ): SimulatedTransport {
     const end = new SimulatedTransport(this, replica, gate, machines ?? [...this.#ends.keys()]);
     this.#ends[replica] = end;
     return end;

@@ -8,7 +8,7 @@ import { OLDEST_PROTOCOL_VERSION } from "../base/levels.js";
 import type { PeerAddress } from "../net/options.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import type { Connection } from "./connection.js";
-import type { Gate } from "./gate.js";
+import type { ProcessSwitch } from "./process-switch.js";
 import type { Trace } from "./trace.js";
 import type { VirtualTime } from "./virtual-time.js";
 
@@ -33,7 +33,7 @@ export interface NetworkAccess {
 export class SimulatedTransport implements Transport {
   /** Number of this machine. */
   readonly replica: ReplicaId;
-  readonly gate: Gate;
+  readonly gate: ProcessSwitch;
   readonly #network: NetworkAccess;
   /** By machine. */
   readonly #connections = new Map<ReplicaId, TransportConnection>();
@@ -47,7 +47,7 @@ export class SimulatedTransport implements Transport {
   isDead = false;
   requiredVersion = OLDEST_PROTOCOL_VERSION;
 
-  constructor(network: NetworkAccess, replica: ReplicaId, gate: Gate, machines: readonly ReplicaId[]) {
+  constructor(network: NetworkAccess, replica: ReplicaId, gate: ProcessSwitch, machines: readonly ReplicaId[]) {
     this.#network = network;
     this.replica = replica;
     this.gate = gate;

@@ -4,7 +4,7 @@
  * (gate.ts), so they wait while the process is stopped and never fire after it has died.
  */
 import type { Clock, TimerHandle } from "../base/clock.js";
-import type { Gate } from "./gate.js";
+import type { ProcessSwitch } from "./process-switch.js";
 
 /** Time from the first event of an event-loop turn to the end of the turn. */
 const DEFER_US = 5;
@@ -55,12 +55,12 @@ export interface ClockOptions {
 /** The clock of one process. Its ticks start at 1. */
 export class VirtualClock implements Clock {
   readonly #time: VirtualTime;
-  readonly #gate: Gate;
+  readonly #gate: ProcessSwitch;
   readonly #startUs: number;
   readonly #rate: number;
   #wallOffsetMs: number;
 
-  constructor(time: VirtualTime, gate: Gate, options: ClockOptions) {
+  constructor(time: VirtualTime, gate: ProcessSwitch, options: ClockOptions) {
     this.#time = time;
     this.#gate = gate;
     this.#startUs = time.nowUs;

@@ -12,12 +12,12 @@ import type { Key } from "../base/key.js";
 export const HEADER_BYTES = 64;
 
 /**
- * A header names the deadline of its value if its byte at HEADER_FORMAT_AT is DEADLINE_FORMAT. The deadline has four
- * bytes at DEADLINE_AT: little-endian, in seconds, 0 = none. Storage reads no deadline from other headers (D24).
+ * A header names the deadline of its value if its byte at HEADER_FORMAT_AT is EXPIRY_FORMAT. The deadline has four
+ * bytes at EXPIRY_AT: little-endian, in seconds, 0 = none. Storage reads no deadline from other headers (D24).
  */
 export const HEADER_FORMAT_AT = 2;
-export const DEADLINE_FORMAT = 2;
-export const DEADLINE_AT = 8;
+export const EXPIRY_FORMAT = 2;
+export const EXPIRY_AT = 8;
 /** The highest second that `iterateDue` accepts. */
 export const MAX_DUE_SECOND = 0xffff_fffe;
 

@@ -4,7 +4,7 @@
  */
 import { describe, expect, it } from "vitest";
 import { KvStore } from "../../src/api/storage/storage.js";
-import { StoreTurn } from "../../src/api/storage/turn.js";
+import { CallBatch } from "../../src/api/storage/call-batch.js";
 import { PresentView } from "../../src/api/storage/views.js";
 import { type Engine, Writer } from "../../src/api/storage/writer.js";
 import { userKey } from "../../src/base/key.js";
@@ -20,7 +20,7 @@ function storeWith(
   capacityBytes = 1 << 30,
 ): { kv: KvStore; inner: MemoryStore; disk: MemoryDisk } {
   const disk = new MemoryDisk("0".repeat(32), capacityBytes);
-  let turn: StoreTurn | null = null;
+  let turn: CallBatch | null = null;
   const inner = openMemoryStore(
     { disk, nodeId: "kv", schedule: setImmediate, faults },
     {
@@ -30,7 +30,7 @@ function storeWith(
       onDamaged: () => undefined,
     },
   );
-  turn = new StoreTurn(inner, { atomicBytes: BOUNDS.maxBatchBytes, maxPendingBytes: 64 << 20 });
+  turn = new CallBatch(inner, { atomicBytes: BOUNDS.maxBatchBytes, maxPendingBytes: 64 << 20 });
   const engine = inner as unknown as Engine; // these tests use no ranges
   const writer = new Writer(engine, turn, { ...BOUNDS, maxSnapshotBytes: 1 << 20 }, () => undefined);
   return { kv: new KvStore(new PresentView(writer), { merge: DEFAULT_MERGE, scrub: NO_SCRUB }), inner, disk };

@@ -4,7 +4,7 @@
 import { expect, it } from "vitest";
 import { replayJournal } from "../../src/api/storage/journal.js";
 import { KvStore } from "../../src/api/storage/storage.js";
-import { StoreTurn } from "../../src/api/storage/turn.js";
+import { CallBatch } from "../../src/api/storage/call-batch.js";
 import { PresentView } from "../../src/api/storage/views.js";
 import { Writer } from "../../src/api/storage/writer.js";
 import { StoreOpenError } from "../../src/storage/errors.js";
@@ -34,7 +34,7 @@ async function runProcess(
     },
   );
   if (engine instanceof StoreOpenError) throw engine;
-  const turn = new StoreTurn(engine, { atomicBytes: BOUNDS.maxBatchBytes, maxPendingBytes: 1 << 20 });
+  const turn = new CallBatch(engine, { atomicBytes: BOUNDS.maxBatchBytes, maxPendingBytes: 1 << 20 });
   const writer = new Writer(engine, turn, BOUNDS, () => undefined);
   await Promise.race([
     lost,

@@ -5,12 +5,12 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { userKey } from "../../src/base/key.js";
-import { heldState, type KeyRecords, loadPLog, type RecordSlot, stateOf } from "../../src/codec/key-records.js";
+import { heldState, type KeyRecords, loadPLog, type KeyRecord, stateOf } from "../../src/codec/key-records.js";
 import {
   CLASS_DELETED,
   CLASS_LIVE,
   CLASS_NOTHING,
-  deadlineOf,
+  expiryTimeOf,
   encodeHeader,
   RECORD_HEADER_BYTES,
   recordValue,
@@ -19,7 +19,7 @@ import { type Ballot, compareBallots, NO_BALLOT, ordinaryBallot, fastBallot } fr
 import type { RecordWrite } from "../../src/paxos/effects.js";
 import { type Entry, GENESIS, makeEntry } from "../../src/paxos/entry.js";
 import { emptyPLog, leaderOf, type PLog } from "../../src/paxos/plog.js";
-import { DEADLINE_AT, DEADLINE_FORMAT, HEADER_BYTES, HEADER_FORMAT_AT } from "../../src/storage/store.js";
+import { EXPIRY_AT, EXPIRY_FORMAT, HEADER_BYTES, HEADER_FORMAT_AT } from "../../src/storage/store.js";
 import { headerAsChosen } from "../verification/model/disk.js";
 import { entryAt, REPLICAS } from "./arbitraries.js";
 
@@ -65,19 +65,19 @@ function learned(at: Entry): RecordWrite {
   return { ...accepted(at, null), ...unknown, floor: at.position, chosen: true };
 }
 
-function slotOf(write: RecordWrite, withDeadline = true): RecordSlot {
+function slotOf(write: RecordWrite, withExpiry = true): KeyRecord {
   const header = new Uint8Array(RECORD_HEADER_BYTES);
-  encodeHeader(write, header, withDeadline);
+  encodeHeader(write, header, withExpiry);
   return { position: write.position, header, value: recordValue(write) };
 }
 
-function flagged(slot: RecordSlot): RecordSlot {
+function flagged(slot: KeyRecord): KeyRecord {
   return { ...slot, header: headerAsChosen(slot.header) };
 }
 
-const UNUSED: RecordSlot = { position: 0, header: new Uint8Array(RECORD_HEADER_BYTES), value: null };
+const UNUSED: KeyRecord = { position: 0, header: new Uint8Array(RECORD_HEADER_BYTES), value: null };
 
-function records(...slots: readonly RecordSlot[]): KeyRecords {
+function records(...slots: readonly KeyRecord[]): KeyRecords {
   const [first = UNUSED, second = UNUSED] = slots;
   return { slots: slots.length === 2 ? 2 : slots.length === 1 ? 1 : 0, corrupt: false, slot: [first, second] };
 }
@@ -151,7 +151,7 @@ const rows: readonly (readonly [string, KeyRecords, PLog])[] = [
   ],
 ];
 
-function changed(slot: RecordSlot, at: number, byte: number): RecordSlot {
+function changed(slot: KeyRecord, at: number, byte: number): KeyRecord {
   const header = slot.header.slice();
   header[at] = byte;
   return { ...slot, header };
@@ -208,7 +208,7 @@ describe("loading a key", () => {
     });
 
     it(`${claim}; the headers alone give the same state`, () => {
-      const bare = loaded.slot.map((slot) => ({ ...slot, value: null })) as [RecordSlot, RecordSlot];
+      const bare = loaded.slot.map((slot) => ({ ...slot, value: null })) as [KeyRecord, KeyRecord];
       expect(stateOf(KEY, { ...loaded, slot: bare }, CONTEXT)).toEqual({
         chosenPosition: expected.chosen.position,
         chosenBallot: expected.chosenBallot,
@@ -240,7 +240,7 @@ describe("loading a key", () => {
   });
 
   it("asks for the values that it needs, one at a time", () => {
-    const onDisk = (slot: RecordSlot): RecordSlot => ({ ...slot, value: null });
+    const onDisk = (slot: KeyRecord): KeyRecord => ({ ...slot, value: null });
     expect(loadPLog(records(onDisk(base), onDisk(top)), CONTEXT)).toEqual({ kind: "needs-value", position: 4 });
     expect(loadPLog(records(base, onDisk(top)), CONTEXT)).toEqual({ kind: "needs-value", position: 5 });
     expect(loadPLog(records(onDisk(flagged(top))), CONTEXT)).toEqual({ kind: "needs-value", position: 5 });
@@ -261,21 +261,21 @@ describe("a record", () => {
   });
 
   it("names the deadline of its value where storage finds it, rounded up to seconds", () => {
-    const headerOf = (expiryMs: number, write = accepted(NEXT, BASE), withDeadline = true): Uint8Array => {
+    const headerOf = (expiryMs: number, write = accepted(NEXT, BASE), withExpiry = true): Uint8Array => {
       const header = new Uint8Array(RECORD_HEADER_BYTES);
-      encodeHeader({ ...write, expiryMs }, header, withDeadline);
+      encodeHeader({ ...write, expiryMs }, header, withExpiry);
       return header;
     };
     const written = headerOf(1_700_000_000_001);
-    expect(deadlineOf(written)).toBe(1_700_000_001);
-    expect(written[HEADER_FORMAT_AT]).toBe(DEADLINE_FORMAT);
-    expect(new DataView(written.buffer).getUint32(DEADLINE_AT, true)).toBe(1_700_000_001);
-    expect(deadlineOf(headerOf(0))).toBe(0);
-    expect(deadlineOf(headerOf(Number.MAX_SAFE_INTEGER))).toBe(2 ** 32 - 1);
+    expect(expiryTimeOf(written)).toBe(1_700_000_001);
+    expect(written[HEADER_FORMAT_AT]).toBe(EXPIRY_FORMAT);
+    expect(new DataView(written.buffer).getUint32(EXPIRY_AT, true)).toBe(1_700_000_001);
+    expect(expiryTimeOf(headerOf(0))).toBe(0);
+    expect(expiryTimeOf(headerOf(Number.MAX_SAFE_INTEGER))).toBe(2 ** 32 - 1);
     // Older programs read format 1 only, and it has more space for ballots.
-    expect(deadlineOf(headerOf(5000, accepted(NEXT, BASE), false))).toBeNull();
-    expect(deadlineOf(headerOf(5000, accepted(NEXT, BASE, ordinaryBallot(2 ** 40 - 1, 0, 1))))).toBeNull();
-    expect(deadlineOf(headerOf(5000, accepted(NEXT, BASE, ordinaryBallot(2 ** 40 - 2, 0, 1))))).toBe(5);
+    expect(expiryTimeOf(headerOf(5000, accepted(NEXT, BASE), false))).toBeNull();
+    expect(expiryTimeOf(headerOf(5000, accepted(NEXT, BASE, ordinaryBallot(2 ** 40 - 1, 0, 1))))).toBeNull();
+    expect(expiryTimeOf(headerOf(5000, accepted(NEXT, BASE, ordinaryBallot(2 ** 40 - 2, 0, 1))))).toBe(5);
   });
 
   it("counts as live, as deleted, or as never written", () => {

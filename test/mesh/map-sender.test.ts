@@ -5,7 +5,7 @@ import { joinPieces } from "../../src/base/cursor.js";
 import { decodeContact } from "../../src/codec/contact.js";
 import { ClusterMapCache } from "../../src/map/cluster-map-cache.js";
 import { MapSender } from "../../src/mesh/map-sender.js";
-import { Gate } from "../../src/sim/gate.js";
+import { ProcessSwitch } from "../../src/sim/process-switch.js";
 import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.js";
 import { type ClusterMap, decodeMap, encodeMap, firstMap, placementOf } from "../../src/map/index.js";
 
@@ -19,7 +19,7 @@ function largeMap(): ClusterMap {
 
 function world() {
   const time = new VirtualTime();
-  const clock = new VirtualClock(time, new Gate(), { wallOffsetMs: 0 });
+  const clock = new VirtualClock(time, new ProcessSwitch(), { wallOffsetMs: 0 });
   const map = new ClusterMapCache(decodeMap);
   const busy = new Set<string>();
   /** The versions that each node has received. */

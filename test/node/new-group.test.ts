@@ -2,10 +2,10 @@
 // replicas report chosen states.
 import { expect, it } from "vitest";
 import { SLOTS } from "../../src/base/hash-slot.js";
-import { GroupedNode, type GroupedParts } from "../../src/node/node.js";
+import { Node, type GroupedParts } from "../../src/node/node.js";
 import { ClusterLayout, type Layout } from "../../src/map/layout.js";
 import { Relay } from "../../src/mesh/relay.js";
-import type { ReplicaNode } from "../../src/replica/replica.js";
+import type { Replica } from "../../src/replica/replica.js";
 
 const OLD = ["n1", "n2", "n3"];
 const NEW = ["n1", "n4", "n5"];
@@ -34,15 +34,15 @@ function layoutWith(version: number, from: number): Layout {
 
 it("counts only when it holds slots", () => {
   const layout = new ClusterLayout(layoutWith(1, SLOTS));
-  const replica = (level: number, state: string): ReplicaNode =>
-    ({ facts: { level, wallMs: 0 }, stats: () => ({ state }) }) as unknown as ReplicaNode; // only this is asked
+  const replica = (level: number, state: string): Replica =>
+    ({ facts: { level, wallMs: 0 }, stats: () => ({ state }) }) as unknown as Replica; // only this is asked
   const all = [
     [0, replica(8, "serving")],
     [1, replica(7, "waiting")],
   ] as const;
   const set = { all, size: all.length, get: (group: number) => all[group]?.[1] };
   const relay = new Relay(layout.nodeIds, "n1", layout.connections);
-  const node = new GroupedNode({ set, layout, relay, nodeId: "n1" } as unknown as GroupedParts);
+  const node = new Node({ set, layout, relay, nodeId: "n1" } as unknown as GroupedParts);
   const states = (): unknown[] => node.groupStats().map(({ group, stats }) => [group, stats.state]);
   expect(node.servesAllKeys).toBe(true);
   expect(states()).toEqual([[0, "serving"]]);

@@ -4,7 +4,7 @@ import { pino } from "pino";
 import { expect, onTestFinished } from "vitest";
 import { userKey } from "../../src/base/key.js";
 import { readKey, writeKey } from "../../src/node/promises.js";
-import { openRunningReplica, type ReplicaSettings, type RunningReplica } from "../../src/server/replica.js";
+import { openRunningNode, type NodeSettings, type RunningNode } from "../../src/server/replica.js";
 import { NO_PLACEMENT, placementOf } from "../../src/map/placement.js";
 import { testConfig } from "../server/harness.js";
 import { freePorts, until } from "../support/processes.mjs";
@@ -14,8 +14,8 @@ import { set } from "../replica/harness.js";
 const silent = pino({ level: "silent" });
 /** The nodes n1, n2, ... of a cluster. The last ones are not in its configuration, and join it. */
 export class RealNodes {
-  readonly #settings: readonly ReplicaSettings[];
-  readonly #open = new Map<string, RunningReplica>();
+  readonly #settings: readonly NodeSettings[];
+  readonly #open = new Map<string, RunningNode>();
 
   constructor(
     directory: string,
@@ -50,7 +50,7 @@ export class RealNodes {
     });
   }
 
-  get(id: string): RunningReplica {
+  get(id: string): RunningNode {
     const node = this.#open.get(id);
     if (node === undefined) throw new Error(`${id} does not run`);
     return node;
@@ -59,7 +59,7 @@ export class RealNodes {
   async start(...ids: string[]): Promise<void> {
     for (const id of ids) {
       const settings = this.#settings.find(({ nodeId }) => nodeId === id);
-      if (settings !== undefined) this.#open.set(id, await openRunningReplica(settings, silent));
+      if (settings !== undefined) this.#open.set(id, await openRunningNode(settings, silent));
     }
   }
 
@@ -71,7 +71,7 @@ export class RealNodes {
     const others = settings.nodes.filter((node) => node.id !== id).map(({ peer }) => peer);
     const data = settings.data.map((path) => `${path}-new`);
     const anew = { ...settings, data, nodes, placement: NO_PLACEMENT, join: others };
-    this.#open.set(id, await openRunningReplica(anew, silent));
+    this.#open.set(id, await openRunningNode(anew, silent));
   }
 
   async stop(...ids: string[]): Promise<void> {

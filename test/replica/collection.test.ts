@@ -5,7 +5,8 @@
 import { describe, expect, it } from "vitest";
 import { clientBytes, clusterKey, type Key, userKey } from "../../src/base/key.js";
 import { ANY_RANGE_KEY, rangeKey } from "../../src/replica/gate/hash-range.js";
-import { DEFAULT_COLLECTION, type Pace, paceOf } from "../../src/replica/collection/schedule.js";
+import { DEFAULT_COLLECTION } from "../../src/replica/common/options.js";
+import { type Pace, paceOf } from "../../src/replica/collection/schedule.js";
 import { rangeOfBucket } from "../../src/replica/gate/survey.js";
 import { Expiry } from "../../src/replica/expiry/expiry.js";
 import { bucketOf } from "../../src/sim/store/memory-scan.js";

@@ -4,7 +4,7 @@
  */
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { type Key, nodeKey, userKey } from "../../src/base/key.js";
-import { deadlineOf } from "../../src/codec/record.js";
+import { expiryTimeOf } from "../../src/codec/record.js";
 import { Expiry } from "../../src/replica/expiry/expiry.js";
 import type { LoadedKey } from "../../src/storage/store.js";
 import type { SimulatedCluster } from "../../src/sim/cluster.js";
@@ -131,7 +131,7 @@ describe("the walk that gives older records their deadlines", () => {
             const records: LoadedKey[] = [];
             this.load([key], records);
             namesDeadline.push(
-              records.every(({ slot, slots }) => deadlineOf(slot[slots === 2 ? 1 : 0].header) !== null),
+              records.every(({ slot, slots }) => expiryTimeOf(slot[slots === 2 ? 1 : 0].header) !== null),
             );
           }
           original.apply(this, record);
@@ -184,7 +184,7 @@ describe.each(ENGINES)("values whose records do not name their deadlines, on the
     for (const replica of [0, 1, 2]) {
       const records: LoadedKey[] = [];
       cluster.store(replica)?.load(long, records);
-      const named = records.filter(({ slot, slots }) => (deadlineOf(slot[slots === 2 ? 1 : 0].header) ?? 0) > 0);
+      const named = records.filter(({ slot, slots }) => (expiryTimeOf(slot[slots === 2 ? 1 : 0].header) ?? 0) > 0);
       expect(named).toHaveLength(long.length);
     }
     expect(liveKeys(cluster, 0)).toBe(300);

@@ -10,7 +10,7 @@ import { Relay } from "../../src/mesh/relay.js";
 import { RemoteKeys } from "../../src/router/remote-keys.js";
 import type { ReplySink } from "../../src/values/keys.js";
 import type { Operation, WriteOutcome } from "../../src/values/operation.js";
-import { Gate } from "../../src/sim/gate.js";
+import { ProcessSwitch } from "../../src/sim/process-switch.js";
 import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.js";
 
 const NODES = ["asking", "first", "second"];
@@ -26,7 +26,7 @@ type Behaviour = WriteOutcome | "applies it" | "loses the outcome" | "loses the 
 
 function world() {
   const time = new VirtualTime();
-  const clock = new VirtualClock(time, new Gate(), { wallOffsetMs: 0 });
+  const clock = new VirtualClock(time, new ProcessSwitch(), { wallOffsetMs: 0 });
   const up = new Set(NODES);
   /** Connected, but without any answer. */
   const hung = new Set<string>();

@@ -5,12 +5,12 @@ import { slotOfName } from "../../src/base/hash-slot.js";
 import { userKey } from "../../src/base/key.js";
 import { rangeOfSlot, type SlotMap, type Stage } from "../../src/map/slot-map.js";
 import { beginCopy } from "../../src/map/slot-map-changes.js";
-import { GroupedNode, type GroupedParts } from "../../src/node/node.js";
+import { Node, type GroupedParts } from "../../src/node/node.js";
 import { ClusterLayout, type Layout } from "../../src/map/layout.js";
 import { Reachability } from "../../src/mesh/reachability.js";
 import { Relay } from "../../src/mesh/relay.js";
 import type { SimulatedCluster } from "../../src/sim/cluster.js";
-import { Gate } from "../../src/sim/gate.js";
+import { ProcessSwitch } from "../../src/sim/process-switch.js";
 import { VirtualClock } from "../../src/sim/virtual-time.js";
 import { layoutOfMap } from "../../src/map/layout-of.js";
 import { MovingGroups } from "../verification/moves/groups.js";
@@ -35,7 +35,7 @@ function must<T>(value: T | null | undefined): T {
 }
 
 /** The node of a machine, with the parts that reads and writes use. */
-function newNode(groups: MovingGroups, machine: number, layout: ClusterLayout, relays: readonly Relay[]): GroupedNode {
+function newNode(groups: MovingGroups, machine: number, layout: ClusterLayout, relays: readonly Relay[]): Node {
   const { time } = groups;
   const [nodeId, relay] = [must(IDS[machine]), must(relays[machine])];
   relay.add({
@@ -50,11 +50,11 @@ function newNode(groups: MovingGroups, machine: number, layout: ClusterLayout, r
   for (const replica of replicas.values()) reachability.add(replica);
   const parts = {
     ...{ nodeId, layout, relay, reachability, requestTicks: REQUEST_MS, firstCall: 0 },
-    clock: new VirtualClock(time, new Gate(), { wallOffsetMs: 0 }),
+    clock: new VirtualClock(time, new ProcessSwitch(), { wallOffsetMs: 0 }),
     set: { get: (group: number) => replicas.get(group), all: [...replicas], close: (done: () => void) => done() },
     onClosed: (done: () => void) => done(),
   };
-  return new GroupedNode(parts as unknown as GroupedParts); // a real ReplicaSet needs sockets and files
+  return new Node(parts as unknown as GroupedParts); // a real ReplicaSet needs sockets and files
 }
 
 /**

@@ -10,7 +10,7 @@ import { ClusterLayout } from "../../src/map/layout.js";
 import { Relay } from "../../src/mesh/relay.js";
 import { limitsFrom, type ServerLimits } from "../../src/server/limits.js";
 import { ClusterMapService } from "../../src/node/cluster-map-service.js";
-import { type OpenReplica, type RunningServer, startServer } from "../../src/server/server.js";
+import { type OpenNode, type RunningServer, startServer } from "../../src/server/server.js";
 import { DEFAULT_MERGE, NO_SCRUB } from "../../src/storage/store.js";
 import { NaiveService } from "./naive-service.js";
 import { RespClient } from "../support/resp-client.mjs";
@@ -75,7 +75,7 @@ export interface TestServer {
 export function naiveReplica(
   service: NaiveService,
   { placement, nodeId, nodes, timeouts: { requestMs } }: ServerConfig,
-): OpenReplica {
+): OpenNode {
   const mapCache = new ClusterMapCache(decodeMap);
   return {
     service,

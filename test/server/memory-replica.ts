@@ -12,11 +12,11 @@ import { ClusterLayout } from "../../src/map/layout.js";
 import { Relay } from "../../src/mesh/relay.js";
 import { type OpenedReplica, SinkRelay, startReplica } from "../../src/replica/open-replica.js";
 import { ClusterMapService } from "../../src/node/cluster-map-service.js";
-import type { ReplicaSettings, RunningReplica } from "../../src/server/replica.js";
+import type { NodeSettings, RunningNode } from "../../src/server/replica.js";
 import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
 import { openMemoryStore } from "../../src/sim/store/memory-store.js";
 
-export function memoryOpener(disk: MemoryDisk): (settings: ReplicaSettings) => Promise<RunningReplica> {
+export function memoryOpener(disk: MemoryDisk): (settings: NodeSettings) => Promise<RunningNode> {
   return (settings) =>
     new Promise((resolve, reject) => {
       const { clusterId, nodeId, peer } = settings;

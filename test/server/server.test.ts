@@ -6,7 +6,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { placementOf } from "../../src/map/index.js";
 import { NodeError } from "../../src/replica/common/node-error.js";
 import { asOpenError, OpenError } from "../../src/server/open-error.js";
-import { type OpenReplica, startServer } from "../../src/server/server.js";
+import { type OpenNode, startServer } from "../../src/server/server.js";
 import { freePort } from "../support/processes.mjs";
 import { RespClient } from "../support/resp-client.mjs";
 import { naiveReplica, silent, startTestServer, testConfig } from "./harness.js";
@@ -107,8 +107,8 @@ describe("REPLICA VERIFY", () => {
 describe("opening", () => {
   it("answers LOADING during recovery, PING included, and is live already", async () => {
     const config = testConfig();
-    let ready: (replica: OpenReplica) => void = () => undefined;
-    const opening = new Promise<OpenReplica>((resolve) => {
+    let ready: (replica: OpenNode) => void = () => undefined;
+    const opening = new Promise<OpenNode>((resolve) => {
       ready = resolve;
     });
     // A chosen port, because the server reports its port only when it is open.

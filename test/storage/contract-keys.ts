@@ -3,8 +3,8 @@ import { describe, expect, it } from "vitest";
 import { type Key, rawKey, userKey } from "../../src/base/key.js";
 import {
   type Cursor,
-  DEADLINE_AT,
-  DEADLINE_FORMAT,
+  EXPIRY_AT,
+  EXPIRY_FORMAT,
   DEFAULT_MERGE,
   DIGEST_BUCKETS,
   HEADER_BYTES,
@@ -218,10 +218,10 @@ export function keysContract(scene: () => Scene): void {
   });
 
   describe("keys whose deadline has passed", () => {
-    const dueHeader = (second: number, format = DEADLINE_FORMAT): Uint8Array => {
+    const dueHeader = (second: number, format = EXPIRY_FORMAT): Uint8Array => {
       const made = header(0);
       made[HEADER_FORMAT_AT] = format;
-      new DataView(made.buffer).setUint32(DEADLINE_AT, second, true);
+      new DataView(made.buffer).setUint32(EXPIRY_AT, second, true);
       return made;
     };
     const dueAt = (store: Store, second: number, limit = 50): string[] => {

@@ -18,7 +18,7 @@ import { StoreError } from "../../storage/errors.js";
 import { emptyLoadedKey } from "../../storage/loaded-key.js";
 import { DIGEST_BUCKETS, type LoadedKey, type Store } from "../../storage/store.js";
 import { loadKey, readRecord } from "./reads.js";
-import type { StoreTurn } from "./turn.js";
+import type { CallBatch } from "./call-batch.js";
 import { JOURNAL_KEY, keyBytes, type RecordWrite, type StoredRecord } from "./values.js";
 
 export interface BackupOptions {
@@ -61,7 +61,7 @@ async function withStoreErrors<T>(run: () => Promise<T>): Promise<T> {
 
 export function backupStore(
   store: Store,
-  turn: StoreTurn,
+  turn: CallBatch,
   directory: string,
   { since }: BackupOptions,
 ): Promise<BackupResult> {
@@ -70,11 +70,11 @@ export function backupStore(
 
 class StoreBackup {
   readonly #store: Store;
-  readonly #turn: StoreTurn;
+  readonly #turn: CallBatch;
   #unreadable = 0;
   readonly #out = new ByteWriter();
 
-  constructor(store: Store, turn: StoreTurn) {
+  constructor(store: Store, turn: CallBatch) {
     this.#store = store;
     this.#turn = turn;
   }

@@ -3,7 +3,7 @@
  * (D24), the exact time, and a mark that tells it from the headers of `putRecord`.
  */
 import { type OptionNames, warnOfUnknownOptions } from "../../config/known-options.js";
-import { DEADLINE_AT, DEADLINE_FORMAT, HEADER_BYTES } from "../../storage/store.js";
+import { EXPIRY_AT, EXPIRY_FORMAT, HEADER_BYTES } from "../../storage/store.js";
 import { NO_HEADER } from "./values.js";
 
 /** When a value expires. Give at most one of the two. */
@@ -19,7 +19,7 @@ export const NEVER = Number.POSITIVE_INFINITY;
 /** The first byte of the header of an expiring value. */
 export const EXPIRING_CLASS = 0xe7;
 export const LAST_SECOND = 2 ** 32 - 2;
-const MARK = Uint8Array.of(EXPIRING_CLASS, 0x9c, DEADLINE_FORMAT, 0x5b, 0x74, 0x74, 0x6c, 0x01);
+const MARK = Uint8Array.of(EXPIRING_CLASS, 0x9c, EXPIRY_FORMAT, 0x5b, 0x74, 0x74, 0x6c, 0x01);
 const EXACT_AT = 12;
 
 /** The time that the options name. Undefined if they name none. */
@@ -46,7 +46,7 @@ export function headerWithExpiry(expiresAtMs = NEVER): Uint8Array {
   if (expiresAtMs === NEVER) return NO_HEADER;
   const header = Buffer.alloc(HEADER_BYTES);
   header.set(MARK);
-  header.writeUInt32LE(Math.min(Math.ceil(expiresAtMs / 1000), LAST_SECOND), DEADLINE_AT);
+  header.writeUInt32LE(Math.min(Math.ceil(expiresAtMs / 1000), LAST_SECOND), EXPIRY_AT);
   header.writeDoubleLE(expiresAtMs, EXACT_AT);
   return header;
 }

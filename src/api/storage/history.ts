@@ -8,7 +8,7 @@ import type { Store } from "../../storage/store.js";
 import { expiryOf, NEVER } from "./expiry.js";
 import { stateOf } from "./reads.js";
 import { sortedKeys } from "./sorted-keys.js";
-import type { StoreTurn } from "./turn.js";
+import type { CallBatch } from "./call-batch.js";
 
 /** The state of a key before a write. */
 export interface Earlier {
@@ -35,7 +35,7 @@ export class History {
   readonly states = sortedKeys<Earlier[]>();
   readonly maxBytes: number;
   readonly #store: Store;
-  readonly #turn: StoreTurn;
+  readonly #turn: CallBatch;
   /** The open moments in rising order, each with its number of users. */
   readonly #open = new Map<number, number>();
   #newest = 0;
@@ -43,7 +43,7 @@ export class History {
   #bytes = 0;
   #trimBytes = 0;
 
-  constructor(store: Store, turn: StoreTurn, maxBytes: number) {
+  constructor(store: Store, turn: CallBatch, maxBytes: number) {
     this.#store = store;
     this.#turn = turn;
     this.maxBytes = maxBytes;

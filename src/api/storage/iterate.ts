@@ -9,7 +9,7 @@ import { StoreError } from "../../storage/errors.js";
 import { expiryOf } from "./expiry.js";
 import type { RangeIterator } from "./range.js";
 import { readRecord, stateOf } from "./reads.js";
-import type { StoreTurn } from "./turn.js";
+import type { CallBatch } from "./call-batch.js";
 import { infoOf, JOURNAL_KEY, keyBytes, type RecordInfo } from "./values.js";
 
 export interface Entry<Value = Uint8Array> {
@@ -27,7 +27,7 @@ const BYTES_PER_GROUP = 4 << 20;
  * Runs each `next` of the generator as a separate `turn.call`. So closing the store waits only for the `next` in
  * progress, and the following `next` is rejected with "closed".
  */
-async function* callByCall<T>(turn: StoreTurn, inner: AsyncGenerator<T>): AsyncGenerator<T> {
+async function* callByCall<T>(turn: CallBatch, inner: AsyncGenerator<T>): AsyncGenerator<T> {
   for (;;) {
     const next = await turn.call(() => inner.next());
     if (next.done === true) return;
@@ -48,18 +48,18 @@ async function* steps(store: Store): AsyncGenerator<readonly Key[]> {
   }
 }
 
-export function iterateKeys(store: Store, turn: StoreTurn): AsyncGenerator<Uint8Array> {
+export function iterateKeys(store: Store, turn: CallBatch): AsyncGenerator<Uint8Array> {
   return callByCall(turn, allKeys(store));
 }
 
-export function iterateEntries(store: Store, turn: StoreTurn): AsyncGenerator<Entry> {
+export function iterateEntries(store: Store, turn: CallBatch): AsyncGenerator<Entry> {
   return callByCall(turn, allEntries(store, turn, steps(store)));
 }
 
 /** The entries of the keys of a range. */
 export function orderedEntries(
   store: Store,
-  turn: StoreTurn,
+  turn: CallBatch,
   range: RangeIterator<undefined>,
   { values }: { readonly values: boolean },
 ): AsyncGenerator<Entry<Uint8Array | undefined>> {
@@ -93,7 +93,7 @@ async function* allKeys(store: Store): AsyncGenerator<Uint8Array> {
 
 async function* allEntries(
   store: Store,
-  turn: StoreTurn,
+  turn: CallBatch,
   source: AsyncGenerator<readonly Key[]>,
 ): AsyncGenerator<Entry> {
   for await (const keys of source) {
@@ -104,7 +104,7 @@ async function* allEntries(
 }
 
 /** Starts reading the entries of `keys`, one group at a time. BYTES_PER_GROUP limits the size of a group's values. */
-function* groups(keys: readonly Key[], store: Store, turn: StoreTurn): Generator<readonly Promise<Entry | null>[]> {
+function* groups(keys: readonly Key[], store: Store, turn: CallBatch): Generator<readonly Promise<Entry | null>[]> {
   let group: Promise<Entry | null>[] = [];
   let bytes = 0;
   for (const key of keys) {
@@ -126,7 +126,7 @@ function sizeOf(key: Key, store: Store): number {
 }
 
 /** Null: the key was deleted in the meantime. */
-async function entryOf(key: Key, store: Store, turn: StoreTurn): Promise<Entry | null> {
+async function entryOf(key: Key, store: Store, turn: CallBatch): Promise<Entry | null> {
   try {
     const found = await readRecord(store, turn, key, "newest");
     if (found === null) return null;

@@ -6,7 +6,7 @@ import type { Key } from "../../base/key.js";
 import { emptyLoadedKey } from "../../storage/loaded-key.js";
 import type { LoadedKey, SlotView, Store } from "../../storage/store.js";
 import { StoreError, statusError } from "../../storage/errors.js";
-import type { StoreTurn } from "./turn.js";
+import type { CallBatch } from "./call-batch.js";
 import { infoOf, type StoredRecord } from "./values.js";
 
 /** A key can be rewritten during each read. After this many attempts, the read fails with "busy". */
@@ -41,7 +41,7 @@ export function slotOf(loaded: LoadedKey, position: number | "newest"): SlotView
 /** Reads a record with its value. Null: there is no such record. */
 export async function readRecord(
   store: Store,
-  turn: StoreTurn,
+  turn: CallBatch,
   key: Key,
   position: number | "newest",
 ): Promise<StoredRecord | null> {

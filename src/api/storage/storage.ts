@@ -60,7 +60,7 @@ import { keysIn, queryOf, type Range, RangeIterator, type RangeOptions, type Val
 import { loadKey, readRecord } from "./reads.js";
 import { Snapshot } from "./snapshot.js";
 import { Transaction, Transactions } from "./transaction.js";
-import { StoreTurn } from "./turn.js";
+import { CallBatch } from "./call-batch.js";
 import {
   type BatchOperation,
   type Bytes,
@@ -140,7 +140,7 @@ export class KvStore {
   /** Most bytes of one `batch`: an eighth of an extent. Each operation counts with its key, its value and 128 bytes. */
   readonly maxBatchBytes: number;
   readonly #store: Store;
-  readonly #turn: StoreTurn;
+  readonly #turn: CallBatch;
   readonly #writer: Writer;
   readonly #present: PresentView;
   readonly #transactions: Transactions;
@@ -838,7 +838,7 @@ export async function openStore(options: StoreOptions): Promise<KvStore> {
     maxSnapshotBytes(options),
     isOrdered(options),
   ];
-  let turn: StoreTurn | null = null;
+  let turn: CallBatch | null = null;
   const sink: StoreSink = {
     onDurable: (token, status) => turn?.onDurable(token, status),
     onRead: (tag, status, value) => turn?.onRead(tag, status, value),
@@ -856,7 +856,7 @@ export async function openStore(options: StoreOptions): Promise<KvStore> {
     });
   });
   const bounds = boundsOf(store.facts, native.maxValueBytes ?? DEFAULT_MAX_VALUE_BYTES, snapshotBytes);
-  turn = new StoreTurn(store, { atomicBytes: bounds.maxBatchBytes, maxPendingBytes: pendingBytes });
+  turn = new CallBatch(store, { atomicBytes: bounds.maxBatchBytes, maxPendingBytes: pendingBytes });
   const present = new PresentView(new Writer(store, turn, bounds, (writer) => sweepPeriodically(new WeakRef(writer))));
   const opened = new KvStore(present, { merge: native.merge ?? DEFAULT_MERGE, scrub: native.scrub ?? NO_SCRUB });
   try {

@@ -3,16 +3,16 @@
  * so such work first waits for the submitted writes, and new ones wait meanwhile. Without such work the gate is open,
  * and costs nothing.
  */
-import type { StoreTurn } from "./turn.js";
+import type { CallBatch } from "./call-batch.js";
 
 export class WriteGate {
-  readonly #turn: StoreTurn;
+  readonly #turn: CallBatch;
   readonly #moments: (() => void)[] = [];
   readonly #writes: (() => void)[] = [];
   readonly #sections: (() => Promise<void>)[] = [];
   #isShut = false;
 
-  constructor(turn: StoreTurn) {
+  constructor(turn: CallBatch) {
     this.#turn = turn;
   }
 

@@ -4,7 +4,7 @@ import type { NativeStore } from "../../storage/native/native-store.js";
 import type { Store } from "../../storage/store.js";
 import { EXPIRING_CLASS } from "./expiry.js";
 import { History } from "./history.js";
-import { StoreTurn } from "./turn.js";
+import { CallBatch } from "./call-batch.js";
 import { JOURNAL_KEY, keyBytes, keyTooLong, type Write } from "./values.js";
 import { WriteGate } from "./write-gate.js";
 
@@ -24,7 +24,7 @@ export interface Change {
 
 export function costOf(writes: readonly Write[]): number {
   let bytes = 0;
-  for (const { key, value } of writes) bytes += StoreTurn.costOf(key, value?.length ?? 0);
+  for (const { key, value } of writes) bytes += CallBatch.costOf(key, value?.length ?? 0);
   return bytes;
 }
 
@@ -35,7 +35,7 @@ export function copyOf(write: Write): Write {
 
 export class Writer {
   readonly store: Engine;
-  readonly turn: StoreTurn;
+  readonly turn: CallBatch;
   readonly bounds: Bounds;
   readonly gate: WriteGate;
   readonly history: History;
@@ -45,7 +45,7 @@ export class Writer {
   readonly #onExpiring: () => void;
 
   /** `onExpiring` is called once, when the store has its first key with an expiry. */
-  constructor(store: Engine, turn: StoreTurn, bounds: Bounds, onExpiring: (writer: Writer) => void) {
+  constructor(store: Engine, turn: CallBatch, bounds: Bounds, onExpiring: (writer: Writer) => void) {
     this.store = store;
     this.turn = turn;
     this.bounds = bounds;
@@ -85,7 +85,7 @@ export class Writer {
   /** Passes writes to the engine now. The gate is open, or the caller has it. */
   apply(writes: readonly Write[], deletion: Change["type"] = "delete"): Promise<void> {
     const { store, turn, history } = this;
-    let spaceClass = StoreTurn.leastClass;
+    let spaceClass = CallBatch.leastClass;
     for (const { key, value } of writes) {
       history.keep(key);
       const own = turn.classOf(key, value === null ? null : value.length);

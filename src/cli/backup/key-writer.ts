@@ -22,7 +22,7 @@ export function isExpired({ expiryMs }: Pick<KeyValue, "expiryMs">, marginMs = 0
 }
 
 /** Compares two deadlines; 0 = none. */
-export function isSameDeadline(a: number, b: number, toleranceMs: number): boolean {
+export function isSameExpiry(a: number, b: number, toleranceMs: number): boolean {
   return a === 0 || b === 0 ? a === b : Math.abs(a - b) <= toleranceMs;
 }
 
@@ -34,7 +34,7 @@ export async function compareKey(client: KeyClient, item: KeyValue, toleranceMs 
     client.call(database, key, "PEXPIRETIME"),
   ]);
   if (found === null) return isExpired(item, CLOCK_MS) ? "equal" : "absent";
-  const isInTime = isSameDeadline(expiryMs, Math.max(0, Number(deadline)), toleranceMs);
+  const isInTime = isSameExpiry(expiryMs, Math.max(0, Number(deadline)), toleranceMs);
   return isInTime && Buffer.isBuffer(found) && found.equals(value) ? "equal" : "different";
 }
 

@@ -6,7 +6,7 @@ import { DATABASES } from "../../base/key.js";
 import type { KeyValue } from "../../codec/key-value.js";
 import { readAllKeys } from "../backup/all-keys.js";
 import type { KeyClient } from "../backup/key-client.js";
-import { CLOCK_MS, compareKey, isExpired, isSameDeadline } from "../backup/key-writer.js";
+import { CLOCK_MS, compareKey, isExpired, isSameExpiry } from "../backup/key-writer.js";
 import type { Nodes } from "../backup/nodes.js";
 import { type Difference, Differences } from "./differences.js";
 import { whyNoPlace } from "./import-target.js";
@@ -146,7 +146,7 @@ export class SideComparison {
     const there = await this.#servers.find(item.database, item.key);
     const isEqual =
       there.kind === "value" &&
-      isSameDeadline(there.item.expiryMs, item.expiryMs, this.#servers.deadlineMs) &&
+      isSameExpiry(there.item.expiryMs, item.expiryMs, this.#servers.deadlineMs) &&
       Buffer.compare(there.item.value, item.value) === 0;
     if (!isEqual) this.note(item.database, item.key);
   }

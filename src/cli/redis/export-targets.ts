@@ -10,7 +10,7 @@ import { flushDirectory } from "../../backup/files.js";
 import { ByteWriter } from "../../base/cursor.js";
 import { type KeyValue, writeKeyValue } from "../../codec/key-value.js";
 import { itemsOfPage } from "../backup/all-keys.js";
-import { CLOCK_MS, isExpired, isSameDeadline } from "../backup/key-writer.js";
+import { CLOCK_MS, isExpired, isSameExpiry } from "../backup/key-writer.js";
 import type { Progress } from "../backup/progress.js";
 import type { Word } from "../connection.js";
 import { CommandError, EXIT, type ExitCode } from "../exit.js";
@@ -110,7 +110,7 @@ export class ServerTarget implements ExportTarget {
     const found = await this.#servers.find(item.database, item.key);
     const isKept =
       found.kind === "value" &&
-      isSameDeadline(found.item.expiryMs, item.expiryMs, this.#servers.deadlineMs) &&
+      isSameExpiry(found.item.expiryMs, item.expiryMs, this.#servers.deadlineMs) &&
       Buffer.compare(digestOf(found.item.value), item.value) === 0;
     if (isKept) this.#kept++;
     else if (found.kind === "refused") this.#lost.add(found.why, item);

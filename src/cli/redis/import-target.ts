@@ -19,7 +19,7 @@ export interface ImportOptions extends AdminOptions, RedisFlags {
 
 const MAX_KEY_BYTES = 16 * 1024;
 /** Redis counts deadlines in 64 bits, and a cluster in 53. */
-const LAST_DEADLINE_MS = Number.MAX_SAFE_INTEGER;
+const LAST_EXPIRY_MS = Number.MAX_SAFE_INTEGER;
 
 export const TOO_LARGE = "value above storage.maxValue";
 
@@ -30,8 +30,8 @@ export function whyNoPlace({ database, key }: KeyPlace): string | null {
 }
 
 /** The nearest deadline that a cluster can hold. It is never 0, which means no deadline. */
-export function deadlineOf(ms: number): number {
-  return Math.min(LAST_DEADLINE_MS, Math.max(1, ms));
+export function expiryTimeOf(ms: number): number {
+  return Math.min(LAST_EXPIRY_MS, Math.max(1, ms));
 }
 
 export class ImportTarget {
@@ -56,7 +56,7 @@ export class ImportTarget {
       this.refused.add(error.message, item);
       return;
     }
-    if (item.expiryMs === LAST_DEADLINE_MS) this.#shortened.add("to the latest possible, in the year 287396", item);
+    if (item.expiryMs === LAST_EXPIRY_MS) this.#shortened.add("to the latest possible, in the year 287396", item);
     this.written.add(item.database, item.key);
     this.keys++;
     this.bytes += item.value.length;

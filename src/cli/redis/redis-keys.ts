@@ -4,7 +4,7 @@ import { type Connection, ConnectionPool, type Word } from "../connection.js";
 import { listOf, type Reply, ReplyError } from "../reply-parser.js";
 import { CommandError, EXIT } from "../exit.js";
 import { connectRedis, nameOf, type RedisAddress } from "./address.js";
-import { deadlineOf, TOO_LARGE, whyNoPlace } from "./import-target.js";
+import { expiryTimeOf, TOO_LARGE, whyNoPlace } from "./import-target.js";
 import { type ServerState, stateOf } from "./server-state.js";
 
 const SCAN_COUNT = "1000";
@@ -22,7 +22,7 @@ export class RedisKeys {
   /** By database. */
   readonly #connections: Connection[] = [];
   /** Before Redis 7 there is no PEXPIRETIME, so deadlines are exact to some milliseconds only. */
-  #hasExactDeadlines = true;
+  #hasExactExpiries = true;
   #identity: string | null = null;
 
   constructor(address: RedisAddress, maxValueBytes: number) {
@@ -32,7 +32,7 @@ export class RedisKeys {
 
   /** Largest difference between two reads of the same deadline, in ms. */
   get deadlineMs(): number {
-    return this.#hasExactDeadlines ? 0 : 1000;
+    return this.#hasExactExpiries ? 0 : 1000;
   }
 
   /** Returns a connection to the database. Each value of `use` gets a connection of its own. */
@@ -113,17 +113,17 @@ export class RedisKeys {
 
   /** 0 = none. Null: the key is gone. */
   async #deadline(ask: (name: string) => Promise<Reply>): Promise<number | null> {
-    if (this.#hasExactDeadlines) {
+    if (this.#hasExactExpiries) {
       try {
         const deadline = Number(await ask("PEXPIRETIME"));
-        return deadline === -2 ? null : deadline < 0 ? 0 : deadlineOf(deadline);
+        return deadline === -2 ? null : deadline < 0 ? 0 : expiryTimeOf(deadline);
       } catch (error) {
         if (!(error instanceof ReplyError) || !/unknown command/i.test(error.message)) throw error;
-        this.#hasExactDeadlines = false;
+        this.#hasExactExpiries = false;
       }
     }
     const left = Number(await ask("PTTL"));
-    return left === -2 ? null : left < 0 ? 0 : deadlineOf(Date.now() + left);
+    return left === -2 ? null : left < 0 ? 0 : expiryTimeOf(Date.now() + left);
   }
 
   close(): Promise<void> {

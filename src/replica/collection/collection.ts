@@ -15,7 +15,8 @@ import { describeFailure, describeObstacle } from "./problems.js";
 import { HorizonRestore } from "./restore.js";
 import { HeldRegisters, Registers } from "./registers.js";
 import type { CollectionStats } from "./collection-stats.js";
-import { type CollectionOptions, type Pace, paceOf, countDead, Schedule } from "./schedule.js";
+import type { CollectionOptions } from "../common/options.js";
+import { type Pace, paceOf, countDead, Schedule } from "./schedule.js";
 
 /**
  * While the retry timeout is longer than this, only urgent collections begin. A retry timeout is four times a round

@@ -5,7 +5,7 @@ import type { CollectionMessage } from "../../codec/collection.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Operation } from "../../values/operation.js";
 import type { TurnLoop } from "../loop/turn.js";
-import type { NodeParts } from "../parts.js";
+import type { ReplicaParts } from "../parts.js";
 import type { Losses } from "../peers/losses.js";
 import type { PeerSessions } from "../peers/peer-sessions.js";
 import { isReady } from "../peers/peers.js";
@@ -13,7 +13,7 @@ import type { ReplySink } from "../../values/keys.js";
 import { Collection } from "./collection.js";
 
 export interface ConnectedParts {
-  readonly parts: NodeParts;
+  readonly parts: ReplicaParts;
   readonly turns: TurnLoop;
   readonly sessions: PeerSessions;
   readonly losses: Losses;

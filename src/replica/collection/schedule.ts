@@ -6,21 +6,9 @@
 import { HASH_RANGES } from "../../codec/collection.js";
 import { CLASS_DELETED, CLASS_LIVE, CLASS_NOTHING } from "../../codec/record.js";
 import type { Store, StoreStats } from "../../storage/store.js";
+import type { CollectionOptions } from "../common/options.js";
 import type { SlotGate } from "../gate/slot-gate.js";
 import { deadRanges } from "../gate/survey.js";
-
-export interface CollectionOptions {
-  /** False if this node begins no collections. It still takes part in the collections of other nodes. */
-  readonly collects: boolean;
-  /** One pass over all hash ranges takes this long while few keys are dead. */
-  readonly passSeconds: number;
-  /** Number of attempts at a time. */
-  readonly atOnce: number;
-  /** Pause before a hash range is tried again after a failure. The pause doubles with each further failure. */
-  readonly retryMs: number;
-}
-
-export const DEFAULT_COLLECTION: CollectionOptions = { collects: true, passSeconds: 3600, atOnce: 4, retryMs: 1000 };
 
 /** Collections are urgent when dead keys exceed both MANY_DEAD and the number of live keys / LIVE_PER_DEAD. */
 const MANY_DEAD = 10_000;

@@ -1,4 +1,4 @@
-/** How fast a replica repairs what differs from the others, by default. */
+/** How fast a replica repairs keys and collects dead ones. */
 
 /** Limits for repair, and the pause after a pass without findings (P26, P28). */
 export interface RepairOptions {
@@ -12,3 +12,16 @@ export const DEFAULT_REPAIR: RepairOptions = {
   bytesPerSecond: 64 * 2 ** 20,
   verifySeconds: 60,
 };
+
+export interface CollectionOptions {
+  /** False if this node begins no collections. It still takes part in the collections of other nodes. */
+  readonly collects: boolean;
+  /** One pass over all hash ranges takes this long while few keys are dead. */
+  readonly passSeconds: number;
+  /** Number of attempts at a time. */
+  readonly atOnce: number;
+  /** Pause before a hash range is tried again after a failure. The pause doubles with each further failure. */
+  readonly retryMs: number;
+}
+
+export const DEFAULT_COLLECTION: CollectionOptions = { collects: true, passSeconds: 3600, atOnce: 4, retryMs: 1000 };

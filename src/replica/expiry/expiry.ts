@@ -7,7 +7,7 @@
  * recent rate of its clients' writes, plus BASE_RATE.
  */
 import type { Key } from "../../base/key.js";
-import { deadlineOf, headOf } from "../../codec/record.js";
+import { expiryTimeOf, headOf } from "../../codec/record.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { isSuspected } from "../../paxos/context.js";
 import { type Cursor, DIGEST_BUCKETS, MAX_DUE_SECOND, type Store } from "../../storage/store.js";
@@ -149,7 +149,7 @@ export class Expiry implements ReplySink {
     const leader = headOf(header, context.replicas)?.leader ?? 0;
     const before = this.#replicasBefore(leader);
     if (before === 0) return true;
-    const overdue = this.#second - (deadlineOf(header) ?? 0);
+    const overdue = this.#second - (expiryTimeOf(header) ?? 0);
     const started = (context.tick - this.#startedTick) / 1000;
     return Math.min(overdue, started) >= before * TURN_SECONDS;
   }

@@ -4,8 +4,8 @@
  * When the walk over all keys is complete, the node stores that fact, and no later start repeats the walk.
  */
 import { type Key, isUserKey, nodeKey } from "../../base/key.js";
-import { CLASS_LIVE, deadlineOf } from "../../codec/record.js";
-import { DEADLINE_LEVEL } from "../../base/levels.js";
+import { CLASS_LIVE, expiryTimeOf } from "../../codec/record.js";
+import { EXPIRY_LEVEL } from "../../base/levels.js";
 import type { WriteOutcome } from "../../values/operation.js";
 import { type Cursor, HEADER_BYTES, type LoadedKey } from "../../storage/store.js";
 import { Pace } from "../common/pace.js";
@@ -57,7 +57,7 @@ export class DeadlineUpgrade implements ReplySink {
 
   beat(hasPressure: boolean): void {
     const { context, store } = this.#host;
-    if (this.#isDone || context.level < DEADLINE_LEVEL || !context.mayVote || !context.storeWorks) return;
+    if (this.#isDone || context.level < EXPIRY_LEVEL || !context.mayVote || !context.storeWorks) return;
     this.#pace.advance(context.tick);
     if (hasPressure) this.#pace.slowDown();
     if (this.#cursor === null) {
@@ -83,7 +83,7 @@ export class DeadlineUpgrade implements ReplySink {
   #walk(cursor: Cursor): void {
     this.#host.store.iterate(cursor, HEADERS_PER_BEAT, (key, _position, header) => {
       this.#visited++;
-      if (header[0] === CLASS_LIVE && isUserKey(key) && deadlineOf(header) === null) this.#keys.push(key);
+      if (header[0] === CLASS_LIVE && isUserKey(key) && expiryTimeOf(header) === null) this.#keys.push(key);
     });
     this.#found ||= this.#keys.length > 0;
   }

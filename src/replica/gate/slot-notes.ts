@@ -5,8 +5,7 @@
  */
 import { SLOTS } from "../../base/hash-slot.js";
 import { type Key, nodeKey } from "../../base/key.js";
-import type { SlotHorizon } from "../moves/exchange.js";
-import type { SlotInterval, SlotMap } from "../../map/slot-map.js";
+import type { SlotHorizon, SlotInterval, SlotMap } from "../../map/slot-map.js";
 import type { FrozenSlots, OwnSlots } from "./slot-states.js";
 import { absentEntry, type Entry } from "../../paxos/entry.js";
 import { HEADER_BYTES, type LoadedKey, type Store } from "../../storage/store.js";

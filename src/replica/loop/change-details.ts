@@ -4,15 +4,15 @@ import { NO_EXPIRY } from "../../values/operation.js";
 
 export const CREATED = 1;
 /** The key has a new deadline. */
-export const DEADLINE_SET = 2;
+export const EXPIRY_SET = 2;
 /** The key has lost its deadline, and kept its value. */
-export const DEADLINE_DROPPED = 4;
+export const EXPIRY_DROPPED = 4;
 
 /** `before`: null if the key had no value, or an expired one. */
 export function changeDetails(before: Entry | null, after: Entry): number {
   if (after.tombstone) return 0;
-  if (before === null) return after.expiryMs === NO_EXPIRY ? CREATED : CREATED | DEADLINE_SET;
+  if (before === null) return after.expiryMs === NO_EXPIRY ? CREATED : CREATED | EXPIRY_SET;
   if (after.expiryMs === before.expiryMs) return 0;
-  if (after.expiryMs !== NO_EXPIRY) return DEADLINE_SET;
-  return Buffer.compare(before.value, after.value) === 0 ? DEADLINE_DROPPED : 0;
+  if (after.expiryMs !== NO_EXPIRY) return EXPIRY_SET;
+  return Buffer.compare(before.value, after.value) === 0 ? EXPIRY_DROPPED : 0;
 }

@@ -1,6 +1,6 @@
 /**
  * The clients that wait for an answer. The consensus core names each by a number, and this table maps the number to its
- * callback. Slots are reused, so an operation allocates nothing here.
+ * callback. Cells are reused, so an operation allocates nothing here.
  */
 import { assert } from "../../base/assert.js";
 import type { ReplySink } from "../../values/keys.js";
@@ -39,7 +39,7 @@ export class ClientTable {
     return this.#isWrite[client] ?? false;
   }
 
-  /** Returns the callback and frees the slot. */
+  /** Returns the callback and frees the cell. */
   take(client: number): ReplySink {
     const sink = this.#sinks[client];
     assert(sink !== null && sink !== undefined, "an operation is answered once");
@@ -48,7 +48,7 @@ export class ClientTable {
     return sink;
   }
 
-  /** Calls `visit` for each waiting client and frees all slots. */
+  /** Calls `visit` for each waiting client and frees all cells. */
   drain(visit: (sink: ReplySink, tag: number, isWrite: boolean) => void): void {
     for (let client = 0; client < this.#sinks.length; client++) {
       const sink = this.#sinks[client];

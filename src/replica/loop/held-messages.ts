@@ -5,12 +5,12 @@
 import { assert } from "../../base/assert.js";
 import { TransientMap } from "../../base/transient-map.js";
 import type { Envelope } from "../../paxos/effects.js";
-import type { InstanceSlot } from "./instance-table.js";
+import type { OpenInstance } from "./instance-table.js";
 
 interface Batch {
   readonly envelopes: Envelope[];
   /** Instances with records in the batch, and for each instance the number of its last record there. */
-  readonly slots: InstanceSlot[];
+  readonly slots: OpenInstance[];
   readonly sequences: number[];
 }
 
@@ -51,7 +51,7 @@ export class HeldMessages {
   }
 
   /** The instance of `slot` has put records into the current batch, up to number `sequence`. */
-  addInstance(slot: InstanceSlot, sequence: number): void {
+  addInstance(slot: OpenInstance, sequence: number): void {
     const { slots, sequences } = this.#gathering;
     if (slot.lastToken === this.nextToken) {
       const at = slots.lastIndexOf(slot);

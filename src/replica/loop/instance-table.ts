@@ -22,7 +22,7 @@ export function isInPart(part: KeyPart, key: Key, range: number): boolean {
   return slot >= part.first && slot <= part.last;
 }
 
-export interface InstanceSlot extends Sleeper<InstanceSlot> {
+export interface OpenInstance extends Sleeper<OpenInstance> {
   readonly instance: KeyInstance;
   /** Number of the key's hash range. */
   readonly range: number;
@@ -35,29 +35,29 @@ export interface InstanceSlot extends Sleeper<InstanceSlot> {
   /** The last turn with a step of this instance. */
   touchedTurn: number;
   /** Neighbours in the list of the instances of its hash range. */
-  next: InstanceSlot | null;
-  previous: InstanceSlot | null;
+  next: OpenInstance | null;
+  previous: OpenInstance | null;
 }
 
 export class InstanceTable {
-  readonly #slots = new TransientMap<Key, InstanceSlot>();
+  readonly #slots = new TransientMap<Key, OpenInstance>();
   /**
    * The head of each hash range's list of instances. A freeze needs only the instances of one hash range, among
    * possibly thousands.
    */
-  readonly #first = new Array<InstanceSlot | null>(HASH_RANGES).fill(null);
+  readonly #first = new Array<OpenInstance | null>(HASH_RANGES).fill(null);
 
   get size(): number {
     return this.#slots.size;
   }
 
-  get(key: Key): InstanceSlot | undefined {
+  get(key: Key): OpenInstance | undefined {
     return this.#slots.get(key);
   }
 
-  add(instance: KeyInstance, range = 0): InstanceSlot {
+  add(instance: KeyInstance, range = 0): OpenInstance {
     const next = this.#first[range] ?? null;
-    const slot: InstanceSlot = {
+    const slot: OpenInstance = {
       instance,
       range,
       lastToken: 0,
@@ -77,8 +77,8 @@ export class InstanceTable {
     return slot;
   }
 
-  in(part: KeyPart): InstanceSlot[] {
-    const found: InstanceSlot[] = [];
+  in(part: KeyPart): OpenInstance[] {
+    const found: OpenInstance[] = [];
     if (typeof part !== "number") {
       for (const slot of this.#slots.values()) if (isInPart(part, slot.instance.key, slot.range)) found.push(slot);
       return found;
@@ -89,7 +89,7 @@ export class InstanceTable {
     return found;
   }
 
-  remove(slot: InstanceSlot): void {
+  remove(slot: OpenInstance): void {
     if (this.#slots.get(slot.instance.key) !== slot) return;
     this.#slots.delete(slot.instance.key);
     const { next, previous, range } = slot;
@@ -105,7 +105,7 @@ export class InstanceTable {
     this.#first.fill(null);
   }
 
-  values(): IterableIterator<InstanceSlot> {
+  values(): IterableIterator<OpenInstance> {
     return this.#slots.values();
   }
 }

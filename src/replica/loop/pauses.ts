@@ -10,7 +10,7 @@ import { cutRequests, waitingInputs } from "../../paxos/pause.js";
 import { READ_NOT_ANSWERED } from "../../paxos/reader.js";
 import type { ReadOutcome, WriteOutcome } from "../../values/operation.js";
 import type { WaitingInput } from "../gate/hash-range.js";
-import type { InstanceSlot, InstanceTable, KeyPart } from "./instance-table.js";
+import type { OpenInstance, InstanceTable, KeyPart } from "./instance-table.js";
 import type { Loader } from "./loader.js";
 
 const MOVED = "another group of nodes holds the key now";
@@ -20,7 +20,7 @@ const READ_ELSEWHERE: ReadOutcome = { status: "refused", code: "ELSEWHERE", mess
 interface PausesParts {
   readonly instances: InstanceTable;
   readonly loader: Loader;
-  readonly wheel: TimingWheel<InstanceSlot>;
+  readonly wheel: TimingWheel<OpenInstance>;
   /** Gives the replies to the clients. */
   readonly reply: (effects: Effects) => void;
   readonly turns: { schedule(): void };
@@ -59,7 +59,7 @@ export class Pauses {
     return waiting;
   }
 
-  #remove(slot: InstanceSlot): void {
+  #remove(slot: OpenInstance): void {
     this.#parts.wheel.remove(slot);
     this.#parts.instances.remove(slot);
   }

@@ -3,15 +3,15 @@
  * is submitted early, and a large value separately. held-messages.ts has the messages that wait for a batch, and
  * batch-delay.ts decides whether a batch stays open for further turns.
  */
-import { DEADLINE_LEVEL } from "../../base/levels.js";
-import { deadlineOf, encodeHeader, RECORD_HEADER_BYTES, recordValue } from "../../codec/record.js";
+import { EXPIRY_LEVEL } from "../../base/levels.js";
+import { expiryTimeOf, encodeHeader, RECORD_HEADER_BYTES, recordValue } from "../../codec/record.js";
 import { NO_BALLOT } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
 import type { Effects, RecordWrite } from "../../paxos/effects.js";
 import { countsAsLive, type KeyInstance, votingRightsOf } from "../../paxos/key-instance.js";
 import type { LoadedKey, Store } from "../../storage/store.js";
 import type { HeldMessages } from "./held-messages.js";
-import type { InstanceSlot } from "./instance-table.js";
+import type { OpenInstance } from "./instance-table.js";
 
 /** A larger batch is submitted at once, so that free space is checked again before more is proposed (D12). */
 const MAX_BATCH_BYTES = 1 << 20;
@@ -64,7 +64,7 @@ export class RecordWriter {
    * True if record headers name deadlines. All replicas of the group must run a release that reads such headers (P34).
    */
   #writesDeadlines(): boolean {
-    return this.#context.level >= DEADLINE_LEVEL;
+    return this.#context.level >= EXPIRY_LEVEL;
   }
 
   /**
@@ -72,19 +72,19 @@ export class RecordWriter {
    * deadline either. The walk that replaces older records (expiry/upgrade.ts) would skip the key, although a header
    * update can be lost.
    */
-  #namesDeadline(slot: InstanceSlot): boolean {
+  #namesDeadline(slot: OpenInstance): boolean {
     if (slot.namesDeadline === null) {
       const { key } = slot.instance;
       this.#store.load([key], this.#loaded);
       const [found] = this.#loaded;
       const newest = found === undefined || found.slots === 0 ? null : found.slot[found.slots === 2 ? 1 : 0];
-      slot.namesDeadline = newest !== null && deadlineOf(newest.header) !== null;
+      slot.namesDeadline = newest !== null && expiryTimeOf(newest.header) !== null;
     }
     return slot.namesDeadline;
   }
 
   /** Puts the records of one step into the batch. */
-  write(slot: InstanceSlot, { persist, updateHeaderAt, erase }: Effects): void {
+  write(slot: OpenInstance, { persist, updateHeaderAt, erase }: Effects): void {
     if (persist.length === 0 && updateHeaderAt === 0) return;
     const store = this.#store;
     const { key } = slot.instance;

@@ -56,7 +56,7 @@ export const CUT_OFF: Refusal = {
 
 const FULL: Refusal = { code: "BUSY", message: "too many requests are in flight at this node" };
 
-export class RequestGate {
+export class Requests {
   readonly #parts: RequestGateParts;
 
   constructor(parts: RequestGateParts) {

@@ -25,7 +25,7 @@ import type { Clock, TimerHandle } from "../../base/clock.js";
 import type { ClusterTime } from "../common/cluster-time.js";
 import { HeldMessages } from "./held-messages.js";
 import type { EventLoopStall } from "./event-loop-stall.js";
-import { type InstanceSlot, InstanceTable, isForCurrentInstance } from "./instance-table.js";
+import { type OpenInstance, InstanceTable, isForCurrentInstance } from "./instance-table.js";
 import { type KeysInMemory, keysInMemory } from "./keys-in-memory.js";
 import { removeMessagesFrom, Loader } from "./loader.js";
 import { NOTICE_DELAY_TICKS } from "../peers/outbox.js";
@@ -74,7 +74,7 @@ interface QueuedInput {
    * Valid only for this instance, null = for any. Batches of one key can complete out of order, and the instance may
    * have been dropped and reopened in between (D14).
    */
-  readonly only: InstanceSlot | null;
+  readonly only: OpenInstance | null;
 }
 
 const TICK: Input = { type: "tick" };
@@ -87,7 +87,7 @@ export class TurnLoop {
   readonly #delay: BatchDelay;
   readonly #effects = new Effects();
   readonly #records: RecordWriter;
-  readonly #wheel: TimingWheel<InstanceSlot>;
+  readonly #wheel: TimingWheel<OpenInstance>;
   readonly pauses: Pauses;
   readonly slots: SlotGate;
   readonly keysInMemory: KeysInMemory;
@@ -96,7 +96,7 @@ export class TurnLoop {
   #hasResumed = false;
   /** The watermark for outgoing frames, read once per turn and after each flush (D18). */
   #watermark = 0;
-  #touched: InstanceSlot[] = [];
+  #touched: OpenInstance[] = [];
   #scheduled = false;
   #stopped = false;
   #timer: TimerHandle | null = null;
@@ -108,7 +108,7 @@ export class TurnLoop {
 
   constructor(host: TurnHost) {
     this.#host = host;
-    this.#wheel = new TimingWheel<InstanceSlot>(host.clock.tick());
+    this.#wheel = new TimingWheel<OpenInstance>(host.clock.tick());
     this.#watermark = host.store.watermark();
     this.#records = new RecordWriter(host.context, host.store, this.#held);
     this.#delay = new BatchDelay(host, this.#held);
@@ -290,7 +290,7 @@ export class TurnLoop {
     this.slots.early.fencePeer(replica);
   }
 
-  #drop(slot: InstanceSlot): void {
+  #drop(slot: OpenInstance): void {
     this.#wheel.remove(slot);
     this.#instances.remove(slot);
   }
@@ -401,7 +401,7 @@ export class TurnLoop {
     if (rest.length > 0) this.#loader.open(key, records, rest);
   }
 
-  #step(slot: InstanceSlot, given: Input): void {
+  #step(slot: OpenInstance, given: Input): void {
     if (this.#stopped) return; // a client stopped the node during its callback
     const mustWait = this.#hasResumed && given.type === "write";
     if (mustWait) this.enqueue(slot.instance.key, given);

@@ -4,9 +4,9 @@
  * number of its query.
  */
 import type { Key } from "../../base/key.js";
+import type { SlotHorizon, SlotInterval } from "../../map/slot-map.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Entry } from "../../paxos/entry.js";
-import type { SlotInterval } from "../../map/slot-map.js";
 
 /** A replica of any group. */
 export interface Member {
@@ -84,13 +84,6 @@ export interface EntriesReply {
 export interface HorizonsQuery extends SlotInterval {
   readonly type: "horizons-query";
   readonly query: number;
-}
-
-/**
- * Neighbouring slots with the same horizon: a key that is not held is a tombstone at this horizon, or at a higher one.
- */
-export interface SlotHorizon extends SlotInterval {
-  readonly horizon: number;
 }
 
 export interface HorizonsReply {

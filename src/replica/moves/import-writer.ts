@@ -3,7 +3,7 @@
  * and the records go to the store directly.
  */
 import type { Key } from "../../base/key.js";
-import { DEADLINE_LEVEL } from "../../base/levels.js";
+import { EXPIRY_LEVEL } from "../../base/levels.js";
 import { encodeHeader, RECORD_HEADER_BYTES } from "../../codec/record.js";
 import type { KeyEntry } from "./exchange.js";
 import { NO_BALLOT } from "../../paxos/ballot.js";
@@ -96,7 +96,7 @@ export class ImportWriter {
       // A copy that was given up can have left a record at this position or a higher one.
       if (held?.corrupt === true || top >= position) store.drop(key);
       const write = { position, floor: position, entry, ...ballots, ...rights, live: !entry.tombstone, expiryMs };
-      encodeHeader(write, this.#header, context.level >= DEADLINE_LEVEL);
+      encodeHeader(write, this.#header, context.level >= EXPIRY_LEVEL);
       store.put(key, position, position, this.#header, entry.bytes);
       known.note(key, turns.nextToken);
     }

@@ -5,21 +5,22 @@
 import { SLOTS } from "../../base/hash-slot.js";
 import { MOVES_LEVEL } from "../../base/levels.js";
 import type { FrozenState, MemberProgress, ProgressQuery } from "./agreement.js";
-import type { Member, MoveMessage, SlotHorizon } from "./exchange.js";
-import { SlotCopy } from "./slot-copy.js";
+import type { Member, MoveMessage } from "./exchange.js";
 import {
   groupOf,
   holderOf,
   intervalsOf,
   partsOf,
   rangeOfSlot,
+  type SlotHorizon,
   type SlotInterval,
   type SlotMap,
   type SlotRange,
 } from "../../map/slot-map.js";
+import { SlotCopy } from "./slot-copy.js";
 import { type FrozenSlots, hasMoves, needsImport } from "../gate/slot-states.js";
 import type { TurnLoop } from "../loop/turn.js";
-import type { NodeParts } from "../parts.js";
+import type { ReplicaParts } from "../parts.js";
 import type { Repair } from "../repair/repair.js";
 import { Dropper } from "./dropper.js";
 import { HeldKeys } from "./held-keys.js";
@@ -35,7 +36,7 @@ import { WorkPace } from "./work-pace.js";
 const LATE_SLOTS = 512;
 
 export interface RangeMovesHost {
-  readonly parts: NodeParts;
+  readonly parts: ReplicaParts;
   readonly turns: TurnLoop;
   readonly repair: Repair;
   readonly isServing: () => boolean;
@@ -493,6 +494,6 @@ export class RangeMoves implements MovingReplica {
   }
 }
 
-function horizonsIn({ first, last }: SlotInterval, notes: NodeParts["slotNotes"]): number[] {
+function horizonsIn({ first, last }: SlotInterval, notes: ReplicaParts["slotNotes"]): number[] {
   return Array.from({ length: last - first + 1 }, (_, i) => notes.horizonOf(first + i));
 }

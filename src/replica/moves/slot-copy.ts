@@ -18,9 +18,8 @@ import {
   type Member,
   type MoveMessage,
   type PagePlace,
-  type SlotHorizon,
 } from "./exchange.js";
-import type { SlotInterval, SlotRange } from "../../map/slot-map.js";
+import type { SlotHorizon, SlotInterval, SlotRange } from "../../map/slot-map.js";
 
 /** Keys in one query for entries. */
 const MAX_KEYS_PER_QUERY = 64;

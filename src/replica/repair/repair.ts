@@ -2,8 +2,8 @@
 import type { Key } from "../../base/key.js";
 import type { AntiEntropyMessage } from "../../codec/anti-entropy.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
-import type { RequestGate } from "../loop/requests.js";
-import type { NodeParts } from "../parts.js";
+import type { Requests } from "../loop/requests.js";
+import type { ReplicaParts } from "../parts.js";
 import type { PeerSessions } from "../peers/peer-sessions.js";
 import type { Losses } from "../peers/losses.js";
 import { isReady } from "../peers/peers.js";
@@ -18,10 +18,10 @@ const BUSY_BATCHES = 8;
 const PRESSURE_TICKS = 3;
 
 interface RepairParts {
-  readonly parts: NodeParts;
+  readonly parts: ReplicaParts;
   readonly sessions: PeerSessions;
   readonly turns: TurnLoop;
-  readonly gate: RequestGate;
+  readonly gate: Requests;
   readonly losses: Losses;
   readonly hasImports: () => boolean;
   /** After a loss of all state: the horizons are known again (F14). */

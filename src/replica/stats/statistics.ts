@@ -38,7 +38,7 @@ interface Undecided {
   readonly level2: number;
 }
 
-interface ReplicaFacts extends ReplicaParts {
+interface NodeFacts extends ReplicaParts {
   readonly undecided: Undecided;
   readonly rounds: { readonly fast: number; readonly twoPhase: number };
 }
@@ -54,7 +54,7 @@ interface NodeNames {
 type Metric = "counter" | "gauge" | { readonly name: string; readonly help: string; readonly factor: number };
 
 interface Statistic<Value> {
-  read(replica: ReplicaFacts): Value;
+  read(replica: NodeFacts): Value;
   merge(groups: readonly Value[], node: NodeNames): Value;
   readonly metric: Metric | null;
 }
@@ -251,7 +251,7 @@ export type NodeStats = { readonly [Name in keyof Rows]: ReturnType<Rows[Name]["
 /** The rows with a metric. */
 type NumberName = { [Name in keyof Rows]: NodeStats[Name] extends number ? Name : never }[keyof Rows];
 
-function modeOf({ identity, state }: ReplicaFacts): "voter" | "learner" | "learner-by-order" {
+function modeOf({ identity, state }: NodeFacts): "voter" | "learner" | "learner-by-order" {
   const { bootstrapped, pendingLoss, learnerOrder, lossOpen } = identity;
   if (learnerOrder) return "learner-by-order";
   return bootstrapped && pendingLoss === "" && !lossOpen && state !== "waiting" ? "voter" : "learner";

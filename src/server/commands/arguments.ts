@@ -89,7 +89,7 @@ export interface TimeForm {
 }
 
 /** Redis counts milliseconds in 64 bits with sign; a deadline here is an exact JavaScript number. */
-const LAST_DEADLINE_MS = Number.MAX_SAFE_INTEGER;
+const LAST_EXPIRY_MS = Number.MAX_SAFE_INTEGER;
 const LAST_SECONDS = MAX_INT64 / 1000n;
 
 const EPOCH: Now = { wallMs: 0, refusal: null };
@@ -99,7 +99,7 @@ const EPOCH: Now = { wallMs: 0, refusal: null };
  * overflows 64 bits, which Redis refuses too. A relative time counts from the time of the cluster, not from the clock
  * of this machine.
  */
-export function deadlineOf(
+export function expiryTimeOf(
   digits: string,
   form: TimeForm,
   server: Pick<ServerFacts, "now">,
@@ -110,7 +110,7 @@ export function deadlineOf(
   const amount = BigInt(digits);
   if (form.unitMs === 1000 && (amount > LAST_SECONDS || amount < -LAST_SECONDS)) return null;
   const ms = amount * BigInt(form.unitMs) + BigInt(base);
-  return ms > LAST_DEADLINE_MS ? null : Math.max(1, Number(ms));
+  return ms > LAST_EXPIRY_MS ? null : Math.max(1, Number(ms));
 }
 
 export function invalidExpire(command: string): ErrorPlan {

@@ -4,7 +4,7 @@
  */
 import type { ExpiryRule } from "../../values/operation.js";
 import type { Arguments } from "../resp/stored-arguments.js";
-import { cString, deadlineOf, digitsAt, invalidExpire, keyAt, NOT_INTEGER, type TimeForm } from "./arguments.js";
+import { cString, expiryTimeOf, digitsAt, invalidExpire, keyAt, NOT_INTEGER, type TimeForm } from "./arguments.js";
 import { entries, flags, oneKey, VARYING } from "./command-entry.js";
 import { type ErrorPlan, error, type Handler, read, write } from "./plan.js";
 import { renderApplied, renderExpireTime, renderPExpireTime, renderPttl, renderTtl } from "./replies.js";
@@ -16,7 +16,7 @@ function expireCommand(command: string, form: TimeForm): Handler {
     if (typeof rule === "object" && rule !== null) return rule;
     const digits = digitsAt(args, 2);
     if (digits === null) return NOT_INTEGER;
-    const expiryMs = deadlineOf(digits, form, server);
+    const expiryMs = expiryTimeOf(digits, form, server);
     if (expiryMs === null) return invalidExpire(command);
     if (typeof expiryMs !== "number") return expiryMs;
     const operation =

@@ -150,7 +150,7 @@ export const renderLength = renderRead((out, { value }) => out.integer(value.len
 export const renderType = renderRead((out, { found }) => out.simple(found ? "string" : "none"));
 
 /** -2: no such key; -1: no deadline. */
-function renderDeadline(answer: (expiryMs: number, server: ServerState) => number): Renderer<ReadOutcome> {
+function renderExpiry(answer: (expiryMs: number, server: ServerState) => number): Renderer<ReadOutcome> {
   return renderRead((out, { found, expiryMs }, server) => {
     if (!found) out.integer(-2);
     else out.integer(expiryMs === NO_EXPIRY ? -1 : answer(expiryMs, server));
@@ -165,10 +165,10 @@ function inSeconds(ms: number): number {
   return Math.floor((ms + 500) / 1000);
 }
 
-export const renderTtl = renderDeadline((expiryMs, server) => inSeconds(remainingMs(expiryMs, server)));
-export const renderPttl = renderDeadline(remainingMs);
-export const renderExpireTime = renderDeadline(inSeconds);
-export const renderPExpireTime = renderDeadline((expiryMs) => expiryMs);
+export const renderTtl = renderExpiry((expiryMs, server) => inSeconds(remainingMs(expiryMs, server)));
+export const renderPttl = renderExpiry(remainingMs);
+export const renderExpireTime = renderExpiry(inSeconds);
+export const renderPExpireTime = renderExpiry((expiryMs) => expiryMs);
 
 /** VGET: [version, value], or null. */
 export const renderVersioned = renderRead((out, { found, version, value }) => {

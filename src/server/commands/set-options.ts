@@ -4,7 +4,7 @@
  */
 import type { Condition } from "../../values/operation.js";
 import type { Arguments } from "../resp/stored-arguments.js";
-import { deadlineOf, digitsAt, invalidExpire, NOT_INTEGER, SYNTAX_ERROR, type TimeForm } from "./arguments.js";
+import { expiryTimeOf, digitsAt, invalidExpire, NOT_INTEGER, SYNTAX_ERROR, type TimeForm } from "./arguments.js";
 import { type ErrorPlan, error, type ServerFacts } from "./plan.js";
 
 export const UNCONDITIONAL: Condition = { kind: "none" };
@@ -97,7 +97,7 @@ export function readCondition(args: Arguments, at: number): Condition | ErrorPla
 }
 
 /** The deadline at argument `index` for commands that accept only times above zero. */
-export function positiveDeadline(
+export function positiveExpiry(
   args: Arguments,
   index: number,
   form: TimeForm,
@@ -107,5 +107,5 @@ export function positiveDeadline(
   const digits = digitsAt(args, index);
   if (digits === null) return NOT_INTEGER;
   const isPositive = digits !== "0" && !digits.startsWith("-");
-  return (isPositive ? deadlineOf(digits, form, server) : null) ?? invalidExpire(command);
+  return (isPositive ? expiryTimeOf(digits, form, server) : null) ?? invalidExpire(command);
 }

@@ -34,7 +34,7 @@ import {
   renderVersion,
   renderVersioned,
 } from "./replies.js";
-import { IF_ABSENT, type Options, positiveDeadline, readOptions, TIME_FORMS, UNCONDITIONAL } from "./set-options.js";
+import { IF_ABSENT, type Options, positiveExpiry, readOptions, TIME_FORMS, UNCONDITIONAL } from "./set-options.js";
 
 const get: Handler = (args, client) => read(keyAt(args, 1, client), renderValue);
 const strlen: Handler = (args, client) => read(keyAt(args, 1, client), renderLength);
@@ -130,7 +130,7 @@ const set: Handler = (args, client, server) => {
 function expiryOfSet(args: Arguments, { deadline, timeIndex }: Options, server: ServerFacts): number | ErrorPlan {
   if (deadline === "keep") return KEEP_EXPIRY;
   if (deadline === null || deadline === "drop") return NO_EXPIRY;
-  return positiveDeadline(args, timeIndex, TIME_FORMS[deadline], "set", server);
+  return positiveExpiry(args, timeIndex, TIME_FORMS[deadline], "set", server);
 }
 
 const setnx: Handler = (args, client, server) =>
@@ -145,7 +145,7 @@ function setWithTime(command: string, form: TimeForm): Handler {
   return (args, client, server) => {
     const refused = refusedValue(args, 3, server);
     if (refused !== null) return refused;
-    const expiryMs = positiveDeadline(args, 2, form, command, server);
+    const expiryMs = positiveExpiry(args, 2, form, command, server);
     if (typeof expiryMs !== "number") return expiryMs;
     return write(keyAt(args, 1, client), setOperation(args.bytes(3), expiryMs, UNCONDITIONAL, false), renderSet);
   };
@@ -168,7 +168,7 @@ const getex: Handler = (args, client, server) => {
   const { deadline, timeIndex } = options;
   if (deadline === null || deadline === "keep") return read(key, renderValue);
   const expiryMs =
-    deadline === "drop" ? NO_EXPIRY : positiveDeadline(args, timeIndex, TIME_FORMS[deadline], "getex", server);
+    deadline === "drop" ? NO_EXPIRY : positiveExpiry(args, timeIndex, TIME_FORMS[deadline], "getex", server);
   if (typeof expiryMs === "number") return write(key, { kind: "touch", expiryMs }, renderOldValue);
   // As Redis: an invalid time is an error only if the key exists.
   return read(

@@ -30,7 +30,7 @@ export interface CertificateReport {
 }
 
 /** The answer of REPLICA STATUS. */
-export interface ReplicaStatus {
+export interface NodeCondition {
   readonly node: string;
   readonly replica: number;
   readonly state: string;
@@ -138,7 +138,7 @@ export interface DiskReport {
 }
 
 /** One node's own answer. */
-export interface NodeReport extends ReplicaStatus {
+export interface NodeReport extends NodeCondition {
   readonly version: string;
   /** The node follows a cluster map that names other members than its configuration. Older releases do not report it. */
   readonly followsMap?: boolean;

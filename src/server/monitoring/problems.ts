@@ -3,11 +3,11 @@
  * it. It judges reports, so it also covers nodes of older releases, as far as they report.
  */
 import { listed } from "../../base/listed.js";
-import type { CertificateReport, Problem, ReplicaStatus } from "./cluster-report.js";
+import type { CertificateReport, Problem, NodeCondition } from "./cluster-report.js";
 
 /** The oldest release lacks these fields. */
 type Later = "deadKeys" | "space" | "clockAheadMs";
-export type JudgedStatus = Omit<ReplicaStatus, Later> & Partial<Pick<ReplicaStatus, Later>>;
+export type JudgedStatus = Omit<NodeCondition, Later> & Partial<Pick<NodeCondition, Later>>;
 
 /** A remedy is also a label of the metric, so it names no node and no number. */
 interface Rule extends Omit<Problem, "text"> {

@@ -4,13 +4,13 @@ import type { KeyService } from "../../replica/service.js";
 import { hasMajority } from "../../replica/stats/peer-view.js";
 import type { ClusterMapService } from "../../node/cluster-map-service.js";
 import type { ServerContext } from "../server-context.js";
-import type { GroupReport, ReplicaStatus } from "./cluster-report.js";
+import type { GroupReport, NodeCondition } from "./cluster-report.js";
 import { problemsOf } from "./problems.js";
 
 /** The growth of an emptier store says little about its future. */
 const TELLING_SHARE = 0.5;
 
-export type OwnStatus = ReplicaStatus & Required<Pick<ReplicaStatus, "problems" | "groups">>;
+export type OwnStatus = NodeCondition & Required<Pick<NodeCondition, "problems" | "groups">>;
 
 type Surroundings = Pick<ServerContext, "map" | "certificates" | "memoryLimitBytes" | "logFailure">;
 
@@ -45,7 +45,7 @@ export function groupReport({ group, stats: { peers } }: GroupStats): GroupRepor
   };
 }
 
-function statusOfData(service: KeyService, map: ClusterMapService | null): ReplicaStatus {
+function statusOfData(service: KeyService, map: ClusterMapService | null): NodeCondition {
   const stats = service.stats();
   const { nodeId, sweepFound } = stats;
   const isFilling = stats.liveBytes >= TELLING_SHARE * stats.bytesTotal && Number.isFinite(stats.secondsToFull);

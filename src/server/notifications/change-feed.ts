@@ -15,7 +15,7 @@
  */
 import { clientBytes, databaseOf, type Key } from "../../base/key.js";
 import { hasEventClass } from "../../config/parameters.js";
-import { CREATED, DEADLINE_DROPPED, DEADLINE_SET } from "../../replica/loop/change-details.js";
+import { CREATED, EXPIRY_DROPPED, EXPIRY_SET } from "../../replica/loop/change-details.js";
 import type { KeyService } from "../../replica/service.js";
 import type { Client } from "../connection/client.js";
 import { KeyWaits, type Timers } from "./key-waits.js";
@@ -104,8 +104,8 @@ export class ChangeFeed {
     if (expired) this.#publishEvent(key, "expired", isFor);
     if ((details & CREATED) !== 0) this.#publishEvent(key, "new", isFor);
     this.#publishEvent(key, live ? "set" : "del", isFor);
-    if ((details & DEADLINE_SET) !== 0) this.#publishEvent(key, "expire", isFor);
-    if ((details & DEADLINE_DROPPED) !== 0) this.#publishEvent(key, "persist", isFor);
+    if ((details & EXPIRY_SET) !== 0) this.#publishEvent(key, "expire", isFor);
+    if ((details & EXPIRY_DROPPED) !== 0) this.#publishEvent(key, "persist", isFor);
   }
 
   #publishEvent(key: Key, event: keyof typeof CLASSES, isFor: Receives): void {

@@ -13,8 +13,8 @@ import { checkDue, checkKey, checkHeaderUpdate, checkPut } from "../../storage/n
 import {
   type Cursor,
   DEFAULT_MERGE,
-  DEADLINE_AT,
-  DEADLINE_FORMAT,
+  EXPIRY_AT,
+  EXPIRY_FORMAT,
   DIGEST_BUCKETS,
   HEADER_FORMAT_AT,
   type KeyVisitor,
@@ -443,8 +443,8 @@ export class MemoryStore implements Store {
   iterateDue(cursor: Cursor, limit: number, second: number, visit: KeyVisitor): void {
     checkDue(limit, second);
     this.iterate(cursor, limit, (key, position, header) => {
-      const deadline = Buffer.from(header).readUInt32LE(DEADLINE_AT);
-      const isDue = header[HEADER_FORMAT_AT] === DEADLINE_FORMAT && deadline > 0 && deadline <= second;
+      const deadline = Buffer.from(header).readUInt32LE(EXPIRY_AT);
+      const isDue = header[HEADER_FORMAT_AT] === EXPIRY_FORMAT && deadline > 0 && deadline <= second;
       if (isDue && this.#disk.find(key, position)?.corrupt === false) visit(key, position, header);
     });
   }

@@ -2,12 +2,12 @@
 import { describe, expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.js";
 import { HeldMessages } from "../../../src/replica/loop/held-messages.js";
-import { type InstanceSlot, InstanceTable } from "../../../src/replica/loop/instance-table.js";
+import { type OpenInstance, InstanceTable } from "../../../src/replica/loop/instance-table.js";
 import type { Envelope } from "../../../src/paxos/effects.js";
 import { newKeyInstance } from "../../../src/paxos/key-instance.js";
 import { emptyPLog } from "../../../src/paxos/plog.js";
 
-function slotOf(name: string): InstanceSlot {
+function slotOf(name: string): OpenInstance {
   return new InstanceTable().add(newKeyInstance(userKey(name), emptyPLog()));
 }
 

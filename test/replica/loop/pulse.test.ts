@@ -5,14 +5,14 @@ import { ClusterTime } from "../../../src/replica/common/cluster-time.js";
 import { EventLoopStall } from "../../../src/replica/loop/event-loop-stall.js";
 import { Pulse } from "../../../src/replica/loop/pulse.js";
 import { Repair } from "../../../src/replica/repair/repair.js";
-import { Gate } from "../../../src/sim/gate.js";
+import { ProcessSwitch } from "../../../src/sim/process-switch.js";
 import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.js";
 import { userKey } from "../../../src/base/key.js";
 import { runUntil, set, started, write } from "../harness.js";
 
 function start() {
   const time = new VirtualTime();
-  const gate = new Gate();
+  const gate = new ProcessSwitch();
   const clock = new VirtualClock(time, gate, { wallOffsetMs: 0 });
   const stall = new EventLoopStall(clock.tick());
   const beats: number[] = [];

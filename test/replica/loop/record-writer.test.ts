@@ -2,7 +2,7 @@
 // that replaces records of the old form would leave this one out. Method: a store in memory with a record in the old form.
 import { expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.js";
-import { deadlineOf, encodeHeader, RECORD_HEADER_BYTES } from "../../../src/codec/record.js";
+import { expiryTimeOf, encodeHeader, RECORD_HEADER_BYTES } from "../../../src/codec/record.js";
 import { HeldMessages } from "../../../src/replica/loop/held-messages.js";
 import { InstanceTable } from "../../../src/replica/loop/instance-table.js";
 import { RecordWriter } from "../../../src/replica/loop/record-writer.js";
@@ -44,7 +44,7 @@ it("a header update keeps the form of the record on the disk, and a new record c
     for (const run of later.splice(0)) run();
     const records: Parameters<typeof store.load>[1] = [];
     store.load([key], records);
-    return deadlineOf(records[0]?.slot[0].header ?? header);
+    return expiryTimeOf(records[0]?.slot[0].header ?? header);
   };
   store.put(key, 1, 1, header, entry.bytes);
   expect(deadline()).toBeNull();

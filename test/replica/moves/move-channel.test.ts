@@ -11,7 +11,7 @@ import { withGroup } from "../../../src/map/slot-map-changes.js";
 import { ClusterMapCache } from "../../../src/map/cluster-map-cache.js";
 import { MoveChannel } from "../../../src/replica/moves/move-channel.js";
 import { Relay } from "../../../src/mesh/relay.js";
-import { Gate } from "../../../src/sim/gate.js";
+import { ProcessSwitch } from "../../../src/sim/process-switch.js";
 import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.js";
 import { encodeMap, decodeMap, SLOTS } from "../../../src/map/index.js";
 
@@ -44,7 +44,7 @@ function cacheWithMap(): ClusterMapCache {
 
 function world() {
   const time = new VirtualTime();
-  const clock = new VirtualClock(time, new Gate(), { wallOffsetMs: 0 });
+  const clock = new VirtualClock(time, new ProcessSwitch(), { wallOffsetMs: 0 });
   const received: string[] = [];
   const cut = new Set<string>();
   const relays = NODES.map((id) => new Relay(NODES, id, [NODES]));

@@ -2,10 +2,10 @@
 // with the records in memory, and sources that answer at once.
 import { describe, expect, it } from "vitest";
 import { type Key, userKey } from "../../../src/base/key.js";
-import type { HeldKey, Member, MoveMessage, SlotHorizon } from "../../../src/replica/moves/exchange.js";
+import type { HeldKey, Member, MoveMessage } from "../../../src/replica/moves/exchange.js";
+import type { SlotHorizon, SlotRange } from "../../../src/map/slot-map.js";
 import { type CopyHost, SlotCopy } from "../../../src/replica/moves/slot-copy.js";
 import { SlotDigest } from "../../../src/replica/moves/slot-digest.js";
-import type { SlotRange } from "../../../src/map/slot-map.js";
 import { type Entry, makeEntry } from "../../../src/paxos/entry.js";
 
 const TOKEN = 77;

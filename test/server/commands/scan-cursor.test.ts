@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.js";
 import { CLASS_LIVE } from "../../../src/codec/record.js";
 import { type ScanSource, scanLiveKeys } from "../../../src/replica/key-scan.js";
-import { DEADLINE_AT, DEADLINE_FORMAT, HEADER_BYTES, HEADER_FORMAT_AT } from "../../../src/storage/store.js";
+import { EXPIRY_AT, EXPIRY_FORMAT, HEADER_BYTES, HEADER_FORMAT_AT } from "../../../src/storage/store.js";
 import { closed } from "../../storage/contract-tools.js";
 import { openStore } from "../../storage/native-place.js";
 import { Recorder } from "../../storage/recorder.js";
@@ -29,8 +29,8 @@ it("stays below 2^63 and finds every key once", async () => {
     } while (cursor !== 0n);
     expect(found.sort()).toEqual([...keys].sort());
     const view = new DataView(header.buffer);
-    header[HEADER_FORMAT_AT] = DEADLINE_FORMAT;
-    view.setUint32(DEADLINE_AT, 50, true);
+    header[HEADER_FORMAT_AT] = EXPIRY_FORMAT;
+    view.setUint32(EXPIRY_AT, 50, true);
     for (const key of keys.slice(0, 200)) store.put(key, 2, 2, header, new Uint8Array(1));
     await sink.ended(store.submit());
     const countAt = (wallMs: number): number => {

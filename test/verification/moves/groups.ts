@@ -24,7 +24,7 @@ import {
 } from "../../../src/map/slot-map.js";
 import { beginCopy, close, complete, reopen, take, withGroup } from "../../../src/map/slot-map-changes.js";
 import { ClusterMapCache } from "../../../src/map/cluster-map-cache.js";
-import type { ReplicaNode } from "../../../src/replica/replica.js";
+import type { Replica } from "../../../src/replica/replica.js";
 import { type ClusterOptions, nameOf, QUIET, SimulatedCluster } from "../../../src/sim/cluster.js";
 import { VirtualTime } from "../../../src/sim/virtual-time.js";
 import { decodeMap, encodeMap } from "../../../src/map/index.js";
@@ -157,7 +157,7 @@ export class MovingGroups {
   }
 
   /** Runs something at this replica, as an event of its process. */
-  enter({ group, replica }: Member, run: (node: ReplicaNode) => void): void {
+  enter({ group, replica }: Member, run: (node: Replica) => void): void {
     this.groups[group]?.enterNode(replica, run);
   }
 

@@ -4,7 +4,7 @@
  * line replaces one parameter and does not change the others.
  */
 import { Random } from "../../../src/base/random.js";
-import type { CollectionOptions } from "../../../src/replica/collection/schedule.js";
+import type { CollectionOptions } from "../../../src/replica/common/options.js";
 import type { ReplicaId } from "../../../src/paxos/ballot.js";
 import { LARGE_VALUE_BYTES } from "../../../src/storage/store.js";
 import { ENGINE_KINDS, FAULT_KINDS, type FaultKind } from "../../../src/sim/fault-kinds.js";

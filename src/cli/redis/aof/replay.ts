@@ -4,7 +4,7 @@
  * it could have changed strings.
  */
 import { addLongDoubles, formatLongDouble, parseLongDouble } from "../../../values/long-double.js";
-import { deadlineOf } from "../import-target.js";
+import { expiryTimeOf } from "../import-target.js";
 import { valueOfDump } from "../rdb/file.js";
 import { bitField, bitOperation, setBit } from "./bit-commands.js";
 import { BadCommand, integerOf, type LoggedCommand } from "./command-reader.js";
@@ -179,7 +179,7 @@ function conditionHolds(space: Keyspace, command: LoggedCommand, key: string, op
 
 /** `form`: one of TIMES. A relative time counts from now, as when Redis loads the file. */
 function timeOf(form: string, amount: bigint): number {
-  return deadlineOf(Number(amount) * (form.startsWith("ex") ? 1000 : 1) + (form.endsWith("at") ? 0 : Date.now()));
+  return expiryTimeOf(Number(amount) * (form.startsWith("ex") ? 1000 : 1) + (form.endsWith("at") ? 0 : Date.now()));
 }
 
 function expireBy(form: string): Effect {

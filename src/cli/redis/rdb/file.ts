@@ -4,7 +4,7 @@
  */
 import type { KeyValue } from "../../../codec/key-value.js";
 import { CommandError } from "../../exit.js";
-import { deadlineOf } from "../import-target.js";
+import { expiryTimeOf } from "../import-target.js";
 import { type ByteSource, RdbBytes, sourceOfBytes } from "./bytes.js";
 import { type Dialect, OTHER_TYPES, skipLengths, skipModule, skipModuleParts } from "./types.js";
 import { type KeyPlace, Tally } from "../tally.js";
@@ -47,8 +47,8 @@ export function* itemsOfRdb(bytes: RdbBytes, skipped = new Tally()): Generator<F
   let [database, expiryMs] = [0, 0];
   for (let type = bytes.u8(); type !== END; type = bytes.u8()) {
     if (type === SELECT) database = bytes.length();
-    else if (type === EXPIRY_MS) expiryMs = deadlineOf(Number(bytes.take(8).readBigInt64LE()));
-    else if (type === EXPIRY_SECONDS) expiryMs = deadlineOf(bytes.take(4).readInt32LE() * 1000);
+    else if (type === EXPIRY_MS) expiryMs = expiryTimeOf(Number(bytes.take(8).readBigInt64LE()));
+    else if (type === EXPIRY_SECONDS) expiryMs = expiryTimeOf(bytes.take(4).readInt32LE() * 1000);
     else if (!skipNote(bytes, type, dialect, skipped)) {
       const other = OTHER_TYPES[dialect][type];
       if (type !== STRING && other === undefined) {

@@ -48,20 +48,20 @@ const COMMON: Readonly<Record<number, OtherType>> = {
 export const OTHER_TYPES: Readonly<Record<Dialect, Readonly<Record<number, OtherType>>>> = {
   redis: {
     ...COMMON,
-    24: ["hash", skipHashWithDeadlines],
-    25: ["hash", skipPackedHashWithDeadlines],
+    24: ["hash", skipHashWithExpiries],
+    25: ["hash", skipPackedHashWithExpiries],
     26: ["stream", streamOf(4)],
     27: ["stream", streamOf(5)],
     28: ["array", skipArray],
   },
-  valkey: { ...COMMON, 22: ["hash", each(skipFieldWithDeadline)] },
+  valkey: { ...COMMON, 22: ["hash", each(skipFieldWithExpiry)] },
 };
 
 export function skipLengths(bytes: RdbBytes, count: number): void {
   for (let left = count; left > 0; left--) bytes.length();
 }
 
-function skipFieldWithDeadline(bytes: RdbBytes): void {
+function skipFieldWithExpiry(bytes: RdbBytes): void {
   pair(bytes);
   bytes.skip(8);
 }
@@ -97,7 +97,7 @@ function skipNode(bytes: RdbBytes): void {
   bytes.skipString();
 }
 
-function skipHashWithDeadlines(bytes: RdbBytes): void {
+function skipHashWithExpiries(bytes: RdbBytes): void {
   bytes.skip(8);
   each((one) => {
     one.length();
@@ -105,7 +105,7 @@ function skipHashWithDeadlines(bytes: RdbBytes): void {
   })(bytes);
 }
 
-function skipPackedHashWithDeadlines(bytes: RdbBytes): void {
+function skipPackedHashWithExpiries(bytes: RdbBytes): void {
   bytes.skip(8);
   bytes.skipString();
 }

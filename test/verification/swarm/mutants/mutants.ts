@@ -5,7 +5,7 @@
 import { type Key, USER_NAMESPACE } from "../../../../src/base/key.js";
 import { loadPLog } from "../../../../src/codec/key-records.js";
 import { CLASS_DELETED } from "../../../../src/codec/record.js";
-import type { ReplicaNode } from "../../../../src/replica/replica.js";
+import type { Replica } from "../../../../src/replica/replica.js";
 import { IDENTITY_KEYS } from "../../../../src/replica/peers/identity-record.js";
 import type { ReplySink } from "../../../../src/values/keys.js";
 import { NO_BALLOT, type ReplicaId } from "../../../../src/paxos/ballot.js";
@@ -77,7 +77,7 @@ function dupVotes(): ClusterTamper {
 
 // ---- services
 
-type Write = (node: ReplicaNode, key: Key, operation: Operation, sink: ReplySink, tag: number) => void;
+type Write = (node: Replica, key: Key, operation: Operation, sink: ReplySink, tag: number) => void;
 type Read = (cluster: SimulatedCluster, replica: ReplicaId, key: Key, sink: ReplySink, tag: number) => boolean;
 
 function service(write: Write, read: Read): ClusterTamper {
@@ -96,7 +96,7 @@ const strongly: Read = () => false;
 
 /** Repeats a write with an unknown outcome under a new request id. */
 function retryWithoutId(
-  node: ReplicaNode,
+  node: Replica,
   key: Key,
   operation: Operation,
   sink: ReplySink,

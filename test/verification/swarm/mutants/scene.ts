@@ -3,8 +3,7 @@
  * their operations until they get an answer, and the oracle observes all replicas.
  */
 import { type Key, userKey } from "../../../../src/base/key.js";
-import type { CollectionOptions } from "../../../../src/replica/collection/schedule.js";
-import type { RepairOptions } from "../../../../src/replica/common/options.js";
+import type { CollectionOptions, RepairOptions } from "../../../../src/replica/common/options.js";
 import type { Operation, ReadOutcome, WriteOutcome } from "../../../../src/values/operation.js";
 import { type ClusterTamper, QUIET, SimulatedCluster } from "../../../../src/sim/cluster.js";
 import { nameInRange } from "../names.js";

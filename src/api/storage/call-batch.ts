@@ -50,7 +50,7 @@ export interface TurnBounds {
   readonly maxPendingBytes: number;
 }
 
-export class StoreTurn {
+export class CallBatch {
   readonly #store: Store;
   readonly #bounds: TurnBounds;
   readonly #batches: Batch[] = [];

@@ -4,7 +4,7 @@
  * dead process are dropped.
  */
 
-export class Gate {
+export class ProcessSwitch {
   #closures = 0;
   #dead = false;
   #waiting: (() => void)[] = [];
