@@ -18,6 +18,8 @@ export const USER_NAMESPACE = "u";
 const CLUSTER_NAMESPACE = "c";
 /** Namespace of what a node stores about itself and its peers. These keys never leave the node. */
 export const NODE_NAMESPACE = "n";
+/** Namespace of the pages of large structures. Two bytes with the slot of the page's owner follow it (C15). */
+const PAGE_NAMESPACE = "p";
 
 /** What the keys of a database begin with. */
 export function databaseNamespace(database: number): string {
@@ -72,7 +74,20 @@ export function isUserKey(key: Key): boolean {
   return databaseOf(key) >= 0;
 }
 
-/** The database of a client's key; -1 for a key of the cluster or the node. */
+export function pageKey(slot: number, id: string): Key {
+  return (PAGE_NAMESPACE + String.fromCharCode(slot >>> 8, slot & 0xff) + id) as Key;
+}
+
+export function isPageKey(key: Key): boolean {
+  return key.startsWith(PAGE_NAMESPACE);
+}
+
+/** True for a client's key or a page. These keys have a slot, move with it, and are forgotten when they are dead. */
+export function isDataKey(key: Key): boolean {
+  return isUserKey(key) || isPageKey(key);
+}
+
+/** The database of a client's key; -1 for any other key. */
 export function databaseOf(key: Key): number {
   if (key.startsWith(USER_NAMESPACE)) return 0;
   const code = key.charCodeAt(0);

@@ -1,0 +1,67 @@
+/**
+ * The fields of roots and pages. A page is held as one byte string (latin1, like a key), so that reading an element is a
+ * slice, and rewriting a page is a concatenation of a few slices.
+ */
+import { assert } from "../../base/assert.js";
+
+/** Stored bytes are not a valid root or page, or a page does not fit the reference to it. */
+export class DamagedStructure extends Error {}
+
+const NOT_A_BYTE = /[\u0100-\uffff]/;
+
+export function toByteString(bytes: Uint8Array): string {
+  const buffer = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  return buffer.toString("latin1");
+}
+
+export function toBytes(text: string): Uint8Array {
+  assert(!NOT_A_BYTE.test(text), "a tree holds byte strings");
+  return Buffer.from(text, "latin1");
+}
+
+/** An integer from 0 to 2^53 - 1 in LEB128: seven bits per byte, lowest first. */
+export function varint(value: number): string {
+  return value < 128 ? String.fromCharCode(value) : String.fromCharCode(128 + (value % 128)) + varint(Math.floor(value / 128));
+}
+
+export function withLength(text: string): string {
+  return varint(text.length) + text;
+}
+
+export function check(condition: boolean, defect: string): asserts condition {
+  if (!condition) throw new DamagedStructure(`the structure is damaged: ${defect}`);
+}
+
+/** Reads fields in order. Throws DamagedStructure at the end of the text. */
+export class FieldReader {
+  text = "";
+  at = 0;
+
+  moveTo(text: string, at: number): this {
+    this.text = text;
+    this.at = at;
+    return this;
+  }
+
+  varint(): number {
+    const first = this.text.charCodeAt(this.at++);
+    return first < 128 ? first : this.#longVarint(first);
+  }
+
+  withLength(): string {
+    const length = this.varint();
+    this.at += length;
+    check(this.at <= this.text.length, "a field is cut off");
+    return this.text.slice(this.at - length, this.at);
+  }
+
+  #longVarint(first: number): number {
+    let value = first - 128;
+    for (let scale = 128; ; scale *= 128) {
+      const byte = this.text.charCodeAt(this.at++);
+      value += (byte % 128) * scale;
+      check(byte > 0 && Number.isSafeInteger(value), "a number is invalid");
+      if (byte < 128) return value;
+    }
+  }
+}
