@@ -7,13 +7,19 @@ import { assert } from "../../base/assert.js";
 /** Stored bytes are not a valid root or page, or a page does not fit the reference to it. */
 export class DamagedStructure extends Error {}
 
+/** All that this module uses of Node. The language has no fast conversion between bytes and latin1 text. */
+declare const Buffer: {
+  from(text: string, encoding: "latin1"): Uint8Array;
+  from(buffer: ArrayBufferLike, offset: number, length: number): { toString(encoding: "latin1"): string };
+};
+
 const NOT_A_BYTE = /[\u0100-\uffff]/;
 
 export function toByteString(bytes: Uint8Array): string {
-  const buffer = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  return buffer.toString("latin1");
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
 }
 
+/** A small result shares its buffer with others. */
 export function toBytes(text: string): Uint8Array {
   assert(!NOT_A_BYTE.test(text), "a tree holds byte strings");
   return Buffer.from(text, "latin1");
@@ -21,7 +27,9 @@ export function toBytes(text: string): Uint8Array {
 
 /** An integer from 0 to 2^53 - 1 in LEB128: seven bits per byte, lowest first. */
 export function varint(value: number): string {
-  return value < 128 ? String.fromCharCode(value) : String.fromCharCode(128 + (value % 128)) + varint(Math.floor(value / 128));
+  return value < 128
+    ? String.fromCharCode(value)
+    : String.fromCharCode(128 + (value % 128)) + varint(Math.floor(value / 128));
 }
 
 export function withLength(text: string): string {

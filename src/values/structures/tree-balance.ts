@@ -3,8 +3,27 @@
  * changes no node, but makes new ones. After a missing page it continues elsewhere, so that one pass finds many misses.
  */
 import { Changes } from "./changes.js";
-import { type Child, dropChild, EMPTY_LEAF, type Garbage, nodeOf, PAGE_MISS, type PageSource, type TreeNode, treeNode } from "./page.js";
-import { bytesOf, childrenFitPage, halve, join, referenceBytes, splitLeaf, type TreeLimits, unstored } from "./tree-split.js";
+import {
+  type Child,
+  dropChild,
+  EMPTY_LEAF,
+  type Garbage,
+  nodeOf,
+  PAGE_MISS,
+  type PageSource,
+  type TreeNode,
+  treeNode,
+} from "./page.js";
+import {
+  bytesOf,
+  childrenFitPage,
+  halve,
+  join,
+  referenceBytes,
+  splitLeaf,
+  type TreeLimits,
+  unstored,
+} from "./tree-split.js";
 
 /** A child, and the indexes of the buffered changes in its range. */
 interface Share {
@@ -92,7 +111,11 @@ export class Balancer {
       return [];
     });
     const kept = shares.filter((share) => !share.moves).map(({ from, to }) => changes.slice(from, to));
-    return treeNode(height, this.#misses > misses ? children : this.#mergeSmall(children, height - 1), Changes.concat(kept));
+    return treeNode(
+      height,
+      this.#misses > misses ? children : this.#mergeSmall(children, height - 1),
+      Changes.concat(kept),
+    );
   }
 
   #sharesOf(node: TreeNode, maxBytes: number): Share[] {
@@ -132,7 +155,9 @@ export class Balancer {
     const parts = this.#balance(child.low, treeNode(height, old.children, old.changes.merge(changes)));
     if (typeof child.target !== "string") return parts;
     // A large element keeps its page when it gets neighbours.
-    const same = parts.find(({ target }) => height === 0 && typeof target !== "string" && target.changes.text === old.changes.text);
+    const same = parts.find(
+      ({ target }) => height === 0 && typeof target !== "string" && target.changes.text === old.changes.text,
+    );
     if (same === undefined) this.#retire(child);
     return parts.map((part) => (part === same ? { ...part, target: child.target } : part));
   }

@@ -21,7 +21,13 @@ interface Reading {
 }
 
 /** `pending` are changes above the root, newest first. The ranks are half open and within the tree. */
-export function readRange(root: TreeNode, pending: readonly Changes[], pages: PageSource, from: number, to: number): Element[] {
+export function readRange(
+  root: TreeNode,
+  pending: readonly Changes[],
+  pages: PageSource,
+  from: number,
+  to: number,
+): Element[] {
   const reading: Reading = { pages, elements: [], hasMissed: false };
   visit(reading, root, pending.map(whole), from, to);
   if (reading.hasMissed) throw PAGE_MISS;

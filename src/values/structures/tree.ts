@@ -11,7 +11,26 @@ import { LimitError } from "../errors.js";
 import { DamagedStructure } from "./byte-string.js";
 import { type Change, Changes, combined, type Delta } from "./changes.js";
 import type { PageNames } from "./page-names.js";
-import { type Child, childAt, childIndexOf, countBefore, decodeRoot, dropChild, EMPTY_LEAF, encodePage, encodeRoot, type Garbage, garbageBelow, type NewPage, nodeOf, PAGE_MISS, type PageOrigin, type PageSource, type TreeNode, treeNode } from "./page.js";
+import {
+  type Child,
+  childAt,
+  childIndexOf,
+  countBefore,
+  decodeRoot,
+  dropChild,
+  EMPTY_LEAF,
+  encodePage,
+  encodeRoot,
+  type Garbage,
+  garbageBelow,
+  type NewPage,
+  nodeOf,
+  PAGE_MISS,
+  type PageOrigin,
+  type PageSource,
+  type TreeNode,
+  treeNode,
+} from "./page.js";
 import { Balancer } from "./tree-balance.js";
 import { type Element, readRange } from "./tree-range.js";
 import { type TreeLimits, unstored } from "./tree-split.js";
@@ -191,7 +210,9 @@ export class Tree {
     const maxElement = Math.max(0, limits.maxValueBytes - owner.length - PAGE_OVERHEAD_BYTES);
     const maxKey = Math.min(MAX_KEY_BYTES, Math.floor(maxElement / 3));
     if (this.#longestKey > maxKey) {
-      throw new LimitError(`a field or member is too long: the limit is ${maxKey === MAX_KEY_BYTES ? "64 KiB" : "a third of storage.maxValue"}`);
+      throw new LimitError(
+        `a field or member is too long: the limit is ${maxKey === MAX_KEY_BYTES ? "64 KiB" : "a third of storage.maxValue"}`,
+      );
     }
     if (this.#longestElement > maxElement) {
       throw new LimitError(`an element is too large: storage.maxValue allows about ${maxElement} bytes`);
@@ -265,7 +286,9 @@ export class Tree {
         return [];
       }
       if (typeof child.target === "string") garbage.push({ name: child.target, isSubtree: false });
-      return [unstored(child.low, this.#cut(this.#below(node, child), first, last, garbage, index === from, index === to))];
+      return [
+        unstored(child.low, this.#cut(this.#below(node, child), first, last, garbage, index === from, index === to)),
+      ];
     });
     return treeNode(node.height, children, node.changes.without(first, last));
   }
@@ -277,7 +300,8 @@ function storeChildren(node: TreeNode, low: string, at: SealOptions, pages: NewP
     if (typeof target === "string") return target;
     const bound = index === 0 ? low : own;
     const bytes = encodePage(at, bound, target, storeChildren(target, bound, at, pages));
-    if (bytes.length > at.limits.maxValueBytes) throw new LimitError("a page of the structure exceeds storage.maxValue");
+    if (bytes.length > at.limits.maxValueBytes)
+      throw new LimitError("a page of the structure exceeds storage.maxValue");
     const name = at.names.next(at.owner);
     pages.push({ name, bytes });
     return name;
