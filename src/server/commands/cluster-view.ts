@@ -229,7 +229,7 @@ export class Routing {
   /** -MOVED or -CROSSSLOT for keys of another node; null: this node serves the command. */
   refusal(command: Command, args: Arguments, { knowsCluster, audience, watch }: RoutedClient): ErrorPlan | null {
     const own = this.#ownSlots();
-    if (own === null || command.spec.keys === null) return null;
+    if (own === null || command.spec.keys.length === 0) return null;
     const passesOn = audience === "single" || command.spec.name !== "plog";
     // A client is not redirected between WATCH and EXEC, even if the slot has moved meanwhile. The node that has read
     // the watched version completes the transaction.

@@ -2,7 +2,7 @@
  * Helpers with which each file of commands declares its commands. Group and flags are written once for all commands
  * that share them.
  */
-import type { CommandFlag, CommandSpec, KeyPlaces } from "./command-table.js";
+import type { CommandFlag, CommandSpec } from "./command-table.js";
 import { type Handler, reply } from "./plan.js";
 
 export type Flags = readonly CommandFlag[];
@@ -29,7 +29,7 @@ export function entries(
     name,
     arity,
     flags,
-    keys: null,
+    keys: [],
     group,
     categories: [],
     tips: [],
@@ -43,13 +43,30 @@ export function entries(
   }));
 }
 
-export function keysAt(first: number, last: number, step: number, access: string): { readonly keys: KeyPlaces } {
-  return { keys: { first, last, step, access: access.split(" ") } };
+type Keys = Pick<CommandSpec, "keys">;
+
+export function keysAt(first: number, last: number, step: number, access: string): Keys {
+  return { keys: [{ first, last, step, access: access.split(" ") }] };
 }
 
-/** One key, the first argument. */
-export function oneKey(access: string): { readonly keys: KeyPlaces } {
-  return keysAt(1, 1, 1, access);
+/** One key, by default the first argument. */
+export function oneKey(access: string, at = 1): Keys {
+  return keysAt(at, at, 1, access);
+}
+
+/** The argument at `countAt` is the number of the keys that follow it. */
+export function countedKeys(countAt: number, access: string): Keys {
+  return { keys: [{ first: countAt + 1, last: 0, step: 1, countAt, access: access.split(" ") }] };
+}
+
+/** Keys behind a word that is searched from `first` on: one key, or the first half of the remaining arguments. */
+export function keysBehind(keyword: string, first: number, extent: "one" | "half", access: string): Keys {
+  const end = extent === "one" ? { last: first } : { last: -1, share: 2 };
+  return { keys: [{ first, ...end, step: 1, keyword, access: access.split(" ") }] };
+}
+
+export function allKeys(...parts: readonly Keys[]): Keys {
+  return { keys: parts.flatMap(({ keys }) => keys) };
 }
 
 export const flags = (...all: Flags): Flags => all;

@@ -7,6 +7,7 @@ import type { Role } from "../../config/index.js";
 import type { ServerParameters } from "../../config/parameters.js";
 import { type Arguments, hashName } from "../resp/stored-arguments.js";
 import { Durations } from "./durations.js";
+import { indexesOf, type KeyPlaces } from "./key-places.js";
 
 export type CommandFlag =
   | "write"
@@ -27,17 +28,7 @@ export type CommandFlag =
   | "no_mandatory_keys"
   | "movablekeys";
 
-/** Positions of the keys among the arguments. */
-export interface KeyPlaces {
-  readonly first: number;
-  /** -1 = the last argument. */
-  readonly last: number;
-  readonly step: number;
-  /** The position of the argument that contains the number of keys, if the command has one. It replaces `last`. */
-  readonly countAt?: number;
-  /** How the command uses the keys, in the words of COMMAND INFO: "RW", "access" and so on. */
-  readonly access: readonly string[];
-}
+type DataGroup = "string" | "hash" | "list" | "set" | "sorted-set" | "stream" | "bitmap" | "hyperloglog" | "geo";
 
 export interface CommandSpec<Run = unknown> {
   /** Lower case; a subcommand's is "client|setname". */
@@ -45,8 +36,8 @@ export interface CommandSpec<Run = unknown> {
   /** The number of arguments, the name included, as in Redis. -N means at least N. */
   readonly arity: number;
   readonly flags: readonly CommandFlag[];
-  readonly keys: KeyPlaces | null;
-  readonly group: "connection" | "generic" | "string" | "server" | "cluster" | "transactions" | "pubsub" | "scripting";
+  readonly keys: readonly KeyPlaces[];
+  readonly group: DataGroup | "connection" | "generic" | "server" | "cluster" | "transactions" | "pubsub" | "scripting";
   /** ACL categories beyond those that follow from flags and group. */
   readonly categories: readonly string[];
   /** Hints for proxies and cluster clients, as COMMAND INFO gives them. */
@@ -109,12 +100,7 @@ export class Command<Run = unknown> {
 
   /** Positions of the keys, where the command begins at argument `start`. */
   keyIndexes(args: Arguments, start = 0): number[] {
-    const { keys } = this.spec;
-    const indexes: number[] = [];
-    if (keys === null) return indexes;
-    const last = lastKey(keys, args, start);
-    for (let index = start + keys.first; index <= last; index += keys.step) indexes.push(index);
-    return indexes;
+    return this.spec.keys.flatMap((places) => indexesOf(places, args, start));
   }
 }
 
@@ -141,16 +127,6 @@ class CommandIndex<Run> {
     const command = this.#byHash.get(hashName(name));
     return command !== undefined && lastPart(command.spec.name) === name ? command : null;
   }
-}
-
-/**
- * The position of the last key, where the command begins at argument `start`. An invalid number of keys counts as none,
- * because the command itself refuses it.
- */
-export function lastKey({ first, last, countAt }: KeyPlaces, args: Arguments, start: number): number {
-  if (countAt === undefined) return last < 0 ? args.argc + last : start + last;
-  const count = Number(args.latin1(start + countAt));
-  return Number.isInteger(count) && start + first + count <= args.argc ? start + first + count - 1 : 0;
 }
 
 function lastPart(name: string): string {

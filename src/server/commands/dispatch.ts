@@ -10,7 +10,8 @@ import type { ServerContext } from "../server-context.js";
 import { mayDo } from "../users.js";
 import { cString, wrongArity } from "./arguments.js";
 import { Routing } from "./cluster-view.js";
-import { type Command, type CommandTable, lastKey } from "./command-table.js";
+import type { Command, CommandTable } from "./command-table.js";
+import { firstKey, lastKey } from "./key-places.js";
 import { change, type ErrorPlan, error, type Handler, LOADING, NO_GROUPS, type Plan } from "./plan.js";
 import { planExec, queue, runsInTransaction, type TransactionOwner } from "./transactions.js";
 
@@ -141,12 +142,12 @@ function tooLarge({ oversized }: Arguments, { user }: ClientFacts, limits: Serve
 }
 
 function refusedKey(args: Arguments, { spec: { keys } }: Command, maxKeyBytes: number): ErrorPlan | null {
-  if (keys === null) return null;
-  const last = lastKey(keys, args, 0);
-  for (let index = keys.first; index <= last; index += keys.step) {
-    const bytes = args.bytesOf(index);
-    if (bytes > maxKeyBytes) {
-      return error(`ERR key is too long (${bytes} bytes; the limit is ${maxKeyBytes})`);
+  for (const places of keys) {
+    const first = firstKey(places, args, 0);
+    const last = lastKey(places, args, first);
+    for (let index = first; index <= last; index += places.step) {
+      const bytes = args.bytesOf(index);
+      if (bytes > maxKeyBytes) return error(`ERR key is too long (${bytes} bytes; the limit is ${maxKeyBytes})`);
     }
   }
   return null;

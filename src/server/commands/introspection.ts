@@ -8,8 +8,9 @@ import type { Arguments } from "../resp/stored-arguments.js";
 import type { ServerContext } from "../server-context.js";
 import { SYNTAX_ERROR, wordsFrom } from "./arguments.js";
 import { ADMIN, ANY_TIME, AS_CONNECTION, DANGEROUS, entries, flags, help, tips, VARYING } from "./command-entry.js";
-import type { Command, CommandSpec, KeyPlaces } from "./command-table.js";
+import type { Command, CommandSpec } from "./command-table.js";
 import { globMatches } from "./glob.js";
+import { areMovable, indexesOf, type KeyPlaces } from "./key-places.js";
 import { change, error, type Handler, reply } from "./plan.js";
 import { type ReplyData, writeData } from "./reply-data.js";
 
@@ -103,19 +104,19 @@ function getKeys(withAccess: boolean): Handler {
       const within = found?.subcommands ?? null;
       const command = within === null || args.argc < 4 ? found : within.find(args, 3);
       if (command === null) out.error("ERR Invalid command specified");
-      else if (command.spec.keys === null) out.error("ERR The command has no key arguments");
+      else if (command.spec.keys.length === 0) out.error("ERR The command has no key arguments");
       else if (!command.takes(args.argc - 2)) out.error("ERR Invalid number of arguments specified for command");
-      else writeKeys(out, args, command, withAccess ? command.spec.keys.access : null);
+      else writeKeys(out, args, command, withAccess);
     });
 }
 
-function writeKeys(out: ReplyWriter, args: Arguments, command: Command, access: readonly string[] | null): void {
-  const indexes = command.keyIndexes(args, 2);
-  out.array(indexes.length);
-  for (const index of indexes) {
-    if (access !== null) out.array(2);
+function writeKeys(out: ReplyWriter, args: Arguments, { spec }: Command, withAccess: boolean): void {
+  const found = spec.keys.flatMap((places) => indexesOf(places, args, 2).map((index) => ({ index, places })));
+  out.array(found.length);
+  for (const { index, places } of found) {
+    if (withAccess) out.array(2);
     out.bulk(args.bytes(index));
-    if (access !== null) words(out, access);
+    if (withAccess) words(out, places.access);
   }
 }
 
@@ -133,24 +134,36 @@ function describe(out: ReplyWriter, command: Command): void {
   out.text(spec.name);
   out.integer(spec.arity);
   words(out, spec.flags);
-  const range = keys?.countAt === undefined ? keys : null;
-  out.integer(range?.first ?? 0);
-  out.integer(range?.last ?? 0);
-  out.integer(range?.step ?? 0);
+  const fixed = keys.filter((places) => !areMovable(places));
+  out.integer(fixed[0]?.first ?? 0);
+  out.integer(fixed.at(-1)?.last ?? 0);
+  out.integer(fixed[0]?.step ?? 0);
   words(out, categoriesOf(spec));
   out.set(spec.tips.length);
   for (const tip of spec.tips) out.text(tip);
-  if (keys === null) out.set(0);
-  else keySpecification(out, keys);
+  out.set(keys.length);
+  for (const places of keys) keySpecification(out, places);
   const subcommands = command.subcommands?.all ?? [];
   out.set(subcommands.length);
   for (const subcommand of subcommands) describe(out, subcommand);
 }
 
+const DATA_CATEGORIES = [
+  "@set",
+  "@sortedset",
+  "@list",
+  "@hash",
+  "@string",
+  "@bitmap",
+  "@hyperloglog",
+  "@geo",
+  "@stream",
+];
+
 /** In the order of Redis. */
 const CATEGORIES = [
-  ...["@keyspace", "@read", "@write", "@string", "@pubsub", "@admin", "@fast", "@slow", "@dangerous"],
-  ...["@blocking", "@connection", "@transaction", "@scripting"],
+  ...["@keyspace", "@read", "@write", ...DATA_CATEGORIES, "@pubsub", "@admin", "@fast", "@slow", "@blocking"],
+  ...["@dangerous", "@connection", "@transaction", "@scripting"],
 ];
 
 function categoriesOf(spec: CommandSpec): readonly string[] {
@@ -159,8 +172,9 @@ function categoriesOf(spec: CommandSpec): readonly string[] {
   if (flags.includes("readonly")) held.add("@read");
   if (flags.includes("write")) held.add("@write");
   if (flags.includes("admin")) held.add("@admin").add("@dangerous");
-  if (group === "string") held.add("@string");
-  if (group === "generic") held.add("@keyspace");
+  const ofGroup = `@${group.replace("-", "")}`;
+  if (DATA_CATEGORIES.includes(ofGroup) && handler !== null) held.add(ofGroup);
+  if (group === "generic" && handler !== null) held.add("@keyspace");
   if (flags.includes("pubsub")) held.add("@pubsub");
   if (flags.includes("blocking")) held.add("@blocking");
   if (group === "transactions") held.add("@transaction");
@@ -170,18 +184,27 @@ function categoriesOf(spec: CommandSpec): readonly string[] {
   return CATEGORIES.filter((category) => held.has(category));
 }
 
-/** One specification: keys from `first` to `last` by `step`. */
-function keySpecification(out: ReplyWriter, { first, last, step, countAt, access }: KeyPlaces): void {
-  out.set(1);
+function keySpecification(out: ReplyWriter, places: KeyPlaces): void {
   out.map(3);
   out.text("flags");
-  words(out, access);
+  words(out, places.access);
   out.text("begin_search");
-  writeData(out, { type: "index", spec: { index: countAt ?? first } });
+  writeData(out, beginningOf(places));
   out.text("find_keys");
-  const range = { lastkey: last < 0 ? last : last - first, keystep: step, limit: 0 };
-  if (countAt === undefined) writeData(out, { type: "range", spec: range });
-  else writeData(out, { type: "keynum", spec: { keynumidx: 0, firstkey: first - countAt, keystep: step } });
+  writeData(out, extentOf(places));
+}
+
+function beginningOf({ first, countAt, keyword, search }: KeyPlaces): ReplyData {
+  if (search !== undefined) return { type: "unknown", spec: {} };
+  if (keyword === undefined) return { type: "index", spec: { index: countAt ?? first } };
+  return { type: "keyword", spec: { keyword: keyword.toUpperCase(), startfrom: first } };
+}
+
+function extentOf({ first, last, step, countAt, share = 0, search }: KeyPlaces): ReplyData {
+  if (search !== undefined) return { type: "unknown", spec: {} };
+  if (countAt !== undefined)
+    return { type: "keynum", spec: { keynumidx: 0, firstkey: first - countAt, keystep: step } };
+  return { type: "range", spec: { lastkey: last < 0 ? last : last - first, keystep: step, limit: share } };
 }
 
 function documentOf({ spec: { summary, since, group }, subcommands }: Command): ReplyData {

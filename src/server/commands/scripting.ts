@@ -10,7 +10,7 @@ import { READ_ONLY } from "../scripts/shebang.js";
 import { shaOf } from "../scripts/script-cache.js";
 import { mayDo } from "../users.js";
 import { digitsAt, keyAt, NOT_INTEGER, wordsFrom } from "./arguments.js";
-import { entries, flags, help, ON_ALL_NODES, tips } from "./command-entry.js";
+import { countedKeys, entries, flags, help, ON_ALL_NODES, tips } from "./command-entry.js";
 import { sendToMonitors } from "./diagnostics.js";
 import { writeData } from "./reply-data.js";
 import { refusal } from "./replies.js";
@@ -176,9 +176,8 @@ const flush: Handler = (args) => {
   return isKnown ? forgetAll : BAD_FLUSH;
 };
 
-const COUNTED = { first: FIRST_KEY, last: 0, step: 1, countAt: 2 };
-const CHANGED = { keys: { ...COUNTED, access: ["RW", "access", "update"] } };
-const READ = { keys: { ...COUNTED, access: ["RO", "access"] } };
+const CHANGED = countedKeys(2, "RW access update");
+const READ = countedKeys(2, "RO access");
 
 const IN_ALL_SHARDS = tips("request_policy:all_shards", "response_policy:agg_logical_and");
 const IN_ONE_SHARD = tips("request_policy:all_shards", "response_policy:one_succeeded");
