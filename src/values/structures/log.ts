@@ -1,0 +1,210 @@
+/**
+ * The log of an entity: entries with the indexes 1, 2, 3 and so on, and the application's latest snapshot. Invariant:
+ * the snapshot covers every trimmed entry. Decision 0017 has the reasons.
+ *
+ * The stored format is permanent. Each number has 6 bytes, big-endian.
+ *
+ * | sort key        | value                                                              |
+ * |-----------------|--------------------------------------------------------------------|
+ * | meta            | the numbers of FIELDS; zeros at the end may be missing             |
+ * | 0 index         | the bytes of all earlier entries as a number, then the entry       |
+ * | 1 request id    | the index of its entry                                             |
+ * | 2 index         | the time of the append in ms since 1970, then its request id       |
+ * | 3 upload offset | a chunk of a snapshot                                              |
+ */
+import { assert } from "../../base/assert.js";
+import { uint48, uint48At } from "./big-endian.js";
+import type { Tree } from "./tree.js";
+
+const [ENTRIES, BY_REQUEST, REQUESTS, CHUNKS] = ["\x00", "\x01", "\x02", "\x03"];
+const WIDTH = 6;
+
+const FIELDS = {
+  id: 0,
+  last: 1,
+  /** The bytes of all entries that were ever appended. */
+  bytes: 2,
+  trimmed: 3,
+  /** The highest index whose request id is forgotten. */
+  forgotten: 4,
+  /** The index of the snapshot, the number of its upload, its size, and `bytes` when it was completed. */
+  checkpoint: 5,
+  snapshot: 6,
+  snapshotBytes: 7,
+  bytesAtCheckpoint: 8,
+  /** The number of the latest upload, and the time of its latest part. It is complete if it equals `snapshot`. */
+  upload: 9,
+  uploadMs: 10,
+} as const;
+type Field = keyof typeof FIELDS;
+
+/** A request id is remembered at least this long, and until its entry is trimmed. */
+export const REQUEST_MEMORY_MS = 600_000;
+/** An upload that has been silent this long gives way to another one. */
+export const UPLOAD_SILENCE_MS = 10_000;
+/** More than one, so that appends forget ids faster than they add them. */
+const FORGOTTEN_PER_APPEND = 2;
+const FORGOTTEN_PER_CHECKPOINT = 1000;
+
+export interface LogHead {
+  /** Random: a log that is deleted and created again has another id. 0: the log does not exist. */
+  readonly logId: number;
+  /** The entries from `first` to `last` can be read. */
+  readonly first: number;
+  readonly last: number;
+  /** The index of the snapshot; 0 if there is none. */
+  readonly checkpoint: number;
+  readonly snapshotBytes: number;
+  readonly bytesSinceCheckpoint: number;
+}
+
+export interface Append {
+  readonly entry: string;
+  readonly requestId?: string | undefined;
+  /** An index that the log had before the first try of this request. */
+  readonly after?: number | undefined;
+  /** The only index that the entry may get. */
+  readonly expectedIndex?: number | undefined;
+}
+
+/** The index, or why nothing was appended. "forgotten": the log cannot tell whether an earlier try has succeeded. */
+export type Appended = number | "conflict" | "forgotten";
+
+/** The time and the random numbers of a run. */
+interface Circumstances {
+  readonly nowMs: number;
+  random(): number;
+}
+
+export class Log {
+  readonly #tree: Tree;
+
+  constructor(tree: Tree) {
+    this.#tree = tree;
+  }
+
+  get head(): LogHead {
+    return {
+      logId: this.#get("id"),
+      first: this.#get("trimmed") + 1,
+      last: this.#get("last"),
+      checkpoint: this.#get("checkpoint"),
+      snapshotBytes: this.#get("snapshotBytes"),
+      bytesSinceCheckpoint: this.#get("bytes") - this.#get("bytesAtCheckpoint"),
+    };
+  }
+
+  append({ entry, requestId, after, expectedIndex }: Append, run: Circumstances): Appended {
+    const index = this.#get("last") + 1;
+    if (requestId !== undefined) {
+      const known = this.#tree.get(BY_REQUEST + requestId);
+      if (known !== undefined) return uint48At(known, 0);
+      const earliest = expectedIndex ?? (after === undefined ? index : after + 1);
+      if (earliest <= this.#get("forgotten")) return "forgotten";
+    }
+    if (expectedIndex !== undefined && expectedIndex !== index) return "conflict";
+    if (index === 1) this.#set("id", 1 + Math.floor(run.random() * (2 ** 48 - 1)));
+    const bytes = this.#get("bytes");
+    this.#tree.add(ENTRIES + uint48(index), uint48(bytes) + entry);
+    this.#set("last", index);
+    this.#set("bytes", bytes + entry.length);
+    if (requestId !== undefined) {
+      this.#forgetRequests(FORGOTTEN_PER_APPEND, run.nowMs);
+      this.#tree.add(BY_REQUEST + requestId, uint48(index));
+      this.#tree.add(REQUESTS + uint48(index), uint48(run.nowMs) + requestId);
+    }
+    return index;
+  }
+
+  /** Up to `count` entries from the index `from` on. Only a single one can exceed `maxBytes`. Null: it is trimmed. */
+  read(from: number, count: number, maxBytes: number): string[] | null {
+    const rank = from - 1 - this.#get("trimmed");
+    if (rank < 0) return null;
+    let taken = Math.min(count, this.#get("last") - from + 1);
+    if (taken <= 0) return [];
+    if (this.#get("bytes") > maxBytes) {
+      this.#tree.need([ENTRIES + uint48(from), ENTRIES + uint48(from + taken)]);
+      const limit = this.#bytesBefore(from) + maxBytes;
+      while (taken > 1 && this.#bytesBefore(from + taken) > limit) taken = Math.ceil(taken / 2);
+    }
+    return this.#tree.range(rank, rank + taken).map(([, value]) => value.slice(WIDTH));
+  }
+
+  /** Drops an unfinished upload, and returns the number of the new one. Null: that upload is still active. */
+  beginUpload(nowMs: number): number | null {
+    const latest = this.#get("upload");
+    if (this.isUploading(latest)) {
+      if (Math.abs(nowMs - this.#get("uploadMs")) < UPLOAD_SILENCE_MS) return null;
+      this.#dropChunks(latest);
+    }
+    this.#set("upload", latest + 1);
+    return latest + 1;
+  }
+
+  isUploading(upload: number): boolean {
+    return upload === this.#get("upload") && upload !== this.#get("snapshot");
+  }
+
+  /** Adds the next chunk to the latest upload. */
+  addChunk(offset: number, chunk: string, nowMs: number): void {
+    this.#tree.add(CHUNKS + uint48(this.#get("upload")) + uint48(offset), chunk);
+    this.#set("uploadMs", nowMs);
+  }
+
+  /** Makes the latest upload the snapshot at `index`. Trims the entries that it covers, except the last `keep`. */
+  completeUpload(index: number, snapshotBytes: number, keep: number, nowMs: number): void {
+    assert(index > this.#get("checkpoint"), "checkpoints rise");
+    assert(index <= this.#get("last"), "a snapshot covers only entries of the log");
+    this.#dropChunks(this.#get("snapshot"));
+    this.#set("checkpoint", index);
+    this.#set("snapshot", this.#get("upload"));
+    this.#set("snapshotBytes", snapshotBytes);
+    this.#set("bytesAtCheckpoint", this.#get("bytes"));
+    const trimmed = Math.max(this.#get("trimmed"), index - keep);
+    this.#tree.deleteRange(0, trimmed - this.#get("trimmed"));
+    this.#set("trimmed", trimmed);
+    this.#forgetRequests(FORGOTTEN_PER_CHECKPOINT, nowMs);
+  }
+
+  /** The chunks of the snapshot that begin within `bytes` from `offset` on. */
+  chunks(offset: number, bytes: number): string[] {
+    const prefix = CHUNKS + uint48(this.#get("snapshot"));
+    const [from, to] = [prefix + uint48(offset), prefix + uint48(offset + bytes)];
+    return this.#tree.range(this.#tree.rank(from), this.#tree.rank(to)).map(([, chunk]) => chunk);
+  }
+
+  #dropChunks(upload: number): void {
+    this.#tree.deleteRange(this.#tree.rank(CHUNKS + uint48(upload)), this.#tree.rank(CHUNKS + uint48(upload + 1)));
+  }
+
+  #bytesBefore(index: number): number {
+    const value = this.#tree.get(ENTRIES + uint48(index));
+    return value === undefined ? this.#get("bytes") : uint48At(value, 0);
+  }
+
+  #forgetRequests(limit: number, nowMs: number): void {
+    const trimmed = this.#get("trimmed");
+    if (trimmed === this.#get("forgotten")) return;
+    const from = this.#tree.rank(REQUESTS);
+    const oldest = this.#tree.range(from, Math.min(from + limit, this.#tree.rank(REQUESTS + uint48(trimmed + 1))));
+    const firstKept = oldest.findIndex(([, value]) => nowMs - uint48At(value, 0) < REQUEST_MEMORY_MS);
+    const due = firstKept < 0 ? oldest : oldest.slice(0, firstKept);
+    this.#tree.need(due.map(([, value]) => BY_REQUEST + value.slice(WIDTH)));
+    for (const [key, value] of due) {
+      this.#tree.delete(key);
+      this.#tree.delete(BY_REQUEST + value.slice(WIDTH));
+      this.#set("forgotten", uint48At(key, 1));
+    }
+  }
+
+  #get(field: Field): number {
+    const at = FIELDS[field] * WIDTH;
+    return at < this.#tree.meta.length ? uint48At(this.#tree.meta, at) : 0;
+  }
+
+  #set(field: Field, value: number): void {
+    const at = FIELDS[field] * WIDTH;
+    const { meta } = this.#tree;
+    this.#tree.meta = meta.slice(0, at).padEnd(at, "\x00") + uint48(value) + meta.slice(at + WIDTH);
+  }
+}

@@ -1,0 +1,187 @@
+/** A Redis stream: entries in the order of their ids, and consumer groups. stream-layout.ts has the stored format. */
+import { assert } from "../../base/assert.js";
+import { uint48, uint48At, uint64, uint64At } from "./big-endian.js";
+import { ConsumerGroup, type GroupPosition } from "./stream-group.js";
+import { idAt, idBytes, MAX_ID, type StreamId, streamId } from "./stream-id.js";
+import { ENTRIES, GROUPS, OF_GROUPS, spanOf, spanOfIds, splitByLengths, withLength } from "./stream-layout.js";
+import type { Tree } from "./tree.js";
+
+export interface StreamEntry {
+  readonly id: StreamId;
+  /** Field, value, field, value and so on. */
+  readonly fields: readonly string[];
+}
+
+/** What a stream remembers beyond its entries. */
+export interface StreamHistory {
+  readonly lastId: StreamId;
+  readonly entriesAdded: bigint;
+  /** Trimming does not count as deleting. */
+  readonly maxDeletedId: StreamId;
+}
+
+const [LAST_ID_AT, ADDED_AT, DELETED_AT, META_BYTES] = [6, 22, 30, 46];
+const NEW_META = "\x00".repeat(META_BYTES);
+
+export class Stream implements StreamHistory {
+  readonly #tree: Tree;
+
+  constructor(tree: Tree) {
+    this.#tree = tree;
+  }
+
+  /** A stream can exist without entries. */
+  get exists(): boolean {
+    return this.#tree.meta !== "";
+  }
+
+  get length(): number {
+    return uint48At(this.#meta(), 0);
+  }
+
+  get lastId(): StreamId {
+    return idAt(this.#meta(), LAST_ID_AT);
+  }
+
+  get entriesAdded(): bigint {
+    return uint64At(this.#meta(), ADDED_AT);
+  }
+
+  get maxDeletedId(): StreamId {
+    return idAt(this.#meta(), DELETED_AT);
+  }
+
+  /** 0: there are no entries. */
+  get firstId(): StreamId {
+    return this.slice(0, 1)[0]?.id ?? 0n;
+  }
+
+  /** Creates the stream if it does not exist. No entry may lie above `lastId`. */
+  setHistory({ lastId, entriesAdded, maxDeletedId }: StreamHistory): void {
+    this.#writeMeta(LAST_ID_AT, idBytes(lastId) + uint64(entriesAdded) + idBytes(maxDeletedId));
+  }
+
+  /** Above all earlier ids, also if the clock is behind that of an earlier writer. */
+  nextId(nowMs: number): StreamId {
+    const [timed, last] = [streamId(BigInt(nowMs), 0n), this.lastId];
+    return timed > last ? timed : last + 1n;
+  }
+
+  add(id: StreamId, fields: readonly string[]): void {
+    assert(id > this.lastId && id <= MAX_ID, "the ids of a stream rise");
+    const bytes = idBytes(id);
+    this.#tree.add(ENTRIES + bytes, fields.map(withLength).join(""));
+    this.#writeMeta(0, uint48(this.length + 1) + bytes + uint64(this.entriesAdded + 1n));
+  }
+
+  /** The fields of each entry, or null if it does not exist. */
+  fieldsOf(ids: readonly StreamId[]): (readonly string[] | null)[] {
+    return this.#load(ids).map((key) => {
+      const value = this.#tree.get(key);
+      return value === undefined ? null : splitByLengths(value);
+    });
+  }
+
+  /** By rank; half open and clamped. */
+  slice(from: number, to: number): StreamEntry[] {
+    const elements = this.#tree.range(Math.max(0, from), Math.min(to, this.length));
+    return elements.map(([key, value]) => ({ id: idAt(key, 1), fields: splitByLengths(value) }));
+  }
+
+  /** At most `count` entries with ids from `first` to `last`. */
+  range(first: StreamId, last: StreamId, count: number, order: "rising" | "falling" = "rising"): StreamEntry[] {
+    if (first > this.lastId) return [];
+    const [from, to] = spanOfIds(this.#tree, ENTRIES, first, last);
+    if (order === "rising") return this.slice(from, Math.min(to, from + count));
+    return this.slice(Math.max(from, to - count), to).reverse();
+  }
+
+  countBelow(id: StreamId): number {
+    return this.#tree.rank(ENTRIES + idBytes(id));
+  }
+
+  /** Returns the number of entries that existed. */
+  delete(ids: readonly StreamId[]): number {
+    const before = this.length;
+    for (const key of this.#load(ids)) {
+      if (this.#tree.delete(key) === undefined) continue;
+      this.#writeMeta(0, uint48(this.length - 1));
+      if (idAt(key, 1) > this.maxDeletedId) this.#writeMeta(DELETED_AT, key.slice(1));
+    }
+    return before - this.length;
+  }
+
+  /** Removes the oldest entries. */
+  trim(count: number): void {
+    assert(count <= this.length, "only entries are trimmed");
+    this.#tree.deleteRange(0, count);
+    this.#writeMeta(0, uint48(this.length - count));
+  }
+
+  group(name: string): ConsumerGroup | null {
+    return this.#tree.get(GROUPS + name) === undefined ? null : new ConsumerGroup(this.#tree, name);
+  }
+
+  /** In the order of their names. */
+  groups(): ConsumerGroup[] {
+    const elements = this.#tree.range(...spanOf(this.#tree, GROUPS, OF_GROUPS));
+    return elements.map(([key]) => new ConsumerGroup(this.#tree, key.slice(1)));
+  }
+
+  /** Creates the stream too, if it does not exist. */
+  createGroup(name: string, position: GroupPosition): ConsumerGroup {
+    const group = new ConsumerGroup(this.#tree, name);
+    group.position = position;
+    this.#tree.meta = this.#meta();
+    return group;
+  }
+
+  /** The position of a group after it has read `entries`, which are its next ones. */
+  advance(position: GroupPosition, entries: readonly StreamEntry[]): GroupPosition {
+    let { lastId, entriesRead } = position;
+    const gap = this.#lastGap();
+    for (const { id } of entries) {
+      entriesRead = entriesRead !== null && id > gap ? entriesRead + 1n : this.#addedUpTo(id);
+      lastId = id;
+    }
+    return { lastId, entriesRead };
+  }
+
+  /** The number of entries that were added after the position. Null: the counters do not determine it. */
+  lagOf({ lastId, entriesRead }: GroupPosition): bigint | null {
+    const isCounted = entriesRead !== null && this.entriesAdded > 0n && lastId > this.#lastGap();
+    const read = isCounted ? entriesRead : this.#addedUpTo(lastId);
+    return read === null ? null : this.entriesAdded - read;
+  }
+
+  /** The highest deleted id behind the first entry; -1 if there is none. */
+  #lastGap(): bigint {
+    const deleted = this.maxDeletedId;
+    return deleted > 0n && this.length > 0 && deleted >= this.firstId ? deleted : -1n;
+  }
+
+  /** How many entries were ever added up to `id`. As in Redis, this is known only at the two ends of the stream. */
+  #addedUpTo(id: StreamId): bigint | null {
+    const { entriesAdded, lastId, length } = this;
+    if (entriesAdded === 0n || id === lastId) return entriesAdded;
+    if (length === 0) return id < lastId ? entriesAdded : null;
+    const { firstId } = this;
+    if (id > firstId || this.#lastGap() > 0n) return null;
+    return entriesAdded - BigInt(id === firstId ? length - 1 : length);
+  }
+
+  #load(ids: readonly StreamId[]): string[] {
+    const keys = ids.map((id) => ENTRIES + idBytes(id));
+    this.#tree.need(keys);
+    return keys;
+  }
+
+  #meta(): string {
+    return this.#tree.meta || NEW_META;
+  }
+
+  #writeMeta(at: number, bytes: string): void {
+    const meta = this.#meta();
+    this.#tree.meta = meta.slice(0, at) + bytes + meta.slice(at + bytes.length);
+  }
+}
