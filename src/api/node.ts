@@ -9,7 +9,8 @@ import { pino } from "pino";
 import { type Key, userKey } from "../base/key.js";
 import { type OptionNames, warnOfUnknownOptions } from "../config/known-options.js";
 import { PlogError } from "../base/plog-error.js";
-import type { KeyService, NodeStats, PLogView } from "../node/index.js";
+import type { ReplicaService } from "../replica/service.js";
+import type { NodeStats, PLogView } from "../node/index.js";
 import { readKey, writeKey } from "../node/promises.js";
 import {
   type Condition,
@@ -80,13 +81,13 @@ type WriteAnswer = Extract<WriteOutcome, { status: "ok" | "failed" }>;
 
 /** A running replica, real or simulated. */
 interface ServingNode {
-  readonly service: KeyService;
+  readonly service: ReplicaService;
   /** Resolves if the replica stops because of an error. */
   readonly failed: Promise<OpenError>;
   /** Absent in simulations. */
   readonly server?: ServerContext;
   /** In simulations: all nodes of the cluster. */
-  readonly replicas?: readonly KeyService[];
+  readonly replicas?: readonly ReplicaService[];
   /** Default: real time. */
   readonly timers?: Timers;
   close(): Promise<void>;
@@ -96,7 +97,7 @@ type ReadAnswer = Extract<ReadOutcome, { readonly status: "ok" }>;
 
 /** A node of a cluster in this process. {@link openNode} opens one. */
 export class PlogNode {
-  readonly #service: KeyService;
+  readonly #service: ReplicaService;
   readonly #replica: ServingNode;
   readonly #maxValueBytes: () => number;
   /** Limits the number of concurrent requests; further ones wait. Null in simulations. */

@@ -18,9 +18,8 @@ import type { ClusterLayout, LayoutNode } from "../map/layout.js";
 import { LeavingNodes } from "./leaving-nodes.js";
 import { MapSender } from "./map-sender.js";
 import { doubtAbout, judgeMap, type MapStanding } from "./map-trust.js";
-import type { ReplicaSet } from "../node/replica-set.js";
 import type { Relay, RelayLink } from "./relay.js";
-import type { StoreLimits } from "../node/store-limits.js";
+import type { StoreLimits } from "./store-limits.js";
 
 export interface ContactsParts extends NodeLinksOptions {
   readonly port: PeerPort;
@@ -33,7 +32,11 @@ export interface ContactsParts extends NodeLinksOptions {
   readonly relay: Relay;
   readonly clock: Clock;
   readonly limits: StoreLimits;
-  readonly replicas: Pick<ReplicaSet, "isCutOff" | "isBlank" | "isConfirmed" | "storageIdsOf" | "suspend">;
+  /** See ReplicaSet. */
+  readonly replicas: Readonly<Record<"isCutOff" | "isBlank" | "isConfirmed", boolean>> & {
+    storageIdsOf(nodeId: string): readonly string[];
+    suspend(reason: string | null): void;
+  };
   readonly storageId: string;
   /** True if the disk holds data of a group. See Introduction in codec/contact.ts. */
   readonly hasData: () => boolean;

@@ -1,16 +1,4 @@
-/**
- * A node: one replica for each group that it belongs to.
- *
- * replica-node.ts connects the parts of a replica:
- *
- * - loop/ handles the messages and requests of a turn
- * - peers/ agrees with other nodes on who may vote
- * - repair/ compares the replicas
- * - expiry/ removes expired values, and collection/ removes dead keys
- * - moves/ takes slots over from other groups, and gives them away
- * - groups/ has the groups of a node, and follows their changes
- * - stats/ has what a node reports of itself
- */
+/** A node: one replica for each of its groups, a router, and the services that change the cluster map. */
 export { SystemClock } from "./system-clock.js";
 export { ClusterLayout, type Layout, type LayoutGroup, type LayoutNode, type SlotRange } from "../map/layout.js";
 export { Relay } from "../mesh/relay.js";

@@ -36,7 +36,7 @@ import { Reachability } from "../mesh/reachability.js";
 import type { Relay } from "../mesh/relay.js";
 import { ReplicaSet } from "./replica-set.js";
 import { Spaces } from "./spaces.js";
-import { StoreLimits } from "./store-limits.js";
+import { StoreLimits } from "../mesh/store-limits.js";
 
 export interface GroupsOptions extends Omit<NodeFacts, "nodes" | "group" | "reachability" | "time"> {
   /** Changes with `map`. */

@@ -1,20 +1,19 @@
 /**
- * Reads and writes of a KeyService as promises, for the layers above the node. The node itself uses callbacks only, so
+ * Reads and writes as promises, for the layers above the node. The node itself uses callbacks only, so
  * that a simulation decides when each of them runs.
  */
 import type { Key } from "../base/key.js";
 import type { Operation, ReadOutcome, WriteOutcome } from "../values/operation.js";
-import { IGNORE_REPLIES } from "../values/keys.js";
-import type { KeyService } from "../replica/service.js";
+import { IGNORE_REPLIES, type Keys } from "../values/keys.js";
 
-export function readKey(service: KeyService, key: Key): Promise<ReadOutcome> {
+export function readKey(service: Keys, key: Key): Promise<ReadOutcome> {
   return new Promise((resolve) => {
     const onRead = (_tag: number, outcome: ReadOutcome): void => resolve(outcome);
     service.read(key, { ...IGNORE_REPLIES, onRead }, 0);
   });
 }
 
-export function writeKey(service: KeyService, key: Key, operation: Operation): Promise<WriteOutcome> {
+export function writeKey(service: Keys, key: Key, operation: Operation): Promise<WriteOutcome> {
   return new Promise((resolve) => {
     const onWrite = (_tag: number, outcome: WriteOutcome): void => resolve(outcome);
     service.write(key, operation, { ...IGNORE_REPLIES, onWrite }, 0);

@@ -1,7 +1,7 @@
 /**
  * One replica of a group, from start to close. It builds and connects the parts of a node, and its state decides what
  * they may do. The replica serves when its identity is durable, and votes after its bootstrap (P29). Clients use it as
- * a KeyService.
+ * a ReplicaService.
  */
 import type { Key } from "../base/key.js";
 import type { RelayMessage } from "../codec/control.js";
@@ -32,9 +32,9 @@ import { NodeError } from "./common/node-error.js";
 import { PeerInput } from "./peer-input.js";
 import { Repair } from "./repair/repair.js";
 import { helloOf, type ReplicaParts } from "./parts.js";
+import type { GroupStats, NodeAdmin, NodeStats, Now, PLogView, ReplicaService } from "./service.js";
 import { readStatistics } from "./stats/statistics.js";
 import type { ChangeListener, ReplySink } from "../values/keys.js";
-import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "./service.js";
 import { Counters } from "./common/counters.js";
 import type { PassFindings } from "./repair/findings.js";
 import { TurnLoop } from "./loop/turn.js";
@@ -42,7 +42,7 @@ import { TurnLoop } from "./loop/turn.js";
 /** Interval for reading the flush time from the store, and for judging the clocks. */
 const SAMPLE_TICKS = 128;
 
-export class Replica implements KeyService, StoreSink {
+export class Replica implements ReplicaService, NodeAdmin, StoreSink {
   readonly servesAllKeys = true;
   readonly holds = (): boolean => true;
   readonly #parts: ReplicaParts;

@@ -30,36 +30,19 @@ export interface GroupStats {
   readonly stats: NodeStats;
 }
 
-export interface KeyService extends Keys {
-  /**
-   * True if the node also serves keys of other groups, by passing the operations to their nodes. Otherwise it refuses
-   * such operations with ELSEWHERE.
-   */
-  readonly servesAllKeys: boolean;
+/** Keys with their time and their changes: what a program needs of a node. */
+export interface ServedKeys extends Keys {
   /** True if none of the node's groups has had a majority for a while. Clients should use another node. */
   readonly isCutOff: boolean;
   /** True if this node has a replica of the key's group, and so learns of changes. The key need not exist. */
   holds(key: Key): boolean;
   now(): Now;
-  /** Queries every replica for its state of the key. `done` is called once. */
-  inspect(key: Key, done: (views: readonly PLogView[]) => void): void;
-  /** Merged over all groups of the node. */
-  stats(): NodeStats;
-  groupStats(): readonly GroupStats[];
   /** Replaces the listener for changed keys; null removes it. */
   listen(listener: ChangeListener | null): void;
-  /** Advice for clients: the node is reachable, as far as this one knows. */
-  isReachable(nodeId: string): boolean;
-  /** Orders the node to vote or not (P30). `done` is called when the order is durable and in force. */
-  setLearner(on: boolean, done: () => void): void;
-  /** Starts a pass of anti-entropy and reports its findings (P28), or those of the last pass if the node stops. */
-  verifyNow(done: (found: Readonly<PassFindings>) => void): void;
-  /**
-   * An operator gives up data that this replica and another one lost before either was repaired (P31). This replica
-   * votes for them again, and acknowledged writes may be gone permanently. Returns false if no loss waits for this
-   * decision.
-   */
-  acceptLoss(): boolean;
+}
+
+/** The keys that this node stores, without asking another node. */
+export interface KeyLists {
   /** Number of live user keys at this replica, in all databases. */
   countKeys(): number;
   /** The same for one database, by hash slot. */
@@ -72,4 +55,40 @@ export interface KeyService extends Keys {
   scanKeys(cursor: bigint, limit: number, visit: (key: Key) => void, prefix?: string): bigint;
   /** The keys of one group, for backups. Null: this node is no member, or does not serve. */
   groupKeys(group: number): GroupKeys | null;
+}
+
+/** What a node reports of itself. */
+export interface NodeReports {
+  /** Queries every replica for its state of the key. `done` is called once. */
+  inspect(key: Key, done: (views: readonly PLogView[]) => void): void;
+  /** Merged over all groups of the node. */
+  stats(): NodeStats;
+  groupStats(): readonly GroupStats[];
+}
+
+/** The orders of operators. */
+export interface NodeAdmin {
+  /** Orders the node to vote or not (P30). `done` is called when the order is durable and in force. */
+  setLearner(on: boolean, done: () => void): void;
+  /** Starts a pass of anti-entropy and reports its findings (P28), or those of the last pass if the node stops. */
+  verifyNow(done: (found: Readonly<PassFindings>) => void): void;
+  /**
+   * An operator gives up data that this replica and another one lost before either was repaired (P31). This replica
+   * votes for them again, and acknowledged writes may be gone permanently. Returns false if no loss waits for this
+   * decision.
+   */
+  acceptLoss(): boolean;
+}
+
+/** What a replica offers on its own. A node of the library needs no more. */
+export interface ReplicaService extends ServedKeys, KeyLists, NodeReports {}
+
+export interface KeyService extends ReplicaService, NodeAdmin {
+  /**
+   * True if the node also serves keys of other groups, by passing the operations to their nodes. Otherwise it refuses
+   * such operations with ELSEWHERE.
+   */
+  readonly servesAllKeys: boolean;
+  /** Advice for clients: the node is reachable, as far as this one knows. */
+  isReachable(nodeId: string): boolean;
 }

@@ -4,17 +4,16 @@
  */
 import { ByteWriter } from "../base/cursor.js";
 import { encodeKeyCall, type KeyCall } from "../codec/key-call.js";
+import type { Keys, ReplySink } from "../values/keys.js";
 import type { ReadOutcome, WriteOutcome } from "../values/operation.js";
 import type { Clock } from "../base/clock.js";
-import type { KeyService } from "../replica/service.js";
-import type { ReplySink } from "../values/keys.js";
 
 export type KeyRequest = Extract<KeyCall, { readonly type: "read" | "write" }>;
 
 export interface KeyHostParts {
   readonly clock: Clock;
   /** The keys of this node's own groups. */
-  readonly keys: Pick<KeyService, "read" | "write">;
+  readonly keys: Keys;
   readonly requestTicks: number;
 }
 

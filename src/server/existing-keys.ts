@@ -1,7 +1,7 @@
 /** Selects the keys that exist, by a strong read of each. So a listing contains no key that was deleted or has expired. */
 import type { Key } from "../base/key.js";
 import { readKey } from "../node/promises.js";
-import type { KeyService } from "../replica/service.js";
+import type { Keys } from "../values/keys.js";
 import type { Admission } from "./connection/admission.js";
 import { runInTurn } from "./connection/run-in-turn.js";
 import type { ReadOutcome } from "../values/operation.js";
@@ -13,7 +13,7 @@ export type Existing = { readonly keys: readonly Key[] } | { readonly problem: s
 const WINDOW = 16;
 
 export async function selectExisting(
-  service: KeyService,
+  service: Keys,
   admission: Admission | null,
   keys: readonly Key[],
 ): Promise<Existing> {
@@ -26,7 +26,7 @@ export async function selectExisting(
 
 /** Makes a strong read of each key. Returns the text of the first error, or null. */
 export async function readEach(
-  service: KeyService,
+  service: Keys,
   admission: Admission | null,
   keys: readonly Key[],
   onRead: (at: number, outcome: Extract<ReadOutcome, { status: "ok" }>) => void,

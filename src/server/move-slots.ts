@@ -40,11 +40,11 @@ export const moveCommandShape = z.discriminatedUnion("kind", [
 ]);
 export type MoveCommand = z.infer<typeof moveCommandShape>;
 
-/** The parts of a server that an order needs. Some are null during recovery. */
+/** The parts of a server that an order needs. */
 export interface OrderParts {
-  readonly map: ClusterMapService | null;
-  readonly queries: ClusterQueries | null;
-  readonly slotSizes: SlotSizes | null;
+  readonly map: ClusterMapService;
+  readonly queries: ClusterQueries;
+  readonly slotSizes: SlotSizes;
   readonly spares: () => readonly MapNode[];
   readonly config: ServerConfig;
   readonly source: ConfigSource | null;
@@ -53,13 +53,11 @@ export interface OrderParts {
 /** Resolves with the text of a refusal, or null. */
 export async function orderMoves(context: OrderParts, command: MoveCommand): Promise<string | null> {
   const { map, queries, spares, config, source } = context;
-  if (map === null || queries === null) return "the node is starting: try again";
   const reports = await queries.reports();
-  const refusal =
-    unpreparedNode(map.map, reports) ?? (await context.slotSizes?.whyTooSmall(newNodesOf(command))) ?? null;
+  const refusal = unpreparedNode(map.map, reports) ?? (await context.slotSizes.whyTooSmall(newNodesOf(command)));
   if (refusal !== null) return refusal;
-  const sizes = command.kind === "rebalance-bytes" ? await context.slotSizes?.ofAll() : [];
-  if (sizes === undefined || typeof sizes === "string") return sizes ?? "the node is starting: try again";
+  const sizes = command.kind === "rebalance-bytes" ? await context.slotSizes.ofAll() : [];
+  if (typeof sizes === "string") return sizes;
   const spaces = new Map([...reports].map(([id, { disk }]) => [id, disk]));
   const lineage = randomBytes(8).toString("hex");
   const first: FirstOrder = { nodes: config.nodes, placement: config.placement, lineage };

@@ -53,7 +53,7 @@ export class Orders {
   async #askHolders(command: MoveCommand): Promise<OrderResult> {
     const { map, config, layout } = this.#context;
     const { nodeId } = config;
-    const holders = map === null || map.map.groups.length === 0 ? [] : mapHolders(map.map);
+    const holders = map.map.groups.length === 0 ? [] : mapHolders(map.map);
     const isHolder = holders.includes(nodeId);
     if (!isHolder && !layout.isMember(nodeId)) return { refusal: `${nodeId} holds no keys: ask a node that does` };
     let result = isHolder && !this.#isClosed ? await this.#carryOut(command) : null;
@@ -71,7 +71,7 @@ export class Orders {
     const refusal = await (command.kind === "replace"
       ? replaceMachine(context, command.node, command.by)
       : orderMoves(context, command));
-    if (refusal === null) return { version: context.map?.map.version ?? 0 };
+    if (refusal === null) return { version: context.map.map.version };
     return { refusal, lacksNode: newNodesOf(command).some((id) => !known.includes(id)) };
   }
 }

@@ -9,7 +9,6 @@ import type { NodeReport } from "./monitoring/cluster-report.js";
 /** Resolves with the text of a refusal, or null. */
 export async function replaceMachine(context: OrderParts, node: string, by: string): Promise<string | null> {
   const { map, queries, spares } = context;
-  if (map === null || queries === null) return "the node is starting: try again";
   // If slots have ever been ordered to move, the replacement is a move too: the old node's slots go to groups that
   // contain the new node.
   if (map.map.order !== undefined) return orderMoves(context, { kind: "replace", node, by });
@@ -20,7 +19,7 @@ export async function replaceMachine(context: OrderParts, node: string, by: stri
   if (spare === undefined)
     return `${by} is not connected: start it with "join" in its configuration, and wait until it runs`;
   const needed = by === node ? null : await whyNeeded({ map, queries }, node);
-  const refusal = needed ?? (await context.slotSizes?.whyTooSmall([by])) ?? null;
+  const refusal = needed ?? (await context.slotSizes.whyTooSmall([by]));
   if (refusal !== null) return refusal;
   try {
     await map.replace(node, spare satisfies MapNode);
@@ -35,10 +34,10 @@ export async function whyNeeded(
   { map, queries }: Pick<OrderParts, "map" | "queries">,
   node: string,
 ): Promise<string | null> {
-  const reports = await queries?.reports();
-  const members = (map?.map.groups ?? []).flatMap((group) => group.members);
+  const reports = await queries.reports();
+  const members = map.map.groups.flatMap((group) => group.members);
   for (const member of members.filter((id) => id !== node)) {
-    const problem = problemOf(reports?.get(member));
+    const problem = problemOf(reports.get(member));
     if (problem !== null) return `${member} ${problem}`;
   }
   return null;

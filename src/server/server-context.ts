@@ -63,6 +63,22 @@ export class ServerCounters {
   }
 }
 
+/** An open node, with the parts of a server that need it. */
+export interface AttachedNode {
+  readonly service: KeyService;
+  readonly map: ClusterMapService;
+  /** Running nodes without keys, which can replace others. */
+  readonly spares: () => readonly MapNode[];
+  readonly leaving: LeavingNodes;
+  readonly publisher: Publisher;
+  readonly flush: Flush;
+  readonly clusterKeys: ClusterKeys;
+  readonly queries: ClusterQueries;
+  readonly orders: Orders;
+  readonly backups: BackupCalls;
+  readonly slotSizes: SlotSizes;
+}
+
 export class ServerContext {
   readonly config: ServerConfig;
   /** Null: a program has started the server. */
@@ -96,21 +112,9 @@ export class ServerContext {
   readonly scratch = new ReplyWriter();
   readonly startedAtMs = Date.now();
   /** Null during recovery: commands that need keys are answered -LOADING. */
-  service: KeyService | null = null;
+  node: AttachedNode | null = null;
   /** The nodes and groups of the cluster. During recovery, they are those of the configuration. */
   layout: ClusterLayout;
-  /** Running nodes without keys, which can replace others. */
-  spares: () => readonly MapNode[] = () => [];
-  // The fields from `map` to `slotSizes` need the other nodes. Like `service`, they are null during recovery.
-  map: ClusterMapService | null = null;
-  leaving: LeavingNodes | null = null;
-  publisher: Publisher | null = null;
-  flush: Flush | null = null;
-  clusterKeys: ClusterKeys | null = null;
-  queries: ClusterQueries | null = null;
-  orders: Orders | null = null;
-  backups: BackupCalls | null = null;
-  slotSizes: SlotSizes | null = null;
   /** The port in use. The configuration can contain 0. */
   port = 0;
   readonly admission: Admission;
@@ -159,6 +163,10 @@ export class ServerContext {
       maxMemoryBytes: scriptMemoryBytes(limits),
     });
     this.scripts = new Scripts(settings, config.timeouts.requestMs, this.admission);
+  }
+
+  get service(): KeyService | null {
+    return this.node?.service ?? null;
   }
 
   get cluster(): this {

@@ -4,8 +4,7 @@
  */
 import type { Logger } from "pino";
 import { slotOfName } from "../base/hash-slot.js";
-import type { Address, ServerConfig } from "../config/index.js";
-import { formatAddress } from "../config/index.js";
+import { type Address, formatAddress, type ServerConfig } from "../config/index.js";
 import { LeavingNodes } from "../node/index.js";
 import type { KeyService } from "../replica/service.js";
 import { listedSlots } from "./commands/cluster-view.js";
@@ -18,7 +17,7 @@ import { RespListener } from "./listener.js";
 import type { ConfigSource } from "./lone-node.js";
 import type { OpenError } from "./open-error.js";
 import type { NodeFacts, RunningNode } from "./replica.js";
-import { ServerContext } from "./server-context.js";
+import { type AttachedNode, ServerContext } from "./server-context.js";
 import { SlotSizes } from "./slot-sizes.js";
 import { certificatesOf, checkRenewal } from "./certificates.js";
 import { ProbeListener } from "./http/probe-port.js";
@@ -28,7 +27,6 @@ import { ClusterKeys } from "./cluster-keys.js";
 import { Flush } from "./flush.js";
 import { NodeCalls } from "./node-calls.js";
 import { ClusterQueries } from "./monitoring/cluster-queries.js";
-import type { NodeReport } from "./monitoring/cluster-report.js";
 import { nodeReport } from "./monitoring/node-report.js";
 import { RemoteChanges } from "./notifications/remote-changes.js";
 import { Publisher } from "./notifications/publisher.js";
@@ -163,14 +161,16 @@ export async function startServer(
 export function attachNode(context: ServerContext, replica: OpenNode, log: Logger): () => void {
   followLargestValue(context, replica, log);
   context.feed.attach(replica.service);
-  const calls = connectServers(context, replica);
+  context.layout = replica.layout;
+  const calls = new NodeCalls(replica.relay);
+  const node = (context.node = connectServers(context, replica, calls));
   const endWatch = watchHealth(context, replica.service, log);
   return () => {
     endWatch();
     context.feed.close(); // clients that wait for changes would delay the end
-    context.flush?.close();
-    context.clusterKeys?.close();
-    context.orders?.close();
+    node.flush.close();
+    node.clusterKeys.close();
+    node.orders.close();
     calls.close();
   };
 }
@@ -203,35 +203,27 @@ function followLargestValue(context: ServerContext, replica: OpenNode, log: Logg
 }
 
 /** Sets up the features that involve the servers of the other nodes. */
-function connectServers(
-  context: ServerContext,
-  { relay, service, layout, map, spares, storeLimits }: OpenNode,
-): NodeCalls {
-  context.layout = layout;
-  context.service = service;
-  context.map = map;
-  const calls = new NodeCalls(relay);
-  context.spares = spares;
+function connectServers(context: ServerContext, open: OpenNode, calls: NodeCalls): AttachedNode {
+  const { relay, service, layout, map, spares, storeLimits } = open;
+  const { config, source, admission, hotKeys, load } = context;
+  const { nodeId } = config;
+  const parts = { service, calls, admission, layout, nodeId };
   const findHolders = (): readonly string[] => layout.ranges.flatMap(({ group }) => layout.membersOf(group));
-  context.leaving = new LeavingNodes({ layout, findHolders, nowMs: () => performance.now() });
-  const { nodeId, timeouts } = context.config;
-  // A machine that was replaced can still have subscribers.
-  context.publisher = new Publisher(context.feed, calls, () => layout.nodeIds.filter((id) => id !== nodeId));
-  const { admission } = context;
-  context.flush = new Flush({ service, calls, admission, layout, nodeId });
-  const { requestMs } = timeouts;
   const distanceTo = relay.distanceTo.bind(relay);
-  context.clusterKeys = new ClusterKeys({ service, calls, admission, layout, nodeId, requestMs, distanceTo });
   connectFeed(context, calls, distanceTo);
-  const report = (): NodeReport => nodeReport(context, service);
-  const { hotKeys, load } = context;
-  context.queries = new ClusterQueries({ calls, service, hotKeys, load, layout, nodeId, report });
-  context.slotSizes = new SlotSizes({ storeLimits, calls, service, layout, nodeId });
-  context.orders = new Orders(context, calls);
-  const mapVersion = (): number => map?.map.version ?? 0;
-  context.backups = new BackupCalls({ service, calls, admission, layout, nodeId, mapVersion });
-  if (map !== null) map.whyNeeded = (node) => whyNeeded(context, node);
-  return calls;
+  const queries = new ClusterQueries({ ...parts, hotKeys, load, report: () => nodeReport(context, service) });
+  const slotSizes = new SlotSizes({ ...parts, storeLimits });
+  map.whyNeeded = (node) => whyNeeded({ map, queries }, node);
+  return {
+    ...{ service, map, spares, queries, slotSizes },
+    leaving: new LeavingNodes({ layout, findHolders, nowMs: () => performance.now() }),
+    // A machine that was replaced can still have subscribers.
+    publisher: new Publisher(context.feed, calls, () => layout.nodeIds.filter((id) => id !== nodeId)),
+    flush: new Flush(parts),
+    clusterKeys: new ClusterKeys({ ...parts, requestMs: config.timeouts.requestMs, distanceTo }),
+    orders: new Orders({ config, source, layout, map, spares, queries, slotSizes }, calls),
+    backups: new BackupCalls({ ...parts, mapVersion: () => map.map.version }),
+  };
 }
 
 /** In a cluster of several groups, the port of a subscriber decides which keys it is notified of. */

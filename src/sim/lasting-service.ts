@@ -8,8 +8,7 @@ import { SLOTS } from "../base/hash-slot.js";
 import type { Key } from "../base/key.js";
 import type { GroupKeys } from "../replica/group-keys.js";
 import type { ChangeListener, ReplySink } from "../values/keys.js";
-import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../replica/service.js";
-import type { PassFindings } from "../replica/repair/findings.js";
+import type { GroupStats, ReplicaService, NodeStats, Now, PLogView } from "../replica/service.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import type { Operation, ReadOutcome, WriteOutcome } from "../values/operation.js";
 import { nameOf, type SimulatedCluster } from "./cluster.js";
@@ -20,8 +19,7 @@ interface Call {
   lost(): void;
 }
 
-export class LastingService implements KeyService {
-  readonly servesAllKeys = true;
+export class LastingService implements ReplicaService {
   readonly holds = (): boolean => true;
   readonly #cluster: SimulatedCluster;
   readonly #replica: ReplicaId;
@@ -64,24 +62,6 @@ export class LastingService implements KeyService {
     this.#pending.add(call);
     if (this.#cluster.read(this.#replica, key, end)) return;
     this.#cluster.time.after(0, () => refused("does not serve"));
-  }
-
-  setLearner(on: boolean, done: () => void): void {
-    this.#cluster.opened(this.#replica)?.setLearner(on, () => {
-      done();
-      this.#onAnswer();
-    });
-  }
-
-  verifyNow(done: (found: Readonly<PassFindings>) => void): void {
-    this.#cluster.opened(this.#replica)?.verifyNow((found) => {
-      done(found);
-      this.#onAnswer();
-    });
-  }
-
-  acceptLoss(): boolean {
-    return this.#cluster.opened(this.#replica)?.acceptLoss() ?? false;
   }
 
   inspect(key: Key, done: (views: readonly PLogView[]) => void): void {
@@ -129,10 +109,6 @@ export class LastingService implements KeyService {
 
   get isCutOff(): boolean {
     return this.#cluster.opened(this.#replica)?.isCutOff ?? false;
-  }
-
-  isReachable(nodeId: string): boolean {
-    return this.#cluster.opened(this.#replica)?.isReachable(nodeId) ?? false;
   }
 
   countKeys(): number {

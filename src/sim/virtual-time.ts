@@ -1,7 +1,7 @@
 /**
  * Virtual time: one queue for all events of a simulated cluster. Events of the same microsecond run in the order in
  * which they were scheduled. Each process has a clock of its own. The clock's timers go through the gate of the process
- * (gate.ts), so they wait while the process is stopped and never fire after it has died.
+ * (process-switch.ts), so they wait while the process is stopped and never fire after it has died.
  */
 import type { Clock, TimerHandle } from "../base/clock.js";
 import type { ProcessSwitch } from "./process-switch.js";

@@ -42,7 +42,14 @@ class Cluster {
     };
     const queries = { reports: () => Promise.resolve(this.reports) };
     const config = { nodes, placement, nodeId: "n1", peer: nodes[0]?.peer };
-    this.#parts = { map, queries, spares: () => this.spares, config, source: null } as unknown as Parts;
+    this.#parts = {
+      map,
+      queries,
+      slotSizes: { whyTooSmall: () => Promise.resolve(null) },
+      spares: () => this.spares,
+      config,
+      source: null,
+    } as unknown as Parts;
   }
 
   set source(source: Parts["source"]) {

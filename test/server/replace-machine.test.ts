@@ -33,7 +33,12 @@ function parts(modes: Readonly<Record<string, string>>, map: ClusterMap = MAP): 
       return Promise.resolve(map);
     },
   };
-  const fakes = { map: service, queries: { reports: () => Promise.resolve(reports) }, spares: () => [nodeOf("n4")] };
+  const fakes = {
+    map: service,
+    queries: { reports: () => Promise.resolve(reports) },
+    slotSizes: { whyTooSmall: () => Promise.resolve(null) },
+    spares: () => [nodeOf("n4")],
+  };
   return { parts: fakes as unknown as Parameters<typeof replaceMachine>[0], orders };
 }
 

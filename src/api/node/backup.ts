@@ -68,8 +68,9 @@ function converted(error: unknown): unknown {
 }
 
 function sourceOf(server: ServerContext, signal: AbortSignal): BackupSource {
-  const { config, map, layout } = server;
-  if (map === null || !layout.isMember(config.nodeId)) {
+  const { config, layout } = server;
+  const map = server.node?.map;
+  if (map === undefined || !layout.isMember(config.nodeId)) {
     throw new PlogError("LOADING", "this node holds no keys: make the backup at a node that does");
   }
   const places = restingPlaces(map.map);
@@ -79,7 +80,7 @@ function sourceOf(server: ServerContext, signal: AbortSignal): BackupSource {
   let mapVersion = 0;
   const ask = async (id: string, request: BackupRequest): Promise<BackupAnswer | null> => {
     signal.throwIfAborted();
-    const answer = (await server.backups?.ask(id, request)) ?? null;
+    const answer = (await server.node?.backups.ask(id, request)) ?? null;
     mapVersion = Math.max(mapVersion, answer?.mapVersion ?? 0);
     return answer;
   };

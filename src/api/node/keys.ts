@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { clientBytes, type Key, userKey } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
-import type { KeyService } from "../../node/index.js";
+import type { ReplicaService } from "../../replica/service.js";
 import { hasMajority } from "../../replica/stats/peer-view.js";
 import type { KeyPage } from "../../server/cluster-keys.js";
 import { selectExisting } from "../../server/existing-keys.js";
@@ -69,16 +69,16 @@ async function* keysOf(pages: Pages, limit: number, checkOpen: () => void): Asyn
   }
 }
 
-export function pagesOfCluster({ clusterKeys, layout, config }: ServerContext, prefix: string): Pages {
+export function pagesOfCluster({ node, layout, config }: ServerContext, prefix: string): Pages {
   const wanted = { database: 0, pattern: patternOfPrefix(prefix), count: KEYS_PER_PAGE, union: new PageUnion() };
   let first: typeof layout.bySlot | undefined;
   return async (cursor) => {
     await nextTurn(); // pages without a match need no I/O, and would keep the node from serving
-    if (clusterKeys === null || layout.ranges.length === 0 || !layout.nodeIds.includes(config.nodeId)) {
+    if (node === null || layout.ranges.length === 0 || !layout.nodeIds.includes(config.nodeId)) {
       throw new PlogError("LOADING", "this node has not been added to its cluster yet");
     }
     first ??= layout.bySlot;
-    const page = await clusterKeys.page(cursor, wanted);
+    const page = await node.clusterKeys.page(cursor, wanted);
     if (typeof page === "string") throw problemError(page);
     const { bySlot } = layout;
     if (bySlot === first || first.every(({ number }, slot) => bySlot[slot]?.number === number)) return page;
@@ -88,8 +88,8 @@ export function pagesOfCluster({ clusterKeys, layout, config }: ServerContext, p
 
 /** For a simulated node. `replicas`: all nodes of its cluster. Their few keys make one page. */
 export function pagesOfReplicas(
-  service: KeyService,
-  replicas: readonly KeyService[],
+  service: ReplicaService,
+  replicas: readonly ReplicaService[],
   timers: Timers,
   prefix: string,
 ): Pages {

@@ -18,9 +18,9 @@ const POLL_MS = 100;
 const CONNECT_MS = 3000;
 
 /** Returns the version of the cluster map that contains the order. */
-export async function giveOrder({ orders }: ServerContext, command: MoveCommand): Promise<number> {
-  assert(orders !== null, "an open node takes orders");
-  const result = await orders.give(command, CONNECT_MS);
+export async function giveOrder({ node }: ServerContext, command: MoveCommand): Promise<number> {
+  assert(node !== null, "an open node takes orders");
+  const result = await node.orders.give(command, CONNECT_MS);
   if ("refusal" in result) throw new PlogError("REFUSED", result.refusal);
   return result.version;
 }
@@ -34,22 +34,21 @@ export async function awaitOrder(
   while (!(await isCarriedOut(server, command, version))) await sleep(POLL_MS, undefined, { signal });
 }
 
-async function isCarriedOut(
-  { map, layout, queries }: ServerContext,
-  command: MoveCommand,
-  version: number,
-): Promise<boolean> {
-  if (map === null || map.map.version < version || !moveProgress(map.map).isDone) return false;
+async function isCarriedOut({ node, layout }: ServerContext, command: MoveCommand, version: number): Promise<boolean> {
+  if (node === null || node.map.map.version < version || !moveProgress(node.map.map).isDone) return false;
   const added = newNodesOf(command);
   const removed = command.kind === "remove" ? command.nodes : [];
   if (added.some((id) => !layout.isMember(id)) || removed.some((id) => layout.isMember(id))) {
     throw new PlogError("REFUSED", "a later order has called this one off");
   }
-  const reports = await queries?.reports();
+  const reports = await node.queries.reports();
   return added.every((id) => {
-    const report = reports?.get(id);
+    const report = reports.get(id);
     return (
-      report?.mode === "voter" && !report.loss.open && !report.loss.restoring && report.mapVersion >= map.map.version
+      report?.mode === "voter" &&
+      !report.loss.open &&
+      !report.loss.restoring &&
+      report.mapVersion >= node.map.map.version
     );
   });
 }

@@ -1,6 +1,6 @@
 /** The state of a node and its cluster, from the reports that `plogdb cluster status` and the console show. */
 import { PlogError } from "../../base/plog-error.js";
-import type { KeyService } from "../../node/index.js";
+import type { ReplicaService } from "../../replica/service.js";
 import { hasMajority } from "../../replica/stats/peer-view.js";
 import type { Problem } from "../../server/monitoring/cluster-report.js";
 import { problemsOfCluster } from "../../server/monitoring/problems.js";
@@ -36,15 +36,15 @@ export interface NodeStatus {
   readonly problems: readonly Problem[];
 }
 
-export async function statusOfCluster(server: ServerContext, service: KeyService): Promise<NodeStatus> {
-  const { config, layout, map, queries } = server;
-  const reports = await queries?.reports();
+export async function statusOfCluster(server: ServerContext, service: ReplicaService): Promise<NodeStatus> {
+  const { config, layout, node } = server;
+  const reports = await node?.queries.reports();
   const canAsk = layout.nodeIds.includes(config.nodeId);
   const nodes = layout.nodes
     .filter(({ id }) => canAsk && layout.isMember(id))
     .map(({ id, zone }) => ({ id, zone, report: reports?.get(id) ?? null }));
   const waitsFor = nodes.map(({ report }) => report?.movesWaitFor ?? "").find((text) => text !== "");
-  const progress = map === null || nodes.length === 0 ? null : moveProgress(map.map, waitsFor);
+  const progress = node === null || nodes.length === 0 ? null : moveProgress(node.map.map, waitsFor);
   return {
     cluster: config.clusterId,
     node: config.nodeId,
@@ -55,16 +55,16 @@ export async function statusOfCluster(server: ServerContext, service: KeyService
       if (report === null) return { node: id, zone, role: "silent" };
       return { node: id, zone, role: report.mode === "voter" && !report.loss.open ? "voter" : "learner" };
     }),
-    spares: server.spares().map(({ id }) => id),
+    spares: node?.spares().map(({ id }) => id) ?? [],
     moves: progress === null || progress.isDone ? null : { slotsLeft: progress.slotsLeft, text: progress.text },
     problems: nodes.length > 0 ? problemsOfCluster(nodes, Date.now()) : replicaStatus(server, service).problems,
   };
 }
 
-const NO_MACHINE = { map: null, certificates: [], memoryLimitBytes: Number.POSITIVE_INFINITY, logFailure: () => null };
+const NO_MACHINE = { node: null, certificates: [], memoryLimitBytes: Number.POSITIVE_INFINITY, logFailure: () => null };
 
 /** For a simulated node. It has only its own view. */
-export function statusOfReplica(service: KeyService): NodeStatus {
+export function statusOfReplica(service: ReplicaService): NodeStatus {
   if (service.groupKeys(0) === null) throw new PlogError("LOADING", "the node does not serve");
   const { clusterId, nodeId, peers } = service.stats();
   const { keys, problems } = replicaStatus(NO_MACHINE, service);

@@ -30,14 +30,11 @@ function ask<Result>(
   return {
     kind: "ask",
     isBarrier: true,
-    begin: (answer, _service, { clusterKeys }) => {
-      if (clusterKeys === null) answer("");
-      else {
-        void find(clusterKeys).then((found) => {
-          result = found;
-          answer("");
-        });
-      }
+    begin: (answer, { clusterKeys }) => {
+      void find(clusterKeys).then((found) => {
+        result = found;
+        answer("");
+      });
     },
     render: (out) => {
       if (typeof result === "string") out.error(result);

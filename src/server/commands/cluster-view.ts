@@ -55,7 +55,7 @@ export function clusterNodeId(clusterId: string, nodeId: string): string {
 export function members(context: ClusterFacts): ReadonlyMap<string, Member> {
   const { clusterId, nodeId } = context.config;
   const { service, layout } = context;
-  const listed = new Set([...layout.memberIds, ...(context.leaving?.ids ?? [])]);
+  const listed = new Set([...layout.memberIds, ...(context.node?.leaving.ids ?? [])]);
   const slow = new Set((service?.stats().peers ?? []).filter(({ isSlow }) => isSlow).map((peer) => peer.nodeId));
   return new Map(
     layout.nodes
@@ -70,7 +70,7 @@ export function members(context: ClusterFacts): ReadonlyMap<string, Member> {
           isSelf: node.id === nodeId,
           health: node.id === nodeId || service?.isReachable(node.id) === true ? "online" : "failed",
           isSlow: slow.has(node.id),
-          isDrained: context.map?.isDrained(node.id) === true,
+          isDrained: context.node?.map.isDrained(node.id) === true,
         },
       ]),
   );
@@ -115,7 +115,7 @@ export function slotRanges({ layout, ...context }: ClusterFacts, all = members({
   if (layout.groups.length === 1) return listed.map((range) => ({ ...range, members: ranked(range.members) }));
   return withLeaving(
     listed.flatMap((range) => sharesOf(range, range.members)),
-    (context.leaving?.ids ?? []).flatMap((id) => all.get(id) ?? []),
+    (context.node?.leaving.ids ?? []).flatMap((id) => all.get(id) ?? []),
   );
 }
 

@@ -38,8 +38,8 @@ const info = reply((out, context) => {
 });
 
 /** The epoch, with which Redis counts changes of slot ownership. Here it is the version of the cluster map. */
-function epochOf({ map }: ServerContext): number {
-  return map?.map.version ?? 1;
+function epochOf({ node }: ServerContext): number {
+  return node?.map.map.version ?? 1;
 }
 
 const myId = reply((out, { config }) => out.text(clusterNodeId(config.clusterId, config.nodeId)));

@@ -69,10 +69,7 @@ function flush(args: Arguments, databases: readonly number[]): Plan {
   return {
     kind: "ask",
     isBarrier: true,
-    begin: (answer, _service, { flush: flushing }) => {
-      if (flushing === null) answer("the node is closing");
-      else void flushing.begin(databases).then((problem) => answer(problem ?? ""));
-    },
+    begin: (answer, { flush: flushing }) => void flushing.begin(databases).then((problem) => answer(problem ?? "")),
     render: (out, problem) => {
       if (problem === "") out.simple("OK");
       else out.error(`UNKNOWN some keys may not be removed; repeat the command (${problem})`);

@@ -5,14 +5,14 @@
  * "change" and the renderer of an outcome may alter state, and neither of them can start an operation.
  */
 import type { Key } from "../../base/key.js";
-import type { KeyService, Now, PLogView } from "../../replica/service.js";
+import type { KeyLists, KeyService, NodeReports, Now, PLogView } from "../../replica/service.js";
 import type { Operation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
 import type { Client, ClientFacts } from "../connection/client.js";
 import type { ServerLimits } from "../limits.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import type { ScriptReply } from "../scripts/protocol.js";
-import type { ServerContext } from "../server-context.js";
+import type { AttachedNode, ServerContext } from "../server-context.js";
 import type { Users } from "../users.js";
 import type { ManyKeys } from "./many-keys.js";
 
@@ -23,13 +23,13 @@ export interface ServerFacts {
   readonly cluster: ClusterFacts | null;
   readonly users: Pick<Users, "areConfigured" | "has">;
   /** The index of the keys that this node holds; null during recovery. */
-  readonly service: Pick<KeyService, "countKeys" | "countBySlot" | "groupKeys" | "scanKeys" | "stats"> | null;
+  readonly service: (KeyLists & NodeReports) | null;
   /** The time from which deadlines count. */
   now(): Now;
 }
 
 /** The nodes of the cluster and their state. */
-export type ClusterFacts = Pick<ServerContext, "config" | "layout" | "leaving" | "map" | "port" | "service">;
+export type ClusterFacts = Pick<ServerContext, "config" | "layout" | "node" | "port" | "service">;
 
 /** What a plan of the kind "change" may alter: everything but keys. */
 export type ServerState = Omit<ServerContext, "service">;
@@ -107,7 +107,7 @@ export interface AskPlan {
    * without `atOnce` is refused in a transaction.
    */
   readonly atOnce?: (out: ReplyWriter, server: ServerState) => void;
-  readonly begin: (answer: Answer, service: KeyService, server: ServerState) => void;
+  readonly begin: (answer: Answer, node: AttachedNode, server: ServerState) => void;
   readonly render: Renderer<string>;
 }
 

@@ -19,14 +19,11 @@ function plogOfOthers(key: Key): AskPlan {
   let report: PlogReport | null = null;
   return {
     kind: "ask",
-    begin: (answer, _service, { queries }) => {
-      if (queries === null) answer("LOADING the node is closing");
-      else {
-        void queries.plog(key).then((found) => {
-          report = found;
-          answer("NOQUORUM no node that holds the key answers");
-        });
-      }
+    begin: (answer, { queries }) => {
+      void queries.plog(key).then((found) => {
+        report = found;
+        answer("NOQUORUM no node that holds the key answers");
+      });
     },
     render: (out, problem) => {
       if (report === null) out.error(problem);

@@ -2,7 +2,6 @@
  * PUBLISH, SUBSCRIBE and their relatives, for messages of clients and keyspace notifications, and VWAIT, which waits for a
  * change of one key.
  */
-import { assert } from "../../base/assert.js";
 import { CUT_OFF } from "../../replica/loop/requests.js";
 import type { ReadOutcome } from "../../values/operation.js";
 import type { Client, ClientFacts } from "../connection/client.js";
@@ -60,11 +59,8 @@ const publish: Handler = (args, _client, server) => {
   const [channel, message] = [args.latin1(1), Buffer.from(args.bytes(2))];
   return {
     kind: "ask",
-    begin: (answer, _service, { publisher }) => {
-      if (publisher === null) answer("0");
-      else publisher.publish(channel, message, (receivers) => answer(String(receivers)));
-    },
-    atOnce: (out, { publisher }) => out.integer(publisher?.publish(channel, message, () => undefined) ?? 0),
+    begin: (answer, { publisher }) => publisher.publish(channel, message, (receivers) => answer(String(receivers))),
+    atOnce: (out, { node }) => out.integer(node?.publisher.publish(channel, message, () => undefined) ?? 0),
     render: (out, receivers) => out.integer(Number(receivers)),
   };
 };
@@ -103,8 +99,7 @@ function counting(
       // A list can be long, and pending ones do not count as output. So a connection gets one at a time.
       isBarrier: of !== "named",
       atOnce,
-      begin: (answer, _service, { publisher }) => {
-        assert(publisher !== null, "a server with a service has a publisher");
+      begin: (answer, { publisher }) => {
         void publisher.subscribers.count({ of, names }).then((found) => {
           counts = found;
           answer("");

@@ -24,8 +24,8 @@ const status: Handler = (args) => {
   if (args.argc === 2) return ownStatus;
   if (args.argc > 3) return SYNTAX_ERROR;
   const nodeId = args.latin1(2);
-  return ask((answer, _service, { queries }) => {
-    void queries?.reports().then((reports) => {
+  return ask((answer, { queries }) => {
+    void queries.reports().then((reports) => {
       const report = reports.get(nodeId);
       answer(report === undefined ? `${REFUSED}no member of this name answers` : JSON.stringify(report));
     });
@@ -33,8 +33,8 @@ const status: Handler = (args) => {
 };
 
 const map = reply((out, server) => {
-  if (server.service === null) out.error(LOADING.text);
-  else out.verbatim(server.map === null ? "null" : mapText(server.map.map));
+  if (server.node === null) out.error(LOADING.text);
+  else out.verbatim(mapText(server.node.map.map));
 });
 
 /** Prefixes of answers that are errors. */
@@ -61,15 +61,15 @@ function switchAt(args: Arguments, index: number): boolean | null {
 const learner: Handler = (args) => {
   const on = switchAt(args, 2);
   if (on === null) return NEITHER;
-  return ask((answer, service) => service.setLearner(on, () => answer("OK")));
+  return ask((answer, { service }) => service.setLearner(on, () => answer("OK")));
 };
 
-const acceptLoss = ask((answer, service) => answer(service.acceptLoss() ? "OK" : "NOTHING"));
+const acceptLoss = ask((answer, { service }) => answer(service.acceptLoss() ? "OK" : "NOTHING"));
 
 /** Interval at which a running comparison checks that it still has a peer. */
 const VERIFY_CHECK_MS = 1000;
 
-const verify = ask((answer, service) => {
+const verify = ask((answer, { service }) => {
   // Without a peer in one of the groups, the comparison would wait until one connects.
   const isAlone = (): boolean =>
     service
@@ -103,8 +103,8 @@ const drain: Handler = (args) => {
   const on = switchAt(args, 3);
   if (on === null) return NEITHER;
   const nodeId = args.latin1(2);
-  return ask((answer, _service, server) => {
-    void server.map?.drain(nodeId, on).then(
+  return ask((answer, { map }) => {
+    void map.drain(nodeId, on).then(
       () => answer("OK"),
       (failure: unknown) => answer(`${REFUSED}${failure instanceof Error ? failure.message : String(failure)}`),
     );
@@ -112,8 +112,8 @@ const drain: Handler = (args) => {
 };
 
 function order(command: MoveCommand): AskPlan {
-  return ask((answer, _service, { orders }) => {
-    void orders?.give(command).then((result) => answer("refusal" in result ? `${REFUSED}${result.refusal}` : "OK"));
+  return ask((answer, { orders }) => {
+    void orders.give(command).then((result) => answer("refusal" in result ? `${REFUSED}${result.refusal}` : "OK"));
   });
 }
 

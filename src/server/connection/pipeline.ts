@@ -298,8 +298,8 @@ export class Pipeline implements ReplySink, Waiter {
 
   #request(plan: Extract<PendingPlan, { readonly kind: "ask" | "authenticate" | "wait" }>): boolean {
     const context = this.#context;
-    const { service } = context;
-    if (plan.kind === "ask" && service === null) return this.#answer(LOADING);
+    const { node } = context;
+    if (plan.kind === "ask" && node === null) return this.#answer(LOADING);
     const slot = this.#append(plan);
     const answer = (text: string): void => {
       slot.text = text;
@@ -318,9 +318,9 @@ export class Pipeline implements ReplySink, Waiter {
         context,
         () => !this.#isClosed,
       );
-    } else if (service !== null) {
+    } else if (node !== null) {
       if (plan.isBarrier === true) this.#barrier = slot;
-      plan.begin(answer, service, context);
+      plan.begin(answer, node, context);
     }
     return true;
   }

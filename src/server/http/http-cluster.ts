@@ -76,8 +76,8 @@ export async function respondCluster(
     }
     const user = await userOf(context, request);
     checkRole(user, role);
-    const { queries } = context;
-    if (queries === null) throw recovering();
+    const queries = context.node?.queries;
+    if (queries === undefined) throw recovering();
     const answer = await run({ context, queries, target, user }, method);
     if (answer === null) send(request, response, 204);
     else sendJson(request, response, 200, answer);
@@ -97,7 +97,7 @@ async function clusterReport({ context, queries, target, user }: Call): Promise<
       zone,
       client: formatAddress(client),
       reachable: id === nodeId || all.get(id)?.health === "online",
-      drained: context.map?.isDrained(id) === true,
+      drained: context.node?.map.isDrained(id) === true,
       report: reports.get(id) ?? null,
     }));
   const learners = [...reports].flatMap(([id, { mode }]) => (mode === "voter" ? [] : [id]));
@@ -129,8 +129,9 @@ function databaseIn({ query }: RequestTarget): number {
   return database;
 }
 
-async function scanReport({ context: { clusterKeys }, target }: Call): Promise<ScanReport> {
-  if (clusterKeys === null) throw recovering();
+async function scanReport({ context: { node }, target }: Call): Promise<ScanReport> {
+  if (node === null) throw recovering();
+  const { clusterKeys } = node;
   const cursor = target.query.get("cursor") ?? "0";
   if (!/^\d{1,20}$/.test(cursor) || !clusterKeys.isCursor(BigInt(cursor))) {
     throw badRequest("?cursor takes 0, or the cursor of the last answer");
@@ -168,7 +169,7 @@ async function drain({ context, target }: Call, method: string): Promise<null> {
     throw new HttpError(404, "ABSENT", "there is no such node");
   }
   try {
-    await context.map?.drain(id, method === "PUT");
+    await context.node?.map.drain(id, method === "PUT");
   } catch (error) {
     if (!(error instanceof MapError)) throw error;
     if (error.isElsewhere) throw new HttpError(421, "ELSEWHERE", error.message);

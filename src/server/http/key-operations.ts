@@ -4,7 +4,7 @@
  */
 import type { Key } from "../../base/key.js";
 import { readKey, writeKey } from "../../node/promises.js";
-import type { KeyService } from "../../replica/service.js";
+import type { Keys } from "../../values/keys.js";
 import { type Operation, type ReadOutcome, valueBytes, type WriteOutcome } from "../../values/operation.js";
 import { runInTurn } from "../connection/run-in-turn.js";
 import type { Histogram } from "../monitoring/histogram.js";
@@ -47,7 +47,7 @@ export class KeyOperations {
    * Runs an operation with `bytes` of values after waiting for its turn. Rejects with an HttpError during recovery, and
    * if the wait takes too long.
    */
-  async #run<T>(key: Key, bytes: number, latency: Histogram, run: (service: KeyService) => Promise<T>): Promise<T> {
+  async #run<T>(key: Key, bytes: number, latency: Histogram, run: (service: Keys) => Promise<T>): Promise<T> {
     const { service, admission, counters, hotKeys } = this.#context;
     if (service === null) throw recovering();
     const sinceUs = this.#context.nowUs();

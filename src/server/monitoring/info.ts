@@ -212,7 +212,7 @@ function errorFields(context: ServerContext): Fields {
 }
 
 function clusterFields(context: ServerContext): Fields {
-  const map = context.map?.map;
+  const map = context.node?.map.map;
   return [
     ["cluster_enabled", 1],
     ["cluster_map_version", map?.version ?? 0],

@@ -96,7 +96,7 @@ function nodeMetrics(page: Page, context: ServerContext): void {
   }
   page.head("plogdb_space_level", "gauge", "1 for the present state of space: plenty, soft, hard or full.");
   page.labelled("plogdb_space_level", { level: stats.spaceLevel }, 1);
-  const { map } = context;
+  const map = context.node?.map ?? null;
   page.one("plogdb_cluster_map_version", "gauge", "Version of the cluster's map.", map?.map.version ?? 0);
   const isDrained = map?.isDrained(stats.nodeId) === true;
   page.one("plogdb_drained", "gauge", "1 while this node is drained.", isDrained ? 1 : 0);

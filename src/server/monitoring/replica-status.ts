@@ -1,6 +1,6 @@
 /** The state of this node's replica, for people, tools and `plogdb cluster status`. */
 import { type GroupStats, needsDecision, type PeerView } from "../../node/index.js";
-import type { KeyService } from "../../replica/service.js";
+import type { ReplicaService } from "../../replica/service.js";
 import { hasMajority } from "../../replica/stats/peer-view.js";
 import type { ClusterMapService } from "../../node/cluster-map-service.js";
 import type { ServerContext } from "../server-context.js";
@@ -12,11 +12,11 @@ const TELLING_SHARE = 0.5;
 
 export type OwnStatus = NodeCondition & Required<Pick<NodeCondition, "problems" | "groups">>;
 
-type Surroundings = Pick<ServerContext, "map" | "certificates" | "memoryLimitBytes" | "logFailure">;
+type Surroundings = Pick<ServerContext, "node" | "certificates" | "memoryLimitBytes" | "logFailure">;
 
-export function replicaStatus(context: Surroundings, service: KeyService): OwnStatus {
+export function replicaStatus(context: Surroundings, service: ReplicaService): OwnStatus {
   const status = {
-    ...statusOfData(service, context.map),
+    ...statusOfData(service, context.node?.map ?? null),
     groups: service.groupStats().map(groupReport),
     certificates: context.certificates,
     memory: { usedBytes: residentBytes(), limitBytes: context.memoryLimitBytes },
@@ -45,7 +45,7 @@ export function groupReport({ group, stats: { peers } }: GroupStats): GroupRepor
   };
 }
 
-function statusOfData(service: KeyService, map: ClusterMapService | null): NodeCondition {
+function statusOfData(service: ReplicaService, map: ClusterMapService | null): NodeCondition {
   const stats = service.stats();
   const { nodeId, sweepFound } = stats;
   const isFilling = stats.liveBytes >= TELLING_SHARE * stats.bytesTotal && Number.isFinite(stats.secondsToFull);

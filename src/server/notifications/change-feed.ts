@@ -16,7 +16,7 @@
 import { clientBytes, databaseOf, type Key } from "../../base/key.js";
 import { hasEventClass } from "../../config/parameters.js";
 import { CREATED, EXPIRY_DROPPED, EXPIRY_SET } from "../../replica/loop/change-details.js";
-import type { KeyService } from "../../replica/service.js";
+import type { ServedKeys } from "../../replica/service.js";
 import type { Client } from "../connection/client.js";
 import { KeyWaits, type Timers } from "./key-waits.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
@@ -75,7 +75,7 @@ export class ChangeFeed {
     return this.#classes.includes("K") || this.#classes.includes("E");
   }
 
-  attach(service: KeyService, timers?: Timers): void {
+  attach(service: ServedKeys, timers?: Timers): void {
     const waits = new KeyWaits(service, timers);
     this.waits = waits;
     service.listen((key, version, live, expired, details = 0) => {

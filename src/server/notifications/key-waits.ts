@@ -6,7 +6,7 @@
  * because the node can miss changes: it was disconnected, or a commit notice was lost.
  */
 import type { Key } from "../../base/key.js";
-import type { KeyService } from "../../replica/service.js";
+import type { ServedKeys } from "../../replica/service.js";
 import type { ReplySink } from "../../values/keys.js";
 import { NO_EXPIRY, type ReadOutcome } from "../../values/operation.js";
 import type { TimerHandle } from "../../base/clock.js";
@@ -66,14 +66,14 @@ interface Watched {
 }
 
 export class KeyWaits implements ReplySink {
-  readonly #service: KeyService;
+  readonly #service: ServedKeys;
   readonly #timers: Timers;
   readonly #byKey = new Map<Key, Watched>();
   readonly #reads = new Map<number, Watched>();
   #waiting = 0;
   #lastTag = 0;
 
-  constructor(service: KeyService, timers = REAL_TIMERS) {
+  constructor(service: ServedKeys, timers = REAL_TIMERS) {
     this.#timers = timers;
     this.#service = service;
   }
