@@ -2,6 +2,7 @@
  * The acceptor: it promises and accepts at one position, the one above the newest chosen entry. Each vote leaves
  * through `sendWhenDurable`, because its record must be durable first (P2).
  */
+import { assert } from "../base/assert.js";
 import { type Ballot, compareBallots, isBallot, isFastBallot, type ReplicaId, sameBallot } from "./ballot.js";
 import type { Context } from "./context.js";
 import type { Effects } from "./effects.js";
@@ -98,6 +99,8 @@ export function answerPrepare(
   effects: Effects,
 ): void {
   const { plog } = instance;
+  assert(!granted || !plog.learner, "a learner promises nothing (P30)");
+  assert(!granted || sameBallot(ballot, plog.promised), "a granted promise is the recorded one (P1)");
   effects.sendWhenDurable.push({
     to,
     message: {
@@ -170,6 +173,9 @@ export function accept(
   effects: Effects,
 ): void {
   const { plog } = instance;
+  assert(compareBallots(ballot, plog.promised) >= 0, "a promise never falls (P1)");
+  assert(entry.position === plog.chosen.position + 1, "an entry is accepted directly above the chosen one (P4)");
+  assert(!plog.learner && entry.position >= plog.votesFrom, "a learner accepts nothing (P30)");
   plog.promised = ballot;
   plog.accepted = ballot;
   plog.acceptedEntry = entry;
@@ -213,6 +219,7 @@ export function answerAccept(
   effects: Effects,
 ): void {
   const { plog } = instance;
+  assert(!granted || plog.acceptedEntry?.hash === entry.hash, "a vote is for the recorded entry (P2)");
   effects.sendWhenDurable.push({
     to: proposer,
     message: {

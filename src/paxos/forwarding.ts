@@ -3,6 +3,7 @@
  * replica forwards to the leader when the position is already in use (P16). A replica without a vote forwards to a
  * voter (P30). The sender takes the operations back when no reply comes in time.
  */
+import { assert } from "../base/assert.js";
 import { mayVote } from "./acceptor.js";
 import type { ReplicaId } from "./ballot.js";
 import { type Context, isFirstDelivery, isSuspected, nextHandoff } from "./context.js";
@@ -142,6 +143,7 @@ function sendForward(
   to: ReplicaId,
   effects: Effects,
 ): void {
+  assert(pending.origin === context.self && to !== context.self, "only its origin forwards an operation (P16)");
   // From now on the target may propose the operation. This key instance may too, after it has taken it back (P14).
   if (pending.since === 0) pending.since = instance.plog.chosen.position + 1;
   const sequence = nextHandoff(context, to);

@@ -130,6 +130,7 @@ export function startPrepare(context: Context, instance: KeyInstance, effects: E
   instance.highestRoundPosition = position;
   instance.highestRound = round;
   instance.round = newRound(context, instance, "prepare", ballot);
+  assert(compareBallots(ballot, plog.promised) >= 0, "a promise never falls (P1)");
   plog.promised = ballot;
   persistPosition(instance, effects);
   noteUndecided(context, instance);

@@ -3,6 +3,7 @@
  * acknowledged before the query lie at or below it. The newest chosen entry is the answer as soon as it is at or above
  * that position. The same query confirms a failed condition, and checks an undecided position (P27).
  */
+import { assert } from "../base/assert.js";
 import { mayVote } from "./acceptor.js";
 import { type Ballot, isBallot, isFastBallot, NO_BALLOT, type ReplicaId, sameBallot } from "./ballot.js";
 import { type Context, isSuspected, isSuspectedOrLagging } from "./context.js";
@@ -209,7 +210,7 @@ function findReadPosition(context: Context, instance: KeyInstance, round: ReadRo
   if (states.length < majority) return;
   let newest: VoterState | undefined;
   for (const state of states) if (newest === undefined || state.chosenPosition > newest.chosenPosition) newest = state;
-  if (newest === undefined) return;
+  assert(newest !== undefined, "a majority is not empty");
   const top = newest.chosenPosition;
   const holders = states.filter((state) => state.chosenPosition === top && isBallot(state.accepted));
   if (states.length - holders.length >= majority) {
@@ -294,6 +295,7 @@ function setReadPosition(
   ballot: Ballot,
   effects: Effects,
 ): void {
+  assert(round.readPosition < 0, "one set of states gives one read position (P19)");
   round.readPosition = position;
   round.readPositionBallot = ballot;
   obtainEntry(context, instance, round, effects);
