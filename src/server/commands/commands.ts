@@ -4,16 +4,15 @@ import { CLUSTER_COMMANDS } from "./cluster.js";
 import type { CommandSpec } from "./command-table.js";
 import { CONFIG_COMMANDS } from "./config.js";
 import { CONNECTION_COMMANDS } from "./connection.js";
+import { DATA_COMMANDS } from "./data-commands.js";
 import { DIAGNOSTIC_COMMANDS } from "./diagnostics.js";
-import { EXPIRY_COMMANDS } from "./expiry.js";
 import { INTROSPECTION_COMMANDS } from "./introspection.js";
-import { FLUSH_COMMANDS, KEY_COMMANDS } from "./keys.js";
+import { FLUSH_COMMANDS } from "./keys.js";
 import type { Handler } from "./plan.js";
 import { PUBSUB_COMMANDS } from "./pubsub.js";
 import { REPLICA_COMMANDS } from "./replica.js";
 import { SCAN_COMMANDS } from "./scan.js";
 import { SCRIPTING_COMMANDS } from "./scripting.js";
-import { STRING_COMMANDS } from "./strings.js";
 import { TRANSACTION_COMMANDS } from "./transactions.js";
 
 export const COMMANDS: readonly CommandSpec<Handler>[] = [
@@ -21,9 +20,7 @@ export const COMMANDS: readonly CommandSpec<Handler>[] = [
   ...CLIENT_COMMANDS,
   ...TRANSACTION_COMMANDS,
   ...SCRIPTING_COMMANDS,
-  ...KEY_COMMANDS,
-  ...STRING_COMMANDS,
-  ...EXPIRY_COMMANDS,
+  ...DATA_COMMANDS,
   ...FLUSH_COMMANDS,
   ...SCAN_COMMANDS,
   ...PUBSUB_COMMANDS,

@@ -7,6 +7,7 @@
 import type { Key } from "../../base/key.js";
 import type { KeyLists, KeyService, NodeReports, Now, PLogView } from "../../replica/service.js";
 import type { Operation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
+import type { Keyspace } from "../../values/keyspace.js";
 import type { Client, ClientFacts } from "../connection/client.js";
 import type { ServerLimits } from "../limits.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
@@ -137,6 +138,23 @@ export interface ScriptPlan {
   readonly render: Renderer<ScriptReply | null>;
 }
 
+/** A command that the executor runs. `run` is pure, and checks everything before its first change and its first byte. */
+export interface CallPlan {
+  readonly kind: "call";
+  readonly keys: readonly Key[];
+  /** A blocking command returns a text instead of replying. It then waits, and its later runs get the text as `note`. */
+  readonly run: (keyspace: Keyspace, out: ReplyWriter, note: string | null) => unknown;
+  readonly blocking: Blocking | null;
+}
+
+export interface Blocking {
+  /** 0 = no timeout. */
+  readonly timeoutMs: number;
+  readonly onTimeout: (out: ReplyWriter) => void;
+  /** Replaces `onTimeout` in a transaction or script, where nothing blocks. */
+  readonly atOnce?: (out: ReplyWriter) => void;
+}
+
 /** Answers later. */
 export type PendingPlan =
   | ReadPlan
@@ -149,7 +167,7 @@ export type PendingPlan =
   | WaitPlan
   | ScriptPlan;
 
-export type Plan = ImmediatePlan | PendingPlan;
+export type Plan = ImmediatePlan | PendingPlan | CallPlan;
 
 export function error(text: string): ErrorPlan {
   return { kind: "error", text };
@@ -173,6 +191,18 @@ export function read(key: Key, render: Renderer<ReadOutcome>): Plan {
 
 export function write(key: Key, operation: Operation, render: Renderer<WriteOutcome>): Plan {
   return { kind: "write", key, operation, render, isBarrier: false };
+}
+
+export function call(keys: readonly Key[], run: (keyspace: Keyspace, out: ReplyWriter) => void): CallPlan {
+  return { kind: "call", keys, run, blocking: null };
+}
+
+export function blockingCall(
+  keys: readonly Key[],
+  blocking: Blocking,
+  run: (keyspace: Keyspace, out: ReplyWriter, note: string | null) => string | undefined,
+): CallPlan {
+  return { kind: "call", keys, run, blocking };
 }
 
 export const LOADING = error("LOADING the node is recovering its data");

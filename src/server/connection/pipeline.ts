@@ -154,6 +154,8 @@ export class Pipeline implements ReplySink, Waiter {
         return this.#inspect(plan);
       case "script":
         return this.#script(plan);
+      case "call":
+        return this.#answer(error("ERR this node has no executor"));
       case "ask":
       case "authenticate":
       case "wait":

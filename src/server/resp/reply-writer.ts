@@ -6,6 +6,8 @@
  */
 import { assert } from "../../base/assert.js";
 import type { ByteStream } from "../../net/byte-stream.js";
+import { LimitError } from "../../values/errors.js";
+import { doubleText } from "./double-text.js";
 
 /** The part of a socket that the writer needs. */
 export type ByteSink = Pick<ByteStream, "write" | "writeAll" | "waitingBytes">;
@@ -34,6 +36,12 @@ export function errorCode(text: string): string {
   return /^[\w.-]{1,31}(?= )/.exec(text)?.[0] ?? "ERR";
 }
 
+export function replyTooLarge(maxBytes: number): LimitError {
+  return new LimitError(
+    `the reply is too large (limits.maxOutput is ${maxBytes} bytes); read in parts, with HSCAN, SSCAN, ZSCAN or a shorter range`,
+  );
+}
+
 export class ReplyWriter {
   /** RESP3 has types of its own for null, maps, sets, pushes and verbatim strings. */
   resp3 = false;
@@ -42,6 +50,8 @@ export class ReplyWriter {
   lastError = "";
   /** The number of errors by their code, also of those within transactions and scripts. */
   readonly errorCodes = new Map<string, number>();
+  /** A reply that grows far beyond this throws a LimitError. */
+  maxBytes = Number.POSITIVE_INFINITY;
   #slab = Buffer.allocUnsafeSlow(SLAB_BYTES);
   /** Start and end of the bytes in the slab that are not yet passed to a socket. */
   #from = 0;
@@ -128,6 +138,23 @@ export class ReplyWriter {
     this.bulk(Buffer.from(text, "utf8"));
   }
 
+  /** A bulk string with one byte per character. */
+  latin1(text: string): void {
+    if (text.length > COPY_BYTES) {
+      this.bulk(Buffer.from(text, "latin1"));
+      return;
+    }
+    this.#header(0x24, text.length);
+    this.#reserve(text.length);
+    this.#characters(text);
+  }
+
+  /** A bulk string in RESP2. */
+  double(value: number): void {
+    if (this.resp3) this.#line(0x2c, doubleText(value));
+    else this.latin1(doubleText(value));
+  }
+
   /** Text for people (INFO); a bulk string in RESP2. */
   verbatim(text: string): void {
     if (!this.resp3) {
@@ -167,6 +194,12 @@ export class ReplyWriter {
     this.#at += bytes.length;
   }
 
+  /** Encoded bytes, with one character per byte. */
+  rawText(text: string): void {
+    this.#reserve(text.length);
+    this.#at += this.#slab.write(text, this.#at, "latin1");
+  }
+
   /** Passes everything to the socket. */
   sendTo(socket: ByteSink): void {
     if (this.#segments.length === 0) {
@@ -193,6 +226,14 @@ export class ReplyWriter {
     return copy;
   }
 
+  /** Like `take`, with one character per byte. */
+  takeText(): string {
+    if (this.#segments.length > 0) return this.take().toString("latin1");
+    const text = this.#slab.toString("latin1", this.#from, this.#at);
+    this.#at = this.#from;
+    return text;
+  }
+
   /** Drops the bytes that are not yet passed to a socket. */
   discard(): void {
     this.#segments = [];
@@ -202,11 +243,16 @@ export class ReplyWriter {
   }
 
   #line(type: number, text: string): void {
+    this.#reserve(text.length + HEADER_BYTES);
+    this.#slab[this.#at++] = type;
+    this.#characters(text);
+  }
+
+  /** Writes the text and a line end. The space for the text is reserved. */
+  #characters(text: string): void {
     const { length } = text;
-    this.#reserve(length + HEADER_BYTES);
     const slab = this.#slab;
     let at = this.#at;
-    slab[at++] = type;
     if (length <= LOOP_BYTES) for (let i = 0; i < length; i++) slab[at++] = text.charCodeAt(i);
     else at += slab.write(text, at, "latin1");
     this.#at = at;
@@ -259,6 +305,7 @@ export class ReplyWriter {
   }
 
   #cut(): void {
+    if (this.#segmentBytes > this.maxBytes) throw replyTooLarge(this.maxBytes);
     if (this.#at === this.#from) return;
     const part = this.#slab.subarray(this.#from, this.#at);
     this.#segments.push(part);

@@ -53,6 +53,40 @@ export class StoredArguments implements Arguments {
   }
 }
 
+/** Arguments with one character per byte. Such strings pass between threads much faster than buffers. */
+export class TextArguments implements Arguments {
+  readonly oversized = 0;
+  readonly words: readonly string[];
+
+  constructor(words: readonly string[]) {
+    this.words = words;
+  }
+
+  get argc(): number {
+    return this.words.length;
+  }
+
+  bytes(index: number): Buffer {
+    return Buffer.from(this.latin1(index), "latin1");
+  }
+
+  bytesOf(index: number): number {
+    return this.latin1(index).length;
+  }
+
+  latin1(index: number): string {
+    return this.words[index] ?? "";
+  }
+
+  is(index: number, word: string): boolean {
+    return this.bytesOf(index) === word.length && this.latin1(index).toLowerCase() === word;
+  }
+
+  nameHash(index: number): number {
+    return hashName(this.latin1(index).toLowerCase());
+  }
+}
+
 /** The hash of a name in lower case, as Arguments.nameHash computes it from the received bytes. */
 export function hashName(name: string): number {
   let hash = 0;

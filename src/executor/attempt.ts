@@ -1,0 +1,315 @@
+/**
+ * One attempt to commit a batch: load, run, load what the run missed, then confirm or commit (C7 to C9, C16, C17). It
+ * decides for each job whether the job ends or runs again.
+ */
+import { assert } from "../base/assert.js";
+import type { Clock } from "../base/clock.js";
+import type { Key } from "../base/key.js";
+import type { Random } from "../base/random.js";
+import type { KeyState } from "../values/content.js";
+import { LimitError } from "../values/errors.js";
+import { type CallFailure, type CallOutcome, NeedsUpgrade, type ThreadAnswer } from "./call.js";
+import type { Job } from "./job.js";
+import { tooManyBytes } from "./limits.js";
+import { Loads, type PageStore, type Refusal } from "./loads.js";
+import { type RunResult, runCalls, stoppedRun } from "./run.js";
+import type { Branch, CommitOutcome, Commits } from "./transactions/commits.js";
+import type { RunInput } from "./workspace.js";
+
+/** A batch that only reads claims its keys after they have changed this often (T12). */
+const MAX_CONFIRMATIONS = 3;
+/** From this run on, missed pages are loaded with their neighbours. Earlier runs descend the tree. */
+const READ_AHEAD_RUN = 8;
+/** An attempt that keeps finding misses may take this many request timeouts. */
+const LOADING_TIMEOUTS = 4;
+const MIN_CLAIM_MS = 20;
+const MAX_CLAIM_MS = 250;
+
+export const LATE: Refusal = {
+  status: "not-applied",
+  code: "BUSY",
+  message: "the call was not done in time, because of other calls or changes of its keys; nothing was changed",
+};
+
+const DAMAGED: Refusal = {
+  status: "not-applied",
+  code: "CORRUPT",
+  message: "a part of the structure is lost; nothing was changed. Restore the key from a backup, or delete it",
+};
+
+export interface AttemptParts {
+  readonly commits: Commits;
+  readonly pages: PageStore;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly requestTicks: number;
+  /** The settings of a run that begins now. */
+  settings(): Pick<RunInput, "nowMs" | "maxValueBytes" | "recordsEvents">;
+  /** A past state that needs no load. */
+  recent(key: Key): KeyState | undefined;
+  onDamaged(key: Key): void;
+}
+
+export interface Ending {
+  /** For each job its outcome, or null if it must run again. */
+  readonly outcomes: readonly (CallOutcome | null)[];
+  /** The last run. */
+  readonly run: RunResult | null;
+  /** The states after the attempt, if that run is confirmed. */
+  readonly states: ReadonlyMap<Key, KeyState> | null;
+}
+
+export interface AttemptOwner {
+  /** The batch also needs this key. */
+  onMissed(key: Key): void;
+  onEnded(ending: Ending): void;
+}
+
+export class Attempt {
+  readonly #parts: AttemptParts;
+  readonly #jobs: readonly Job[];
+  readonly #owner: AttemptOwner;
+  readonly #loads: Loads;
+  readonly #seed: number;
+  #sinceTick: number;
+  #claimed: readonly Key[] = [];
+  #run: RunResult | null = null;
+  #runs = 0;
+  #confirmations = 0;
+
+  constructor(parts: AttemptParts, jobs: readonly Job[], owner: AttemptOwner) {
+    this.#parts = parts;
+    this.#jobs = jobs;
+    this.#owner = owner;
+    this.#loads = new Loads(parts.commits, parts.pages, jobs[0]?.call.meter);
+    this.#seed = parts.random.next32();
+    this.#sinceTick = parts.clock.tick();
+  }
+
+  begin(): void {
+    const jobs = this.#jobs;
+    if (jobs.every(({ contested }) => contested.length === 0)) {
+      this.#load();
+      return;
+    }
+    this.#claimed = [...new Set(jobs.flatMap(({ contested }) => contested))];
+    const claimMs = Math.max(...jobs.map((job) => job.claimMs));
+    this.#loads.loadKeys(this.#claimed, { ageMs: this.#ageMs(), claimMs }, () => {
+      this.#sinceTick = this.#parts.clock.tick();
+      this.#load();
+    });
+  }
+
+  #ageMs(): number {
+    const tick = this.#parts.clock.tick();
+    return this.#jobs.reduce((age, { sinceTick }) => Math.max(age, tick - sinceTick), 0);
+  }
+
+  #load(): void {
+    const jobs = this.#jobs;
+    const { states, refused } = this.#loads;
+    const all = jobs.length === 1 ? (jobs[0]?.keys ?? []) : [...new Set(jobs.flatMap(({ keys }) => keys))];
+    const keys = this.#claimed.length === 0 ? all : all.filter((key) => !states.has(key) && !refused.has(key));
+    // One strong read both loads and confirms a batch that reads one key.
+    const readsOne = all.length === 1 && jobs.every(({ call }) => call.access === "read");
+    if (readsOne || jobs.some(({ losses }) => losses > 0)) this.#loads.loadKeys(keys, "strong", () => this.#runCalls());
+    else this.#loadPast(keys, () => this.#runCalls());
+  }
+
+  #loadPast(keys: readonly Key[], done: () => void): void {
+    const unknown = keys.filter((key) => {
+      const state = this.#parts.recent(key);
+      if (state !== undefined) this.#loads.put(key, state);
+      return state === undefined;
+    });
+    this.#loads.loadKeys(unknown, "past", done);
+  }
+
+  #runCalls(): void {
+    if (this.#hasFailed()) return;
+    const { pages } = this.#parts;
+    const jobs = this.#jobs;
+    const { nowMs, maxValueBytes, recordsEvents } = this.#parts.settings();
+    const stopsAtMiss = jobs.some((job) => job.stopsAtMiss);
+    const input = { states: this.#loads.states, nowMs, maxValueBytes, recordsEvents, stopsAtMiss, seed: this.#seed };
+    const thread = jobs.find(({ call }) => call.needsThread === true)?.call.thread;
+    this.#runs++;
+    if (thread === undefined) {
+      const parts = { pages: this.#loads, names: pages.names, limits: pages.limits };
+      this.#onRun(runCalls(input, parts, jobs.length, (at, keyspace) => jobs[at]?.call.run(keyspace)));
+      return;
+    }
+    const calls = jobs.map(({ call }) => call);
+    thread.run({ input, limits: pages.limits, pages: this.#loads.pages }, calls, (answer) => this.#onAnswer(answer));
+  }
+
+  #onAnswer(answer: ThreadAnswer): void {
+    const [job] = this.#jobs;
+    if (answer.status === "ran") this.#onRun(answer.result);
+    else if (answer.status === "late") this.#end(() => LATE);
+    else if (this.#jobs.length > 1 || job === undefined) this.#failAlone(LATE);
+    else if (answer.hasMissed && !job.stopsAtMiss) {
+      job.stopsAtMiss = true;
+      this.#runCalls();
+    } else {
+      // States that never existed together can make a correct script loop, so the error needs a confirmation too (C9).
+      this.#run = stoppedRun([...this.#loads.states.keys()], answer.error);
+      this.#confirm(this.#run);
+    }
+  }
+
+  #onRun(run: RunResult): void {
+    this.#run = run;
+    if (this.#hasFailed()) return;
+    const { clock, requestTicks } = this.#parts;
+    if (run.missedKeys.length === 0 && !run.isVoid) this.#decide(run);
+    else if (this.#runs > 1 && clock.tick() - this.#sinceTick > LOADING_TIMEOUTS * requestTicks) this.#end(() => LATE);
+    else this.#loadMisses(run);
+  }
+
+  #loadMisses(run: RunResult): void {
+    const loads = this.#loads;
+    const { missedKeys, missedPages } = run;
+    for (const key of missedKeys) this.#owner.onMissed(key);
+    // These loads are never synchronous, so a long chain of dependent misses does not grow the stack.
+    loads.loadKeys(missedKeys, "past", () => {
+      if (!run.isVoid && missedKeys.every((key) => loads.states.get(key)?.content === null)) {
+        this.#decide(run);
+        return;
+      }
+      const wanted = this.#runs < READ_AHEAD_RUN ? missedPages : loads.withNeighbours(missedPages);
+      loads.loadPages(wanted, (incomplete) => this.#explain(incomplete));
+    });
+  }
+
+  /** A page is absent if the owner has changed since, or if the structure is damaged (C17). */
+  #explain(incomplete: readonly Key[]): void {
+    const loads = this.#loads;
+    loads.loadKeys(incomplete, "strong", (changed) => {
+      for (const key of incomplete) {
+        if (changed.includes(key) || loads.refused.has(key) || loads.isTooLarge) continue;
+        loads.refused.set(key, DAMAGED);
+        this.#parts.onDamaged(key);
+      }
+      this.#runCalls();
+    });
+  }
+
+  /** Ends the attempt if a load has failed that a call needs. The other calls run again. */
+  #hasFailed(): boolean {
+    const { refused, isTooLarge } = this.#loads;
+    const run = this.#run;
+    if (isTooLarge) this.#failAlone({ status: "thrown", error: tooManyBytes() });
+    else if (refused.size > 0 && run?.usedKeys.some((key) => refused.has(key)) === true) {
+      this.#end((at) => run.calls[at]?.keys.map((key) => refused.get(key)).find(Boolean) ?? null);
+    } else return false;
+    return true;
+  }
+
+  #decide(run: RunResult): void {
+    if (run.spoilers.length > 0) {
+      for (const [at, job] of this.#jobs.entries()) job.isAlone ||= run.spoilers.includes(at);
+      this.#end(() => null);
+    } else if (!this.#parts.commits.isEnabled && needsUpgrade(run)) {
+      this.#failAlone({ status: "thrown", error: new NeedsUpgrade() });
+    } else if (run.changes.size === 0) this.#confirm(run);
+    else if (run.pages.length === 0) this.#commit(run);
+    else {
+      this.#parts.pages.write(run.pages, (refusal) => {
+        if (refusal === null) this.#commit(run);
+        else this.#onCommitted(run, [], { status: "not-applied", code: refusal.code, message: refusal.message });
+      });
+    }
+  }
+
+  /**
+   * Each state was current at some time before this read begins. If no stamp has changed, all were current together at its
+   * beginning (T12).
+   */
+  #confirm(run: RunResult): void {
+    const { usedKeys } = run;
+    if (usedKeys.length <= 1 && usedKeys.every((key) => this.#loads.strong.has(key))) {
+      this.#succeed(run);
+      return;
+    }
+    this.#loads.loadKeys(usedKeys, "strong", (changed) => {
+      if (this.#hasFailed()) return;
+      if (changed.length === 0) this.#succeed(run);
+      else if (++this.#confirmations < MAX_CONFIRMATIONS) this.#runCalls();
+      else this.#lose(run, changed);
+    });
+  }
+
+  #commit(run: RunResult): void {
+    const { commits, clock, requestTicks } = this.#parts;
+    const branches = run.usedKeys.map((key): Branch => {
+      const base = this.#loads.states.get(key);
+      assert(base !== undefined, "all keys of a run are loaded before its commit");
+      const change = run.changes.get(key);
+      return { key, base, next: change === undefined ? "unchanged" : change.next };
+    });
+    const meter = this.#jobs[0]?.call.meter;
+    meter?.begin();
+    commits.commit(branches, this.#ageMs(), clock.tick() + requestTicks, (outcome) => {
+      meter?.end();
+      this.#onCommitted(run, branches, outcome);
+    });
+  }
+
+  #onCommitted(run: RunResult, branches: readonly Branch[], outcome: CommitOutcome): void {
+    const { pages } = this.#parts;
+    if (outcome.status === "ok") {
+      if (run.garbage.length > 0) pages.free(run.garbage);
+      for (const [at, { key, base }] of branches.entries()) this.#loads.put(key, outcome.states[at] ?? base);
+      const used = this.#claimed.length === 0 ? null : new Set(run.usedKeys);
+      if (used !== null) this.#claimed = this.#claimed.filter((key) => !used.has(key));
+      this.#succeed(run);
+      return;
+    }
+    // After an unknown outcome either root may be the current one, so all pages stay (C19).
+    if (outcome.status !== "unknown" && run.pages.length > 0) pages.discard(run.pages);
+    if (outcome.status === "lost") this.#lose(run, outcome.keys);
+    else if (outcome.status === "too-large")
+      this.#failAlone({ status: "thrown", error: new LimitError(outcome.message) });
+    else if (outcome.status === "not-applied" && (run.usedKeys.length > 1 || outcome.code === "DISKFULL")) {
+      this.#failAlone(outcome);
+    }
+    // A call whose change may have been applied never runs again (C9).
+    else this.#end((at) => (run.calls[at]?.isChange === true ? outcome : null));
+  }
+
+  /** After a second loss a job claims all its keys, because it could otherwise lose once on each of them (C11). */
+  #lose(run: RunResult, keys: readonly Key[]): void {
+    const lost = new Set([...keys, ...this.#claimed]);
+    const tookMs = this.#parts.clock.tick() - this.#sinceTick;
+    for (const [at, job] of this.#jobs.entries()) {
+      const used = run.calls[at]?.keys ?? [];
+      job.contested = ++job.losses > 1 ? used : used.filter((key) => lost.has(key));
+      job.claimMs = Math.min(MAX_CLAIM_MS, Math.max(MIN_CLAIM_MS, 2 * tookMs, 2 * job.claimMs));
+    }
+    this.#end(() => null);
+  }
+
+  /** The failure may be that of only one call. So the calls of a larger batch run again, each alone. */
+  #failAlone(failure: CallFailure): void {
+    for (const job of this.#jobs) job.isAlone = true;
+    this.#end(() => (this.#jobs.length === 1 ? failure : null));
+  }
+
+  #succeed(run: RunResult): void {
+    this.#end((at) => {
+      const call = run.calls[at];
+      if (call === undefined) return null;
+      return call.isThrown ? { status: "thrown", error: call.value } : { status: "ok", result: call.value };
+    }, this.#loads.states);
+  }
+
+  #end(outcomeOf: (index: number) => CallOutcome | null, states: Ending["states"] = null): void {
+    if (this.#claimed.length > 0) this.#parts.commits.release(this.#claimed);
+    this.#owner.onEnded({ outcomes: this.#jobs.map((_, at) => outcomeOf(at)), run: this.#run, states });
+  }
+}
+
+function needsUpgrade({ usedKeys, changes }: RunResult): boolean {
+  return usedKeys.length > 1 || [...changes.values()].some(({ next }) => next !== null && next.kind !== "string");
+}

@@ -1,0 +1,126 @@
+/**
+ * Forms batches (C10). Each key has a queue of jobs, and belongs to at most one batch at a time. A job joins a batch when
+ * it is the first in all its queues. All queues are in the order of arrival, so jobs never wait for each other in a cycle.
+ */
+import type { Key } from "../base/key.js";
+import { TransientMap } from "../base/transient-map.js";
+import type { Job } from "./job.js";
+import { MAX_BATCH_BYTES, MAX_BATCH_CALLS, MAX_BATCH_KEYS } from "./limits.js";
+
+export interface Batch {
+  readonly jobs: Job[];
+  /** The queues that it holds. */
+  readonly held: Key[];
+  bytes: number;
+}
+
+interface KeyQueue {
+  readonly jobs: Job[];
+  holder: Batch | null;
+}
+
+export class BatchQueue {
+  readonly #queues = new TransientMap<Key, KeyQueue>();
+  /** Jobs that may have become the first in all their queues. */
+  #candidates = new Set<Job>();
+
+  get hasCandidates(): boolean {
+    return this.#candidates.size > 0;
+  }
+
+  /** A batch holds the key, or jobs wait for it. */
+  has(key: Key): boolean {
+    return this.#queues.has(key);
+  }
+
+  waitingFor(key: Key): number {
+    return this.#queues.get(key)?.jobs.length ?? 0;
+  }
+
+  /** A job that returns gets its old place. */
+  add(job: Job): void {
+    for (const key of job.queues) {
+      const { jobs } = this.#queueOf(key);
+      if ((jobs.at(-1)?.number ?? 0) < job.number) jobs.push(job);
+      else
+        jobs.splice(
+          jobs.findIndex(({ number }) => number > job.number),
+          0,
+          job,
+        );
+    }
+    this.#candidates.add(job);
+  }
+
+  /** Removes and returns all batches that can begin. */
+  takeBatches(): Batch[] {
+    const candidates = this.#candidates;
+    this.#candidates = new Set();
+    const batches: Batch[] = [];
+    for (const job of candidates) if (this.#isNext(job, null)) batches.push(this.#gather(job));
+    return batches;
+  }
+
+  /** Gives the batch a key that no job has declared, unless another batch has it. The commit checks it either way. */
+  hold(batch: Batch, key: Key): void {
+    const queue = this.#queueOf(key);
+    if (queue.holder !== null) return;
+    queue.holder = batch;
+    batch.held.push(key);
+  }
+
+  release({ held }: Batch): void {
+    for (const key of held) {
+      const queue = this.#queueOf(key);
+      queue.holder = null;
+      if (queue.jobs[0] === undefined) this.#queues.delete(key);
+      else this.#candidates.add(queue.jobs[0]);
+    }
+  }
+
+  #gather(first: Job): Batch {
+    const batch: Batch = { jobs: [], held: [], bytes: 0 };
+    const next = [first];
+    for (const job of next) {
+      if (!this.#isNext(job, batch) || !fits(job, batch)) continue;
+      batch.jobs.push(job);
+      batch.bytes += job.call.bytes ?? 0;
+      for (const key of job.queues) {
+        this.hold(batch, key);
+        const { jobs } = this.#queueOf(key);
+        jobs.shift();
+        if (jobs[0] !== undefined && jobs[0] !== next.at(-1)) next.push(jobs[0]);
+      }
+    }
+    return batch;
+  }
+
+  /** Begins with the queue that failed last, so that a job with many keys is usually refused at once. */
+  #isNext(job: Job, batch: Batch | null): boolean {
+    const { queues } = job;
+    for (let checked = 0; checked < queues.length; checked++) {
+      const key = queues[job.heldAt];
+      const queue = key === undefined ? undefined : this.#queues.get(key);
+      if (queue?.jobs[0] !== job || (queue.holder !== null && queue.holder !== batch)) return false;
+      job.heldAt = (job.heldAt + 1) % queues.length;
+    }
+    return true;
+  }
+
+  #queueOf(key: Key): KeyQueue {
+    let queue = this.#queues.get(key);
+    if (queue === undefined) {
+      queue = { jobs: [], holder: null };
+      this.#queues.set(key, queue);
+    }
+    return queue;
+  }
+}
+
+function fits({ call, isAlone, queues }: Job, { jobs, held, bytes }: Batch): boolean {
+  const [first] = jobs;
+  if (first === undefined) return true;
+  if (isAlone || first.isAlone || call.thread !== first.call.thread) return false;
+  const isSmall = held.length + queues.length <= MAX_BATCH_KEYS && bytes + (call.bytes ?? 0) <= MAX_BATCH_BYTES;
+  return isSmall && jobs.length < MAX_BATCH_CALLS;
+}

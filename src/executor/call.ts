@@ -1,0 +1,82 @@
+/** What callers give to the executor, and what they get back. */
+import type { Key } from "../base/key.js";
+import type { Keyspace } from "../values/keyspace.js";
+import type { RefuseCode } from "../values/operation.js";
+import type { TreeLimits } from "../values/structures/tree.js";
+import type { RunResult } from "./run.js";
+import type { RunInput } from "./workspace.js";
+
+export interface Call<Result = unknown> {
+  /** The keys that are loaded before the first run. The call may use others too. */
+  readonly keys: readonly Key[];
+  /** "write" calls of a node take effect in the order of their arrival, for each of their `keys`. */
+  readonly access: "read" | "write";
+  /** Calls with the same sequence keep their order, whatever their keys. It must not be the name of a client's key. */
+  readonly sequence?: Key | undefined;
+  /** The size of its arguments. */
+  readonly bytes?: number;
+  run(keyspace: Keyspace): Result;
+  readonly wait?: Wait<Result> | undefined;
+  /** Where the call can run instead of `run`, so that it can share a batch with a call that needs this thread. */
+  readonly thread?: RunThread;
+  readonly needsThread?: boolean;
+  /** Counts the loads and commits of batches that begin with this call. */
+  readonly meter?: Meter | undefined;
+}
+
+/** The call runs again whenever one of its keys changes, until its result is final (C21). */
+export interface Wait<Result> {
+  /** After this time the last result is final; 0 = never. */
+  readonly timeoutMs: number;
+  /** Called once with each confirmed result. */
+  until(result: Result): boolean;
+}
+
+export interface Meter {
+  begin(): void;
+  end(): void;
+}
+
+export type CallFailure =
+  /** The call threw, or is past a limit. Nothing was changed. */
+  | { readonly status: "thrown"; readonly error: unknown }
+  | { readonly status: "not-applied"; readonly code: RefuseCode; readonly message: string }
+  /** All of it was applied, or nothing, or all of it will be. */
+  | { readonly status: "unknown"; readonly message: string };
+
+export type CallOutcome<Result = unknown> = { readonly status: "ok"; readonly result: Result } | CallFailure;
+
+export interface CallHandle {
+  /** A result of the call was not final, and it has not ended. */
+  readonly isWaiting: boolean;
+  /** Has the effect of the timeout. A run that is under way can still succeed (C23). */
+  cancel(): void;
+}
+
+/** Thrown for a call that an older release could not follow. */
+export class NeedsUpgrade extends Error {
+  constructor() {
+    super("several keys and structures need this release on all nodes of the cluster; nothing was changed");
+  }
+}
+
+export interface ThreadRun {
+  readonly input: RunInput;
+  readonly limits: TreeLimits;
+  /** The pages that earlier runs of the batch have missed. */
+  readonly pages: ReadonlyMap<Key, Uint8Array>;
+}
+
+export type ThreadAnswer =
+  | { readonly status: "ran"; readonly result: RunResult }
+  /** `hasMissed`: a missing key or page may have led the run astray. */
+  | { readonly status: "stopped"; readonly error: Error; readonly hasMissed: boolean }
+  /** The run waited too long, and did not begin. */
+  | { readonly status: "late" };
+
+/** Runs calls outside of the node's event loop. */
+export interface RunThread {
+  /** The time since its first start ended. Calls do not run out of time while it starts. */
+  readonly readyForMs: number;
+  run(run: ThreadRun, calls: readonly Call[], done: (answer: ThreadAnswer) => void): void;
+}

@@ -1,0 +1,83 @@
+/** The working copy of one key during a run. It opens the key's tree only if a call asks for it. */
+import type { Key } from "../base/key.js";
+import type { Content, KeyState, Kind, StructureKind } from "../values/content.js";
+import { WrongKind } from "../values/errors.js";
+import { NO_EXPIRY } from "../values/operation.js";
+import { type PageSource, Tree } from "../values/structures/tree.js";
+
+export const NO_BYTES = new Uint8Array(0);
+
+export class Draft {
+  readonly key: Key;
+  /** Undefined: the key was not loaded, and counts as absent (C8). */
+  readonly base: KeyState | undefined;
+  /** A string, or a root that does not yet include the changes of `tree`. */
+  value: Uint8Array;
+  expiryMs: number;
+  tree: Tree | null = null;
+  /** The value does not descend from that of `base`. */
+  isReplaced = false;
+  /** A call has seen the stamp, so a change must raise it. */
+  isStampShown = false;
+  /** The latest call and command that used the key, and `revision` before that call. */
+  call = -1;
+  command = -1;
+  revisionBefore = 0;
+  /** The latest call that changed the key; -1 = none. */
+  changedBy = -1;
+  #kind: Kind | null;
+  #edits = 0;
+
+  constructor(key: Key, base: KeyState | undefined) {
+    this.key = key;
+    this.base = base;
+    this.#kind = base?.content?.kind ?? null;
+    this.value = base?.content?.value ?? NO_BYTES;
+    this.expiryMs = base?.content?.expiryMs ?? NO_EXPIRY;
+  }
+
+  /** Rises with every change, from 0. */
+  get revision(): number {
+    return this.#edits + (this.tree?.changes ?? 0);
+  }
+
+  /** Null: the key is absent. */
+  get kind(): Kind | null {
+    const { tree } = this;
+    if (tree === null) return this.#kind;
+    const exists = this.#kind === "stream" || this.#kind === "log" ? tree.meta !== "" : tree.size > 0;
+    return exists ? this.#kind : null;
+  }
+
+  openTree(kind: StructureKind, pages: PageSource): Tree {
+    if (this.#kind === kind) return (this.tree ??= Tree.open(this.value, pages));
+    if (this.kind !== null) throw new WrongKind();
+    this.#reset(null);
+    this.#kind = kind;
+    this.tree = Tree.open(null, pages);
+    return this.tree;
+  }
+
+  dropEmptyTree(): void {
+    if (this.tree !== null && this.kind === null) this.#reset(null);
+  }
+
+  replace(content: Content | null): void {
+    if (content !== null || this.kind !== null) this.#edits++;
+    this.#reset(content);
+  }
+
+  setExpiry(expiryMs: number): void {
+    this.#edits++;
+    this.expiryMs = expiryMs;
+  }
+
+  #reset(content: Content | null): void {
+    this.#edits = this.revision;
+    this.tree = null;
+    this.isReplaced = true;
+    this.#kind = content?.kind ?? null;
+    this.value = content?.value ?? NO_BYTES;
+    this.expiryMs = content?.expiryMs ?? NO_EXPIRY;
+  }
+}

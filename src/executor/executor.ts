@@ -1,0 +1,260 @@
+/**
+ * The executor of a node: it runs calls on copies of their keys, and commits the result on condition that no key has
+ * changed (optimistic concurrency control). docs/executor.md has the rules.
+ *
+ * This file moves jobs between their three places: the queues (batch-queue.ts), an attempt (attempt.ts) and the parking
+ * (parking.ts). The executor knows neither groups nor Paxos nor the protocols of clients.
+ */
+import type { Key } from "../base/key.js";
+import type { KeyState } from "../values/content.js";
+import { Attempt, type AttemptParts, type Ending, LATE } from "./attempt.js";
+import { type Batch, BatchQueue } from "./batch-queue.js";
+import type { Call, CallFailure, CallHandle, CallOutcome } from "./call.js";
+import { Job } from "./job.js";
+import { MAX_CALL_KEYS, MAX_WAITING_CALLS, tooManyKeys } from "./limits.js";
+import { Parking, type Sighting } from "./parking.js";
+import { RecentStates } from "./recent-states.js";
+import type { RunResult } from "./run.js";
+import type { KeyEvent } from "./workspace.js";
+
+/** Timers cannot be longer than 2^31 ms. */
+const LONGEST_TIMER_MS = 2 ** 30;
+
+const CLOSED: CallFailure = { status: "not-applied", code: "FAILED", message: "the node is closing" };
+const TOO_MANY_WAIT: CallFailure = {
+  status: "not-applied",
+  code: "BUSY",
+  message: "too many clients wait for keys, try again later",
+};
+
+export interface ExecutorParts extends Pick<AttemptParts, "commits" | "pages" | "clock" | "random" | "requestTicks"> {
+  readonly wallMs: () => number;
+  readonly maxValueBytes: () => number;
+  /** True if `onChange` is called for the key. */
+  readonly holds: (key: Key) => boolean;
+}
+
+export class Executor {
+  /** Gets the keyspace events of each commit. While it is null, none are recorded. */
+  onEvents: ((events: readonly KeyEvent[]) => void) | null = null;
+  /** A call may soon wait for this key. If the node does not hold it, somebody should report its changes to `check`. */
+  onWatched: (key: Key) => void = () => undefined;
+  /** Calls that have found nothing, and wait. */
+  waiting = 0;
+  /** Reads of a structure that lacked a page. */
+  damagedReads = 0;
+  readonly #parts: ExecutorParts;
+  readonly #attemptParts: AttemptParts;
+  readonly #queue = new BatchQueue();
+  readonly #recent = new RecentStates();
+  readonly #parking: Parking;
+  /** Jobs that begin in the next turn, without a place in the queues. */
+  #readers: Job[] = [];
+  #jobs = 0;
+  #isScheduled = false;
+  #isClosed = false;
+
+  constructor(parts: ExecutorParts) {
+    this.#parts = parts;
+    this.#parking = new Parking({ ...parts, wake: (job) => this.#wake(job), onWatched: (key) => this.onWatched(key) });
+    this.#attemptParts = {
+      ...parts,
+      settings: () => ({
+        nowMs: parts.wallMs(),
+        maxValueBytes: parts.maxValueBytes(),
+        recordsEvents: this.onEvents !== null,
+      }),
+      recent: (key) => this.#recent.get(key, parts.wallMs),
+      onDamaged: () => this.damagedReads++,
+    };
+  }
+
+  /** False while a node may run an older release. Then a call can use only one key, with a string. */
+  get isEnabled(): boolean {
+    return this.#parts.commits.isEnabled;
+  }
+
+  get watchedKeys(): readonly Key[] {
+    return this.#parking.keys;
+  }
+
+  /** True while a call that may change the key is under way. */
+  isBusy(key: Key): boolean {
+    return this.#queue.has(key);
+  }
+
+  /** True if a change of the key has woken calls that have not run yet. */
+  hasWoken(key: Key): boolean {
+    return this.#parking.hasWoken(key);
+  }
+
+  /** Calls `done` once, never during this call. */
+  submit<Result>(call: Call<Result>, done: (outcome: CallOutcome<Result>) => void): CallHandle {
+    const { clock } = this.#parts;
+    // A job only gets results of its own call.
+    const job = new Job(call, done as Job["done"], ++this.#jobs, clock.tick(), this.#onCancel);
+    const refusal = this.#refusal(job);
+    if (refusal !== null) {
+      clock.defer(() => done(refusal));
+      return job;
+    }
+    if (call.wait !== undefined) {
+      this.#parking.register(job, job.keys);
+      if (call.wait.timeoutMs > 0) this.#cancelAfter(job, call.wait.timeoutMs);
+    }
+    this.#enqueue(job);
+    return job;
+  }
+
+  /** The node has learned of a change. */
+  onChange(key: Key, stamp: number, exists: boolean): void {
+    this.#recent.onChange(key, stamp);
+    this.#parking.observe(key, stamp, exists);
+  }
+
+  /** The key may have changed. It is read if calls wait for it. */
+  check(key: Key): void {
+    this.#parking.check(key);
+  }
+
+  /** Refuses all calls that are not in an attempt. */
+  close(): void {
+    this.#isClosed = true;
+    for (const job of this.#parking.jobs) if (this.#parking.isParked(job)) this.#finish(job, CLOSED);
+  }
+
+  #refusal({ call, keys }: Job): CallFailure | null {
+    if (this.#isClosed) return CLOSED;
+    if (keys.length > MAX_CALL_KEYS) return { status: "thrown", error: tooManyKeys() };
+    return call.wait !== undefined && this.#parking.size >= MAX_WAITING_CALLS ? TOO_MANY_WAIT : null;
+  }
+
+  #cancelAfter(job: Job, delayMs: number): void {
+    job.timer = this.#parts.clock.after(Math.ceil(Math.min(delayMs, LONGEST_TIMER_MS)), () => {
+      if (delayMs > LONGEST_TIMER_MS) this.#cancelAfter(job, delayMs - LONGEST_TIMER_MS);
+      else job.cancel();
+    });
+  }
+
+  readonly #onCancel = (job: Job): void => {
+    if (job.provisional !== null && this.#parking.isParked(job)) this.#finish(job, job.provisional);
+  };
+
+  #wake(job: Job): void {
+    job.sinceTick = this.#parts.clock.tick();
+    this.#enqueue(job);
+  }
+
+  /** A reader queues behind woken calls, so that it does not see an element that a blocked client is about to take. */
+  #enqueue(job: Job): void {
+    const { access, sequence } = job.call;
+    const isFree = access === "read" && sequence === undefined && job.losses === 0;
+    if (isFree && !job.keys.some((key) => this.#parking.hasWoken(key))) this.#readers.push(job);
+    else this.#queue.add(job);
+    this.#schedule();
+  }
+
+  /** Batches are formed at the end of the turn, when all calls that arrived together are known. */
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#parts.clock.defer(this.#beginAll);
+  }
+
+  readonly #beginAll = (): void => {
+    this.#isScheduled = false;
+    const tick = this.#parts.clock.tick();
+    const readers = this.#readers;
+    this.#readers = [];
+    this.#recent.age(tick);
+    for (const job of readers) this.#begin([job], null, tick);
+    for (const batch of this.#queue.takeBatches()) this.#begin(batch.jobs, batch, tick);
+  };
+
+  #begin(all: readonly Job[], batch: Batch | null, tick: number): void {
+    const jobs = all.filter((job) => {
+      const outcome = this.#outcomeWithoutRun(job, tick);
+      if (outcome !== null) this.#finish(job, outcome);
+      return outcome === null;
+    });
+    if (jobs.length === 0) {
+      this.#release(batch);
+      return;
+    }
+    new Attempt(this.#attemptParts, jobs, {
+      onMissed: (key) => {
+        if (batch !== null) this.#queue.hold(batch, key);
+      },
+      onEnded: (ending) => this.#onEnded(jobs, batch, ending),
+    }).begin();
+  }
+
+  #outcomeWithoutRun({ call, provisional, isCancelled, sinceTick }: Job, tick: number): CallOutcome | null {
+    if (this.#isClosed) return CLOSED;
+    if (provisional !== null) return isCancelled ? provisional : null;
+    const { requestTicks } = this.#parts;
+    return tick - sinceTick > requestTicks && (call.thread?.readyForMs ?? Infinity) > requestTicks ? LATE : null;
+  }
+
+  #release(batch: Batch | null): void {
+    if (batch === null) return;
+    this.#queue.release(batch);
+    if (this.#queue.hasCandidates) this.#schedule();
+  }
+
+  #onEnded(jobs: readonly Job[], batch: Batch | null, { outcomes, run, states }: Ending): void {
+    for (const key of run?.usedKeys ?? []) this.#learn(key, states?.get(key), batch !== null);
+    if (states !== null && run !== null && run.events.length > 0) this.onEvents?.(run.events);
+    for (const [at, job] of jobs.entries()) {
+      const outcome = outcomes[at] ?? null;
+      if (outcome === null) {
+        job.expect(run?.calls[at]?.keys.slice(0, MAX_CALL_KEYS) ?? []);
+        this.#enqueue(job);
+      } else if (outcome.status !== "ok" || job.call.wait?.until(outcome.result) !== false) this.#finish(job, outcome);
+      else if (job.isCancelled || run === null || states === null) this.#finish(job, outcome);
+      else if (this.#isClosed) this.#finish(job, CLOSED);
+      else this.#park(job, outcome, seenBy(at, run, states));
+    }
+    this.#release(batch);
+  }
+
+  /** The state of a key of another group is kept only for the next batch, because nothing reports its changes. */
+  #learn(key: Key, state: KeyState | undefined, isQueued: boolean): void {
+    if (state === undefined) {
+      this.#recent.delete(key);
+      return;
+    }
+    this.onChange(key, state.stamp, state.content !== null);
+    if (isQueued && (this.#queue.waitingFor(key) > 0 || this.#parts.holds(key))) this.#recent.set(key, state);
+  }
+
+  #park(job: Job, outcome: CallOutcome, seen: ReadonlyMap<Key, Sighting>): void {
+    if (job.provisional === null) this.waiting++;
+    job.provisional = outcome;
+    job.contested = [];
+    job.losses = 0;
+    job.claimMs = 0;
+    this.#parking.park(job, seen);
+  }
+
+  #finish(job: Job, outcome: CallOutcome): void {
+    if (job.call.wait !== undefined) {
+      if (job.provisional !== null) this.waiting--;
+      job.provisional = null;
+      job.timer?.cancel();
+      this.#parking.remove(job);
+    }
+    job.done(outcome);
+  }
+}
+
+/** What a call of a confirmed run has seen of its keys. It has not seen the changes of the calls after it. */
+function seenBy(index: number, run: RunResult, states: ReadonlyMap<Key, KeyState>): ReadonlyMap<Key, Sighting> {
+  const seen = new Map<Key, Sighting>();
+  for (const key of run.calls[index]?.keys ?? []) {
+    const { stamp = 0, content = null } = states.get(key) ?? {};
+    const isOvertaken = (run.changes.get(key)?.call ?? -1) > index;
+    seen.set(key, isOvertaken ? { stamp: stamp - 1, exists: true } : { stamp, exists: content !== null });
+  }
+  return seen;
+}

@@ -1,0 +1,59 @@
+/** A call inside the executor, with what its earlier attempts have shown. */
+import type { TimerHandle } from "../base/clock.js";
+import type { Key } from "../base/key.js";
+import type { Call, CallHandle, CallOutcome } from "./call.js";
+
+const NO_KEYS: readonly Key[] = [];
+
+export class Job implements CallHandle {
+  readonly call: Call;
+  readonly done: (outcome: CallOutcome) => void;
+  /** Rises in the order of arrival. */
+  readonly number: number;
+  /** When it arrived or was woken. */
+  sinceTick: number;
+  /** The keys to load: the declared ones, and those that its last run used. */
+  keys: readonly Key[] = NO_KEYS;
+  /** The queues in which it waits: `keys`, and its sequence. */
+  queues: readonly Key[] = NO_KEYS;
+  /** The index of the queue that held it back last. */
+  heldAt = 0;
+  /** The keys on which it has lost, which the next attempt claims (C11). */
+  contested: readonly Key[] = NO_KEYS;
+  claimMs = 0;
+  losses = 0;
+  /** A batch with this job failed as a whole. */
+  isAlone = false;
+  stopsAtMiss = false;
+  /** The last result, if it was not final. */
+  provisional: CallOutcome | null = null;
+  timer: TimerHandle | null = null;
+  isCancelled = false;
+  readonly #onCancel: (job: Job) => void;
+
+  constructor(call: Call, done: Job["done"], number: number, tick: number, onCancel: (job: Job) => void) {
+    this.call = call;
+    this.done = done;
+    this.number = number;
+    this.sinceTick = tick;
+    this.#onCancel = onCancel;
+    this.expect(NO_KEYS);
+  }
+
+  get isWaiting(): boolean {
+    return this.provisional !== null;
+  }
+
+  cancel(): void {
+    this.isCancelled = true;
+    this.#onCancel(this);
+  }
+
+  /** The next run will probably use these keys. The job must not be in a queue. */
+  expect(used: readonly Key[]): void {
+    const { keys, sequence } = this.call;
+    this.keys = keys.length <= 1 && used.length === 0 ? keys : [...new Set(keys.concat(used))];
+    this.queues = sequence === undefined ? this.keys : [...this.keys, sequence];
+    this.heldAt = 0;
+  }
+}

@@ -1,0 +1,171 @@
+/** The states and pages that one attempt has loaded (C7, C17). It loads in portions, and stops at the limit of bytes. */
+import type { Key } from "../base/key.js";
+import type { KeyState } from "../values/content.js";
+import {
+  decodePage,
+  type Garbage,
+  type NewPage,
+  type Page,
+  type PageCache,
+  type PageNames,
+  type PageSource,
+  type TreeLimits,
+} from "../values/structures/tree.js";
+import type { CallFailure, Meter } from "./call.js";
+import { MAX_CALL_BYTES } from "./limits.js";
+import type { Commits, Loaded } from "./transactions/commits.js";
+
+const PORTION = 128;
+
+export type Refusal = Extract<CallFailure, { status: "not-applied" }>;
+export type How = "past" | "strong" | { readonly ageMs: number; readonly claimMs: number };
+type PageRefusal = Pick<Refusal, "code" | "message">;
+
+/** What attempts need of the node's pages. No callback runs during the call that brought it. */
+export interface PageStore {
+  readonly cache: PageCache;
+  readonly names: PageNames;
+  readonly limits: TreeLimits;
+  /** Null: the page does not exist. */
+  load(names: readonly Key[], done: (all: readonly (Uint8Array | null | PageRefusal)[]) => void): void;
+  write(pages: readonly NewPage[], done: (refusal: PageRefusal | null) => void): void;
+  /** The pages that a commit has replaced. */
+  free(garbage: readonly Garbage[]): void;
+  /** The pages of an attempt that certainly failed. */
+  discard(pages: readonly NewPage[]): void;
+}
+
+export class Loads implements PageSource {
+  readonly states = new Map<Key, KeyState>();
+  /** Keys whose state was current at some moment of this attempt. */
+  readonly strong = new Set<Key>();
+  /** Keys that could not be read, or whose pages could not. */
+  readonly refused = new Map<Key, Refusal>();
+  /** They stay here, because the cache can drop them before the next run. */
+  readonly pages = new Map<Key, Uint8Array>();
+  readonly #commits: Commits;
+  readonly #store: PageStore;
+  readonly #meter: Meter | undefined;
+  #bytes = 0;
+
+  constructor(commits: Commits, store: PageStore, meter: Meter | undefined) {
+    this.#commits = commits;
+    this.#store = store;
+    this.#meter = meter;
+  }
+
+  /** A single value is never too large. */
+  get isTooLarge(): boolean {
+    return this.#bytes > MAX_CALL_BYTES && this.states.size + this.pages.size > 1;
+  }
+
+  get(name: Key): Page | undefined {
+    const cached = this.#store.cache.get(name);
+    const bytes = cached === undefined ? this.pages.get(name) : undefined;
+    if (bytes === undefined) return cached;
+    const page = decodePage(bytes);
+    this.#store.cache.set(name, page);
+    return page;
+  }
+
+  put(key: Key, state: KeyState): void {
+    this.#bytes += (state.content?.value.length ?? 0) - (this.states.get(key)?.content?.value.length ?? 0);
+    this.states.set(key, state);
+  }
+
+  /** `done` gets the keys that had another stamp here before. After a refusal, the later portions count as refused. */
+  loadKeys(keys: readonly Key[], how: How, done: (changed: readonly Key[]) => void): void {
+    const changed: Key[] = [];
+    const loadFrom = (from: number): void => {
+      if (from >= keys.length || this.isTooLarge) {
+        done(changed);
+        return;
+      }
+      const portion = keys.length <= PORTION ? keys : keys.slice(from, from + PORTION);
+      this.#ask(portion, how, (all) => {
+        let refusal: Refusal | null = null;
+        for (const [at, key] of portion.entries()) refusal = this.#take(key, all[at], changed) ?? refusal;
+        if (refusal !== null) for (const key of keys.slice(from + PORTION)) this.#refuse(key, refusal);
+        loadFrom(refusal === null ? from + PORTION : keys.length);
+      });
+    };
+    loadFrom(0);
+  }
+
+  /** `wanted` has the owner of each page. `done` gets the owners of the pages that do not exist. */
+  loadPages(wanted: ReadonlyMap<Key, Key>, done: (incomplete: readonly Key[]) => void): void {
+    const all = [...wanted];
+    const incomplete = new Set<Key>();
+    const loadFrom = (from: number): void => {
+      const portion = all.slice(from, from + PORTION).filter(([, owner]) => !this.refused.has(owner));
+      if (portion.length === 0 || incomplete.size > 0 || this.isTooLarge) {
+        done([...incomplete]);
+        return;
+      }
+      const names = portion.map(([name]) => name);
+      this.#store.load(names, (loaded) => {
+        for (const [at, [name, owner]] of portion.entries()) {
+          const page = loaded[at] ?? null;
+          if (page === null) incomplete.add(owner);
+          else if (page instanceof Uint8Array) {
+            this.pages.set(name, page);
+            this.#bytes += page.length;
+          } else this.#refuse(owner, { status: "not-applied", code: page.code, message: page.message });
+        }
+        loadFrom(from + PORTION);
+      });
+    };
+    loadFrom(0);
+  }
+
+  /**
+   * `missed` and the leaves of the same parents. A script that walks through a structure misses one page in each run, and
+   * would otherwise run as often as the structure has pages.
+   */
+  withNeighbours(missed: ReadonlyMap<Key, Key>): ReadonlyMap<Key, Key> {
+    const wanted = new Map(missed);
+    if (this.#bytes > MAX_CALL_BYTES / 4) return wanted;
+    for (const name of this.pages.keys()) {
+      const page = this.get(name);
+      if (page?.node.children.some(({ target }) => typeof target === "string" && missed.has(target)) !== true) continue;
+      for (const { target } of page.node.children) {
+        if (typeof target === "string" && !this.pages.has(target)) wanted.set(target, page.owner);
+      }
+    }
+    return wanted;
+  }
+
+  #ask(keys: readonly Key[], how: How, done: (all: readonly Loaded[]) => void): void {
+    const end = (all: readonly Loaded[]): void => {
+      this.#meter?.end();
+      done(all);
+    };
+    this.#meter?.begin();
+    if (typeof how === "string") this.#commits.load(keys, how, end);
+    else {
+      this.#commits.claim(keys, how.ageMs, how.claimMs, (all) => {
+        // A claim is a write. Calls that read or delete must work on a full disk too.
+        const isFull = all.some((loaded) => loaded.status === "refused" && loaded.code === "DISKFULL");
+        if (isFull) this.#commits.load(keys, "strong", end);
+        else end(all);
+      });
+    }
+  }
+
+  #take(key: Key, loaded: Loaded | undefined, changed: Key[]): Refusal | null {
+    if (loaded?.status !== "ok") {
+      const { code = "FAILED", message = "the answer was lost" } = loaded ?? {};
+      return this.#refuse(key, { status: "not-applied", code, message });
+    }
+    const before = this.states.get(key);
+    if (before !== undefined && before.stamp !== loaded.stamp) changed.push(key);
+    this.put(key, loaded);
+    if (loaded.isStrong) this.strong.add(key);
+    return null;
+  }
+
+  #refuse(key: Key, refusal: Refusal): Refusal {
+    this.refused.set(key, refusal);
+    return refusal;
+  }
+}

@@ -1,0 +1,178 @@
+/**
+ * Jobs that wait for a change of their keys (C21, C22). A job is registered before its first run, so a change between
+ * that run and its parking is not missed. Reports of changes can be lost, so each key is also read once a second.
+ */
+import type { Clock, TimerHandle } from "../base/clock.js";
+import type { Key } from "../base/key.js";
+import type { Job } from "./job.js";
+import type { Commits } from "./transactions/commits.js";
+
+const POLL_MS = 1000;
+/**
+ * Of the consumers that wait for a key to exist, this many are woken at first. Their number doubles while the key still
+ * exists. So one element does not cost a run of every consumer.
+ */
+const FIRST_WOKEN = 4;
+
+/** A state of a key, without its value. */
+export interface Sighting {
+  readonly stamp: number;
+  readonly exists: boolean;
+}
+
+interface Watched {
+  /** In the order of arrival, each with what it saw of the key; null while it is not parked. */
+  readonly jobs: Map<Job, Sighting | null>;
+  newest: Sighting;
+  quota: number;
+  /** The jobs that were woken, and have neither ended nor been parked again. */
+  readonly woken: Set<Job>;
+  read: "none" | "pending" | "again";
+}
+
+export interface ParkingParts {
+  readonly clock: Clock;
+  readonly commits: Pick<Commits, "load">;
+  readonly wake: (job: Job) => void;
+  /** A key has got its first job. */
+  readonly onWatched: (key: Key) => void;
+}
+
+export class Parking {
+  readonly #parts: ParkingParts;
+  readonly #watched = new Map<Key, Watched>();
+  readonly #keysOf = new Map<Job, Map<Key, Watched>>();
+  readonly #parked = new Set<Job>();
+  #timer: TimerHandle | null = null;
+
+  constructor(parts: ParkingParts) {
+    this.#parts = parts;
+  }
+
+  get size(): number {
+    return this.#keysOf.size;
+  }
+
+  get jobs(): readonly Job[] {
+    return [...this.#keysOf.keys()];
+  }
+
+  get keys(): readonly Key[] {
+    return [...this.#watched.keys()];
+  }
+
+  isParked(job: Job): boolean {
+    return this.#parked.has(job);
+  }
+
+  hasWoken(key: Key): boolean {
+    return this.#watched.size > 0 && (this.#watched.get(key)?.woken.size ?? 0) > 0;
+  }
+
+  register(job: Job, keys: Iterable<Key>): void {
+    const own = this.#keysOf.get(job) ?? new Map<Key, Watched>();
+    this.#keysOf.set(job, own);
+    for (const key of keys) {
+      const watched = this.#watched.get(key) ?? this.#watch(key);
+      own.set(key, watched);
+      watched.jobs.set(job, null);
+    }
+    this.#timer ??= this.#parts.clock.after(POLL_MS, () => this.#poll());
+  }
+
+  park(job: Job, seen: ReadonlyMap<Key, Sighting>): void {
+    this.register(job, seen.keys());
+    this.#parked.add(job);
+    const own = this.#keysOf.get(job) ?? [];
+    for (const [key, watched] of own) watched.jobs.set(job, seen.get(key) ?? null);
+    if ([...own].some(([, { jobs, newest }]) => isOutdated(jobs.get(job) ?? null, newest))) this.#wake(job);
+    else for (const [, watched] of own) this.#onReturned(job, watched);
+  }
+
+  remove(job: Job): void {
+    const own = this.#keysOf.get(job) ?? [];
+    this.#keysOf.delete(job);
+    this.#parked.delete(job);
+    for (const [, watched] of own) watched.jobs.delete(job);
+    for (const [key, watched] of own) {
+      if (watched.jobs.size === 0) this.#watched.delete(key);
+      else this.#onReturned(job, watched);
+    }
+    if (this.#keysOf.size > 0) return;
+    this.#timer?.cancel();
+    this.#timer = null;
+  }
+
+  /** The key has or had this state. */
+  observe(key: Key, stamp: number, exists: boolean): void {
+    const watched = this.#watched.size === 0 ? undefined : this.#watched.get(key);
+    if (watched === undefined || stamp <= watched.newest.stamp) return;
+    watched.newest = { stamp, exists };
+    if (!exists) watched.quota = FIRST_WOKEN;
+    this.#wakeOutdated(watched);
+  }
+
+  /** The key may have changed. */
+  check(key: Key): void {
+    const watched = this.#watched.get(key);
+    if (watched === undefined) return;
+    const isPending = watched.read !== "none";
+    watched.read = isPending ? "again" : "pending";
+    if (isPending) return;
+    const before = watched.newest;
+    this.#parts.commits.load([key], "strong", ([loaded]) => {
+      const isOld = watched.read === "again";
+      watched.read = "none";
+      if (loaded?.status === "ok" && loaded.stamp >= before.stamp)
+        this.observe(key, loaded.stamp, loaded.content !== null);
+      else {
+        // The jobs get the refusal themselves. Or the stamp has fallen, as after an accepted loss (P31).
+        watched.newest = UNSEEN;
+        for (const job of watched.jobs.keys()) this.#wake(job);
+      }
+      if (isOld) this.check(key);
+    });
+  }
+
+  #watch(key: Key): Watched {
+    const watched: Watched = { jobs: new Map(), newest: UNSEEN, quota: FIRST_WOKEN, woken: new Set(), read: "none" };
+    this.#watched.set(key, watched);
+    this.#parts.onWatched(key);
+    return watched;
+  }
+
+  #onReturned(job: Job, watched: Watched): void {
+    if (watched.woken.delete(job) && watched.woken.size === 0) this.#wakeOutdated(watched);
+  }
+
+  #wakeOutdated(watched: Watched): void {
+    let left = watched.quota;
+    for (const [job, seen] of watched.jobs) {
+      if (!isOutdated(seen, watched.newest)) continue;
+      const isConsumer = seen?.exists === false && job.call.access === "write";
+      if (!isConsumer || left-- > 0) this.#wake(job);
+    }
+    if (left < 0) watched.quota *= 2;
+  }
+
+  #wake(job: Job): void {
+    if (!this.#parked.delete(job)) return;
+    for (const { jobs, woken } of this.#keysOf.get(job)?.values() ?? []) {
+      jobs.set(job, null);
+      woken.add(job);
+    }
+    this.#parts.wake(job);
+  }
+
+  #poll(): void {
+    this.#timer = this.#parts.clock.after(POLL_MS, () => this.#poll());
+    for (const key of this.#watched.keys()) this.check(key);
+  }
+}
+
+const UNSEEN: Sighting = { stamp: -1, exists: false };
+
+/** A key that was absent and is absent again gives a job the same result. */
+function isOutdated(seen: Sighting | null, newest: Sighting): boolean {
+  return seen !== null && newest.stamp > seen.stamp && (seen.exists || newest.exists);
+}

@@ -1,0 +1,142 @@
+/**
+ * A run: a pure function from calls, states and pages to results, changes and misses (C6). Each call sees the changes of
+ * the calls before it.
+ */
+import type { Key } from "../base/key.js";
+import type { Content } from "../values/content.js";
+import type { Keyspace } from "../values/keyspace.js";
+import {
+  type Garbage,
+  garbageOf,
+  type NewPage,
+  PAGE_MISS,
+  type PageNames,
+  type TreeLimits,
+} from "../values/structures/tree.js";
+import type { Draft } from "./draft.js";
+import { MAX_CALL_BYTES, tooManyBytes } from "./limits.js";
+import { type Footprint, type KeyEvent, type RunInput, Workspace, type WorkspaceParts } from "./workspace.js";
+
+export interface RunParts extends WorkspaceParts {
+  readonly names: PageNames;
+  readonly limits: TreeLimits;
+}
+
+export interface CallResult extends Footprint {
+  /** What the call returned, or threw. */
+  readonly value: unknown;
+  readonly isThrown: boolean;
+}
+
+export interface Change {
+  readonly next: Content | null;
+  /** The index of the last call that changed the key. */
+  readonly call: number;
+}
+
+interface Writes {
+  readonly changes: Map<Key, Change>;
+  readonly pages: NewPage[];
+  /** What no root reaches after the commit. */
+  readonly garbage: Garbage[];
+}
+
+/** Plain data, which can be sent from a thread. */
+export interface RunResult extends Writes {
+  /** A run can end before its last call. */
+  readonly calls: readonly CallResult[];
+  readonly usedKeys: readonly Key[];
+  readonly missedKeys: readonly Key[];
+  /** With their owners. */
+  readonly missedPages: ReadonlyMap<Key, Key>;
+  /** The run must be repeated after its misses are loaded, even if all missed keys are absent. */
+  readonly isVoid: boolean;
+  /**
+   * The indexes of calls that failed after a change. There is no rollback within a run, so the run is of no use, and
+   * each of these calls must run alone.
+   */
+  readonly spoilers: readonly number[];
+  readonly events: readonly KeyEvent[];
+}
+
+export function runCalls(
+  input: RunInput,
+  parts: RunParts,
+  count: number,
+  runCall: (index: number, keyspace: Keyspace) => unknown,
+): RunResult {
+  const workspace = new Workspace(input, parts);
+  let calls: CallResult[] = [];
+  while (calls.length < count && workspace.takesMoreCalls) {
+    let value: unknown = null;
+    let isThrown = false;
+    try {
+      value = runCall(calls.length, workspace);
+    } catch (error) {
+      isThrown = error !== PAGE_MISS;
+      if (isThrown) value = error;
+    }
+    const { keys, isChange } = workspace.endCall();
+    calls.push({ keys, isChange, value, isThrown });
+  }
+  let writes: Writes | null = null;
+  try {
+    if (!workspace.isVoid && !calls.some(isSpoiler)) writes = sealAll(workspace, parts);
+  } catch (error) {
+    calls = calls.map((call) => (call.isChange ? { ...call, value: error, isThrown: true } : call));
+  }
+  const { changes, pages, garbage } = writes ?? noWrites();
+  const { missedKeys, missedPages, isVoid } = workspace;
+  const spoilers = writes !== null || calls.length === 1 ? [] : [...calls.keys()].filter((at) => isSpoiler(calls[at]));
+  const events = writes === null ? [] : workspace.events;
+  const usedKeys = [...workspace.drafts.keys()];
+  return { calls, usedKeys, missedKeys, missedPages, isVoid, spoilers, changes, pages, garbage, events };
+}
+
+/** The result of a single call that was stopped from outside. It may have used any of `keys`. */
+export function stoppedRun(keys: readonly Key[], error: unknown): RunResult {
+  const calls = [{ keys, isChange: false, value: error, isThrown: true }];
+  const misses = { missedKeys: [], missedPages: new Map<Key, Key>(), isVoid: false };
+  return { ...noWrites(), ...misses, calls, usedKeys: keys, spoilers: [], events: [] };
+}
+
+function isSpoiler(call: CallResult | undefined): boolean {
+  return call?.isThrown === true && call.isChange;
+}
+
+function noWrites(): Writes {
+  return { changes: new Map(), pages: [], garbage: [] };
+}
+
+function sealAll(workspace: Workspace, parts: RunParts): Writes {
+  const writes = noWrites();
+  for (const draft of workspace.drafts.values()) {
+    if (draft.revision === 0) continue;
+    const pagesBefore = writes.pages.length;
+    try {
+      seal(draft, parts, writes);
+    } catch (error) {
+      if (error !== PAGE_MISS) throw error;
+    }
+    // A page names the stamp on which its attempt depends, and a missed key has none yet (C15).
+    if (draft.base === undefined && writes.pages.length > pagesBefore) workspace.isVoid = true;
+  }
+  if (writes.pages.reduce((sum, { bytes }) => sum + bytes.length, 0) > MAX_CALL_BYTES) throw tooManyBytes();
+  return workspace.isVoid ? noWrites() : writes;
+}
+
+function seal(draft: Draft, { names, limits }: RunParts, { changes, pages, garbage }: Writes): void {
+  draft.dropEmptyTree();
+  const { key, kind, tree, expiryMs, base } = draft;
+  const old = base?.content ?? null;
+  if (old === null && kind === null && !draft.isStampShown) return;
+  let { value } = draft;
+  if (tree !== null && tree.changes > 0) {
+    const sealed = tree.seal({ owner: key, base: base?.stamp ?? 0, names, limits });
+    value = sealed.root;
+    for (const page of sealed.pages) pages.push(page);
+    for (const dropped of sealed.garbage) garbage.push(dropped);
+  }
+  if (old !== null && old.kind !== "string" && draft.isReplaced) garbage.push(...garbageOf(old.value));
+  changes.set(key, { next: kind === null ? null : { kind, value, expiryMs }, call: draft.changedBy });
+}

@@ -1,0 +1,275 @@
+/**
+ * The `Keyspace` of one run: copies of the loaded keys, and a record of what each call used, changed and missed. It
+ * sends and stores nothing, so it also works in the thread for scripts.
+ */
+import type { Key } from "../base/key.js";
+import { Random } from "../base/random.js";
+import type { KeyState, Kind, StructureKind } from "../values/content.js";
+import { LimitError, WrongKind } from "../values/errors.js";
+import { evaluate } from "../values/evaluate.js";
+import type { Keyspace } from "../values/keyspace.js";
+import { NO_EXPIRY, type Step } from "../values/operation.js";
+import type { StepAnswer } from "../values/steps.js";
+import { type Page, PAGE_MISS, type PageSource, type Tree } from "../values/structures/tree.js";
+import { Draft } from "./draft.js";
+import { MAX_BATCH_BYTES, MAX_CALL_BYTES, MAX_CALL_KEYS, tooManyBytes, tooManyKeys } from "./limits.js";
+
+const MAX_KEY_BYTES = 16 * 1024;
+
+/** What a run begins with. It is plain data, which can be sent to a thread. */
+export interface RunInput {
+  readonly states: ReadonlyMap<Key, KeyState>;
+  readonly nowMs: number;
+  readonly maxValueBytes: number;
+  /** The same in all runs of an attempt, so that a random choice does not miss other pages each time. */
+  readonly seed: number;
+  /** A key that was not loaded ends its call, as a missing page does. Otherwise it counts as absent (C8). */
+  readonly stopsAtMiss: boolean;
+  readonly recordsEvents: boolean;
+}
+
+export interface WorkspaceParts {
+  readonly pages: PageSource;
+  /** Called when a call lacks a key or a page. */
+  readonly onMiss?: () => void;
+}
+
+export type KeyEvent = readonly [key: Key, eventClass: string, event: string];
+
+/** What a call did. */
+export interface Footprint {
+  readonly keys: readonly Key[];
+  readonly isChange: boolean;
+}
+
+export class Workspace implements Keyspace {
+  readonly nowMs: number;
+  readonly maxValueBytes: number;
+  readonly drafts = new Map<Key, Draft>();
+  readonly missedKeys: Key[] = [];
+  /** With their owners. */
+  readonly missedPages = new Map<Key, Key>();
+  readonly events: KeyEvent[] = [];
+  /** The run must be repeated, even if all missed keys are absent. */
+  isVoid = false;
+  readonly #input: RunInput;
+  readonly #parts: WorkspaceParts;
+  #call = 0;
+  #command = 0;
+  #used: Draft[] = [];
+  #pagesRead: Set<Key> | null = null;
+  #random: Random | null = null;
+  #readBytes = 0;
+  #writtenBytes = 0;
+  #heldBytes = 0;
+  #hasShownNewStamp = false;
+
+  constructor(input: RunInput, parts: WorkspaceParts) {
+    this.nowMs = input.nowMs;
+    this.maxValueBytes = input.maxValueBytes;
+    this.#input = input;
+    this.#parts = parts;
+  }
+
+  /** False after a call has seen a new stamp: a further change of that key would get the same stamp. */
+  get takesMoreCalls(): boolean {
+    return !this.#hasShownNewStamp && this.#heldBytes < MAX_BATCH_BYTES && this.drafts.size < MAX_CALL_KEYS / 2;
+  }
+
+  endCall(): Footprint {
+    let isChange = false;
+    for (const draft of this.#used) {
+      if (draft.isStampShown && draft.revision > 0) this.#hasShownNewStamp = true;
+      if (draft.revision === draft.revisionBefore) continue;
+      isChange = true;
+      draft.changedBy = this.#call;
+    }
+    const keys = this.#used.map(({ key }) => key);
+    this.#call++;
+    this.#command++;
+    this.#used = [];
+    this.#pagesRead = null;
+    this.#random = null;
+    this.#heldBytes += this.#writtenBytes;
+    this.#readBytes = 0;
+    this.#writtenBytes = 0;
+    return { keys, isChange };
+  }
+
+  endCommand(): void {
+    this.#command++;
+  }
+
+  hold(bytes: number): void {
+    this.#heldBytes += bytes;
+  }
+
+  random(): number {
+    this.#random ??= new Random(this.#input.seed + this.#call);
+    return this.#random.next32() / 2 ** 32;
+  }
+
+  kindOf(key: Key): Kind | null {
+    return this.#use(key).kind;
+  }
+
+  tree(key: Key, kind: StructureKind): Tree {
+    return this.#use(key).openTree(kind, { get: (name) => this.#page(name, key) });
+  }
+
+  create(key: Key, kind: StructureKind): Tree {
+    this.delete(key);
+    return this.tree(key, kind);
+  }
+
+  string(key: Key): Uint8Array | null {
+    const { kind, value } = this.#use(key);
+    if (kind === null) return null;
+    if (kind !== "string") throw new WrongKind();
+    return value;
+  }
+
+  setString(key: Key, value: Uint8Array): void {
+    if (value.length > this.maxValueBytes) {
+      throw new LimitError(`string exceeds maximum allowed size (storage.maxValue is ${this.maxValueBytes} bytes)`);
+    }
+    this.#putString(this.#use(key), value, this.expiryOf(key));
+  }
+
+  apply(key: Key, step: Step): StepAnswer {
+    const draft = this.#use(key);
+    draft.dropEmptyTree();
+    const { kind, value, expiryMs } = draft;
+    const exists = kind !== null;
+    const live = { exists, kind: kind ?? "string", value, version: versionOf(draft), expiryMs };
+    if (step.kind === "read") return { kind: "read", live };
+    const evaluation = evaluate(step, live, this.nowMs);
+    if (evaluation.applied) {
+      const { next } = evaluation;
+      if (!next.exists) draft.replace(null);
+      else if (live.kind === "string" || step.kind === "set") this.#putString(draft, next.value, next.expiryMs);
+      else draft.setExpiry(next.expiryMs);
+    }
+    const refusal = evaluation.applied ? null : evaluation.reason;
+    return { kind: "write", refusal, result: evaluation.result, version: versionOf(draft) };
+  }
+
+  delete(key: Key): boolean {
+    const draft = this.#use(key);
+    const existed = draft.kind !== null;
+    draft.replace(null);
+    return existed;
+  }
+
+  expiryOf(key: Key): number {
+    const draft = this.#use(key);
+    return draft.kind === null ? NO_EXPIRY : draft.expiryMs;
+  }
+
+  setExpiry(key: Key, expiryMs: number): void {
+    const draft = this.#use(key);
+    if (draft.kind === null || draft.expiryMs === expiryMs) return;
+    if (expiryMs !== NO_EXPIRY && expiryMs <= this.nowMs) draft.replace(null);
+    else draft.setExpiry(expiryMs);
+  }
+
+  copy(from: Key, to: Key): void {
+    const { kind, value, expiryMs } = this.#use(from);
+    const target = this.#use(to);
+    if (from === to) return;
+    if (kind === null) target.replace(null);
+    else if (kind === "string") this.#putString(target, value, expiryMs);
+    else {
+      // A page belongs to one key, so the elements are copied (C16).
+      const source = this.tree(from, kind);
+      const elements = source.range(0, source.size);
+      const tree = this.create(to, kind);
+      for (const [sortKey, element] of elements) {
+        this.#countWritten(sortKey.length + element.length);
+        tree.add(sortKey, element);
+      }
+      tree.meta = source.meta;
+      target.setExpiry(expiryMs);
+    }
+  }
+
+  stampOf(key: Key): number {
+    const draft = this.#use(key);
+    this.isVoid ||= draft.base === undefined;
+    draft.isStampShown = true;
+    return stampOf(draft);
+  }
+
+  isUnchanged(key: Key, stamp: number): boolean {
+    const { base, revision } = this.#use(key);
+    this.isVoid ||= base === undefined;
+    return base === undefined || (revision === 0 && base.stamp === stamp);
+  }
+
+  notify(key: Key, eventClass: string, event: string): void {
+    if (this.#input.recordsEvents) this.events.push([key, eventClass, event]);
+  }
+
+  #putString(draft: Draft, value: Uint8Array, expiryMs: number): void {
+    const isRewritten = draft.revision > draft.revisionBefore && draft.kind === "string";
+    this.#countWritten(value.length - (isRewritten ? draft.value.length : 0));
+    draft.replace({ kind: "string", value, expiryMs });
+  }
+
+  #countWritten(bytes: number): void {
+    this.#writtenBytes += bytes;
+    if (this.#writtenBytes > Math.max(MAX_CALL_BYTES, this.maxValueBytes)) throw tooManyBytes();
+  }
+
+  #use(key: Key): Draft {
+    const draft = this.drafts.get(key) ?? this.#open(key);
+    if (draft.call !== this.#call) {
+      draft.call = this.#call;
+      draft.revisionBefore = draft.revision;
+      if (this.#used.push(draft) > MAX_CALL_KEYS) throw tooManyKeys();
+    }
+    if (draft.base === undefined && this.#input.stopsAtMiss) {
+      this.isVoid = true;
+      throw PAGE_MISS;
+    }
+    if (draft.command !== this.#command) draft.dropEmptyTree();
+    draft.command = this.#command;
+    return draft;
+  }
+
+  #open(key: Key): Draft {
+    if (key.length - 1 > MAX_KEY_BYTES) throw new LimitError(`key is too long (the limit is ${MAX_KEY_BYTES} bytes)`);
+    const draft = new Draft(key, this.#input.states.get(key));
+    this.drafts.set(key, draft);
+    if (draft.base === undefined) {
+      this.missedKeys.push(key);
+      this.#parts.onMiss?.();
+    }
+    return draft;
+  }
+
+  #page(name: Key, owner: Key): Page | undefined {
+    const page = this.#parts.pages.get(name);
+    if (page === undefined) {
+      this.missedPages.set(name, owner);
+      this.isVoid = true;
+      this.#parts.onMiss?.();
+      return undefined;
+    }
+    const read = (this.#pagesRead ??= new Set());
+    if (read.has(name)) return page;
+    read.add(name);
+    this.#readBytes += page.byteLength;
+    if (this.#readBytes > MAX_CALL_BYTES) throw tooManyBytes();
+    return page;
+  }
+}
+
+/** All changes of a run together raise the stamp by one. */
+function stampOf({ base, revision }: Draft): number {
+  return (base?.stamp ?? 0) + (revision > 0 ? 1 : 0);
+}
+
+function versionOf(draft: Draft): number {
+  return draft.kind === null ? 0 : stampOf(draft);
+}

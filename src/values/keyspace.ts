@@ -1,0 +1,50 @@
+/**
+ * The keys as a call sees them. A call is a pure function on this interface. It can run several times, and can see
+ * states that never existed together; only the result of a confirmed run leaves the executor (C6, C9).
+ */
+import type { Key } from "../base/key.js";
+import type { Kind, StructureKind } from "./content.js";
+import type { Step } from "./operation.js";
+import type { StepAnswer } from "./steps.js";
+import type { Tree } from "./structures/tree.js";
+
+export interface Keyspace {
+  /** The wall clock. It stands still during a run. */
+  readonly nowMs: number;
+  readonly maxValueBytes: number;
+  /** Uniform in [0, 1). */
+  random(): number;
+  /** Null: the key is absent. */
+  kindOf(key: Key): Kind | null;
+  /**
+   * The structure of a key, or an empty one if the key is absent. Throws WrongKind. The key exists while the tree has
+   * elements; a stream or a log exists while its tree has `meta`.
+   */
+  tree(key: Key, kind: StructureKind): Tree;
+  /** Replaces any value and its expiry by an empty tree. */
+  create(key: Key, kind: StructureKind): Tree;
+  /** Null: the key is absent. Throws WrongKind. The caller must not change the bytes. */
+  string(key: Key): Uint8Array | null;
+  /** Replaces a value of any kind, and keeps its expiry. */
+  setString(key: Key, value: Uint8Array): void;
+  /** Evaluates an operation as a proposer does. A caller that shows the version in the answer must call `stampOf`. */
+  apply(key: Key, step: Step): StepAnswer;
+  /** False: the key was absent. */
+  delete(key: Key): boolean;
+  /** 0 = none. */
+  expiryOf(key: Key): number;
+  /** A time in the past deletes the key. */
+  setExpiry(key: Key, expiryMs: number): void;
+  /** Replaces value and expiry of `to` by those of `from`. */
+  copy(from: Key, to: Key): void;
+  /** The stamp that the key has after this call, unless the call changes it later. */
+  stampOf(key: Key): number;
+  /** True if the key has not changed since it had this stamp. */
+  isUnchanged(key: Key, stamp: number): boolean;
+  /** Announces a keyspace event after the commit. `eventClass` is its letter in notify-keyspace-events. */
+  notify(key: Key, eventClass: string, event: string): void;
+  /** Separates the commands of a call: a structure that is empty by now loses its expiry and its `meta`. */
+  endCommand(): void;
+  /** Reports the size of a result, so that a batch ends before its results take too much memory. */
+  hold(bytes: number): void;
+}
