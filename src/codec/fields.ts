@@ -5,7 +5,7 @@
  */
 import { assert } from "../base/assert.js";
 import { type ByteReader, type ByteWriter, OWN_BUFFER_BYTES } from "../base/cursor.js";
-import { isUserKey, type Key, rawKey } from "../base/key.js";
+import { isDataKey, type Key, rawKey } from "../base/key.js";
 import { newBytes } from "../base/small-bytes.js";
 import { type Ballot, NO_BALLOT, type ReplicaId } from "../paxos/ballot.js";
 import { decodeEntry, type Entry, GENESIS, type RequestId } from "../paxos/entry.js";
@@ -44,9 +44,9 @@ export function readReplica(reader: ByteReader, replicas: number): ReplicaId {
   return replica;
 }
 
-export function readUserKey(reader: ByteReader): Key {
+export function readDataKey(reader: ByteReader): Key {
   const key = rawKey(reader.latin1());
-  if (!isUserKey(key)) reader.failed = true;
+  if (!isDataKey(key)) reader.failed = true;
   return key;
 }
 

@@ -6,7 +6,7 @@ import { unreachable } from "../base/assert.js";
 import type { ByteReader, ByteWriter } from "../base/cursor.js";
 import type { Key } from "../base/key.js";
 import type { Operation, ReadOutcome, WriteOutcome } from "../values/operation.js";
-import { readChoice, readFlag, readOwnBytes, readUserKey, writeChoice, writeFlag } from "./fields.js";
+import { readChoice, readFlag, readOwnBytes, readDataKey, writeChoice, writeFlag } from "./fields.js";
 import { readOperation, readOutcome, writeOperation, writeOutcome } from "./operation.js";
 
 /** The outcome repeats the `number` of its operation. */
@@ -54,9 +54,9 @@ export function decodeKeyCalls(reader: ByteReader): readonly KeyCall[] {
 function decodeFields(reader: ByteReader, type: KeyCall["type"], number: number): KeyCall {
   switch (type) {
     case "read":
-      return { type, number, key: readUserKey(reader) };
+      return { type, number, key: readDataKey(reader) };
     case "write": {
-      const key = readUserKey(reader);
+      const key = readDataKey(reader);
       return { type, number, key, operation: readOperation(reader) };
     }
     case "read-outcome":

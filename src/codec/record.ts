@@ -7,7 +7,7 @@
  *
  *   | format 1 | format 2 | content                                                                           |
  *   |----------|----------|-----------------------------------------------------------------------------------|
- *   | 0        | 0        | class, by which the engine counts keys: 1 live, 2 deleted, 3 never had a value    |
+ *   | 0        | 0        | class, for the engine's counts: 1 live, 2 deleted, 3 never had a value, 4 page    |
  *   | 1        | 1        | flags: 1 chosen, 2 learner, 4 has an entry                                        |
  *   | 2        | 2        | format                                                                            |
  *   | 3        | 3        | proposer of the entry                                                             |
@@ -26,6 +26,7 @@
  */
 import { assert } from "../base/assert.js";
 import { joinHalves } from "../base/cursor.js";
+import { isPageKey, type Key } from "../base/key.js";
 import { type Ballot, compareBallots, isBallot, NO_BALLOT, type ReplicaId } from "../paxos/ballot.js";
 import type { RecordWrite } from "../paxos/effects.js";
 
@@ -38,6 +39,8 @@ export const CLASS_LIVE = 1;
 export const CLASS_DELETED = 2;
 /** A promise at position 1: the key never had a value here. */
 export const CLASS_NOTHING = 3;
+/** A live page of a structure (C15). */
+export const CLASS_PAGE = 4;
 
 const FORMAT_1 = 1;
 const FORMAT_2 = 2;
@@ -84,15 +87,18 @@ interface BallotLayout {
   readonly incarnationMask: number;
 }
 
-/** Writes the header of a record into `header`, which has RECORD_HEADER_BYTES. `withExpiry` allows format 2. */
-export function encodeHeader(write: RecordWrite, header: Uint8Array, withExpiry: boolean): void {
+/**
+ * Writes the header of a record into `header`, which has RECORD_HEADER_BYTES. `withExpiry` allows format 2. `key` is
+ * needed if it may be a page.
+ */
+export function encodeHeader(write: RecordWrite, header: Uint8Array, withExpiry: boolean, key?: Key): void {
   const { entry } = write;
   assert(header.length === RECORD_HEADER_BYTES, "a header has its fixed size");
   assert(entry === null || entry.position === write.position, "an entry is recorded at its own position");
   assert(entry !== null || !write.chosen, "a chosen record has an entry");
   assert(write.chosen || isBallot(write.accepted) === (entry !== null), "an undecided entry was accepted at a ballot");
   header.set(ZERO_HEADER); // quicker than `fill`
-  header[AT_CLASS] = classOf(write);
+  header[AT_CLASS] = classOf(key, write);
   header[AT_FLAGS] =
     (write.chosen ? FLAG_CHOSEN : 0) | (write.learner ? FLAG_LEARNER : 0) | (entry === null ? 0 : FLAG_ENTRY);
   const isFormat2 = withExpiry && Math.max(write.promised.round, write.accepted.round) <= MAX_ROUND_2;
@@ -117,8 +123,8 @@ export function recordValue(write: RecordWrite): Uint8Array {
   return write.entry === null ? NO_BYTES : write.entry.bytes;
 }
 
-function classOf(write: RecordWrite): number {
-  if (write.live) return CLASS_LIVE;
+function classOf(key: Key | undefined, write: RecordWrite): number {
+  if (write.live) return key !== undefined && isPageKey(key) ? CLASS_PAGE : CLASS_LIVE;
   return write.entry === null && write.position === 1 ? CLASS_NOTHING : CLASS_DELETED;
 }
 
@@ -170,7 +176,7 @@ export function headOf(header: Uint8Array, replicas: number): Head | null {
   const flags = header[AT_FLAGS] ?? 0;
   const proposer = header[AT_PROPOSER] ?? 0;
   const leader = (header[AT_LEADER] ?? 0) % replicas; // as in leaderOf
-  if (kind < CLASS_LIVE || kind > CLASS_NOTHING || flags > ALL_FLAGS) return null;
+  if (kind < CLASS_LIVE || kind > CLASS_PAGE || flags > ALL_FLAGS) return null;
   if (proposer >= replicas) return null;
   const promised = ballotAt(header, ballots, ballots.promised, replicas);
   const accepted = ballotAt(header, ballots, ballots.accepted, replicas);

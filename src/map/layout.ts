@@ -6,7 +6,7 @@
  */
 import { assert } from "../base/assert.js";
 import { SLOTS, slotOfName } from "../base/hash-slot.js";
-import { groupOfMapKey, isUserKey, type Key } from "../base/key.js";
+import { groupOfMapKey, isDataKey, type Key } from "../base/key.js";
 
 export interface NodeAddress {
   readonly host: string;
@@ -167,12 +167,12 @@ export class ClusterLayout {
   /** Number of the key's group; -1 = this node does not know the groups yet. */
   groupOf(key: Key): number {
     if (this.#only !== null) return this.#only.number;
-    return isUserKey(key) ? (this.#bySlot[slotOfName(key)]?.number ?? -1) : groupOfMapKey(key);
+    return isDataKey(key) ? (this.#bySlot[slotOfName(key)]?.number ?? -1) : groupOfMapKey(key);
   }
 
   /** True if the key is being moved to another group. */
   isMoving(key: Key): boolean {
-    return this.#isMoving !== null && isUserKey(key) && this.#isMoving[slotOfName(key)] === 1;
+    return this.#isMoving !== null && isDataKey(key) && this.#isMoving[slotOfName(key)] === 1;
   }
 
   /** Node ids of the group's members. */

@@ -3,7 +3,7 @@
  * the replica of the key's group. If this node has no replica of that group, the operation goes to a node that has one.
  * The groups can change while the node runs.
  */
-import { isUserKey, type Key, rawKey } from "../base/key.js";
+import { isDataKey, type Key, rawKey } from "../base/key.js";
 import { REMOTE_LEVEL } from "../base/levels.js";
 import type { Operation } from "../values/operation.js";
 import { keyInNamespace, NAMESPACES, namespaceOf, namespacePrefix } from "../storage/namespace.js";
@@ -181,18 +181,18 @@ export class Node implements KeyService {
     if (this.#remote.hasCallsOn(key)) return true;
     const isHere = this.#replicas.get(group) !== undefined && !this.#isLeaving;
     if (isHere && !this.#parts.layout.isMoving(key)) return false;
-    return isUserKey(key) && this.#membersOf(group).length > 0 && this.servesAllKeys;
+    return isDataKey(key) && this.#membersOf(group).length > 0 && this.servesAllKeys;
   }
 
   /** True if a new write of the key would not go straight to this node's replica of `group`. */
   #isRerouted(group: number, key: Key): boolean {
-    return isUserKey(key) && (this.#parts.layout.groupOf(key) !== group || this.#isRemote(group, key));
+    return isDataKey(key) && (this.#parts.layout.groupOf(key) !== group || this.#isRemote(group, key));
   }
 
   /** True if another group can take the key over while a read of it waits at a replica of this node. */
   #mayMove(group: number, key: Key): boolean {
     const replica = this.#replicas.get(group);
-    if (replica === undefined || !isUserKey(key)) return false;
+    if (replica === undefined || !isDataKey(key)) return false;
     // On an old copy of the disk, the node does not know yet that groups were added.
     return this.#parts.layout.hasAddedGroups || replica.disk !== "confirmed";
   }

@@ -3,7 +3,7 @@
  * and the unfinished writes and reads. It exists in memory only. After a crash a new key instance starts from the PLog
  * on the disk. This file defines the shape; the other files of this folder change it.
  */
-import { isUserKey, type Key } from "../base/key.js";
+import { isDataKey, type Key } from "../base/key.js";
 import { type Ballot, isBallot, NO_BALLOT, type ReplicaId } from "./ballot.js";
 import type { Entry, RequestId } from "./entry.js";
 import type { StateReplyMessage } from "./message.js";
@@ -321,9 +321,9 @@ export function newKeyInstance(key: Key, plog: PLog, damaged = false): KeyInstan
   };
 }
 
-/** True if DBSIZE counts the key as long as `entry` is its newest one. */
+/** True if the key counts as a live key or page, as long as `entry` is its newest one. */
 export function countsAsLive({ key }: KeyInstance, { tombstone }: Entry): boolean {
-  return isUserKey(key) && !tombstone;
+  return isDataKey(key) && !tombstone;
 }
 
 /**

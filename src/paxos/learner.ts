@@ -10,7 +10,7 @@ import type { Effects } from "./effects.js";
 import { type Entry, isAbsent } from "./entry.js";
 import { type AcceptSnapshot, countsAsLive, type KeyInstance, votingRightsOf } from "./key-instance.js";
 import type { AcceptMessage, ChosenMessage, PrepareMessage, SubmitMessage } from "./message.js";
-import { isUserKey, type Key } from "../base/key.js";
+import { isDataKey, type Key } from "../base/key.js";
 import { ABSENT_HASH, type PLog } from "./plog.js";
 
 const MAX_RESERVED_BYTES = 512;
@@ -32,7 +32,7 @@ function hasSpaceFor(context: Context, { key }: KeyInstance, entry: Entry | null
 }
 
 export function isSmallOfCluster(key: Key, bytes: number): boolean {
-  return !isUserKey(key) && bytes <= MAX_RESERVED_BYTES;
+  return !isDataKey(key) && bytes <= MAX_RESERVED_BYTES;
 }
 
 /** A promise writes the accepted entry again, and the chosen entry too if that is not on the disk yet. */

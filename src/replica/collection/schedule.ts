@@ -4,7 +4,7 @@
  * on a single replica to begin its collection.
  */
 import { HASH_RANGES } from "../../codec/collection.js";
-import { CLASS_DELETED, CLASS_LIVE, CLASS_NOTHING } from "../../codec/record.js";
+import { CLASS_DELETED, CLASS_LIVE, CLASS_NOTHING, CLASS_PAGE } from "../../codec/record.js";
 import type { Store, StoreStats } from "../../storage/store.js";
 import type { CollectionOptions } from "../common/options.js";
 import type { SlotGate } from "../gate/slot-gate.js";
@@ -55,7 +55,7 @@ export interface Pace {
 export function paceOf(options: CollectionOptions, stats: StoreStats, expired: number): Pace {
   const { passSeconds, atOnce } = options;
   const { keys, keysByClass, space } = stats;
-  const live = Math.max(0, (keysByClass[CLASS_LIVE] ?? 0) - expired);
+  const live = Math.max(0, (keysByClass[CLASS_LIVE] ?? 0) - expired) + (keysByClass[CLASS_PAGE] ?? 0);
   const dead = countDead(stats) + expired;
   const isHard = space.level === "hard" || space.level === "full";
   const isUrgent = isHard ? dead * LIVE_PER_DEAD_IF_HARD > live : dead > MANY_DEAD && dead * LIVE_PER_DEAD > live;

@@ -4,7 +4,7 @@
  * Requests of clients and messages wait until it takes part again, as if the network were slow.
  */
 import { slotOfName } from "../../base/hash-slot.js";
-import { isUserKey, type Key } from "../../base/key.js";
+import { isDataKey, type Key } from "../../base/key.js";
 import { HASH_RANGES } from "../../codec/collection.js";
 import { type Entry, GENESIS } from "../../paxos/entry.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
@@ -121,7 +121,7 @@ export class HashRanges {
   }
 
   horizonOf(key: Key): number {
-    if ((this.#ranges.size === 0 && !this.#slots.hasHorizons) || !isUserKey(key)) return 0;
+    if ((this.#ranges.size === 0 && !this.#slots.hasHorizons) || !isDataKey(key)) return 0;
     const results: LoadedKey[] = [emptyLoadedKey()];
     this.#store.load([key], results);
     return this.absentAs(key, rangeOfBucket(results[0]?.bucket ?? 0)).position;
@@ -139,14 +139,14 @@ export class HashRanges {
    * cluster are in no survey, so they are never collected.
    */
   absentAs(key: Key, number: number): Entry {
-    if (!isUserKey(key)) return GENESIS;
+    if (!isDataKey(key)) return GENESIS;
     const absent = this.#ranges.get(number)?.absent ?? GENESIS;
     return this.#slots.hasHorizons ? this.#slots.absentIn(slotOfName(key), absent) : absent;
   }
 
   /** True if the input must not reach a key instance now. */
   stops(number: number, key: Key, input: Input): boolean {
-    if (this.#paused.size === 0 || !isUserKey(key)) return false;
+    if (this.#paused.size === 0 || !isDataKey(key)) return false;
     const range = this.#ranges.get(number);
     if (range === undefined || !this.#paused.has(range)) return false;
     const isFrozen = range.phase !== "active";

@@ -5,7 +5,7 @@
  */
 import { hashBytes } from "../../base/hash.js";
 import { SLOTS, slotOfName } from "../../base/hash-slot.js";
-import { isUserKey, type Key } from "../../base/key.js";
+import { isDataKey, type Key } from "../../base/key.js";
 import type { SlotInterval, SlotMap } from "../../map/slot-map.js";
 import { ELSEWHERE, HOLDS, type OwnSlots, OPEN, SlotStates } from "./slot-states.js";
 import type { Context } from "../../paxos/context.js";
@@ -75,17 +75,17 @@ export class SlotGate {
 
   /** True if the state of the key's slot lets this replica vote and answer for the key. */
   isOpen(key: Key): boolean {
-    return !this.isOn || !isUserKey(key) || this.#isOpenAt(slotOfName(key));
+    return !this.isOn || !isDataKey(key) || this.#isOpenAt(slotOfName(key));
   }
 
   /** True if another group decides the key. */
   isElsewhere(key: Key): boolean {
-    return this.isOn && isUserKey(key) && this.#states.of(slotOfName(key)) === ELSEWHERE;
+    return this.isOn && isDataKey(key) && this.#states.of(slotOfName(key)) === ELSEWHERE;
   }
 
   /** True if the input must not reach a key instance now. */
   stops(key: Key, input: Input): boolean {
-    if (!isUserKey(key)) return false;
+    if (!isDataKey(key)) return false;
     const state = this.#states.of(slotOfName(key));
     if (state === OPEN || (state === HOLDS && input.type !== "write")) return false;
     if (input.type === "write" || input.type === "read") {

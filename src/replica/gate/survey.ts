@@ -1,9 +1,9 @@
 /** Goes over the records of one hash range: for a survey (F5), to find dead keys, and to delete them (F8). */
 import { addEntry } from "../../base/entry-sums.js";
-import { isUserKey, type Key, nodeKey } from "../../base/key.js";
+import { isDataKey, type Key, nodeKey } from "../../base/key.js";
 import { HASH_RANGES, type CollectionRefusal } from "../../codec/collection.js";
 import { type HeldState, heldState, type LoadContext } from "../../codec/key-records.js";
-import { CLASS_LIVE, isPastDeadline } from "../../codec/record.js";
+import { CLASS_LIVE, CLASS_PAGE, isPastDeadline } from "../../codec/record.js";
 import { DIGEST_BUCKETS, type KeyVisitor, type LoadedKey, type Store } from "../../storage/store.js";
 import type { SlotGate } from "./slot-gate.js";
 import type { HashRange } from "./hash-range.js";
@@ -29,14 +29,14 @@ function visitRanges(store: Store, slots: SlotGate, from: number, to: number, vi
   const cursor = store.beginIteration(store.placeOfBucket(first), store.placeOfBucket(end));
   while (!cursor.done) {
     store.iterate(cursor, KEYS_PER_STEP, (key, position, header) => {
-      if (isUserKey(key) && slots.isOpen(key)) visit(key, position, header);
+      if (isDataKey(key) && slots.isOpen(key)) visit(key, position, header);
     });
   }
 }
 
 /** True if the key has no entry, or if its newest one is a tombstone or has a deadline up to `cutoff` (F12). */
 export function isDead(header: Uint8Array, cutoff: number): boolean {
-  return header[0] !== CLASS_LIVE || isPastDeadline(header, cutoff * 1000);
+  return (header[0] !== CLASS_LIVE && header[0] !== CLASS_PAGE) || isPastDeadline(header, cutoff * 1000);
 }
 
 /** The hash ranges from `from` to `to` - 1 that have dead keys. */

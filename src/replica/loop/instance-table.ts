@@ -4,19 +4,19 @@
  */
 import type { Sleeper } from "../../base/timing-wheel.js";
 import { slotOfName } from "../../base/hash-slot.js";
-import { isUserKey, type Key } from "../../base/key.js";
+import { isDataKey, type Key } from "../../base/key.js";
 import { TransientMap } from "../../base/transient-map.js";
 import { HASH_RANGES } from "../../codec/collection.js";
 import type { SlotInterval } from "../../map/slot-map.js";
 import type { KeyInstance } from "../../paxos/key-instance.js";
 import type { Input } from "../../paxos/step.js";
 
-/** Some client keys: those of a hash range, by its number, or those of some slots. */
+/** Some client keys and pages: those of a hash range, by its number, or those of some slots. */
 export type KeyPart = number | SlotInterval;
 
 /** `range`: number of the key's hash range. */
 export function isInPart(part: KeyPart, key: Key, range: number): boolean {
-  if (!isUserKey(key)) return false;
+  if (!isDataKey(key)) return false;
   if (typeof part === "number") return range === part;
   const slot = slotOfName(key);
   return slot >= part.first && slot <= part.last;
@@ -84,7 +84,7 @@ export class InstanceTable {
       return found;
     }
     for (let slot = this.#first[part] ?? null; slot !== null; slot = slot.next) {
-      if (isUserKey(slot.instance.key)) found.push(slot);
+      if (isDataKey(slot.instance.key)) found.push(slot);
     }
     return found;
   }

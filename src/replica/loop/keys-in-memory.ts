@@ -2,7 +2,7 @@
  * Finds the live keys that this replica has in memory, for lists of keys. A read returns a chosen entry at once, but the
  * store's index gets the record only after its flush. Until then, only the key instance knows of a new key.
  */
-import type { Key } from "../../base/key.js";
+import { isUserKey, type Key } from "../../base/key.js";
 import { HASH_RANGES } from "../../codec/collection.js";
 import type { Context } from "../../paxos/context.js";
 import { isExpired } from "../../paxos/entry.js";
@@ -46,7 +46,8 @@ export function keysInMemory(instances: InstanceTable, { store, context }: Parts
       if (keys.length > limit || bytes > MOST_BYTES) return { keys, until: placeOfRange(store, range) };
       for (const { instance } of instances.in(range)) {
         const { key, plog } = instance;
-        if (!key.startsWith(prefix) || plog.chosen.tombstone || isExpired(plog.chosen, context.wallMs)) continue;
+        if (!isUserKey(key) || !key.startsWith(prefix)) continue;
+        if (plog.chosen.tombstone || isExpired(plog.chosen, context.wallMs)) continue;
         const place = store.placeOfKey(key);
         if (place < from || (until !== null && place >= until)) continue;
         keys.push(key);

@@ -98,13 +98,13 @@ export class RecordWriter {
     if (updateHeaderAt > 0) {
       // If this step also writes the record itself, the store does not hold it yet and ignores this header.
       const record = this.#chosenRecord(slot.instance);
-      encodeHeader(record, this.#header, this.#namesDeadline(slot));
+      encodeHeader(record, this.#header, this.#namesDeadline(slot), key);
       store.updateHeader(key, record.position, record.position, this.#header); // the entry is chosen: no older one is needed
     }
     if (erase) store.drop(key); // in one run with the records that follow (D6)
     if (persist.length > 0) slot.namesDeadline = this.#writesDeadlines();
     for (const write of persist) {
-      encodeHeader(write, this.#header, this.#writesDeadlines());
+      encodeHeader(write, this.#header, this.#writesDeadlines(), key);
       const value = recordValue(write);
       store.put(key, write.position, write.floor, this.#header, value);
       this.#batchBytes += key.length + RECORD_HEADER_BYTES + value.length;

@@ -2,7 +2,7 @@
  * The entry point for client requests. Each request gets a deadline, or is refused at once. Each is answered exactly
  * once, and never during the call that brought it.
  */
-import { isUserKey, type Key } from "../../base/key.js";
+import { isDataKey, type Key } from "../../base/key.js";
 import type { Context } from "../../paxos/context.js";
 import type { Operation, ReadOutcome, RefuseCode, WriteOutcome } from "../../values/operation.js";
 import type { ClientTable } from "./client-table.js";
@@ -100,7 +100,7 @@ export class Requests {
   #refusalFor(key: Key): Refusal | null {
     const { clients, majority } = this.#parts;
     // The node's own work has no other node to turn to, so it waits for a majority.
-    if (majority.isCutOff && isUserKey(key)) return CUT_OFF;
+    if (majority.isCutOff && isDataKey(key)) return CUT_OFF;
     return clients.isFull ? FULL : null;
   }
 

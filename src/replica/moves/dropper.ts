@@ -3,7 +3,7 @@
  * cancelled. The deletion is slow, because clients come first. After a restart, a walk over the store finds the rest.
  */
 import { slotOfName } from "../../base/hash-slot.js";
-import { isUserKey, type Key } from "../../base/key.js";
+import { isDataKey, type Key } from "../../base/key.js";
 import type { SlotInterval } from "../../map/slot-map.js";
 import type { Context } from "../../paxos/context.js";
 import type { Cursor, Store } from "../../storage/store.js";
@@ -74,7 +74,7 @@ export class Dropper {
       this.#cursor = store.beginIteration();
     }
     store.iterate(this.#cursor, KEYS_PER_BEAT, (key) => {
-      if (isUserKey(key) && isGone(slotOfName(key))) this.#keys.push(key);
+      if (isDataKey(key) && isGone(slotOfName(key))) this.#keys.push(key);
     });
     if (this.#cursor.done) this.#cursor = null;
   }

@@ -96,7 +96,7 @@ export class ImportWriter {
       // A copy that was given up can have left a record at this position or a higher one.
       if (held?.corrupt === true || top >= position) store.drop(key);
       const write = { position, floor: position, entry, ...ballots, ...rights, live: !entry.tombstone, expiryMs };
-      encodeHeader(write, this.#header, context.level >= EXPIRY_LEVEL);
+      encodeHeader(write, this.#header, context.level >= EXPIRY_LEVEL, key);
       store.put(key, position, position, this.#header, entry.bytes);
       known.note(key, turns.nextToken);
     }

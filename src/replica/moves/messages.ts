@@ -2,11 +2,11 @@
 import { assert } from "../../base/assert.js";
 import type { ByteReader } from "../../base/cursor.js";
 import { SLOTS } from "../../base/hash-slot.js";
-import { isUserKey } from "../../base/key.js";
+import { isDataKey } from "../../base/key.js";
 import type { HeldKey, KeyEntry, MoveMessage, PagePlace } from "./exchange.js";
 import type { SlotInterval } from "../../map/slot-map.js";
 import { decodeEntry, GENESIS } from "../../paxos/entry.js";
-import { readPosition, readOwnBytes, readUserKey } from "../../codec/fields.js";
+import { readPosition, readOwnBytes, readDataKey } from "../../codec/fields.js";
 import {
   checked,
   flag,
@@ -34,13 +34,13 @@ const changes: Format<PagePlace | null> = {
 
 const heldKey: Format<HeldKey> = {
   write: (out, { key, position, hash }) => {
-    assert(isUserKey(key), "only clients' keys move");
+    assert(isDataKey(key), "only clients' keys and pages move");
     out.latin1(key);
     out.varint(position);
     out.varint(hash);
   },
   read: (reader) => {
-    const key = readUserKey(reader);
+    const key = readDataKey(reader);
     const position = readPosition(reader);
     return { key, position, hash: reader.varint() };
   },
@@ -52,7 +52,7 @@ const keyEntry: Format<KeyEntry> = {
     out.shared(entry.bytes);
   },
   read: (reader) => {
-    const key = readUserKey(reader);
+    const key = readDataKey(reader);
     const entry = decodeEntry(readOwnBytes(reader));
     if (entry !== null) return { key, entry };
     reader.failed = true;

@@ -7,7 +7,7 @@
  * slots can ask for the changes only, and the digest of all keys is known at any time.
  */
 import { SLOTS, slotOfName } from "../../base/hash-slot.js";
-import { isUserKey, type Key } from "../../base/key.js";
+import { isDataKey, type Key } from "../../base/key.js";
 import { FIRST_PAGE, type HeldKey, type PagePlace } from "./exchange.js";
 import type { SlotInterval } from "../../map/slot-map.js";
 import type { Cursor, Store } from "../../storage/store.js";
@@ -131,7 +131,7 @@ export class SlotIndex {
 
   /** Notes that the batch `token` changes or deletes the record of the key. */
   note(key: Key, token: number): void {
-    if (!this.#hasLists || !isUserKey(key) || !this.#add(key)) return;
+    if (!this.#hasLists || !isDataKey(key) || !this.#add(key)) return;
     this.#unread.set(key, token);
   }
 
@@ -169,7 +169,7 @@ export class SlotIndex {
 
   /** Takes the state of a key from its header. That is enough, except for some keys that were never decided. */
   readonly #visit = (key: Key, position: number, header: Uint8Array): void => {
-    if (!isUserKey(key) || !this.#add(key)) return;
+    if (!isDataKey(key) || !this.#add(key)) return;
     let isClear = true;
     const held = this.#host.held.stateIn(key, position, header, "newest", () => {
       isClear = false;

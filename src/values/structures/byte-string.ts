@@ -40,6 +40,16 @@ export function check(condition: boolean, defect: string): asserts condition {
   if (!condition) throw new DamagedStructure(`the structure is damaged: ${defect}`);
 }
 
+/** Null if `decode` finds damage. */
+export function unlessDamaged<T>(decode: () => T): T | null {
+  try {
+    return decode();
+  } catch (error) {
+    if (error instanceof DamagedStructure) return null;
+    throw error;
+  }
+}
+
 /** Reads fields in order. Throws DamagedStructure at the end of the text. */
 export class FieldReader {
   text = "";

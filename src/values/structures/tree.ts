@@ -8,7 +8,7 @@
 import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import { LimitError } from "../errors.js";
-import { DamagedStructure } from "./byte-string.js";
+import { unlessDamaged } from "./byte-string.js";
 import { type Change, Changes, combined, type Delta } from "./changes.js";
 import type { PageNames } from "./page-names.js";
 import {
@@ -310,10 +310,5 @@ function storeChildren(node: TreeNode, low: string, at: SealOptions, pages: NewP
 
 /** All pages of a tree that was deleted or replaced. The pages of an invalid root are left to the sweep. */
 export function garbageOf(root: Uint8Array): Garbage[] {
-  try {
-    return garbageBelow(decodeRoot(root).node);
-  } catch (error) {
-    if (error instanceof DamagedStructure) return [];
-    throw error;
-  }
+  return unlessDamaged(() => garbageBelow(decodeRoot(root).node)) ?? [];
 }

@@ -95,7 +95,7 @@ describe("a tree", () => {
   it.each<[string, (tree: Tree) => unknown]>([
     ["range", (tree) => tree.range(0, Infinity)],
     ["need", (tree) => tree.need(keys)],
-    ["seal", (tree) => keys.forEach((key) => tree.add(`${key}+`, ""))],
+    ["seal", (tree) => keys.forEach((key) => tree.add(`${key}+`, "v".repeat(50)))],
   ])("finds the missing pages of a whole level in one run of %s", (_, work) => {
     const stored = filled(20_000);
     stored.run(work);
@@ -105,7 +105,7 @@ describe("a tree", () => {
   it("trims a range without reading its pages, and returns to a root alone", () => {
     const stored = filled(50_000);
     stored.run((tree) => tree.deleteRange(5, 49_995));
-    expect(stored.loaded.size).toBeLessThanOrEqual(4);
+    expect(stored.loaded.size).toBeLessThanOrEqual(2 * 3); // two paths of three levels
     expect(stored.stored.size).toBe(0);
   });
 

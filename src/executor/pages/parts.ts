@@ -1,0 +1,62 @@
+/** What the handling of pages needs of its node, its options and its counters. */
+import type { Clock } from "../../base/clock.js";
+import type { Key } from "../../base/key.js";
+import type { Store } from "../../storage/store.js";
+import type { Keys } from "../../values/keys.js";
+import type { TreeLimits } from "../../values/structures/tree.js";
+import type { Commits } from "../transactions/commits.js";
+
+/** Safety depends on none of these. */
+export interface PageOptions {
+  /** Replaces the usual sizes of roots and pages. */
+  readonly sizes: Partial<TreeLimits>;
+  readonly cacheBytes: number;
+  /** A replaced page stays this long for readers of an older root (C19). */
+  readonly freeDelayMs: number;
+  /** The pause between two passes of the sweep, and between two of its steps (C20). */
+  readonly sweepPauseMs: number;
+  readonly sweepStepMs: number;
+  /** The sweep gives an attempt this long to commit its pages. */
+  readonly fenceAfterMs: number;
+}
+
+export const DEFAULT_PAGES: PageOptions = {
+  sizes: {},
+  cacheBytes: 64 << 20,
+  freeDelayMs: 5000,
+  sweepPauseMs: 60_000,
+  sweepStepMs: 200,
+  fenceAfterMs: 600_000,
+};
+
+export interface PagesParts {
+  readonly options: PageOptions;
+  readonly clock: Clock;
+  /** Reaches the keys of all groups. */
+  readonly keys: Keys;
+  readonly commits: Commits;
+  /** The node's whole store. */
+  readonly store: Store;
+  /** 96 random bits, drawn at this start. */
+  readonly seed: Uint8Array;
+  readonly requestTicks: number;
+  readonly maxValueBytes: () => number;
+  /** True at one of the nodes that hold the page. */
+  readonly isOwnShare: (name: Key) => boolean;
+}
+
+/** Since the node's start. */
+export class PageCounters {
+  written = 0;
+  writtenBytes = 0;
+  loaded = 0;
+  freed = 0;
+  /** Unreachable pages that the sweep found. */
+  swept = 0;
+  sweeps = 0;
+  fences = 0;
+}
+
+export function lacksSpace(store: Store): boolean {
+  return store.isLowOnSpace() || store.isOutOfSpace();
+}
