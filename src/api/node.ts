@@ -22,7 +22,7 @@ import {
   type WriteOutcome,
 } from "../values/operation.js";
 import type { Admission } from "../server/connection/admission.js";
-import { runInTurn } from "../server/connection/run-in-turn.js";
+import { runAdmitted } from "../server/connection/run-admitted.js";
 import { type OpenError } from "../server/index.js";
 import { openEmbedded } from "../server/embedded.js";
 import type { MoveCommand } from "../server/move-slots.js";
@@ -582,7 +582,7 @@ export class PlogNode {
 
   async #run<T>(bytes: number, doubt: "not-applied" | undefined, run: () => Promise<T>): Promise<T> {
     this.#admit(doubt);
-    const outcome = await this.#count(this.#admission === null ? run() : runInTurn(this.#admission, bytes, run));
+    const outcome = await this.#count(this.#admission === null ? run() : runAdmitted(this.#admission, bytes, run));
     if (outcome === null) throw new PlogError("BUSY", "the node has too many requests under way", doubt);
     return outcome;
   }

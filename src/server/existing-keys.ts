@@ -3,7 +3,7 @@ import type { Key } from "../base/key.js";
 import { readKey } from "../node/promises.js";
 import type { Keys } from "../values/keys.js";
 import type { Admission } from "./connection/admission.js";
-import { runInTurn } from "./connection/run-in-turn.js";
+import { runAdmitted } from "./connection/run-admitted.js";
 import type { ReadOutcome } from "../values/operation.js";
 
 /** The keys that exist, or why this is not known. */
@@ -36,7 +36,7 @@ export async function readEach(
   const readAll = async (): Promise<void> => {
     for (const [at, key] of left) {
       const read = (): Promise<ReadOutcome> => readKey(service, key);
-      const outcome = await (admission === null ? read() : runInTurn(admission, 0, read));
+      const outcome = await (admission === null ? read() : runAdmitted(admission, 0, read));
       if (outcome === null) problem ??= "BUSY too many requests are under way, try again later";
       else if (outcome.status === "refused") problem ??= `${outcome.code} ${outcome.message}`;
       else onRead(at, outcome);

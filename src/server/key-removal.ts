@@ -8,7 +8,7 @@ import type { Key } from "../base/key.js";
 import { readKey, writeKey } from "../node/promises.js";
 import type { KeyService } from "../replica/service.js";
 import type { Admission } from "./connection/admission.js";
-import { runInTurn } from "./connection/run-in-turn.js";
+import { runAdmitted } from "./connection/run-admitted.js";
 
 /**
  * The most keys in progress at once. Each read brings a value into memory, so with large values WINDOW_BYTES lowers the
@@ -79,7 +79,7 @@ export class KeyRemoval {
   async #remove(key: Key): Promise<void> {
     const sinceMs = performance.now();
     for (;;) {
-      const problem = await runInTurn(this.#admission, 0, () => this.#tryToRemove(key));
+      const problem = await runAdmitted(this.#admission, 0, () => this.#tryToRemove(key));
       const nowMs = performance.now();
       if (problem === "") {
         this.#progressMs = nowMs;

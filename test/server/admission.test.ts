@@ -94,7 +94,7 @@ describe("clients beyond the bound", () => {
   function client(admission: Admission, name: string, count: number, log: string[], bytes = 0): Waiter {
     let left = count;
     const waiter = {
-      takeTurn: (): void => {
+      onAdmitted: (): void => {
         for (; left > 0 && admission.admits(waiter, bytes); left--) {
           admission.begin();
           admission.addBytes(bytes);
@@ -115,7 +115,7 @@ describe("clients beyond the bound", () => {
       ["b", 100],
       ["c", 1],
     ] as const)
-      client(admission, name, count, log).takeTurn();
+      client(admission, name, count, log).onAdmitted();
     while (!log.includes("c")) {
       admission.end();
       await turns();
@@ -132,9 +132,9 @@ describe("clients beyond the bound", () => {
   it("wait in order, so a large value is not overtaken forever by small ones", async () => {
     const admission = admissionOf(100, 1000);
     const log: string[] = [];
-    client(admission, "a", 1, log, 600).takeTurn();
-    client(admission, "large", 1, log, 5000).takeTurn();
-    client(admission, "small", 1, log, 10).takeTurn();
+    client(admission, "a", 1, log, 600).onAdmitted();
+    client(admission, "large", 1, log, 5000).onAdmitted();
+    client(admission, "small", 1, log, 10).onAdmitted();
     await turns();
     expect(log).toEqual(["a"]);
     admission.end();
@@ -150,8 +150,8 @@ describe("clients beyond the bound", () => {
     let nowUs = 0;
     const admission = admissionOf(1, 1000, () => nowUs);
     const log: string[] = [];
-    client(admission, "a", 1, log).takeTurn();
-    client(admission, "b", 1, log).takeTurn();
+    client(admission, "a", 1, log).onAdmitted();
+    client(admission, "b", 1, log).onAdmitted();
     nowUs = REQUEST_MS * 1000;
     await expect.poll(() => log).toEqual(["a", "b expired"]);
     expect(admission.waiting).toBe(0);

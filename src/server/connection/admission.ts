@@ -42,7 +42,7 @@ const EXPIRY_CHECK_MS = 100;
 /** A connection or request that waits for its turn. */
 export interface Waiter {
   /** The node can take more operations: begins them synchronously, while `admits` returns true. */
-  takeTurn(): void;
+  onAdmitted(): void;
   /** No turn came within a request's timeout. */
   expire(): void;
 }
@@ -109,7 +109,7 @@ export class Admission {
 
   /**
    * Returns true if `waiter` may begin one more operation with `bytes` of values. Otherwise it is queued until
-   * `takeTurn` or `expire` is called.
+   * `onAdmitted` or `expire` is called.
    */
   admits(waiter: Waiter, bytes = 0): boolean {
     const isNext = this.#turnOf === waiter ? this.#turnLeft > 0 : this.#waiting.size === 0;
@@ -173,7 +173,7 @@ export class Admission {
       this.#waiting.delete(waiter);
       this.#turnOf = waiter;
       this.#turnLeft = OPERATIONS_PER_TURN;
-      waiter.takeTurn();
+      waiter.onAdmitted();
       this.#turnOf = null;
     }
     this.#isScheduled = false;

@@ -4,15 +4,15 @@
  */
 import type { Key } from "../../base/key.js";
 import { TransientMap } from "../../base/transient-map.js";
-import type { Slot } from "./slot.js";
+import type { PendingReply } from "./pending-reply.js";
 
 export class LatestCommands {
   #firstKey: Key | null = null;
-  #first: Slot | undefined;
+  #first: PendingReply | undefined;
   /** All keys but `#firstKey`. */
-  readonly #others = new TransientMap<Key, Slot>();
+  readonly #others = new TransientMap<Key, PendingReply>();
 
-  get(key: Key): Slot | undefined {
+  get(key: Key): PendingReply | undefined {
     if (key === this.#firstKey) return this.#first;
     return this.#others.size === 0 ? undefined : this.#others.get(key);
   }
@@ -21,15 +21,15 @@ export class LatestCommands {
     return this.get(key) !== undefined;
   }
 
-  set(key: Key, slot: Slot): void {
+  set(key: Key, pending: PendingReply): void {
     if (this.#firstKey === null && this.#others.size === 0) this.#firstKey = key;
-    if (key === this.#firstKey) this.#first = slot;
-    else this.#others.set(key, slot);
+    if (key === this.#firstKey) this.#first = pending;
+    else this.#others.set(key, pending);
   }
 
-  /** Later commands on the key need not wait for `slot` any more. Has no effect if another command has followed it. */
-  forget(key: Key, slot: Slot): void {
-    if (this.get(key) !== slot) return;
+  /** Later commands on the key need not wait for `pending` any more. Has no effect if another command has followed it. */
+  forget(key: Key, pending: PendingReply): void {
+    if (this.get(key) !== pending) return;
     if (key === this.#firstKey) this.#firstKey = null;
     else this.#others.delete(key);
   }

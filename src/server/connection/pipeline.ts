@@ -33,7 +33,7 @@ import type { Client } from "./client.js";
 import { LatestCommands } from "./latest-commands.js";
 import { bytesOfAll, valueBytes } from "./operation-bytes.js";
 import { renderOutcome } from "./render-outcome.js";
-import { indexOfTag, MAX_SLOTS, Slot, slotOfTag, tagOf } from "./slot.js";
+import { indexOfTag, MAX_PENDING, PendingReply, idOfTag, tagOf } from "./pending-reply.js";
 
 const BUSY = error("BUSY too many requests are under way, try again later");
 
@@ -44,7 +44,7 @@ export interface PipelineOwner extends Client {
   /** The next reply can be written, or a waiting plan may be able to begin. */
   onReady(): void;
   /** The node can take the connection's next commands. */
-  onTurn(): void;
+  onAdmitted(): void;
   onSlow(plan: PendingPlan, command: Command, durationUs: number): void;
 }
 
@@ -63,17 +63,17 @@ export class Pipeline implements ReplySink, Waiter {
   #queuedUs = 0;
   readonly #context: ServerContext;
   readonly #owner: PipelineOwner;
-  readonly #slots: Slot[] = [];
+  readonly #replies: PendingReply[] = [];
   /** Expected size of a reply: the maximum of the recent sizes, which decays with each reply. */
   #expectedBytes = 0;
-  #free: Slot | null = null;
-  #head: Slot | null = null;
-  #tail: Slot | null = null;
+  #free: PendingReply | null = null;
+  #head: PendingReply | null = null;
+  #tail: PendingReply | null = null;
   /** Commands on several keys that have operations waiting for admission. */
-  readonly #unfinished = new Set<Slot>();
+  readonly #unfinished = new Set<PendingReply>();
   readonly #latest = new LatestCommands();
   /** A command whose reply may change the connection. Later commands wait for it. */
-  #barrier: Slot | null = null;
+  #barrier: PendingReply | null = null;
   #command: Command | null = null;
   #isSilent = false;
   #isClosed = false;
@@ -92,10 +92,10 @@ export class Pipeline implements ReplySink, Waiter {
     return this.#head?.isDone === true;
   }
 
-  /** All slots are taken, or the replies of the pending commands are likely to exceed the output bound. */
+  /** Too many replies are pending, or the replies of the pending commands are likely to exceed the output bound. */
   get isFull(): boolean {
     const { maxOutputBytes } = this.#context.limits;
-    return this.pendingReplies >= MAX_SLOTS || this.pendingReplies * this.#expectedBytes > maxOutputBytes / 2;
+    return this.pendingReplies >= MAX_PENDING || this.pendingReplies * this.#expectedBytes > maxOutputBytes / 2;
   }
 
   get hasBarrier(): boolean {
@@ -113,13 +113,13 @@ export class Pipeline implements ReplySink, Waiter {
     this.#context.admission.leave(this);
   }
 
-  takeTurn(): void {
-    for (const slot of this.#unfinished) {
-      this.#unfinished.delete(slot);
-      if (slot.many !== null) this.#issueNext(slot, slot.many);
+  onAdmitted(): void {
+    for (const pending of this.#unfinished) {
+      this.#unfinished.delete(pending);
+      if (pending.many !== null) this.#issueNext(pending, pending.many);
       if (this.isQueued) return;
     }
-    this.#owner.onTurn();
+    this.#owner.onAdmitted();
   }
 
   expire(): void {
@@ -173,15 +173,15 @@ export class Pipeline implements ReplySink, Waiter {
     const isShared = latest?.plan?.kind === "read" && latest.batch === this.batch;
     if (latest === undefined ? !this.#admits(0) : !isShared) return false;
     context.hotKeys.note(plan.key);
-    const slot = this.#append(plan);
-    this.#latest.set(plan.key, slot);
+    const pending = this.#append(plan);
+    this.#latest.set(plan.key, pending);
     if (latest !== undefined) {
       // Both commands had arrived before the node began the first read, so its answer is linearizable for both.
-      latest.follower = slot;
+      latest.follower = pending;
       return true;
     }
     context.admission.begin();
-    service.read(plan.key, this, tagOf(slot, 0));
+    service.read(plan.key, this, tagOf(pending, 0));
     return true;
   }
 
@@ -191,14 +191,14 @@ export class Pipeline implements ReplySink, Waiter {
     const bytes = valueBytes(plan.operation);
     if (service === null || this.isRefusing) return this.#refuse();
     if (this.#delaysWrite(plan.key) || !this.#admits(bytes)) return false;
-    const slot = this.#append(plan);
-    if (plan.isBarrier) this.#barrier = slot;
-    slot.inputBytes = bytes;
-    this.#latest.set(plan.key, slot);
+    const pending = this.#append(plan);
+    if (plan.isBarrier) this.#barrier = pending;
+    pending.inputBytes = bytes;
+    this.#latest.set(plan.key, pending);
     context.hotKeys.note(plan.key);
     context.admission.begin();
     context.admission.addBytes(bytes);
-    service.write(plan.key, plan.operation, this, tagOf(slot, 0));
+    service.write(plan.key, plan.operation, this, tagOf(pending, 0));
     return true;
   }
 
@@ -219,24 +219,24 @@ export class Pipeline implements ReplySink, Waiter {
     for (const key of keys) if (operations === null ? this.#latest.has(key) : this.#delaysWrite(key)) return false;
     if (!this.#admits(bytes)) return false;
     const many = new ManyKeys(keys, operations, plan.kind === "read-many" ? plan.keeping : "values");
-    const slot = this.#append(plan);
-    slot.inputBytes = bytes;
-    slot.many = many;
-    for (const key of keys) this.#latest.set(key, slot);
+    const pending = this.#append(plan);
+    pending.inputBytes = bytes;
+    pending.many = many;
+    for (const key of keys) this.#latest.set(key, pending);
     context.admission.addBytes(bytes);
-    this.#issueNext(slot, many);
+    this.#issueNext(pending, many);
     // Without keys, no outcome arrives that would finish the command.
-    if (keys.length === 0) this.#finish(slot);
+    if (keys.length === 0) this.#finish(pending);
     return true;
   }
 
-  #issueNext(slot: Slot, many: ManyKeys): void {
+  #issueNext(pending: PendingReply, many: ManyKeys): void {
     const context = this.#context;
     const { service, admission } = context;
     while (service !== null && many.mayIssue) {
       // The admission of the command covers one pending operation. Further ones must be admitted.
       if (many.issued > many.finished && !admission.admits(this)) {
-        this.#unfinished.add(slot);
+        this.#unfinished.add(pending);
         return;
       }
       const index = many.issued++;
@@ -245,8 +245,8 @@ export class Pipeline implements ReplySink, Waiter {
       const operation = many.operations?.[index];
       context.hotKeys.note(key);
       admission.begin();
-      if (operation === undefined) service.read(key, this, tagOf(slot, index));
-      else service.write(key, operation, this, tagOf(slot, index));
+      if (operation === undefined) service.read(key, this, tagOf(pending, index));
+      else service.write(key, operation, this, tagOf(pending, index));
     }
   }
 
@@ -254,14 +254,14 @@ export class Pipeline implements ReplySink, Waiter {
     const { service, admission } = this.#context;
     if (service === null || this.isRefusing) return this.#refuse();
     if (this.#latest.has(plan.key) || !this.#admits(0)) return false;
-    const slot = this.#append(plan);
-    this.#latest.set(plan.key, slot);
+    const pending = this.#append(plan);
+    this.#latest.set(plan.key, pending);
     admission.begin();
     service.inspect(plan.key, (views: readonly PLogView[]) => {
       admission.end();
-      slot.views = views;
-      this.#latest.forget(plan.key, slot);
-      this.#finish(slot);
+      pending.views = views;
+      this.#latest.forget(plan.key, pending);
+      this.#finish(pending);
     });
     return true;
   }
@@ -273,19 +273,19 @@ export class Pipeline implements ReplySink, Waiter {
     if (service === null || this.isRefusing) return this.#refuse();
     if (plan.isBarrier && !this.isEmpty) return false;
     if (plan.keys.some((key) => this.#delaysScript(key, plan)) || !this.#admits(plan.bytes)) return false;
-    const slot = this.#append(plan);
-    if (plan.isBarrier) this.#barrier = slot;
-    slot.inputBytes = plan.bytes;
+    const pending = this.#append(plan);
+    if (plan.isBarrier) this.#barrier = pending;
+    pending.inputBytes = plan.bytes;
     for (const key of plan.keys) {
-      this.#latest.set(key, slot);
+      this.#latest.set(key, pending);
       context.hotKeys.note(key);
     }
     admission.addBytes(plan.bytes);
     const finish = (reply: ScriptReply): void => {
-      slot.script = reply;
-      if (reply.kind === "reply") this.#hold(slot, reply.bytes.length);
-      for (const key of plan.keys) this.#latest.forget(key, slot);
-      this.#finish(slot);
+      pending.script = reply;
+      if (reply.kind === "reply") this.#hold(pending, reply.bytes.length);
+      for (const key of plan.keys) this.#latest.forget(key, pending);
+      this.#finish(pending);
     };
     plan.begin(finish, service, context);
     return true;
@@ -302,26 +302,26 @@ export class Pipeline implements ReplySink, Waiter {
     const context = this.#context;
     const { node } = context;
     if (plan.kind === "ask" && node === null) return this.#answer(LOADING);
-    const slot = this.#append(plan);
+    const pending = this.#append(plan);
     const answer = (text: string): void => {
-      slot.text = text;
-      this.#finish(slot);
+      pending.text = text;
+      this.#finish(pending);
     };
     if (plan.kind === "authenticate") {
-      this.#barrier = slot;
+      this.#barrier = pending;
       plan.begin(answer, context);
     } else if (plan.kind === "wait") {
       plan.begin(
         (outcome) => {
-          slot.read = outcome;
-          if (outcome?.status === "ok") this.#hold(slot, outcome.value.length);
-          this.#finish(slot);
+          pending.read = outcome;
+          if (outcome?.status === "ok") this.#hold(pending, outcome.value.length);
+          this.#finish(pending);
         },
         context,
         () => !this.#isClosed,
       );
     } else if (node !== null) {
-      if (plan.isBarrier === true) this.#barrier = slot;
+      if (plan.isBarrier === true) this.#barrier = pending;
       plan.begin(answer, node, context);
     }
     return true;
@@ -349,10 +349,10 @@ export class Pipeline implements ReplySink, Waiter {
 
   /** Adds a rendered reply. */
   appendReady(bytes: Uint8Array): void {
-    const slot = this.#append(null);
-    slot.ready = bytes;
-    slot.isDone = true;
-    this.#hold(slot, bytes.length);
+    const pending = this.#append(null);
+    pending.ready = bytes;
+    pending.isDone = true;
+    this.#hold(pending, bytes.length);
   }
 
   /** False: the node cannot take the command now, and the pipeline gets a turn later. */
@@ -369,52 +369,52 @@ export class Pipeline implements ReplySink, Waiter {
     return this.#answer(BUSY);
   }
 
-  #append(plan: PendingPlan | null): Slot {
-    const slot = this.#free ?? this.#newSlot();
-    this.#free = slot.next;
-    slot.clear();
-    slot.plan = plan;
-    slot.command = plan === null ? null : this.#command;
-    slot.isSilent = plan !== null && this.#isSilent;
-    slot.batch = this.batch;
-    slot.sinceUs = this.#queuedUs === 0 ? this.arrivedUs : this.#queuedUs;
+  #append(plan: PendingPlan | null): PendingReply {
+    const pending = this.#free ?? this.#newPending();
+    this.#free = pending.next;
+    pending.clear();
+    pending.plan = plan;
+    pending.command = plan === null ? null : this.#command;
+    pending.isSilent = plan !== null && this.#isSilent;
+    pending.batch = this.batch;
+    pending.sinceUs = this.#queuedUs === 0 ? this.arrivedUs : this.#queuedUs;
     this.#queuedUs = 0;
-    if (this.#tail === null) this.#head = slot;
-    else this.#tail.next = slot;
-    this.#tail = slot;
+    if (this.#tail === null) this.#head = pending;
+    else this.#tail.next = pending;
+    this.#tail = pending;
     this.pendingReplies++;
-    return slot;
+    return pending;
   }
 
-  #newSlot(): Slot {
-    const slot = new Slot(this.#slots.length);
-    this.#slots.push(slot);
-    return slot;
+  #newPending(): PendingReply {
+    const pending = new PendingReply(this.#replies.length);
+    this.#replies.push(pending);
+    return pending;
   }
 
   // ---- outcomes
 
   onWrite(tag: number, outcome: WriteOutcome): void {
     this.#context.admission.end();
-    const slot = this.#slots[slotOfTag(tag)];
-    if (slot === undefined) return;
-    if (slot.many !== null) {
-      slot.many.addWrite(outcome);
-      this.#continueMany(slot, slot.many);
+    const pending = this.#replies[idOfTag(tag)];
+    if (pending === undefined) return;
+    if (pending.many !== null) {
+      pending.many.addWrite(outcome);
+      this.#continueMany(pending, pending.many);
       return;
     }
-    slot.write = outcome;
-    if (slot.plan?.kind === "write") this.#latest.forget(slot.plan.key, slot);
+    pending.write = outcome;
+    if (pending.plan?.kind === "write") this.#latest.forget(pending.plan.key, pending);
     if ((outcome.status === "ok" || outcome.status === "failed") && outcome.result instanceof Uint8Array) {
-      this.#hold(slot, outcome.result.length);
+      this.#hold(pending, outcome.result.length);
     }
-    this.#finish(slot);
+    this.#finish(pending);
   }
 
   onRead(tag: number, outcome: ReadOutcome): void {
     const { admission, counters } = this.#context;
     admission.end();
-    const first = this.#slots[slotOfTag(tag)];
+    const first = this.#replies[idOfTag(tag)];
     if (first === undefined) return;
     if (outcome.status === "ok") {
       if (outcome.found) counters.readHits++;
@@ -428,36 +428,36 @@ export class Pipeline implements ReplySink, Waiter {
     }
     const bytes = outcome.status === "ok" ? outcome.value.length : 0;
     let last = first;
-    for (let slot: Slot | null = first; slot !== null; slot = slot.follower) {
-      slot.read = outcome;
-      this.#hold(slot, bytes);
-      last = slot;
+    for (let pending: PendingReply | null = first; pending !== null; pending = pending.follower) {
+      pending.read = outcome;
+      this.#hold(pending, bytes);
+      last = pending;
     }
     if (last.plan?.kind === "read") this.#latest.forget(last.plan.key, last);
-    for (let slot: Slot | null = first; slot !== null; slot = slot.follower) this.#finish(slot);
+    for (let pending: PendingReply | null = first; pending !== null; pending = pending.follower) this.#finish(pending);
   }
 
-  #continueMany(slot: Slot, many: ManyKeys): void {
-    if (!this.#isClosed) this.#issueNext(slot, many);
+  #continueMany(pending: PendingReply, many: ManyKeys): void {
+    if (!this.#isClosed) this.#issueNext(pending, many);
     if (this.#isClosed ? many.issued > many.finished : !many.isComplete) return;
-    for (const key of many.keys) this.#latest.forget(key, slot);
-    this.#finish(slot);
+    for (const key of many.keys) this.#latest.forget(key, pending);
+    this.#finish(pending);
   }
 
-  #hold(slot: Slot, bytes: number): void {
-    slot.heldBytes += bytes;
+  #hold(pending: PendingReply, bytes: number): void {
+    pending.heldBytes += bytes;
     this.heldBytes += bytes;
   }
 
-  #finish(slot: Slot): void {
-    slot.isDone = true;
-    this.#unfinished.delete(slot);
-    if (slot.inputBytes > 0) this.#context.admission.removeBytes(slot.inputBytes);
-    slot.inputBytes = 0;
-    this.#expectedBytes = Math.max(slot.heldBytes, Math.floor(this.#expectedBytes * SIZE_DECAY));
+  #finish(pending: PendingReply): void {
+    pending.isDone = true;
+    this.#unfinished.delete(pending);
+    if (pending.inputBytes > 0) this.#context.admission.removeBytes(pending.inputBytes);
+    pending.inputBytes = 0;
+    this.#expectedBytes = Math.max(pending.heldBytes, Math.floor(this.#expectedBytes * SIZE_DECAY));
     if (this.#isClosed) return;
     const isTooMuch = this.heldBytes > this.#context.limits.maxOutputBytes;
-    if (slot === this.#head || this.isWaiting || isTooMuch) this.#owner.onReady();
+    if (pending === this.#head || this.isWaiting || isTooMuch) this.#owner.onReady();
   }
 
   // ---- output
@@ -465,29 +465,29 @@ export class Pipeline implements ReplySink, Waiter {
   /** Writes finished replies, in order, until `out` holds `maxBytes`. */
   render(out: ReplyWriter, maxBytes: number): void {
     const nowUs = this.#context.nowUs();
-    for (let slot = this.#head; slot?.isDone === true && out.length < maxBytes; slot = this.#head) {
-      this.#head = slot.next;
+    for (let pending = this.#head; pending?.isDone === true && out.length < maxBytes; pending = this.#head) {
+      this.#head = pending.next;
       if (this.#head === null) this.#tail = null;
       this.pendingReplies--;
-      this.heldBytes -= slot.heldBytes;
-      if (slot.ready !== null) out.raw(slot.ready);
-      else if (slot.plan !== null) this.#renderOne(out, slot, slot.plan, nowUs - slot.sinceUs);
-      if (this.#barrier === slot) this.#barrier = null;
-      slot.clear();
-      slot.next = this.#free;
-      this.#free = slot;
+      this.heldBytes -= pending.heldBytes;
+      if (pending.ready !== null) out.raw(pending.ready);
+      else if (pending.plan !== null) this.#renderOne(out, pending, pending.plan, nowUs - pending.sinceUs);
+      if (this.#barrier === pending) this.#barrier = null;
+      pending.clear();
+      pending.next = this.#free;
+      this.#free = pending;
     }
   }
 
-  #renderOne(out: ReplyWriter, slot: Slot, plan: PendingPlan, durationUs: number): void {
+  #renderOne(out: ReplyWriter, pending: PendingReply, plan: PendingPlan, durationUs: number): void {
     const context = this.#context;
-    const { command } = slot;
+    const { command } = pending;
     // A silent reply is rendered too, because its renderer may change the client (WATCH).
-    const target = slot.isSilent ? context.scratch : out;
+    const target = pending.isSilent ? context.scratch : out;
     target.resp3 = this.#owner.resp3;
     const { errors } = target;
-    renderOutcome(target, slot, plan, this.#owner, context);
-    if (slot.isSilent) target.discard();
+    renderOutcome(target, pending, plan, this.#owner, context);
+    if (pending.isSilent) target.discard();
     if (command !== null && target.errors > errors) command.failed++;
     if (plan.kind === "wait") return;
     const isWrite = plan.kind === "write" || plan.kind === "write-many";

@@ -6,7 +6,7 @@ import type { Key } from "../../base/key.js";
 import { readKey, writeKey } from "../../node/promises.js";
 import type { Keys } from "../../values/keys.js";
 import { type Operation, type ReadOutcome, valueBytes, type WriteOutcome } from "../../values/operation.js";
-import { runInTurn } from "../connection/run-in-turn.js";
+import { runAdmitted } from "../connection/run-admitted.js";
 import type { Histogram } from "../monitoring/histogram.js";
 import type { ServerContext } from "../server-context.js";
 import { HttpError, refused } from "./http-error.js";
@@ -52,7 +52,7 @@ export class KeyOperations {
     if (service === null) throw recovering();
     const sinceUs = this.#context.nowUs();
     admission.adapt(sinceUs);
-    const outcome = await runInTurn(admission, bytes, () => {
+    const outcome = await runAdmitted(admission, bytes, () => {
       hotKeys.note(key);
       return run(service);
     });

@@ -1,5 +1,5 @@
 /**
- * A place in a connection's queue of replies, with the plan and its outcome. Slots are reused. The id of a slot is part
+ * A place in a connection's queue of replies, with the plan and its outcome. These objects are reused. Their id is part
  * of the tag that the node returns with an outcome, so an operation needs no closure and no promise.
  */
 import type { PLogView } from "../../replica/service.js";
@@ -10,12 +10,12 @@ import type { PendingPlan } from "../commands/plan.js";
 import type { ScriptReply } from "../scripts/protocol.js";
 
 /** Most pending replies of a connection. A power of two, because tags are split with a mask. */
-export const MAX_SLOTS = 1024;
-const SLOT_MASK = MAX_SLOTS - 1;
+export const MAX_PENDING = 1024;
+const ID_MASK = MAX_PENDING - 1;
 
 const NO_VIEWS: readonly PLogView[] = [];
 
-export class Slot {
+export class PendingReply {
   readonly id: number;
   /** Null: the reply is `ready`. */
   plan: PendingPlan | null = null;
@@ -27,9 +27,9 @@ export class Slot {
   /** Number of the batch of input that contained the command. Reads of one batch can share an answer. */
   batch = 0;
   /** A later read of the same key that shares the answer of this one. */
-  follower: Slot | null = null;
-  /** The next slot in the queue of replies or in the list of free slots. */
-  next: Slot | null = null;
+  follower: PendingReply | null = null;
+  /** The next one in the queue of replies or in the list of free ones. */
+  next: PendingReply | null = null;
   write: WriteOutcome | null = null;
   read: ReadOutcome | null = null;
   many: ManyKeys | null = null;
@@ -68,15 +68,15 @@ export class Slot {
   }
 }
 
-/** The tag of the operation with number `index` of the command in `slot`. */
-export function tagOf(slot: Slot, index: number): number {
-  return index * MAX_SLOTS + slot.id;
+/** The tag of the operation with number `index` of the command in `pending`. */
+export function tagOf(pending: PendingReply, index: number): number {
+  return index * MAX_PENDING + pending.id;
 }
 
-export function slotOfTag(tag: number): number {
-  return tag & SLOT_MASK;
+export function idOfTag(tag: number): number {
+  return tag & ID_MASK;
 }
 
 export function indexOfTag(tag: number): number {
-  return Math.floor(tag / MAX_SLOTS);
+  return Math.floor(tag / MAX_PENDING);
 }

@@ -2,7 +2,7 @@
 import type { Admission } from "./admission.js";
 
 /** Calls `run` when the node can take an operation with `bytes` of values. Null: this did not happen in time. */
-export function runInTurn<T>(admission: Admission, bytes: number, run: () => Promise<T>): Promise<T | null> {
+export function runAdmitted<T>(admission: Admission, bytes: number, run: () => Promise<T>): Promise<T | null> {
   return new Promise((resolve, reject) => {
     const end = (): void => {
       admission.end();
@@ -15,7 +15,7 @@ export function runInTurn<T>(admission: Admission, bytes: number, run: () => Pro
       run().finally(end).then(resolve, reject);
     };
     const expire = (): void => resolve(null);
-    const waiter = { takeTurn: begin, expire };
+    const waiter = { onAdmitted: begin, expire };
     if (admission.admits(waiter, bytes)) begin();
   });
 }
