@@ -1,0 +1,109 @@
+/**
+ * A hash in a tree (C12). Fields and values are byte strings. The encoding is stored, so it never changes:
+ *
+ *     sort key   the hash of the field (member-hash.ts), the field
+ *     value      the serial number of the field, the value
+ *     meta       the next serial number; empty for 0
+ *
+ * Serial numbers give the order of insertion. They are written in LEB128: seven bits in a byte, the lowest first.
+ */
+import { areFewAnd, COMPACT_BYTES } from "./elements.js";
+import { HASH_BYTES, hashed, scanHashed, type ScanStep } from "./member-hash.js";
+import type { Element } from "./tree-range.js";
+import type { Tree } from "./tree.js";
+
+export type Field = readonly [field: string, value: string];
+
+/** Up to this size, a hash is shown in the order of insertion, as in Redis. */
+const ORDERED_FIELDS = 512;
+
+function serialText(serial: number): string {
+  if (serial < 128) return String.fromCharCode(serial);
+  return String.fromCharCode(128 + (serial % 128)) + serialText(Math.floor(serial / 128));
+}
+
+function serialBytes(stored: string): number {
+  let bytes = 1;
+  while (stored.charCodeAt(bytes - 1) >= 128) bytes++;
+  return bytes;
+}
+
+function serialOf(stored: string): number {
+  let serial = 0;
+  for (let at = serialBytes(stored) - 1; at >= 0; at--) serial = serial * 128 + (stored.charCodeAt(at) & 127);
+  return serial;
+}
+
+const fieldOf = ([key, stored]: Element): Field => [key.slice(HASH_BYTES), stored.slice(serialBytes(stored))];
+
+export class Hash {
+  readonly #tree: Tree;
+
+  constructor(tree: Tree) {
+    this.#tree = tree;
+  }
+
+  get size(): number {
+    return this.#tree.size;
+  }
+
+  /** Names the missing pages of all these fields at once. Call it before a loop over them. */
+  need(fields: readonly string[]): void {
+    if (fields.length > 1 && this.size > 0) this.#tree.need(fields.map(hashed));
+  }
+
+  get(field: string): string | undefined {
+    const stored = this.#tree.get(hashed(field));
+    return stored?.slice(serialBytes(stored));
+  }
+
+  /** Returns true if the field is new. */
+  set(field: string, value: string): boolean {
+    const key = hashed(field);
+    const old = this.#tree.get(key);
+    if (old === undefined) this.#append(key, value);
+    else this.#tree.set(key, old.slice(0, serialBytes(old)) + value);
+    return old === undefined;
+  }
+
+  /** Sets the field only if it is new, and returns true then. */
+  add(field: string, value: string): boolean {
+    const key = hashed(field);
+    if (this.#tree.get(key) !== undefined) return false;
+    this.#append(key, value);
+    return true;
+  }
+
+  delete(field: string): boolean {
+    return this.#tree.delete(hashed(field)) !== undefined;
+  }
+
+  /** The fields from rank `from` to below `to`, in the order of their hashes. */
+  range(from: number, to: number): Field[] {
+    return this.#tree.range(from, to).map(fieldOf);
+  }
+
+  /** All fields; those of a small hash in the order of insertion. */
+  entries(): Field[] {
+    const all = this.#tree.range(0, this.size);
+    return (all.length > ORDERED_FIELDS ? all : all.toSorted((a, b) => serialOf(a[1]) - serialOf(b[1]))).map(fieldOf);
+  }
+
+  /** About `count` fields, at least 1. */
+  scan(cursor: number, count: number): ScanStep<Field> {
+    const step = scanHashed(this.#tree, "", this.size, cursor, count);
+    return { items: step.items.map(fieldOf), cursor: step.cursor };
+  }
+
+  /** True if Redis would keep these fields in its compact form. */
+  isCompact(): boolean {
+    return areFewAnd(this, ORDERED_FIELDS, (field) => field.every((text) => text.length <= COMPACT_BYTES));
+  }
+
+  #append(key: string, value: string): void {
+    const tree = this.#tree;
+    const serial = tree.meta === "" ? serialText(0) : tree.meta;
+    tree.add(key, serial + value);
+    tree.meta = serialText(serialOf(serial) + 1);
+  }
+}

@@ -1,0 +1,168 @@
+/**
+ * A sorted set in a tree (C12). Members are byte strings, and each has two elements. The encoding is stored, so it never
+ * changes:
+ *
+ *     byte 0, the hash of the member (member-hash.ts), the member   ->  the score
+ *     byte 1, the score, the member                                 ->  nothing
+ *
+ * A score is a big-endian IEEE 754 double with the sign bit inverted, or with all bits inverted if it is negative. So
+ * the bytes sort as the numbers do. -0 is stored as 0.
+ */
+import { assert } from "../../base/assert.js";
+import { areFewAnd, COMPACT_BYTES } from "./elements.js";
+import { HASH_BYTES, hashed, scanHashed, type ScanStep } from "./member-hash.js";
+import type { Element } from "./tree-range.js";
+import type { Tree } from "./tree.js";
+
+export type Scored = readonly [member: string, score: number];
+/** Which side of equal scores or members a rank is on. */
+export type Side = "before" | "after";
+
+const BY_MEMBER = "\x00";
+const BY_SCORE = "\x01";
+const SCORE_BYTES = 8;
+const COMPACT_MEMBERS = 128;
+
+const bits = new DataView(new ArrayBuffer(SCORE_BYTES));
+
+/** "after": the next byte string, which is above this score and not above any higher one. */
+function scoreText(score: number, side: Side = "before"): string {
+  bits.setFloat64(0, score === 0 ? 0 : score);
+  const inverted = score < 0 ? -1 : 0;
+  const low = ((bits.getInt32(4) ^ inverted) >>> 0) + (side === "after" ? 1 : 0);
+  const high = (bits.getInt32(0) ^ (inverted | 0x8000_0000)) + (low > 0xffff_ffff ? 1 : 0);
+  return wordText(high) + wordText(low);
+}
+
+function wordText(word: number): string {
+  return String.fromCharCode(word >>> 24, (word >>> 16) & 255, (word >>> 8) & 255, word & 255);
+}
+
+function scoreIn(text: string, from: number): number {
+  const inverted = text.charCodeAt(from) < 128 ? 255 : 0;
+  bits.setUint8(0, text.charCodeAt(from) ^ (inverted | 128));
+  for (let at = 1; at < SCORE_BYTES; at++) bits.setUint8(at, text.charCodeAt(from + at) ^ inverted);
+  return bits.getFloat64(0);
+}
+
+const memberKey = (member: string): string => BY_MEMBER + hashed(member);
+const scoredOf = ([key]: Element): Scored => [key.slice(1 + SCORE_BYTES), scoreIn(key, 1)];
+
+export class SortedSet {
+  readonly #tree: Tree;
+
+  constructor(tree: Tree) {
+    this.#tree = tree;
+  }
+
+  get size(): number {
+    // A void run can stop between the two elements of a member.
+    return Math.floor(this.#tree.size / 2);
+  }
+
+  /** Names the missing pages of the scores of all these members at once. Call it before a loop that reads them. */
+  need(members: readonly string[]): void {
+    if (members.length > 1 && this.size > 0) this.#tree.need(members.map(memberKey));
+  }
+
+  /** The same before a loop that sets or deletes them. */
+  needToChange(members: readonly string[]): void {
+    if (members.length < 2 || this.size === 0) return;
+    const keys = members.map(memberKey);
+    this.#tree.need(keys);
+    const byScore = keys.flatMap((key) => {
+      const score = this.#tree.get(key);
+      return score === undefined ? [] : BY_SCORE + score + key.slice(1 + HASH_BYTES);
+    });
+    this.#tree.need(byScore);
+  }
+
+  score(member: string): number | undefined {
+    const stored = this.#tree.get(memberKey(member));
+    return stored === undefined ? undefined : scoreIn(stored, 0);
+  }
+
+  /** Returns true if the member is new. */
+  set(member: string, score: number): boolean {
+    assert(!Number.isNaN(score), "a score is a number");
+    const tree = this.#tree;
+    const key = memberKey(member);
+    const stored = scoreText(score);
+    const old = tree.get(key);
+    if (old === stored) return false;
+    if (old === undefined) tree.add(key, stored);
+    else {
+      tree.delete(BY_SCORE + old + member);
+      tree.set(key, stored);
+    }
+    tree.add(BY_SCORE + stored + member, "");
+    return old === undefined;
+  }
+
+  delete(member: string): boolean {
+    const key = memberKey(member);
+    const old = this.#tree.get(key);
+    if (old === undefined) return false;
+    this.#tree.delete(BY_SCORE + old + member);
+    this.#tree.delete(key);
+    return true;
+  }
+
+  /** The number of members before this one, by score and then by name. */
+  rank(member: string): number | undefined {
+    const stored = this.#tree.get(memberKey(member));
+    return stored === undefined ? undefined : this.#tree.rank(BY_SCORE + stored + member) - this.size;
+  }
+
+  /** The number of members with a lower score; "after": also those with this score. */
+  rankOfScore(score: number, side: Side): number {
+    return this.#tree.rank(BY_SCORE + scoreText(score, side)) - this.size;
+  }
+
+  /** The same for a name. It has a meaning only if the names ascend with the ranks, as they do with equal scores. */
+  rankOfName(name: string, side: Side): number {
+    const bound = side === "after" ? `${name}\0` : name;
+    const [first] = this.range(0, 1);
+    if (first === undefined) return 0;
+    let [low, high] = [0, this.size];
+    if (this.rankOfScore(first[1], "after") === high)
+      return this.#tree.rank(BY_SCORE + scoreText(first[1]) + bound) - high;
+    while (low < high) {
+      const middle = Math.floor((low + high) / 2);
+      if (this.range(middle, middle + 1).some(([member]) => member < bound)) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** The members from rank `from` to below `to`. */
+  range(from: number, to: number): Scored[] {
+    return this.#tree.range(this.size + Math.max(0, from), this.size + to).map(scoredOf);
+  }
+
+  /** Removes the members from rank `from` to below `to`, and returns them. */
+  deleteRange(from: number, to: number): Scored[] {
+    const removed = this.range(from, to);
+    if (removed.length === 0) return removed;
+    const keys = removed.map(([member]) => memberKey(member));
+    const first = this.size + Math.max(0, from);
+    this.#tree.need(keys);
+    this.#tree.deleteRange(first, first + removed.length);
+    for (const key of keys) this.#tree.delete(key);
+    return removed;
+  }
+
+  /** About `count` members, at least 1. */
+  scan(cursor: number, count: number): ScanStep<Scored> {
+    const step = scanHashed(this.#tree, BY_MEMBER, this.size, cursor, count);
+    return {
+      items: step.items.map(([key, score]) => [key.slice(1 + HASH_BYTES), scoreIn(score, 0)]),
+      cursor: step.cursor,
+    };
+  }
+
+  /** True if Redis would keep these members in its compact form. */
+  isCompact(): boolean {
+    return areFewAnd(this, COMPACT_MEMBERS, ([member]) => member.length <= COMPACT_BYTES);
+  }
+}
