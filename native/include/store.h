@@ -31,8 +31,9 @@ inline constexpr uint64_t kMinVolumeBytes = uint64_t{8} << 20;
 inline constexpr uint64_t kIterationEnd = UINT64_MAX;
 inline constexpr uint32_t kDigestBuckets = 65536;  // D20
 inline constexpr size_t kHashSlots = 16384;        // of Redis Cluster
-// Byte 0 of a record's header is its class, for statistics. CountLive counts the keys of class kLiveClass.
+// Byte 0 of a record's header is its class, for statistics. CountLive counts the keys of these two classes.
 inline constexpr uint8_t kLiveClass = 1;
+inline constexpr uint8_t kPageClass = 4;
 // If byte 2 of a record's header is kDeadlineFormat, the value has a deadline in bytes 8 to 11: an unsigned number in
 // the caller's unit of time, 0 = none (D24).
 inline constexpr size_t kHeaderFormatOffset = 2;

@@ -89,8 +89,8 @@ bool KeyShard::Begin(std::string_view key, uint64_t hash, Edit* out) {
 }
 
 void KeyShard::Count(std::string_view key, uint64_t hash, const Contribution& before, const Contribution& after) {
-  const int32_t live = (after.live != 0 && after.header_class == kLiveClass ? 1 : 0) -
-                       (before.live != 0 && before.header_class == kLiveClass ? 1 : 0);
+  const int32_t live = (after.live != 0 && IsCountedBySlot(after.header_class) ? 1 : 0) -
+                       (before.live != 0 && IsCountedBySlot(before.header_class) ? 1 : 0);
   if (live != 0 && slots_ != nullptr) slots_->Add(key, live);
   if (after.live > before.live && order_->enabled()) order_->Insert(key);
   if (after.live < before.live && order_->enabled()) order_->Erase(key);

@@ -20,6 +20,14 @@ constexpr std::array<uint16_t, 256> MakeTable() {
 
 constexpr std::array<uint16_t, 256> kTable = MakeTable();
 
+// The key of a page begins with this character, and its slot in two bytes (src/base/key.ts).
+constexpr char kPagePrefix = 'p';
+
+uint32_t SlotOfStoredKey(std::string_view key) {
+  if (key[0] != kPagePrefix || key.size() < 3) return SlotOfKey(key.substr(1));
+  return (uint32_t{static_cast<uint8_t>(key[1])} << 8 | static_cast<uint8_t>(key[2])) % kHashSlots;
+}
+
 }  // namespace
 
 uint32_t SlotOfKey(std::string_view name) {
@@ -48,8 +56,8 @@ SlotCounts::Counts& SlotCounts::Of(uint8_t database) {
 void SlotCounts::Add(std::string_view key, int32_t change) {
   if (key.size() > 2 && static_cast<uint8_t>(key[0]) == kNamespacePrefix) key.remove_prefix(2);
   if (key.empty()) return;
-  Of(static_cast<uint8_t>(key[0]))[SlotOfKey(key.substr(1))].fetch_add(static_cast<uint32_t>(change),
-                                                                       std::memory_order_relaxed);
+  Of(static_cast<uint8_t>(key[0]))[SlotOfStoredKey(key)].fetch_add(static_cast<uint32_t>(change),
+                                                                   std::memory_order_relaxed);
 }
 
 void SlotCounts::Copy(uint8_t database, std::span<uint32_t, kHashSlots> out) const {

@@ -1,5 +1,6 @@
 // Numbers of live keys by database and hash slot, for DBSIZE. A replica's keys begin with a character that names their
-// database; the rest of the key decides its slot, as in Redis Cluster (src/base/hash-slot.ts).
+// database; the rest of the key decides its slot, as in Redis Cluster (src/base/hash-slot.ts). The pages of
+// structures count like a database of their own, so that a move knows the size of its slots.
 #pragma once
 
 #include <array>
@@ -15,6 +16,8 @@ namespace plogdb {
 
 // Returns the hash slot of a key. `name` is the key without its namespace prefix and its database character.
 uint32_t SlotOfKey(std::string_view name);
+
+inline bool IsCountedBySlot(uint8_t header_class) { return header_class == kLiveClass || header_class == kPageClass; }
 
 // Thread-safe.
 class SlotCounts {

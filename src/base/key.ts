@@ -19,7 +19,7 @@ const CLUSTER_NAMESPACE = "c";
 /** Namespace of what a node stores about itself and its peers. These keys never leave the node. */
 export const NODE_NAMESPACE = "n";
 /** Namespace of the pages of large structures. Two bytes with the slot of the page's owner follow it (C15). */
-const PAGE_NAMESPACE = "p";
+export const PAGE_NAMESPACE = "p";
 
 /** What the keys of a database begin with. */
 export function databaseNamespace(database: number): string {

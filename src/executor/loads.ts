@@ -26,8 +26,12 @@ export interface PageStore {
   readonly cache: PageCache;
   readonly names: PageNames;
   readonly limits: TreeLimits;
-  /** Null: the page does not exist. */
-  load(names: readonly Key[], done: (all: readonly (Uint8Array | null | PageRefusal)[]) => void): void;
+  /** Null: the page does not exist. The list ends early when its pages exceed `maxBytes`. */
+  load(
+    names: readonly Key[],
+    done: (all: readonly (Uint8Array | null | PageRefusal)[]) => void,
+    maxBytes: number,
+  ): void;
   write(pages: readonly NewPage[], done: (refusal: PageRefusal | null) => void): void;
   /** The pages that a commit has replaced. */
   free(garbage: readonly Garbage[]): void;
@@ -103,8 +107,8 @@ export class Loads implements PageSource {
         return;
       }
       const names = portion.map(([name]) => name);
-      this.#store.load(names, (loaded) => {
-        for (const [at, [name, owner]] of portion.entries()) {
+      const take = (loaded: readonly (Uint8Array | null | PageRefusal)[]): void => {
+        for (const [at, [name, owner]] of portion.slice(0, loaded.length).entries()) {
           const page = loaded[at] ?? null;
           if (page === null) incomplete.add(owner);
           else if (page instanceof Uint8Array) {
@@ -113,7 +117,8 @@ export class Loads implements PageSource {
           } else this.#refuse(owner, { status: "not-applied", code: page.code, message: page.message });
         }
         loadFrom(from + PORTION);
-      });
+      };
+      this.#store.load(names, take, MAX_CALL_BYTES - this.#bytes);
     };
     loadFrom(0);
   }

@@ -480,7 +480,7 @@ export interface Store {
 
   /**
    * The number of live keys in each hash slot, among the keys that begin with the character `namespace` (base/key.ts).
-   * A key is live if byte 0 of its newest header is 1. Only stores of replicas count them.
+   * A key is live if byte 0 of its newest header is 1, or 4 for a page. Only stores of replicas count them.
    *
    * @example
    * ```js

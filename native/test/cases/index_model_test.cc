@@ -281,7 +281,7 @@ class Twin : public LoadObserver {
       if (newest == nullptr) continue;
       ++expected.keys;
       ++expected.keys_by_class[newest->header[0]];
-      const bool counts = digest_offset_ != kNoDigestOffset && newest->header[0] == kLiveClass;
+      const bool counts = digest_offset_ != kNoDigestOffset && IsCountedBySlot(newest->header[0]);
       if (counts) ++live[SlotOfKey(std::string_view(key).substr(1))];
       digests[BucketOfKey(AsBytes(key))] += DigestOfEntry(entry, digest_offset_);
     }

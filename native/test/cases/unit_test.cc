@@ -75,6 +75,14 @@ CASE("slot counts: keep databases apart, and ignore the prefix of a group's name
   }
 }
 
+CASE("slot counts: count a page in the slot that its key names") {
+  SlotCounts counts;
+  counts.Add("p\x2f\x96{tag}", 1);
+  std::array<uint32_t, kHashSlots> live;
+  counts.Copy('p', live);
+  CHECK(live[0x2f96] == 1);
+}
+
 CASE("crc32c: matches known results, and both versions agree for every length and split") {
   CHECK(Crc32c(AsBytes("123456789")) == 0xe3069283);
   const std::string zeros(32, '\0');

@@ -74,13 +74,13 @@ export function memoryDigests(disk: MemoryDisk): BigUint64Array {
   return digests;
 }
 
-/** First byte of the header of a live key, as in the engine. */
-const LIVE_CLASS = 1;
+/** First byte of the header of a live key and of a page, as in the engine. */
+const LIVE_CLASSES = [1, 4];
 
 export function countLive(disk: MemoryDisk, namespace: string): Uint32Array {
   const counts = new Uint32Array(SLOTS);
   for (const [key, records] of disk.keys) {
-    if (!key.startsWith(namespace) || records.at(-1)?.current[0] !== LIVE_CLASS) continue;
+    if (!key.startsWith(namespace) || !LIVE_CLASSES.includes(records.at(-1)?.current[0] ?? 0)) continue;
     const slot = slotOfName(key);
     counts[slot] = (counts[slot] ?? 0) + 1;
   }

@@ -174,7 +174,9 @@ export class Balancer {
         this.#retire(left);
         this.#retire(right);
         merged.pop();
-        for (const part of this.#balance(left.low, both)) merged.push(part);
+        // Small children of both may have become neighbours.
+        const node = treeNode(height, this.#mergeSmall(both.children, height - 1), both.changes);
+        for (const part of this.#balance(left.low, node)) merged.push(part);
       }
     }
     return merged;

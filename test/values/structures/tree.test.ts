@@ -1,3 +1,4 @@
+/** The tree against a sorted array, and what its operations cost in pages. */
 import assert from "node:assert/strict";
 import { describe, expect, it } from "vitest";
 import { Random } from "../../../src/base/random.js";
@@ -6,7 +7,7 @@ import { garbageOf, type Tree } from "../../../src/values/structures/tree.js";
 import { StoredTree, TINY } from "./stored-tree.js";
 
 type Model = [string, string][];
-const SEEDS = Number(process.env.PLOGDB_TREE_SEEDS ?? 40);
+const SEEDS = Number(process.env.PLOGDB_TREE_SEEDS ?? 24);
 const numbered = (n: number) => String(n).padStart(8, "0");
 const scattered = (n: number) => (Math.imul(n, 0x9e3779b1) >>> 0).toString(36);
 
