@@ -16,7 +16,7 @@ set(CMAKE_UNITY_BUILD_BATCH_SIZE 12)
 set(ENGINE_FOLDERS base format device space index write read background recovery store)
 list(TRANSFORM ENGINE_FOLDERS APPEND /*.cc OUTPUT_VARIABLE ENGINE_GLOBS)
 file(GLOB CORE_SOURCES CONFIGURE_DEPENDS ${ENGINE_GLOBS} sim/*_device.cc)
-file(GLOB_RECURSE TEST_SOURCES CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/test/*.cc)
+file(GLOB_RECURSE TEST_SOURCES CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/test/*.cc)
 list(FILTER TEST_SOURCES EXCLUDE REGEX "main\\.cc$")
 
 add_compile_options(-Wall -Wextra -Wconversion -Werror -fno-exceptions -fno-rtti)
@@ -59,7 +59,7 @@ target_link_libraries(deleted_names PRIVATE plogdb_core)
 add_executable(handover bench/handover.cc)
 target_link_libraries(handover PRIVATE plogdb_core)
 
-file(GLOB HDD_SOURCES CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/bench/hdd_*.cc)
+file(GLOB HDD_SOURCES CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/bench/hdd_*.cc)
 add_executable(hdd ${HDD_SOURCES})
 target_link_libraries(hdd PRIVATE plogdb_core)
 

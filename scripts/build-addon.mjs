@@ -1,7 +1,7 @@
 // Builds build/Release/plogdb.node with node-gyp and the system's compiler: in this repository, and in an installed package
 // whose shipped binaries do not fit the machine. In the repository it also builds plogdb_sim.node; the package does not
 // contain its sources. Nothing is downloaded: the Node-API headers come from the running Node's installation, or else from
-// the package node-api-headers.
+// the package node-api-headers. With --units, it only writes the files that the compiler reads.
 import { spawn, spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -152,6 +152,9 @@ function gyp(words, units) {
   return new Promise((resolve) => child.on("close", (code) => resolve(code === 0)));
 }
 
+const units = writeUnits();
+if (process.argv.includes("--units")) process.exit(0);
+
 const missing = missingTools();
 if (missing.length > 0) {
   stop(
@@ -163,16 +166,18 @@ const program = nodeGyp();
 const jobs = Math.max(1, availableParallelism());
 const common = ["--release", `--nodedir=${headersPrefix()}`, "--loglevel=error"];
 const recipe = join(root, "binding.gyp");
-copyFileSync(join(root, "native/addon.gyp"), recipe);
-const units = writeUnits();
+const isCheckout = existsSync(join(root, "native", "sim"));
+if (!isCheckout) writeFileSync(recipe, '{ "includes": ["native/addon.gypi"] }\n');
 let failed = "";
 for (const step of [["configure"], ["build", `--jobs=${jobs}`]]) {
   if (failed === "" && !(await gyp([program, ...step, ...common], units))) failed = step[0];
 }
-rmSync(recipe);
+if (!isCheckout) rmSync(recipe);
 if (failed !== "") stop(`node-gyp ${failed} failed; the errors are above`);
-const built = existsSync(join(root, "native", "sim")) ? ["plogdb.node", "plogdb_sim.node"] : ["plogdb.node"];
+const built = isCheckout ? ["plogdb.node", "plogdb_sim.node"] : ["plogdb.node"];
 for (const name of built) {
   const addon = join(root, "build", "Release", name);
   if (!existsSync(addon)) stop(`node-gyp did not build ${addon}`);
 }
+// A debug build would be loaded in place of this one.
+rmSync(join(root, "build", "Debug"), { recursive: true, force: true });

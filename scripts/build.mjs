@@ -9,8 +9,9 @@ import { npmScript } from "./options.mjs";
 import { shipLocal } from "./shipped.mjs";
 import { root, secondsSince, tool } from "./steps.mjs";
 
-const { json, dist, ifChanged } = npmScript("build", "Compiles the native addon and dist/.")
+const { json, dist, debug, ifChanged } = npmScript("build", "Compiles the native addon and dist/.")
   .option("--dist", "compile dist/ only")
+  .option("--debug", "also compile the addon for debuggers; it is loaded until the next build without this option")
   .option("--if-changed", "leave dist/ alone if it was compiled from the present sources")
   .parse()
   .opts();
@@ -57,6 +58,9 @@ function compileDist() {
 }
 
 if (!dist) run("addon", "the native addon", [process.execPath, "scripts/build-addon.mjs"]);
+if (debug) {
+  run("debug addon", "cmake-js", [...tool("cmake-js/bin/cmake-js"), "build", "--debug", "--out", "build/cmake"]);
+}
 if (!ifChanged || !isDistCurrent()) compileDist();
 if (!dist) await shipLocal();
 report({ summary: "build", ok: true, seconds: secondsSince(started) });

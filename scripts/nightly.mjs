@@ -19,6 +19,7 @@ const today = String(Math.floor(Date.now() / 86_400_000));
 
 /** @type {[step: string, script: string, ...options: string[]][]} */
 const STEPS = [
+  ["debug build", "build", "--debug"], // the next step builds the product again
   ["long tests", "test"],
   ["explore", "explore", "--states", scaled(50_000_000)],
   ["sim", "sim", "--seeds", scaled(100_000)],

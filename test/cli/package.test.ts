@@ -38,7 +38,7 @@ describe("the packed package", () => {
     const folders = readdirSync(join(ROOT, "native"), { withFileTypes: true })
       .filter((entry) => entry.isDirectory() && !/^(build.*|sim|bench|test)$/.test(entry.name))
       .map((entry) => entry.name);
-    expect(readdirSync(join(installed, "native")).sort()).toEqual(["addon.gyp", ...folders].sort());
+    expect(readdirSync(join(installed, "native")).sort()).toEqual(["addon.gypi", ...folders].sort());
     for (const folder of folders) {
       expect(readdirSync(join(installed, "native", folder))).toEqual(readdirSync(join(ROOT, "native", folder)));
     }

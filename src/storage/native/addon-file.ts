@@ -4,16 +4,23 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import bindings from "bindings";
 import { PACKAGE_ROOT } from "../package-root.js";
 
-const COMPILED = join(PACKAGE_ROOT, "build/Release/plogdb.node");
 const MAPPED_FILES = "/proc/self/maps";
 
 /** The command that compiles the engine. It works in a checkout and in an installed package. */
 export const COMPILE_COMMAND = `node ${join(PACKAGE_ROOT, "scripts/build-addon.mjs")}`;
 
 export function addonFile(): string {
-  return existsSync(COMPILED) ? COMPILED : join(PACKAGE_ROOT, "prebuilds", platformName(), "plogdb.node");
+  const search = { bindings: "plogdb.node", module_root: PACKAGE_ROOT, path: true };
+  try {
+    return String(bindings(search));
+  } catch (error) {
+    const isNotCompiled = error instanceof Error && "tries" in error;
+    if (!isNotCompiled) throw error;
+    return join(PACKAGE_ROOT, "prebuilds", platformName(), "plogdb.node");
+  }
 }
 
 /** For example "linux-x64" or "linuxmusl-arm64". */
