@@ -3,13 +3,13 @@
  * runs alone and receives made-up messages (unit.ts).
  */
 import { describe, expect, it } from "vitest";
-import { fastBallot } from "../../src/paxos/ballot.js";
+import { fastBallot, NO_BALLOT } from "../../src/paxos/ballot.js";
 import { makeEntry } from "../../src/paxos/entry.js";
-import type { ForwardMessage, Message } from "../../src/paxos/message.js";
+import type { ForwardMessage, Message, BehindMessage, ForwardReplyMessage } from "../../src/paxos/message.js";
 import type { WriteOutcome } from "../../src/values/operation.js";
 import { ORIGIN_BEHIND, refusal } from "../../src/paxos/outcome.js";
 import { cutRequests } from "../../src/paxos/pause.js";
-import { RETRY_TIMEOUT, set } from "../verification/model/scenario.js";
+import { RETRY_TIMEOUT, set, Scenario, } from "../verification/model/scenario.js";
 import { entryAt, Unit } from "./unit.js";
 
 /** Replica 1, which knows that position 1 is in use at its leader, replica 0. */
@@ -218,5 +218,127 @@ describe("a write whose Submits come too late", () => {
     const { unit, forward } = handedOver();
     const types = reply(unit, forward, refusal("BUSY", "no vote")).map(({ type }) => type);
     expect(types).toEqual(["prepare", "prepare"]);
+  });
+});
+
+describe("a replica whose messages are late or repeated", () => {
+  it("takes no late copy of a Forward from an earlier incarnation of its sender (P16)", () => {
+    const scenario = new Scenario().askAll();
+    scenario.invoke(0, set("a"));
+    scenario.deliver((message) => message.type === "accept");
+    scenario.invoke(1, { kind: "add", delta: "1" });
+    const [forward] = scenario.take((message) => message.type === "forward");
+    if (forward === undefined) throw new Error("no forward");
+    scenario.cluster.deliver(forward);
+    scenario.crash(1);
+    scenario.cluster.deliver(forward);
+    expect(scenario.instance(0).operations.length).toBe(2); // the first write and one forwarded operation
+    scenario.run();
+    expect(scenario.instance(0).plog.chosen.position).toBe(1); // adding to "a" fails, and is confirmed by a read
+  });
+
+  it("does not end a Forward by the reply to an earlier one (P16)", () => {
+    const scenario = new Scenario();
+    scenario.invoke(0, set("a"));
+    scenario.run();
+    scenario.invoke(0, set("b"));
+    scenario.deliver((message) => message.type === "accept");
+    scenario.invoke(1, set("c"));
+    const request = { replica: 1, incarnation: 1, counter: 1 };
+    const back: ForwardReplyMessage = {
+      type: "forward-reply",
+      key: scenario.key,
+      request,
+      outcome: { status: "not-applied", code: "LOADING", message: "" },
+      position: 1,
+      sequence: 0,
+    };
+    scenario.cluster.forge(0, 1, back);
+    scenario.deliver((message) => message.type === "forward-reply");
+    expect(scenario.instance(1).forwarded.map((pending) => pending.forwardedTo)).toEqual([0]);
+    scenario.run();
+    expect([...scenario.answers.values()]).toEqual(["OK at 1 (null)", "OK at 2 (null)", "OK at 3 (null)"]);
+  });
+
+  it("sends no second Submit for a duplicate Behind (P16)", () => {
+    // With a second Submit, the first one was chosen although its client had been told NOT APPLIED.
+    const scenario = new Scenario();
+    scenario.invoke(0, set("a"));
+    scenario.run();
+    const writer = scenario.invoke(1, set("b"));
+    const [first] = scenario.take((message) => message.type === "submit");
+    if (first?.message.type !== "submit") throw new Error("no submit");
+    const { position, sequence } = first.message;
+    const behind: BehindMessage = {
+      type: "behind",
+      key: scenario.key,
+      position,
+      ballot: NO_BALLOT,
+      phase: "submit",
+      chosenPosition: position - 2,
+      sequence,
+    };
+    scenario.cluster.forge(0, 1, behind);
+    scenario.deliver((message) => message.type === "behind");
+    expect(scenario.count().messages["submit"]).toBe(2); // the first one, and the same with the missing entry
+    scenario.deliver((message) => message.type === "submit");
+    scenario.cluster.forge(0, 1, behind);
+    scenario.deliver((message) => message.type === "behind");
+    expect(scenario.count().messages["submit"] ?? 0).toBe(0);
+    scenario.run();
+    expect(scenario.answers.get(writer)).toBe("OK at 2 (null)");
+  });
+
+  it("does not apply a late Forward after its operation was taken back and applied (P14)", () => {
+    const scenario = new Scenario();
+    scenario.invoke(0, set("5"));
+    scenario.deliver((message) => message.type === "accept");
+    scenario.invoke(1, { kind: "add", delta: "1" });
+    const late = scenario.take((message) => message.type === "forward");
+    scenario.run();
+    scenario.advance(RETRY_TIMEOUT * 20);
+    for (const flight of late) scenario.cluster.deliver(flight);
+    scenario.run();
+    const reader = scenario.invoke(2, null);
+    scenario.run();
+    expect(scenario.answers.get(reader)).toMatch(/^"6"/);
+  });
+
+  it("looks waiting operations up in an entry that a check has learned in the same step (P14)", () => {
+    const scenario = new Scenario(1);
+    const { cluster } = scenario;
+    const replica = scenario.replica(0);
+    scenario.invoke(0, { kind: "add", delta: "1" });
+    const instance = scenario.instance(0);
+    const giveUpRound = (): void => {
+      replica.context.mayVote = false;
+      while (instance.round !== null) cluster.advanceTick();
+      replica.context.mayVote = true;
+      instance.retryTick = 0; // skip the pause
+    };
+    giveUpRound();
+    while (replica.queue.length < 2) cluster.advanceTick();
+    cluster.flush(replica, 1); // only the first accept is durable
+    giveUpRound();
+    for (let i = 0; i < RETRY_TIMEOUT * 8; i++) cluster.advanceTick();
+    scenario.run();
+    expect([...scenario.answers.values()]).toEqual(["OK at 1 (1)"]);
+    expect(instance.plog.chosen.position).toBe(1);
+  });
+
+  it("does not take a large forwarded value back before it can have arrived (P16)", () => {
+    const scenario = new Scenario();
+    scenario.invoke(0, set("a"));
+    const busy = scenario.take((message) => message.type === "accept");
+    const writer = scenario.invoke(1, set("x".repeat(1 << 20)));
+    scenario.deliver((message) => message.type === "submit");
+    scenario.deliver((message) => message.type === "submit-refused");
+    const forwards = scenario.take((message) => message.type === "forward");
+    for (const flight of busy) scenario.cluster.deliver(flight);
+    scenario.advance(12 * RETRY_TIMEOUT);
+    expect(scenario.instance(1).forwarded.length).toBe(1);
+    for (const flight of forwards) scenario.cluster.deliver(flight);
+    scenario.run();
+    expect(scenario.answers.get(writer)).toMatch(/^OK at 2/);
   });
 });

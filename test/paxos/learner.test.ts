@@ -1,6 +1,8 @@
 /** Learning chosen entries (P4, P6, P13, P24, P26). One replica runs alone and receives made-up messages (unit.ts). */
 import { describe, expect, it } from "vitest";
-import { ordinaryBallot, fastBallot } from "../../src/paxos/ballot.js";
+import { RETRY_TIMEOUT, set, RECOVER_TICKS, Scenario, } from "../verification/model/scenario.js";
+import { isIdle } from "../../src/paxos/key-instance.js";
+import { ordinaryBallot, fastBallot, } from "../../src/paxos/ballot.js";
 import { makeEntry } from "../../src/paxos/entry.js";
 import { entryAt, high, low, Unit } from "./unit.js";
 
@@ -121,5 +123,40 @@ describe("a learner", () => {
     unit.self.context.diskFull = false;
     expect(unit.receiveAndFlush(1, unit.prepare(2, low))).toMatchObject([{ granted: true }]);
     expect(unit.self.disk.records).toBe(2);
+  });
+});
+
+describe("a replica without a vote", () => {
+  it("does not wait forever, as a learner, for the recovery of a position (P30)", () => {
+    const scenario = new Scenario();
+    scenario.replica(2).context.mayVote = false;
+    const reader = scenario.invokeFor(2, RECOVER_TICKS * 3, null);
+    scenario.runWithout([0, 1]);
+    scenario.advance(RECOVER_TICKS * 4, [0, 1]);
+    expect(scenario.answers.get(reader)).toBe("REFUSED NOQUORUM");
+    scenario.advance(RETRY_TIMEOUT * 4);
+    expect(isIdle(scenario.instance(2))).toBe(true);
+  });
+
+  it("finds a voter, as a learner, although the leader has no vote either (P30)", () => {
+    // The leader refused, and the write stayed here until its deadline.
+    const scenario = new Scenario(5);
+    scenario.invoke(0, set("a"));
+    scenario.run();
+    for (const id of [0, 1]) scenario.replica(id).context.mayVote = false;
+    const writer = scenario.invokeFor(1, 300, set("b"));
+    scenario.advance(RETRY_TIMEOUT * 4);
+    expect(scenario.answers.get(writer)).toBe("OK at 2 (null)");
+  });
+
+  it("pauses between its Forwards when no replica has a vote (P30)", () => {
+    const scenario = new Scenario(5);
+    for (const id of [0, 1, 2, 3, 4]) scenario.replica(id).context.mayVote = false;
+    const writer = scenario.invokeFor(1, 300, set("a"));
+    scenario.advance(300);
+    expect(scenario.answers.get(writer)).toBe("NOT APPLIED NOQUORUM");
+    const forwards = scenario.count().messages["forward"] ?? 0;
+    expect(forwards).toBeGreaterThanOrEqual(8);
+    expect(forwards).toBeLessThanOrEqual((300 / RETRY_TIMEOUT) * 4);
   });
 });

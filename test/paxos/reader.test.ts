@@ -1,7 +1,8 @@
 /** Strong reads (P18 to P22, P25). One replica runs alone and receives made-up states (unit.ts). */
 import { describe, expect, it } from "vitest";
+import { isIdle } from "../../src/paxos/key-instance.js";
 import { NO_BALLOT, ordinaryBallot, fastBallot } from "../../src/paxos/ballot.js";
-import { RETRY_TIMEOUT, set, Scenario, WALL_MS } from "../verification/model/scenario.js";
+import { RETRY_TIMEOUT, set, Scenario, WALL_MS, } from "../verification/model/scenario.js";
 import { entryAt, Unit } from "./unit.js";
 
 const fast = fastBallot(0, 1);
@@ -197,5 +198,79 @@ describe("a strong read", () => {
     const reader = scenario.invoke(0, null);
     expect(scenario.answers.get(reader)).toBe('"a" at 1');
     expect(scenario.count().messages).toEqual({});
+  });
+});
+
+describe("a replica that queries the others", () => {
+  it("ignores the reply to a query of an earlier incarnation (P18)", () => {
+    const scenario = new Scenario();
+    scenario.invoke(2, null);
+    scenario.deliver((message) => message.type === "state-query");
+    const old = scenario.take((message) => message.type === "state-reply");
+    expect(old.length).toBeGreaterThan(0);
+    scenario.invoke(0, set("a"));
+    scenario.runWithout([2]);
+    scenario.crash(2);
+    const reader = scenario.invoke(2, null);
+    for (const flight of old) scenario.cluster.deliver(flight);
+    expect(scenario.answers.has(reader)).toBe(false);
+    scenario.run();
+    expect(scenario.answers.get(reader)).toBe('"a" at 1');
+  });
+
+  it("answers a lone read of an expired key without waiting (P25)", () => {
+    const scenario = new Scenario();
+    scenario.invoke(0, set("a", { expiryMs: WALL_MS + 5 }));
+    scenario.run();
+    scenario.advance(10);
+    const tick = scenario.cluster.tick;
+    const reader = scenario.invoke(0, null);
+    scenario.run();
+    expect(scenario.answers.get(reader)).toBe("absent at 2");
+    expect(scenario.cluster.tick).toBe(tick);
+  });
+
+  it("asks another replica when the one that holds the entry does not answer (P21)", () => {
+    const scenario = new Scenario();
+    scenario.invoke(0, set("x".repeat(2000)));
+    scenario.runWithout([2]);
+    const reader = scenario.invoke(2, null);
+    scenario.deliver((message) => message.type === "state-query");
+    scenario.deliver((message) => message.type === "state-reply");
+    scenario.lose((message) => message.type === "fetch");
+    scenario.advance(RETRY_TIMEOUT * 5, [0]);
+    expect(scenario.answers.get(reader)).toMatch(/ at 1$/);
+  });
+
+  it("sends no query for a failed condition whose client was already answered (P21)", () => {
+    const scenario = new Scenario();
+    scenario.invoke(0, set("a"));
+    scenario.run();
+    const writer = scenario.invokeFor(0, 30, set("b", { condition: { kind: "absent" } }));
+    scenario.runWithout([1, 2]);
+    scenario.advance(40, [1, 2]);
+    expect(scenario.answers.get(writer)).toBe("NOT APPLIED NOQUORUM");
+    scenario.count();
+    scenario.advance(100, [1, 2]);
+    expect(scenario.count().messages["state-query"] ?? 0).toBe(0);
+    expect(isIdle(scenario.instance(0))).toBe(true);
+  });
+
+  it("answers a read that joined an unanswered check of the position (P20)", () => {
+    const scenario = new Scenario();
+    scenario.invoke(0, set("a"));
+    scenario.deliver((message, { to }) => message.type === "accept" && to === 1);
+    scenario.flush();
+    const votes = scenario.take((message) => message.type === "accepted");
+    scenario.cluster.tick += RETRY_TIMEOUT * 2;
+    scenario.cluster.tickAll(scenario.replica(1)); // it starts to check its accepted entry, and gets no answer
+    scenario.lose(() => true);
+    expect(scenario.instance(1).read).not.toBeNull();
+    const reader = scenario.invoke(1, null);
+    for (const vote of votes) scenario.cluster.deliver(vote);
+    scenario.deliver((message) => message.type === "chosen");
+    scenario.lose(() => true);
+    scenario.advance(RETRY_TIMEOUT);
+    expect(scenario.answers.get(reader)).toBe('"a" at 1');
   });
 });

@@ -118,3 +118,8 @@ export function textOf(outcome: ReadOutcome): string | null {
 function never(): void {
   throw new Error("an answer of the wrong kind");
 }
+
+/** The codes of the errors that have stopped replicas. */
+export function codesOf(cluster: SimulatedCluster): string[] {
+  return cluster.fatal.map(({ code }) => code);
+}

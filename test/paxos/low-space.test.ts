@@ -1,0 +1,47 @@
+// Goal: a replica without free space refuses values, and still deletes. Method: scripted scenarios on the model network.
+import { describe, expect, it } from "vitest";
+import { RETRY_TIMEOUT, set, Scenario, } from "../verification/model/scenario.js";
+
+
+describe("a replica", () => {
+  it("refuses values and accepts deletions when it is out of space, without endless messages (D12)", () => {
+    const scenario = new Scenario();
+    scenario.invoke(0, set("a"));
+    scenario.runWithout([2]);
+    scenario.replica(2).context.diskFull = true;
+    scenario.invoke(0, set("b"));
+    scenario.run(); // replica 2 is behind and has no space for the missing entry
+    expect(scenario.count().messages["behind"] ?? 0).toBeLessThanOrEqual(1);
+    scenario.replica(0).context.diskFull = true;
+    const refused = scenario.invoke(0, set("c"));
+    const deleted = scenario.invoke(0, { kind: "delete" });
+    scenario.run();
+    scenario.advance(RETRY_TIMEOUT * 3);
+    expect(scenario.answers.get(refused)).toBe("NOT APPLIED DISKFULL");
+    expect(scenario.answers.get(deleted)).toBe("OK at 3 (1)");
+  });
+
+  it("lets values wait while merge frees space, and refuses them only at their deadline (D12)", () => {
+    // A value was proposed while the store hoped for free space, and its batch failed in the end. A later batch that
+    // built on it was durable without it, so the node had to stop.
+    const scenario = new Scenario();
+    const { context } = scenario.replica(0);
+    context.diskFull = true;
+    context.mergeFreesSpace = true;
+    const waits = scenario.invoke(0, set("a"));
+    scenario.run();
+    scenario.advance(RETRY_TIMEOUT);
+    expect(scenario.answers.has(waits)).toBe(false);
+    context.diskFull = false;
+    context.mergeFreesSpace = false;
+    scenario.advance(RETRY_TIMEOUT * 2);
+    scenario.run();
+    expect(scenario.answers.get(waits)).toBe("OK at 1 (null)");
+    context.diskFull = true;
+    context.mergeFreesSpace = true;
+    const late = scenario.invokeFor(0, RETRY_TIMEOUT * 4, set("b"));
+    scenario.run();
+    scenario.advance(RETRY_TIMEOUT * 5);
+    expect(scenario.answers.get(late)).toBe("NOT APPLIED DISKFULL");
+  });
+});
