@@ -15,14 +15,13 @@ import { startBare } from "./lib/bare-system.mjs";
 import { etcdVersion, startEtcd } from "./lib/etcd-system.mjs";
 import { withHome } from "./lib/home.mjs";
 import { measureLeastWrite } from "./lib/least-write.mjs";
-import { fillSystem, runJob } from "./lib/load-job.mjs";
+import { fillSystem, measureLoad } from "./lib/load-job.mjs";
 import { startPlogdb } from "./lib/plogdb-system.mjs";
 import { startRedis } from "./lib/redis-system.mjs";
 import { useSlowClock } from "./lib/slow-clock.mjs";
 import { medianRow } from "./lib/table.mjs";
 import { readBenchOptions } from "./lib/options.mjs";
 
-const LOAD = "load.mjs";
 /** Shares of reads. `mixed` has 3.3 reads per write, like the workload that plogdb was designed for. */
 const READ_SHARES = { mixed: 3.3 / 4.3, write: 0, read: 1 };
 const PEERS = ["etcd", "redis", "bare", "tls", "six"];
@@ -60,19 +59,9 @@ function takePriority() {
     console.error("bench:cluster: real-time priority is not allowed; other processes can disturb this run");
 }
 
-function snapshot(system) {
-  return {
-    cpu: system.processes.reduce((sum, server) => sum + server.cpuSeconds(), 0),
-    counters: system.counters(),
-  };
-}
-
 async function measure(system, point, clients, options) {
   const { keys, valueBytes, seconds } = options;
   const job = {
-    protocol: system.protocol,
-    ports: system.ports,
-    ca: system.ca,
     clients,
     keys,
     valueBytes,
@@ -80,15 +69,9 @@ async function measure(system, point, clients, options) {
     warmupMs: Math.min(2_000, seconds * 400),
     measureMs: seconds * 1000,
   };
-  let before;
-  let after;
-  const load = await runJob(LOAD, job, (event) => {
-    if (event === "measuring") before = snapshot(system);
-    else after = snapshot(system);
-  });
-  const [countersBefore, countersAfter] = await Promise.all([before.counters, after.counters]);
+  const load = await measureLoad(system, job);
   const perWrite = (name) => {
-    const value = (countersAfter[name] - countersBefore[name]) / load.writes;
+    const value = load.counters[name] / load.writes;
     return Number.isFinite(value) ? Number(value.toFixed(3)) : null;
   };
   const operations = load.reads + load.writes;
@@ -97,7 +80,7 @@ async function measure(system, point, clients, options) {
     peer: system.name,
     clients,
     opsPerSec: Math.round(operations / load.seconds),
-    cpuUsPerOp: Number((((after.cpu - before.cpu) * 1e6) / operations).toFixed(1)),
+    cpuUsPerOp: Number(((load.cpuSeconds * 1e6) / operations).toFixed(1)),
     p50Us: load.p50Us,
     p99Us: load.p99Us,
     p999Us: load.p999Us,
@@ -105,7 +88,7 @@ async function measure(system, point, clients, options) {
     flushesPerWrite: perWrite("flushes"),
     messagesPerWrite: perWrite("messages"),
     framesPerWrite: perWrite("frames"),
-    serverCpu: Number(((after.cpu - before.cpu) / load.seconds).toFixed(2)),
+    serverCpu: Number((load.cpuSeconds / load.seconds).toFixed(2)),
   };
 }
 

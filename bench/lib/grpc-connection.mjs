@@ -4,6 +4,7 @@
 //
 // A reply with data and trailers is a result. A reply with trailers only is an error.
 import { connect } from "node:net";
+import { drawerOf } from "./requests.mjs";
 import { KEY_BYTES } from "./resp-connection.mjs";
 
 const DATA = 0;
@@ -67,6 +68,14 @@ function callTemplate(path, message) {
   return { bytes, streamAt: [5, headers.length + 5] };
 }
 
+/** The operations of a Txn that do what MSET or MGET does. */
+function operationsOf([name, ...words]) {
+  const [keys, values] = [1, 2].map((number) => words.map((word) => bytesField(number, Buffer.from(word))));
+  if (name === "MGET") return keys.map((key) => bytesField(1, key));
+  if (name !== "MSET") throw new Error(`etcd has nothing like ${name}`);
+  return keys.flatMap((key, i) => (i % 2 === 0 ? [bytesField(2, Buffer.concat([key, values[i + 1]]))] : []));
+}
+
 export class GrpcConnection {
   #socket;
   #put;
@@ -123,6 +132,18 @@ export class GrpcConnection {
     this.#range.bytes.latin1Write(key, this.#rangeKeyAt, KEY_BYTES);
     this.#wantedBytes = this.#valueBytes;
     this.#call(this.#range, done);
+  }
+
+  /** A function that sends these commands as one Txn without conditions. */
+  senderOf(commands) {
+    const operations = commands.flatMap(operationsOf).map((operation) => bytesField(2, operation));
+    const template = callTemplate("/etcdserverpb.KV/Txn", Buffer.concat(operations));
+    const draw = drawerOf(template.bytes);
+    return (done) => {
+      draw();
+      this.#wantedBytes = 5;
+      this.#call(template, done);
+    };
   }
 
   close() {

@@ -53,3 +53,26 @@ const FILL_CLIENTS = 64;
 export function fillSystem({ protocol, ports, ca }, keys, valueBytes) {
   return runJob("load.mjs", { protocol, ports, ca, clients: FILL_CLIENTS, keys, valueBytes, fill: true });
 }
+
+/**
+ * Runs load.mjs against a system. Adds the processor time of its servers and the growth of their counters to the result.
+ * @param {any} system
+ * @param {object} job
+ */
+export async function measureLoad(system, job) {
+  /** @type {{ cpu: number, counters: Promise<Record<string, number>> }[]} */
+  const samples = [];
+  const { protocol, ports, ca } = system;
+  /** @type {object} */
+  const load = await runJob("load.mjs", { protocol, ports, ca, ...job }, () => {
+    let cpu = 0;
+    for (const server of system.processes) cpu += server.cpuSeconds();
+    samples.push({ cpu, counters: system.counters() });
+  });
+  const [before, after] = samples;
+  if (before === undefined || after === undefined)
+    throw new Error("all clients failed before the end of the measurement");
+  const [first, last] = await Promise.all([before.counters, after.counters]);
+  const counters = Object.fromEntries(Object.entries(last).map(([name, count]) => [name, count - (first[name] ?? 0)]));
+  return { ...load, cpuSeconds: after.cpu - before.cpu, counters };
+}

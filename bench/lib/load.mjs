@@ -1,6 +1,6 @@
 // Generates load in its own process, so that it shares no event loop with the measured system. Each client has a
-// connection and waits for its reply; the clients are distributed over the nodes. Connections have three methods: set, get
-// and close.
+// connection and waits for its reply; the clients are distributed over the nodes. They read and write single keys, or
+// send the `requests` of the job by turns (requests.mjs), which count as writes.
 import { GrpcConnection } from "./grpc-connection.mjs";
 import { liveKey } from "./live-key.mjs";
 import { serveJob } from "./load-job.mjs";
@@ -13,7 +13,7 @@ const CONNECTIONS = {
   grpc: (value) => new GrpcConnection(value),
 };
 
-async function connectAll({ protocol, ports, clients, valueBytes, ca = null }) {
+async function connectAll({ protocol, ports, clients, valueBytes = 8, ca = null }) {
   const value = "v".repeat(valueBytes);
   const connections = Array.from({ length: clients }, () => CONNECTIONS[protocol](value));
   await Promise.all(connections.map((connection, i) => connection.open(ports[i % ports.length], ca)));
@@ -36,11 +36,12 @@ async function fill(connections, keys) {
 }
 
 /** With `sliceMs`, the result has `slices`: operations and p99 of each slice of the measured time. */
-function run(connections, { readShare, keys, warmupMs, measureMs, sliceMs = 0 }) {
+function run(connections, { requests, readShare, keys, warmupMs, measureMs, sliceMs = 0 }) {
   return new Promise((resolve) => {
     const latencies = [];
     const result = { reads: 0, writes: 0, errors: 0, seconds: 0 };
     const slices = [];
+    const perClient = connections.map(() => 0);
     let sliced = 0;
     let slicer = null;
     const slice = () => {
@@ -58,26 +59,38 @@ function run(connections, { readShare, keys, warmupMs, measureMs, sliceMs = 0 })
       if (--running > 0) return;
       const sorted = Float64Array.from(latencies).sort();
       const [p50Us, p99Us, p999Us] = [0.5, 0.99, 0.999].map((q) => Math.round(quantile(sorted, q)));
-      resolve({ ...result, p50Us, p99Us, p999Us, slices });
+      resolve({
+        ...result,
+        p50Us,
+        p99Us,
+        p999Us,
+        slices,
+        fairness: Math.min(...perClient) / Math.max(1, ...perClient),
+      });
     };
-    const loop = (connection) => {
+    const loop = (connection, client) => {
+      const senders = requests?.map((commands) => connection.senderOf(commands));
+      let turn = client;
       let sentMs = 0;
       let isRead = false;
       let consecutiveErrors = 0;
       const next = () => {
         if (stopping || consecutiveErrors > 100) return finish();
+        sentMs = performance.now();
+        if (senders !== undefined) return senders[turn++ % senders.length](done);
         isRead = Math.random() < readShare;
         const key = liveKey(Math.floor(Math.random() * keys));
-        sentMs = performance.now();
         if (isRead) connection.get(key, done);
         else connection.set(key, String(serial++), done);
       };
       const done = (ok) => {
+        if (stopping && !ok && senders !== undefined) result.errors++; // a deadline can be longer than the measurement
         if (measuring) {
           if (!ok) result.errors++;
           else {
             if (isRead) result.reads++;
             else result.writes++;
+            perClient[client]++;
             latencies.push((performance.now() - sentMs) * 1000);
           }
         }
@@ -87,7 +100,7 @@ function run(connections, { readShare, keys, warmupMs, measureMs, sliceMs = 0 })
       };
       next();
     };
-    for (const connection of connections) loop(connection);
+    connections.forEach(loop);
     setTimeout(() => {
       measuring = true;
       startedMs = performance.now();

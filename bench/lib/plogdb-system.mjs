@@ -45,11 +45,12 @@ export async function startPlogdb(dir, { size, nodes = 3, nodeFlags = [], tls = 
         .catch(() => null),
     /** Sums over all nodes. */
     async counters() {
-      const sums = { flushes: 0, messages: 0, frames: 0 };
+      const sums = { flushes: 0, messages: 0, frames: 0, diskBytes: 0 };
       for (const node of cluster.nodes) {
         const info = await node.info();
         sums.flushes += Number(info.get("flushes"));
         sums.messages += Number(info.get("messages_sent"));
+        sums.diskBytes += Number(info.get("bytes_written"));
         sums.frames += Number(info.get("frames_sent"));
       }
       return sums;

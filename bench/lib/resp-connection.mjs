@@ -3,6 +3,7 @@
 // needs little CPU time on the measured machine.
 import { RespSocket } from "../../test/support/resp-client.mjs";
 import { encodeCommand } from "../../test/support/resp.mjs";
+import { drawerOf } from "./requests.mjs";
 
 export const KEY_BYTES = 12;
 const SERIAL_BYTES = 8;
@@ -95,6 +96,24 @@ export class RespConnection {
     this.#isRead = true;
     this.#get.write(key, this.#getKeyAt, KEY_BYTES, "latin1");
     this.#socket?.write(this.#get);
+  }
+
+  /**
+   * A function that sends these commands in one pipeline. `done` is called once, after all replies.
+   * @param {readonly (readonly string[])[]} commands
+   */
+  senderOf(commands) {
+    const parts = [...commands.map(encodeCommand), ...(this.#waits ? [WAIT] : [])];
+    const bytes = Buffer.concat(parts);
+    const draw = drawerOf(bytes);
+    return (/** @type {(ok: boolean) => void} */ done) => {
+      this.#done = done;
+      this.#isRead = false;
+      this.#isOk = true;
+      this.#repliesLeft = parts.length - 1;
+      draw();
+      this.#socket?.write(bytes);
+    };
   }
 
   close() {

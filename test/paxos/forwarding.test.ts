@@ -9,7 +9,7 @@ import type { ForwardMessage, Message, BehindMessage, ForwardReplyMessage } from
 import type { WriteOutcome } from "../../src/values/operation.js";
 import { ORIGIN_BEHIND, refusal } from "../../src/paxos/outcome.js";
 import { cutRequests } from "../../src/paxos/pause.js";
-import { RETRY_TIMEOUT, set, Scenario, } from "../verification/model/scenario.js";
+import { RETRY_TIMEOUT, set, Scenario } from "../verification/model/scenario.js";
 import { entryAt, Unit } from "./unit.js";
 
 /** Replica 1, which knows that position 1 is in use at its leader, replica 0. */

@@ -1,8 +1,8 @@
 /** Learning chosen entries (P4, P6, P13, P24, P26). One replica runs alone and receives made-up messages (unit.ts). */
 import { describe, expect, it } from "vitest";
-import { RETRY_TIMEOUT, set, RECOVER_TICKS, Scenario, } from "../verification/model/scenario.js";
+import { RETRY_TIMEOUT, set, RECOVER_TICKS, Scenario } from "../verification/model/scenario.js";
 import { isIdle } from "../../src/paxos/key-instance.js";
-import { ordinaryBallot, fastBallot, } from "../../src/paxos/ballot.js";
+import { ordinaryBallot, fastBallot } from "../../src/paxos/ballot.js";
 import { makeEntry } from "../../src/paxos/entry.js";
 import { entryAt, high, low, Unit } from "./unit.js";
 

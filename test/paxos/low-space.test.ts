@@ -1,7 +1,6 @@
 // Goal: a replica without free space refuses values, and still deletes. Method: scripted scenarios on the model network.
 import { describe, expect, it } from "vitest";
-import { RETRY_TIMEOUT, set, Scenario, } from "../verification/model/scenario.js";
-
+import { RETRY_TIMEOUT, set, Scenario } from "../verification/model/scenario.js";
 
 describe("a replica", () => {
   it("refuses values and accepts deletions when it is out of space, without endless messages (D12)", () => {

@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { isIdle } from "../../src/paxos/key-instance.js";
 import { NO_BALLOT, ordinaryBallot, fastBallot } from "../../src/paxos/ballot.js";
-import { RETRY_TIMEOUT, set, Scenario, WALL_MS, } from "../verification/model/scenario.js";
+import { RETRY_TIMEOUT, set, Scenario, WALL_MS } from "../verification/model/scenario.js";
 import { entryAt, Unit } from "./unit.js";
 
 const fast = fastBallot(0, 1);

@@ -6,7 +6,19 @@ import { memoryMedium } from "../../src/sim/memory-medium.js";
 import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
 import { QUIET, SimulatedCluster } from "../../src/sim/cluster.js";
 import { MEDIA } from "../verification/swarm/engine-medium.js";
-import { answered, breakRecords, codesOf, memoryDisk, read, restart, set, started, textOf, viewsOf, write } from "./harness.js";
+import {
+  answered,
+  breakRecords,
+  codesOf,
+  memoryDisk,
+  read,
+  restart,
+  set,
+  started,
+  textOf,
+  viewsOf,
+  write,
+} from "./harness.js";
 
 const KEY = userKey("k");
 
@@ -281,4 +293,3 @@ describe("a key that is damaged on one disk", () => {
     expect(cluster.store(0)?.stats().diskReads).toBeGreaterThan(0);
   });
 });
-

@@ -44,4 +44,3 @@ describe("a node that receives many large writes of one key at once", () => {
     expect(read(cluster, 2, KEY)).toMatchObject({ status: "ok", position: 8 });
   });
 });
-
