@@ -24,6 +24,8 @@ export function failureError(reason: FailReason): PlogError | null {
       return new PlogError("OVERFLOW", "the result would not fit into 64 bits", "not-applied");
     case "too-large":
       return new PlogError("TOO_LARGE", "the value would exceed its limit", "not-applied");
+    case "wrong-kind":
+      return new PlogError("INVALID", "the key holds a structure, not a string", "not-applied");
     case "not-float":
     case "not-finite":
       return new PlogError("INVALID", "the value or the sum is not a finite number", "not-applied");
@@ -35,6 +37,10 @@ export function failureError(reason: FailReason): PlogError | null {
     case "unchanged":
     case "no-deadline":
     case "not-due":
+    case "locked":
+    case "committed":
+    case "aborted":
+    case "over":
       return null;
     default:
       return unreachable(reason);

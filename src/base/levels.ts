@@ -7,9 +7,11 @@
  * The newest protocol version that this program supports. Each message or stored format that older programs do not know
  * needs a higher one. Two peers use the lower one of their versions (P34).
  */
-export const PROTOCOL_VERSION = 10;
+export const PROTOCOL_VERSION = 11;
 /** The newest version that has changed a stored format. No group's level is higher, which keeps the way back open. */
-export const NEWEST_LEVEL = 9;
+export const NEWEST_LEVEL = 11;
+/** A group rises to this level by itself. Higher ones need all nodes of the cluster (P35). */
+export const NEWEST_GROUP_LEVEL = 9;
 /** Peers that support only lower versions are refused. */
 export const OLDEST_PROTOCOL_VERSION = 7;
 
@@ -32,3 +34,6 @@ export const STANDING_VERSION = 10;
  * internal keys of the cluster.
  */
 export const DATABASES_VERSION = 8;
+
+/** Stamps, kinds, pages and the fields of transactions. Any node can meet them in a key of any group. */
+export const TRANSACTIONS_LEVEL = 11;

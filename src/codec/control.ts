@@ -52,6 +52,12 @@ export interface StandingMessage {
   readonly space: (typeof SPACES)[number];
 }
 
+/** All nodes of the cluster support this level (P35). Only for peers that support protocol version 11. */
+export interface LevelMessage {
+  readonly type: "level";
+  readonly level: number;
+}
+
 export interface MapQueryMessage {
   readonly type: "map-query";
 }
@@ -101,6 +107,7 @@ export type ControlMessage =
   | HeartbeatReplyMessage
   | TimedReplyMessage
   | StandingMessage
+  | LevelMessage
   | BindingMessage
   | MapQueryMessage
   | MapMessage
@@ -130,6 +137,7 @@ const FORMAT = messages<ControlMessage>({
   }),
   "timed-reply": record({ ...reply, wallMs: varint }),
   standing: record({ votes: choice(VOTES), space: choice(SPACES) }),
+  level: record({ level: varint }),
 });
 
 export const encodeControl = FORMAT.write;

@@ -5,25 +5,47 @@
 import { unreachable } from "../base/assert.js";
 import type { ByteReader, ByteWriter } from "../base/cursor.js";
 import type { Key } from "../base/key.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../values/operation.js";
+import type { AnyOperation, ReadOutcome, WriteOutcome } from "../values/operation.js";
 import { readChoice, readFlag, readOwnBytes, readDataKey, writeChoice, writeFlag } from "./fields.js";
 import { readOperation, readOutcome, writeOperation, writeOutcome } from "./operation.js";
+import { KINDS } from "../values/content.js";
+import { NO_FIELDS, readFields, writeFields } from "../values/transaction-fields.js";
 
-/** The outcome repeats the `number` of its operation. */
+/**
+ * The outcome repeats the `number` of its operation. Older releases know only "read" and "read-outcome", which lack the
+ * kind, the stamp and the fields of transactions. They drop a message of an unknown type.
+ */
 export type KeyCall =
-  | { readonly type: "read"; readonly number: number; readonly key: Key }
-  | { readonly type: "write"; readonly number: number; readonly key: Key; readonly operation: Operation }
-  | { readonly type: "read-outcome"; readonly number: number; readonly outcome: ReadOutcome }
-  | { readonly type: "write-outcome"; readonly number: number; readonly outcome: WriteOutcome };
+  | { readonly type: "read" | "read-entry"; readonly number: number; readonly key: Key }
+  | { readonly type: "write"; readonly number: number; readonly key: Key; readonly operation: AnyOperation }
+  | { readonly type: "read-outcome" | "entry-outcome"; readonly number: number; readonly outcome: ReadOutcome }
+  | { readonly type: "write-outcome"; readonly number: number; readonly outcome: WriteOutcome }
+  | LevelCall;
+
+/** The sender supports the level `number`, or knows that all nodes do (P35). */
+export interface LevelCall {
+  readonly type: "supports" | "has-level";
+  readonly number: number;
+}
 
 /** Part of the wire format: append only. */
-const TYPES = ["read", "write", "read-outcome", "write-outcome"] as const satisfies readonly KeyCall["type"][];
+const TYPES = [
+  "read",
+  "write",
+  "read-outcome",
+  "write-outcome",
+  "read-entry",
+  "entry-outcome",
+  "supports",
+  "has-level",
+] as const satisfies readonly KeyCall["type"][];
 
 export function encodeKeyCall(out: ByteWriter, call: KeyCall): void {
   writeChoice(out, TYPES, call.type);
   out.varint(call.number);
   switch (call.type) {
     case "read":
+    case "read-entry":
       out.latin1(call.key);
       return;
     case "write":
@@ -32,6 +54,16 @@ export function encodeKeyCall(out: ByteWriter, call: KeyCall): void {
       return;
     case "read-outcome":
       writeRead(out, call.outcome);
+      return;
+    case "entry-outcome":
+      writeRead(out, call.outcome);
+      if (call.outcome.status !== "ok") return;
+      writeChoice(out, KINDS, call.outcome.kind);
+      out.varint(call.outcome.stamp);
+      writeFields(out, call.outcome.transactions);
+      return;
+    case "supports":
+    case "has-level":
       return;
     case "write-outcome":
       writeOutcome(out, call.outcome);
@@ -54,6 +86,7 @@ export function decodeKeyCalls(reader: ByteReader): readonly KeyCall[] {
 function decodeFields(reader: ByteReader, type: KeyCall["type"], number: number): KeyCall {
   switch (type) {
     case "read":
+    case "read-entry":
       return { type, number, key: readDataKey(reader) };
     case "write": {
       const key = readDataKey(reader);
@@ -61,6 +94,11 @@ function decodeFields(reader: ByteReader, type: KeyCall["type"], number: number)
     }
     case "read-outcome":
       return { type, number, outcome: readRead(reader) };
+    case "entry-outcome":
+      return { type, number, outcome: readEntryOutcome(reader) };
+    case "supports":
+    case "has-level":
+      return { type, number };
     case "write-outcome":
       return { type, number, outcome: readOutcome(reader) };
     default:
@@ -91,5 +129,27 @@ function readRead(reader: ByteReader): ReadOutcome {
   const version = reader.varint();
   const expiryMs = reader.varint();
   const position = reader.varint();
-  return { status: "ok", found, version, expiryMs, position, value: readOwnBytes(reader) };
+  const value = readOwnBytes(reader);
+  return {
+    status: "ok",
+    found,
+    value,
+    version,
+    expiryMs,
+    position,
+    kind: "string",
+    stamp: version,
+    transactions: NO_FIELDS,
+  };
+}
+
+function readEntryOutcome(reader: ByteReader): ReadOutcome {
+  const outcome = readRead(reader);
+  if (outcome.status !== "ok") return outcome;
+  return {
+    ...outcome,
+    kind: readChoice(reader, KINDS),
+    stamp: reader.varint(),
+    transactions: readFields(reader, readOwnBytes),
+  };
 }

@@ -8,10 +8,11 @@ import {
   type Condition,
   EXPIRY_RULES,
   FAIL_REASONS,
+  isTransactional,
   KEEP_EXPIRY,
   MAX_STEPS,
   NO_EXPIRY,
-  type Operation,
+  type AnyOperation,
   type RefuseCode,
   type Result,
   type Step,
@@ -27,6 +28,7 @@ import {
   writeFlag,
   writeText,
 } from "./fields.js";
+import { readTransactional, writeTransactional } from "./transactional.js";
 
 const KINDS = [
   "set",
@@ -43,7 +45,15 @@ const KINDS = [
   "add-float",
   "steps",
   "read",
-] as const satisfies readonly (Operation | Step)["kind"][];
+  "replace",
+  "place",
+  "commit",
+  "abort",
+  "resolve",
+  "drop-records",
+  "claim",
+  "release",
+] as const satisfies readonly (AnyOperation | Step)["kind"][];
 const CONDITIONS = [
   "none",
   "absent",
@@ -76,11 +86,11 @@ const DIGEST = /^[0-9a-f]{16}$/;
 const LARGEST = "9223372036854775807";
 const SMALLEST = "9223372036854775808";
 
-export function writeOperation(out: ByteWriter, operation: Operation): void {
+export function writeOperation(out: ByteWriter, operation: AnyOperation): void {
   writeAny(out, operation);
 }
 
-function writeAny(out: ByteWriter, operation: Operation | Step): void {
+function writeAny(out: ByteWriter, operation: AnyOperation | Step): void {
   writeChoice(out, KINDS, operation.kind);
   switch (operation.kind) {
     case "set":
@@ -127,7 +137,7 @@ function writeAny(out: ByteWriter, operation: Operation | Step): void {
     case "read":
       return;
     default:
-      unreachable(operation);
+      writeTransactional(out, operation);
   }
 }
 
@@ -150,7 +160,7 @@ function readBytesBound(reader: ByteReader): number {
   return bytes;
 }
 
-function writeSteps(out: ByteWriter, operation: Extract<Operation, { kind: "steps" }>): void {
+function writeSteps(out: ByteWriter, operation: Extract<AnyOperation, { kind: "steps" }>): void {
   assert(operation.steps.length <= MAX_STEPS, "a peer refuses more steps");
   writeCondition(out, operation.condition);
   out.varint(operation.maxBytes);
@@ -158,7 +168,7 @@ function writeSteps(out: ByteWriter, operation: Extract<Operation, { kind: "step
   for (const step of operation.steps) writeAny(out, step);
 }
 
-function readSteps(reader: ByteReader): Operation {
+function readSteps(reader: ByteReader): AnyOperation {
   const condition = readCondition(reader);
   const maxBytes = readBytesBound(reader);
   const count = reader.varint();
@@ -166,13 +176,13 @@ function readSteps(reader: ByteReader): Operation {
   const steps: Step[] = [];
   while (steps.length < count && !reader.failed) {
     const step = readAny(reader, readChoice(reader, KINDS));
-    if (step.kind === "steps" || step.kind === "expire-due") reader.failed = true;
+    if (step.kind === "steps" || step.kind === "expire-due" || isTransactional(step)) reader.failed = true;
     else steps.push(step);
   }
   return { kind: "steps", condition, steps, maxBytes };
 }
 
-export function readOperation(reader: ByteReader): Operation {
+export function readOperation(reader: ByteReader): AnyOperation {
   const kind = readChoice(reader, KINDS);
   if (kind === "steps") return readSteps(reader);
   const operation = readAny(reader, kind);
@@ -181,7 +191,7 @@ export function readOperation(reader: ByteReader): Operation {
   return { kind: "expire-due" };
 }
 
-function readAny(reader: ByteReader, kind: (typeof KINDS)[number]): Operation | Step {
+function readAny(reader: ByteReader, kind: (typeof KINDS)[number]): AnyOperation | Step {
   switch (kind) {
     case "set":
       return readSet(reader);
@@ -225,11 +235,11 @@ function readAny(reader: ByteReader, kind: (typeof KINDS)[number]): Operation | 
     case "read":
       return { kind };
     default:
-      return unreachable(kind);
+      return readTransactional(reader, kind);
   }
 }
 
-function readSet(reader: ByteReader): Operation {
+function readSet(reader: ByteReader): AnyOperation {
   const returnOld = readFlag(reader);
   const keep = readFlag(reader);
   const expiryMs = reader.varint();

@@ -8,7 +8,7 @@
  *   | format 1 | format 2 | content                                                                           |
  *   |----------|----------|-----------------------------------------------------------------------------------|
  *   | 0        | 0        | class, for the engine's counts: 1 live, 2 deleted, 3 never had a value, 4 page    |
- *   | 1        | 1        | flags: 1 chosen, 2 learner, 4 has an entry                                        |
+ *   | 1        | 1        | flags: 1 chosen, 2 learner, 4 has an entry, 8 pinned, 16 has an intent; 32 × kind |
  *   | 2        | 2        | format                                                                            |
  *   | 3        | 3        | proposer of the entry                                                             |
  *   | 4        | 4        | leader of the next position, as the entry names it                                |
@@ -29,6 +29,9 @@ import { joinHalves } from "../base/cursor.js";
 import { isPageKey, type Key } from "../base/key.js";
 import { type Ballot, compareBallots, isBallot, NO_BALLOT, type ReplicaId } from "../paxos/ballot.js";
 import type { RecordWrite } from "../paxos/effects.js";
+import { type Kind, KINDS } from "../values/content.js";
+import { isPinning } from "../values/transaction-fields.js";
+import type { Entry } from "../paxos/entry.js";
 
 export const RECORD_HEADER_BYTES = 64;
 /** The highest number of a loss (P31). */
@@ -47,7 +50,11 @@ const FORMAT_2 = 2;
 const FLAG_CHOSEN = 1;
 const FLAG_LEARNER = 2;
 const FLAG_ENTRY = 4;
-const ALL_FLAGS = FLAG_CHOSEN | FLAG_LEARNER | FLAG_ENTRY;
+const FLAG_PINNED = 8;
+const FLAG_INTENT = 16;
+const KIND_SHIFT = 5;
+/** A pinned key has this second in place of its expiry time. So the engine finds it as it finds expired keys (T15). */
+export const PINNED_SECOND = 1;
 
 const AT_CLASS = 0;
 const AT_FLAGS = 1;
@@ -99,12 +106,13 @@ export function encodeHeader(write: RecordWrite, header: Uint8Array, withExpiry:
   assert(write.chosen || isBallot(write.accepted) === (entry !== null), "an undecided entry was accepted at a ballot");
   header.set(ZERO_HEADER); // quicker than `fill`
   header[AT_CLASS] = classOf(key, write);
+  const traits = traitsOf(write.newest ?? entry);
   header[AT_FLAGS] =
-    (write.chosen ? FLAG_CHOSEN : 0) | (write.learner ? FLAG_LEARNER : 0) | (entry === null ? 0 : FLAG_ENTRY);
-  const isFormat2 = withExpiry && Math.max(write.promised.round, write.accepted.round) <= MAX_ROUND_2;
+    traits | (write.chosen ? FLAG_CHOSEN : 0) | (write.learner ? FLAG_LEARNER : 0) | (entry === null ? 0 : FLAG_ENTRY);
+  const isFormat2 = (withExpiry || traits !== 0) && Math.max(write.promised.round, write.accepted.round) <= MAX_ROUND_2;
   const ballots = isFormat2 ? BALLOTS_2 : BALLOTS_1;
   header[AT_FORMAT] = isFormat2 ? FORMAT_2 : FORMAT_1;
-  if (isFormat2) putU32(header, AT_EXPIRY, expirySecond(write.expiryMs));
+  if (isFormat2) putU32(header, AT_EXPIRY, (traits & FLAG_PINNED) !== 0 ? PINNED_SECOND : expirySecond(write.expiryMs));
   header[AT_PROPOSER] = write.proposer;
   header[AT_LEADER] = entry === null ? 0 : entry.leader;
   putBallot(header, ballots, ballots.promised, write.promised);
@@ -144,12 +152,40 @@ export function expiryTimeOf(header: Uint8Array): number | null {
 /** True if the value has expired at `wallMs`. False also if the header does not name the deadline. */
 export function isPastDeadline(header: Uint8Array, wallMs: number): boolean {
   const deadline = expiryTimeOf(header) ?? 0;
-  return deadline > 0 && deadline * 1000 <= wallMs;
+  return deadline > 0 && deadline * 1000 <= wallMs && !isPinned(header);
 }
 
 /** True if the record shows that the key is deleted. */
 export function isChosenTombstone(header: Uint8Array): boolean {
-  return header[AT_CLASS] === CLASS_DELETED && ((header[AT_FLAGS] ?? 0) & FLAG_CHOSEN) !== 0;
+  return header[AT_CLASS] === CLASS_DELETED && ((header[AT_FLAGS] ?? 0) & FLAG_CHOSEN) !== 0 && !isPinned(header);
+}
+
+/** True if the key may have a value at `wallMs`. Only a read shows whether a key with an intent has one. */
+export function mayBeLive(header: Uint8Array, wallMs: number): boolean {
+  return hasIntent(header) || (header[AT_CLASS] === CLASS_LIVE && !isPastDeadline(header, wallMs));
+}
+
+/** The flags that describe the key's newest entry. */
+function traitsOf(newest: Entry | null): number {
+  if (newest === null) return 0;
+  const { kind, transactions } = newest;
+  const ofKind = kind === "string" ? 0 : KINDS.indexOf(kind) << KIND_SHIFT;
+  if (!isPinning(transactions)) return ofKind;
+  return ofKind | FLAG_PINNED | (transactions.intents.length > 0 ? FLAG_INTENT : 0);
+}
+
+/** True if the key's newest entry has an intent or a transaction record. */
+export function isPinned(header: Uint8Array): boolean {
+  return ((header[AT_FLAGS] ?? 0) & FLAG_PINNED) !== 0;
+}
+
+export function hasIntent(header: Uint8Array): boolean {
+  return ((header[AT_FLAGS] ?? 0) & FLAG_INTENT) !== 0;
+}
+
+/** The kind of the value in the key's newest entry. */
+export function kindOf(header: Uint8Array): Kind {
+  return KINDS[(header[AT_FLAGS] ?? 0) >> KIND_SHIFT] ?? "string";
 }
 
 /** A decoded header. */
@@ -176,7 +212,7 @@ export function headOf(header: Uint8Array, replicas: number): Head | null {
   const flags = header[AT_FLAGS] ?? 0;
   const proposer = header[AT_PROPOSER] ?? 0;
   const leader = (header[AT_LEADER] ?? 0) % replicas; // as in leaderOf
-  if (kind < CLASS_LIVE || kind > CLASS_PAGE || flags > ALL_FLAGS) return null;
+  if (kind < CLASS_LIVE || kind > CLASS_PAGE || flags >> KIND_SHIFT >= KINDS.length) return null;
   if (proposer >= replicas) return null;
   const promised = ballotAt(header, ballots, ballots.promised, replicas);
   const accepted = ballotAt(header, ballots, ballots.accepted, replicas);

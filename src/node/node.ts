@@ -5,7 +5,7 @@
  */
 import { isDataKey, type Key, rawKey } from "../base/key.js";
 import { REMOTE_LEVEL } from "../base/levels.js";
-import type { Operation } from "../values/operation.js";
+import { type AnyOperation, isTransactional } from "../values/operation.js";
 import { keyInNamespace, NAMESPACES, namespaceOf, namespacePrefix } from "../storage/namespace.js";
 import type { Store } from "../storage/store.js";
 import type { Clock } from "../base/clock.js";
@@ -29,6 +29,11 @@ import type { Replica } from "../replica/replica.js";
 import type { ReplicaSet } from "./replica-set.js";
 import type { ChangeListener, ReplySink } from "../values/keys.js";
 import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../replica/service.js";
+import { ClusterLevel } from "./cluster-level.js";
+import { openTransactions } from "./open-transactions.js";
+import { CompletedRead } from "../executor/transactions/reads.js";
+import type { Transactions } from "../executor/transactions/transactions.js";
+import type { StoreLimits } from "../mesh/store-limits.js";
 
 export interface GroupedParts {
   readonly set: ReplicaSet;
@@ -41,6 +46,7 @@ export interface GroupedParts {
   readonly clock: Clock;
   readonly time: ClusterTime;
   readonly relay: Relay;
+  readonly limits: StoreLimits;
   readonly moves: MoveChannel;
   readonly requestTicks: number;
   /** See RemoteKeysParts. */
@@ -54,6 +60,8 @@ const NO_KEY = rawKey("");
 const ALL_PREFIXES = ["", ...Array.from({ length: NAMESPACES }, (_, namespace) => namespacePrefix(namespace))];
 
 export class Node implements KeyService {
+  readonly commits: Transactions;
+  readonly #level: ClusterLevel;
   readonly #parts: GroupedParts;
   readonly #replicas: ReplicaSet;
   readonly #remote: RemoteKeys;
@@ -69,7 +77,12 @@ export class Node implements KeyService {
   constructor(parts: GroupedParts) {
     this.#parts = parts;
     this.#replicas = parts.set;
+    this.#level = this.#newLevel();
+    this.commits = this.#newTransactions();
     parts.set.onOpened = (replica) => {
+      replica.attach({ onBlocked: (key) => this.commits.unblock(key), onLevel: () => this.#level.reach() });
+      if (this.#level.isReached) replica.raiseLevel();
+      else this.#level.judge();
       replica.listen(this.#listener);
     };
     const judge = (): void => {
@@ -88,10 +101,42 @@ export class Node implements KeyService {
     });
     const keys = { read: this.#readHere.bind(this), write: this.#writeHere.bind(this) };
     const membersOf = (key: Key): readonly string[] => this.#membersOf(parts.layout.groupOf(key));
-    this.#remote = new RemoteKeys({ ...parts, keys, isCutOff: () => this.isCutOff, membersOf });
+    this.#remote = new RemoteKeys({ ...parts, keys, level: this.#level, isCutOff: () => this.isCutOff, membersOf });
     parts.layout.onChange(() => {
       this.#local.reroute(this.#remote, this.#isRerouted.bind(this));
       this.#remote.onLayout();
+    });
+  }
+
+  #newLevel(): ClusterLevel {
+    const { clock, relay, layout, nodeId } = this.#parts;
+    return new ClusterLevel({
+      clock,
+      relay,
+      others: () =>
+        this.#replicas.size === 0 ? null : layout.nodeIds.filter((id) => id !== nodeId && layout.hasReplica(id)),
+      onReached: () => {
+        for (const replica of this.#all()) replica.raiseLevel();
+      },
+    });
+  }
+
+  #newTransactions(): Transactions {
+    const { layout, nodeId } = this.#parts;
+    return openTransactions({
+      ...this.#parts,
+      isEnabled: () => this.#level.isReached,
+      isClosing: () => this.#isClosing,
+      rankOf: (key) =>
+        this.#membersOf(layout.groupOf(key))
+          .filter((id) => id === nodeId || this.isReachable(id))
+          .indexOf(nodeId),
+      readEntry: (key, how, sink) => {
+        const group = layout.groupOf(key);
+        if (this.#isRemote(group, key)) this.#remote.readUnordered(key, sink, 0);
+        else this.#readLocal(group, key, sink, 0, how);
+      },
+      write: (key, operation, sink) => this.write(key, operation, sink, 0),
     });
   }
 
@@ -133,17 +178,18 @@ export class Node implements KeyService {
     return this.#replicas.get(this.#parts.layout.groupOf(key)) !== undefined;
   }
 
-  write(key: Key, operation: Operation, sink: ReplySink, tag: number): void {
+  write(key: Key, operation: AnyOperation, sink: ReplySink, tag: number): void {
     const group = this.#parts.layout.groupOf(key);
     if (this.#isRemote(group, key)) this.#remote.begin(key, operation, sink, tag);
     else this.#writeAt(group, key, operation, this.#local, this.#local.add(group, key, operation, sink, tag));
   }
 
-  #writeHere(key: Key, operation: Operation, sink: ReplySink, tag: number): void {
+  #writeHere(key: Key, operation: AnyOperation, sink: ReplySink, tag: number): void {
+    if (isTransactional(operation)) this.#level.reach(); // its sender has reached the level
     this.#writeAt(this.#parts.layout.groupOf(key), key, operation, sink, tag);
   }
 
-  #writeAt(group: number, key: Key, operation: Operation, sink: ReplySink, tag: number): void {
+  #writeAt(group: number, key: Key, operation: AnyOperation, sink: ReplySink, tag: number): void {
     const replica = this.#replicas.get(group);
     if (replica !== undefined) {
       replica.write(key, operation, sink, tag);
@@ -156,16 +202,20 @@ export class Node implements KeyService {
 
   read(key: Key, sink: ReplySink, tag: number): void {
     const group = this.#parts.layout.groupOf(key);
-    if (this.#isRemote(group, key)) this.#remote.begin(key, null, sink, tag);
-    else if (!this.#mayMove(group, key)) this.#readHere(key, sink, tag);
-    else this.#readHere(key, new LocalRead(this.#remote, key, sink, tag), 0);
+    const completed = new CompletedRead(this.commits.reads, key, sink);
+    if (this.#isRemote(group, key)) this.#remote.begin(key, null, completed, tag);
+    else this.#readLocal(group, key, completed, tag, "strong");
   }
 
-  #readHere(key: Key, sink: ReplySink, tag: number): void {
+  #readLocal(group: number, key: Key, sink: ReplySink, tag: number, how: "past" | "strong"): void {
+    this.#readHere(key, this.#mayMove(group, key) ? new LocalRead(this.#remote, key, sink, tag) : sink, tag, how);
+  }
+
+  #readHere(key: Key, sink: ReplySink, tag: number, how: "past" | "strong" = "strong"): void {
     const group = this.#parts.layout.groupOf(key);
     const replica = this.#replicas.get(group);
     if (replica !== undefined) {
-      replica.read(key, sink, tag);
+      replica.read(key, sink, tag, how);
       return;
     }
     this.#parts.clock.defer(() => {
@@ -337,6 +387,8 @@ export class Node implements KeyService {
   /** May be called repeatedly. */
   close(done: () => void): void {
     this.#isClosing = true;
+    this.#level.close();
+    this.commits.close();
     this.#leaving.run(done);
   }
 }

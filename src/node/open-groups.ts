@@ -192,6 +192,7 @@ function start(options: GroupsOptions, { clock, shared, store, notes }: Opened, 
   reachability.add(contacts);
   const node = new Node({
     ...{ set, store, layout, reachability, clock, time, relay, moves, requestTicks, nodeId, clusterId },
+    limits,
     firstCall: seed * 2 ** 20,
     onClosed: (done) => {
       moves.close();

@@ -9,11 +9,18 @@ import type { Effects } from "./effects.js";
 import type { Entry } from "./entry.js";
 import { proposeTombstone } from "./expiry.js";
 import { buildFold } from "./fold.js";
-import { awaitsReply, forward, forwardToVoter, hasWaitedLong, passOnOutrun, takeBackForwards } from "./forwarding.js";
+import {
+  forward,
+  forwardToVoter,
+  hasWaitedLong,
+  nextTakeBackTick,
+  passOnOutrun,
+  takeBackForwards,
+} from "./forwarding.js";
 import type { Folded, KeyInstance, PendingOperation } from "./key-instance.js";
 import { mayUseFastBallot } from "./leader.js";
 import { hasSpaceToAccept, hasSpaceToPromise, isSmallOfCluster } from "./learner.js";
-import { valueBytes, type WriteOutcome } from "../values/operation.js";
+import { addsData, valueBytes, type WriteOutcome } from "../values/operation.js";
 import { endOverdue, finish, refusal, testWaiting, UNKNOWN_TIME } from "./outcome.js";
 import { leaderOf } from "./plog.js";
 import {
@@ -28,10 +35,12 @@ import {
 import { askWhetherDecided, confirmByReading, driveReads, refuseReads } from "./reader.js";
 import { driveRestore } from "./restore.js";
 import { abandonRound } from "./round.js";
+import { hasBlockedWrites, takeBlockedWrites, watchBlockedWrites } from "./blocked.js";
 
 /** Number of retry timeouts that this replica waits while another proposer is active at the position (P12). */
 const OTHER_PROPOSER_RETRY_TIMEOUTS = 3;
 const MAX_CHECK_DOUBLINGS = 6;
+const NEVER = Number.MAX_SAFE_INTEGER;
 /** After this many rounds without an answer from the leader, the replica changes to two phases (P12). */
 const MAX_SILENT_SUBMITS = 2;
 
@@ -68,7 +77,8 @@ export function drive(context: Context, instance: KeyInstance, effects: Effects)
   endDecided(context, instance, effects);
   proposeTombstone(context, instance);
   if (instance.round === null) startNext(context, instance, effects);
-  effects.wakeAtTick = nextWake(context, instance);
+  const helpTick = hasBlockedWrites(context, instance) ? watchBlockedWrites(context, instance, effects) : NEVER;
+  effects.wakeAtTick = nextWake(context, instance, helpTick);
 }
 
 /**
@@ -80,7 +90,7 @@ function endDecided(context: Context, instance: KeyInstance, effects: Effects): 
   if (instance.testedPosition !== instance.plog.chosen.position) testWaiting(context, instance, effects);
   if (instance.forwarded.length === 0) return;
   takeBackForwards(context, instance, effects);
-  if (instance.forwarded.length === 0) testWaiting(context, instance, effects);
+  if (instance.testedPosition === -1) testWaiting(context, instance, effects);
 }
 
 /** Refuses everything for a key that diverged (P6). Operations that were proposed may still be applied. */
@@ -139,6 +149,12 @@ function endLateRound(context: Context, instance: KeyInstance, effects: Effects)
 }
 
 function startNext(context: Context, instance: KeyInstance, effects: Effects): void {
+  const blocked = hasBlockedWrites(context, instance) ? takeBlockedWrites(instance) : null;
+  startUnblocked(context, instance, effects);
+  if (blocked !== null) instance.operations = blocked.concat(instance.operations);
+}
+
+function startUnblocked(context: Context, instance: KeyInstance, effects: Effects): void {
   const mustRecover = instance.recoverPosition === instance.plog.chosen.position + 1;
   const isFull = (context.diskFull || context.groupSpace !== "enough") && !isReserved(instance);
   if (isFull && context.diskFull && !context.mergeFreesSpace) refuseForSpace(context, instance, NO_SPACE, effects);
@@ -195,8 +211,8 @@ function startTwoPhases(context: Context, instance: KeyInstance, effects: Effect
  * True for a write that needs free space and was never proposed (D12 in engine.md). A write that was proposed waits
  * until its position is decided.
  */
-function needsSpace({ operation: { kind }, lastProposed, forwardedTo }: PendingOperation): boolean {
-  return kind !== "delete" && kind !== "remove" && kind !== "expire-due" && lastProposed === 0 && forwardedTo === -1;
+function needsSpace({ operation, lastProposed, forwardedTo }: PendingOperation): boolean {
+  return addsData(operation) && lastProposed === 0 && forwardedTo === -1;
 }
 
 /**
@@ -268,8 +284,8 @@ function isLeftToItsProposer(context: Context, instance: KeyInstance): boolean {
 }
 
 /** The earliest tick at which time alone changes something for this key, 0 = never. */
-function nextWake(context: Context, instance: KeyInstance): number {
-  let wake = Number.MAX_SAFE_INTEGER;
+function nextWake(context: Context, instance: KeyInstance, latest: number): number {
+  let wake = latest;
   if (instance.operations.length > 0 || instance.forwarded.length > 0) wake = Math.min(wake, instance.nextDeadlineTick);
   const { round, read } = instance;
   if (round !== null) wake = Math.min(wake, round.untilTick, round.askAllTick > 0 ? round.askAllTick : wake);
@@ -280,14 +296,13 @@ function nextWake(context: Context, instance: KeyInstance): number {
     }
     if (!mayVote(context, instance)) wake = Math.min(wake, context.tick + context.retryTimeoutTicks);
   }
-  const firstForward = instance.forwarded.length > 0 ? instance.forwarded.find(awaitsReply) : undefined;
-  if (firstForward !== undefined) wake = Math.min(wake, firstForward.forwardUntilTick);
+  if (instance.forwarded.length > 0) wake = Math.min(wake, nextTakeBackTick(instance));
   if (instance.nextCheckTick > 0 && round === null) wake = Math.min(wake, instance.nextCheckTick);
   if (read !== null) wake = Math.min(wake, read.retryTick, read.refreshTick > 0 ? read.refreshTick : wake);
   if (instance.nextReads.length + instance.expiredReads.length + (read?.readers.length ?? 0) > 0) {
     wake = Math.min(wake, instance.nextReadDeadlineTick);
   }
   if (instance.restore?.sequence === 0) wake = Math.min(wake, instance.restore.untilTick);
-  if (wake === Number.MAX_SAFE_INTEGER) return 0;
+  if (wake === NEVER) return 0;
   return Math.max(wake, context.tick + 1);
 }

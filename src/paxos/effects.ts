@@ -33,6 +33,8 @@ export interface RecordWrite {
   readonly live: boolean;
   /** Wall-clock time at which the key's newest entry expires, 0 = never (P25). */
   readonly expiryMs: number;
+  /** The key's newest entry, where that is not `entry`. The header shows its kind and whether it is pinned. */
+  readonly newest?: Entry;
 }
 
 export interface Envelope {
@@ -71,6 +73,8 @@ export class Effects {
   wakeAtTick = SAME_WAKE;
   /** This replica votes for the key again (P31). */
   restored = false;
+  /** Writes have waited for an intent or a claim for some time (T8). */
+  isBlocked = false;
   /** Text of the alarm that has stopped the key (P6). */
   alarm: string | null = null;
 
@@ -84,6 +88,7 @@ export class Effects {
     empty(this.readReplies);
     this.wakeAtTick = SAME_WAKE;
     this.restored = false;
+    this.isBlocked = false;
     this.alarm = null;
   }
 }

@@ -9,6 +9,14 @@ import { hashBytes } from "../base/hash.js";
 import { newBytes } from "../base/small-bytes.js";
 import { FAIL_REASONS, type FailReason, type LiveValue, NO_EXPIRY, type Result } from "../values/operation.js";
 import type { ReplicaId } from "./ballot.js";
+import { type Kind, KINDS } from "../values/content.js";
+import {
+  intendedOf,
+  NO_FIELDS,
+  readFields,
+  type TransactionFields,
+  writeFields,
+} from "../values/transaction-fields.js";
 
 /** Names one write permanently. It is never made from a clock. */
 export interface RequestId {
@@ -29,7 +37,7 @@ export interface AppliedRequest {
   readonly refusal: FailReason | null;
   /** "large" stands for a result that is too large for the list. */
   readonly result: Result | "large";
-  /** Version of the key after the request. */
+  /** Version of the key after the request. 0 if the request was applied and has kept the version. */
   readonly version: number;
 }
 
@@ -46,6 +54,8 @@ export interface Entry {
   /** Lowest position for which the list of requests is complete. */
   readonly coveredFrom: number;
   readonly value: Uint8Array;
+  readonly kind: Kind;
+  readonly transactions: TransactionFields;
   /** The encoded entry: all fields and the list of requests. */
   readonly bytes: Uint8Array;
   /** hashBytes(bytes) */
@@ -54,6 +64,9 @@ export interface Entry {
 
 const FORMAT = 1;
 const FLAG_TOMBSTONE = 1;
+const FLAG_TRANSACTIONS = 2;
+/** The bits above the flags hold the index of the kind. */
+const KIND_SHIFT = 2;
 const RESULT_NULL = 0;
 const RESULT_NUMBER = 1;
 const RESULT_TEXT = 2;
@@ -79,6 +92,8 @@ export const GENESIS: Entry = {
   leader: 0,
   coveredFrom: 1,
   value: EMPTY,
+  kind: "string",
+  transactions: NO_FIELDS,
   bytes: EMPTY,
   hash: 0,
 };
@@ -115,16 +130,20 @@ export interface EntryFields {
   readonly leader: ReplicaId;
   readonly coveredFrom: number;
   readonly value: Uint8Array;
+  readonly kind?: Kind;
+  readonly transactions?: TransactionFields;
 }
 
 /** Encodes an entry. `requests`: the newest position first. */
 export function makeEntry(fields: EntryFields, requests: readonly AppliedRequest[]): Entry {
   assert(fields.position >= 1, "positions begin at 1");
   assert(!fields.tombstone || fields.value.length === 0, "a tombstone has no value");
+  const { kind = "string", transactions = NO_FIELDS } = fields;
+  const flags = (fields.tombstone ? FLAG_TOMBSTONE : 0) | (transactions === NO_FIELDS ? 0 : FLAG_TRANSACTIONS);
   const out = scratch;
   out.reset();
   out.u8(FORMAT);
-  out.u8(fields.tombstone ? FLAG_TOMBSTONE : 0);
+  out.u8(kind === "string" ? flags : flags | (KINDS.indexOf(kind) << KIND_SHIFT));
   out.u8(fields.leader);
   out.varint(fields.position);
   out.varint(fields.version);
@@ -136,12 +155,14 @@ export function makeEntry(fields: EntryFields, requests: readonly AppliedRequest
     writeRequest(out, request, fields.position, previous);
     previous = request;
   }
+  if (transactions !== NO_FIELDS) writeFields(out, transactions);
   const bytes = newBytes(out.length + fields.value.length);
   bytes.set(out.view());
   bytes.set(fields.value, out.length);
   const { position, tombstone, version, expiryMs, leader, coveredFrom } = fields;
   const value = bytes.subarray(out.length);
-  return { position, tombstone, version, expiryMs, leader, coveredFrom, value, bytes, hash: hashBytes(bytes) };
+  const hash = hashBytes(bytes);
+  return { position, tombstone, version, expiryMs, leader, coveredFrom, value, kind, transactions, bytes, hash };
 }
 
 /** Size of the request in the list of an entry at `position`, for the limit of P14. */
@@ -198,17 +219,20 @@ export function decodeEntry(bytes: Uint8Array): Entry | null {
   const expiryMs = reader.varint();
   const coveredFrom = reader.varint();
   const count = reader.varint();
-  if (reader.failed || format !== FORMAT || flags > FLAG_TOMBSTONE || position < 1 || count > bytes.length) return null;
+  const kind = KINDS[flags >> KIND_SHIFT];
+  if (reader.failed || format !== FORMAT || kind === undefined || position < 1 || count > bytes.length) return null;
   if (coveredFrom < 1 || coveredFrom > position + 1) return null;
   // Only the entry of an absent key covers nothing (F1).
   const isOfAbsentKey = coveredFrom > position;
   if (isOfAbsentKey && (flags !== FLAG_TOMBSTONE || count > 0 || version !== position * VERSIONS_PER_POSITION))
     return null;
   walkRequests(reader, count, position);
+  const transactions = (flags & FLAG_TRANSACTIONS) === 0 ? NO_FIELDS : readFields(reader, viewOfBlob);
   const value = reader.bytes(reader.remaining);
-  const tombstone = flags === FLAG_TOMBSTONE;
-  if (reader.failed || (tombstone && value.length > 0)) return null;
-  return { position, tombstone, version, expiryMs, leader, coveredFrom, value, bytes, hash: hashBytes(bytes) };
+  const tombstone = (flags & FLAG_TOMBSTONE) !== 0;
+  if (reader.failed || (tombstone && (value.length > 0 || kind !== "string"))) return null;
+  const hash = hashBytes(bytes);
+  return { position, tombstone, version, expiryMs, leader, coveredFrom, value, kind, transactions, bytes, hash };
 }
 
 /**
@@ -239,6 +263,10 @@ function walkRequests(reader: ByteReader, count: number, position: number): void
     else if ((shape & RESULT_BITS) === RESULT_TEXT) valid &&= reader.blob().length <= MAX_TEXT_RESULT;
     if (!valid) reader.failed = true;
   }
+}
+
+function viewOfBlob(reader: ByteReader): Uint8Array {
+  return reader.blob();
 }
 
 function unzigzag(value: number): number {
@@ -282,7 +310,8 @@ export function requestsOf(entry: Entry): AppliedRequest[] {
 
 /** True if the value has expired by this clock, so that its tombstone is due (P25). */
 export function isExpired(entry: Entry, wallMs: number): boolean {
-  return !entry.tombstone && entry.expiryMs !== NO_EXPIRY && entry.expiryMs <= wallMs;
+  if (entry.tombstone || entry.expiryMs === NO_EXPIRY || entry.expiryMs > wallMs) return false;
+  return entry.transactions.intents.length === 0; // an intent keeps the value until it is resolved (T10)
 }
 
 /**
@@ -290,7 +319,13 @@ export function isExpired(entry: Entry, wallMs: number): boolean {
  */
 export function liveValueOf(entry: Entry, wallMs: number): LiveValue {
   if (entry.tombstone || isExpired(entry, wallMs)) {
-    return { exists: false, value: EMPTY, version: entry.version, expiryMs: NO_EXPIRY };
+    return { exists: false, value: EMPTY, version: entry.version, expiryMs: NO_EXPIRY, kind: "string" };
   }
-  return { exists: true, value: entry.value, version: entry.version, expiryMs: entry.expiryMs };
+  return { exists: true, value: entry.value, version: entry.version, expiryMs: entry.expiryMs, kind: entry.kind };
+}
+
+/** True if the key has a value once its intent commits. So counts of keys are right when a transaction replies (T11). */
+export function isLikelyLive({ tombstone, transactions }: Entry): boolean {
+  const intended = intendedOf(transactions);
+  return intended === "unchanged" ? !tombstone : intended !== null;
 }

@@ -43,16 +43,16 @@ export function proposeTombstone(context: Context, instance: KeyInstance): void 
 }
 
 /**
- * True if the value of `before` had expired when `after` replaced it. No clock is needed: each applied request raises
+ * True if the value of `before` had expired when `after` replaced it. No clock is needed: each change raises
  * the version by one, and so does the expiry of the previous value. So an extra version shows the expiry. If this
  * replica missed entries between the two, only a tombstone without any applied request shows it.
  */
 export function hasExpired(before: Entry, after: Entry): boolean {
   if (before.tombstone || before.expiryMs === NO_EXPIRY) return false;
   const isNext = after.position === before.position + 1;
-  if (isNext && !after.tombstone && after.version === before.version + 1) return false; // the usual case: one write
-  const applied = requestsOf(after).filter(
-    ({ position, refusal }) => position === after.position && refusal === null,
-  ).length;
-  return isNext ? after.version - before.version > applied : after.tombstone && applied === 0;
+  const isOneWrite = !after.tombstone && after.version === before.version + 1;
+  if (isNext && isOneWrite) return false; // the usual case
+  const applied = requestsOf(after).filter(({ position, refusal }) => position === after.position && refusal === null);
+  if (!isNext) return after.tombstone && applied.length === 0;
+  return after.version - before.version > applied.filter(({ version }) => version > 0).length;
 }

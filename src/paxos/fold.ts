@@ -5,9 +5,9 @@
 import { assert } from "../base/assert.js";
 import type { Context } from "./context.js";
 import { type AppliedRequest, type Entry, isExpired, liveValueOf, makeEntry } from "./entry.js";
-import { evaluate } from "../values/evaluate.js";
+import { Draft } from "../values/draft.js";
 import { type Folded, type KeyInstance, MAX_FOLD } from "./key-instance.js";
-import type { LiveValue, WriteOutcome } from "../values/operation.js";
+import { isPlainWrite, type WriteOutcome } from "../values/operation.js";
 import { carryWindow } from "./window.js";
 
 export interface Fold {
@@ -20,22 +20,30 @@ export function buildFold(context: Context, instance: KeyInstance): Fold {
   const base = instance.plog.chosen;
   const position = base.position + 1;
   assert(instance.testedPosition === base.position, "waiting operations were looked up in the list of the entry below");
-  let live: LiveValue = liveValueOf(base, context.wallMs);
-  let changed = false;
-  if (isExpired(base, context.wallMs)) {
-    live = { ...live, version: live.version + 1 };
-    changed = true;
-  }
+  const draft = new Draft(liveValueOf(base, context.wallMs), base.transactions, context.wallMs);
+  let changed = isExpired(base, context.wallMs);
+  if (changed) draft.expire();
+  let isBlocked = false;
   const folded: Folded[] = [];
   const requests: AppliedRequest[] = [];
   for (const pending of instance.operations) {
-    if (folded.length >= MAX_FOLD) break;
-    const result = evaluate(pending.operation, live, context.wallMs);
+    // An expiry is always the first change of an entry (F17).
+    if (folded.length >= MAX_FOLD || draft.isExpired()) break;
+    if ((isBlocked || draft.blocksWrites()) && isPlainWrite(pending.operation)) {
+      isBlocked = true; // later writes must not pass this one
+      continue;
+    }
+    const { live } = draft;
+    const result = draft.apply(pending.operation);
     let outcome: WriteOutcome;
     if (result.applied) {
-      live = result.next;
       changed = true;
-      outcome = { status: "ok", position, version: live.version, result: result.result };
+      outcome = {
+        status: "ok",
+        position,
+        version: draft.live === live ? 0 : draft.live.version,
+        result: result.result,
+      };
     } else {
       outcome = {
         status: "failed",
@@ -54,6 +62,7 @@ export function buildFold(context: Context, instance: KeyInstance): Fold {
     });
   }
   if (!changed) return { entry: null, folded };
+  const { live } = draft;
   const window = carryWindow(base);
   const entry = makeEntry(
     {
@@ -64,6 +73,8 @@ export function buildFold(context: Context, instance: KeyInstance): Fold {
       leader: context.nextLeader,
       coveredFrom: window.coveredFrom,
       value: live.value,
+      kind: live.kind,
+      transactions: draft.lastingFields(),
     },
     [...requests, ...window.requests],
   );
@@ -86,6 +97,8 @@ export function buildNoop(context: Context, instance: KeyInstance): Entry {
       leader: context.nextLeader,
       coveredFrom: window.coveredFrom,
       value: base.value,
+      kind: base.kind,
+      transactions: base.transactions,
     },
     window.requests,
   );

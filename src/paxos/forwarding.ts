@@ -11,7 +11,7 @@ import type { Effects } from "./effects.js";
 import { type KeyInstance, MAX_INSTANCE_OPERATIONS, newPending, type PendingOperation } from "./key-instance.js";
 import type { ForwardMessage, ForwardReplyMessage } from "./message.js";
 import { sameRequest } from "./entry.js";
-import { valueBytes, type WriteOutcome } from "../values/operation.js";
+import { isTransactional, valueBytes, type WriteOutcome } from "../values/operation.js";
 import {
   addOperation,
   BEHIND_CODE,
@@ -97,7 +97,7 @@ function returnForeign(context: Context, instance: KeyInstance, effects: Effects
  * can propose it. A learner has to forward the tombstone, because the other replicas may never notice the expired
  * value.
  */
-export function isForwardable(context: Context, instance: KeyInstance, pending: PendingOperation): boolean {
+function isForwardable(context: Context, instance: KeyInstance, pending: PendingOperation): boolean {
   return pending.origin === context.self && (pending.operation.kind !== "expire-due" || !mayVote(context, instance));
 }
 
@@ -113,7 +113,17 @@ export function forward(context: Context, instance: KeyInstance, to: ReplicaId, 
   }
   instance.operations = instance.operations.filter((pending) => !isOwn(pending));
   instance.forwarded = [...own, ...instance.forwarded];
-  instance.forwardedAt = handsOver ? -1 : instance.plog.chosen.position;
+  if (own.some(keepsOrder)) instance.forwardedAt = handsOver ? -1 : instance.plog.chosen.position;
+}
+
+/** False for the operations of transactions. They must not wait for writes that are blocked at the target (T8). */
+function keepsOrder({ operation }: PendingOperation): boolean {
+  return !isTransactional(operation);
+}
+
+/** True if a new write has to stay behind forwarded ones. */
+export function mustFollow(context: Context, instance: KeyInstance, pending: PendingOperation): boolean {
+  return instance.forwarded.some(keepsOrder) && keepsOrder(pending) && isForwardable(context, instance, pending);
 }
 
 /**
@@ -121,7 +131,7 @@ export function forward(context: Context, instance: KeyInstance, to: ReplicaId, 
  * return the earlier writes for its short list of requests, and apply this one before them (P16).
  */
 export function follow(context: Context, instance: KeyInstance, pending: PendingOperation, effects: Effects): void {
-  const last = instance.forwarded.at(-1);
+  const last = instance.forwarded.findLast(keepsOrder);
   addOperation(instance, pending, instance.forwarded);
   if (last !== undefined && last.forwardedTo !== -1 && instance.forwardedAt === instance.plog.chosen.position) {
     sendForward(context, instance, pending, last.forwardedTo, effects);
@@ -172,7 +182,7 @@ function sendForward(
 }
 
 /** True while the target of a Forward has not answered. */
-export function awaitsReply({ forwardedTo }: PendingOperation): boolean {
+function awaitsReply({ forwardedTo }: PendingOperation): boolean {
   return forwardedTo !== -1;
 }
 
@@ -209,18 +219,34 @@ function awaitsRefusal(context: Context, pending: PendingOperation): boolean {
  * answer in time or is suspected. Then the target may still apply them.
  */
 export function takeBackForwards(context: Context, instance: KeyInstance, effects: Effects): void {
-  const first = instance.forwarded.find(awaitsReply);
-  if (first !== undefined && context.tick < first.forwardUntilTick && !isSuspected(context, first.forwardedTo)) return;
-  for (const pending of instance.forwarded.filter(awaitsReply)) {
+  const isAwaited = (pending: PendingOperation): boolean =>
+    awaitsReply(pending) && context.tick < pending.forwardUntilTick && !isSuspected(context, pending.forwardedTo);
+  // Writes that keep an order come back together, and the others one by one.
+  const first = instance.forwarded.find(awaitsInOrder);
+  const areOrderedAwaited = first !== undefined && isAwaited(first);
+  const stays = (pending: PendingOperation): boolean => (keepsOrder(pending) ? areOrderedAwaited : isAwaited(pending));
+  if (instance.forwarded.every(stays)) return;
+  const back = instance.forwarded.filter((pending) => !stays(pending));
+  instance.forwarded = instance.forwarded.filter(stays);
+  for (const pending of back.filter(awaitsReply)) {
     if (pending.handsOver) finish(context, instance, pending, UNKNOWN_TIME, effects);
     else pending.proposeHere = true;
   }
-  // All of them come back together, so that the writes of one client stay in order.
-  instance.operations = [...instance.forwarded.filter(({ done }) => !done), ...instance.operations];
-  instance.forwarded = [];
+  instance.operations = [...back.filter(({ done }) => !done), ...instance.operations];
   // Look the operations up again in the chosen entry's list of requests. While they were forwarded, the result
   // "unknown" of that look-up did not end them (P14).
   instance.testedPosition = -1;
+}
+
+function awaitsInOrder(pending: PendingOperation): boolean {
+  return awaitsReply(pending) && keepsOrder(pending);
+}
+
+/** The tick at which `takeBackForwards` ends the first wait. */
+export function nextTakeBackTick({ forwarded }: KeyInstance): number {
+  let tick = forwarded.find(awaitsInOrder)?.forwardUntilTick ?? Number.MAX_SAFE_INTEGER;
+  for (const pending of forwarded) if (!keepsOrder(pending)) tick = Math.min(tick, pending.forwardUntilTick);
+  return tick;
 }
 
 /** Takes another replica's operation into this key instance (P16). */

@@ -5,9 +5,9 @@
  */
 import { isDataKey, type Key } from "../base/key.js";
 import { type Ballot, isBallot, NO_BALLOT, type ReplicaId } from "./ballot.js";
-import type { Entry, RequestId } from "./entry.js";
+import { type Entry, isLikelyLive, type RequestId } from "./entry.js";
 import type { StateReplyMessage } from "./message.js";
-import type { Operation, WriteOutcome } from "../values/operation.js";
+import type { AnyOperation, WriteOutcome } from "../values/operation.js";
 import type { PLog, VotingRights } from "./plog.js";
 
 /** Limit for the waiting operations of a key. One more is refused as BUSY. */
@@ -22,7 +22,7 @@ export interface PendingOperation {
   /** The replica whose client waits. A peer gets the outcome as a ForwardReply. */
   readonly origin: ReplicaId;
   readonly request: RequestId;
-  readonly operation: Operation;
+  readonly operation: AnyOperation;
   readonly deadlineTick: number;
   /** The lowest position at which any replica may have proposed the request, 0 = none (P14). */
   since: number;
@@ -63,6 +63,8 @@ export interface PendingOperation {
   handsOver: boolean;
   /** A later write of this replica was decided. So this one is not proposed or forwarded any more (P15). */
   isOvertaken: boolean;
+  /** When the host is next asked for help, because the write is blocked (T8). 0 = it was never blocked. */
+  helpTick: number;
   done: boolean;
 }
 
@@ -70,7 +72,7 @@ export function newPending(
   client: number,
   origin: ReplicaId,
   request: RequestId,
-  operation: Operation,
+  operation: AnyOperation,
   deadlineTick: number,
 ): PendingOperation {
   return {
@@ -93,6 +95,7 @@ export function newPending(
     prepares: 0,
     handsOver: false,
     isOvertaken: false,
+    helpTick: 0,
     done: false,
   };
 }
@@ -322,8 +325,8 @@ export function newKeyInstance(key: Key, plog: PLog, damaged = false): KeyInstan
 }
 
 /** True if the key counts as a live key or page, as long as `entry` is its newest one. */
-export function countsAsLive({ key }: KeyInstance, { tombstone }: Entry): boolean {
-  return isDataKey(key) && !tombstone;
+export function countsAsLive({ key }: KeyInstance, entry: Entry): boolean {
+  return isDataKey(key) && isLikelyLive(entry);
 }
 
 /**

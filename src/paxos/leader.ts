@@ -14,6 +14,7 @@ import type { SubmitMessage } from "./message.js";
 import { leaderOf } from "./plog.js";
 import { addVote, ALL, countVotes, hasVote, majorityOf } from "./quorum.js";
 import { mayLeaveOut } from "./round.js";
+import { hasBlockedWrites } from "./blocked.js";
 
 /** True if this replica can grant its fast ballot at the position above the newest chosen entry (P7). */
 export function mayUseFastBallot(context: Context, instance: KeyInstance): boolean {
@@ -93,7 +94,8 @@ export function onSubmit(
   const isLate = context.stallTicks > context.retryTimeoutTicks;
   // A Submit can bring the commit notice that frees the position. Writes that waited here for that come first (P7).
   const [waiting] = instance.operations;
-  const canStart = waiting !== undefined && !waiting.confirming && !context.diskFull;
+  const canStart =
+    waiting !== undefined && !waiting.confirming && !context.diskFull && !hasBlockedWrites(context, instance);
   const isOwnTurn = canStart && waiting.waitsSince < plog.chosen.position;
   if (mayUseFastBallot(context, instance) && !isLate && !isOwnTurn) {
     grantFastBallot(context, instance, entry, from, firstVoters(context, from, entry), effects);

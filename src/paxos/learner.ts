@@ -12,8 +12,11 @@ import { type AcceptSnapshot, countsAsLive, type KeyInstance, votingRightsOf } f
 import type { AcceptMessage, ChosenMessage, PrepareMessage, SubmitMessage } from "./message.js";
 import { isDataKey, type Key } from "../base/key.js";
 import { ABSENT_HASH, type PLog } from "./plog.js";
+import { isPinning, NO_FIELDS } from "../values/transaction-fields.js";
 
 const MAX_RESERVED_BYTES = 512;
+/** The engine takes values of this size until little more than the space for deletions is left (D12). */
+const MAX_SMALL_BYTES = 1024;
 
 /** Hash of the newest chosen entry, for the record above it (P13). */
 function baseHashOf(plog: PLog): number {
@@ -25,10 +28,14 @@ function baseHashOf(plog: PLog): number {
  * cluster's own keys are allowed too: the collection of dead keys frees space, but has to write such values first. A
  * value can also be too large for this store alone, if another node's store was created with a larger size.
  */
-function hasSpaceFor(context: Context, { key }: KeyInstance, entry: Entry | null): boolean {
+function hasSpaceFor(context: Context, { key, plog }: KeyInstance, entry: Entry | null): boolean {
   if (entry !== null && entry.bytes.length > context.maxEntryBytes) return false;
   if (!context.diskFull || context.hasReserve) return true;
-  return entry === null || entry.tombstone || isSmallOfCluster(key, entry.bytes.length);
+  if (entry === null || isSmallOfCluster(key, entry.bytes.length)) return true;
+  if (entry.tombstone && entry.transactions === NO_FIELDS) return true;
+  // Small entries may end a transaction, so that its keys can be deleted (T16).
+  const mayEnd = entry.tombstone || isPinning(plog.chosen.transactions) || entry.transactions.barrier !== null;
+  return mayEnd && entry.bytes.length <= MAX_SMALL_BYTES;
 }
 
 export function isSmallOfCluster(key: Key, bytes: number): boolean {
@@ -72,6 +79,7 @@ export function persistPosition(instance: KeyInstance, effects: Effects): void {
     loss,
     live: countsAsLive(instance, newest),
     expiryMs: newest.expiryMs,
+    newest,
   });
   instance.writes++;
   if (isBallot(plog.accepted)) {
@@ -103,6 +111,7 @@ export function persistChosen(instance: KeyInstance, entry: Entry, effects: Effe
     loss,
     live: countsAsLive(instance, entry),
     expiryMs: entry.expiryMs,
+    newest: entry,
   });
   instance.writes++;
   instance.baseUnsaved = false;
@@ -178,7 +187,7 @@ export function advanceByNotice(context: Context, instance: KeyInstance, effects
   assert(entry !== null && entry.position === plog.chosen.position + 1, "a commit notice names an accepted entry");
   if (isOwnWithoutRound(context, instance, entry)) sendNotices(context, instance, effects);
   advance(instance, entry, plog.accepted);
-  if (context.diskFull && context.storeWorks && entry.tombstone) {
+  if (context.diskFull && context.storeWorks && entry.tombstone && entry.transactions === NO_FIELDS) {
     persistChosen(instance, entry, effects);
     return;
   }

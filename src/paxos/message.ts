@@ -6,7 +6,7 @@
 import type { Key } from "../base/key.js";
 import type { Ballot, ReplicaId } from "./ballot.js";
 import type { Entry, RequestId } from "./entry.js";
-import type { Operation, WriteOutcome } from "../values/operation.js";
+import type { AnyOperation, WriteOutcome } from "../values/operation.js";
 
 /** Phase one: promise to accept nothing below `ballot` at `position`. */
 export interface PrepareMessage {
@@ -120,7 +120,7 @@ export interface ForwardMessage {
   readonly type: "forward";
   readonly key: Key;
   readonly request: RequestId;
-  readonly operation: Operation;
+  readonly operation: AnyOperation;
   /** The lowest position at which any replica may have proposed the request, or may yet propose it (P14). */
   readonly since: number;
   /** Time until the client's deadline. */

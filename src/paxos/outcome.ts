@@ -8,7 +8,7 @@ import type { Effects } from "./effects.js";
 import { requestsOf } from "./entry.js";
 import type { KeyInstance, PendingOperation } from "./key-instance.js";
 import { sendChosenEntry } from "./learner.js";
-import type { RefuseCode, WriteOutcome } from "../values/operation.js";
+import { isPlainWrite, type RefuseCode, type WriteOutcome } from "../values/operation.js";
 import { testRequest } from "./window.js";
 
 const UNKNOWN_LOST: WriteOutcome = {
@@ -125,7 +125,7 @@ export function noteOvertaken(instance: KeyInstance, later: PendingOperation): b
 
 /** True for the writes of this replica's own clients. */
 function isOrdered({ client, operation }: PendingOperation): boolean {
-  return client >= 0 && operation.kind !== "expire-due";
+  return client >= 0 && isPlainWrite(operation);
 }
 
 function isOvertaken(pending: PendingOperation): boolean {
@@ -179,6 +179,11 @@ function testAll(context: Context, instance: KeyInstance, effects: Effects): voi
   if (instance.forwarded.length > 0) instance.forwarded = instance.forwarded.filter(testForwarded);
 }
 
+const STILL_BLOCKED = refusal(
+  "BUSY",
+  "a transaction has not released the key in time; the write was not applied and never will be; repeat it",
+);
+
 /** For a write that waited for free space. */
 const OUT_OF_SPACE: WriteOutcome = {
   status: "not-applied",
@@ -196,7 +201,8 @@ export function endOverdue(context: Context, instance: KeyInstance, effects: Eff
   const due = (pending: PendingOperation): boolean => {
     if (context.tick < pending.deadlineTick) return true;
     const lacksSpace = context.diskFull || context.groupSpace !== "enough";
-    const refused = lacksSpace && pending.lastProposed === 0 ? OUT_OF_SPACE : WRITE_NOT_DECIDED;
+    const late = pending.helpTick > 0 && !context.doubtsMajority ? STILL_BLOCKED : WRITE_NOT_DECIDED;
+    const refused = lacksSpace && pending.lastProposed === 0 ? OUT_OF_SPACE : late;
     finish(context, instance, pending, isOnlyHere(instance, pending) ? refused : UNKNOWN_TIME, effects);
     return false;
   };

@@ -112,6 +112,17 @@ export function addRead(context: Context, instance: KeyInstance, read: PendingRe
   else instance.nextReads.push(read);
 }
 
+/**
+ * Answers with the chosen entry, which the key once had. Returns false if a strong read is needed: a learner may lack a
+ * live key (F14), and an expired value needs its tombstone (P25).
+ */
+export function answerFromPast(context: Context, instance: KeyInstance, client: number, effects: Effects): boolean {
+  if (instance.quarantined || !mayVote(context, instance) || isExpired(instance.plog.chosen, context.wallMs))
+    return false;
+  effects.readReplies.push({ client, outcome: readOutcome(instance) });
+  return true;
+}
+
 /** Asks whether the entry on which these conditions failed is the newest one (P21). */
 export function confirmByReading(instance: KeyInstance, pendings: readonly PendingOperation[]): void {
   for (const pending of pendings) {
@@ -415,6 +426,9 @@ function readOutcome(instance: KeyInstance): ReadOutcome {
     version: chosen.tombstone ? 0 : chosen.version,
     expiryMs: chosen.expiryMs,
     position: chosen.position,
+    kind: chosen.kind,
+    stamp: chosen.version,
+    transactions: chosen.transactions,
   };
 }
 

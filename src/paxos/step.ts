@@ -13,16 +13,16 @@ import type { Context } from "./context.js";
 import { drive } from "./drive.js";
 import type { Effects } from "./effects.js";
 import { answerNothingDue } from "./expiry.js";
-import { follow, isForwardable, onForward, onForwardReply } from "./forwarding.js";
+import { follow, mustFollow, onForward, onForwardReply } from "./forwarding.js";
 import { type KeyInstance, MAX_INSTANCE_OPERATIONS, newPending } from "./key-instance.js";
 import { onSubmit } from "./leader.js";
 import { learn, onChosen, onPersisted } from "./learner.js";
 import type { Message } from "./message.js";
-import type { Operation } from "../values/operation.js";
+import type { AnyOperation } from "../values/operation.js";
 import type { RequestId } from "./entry.js";
 import { addOperation, TOO_MANY_WRITES } from "./outcome.js";
 import { onAccepted, onBehind, onPromise, onSubmitRefused } from "./proposer.js";
-import { addRead, onFetch, onStateQuery, onStateReply } from "./reader.js";
+import { addRead, answerFromPast, onFetch, onStateQuery, onStateReply } from "./reader.js";
 import { onRestore, type RestoreInput } from "./restore.js";
 
 export type Input =
@@ -32,11 +32,11 @@ export type Input =
       readonly type: "write";
       readonly client: number;
       readonly request: RequestId;
-      readonly operation: Operation;
+      readonly operation: AnyOperation;
       readonly deadlineTick: number;
     }
-  /** A client's strong read. One read reply with `client` answers it. */
-  | { readonly type: "read"; readonly client: number; readonly deadlineTick: number }
+  /** A client's read. One read reply with `client` answers it. It is strong, unless `allowsPast` is set (C7). */
+  | { readonly type: "read"; readonly client: number; readonly deadlineTick: number; readonly allowsPast?: boolean }
   /** All records and header updates up to this number (KeyInstance.writes) are durable. */
   | { readonly type: "persisted"; readonly sequence: number }
   /** All peers were polled: this replica can get its vote for the key back (P31). */
@@ -56,6 +56,7 @@ export function step(context: Context, instance: KeyInstance, input: Input, effe
       onWrite(instance, input, context, effects);
       break;
     case "read":
+      if (input.allowsPast === true && answerFromPast(context, instance, input.client, effects)) break;
       addRead(context, instance, { client: input.client, deadlineTick: input.deadlineTick });
       break;
     case "persisted":
@@ -89,7 +90,7 @@ function onWrite(instance: KeyInstance, input: WriteInput, context: Context, eff
     }
   }
   const pending = newPending(client, context.self, request, operation, deadlineTick);
-  if (instance.forwarded.length > 0 && isForwardable(context, instance, pending))
+  if (instance.forwarded.length > 0 && mustFollow(context, instance, pending))
     follow(context, instance, pending, effects);
   else addOperation(instance, pending);
 }

@@ -5,7 +5,7 @@
  */
 import { isUserKey, type Key } from "../base/key.js";
 import { loadPLog } from "../codec/key-records.js";
-import { CLASS_LIVE, isChosenTombstone, isPastDeadline } from "../codec/record.js";
+import { isChosenTombstone, mayBeLive } from "../codec/record.js";
 import type { Context } from "../paxos/context.js";
 import type { Entry } from "../paxos/entry.js";
 import { resultAt } from "../storage/loaded-key.js";
@@ -126,8 +126,7 @@ export class GroupKeys {
       const before = examined;
       store.iterate(cursor, Math.min(KEYS_PER_STEP, limit - examined), (key, _position, header) => {
         examined++;
-        if (!isUserKey(key) || slots.isElsewhere(key) || header[0] !== CLASS_LIVE || isPastDeadline(header, wallMs))
-          return;
+        if (!isUserKey(key) || slots.isElsewhere(key) || !mayBeLive(header, wallMs)) return;
         bytes += key.length;
         visit(key);
       });
@@ -210,7 +209,7 @@ export class GroupKeys {
 
   /**
    * The newest chosen entry. Null if a newer one may have been chosen, if this replica has lost votes for the key, or
-   * if the value is only on disk.
+   * if the value is only on disk or has an intent.
    */
   #chosen(key: Key, records: LoadedKey): Entry | null {
     const { context, ranges, slots } = this.#parts;
@@ -218,6 +217,7 @@ export class GroupKeys {
     if (ranges.isFrozenAmong(bucket, bucket + 1) || !slots.isOpen(key)) return null;
     const loaded = loadPLog(records, context, ranges.absentAs(key, rangeOfBucket(bucket)));
     if (loaded.kind !== "ready" || loaded.plog.learner || loaded.plog.acceptedEntry !== null) return null;
-    return loaded.plog.chosen;
+    const { chosen } = loaded.plog;
+    return chosen.transactions.intents.length === 0 ? chosen : null;
   }
 }

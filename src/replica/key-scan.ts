@@ -3,7 +3,7 @@
  * newest record is live, or its chosen entry in memory. A key whose deadline has passed is left out.
  */
 import { databaseNamespace, isUserKey, type Key } from "../base/key.js";
-import { CLASS_LIVE, isPastDeadline } from "../codec/record.js";
+import { CLASS_LIVE, mayBeLive } from "../codec/record.js";
 import type { Store } from "../storage/store.js";
 import { type KeysInMemory, stillOnPage } from "./loop/keys-in-memory.js";
 
@@ -80,7 +80,7 @@ function storedFrom({ store, wallMs }: ScanSource, from: bigint, limit: number):
   const place = store.beginIteration(from);
   const live: Key[] = [];
   store.iterate(place, limit, (stored, _position, header) => {
-    if (header[0] === CLASS_LIVE && !isPastDeadline(header, wallMs)) live.push(stored);
+    if (mayBeLive(header, wallMs)) live.push(stored);
   });
   return { live, until: place.done ? null : place.position };
 }

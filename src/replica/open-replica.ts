@@ -149,6 +149,7 @@ export function startReplica(
       context: newContext(selfOf(facts), identity, random, clock.tick(), time.earliestMs(), store.facts),
       identity,
       identityPosition: found.position,
+      isAdded: options.isAdded === true,
       identityDamaged: found.isDamaged,
       store,
       transport: connect(members?.nodes ?? null),

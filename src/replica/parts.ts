@@ -45,6 +45,8 @@ export interface ReplicaParts {
   readonly time: ClusterTime;
   readonly epoch: number;
   readonly group: number;
+  /** The group was added while the cluster ran (M2). */
+  readonly isAdded: boolean;
   readonly placement: number;
   readonly nonce: number;
   readonly requestTicks: number;

@@ -8,7 +8,7 @@ import type { RelayMessage } from "../codec/control.js";
 import { NEWEST_LEVEL } from "../base/levels.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import type { Context } from "../paxos/context.js";
-import type { Operation } from "../values/operation.js";
+import type { AnyOperation } from "../values/operation.js";
 import type { StoreSink, StoreStatus } from "../storage/store.js";
 import { repairDamaged } from "./damaged-records.js";
 import { Expiry } from "./expiry/expiry.js";
@@ -162,6 +162,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
       transport,
       counters: this.#counters,
       cutOffTicks: this.#parts.cutOffTicks,
+      isAdded: this.#parts.isAdded,
       isServing: () => this.isServing,
       isRestoring: () => this.#repair.stats.restoring,
       recoveredWatermark: store.facts.recoveredWatermark,
@@ -265,12 +266,12 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     });
   }
 
-  write(key: Key, operation: Operation, sink: ReplySink, tag: number): void {
+  write(key: Key, operation: AnyOperation, sink: ReplySink, tag: number): void {
     this.#requests.write(key, operation, sink, tag, this.#refusal());
   }
 
-  read(key: Key, sink: ReplySink, tag: number): void {
-    this.#requests.read(key, sink, tag, this.#refusal());
+  read(key: Key, sink: ReplySink, tag: number, how: "past" | "strong" = "strong"): void {
+    this.#requests.read(key, sink, tag, this.#refusal(), how);
   }
 
   inspect(key: Key, done: (views: readonly PLogView[]) => void): void {
@@ -290,7 +291,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
   }
 
   /** The time that decides expiry, and the protocol level of the group (P34). */
-  get facts(): Pick<Readonly<Context>, "wallMs" | "level"> {
+  get facts(): Pick<Readonly<Context>, "wallMs" | "level" | "retryTimeoutTicks"> {
     return this.#context;
   }
 
@@ -346,6 +347,18 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
 
   listen(listener: ChangeListener | null): void {
     this.#turns.listener = listener;
+  }
+
+  /** Connects the replica with the transactions of its node. */
+  attach(node: { readonly onBlocked: (key: Key) => void; readonly onLevel: () => void }): void {
+    this.#turns.onBlocked = node.onBlocked;
+    this.#sessions.onClusterLevel = node.onLevel;
+    if (this.#parts.identity.level >= NEWEST_LEVEL) node.onLevel();
+  }
+
+  /** All nodes of the cluster support the newest level (P35). */
+  raiseLevel(): void {
+    if (!this.#isOver()) this.#sessions.raiseLevel(NEWEST_LEVEL);
   }
 
   groupStats(): readonly GroupStats[] {

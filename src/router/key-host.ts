@@ -5,15 +5,16 @@
 import { ByteWriter } from "../base/cursor.js";
 import { encodeKeyCall, type KeyCall } from "../codec/key-call.js";
 import type { Keys, ReplySink } from "../values/keys.js";
-import type { ReadOutcome, WriteOutcome } from "../values/operation.js";
+import type { AnyOperation, ReadOutcome, WriteOutcome } from "../values/operation.js";
 import type { Clock } from "../base/clock.js";
+import type { Key } from "../base/key.js";
 
-export type KeyRequest = Extract<KeyCall, { readonly type: "read" | "write" }>;
+export type KeyRequest = Extract<KeyCall, { readonly type: "read" | "read-entry" | "write" }>;
 
 export interface KeyHostParts {
   readonly clock: Clock;
   /** The keys of this node's own groups. */
-  readonly keys: Keys;
+  readonly keys: Pick<Keys, "read"> & { write(key: Key, operation: AnyOperation, sink: ReplySink, tag: number): void };
   readonly requestTicks: number;
 }
 
@@ -23,6 +24,7 @@ export type SendToNode = (node: string, bytes: Uint8Array) => boolean;
 interface Caller {
   readonly node: string;
   readonly number: number;
+  readonly type: KeyRequest["type"];
 }
 
 interface Unsent {
@@ -33,6 +35,12 @@ interface Unsent {
 
 /** Interval for trying again to send outcomes that no connection could take. */
 const REPEAT_TICKS = 10;
+
+const BELOW_LEVEL: ReadOutcome = {
+  status: "refused",
+  code: "LOADING",
+  message: "this node has not learned yet that the cluster was upgraded; repeat the read",
+};
 
 export class KeyHost implements ReplySink {
   readonly #parts: KeyHostParts;
@@ -49,13 +57,20 @@ export class KeyHost implements ReplySink {
 
   serve(node: string, request: KeyRequest): void {
     const tag = ++this.#lastTag;
-    this.#callers.set(tag, { node, number: request.number });
-    if (request.type === "read") this.#parts.keys.read(request.key, this, tag);
+    this.#callers.set(tag, { node, number: request.number, type: request.type });
+    if (request.type !== "write") this.#parts.keys.read(request.key, this, tag);
     else this.#parts.keys.write(request.key, request.operation, this, tag);
   }
 
   onRead(tag: number, outcome: ReadOutcome): void {
-    this.#answer(tag, (number) => ({ type: "read-outcome", number, outcome }));
+    const type = this.#callers.get(tag)?.type === "read" ? "read-outcome" : "entry-outcome";
+    const needsEntry =
+      outcome.status === "ok" && (outcome.kind !== "string" || outcome.transactions.intents.length > 0);
+    this.#answer(tag, (number) => ({
+      type,
+      number,
+      outcome: needsEntry && type === "read-outcome" ? BELOW_LEVEL : outcome,
+    }));
   }
 
   onWrite(tag: number, outcome: WriteOutcome): void {

@@ -7,8 +7,11 @@
  */
 import type { Key } from "../base/key.js";
 
+/** The key of a call. A call that keeps no order has a number of its own instead. */
+export type QueueName = Key | number;
+
 export interface OrderedCall {
-  readonly key: Key;
+  readonly queue: QueueName;
   readonly isWrite: boolean;
   /** Size of its operation. */
   readonly bytes: number;
@@ -26,7 +29,7 @@ interface Queue<Call> {
 }
 
 export class KeyOrder<Call extends OrderedCall> {
-  readonly #queues = new Map<Key, Queue<Call>>();
+  readonly #queues = new Map<QueueName, Queue<Call>>();
   readonly #begin: (together: readonly Call[]) => void;
 
   /** `begin` is called with a read, or with writes of one key. `end` must follow once for each call. */
@@ -35,25 +38,25 @@ export class KeyOrder<Call extends OrderedCall> {
   }
 
   /** True if calls on the key wait, or have begun and not ended. */
-  has(key: Key): boolean {
+  has(key: QueueName): boolean {
     return this.#queues.has(key);
   }
 
   /** Adds a call. `begin` may be called for it before this returns. */
   enter(call: Call): void {
-    const queue = this.#queueOf(call.key);
+    const queue = this.#queueOf(call.queue);
     queue.waiting.push(call);
     if (queue.waiting.length === 1) this.#next(queue);
   }
 
   /** Records a write of the key that has begun elsewhere. No call on the key begins until `end` follows. */
-  hold(key: Key): void {
+  hold(key: QueueName): void {
     const queue = this.#queueOf(key);
     queue.active++;
     queue.isWriting = true;
   }
 
-  #queueOf(key: Key): Queue<Call> {
+  #queueOf(key: QueueName): Queue<Call> {
     let queue = this.#queues.get(key);
     if (queue === undefined) {
       queue = { active: 0, isWriting: false, waiting: [] };
@@ -63,7 +66,7 @@ export class KeyOrder<Call extends OrderedCall> {
   }
 
   /** Records the end of a call that had begun, or of a hold. */
-  end(key: Key): void {
+  end(key: QueueName): void {
     const queue = this.#queues.get(key);
     if (queue === undefined) return;
     if (--queue.active === 0) queue.isWriting = false;
@@ -72,14 +75,14 @@ export class KeyOrder<Call extends OrderedCall> {
 
   /** Removes a call that has not begun. */
   leave(call: Call): void {
-    const queue = this.#queues.get(call.key);
+    const queue = this.#queues.get(call.queue);
     const at = queue?.waiting.indexOf(call) ?? -1;
     if (queue === undefined || at < 0) return;
     queue.waiting.splice(at, 1);
-    this.#continue(call.key, queue);
+    this.#continue(call.queue, queue);
   }
 
-  #continue(key: Key, queue: Queue<Call>): void {
+  #continue(key: QueueName, queue: Queue<Call>): void {
     this.#next(queue);
     if (queue.active === 0 && queue.waiting.length === 0) this.#queues.delete(key);
   }

@@ -27,7 +27,7 @@ export class LocalRead implements ReplySink {
 
   onRead(_tag: number, outcome: ReadOutcome): void {
     const isElsewhere = outcome.status === "refused" && outcome.code === "ELSEWHERE";
-    if (isElsewhere) this.#remote.begin(this.#key, null, this.#sink, this.#tag);
+    if (isElsewhere) this.#remote.readUnordered(this.#key, this.#sink, this.#tag);
     else this.#sink.onRead(this.#tag, outcome);
   }
 }

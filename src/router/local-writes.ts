@@ -6,7 +6,7 @@
  */
 import { assert } from "../base/assert.js";
 import { type Key, rawKey } from "../base/key.js";
-import type { Operation, WriteOutcome } from "../values/operation.js";
+import type { AnyOperation, WriteOutcome } from "../values/operation.js";
 import { IGNORE_REPLIES, type ReplySink } from "../values/keys.js";
 import type { RemoteKeys } from "./remote-keys.js";
 
@@ -18,7 +18,7 @@ class LocalWrite {
   group = 0;
   key = NO_KEY;
   /** Null if the record is free, or if RemoteKeys has adopted the write. */
-  operation: Operation | null = null;
+  operation: AnyOperation | null = null;
   sink = IGNORE_REPLIES;
   tag = 0;
 }
@@ -30,7 +30,7 @@ export class LocalWrites implements ReplySink {
   #last = 0;
 
   /** Returns the tag for the replica of `group`, which reports the outcome to this object. */
-  add(group: number, key: Key, operation: Operation, sink: ReplySink, tag: number): number {
+  add(group: number, key: Key, operation: AnyOperation, sink: ReplySink, tag: number): number {
     const at = this.#free.pop() ?? this.#writes.length;
     const write = (this.#writes[at] ??= new LocalWrite());
     write.number = ++this.#last;

@@ -9,12 +9,12 @@
  */
 import { ByteReader, ByteWriter, joinPieces } from "../base/cursor.js";
 import type { Key } from "../base/key.js";
-import { decodeKeyCalls, encodeKeyCall, type KeyCall } from "../codec/key-call.js";
-import type { Operation, RefuseCode, WriteOutcome } from "../values/operation.js";
+import { decodeKeyCalls, encodeKeyCall, type KeyCall, type LevelCall } from "../codec/key-call.js";
+import { type AnyOperation, isTransactional, type RefuseCode, type WriteOutcome } from "../values/operation.js";
 import type { TimerHandle } from "../base/clock.js";
 import { IGNORE_REPLIES, type ReplySink } from "../values/keys.js";
 import { KeyHost, type KeyHostParts } from "./key-host.js";
-import { KeyOrder, type OrderedCall } from "./key-order.js";
+import { KeyOrder, type OrderedCall, type QueueName } from "./key-order.js";
 import type { Reachability } from "../mesh/reachability.js";
 import type { Relay } from "../mesh/relay.js";
 
@@ -33,9 +33,10 @@ const TRAVEL_TICKS = 500;
 /** Refusals after which another member may accept the operation. */
 const ANOTHER_MAY: ReadonlySet<RefuseCode> = new Set(["LOADING", "FAILED", "ELSEWHERE"]);
 
-type Outcome = Extract<KeyCall, { readonly type: "read-outcome" | "write-outcome" }>;
+type Outcome = Extract<KeyCall, { readonly type: "read-outcome" | "entry-outcome" | "write-outcome" }>;
 
 interface Call extends OrderedCall {
+  readonly key: Key;
   readonly number: number;
   readonly message: Uint8Array;
   readonly sink: ReplySink;
@@ -85,6 +86,8 @@ export interface RemoteKeysParts extends KeyHostParts {
    * call.
    */
   readonly firstCall: number;
+  /** The level of the cluster (P35). Without it, calls have the form that older releases know. */
+  readonly level?: { readonly isReached: boolean; receive(from: string, call: LevelCall): void };
 }
 
 /** ELSEWHERE ends a call only if no member took it in time. A client cannot try anywhere else. */
@@ -120,8 +123,9 @@ export class RemoteKeys {
 
   readonly #receive = (from: string, bytes: Uint8Array): void => {
     for (const message of decodeKeyCalls(new ByteReader(bytes))) {
-      if (message.type === "read" || message.type === "write") this.#host.serve(from, message);
-      else this.#onOutcome(message);
+      if ("key" in message) this.#host.serve(from, message);
+      else if ("outcome" in message) this.#onOutcome(message);
+      else this.#parts.level?.receive(from, message);
     }
   };
 
@@ -142,8 +146,13 @@ export class RemoteKeys {
   }
 
   /** `operation`: null for a read. Calls the sink once, later. */
-  begin(key: Key, operation: Operation | null, sink: ReplySink, tag: number): void {
-    this.#enter(key, operation, sink, tag);
+  begin(key: Key, operation: AnyOperation | null, sink: ReplySink, tag: number): void {
+    this.#enter(key, operation, sink, tag, operation !== null && isTransactional(operation) ? null : key);
+  }
+
+  /** A read that waits for no write of its key. Such a write may be blocked until this read has ended (T8). */
+  readUnordered(key: Key, sink: ReplySink, tag: number): void {
+    this.#enter(key, null, sink, tag, null);
   }
 
   /**
@@ -151,34 +160,34 @@ export class RemoteKeys {
    * on the key wait for that outcome. If the key has moved, the write keeps its place before them and goes to the new
    * group. A replica never answers ELSEWHERE for a write that a later one has overtaken (P15).
    */
-  adopt(key: Key, operation: Operation, sink: ReplySink, tag: number): ReplySink {
+  adopt(key: Key, operation: AnyOperation, sink: ReplySink, tag: number): ReplySink {
     const { clock, requestTicks } = this.#parts;
-    this.#order.hold(key);
-    const call = this.#enter(key, operation, sink, tag);
+    const queue = isTransactional(operation) ? ++this.#last : key;
+    this.#order.hold(queue);
+    const call = this.#enter(key, operation, sink, tag, queue);
     // The replica answers by its own deadline, and only the replica can report that the write was not applied.
     call.deadlineTick = Infinity;
     const onWrite = (_tag: number, outcome: WriteOutcome): void => {
       if (outcome.status === "not-applied" && outcome.code === "ELSEWHERE") {
         call.deadlineTick = call.repeatUntilTick = clock.tick() + requestTicks;
       } else this.#end(call, { type: "write-outcome", number: call.number, outcome });
-      this.#order.end(key);
+      this.#order.end(queue);
     };
     return { ...IGNORE_REPLIES, onWrite };
   }
 
-  #enter(key: Key, operation: Operation | null, sink: ReplySink, tag: number): Call {
+  #enter(key: Key, operation: AnyOperation | null, sink: ReplySink, tag: number, queue: QueueName | null): Call {
     const { clock, requestTicks } = this.#parts;
     const number = ++this.#last;
+    const type = this.#parts.level?.isReached === true ? "read-entry" : "read";
     this.#writer.reset();
-    encodeKeyCall(
-      this.#writer,
-      operation === null ? { type: "read", number, key } : { type: "write", number, key, operation },
-    );
+    encodeKeyCall(this.#writer, operation === null ? { type, number, key } : { type: "write", number, key, operation });
     const message = this.#writer.copy();
     const deadlineTick = clock.tick() + requestTicks;
     const call: Call = {
       number,
       key,
+      queue: queue ?? number,
       isWrite: operation !== null,
       bytes: message.length,
       message,
@@ -302,14 +311,14 @@ export class RemoteKeys {
   #end(call: Call, { type, outcome }: Outcome): void {
     const { number, sink, tag, batch } = call;
     this.#calls.delete(number);
-    if (type === "read-outcome") sink.onRead(tag, forClient(outcome));
+    if (type !== "write-outcome") sink.onRead(tag, forClient(outcome));
     else sink.onWrite(tag, forClient(outcome));
     if (batch === null) this.#order.leave(call);
     else {
       batch.refused.delete(call);
       batch.calls.delete(call);
       if (batch.calls.size === 0) this.#batches.delete(batch);
-      this.#order.end(call.key);
+      this.#order.end(call.queue);
     }
     this.#endIfIdle();
   }

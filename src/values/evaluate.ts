@@ -6,13 +6,13 @@ import { unreachable } from "../base/assert.js";
 import { addLongDoubles, formatLongDouble, parseLongDouble } from "./long-double.js";
 import { xxh3 } from "./xxh3.js";
 import {
-  type Evaluation,
-  type LiveValue,
   bytesResult,
   type Condition,
+  type Evaluation,
   type ExpiryRule,
   type FailReason,
   KEEP_EXPIRY,
+  type LiveValue,
   NO_EXPIRY,
   type Operation,
   type Result,
@@ -34,7 +34,15 @@ const WORK_PER_ANSWER = 4;
 /** Longer values do not count as numbers. */
 const MAX_NUMBER_BYTES = 5 * 1024;
 
+/** True if the operation looks at the bytes of the value, which only a string allows (C3). */
+function needsString(operation: Operation): boolean {
+  if ("returnOld" in operation && operation.returnOld) return true;
+  if ("condition" in operation) return "value" in operation.condition || "digest" in operation.condition;
+  return "delta" in operation || "value" in operation || operation.kind === "touch";
+}
+
 export function evaluate(operation: Operation, live: LiveValue, wallMs: number): Evaluation {
+  if (live.kind !== "string" && needsString(operation)) return failed("wrong-kind", null);
   switch (operation.kind) {
     case "set":
       return evaluateSet(operation, live, wallMs);
@@ -78,12 +86,12 @@ function failed(reason: FailReason, result: Result): Evaluation {
   return { applied: false, reason, result };
 }
 
-function deleted(live: LiveValue): LiveValue {
-  return { exists: false, value: EMPTY, version: live.version + 1, expiryMs: NO_EXPIRY };
+export function deleted(live: LiveValue): LiveValue {
+  return { exists: false, value: EMPTY, version: live.version + 1, expiryMs: NO_EXPIRY, kind: "string" };
 }
 
-function replaced(live: LiveValue, value: Uint8Array, expiryMs: number): LiveValue {
-  return { exists: true, value, version: live.version + 1, expiryMs };
+function replaced(live: LiveValue, value: Uint8Array, expiryMs: number, kind = live.kind): LiveValue {
+  return { exists: true, value, version: live.version + 1, expiryMs, kind };
 }
 
 function unmet(condition: Condition, live: LiveValue): FailReason | null {
@@ -131,7 +139,7 @@ function evaluateSet(operation: Extract<Operation, { kind: "set" }>, live: LiveV
   if (expiryMs !== NO_EXPIRY && expiryMs <= wallMs) {
     return applied(deleted(live), old);
   }
-  return applied(replaced(live, operation.value, expiryMs), old);
+  return applied(replaced(live, operation.value, expiryMs, "string"), old);
 }
 
 function forbids(rule: ExpiryRule, present: number, wanted: number): boolean {

@@ -2,6 +2,8 @@
  * The operations of clients and their outcomes. The proposer evaluates an operation on the chosen entry and proposes
  * the result, never a delta. The server has already turned relative times into absolute ones.
  */
+import type { Content, Kind } from "./content.js";
+import type { Next, Transaction, TransactionFields, Writer } from "./transaction-fields.js";
 
 export type Condition =
   | { readonly kind: "none" }
@@ -29,6 +31,8 @@ export type ExpiryRule = (typeof EXPIRY_RULES)[number];
 /** The expiry of a set: wall-clock time in ms, NO_EXPIRY or KEEP_EXPIRY. */
 export const NO_EXPIRY = 0;
 export const KEEP_EXPIRY = -1;
+
+export type AnyOperation = Operation | TransactionalOperation;
 
 export type Operation =
   /** Result: null, or with returnOld the old value (null if absent). */
@@ -73,13 +77,84 @@ export type Operation =
       readonly maxBytes: number;
     };
 
+/**
+ * The operations of the executor (docs/transactions.md). They never wait for an intent or a claim, but fail with the
+ * reason "locked". They keep no order with other writes. Result: null.
+ */
+export type TransactionalOperation =
+  /** Writes `next` if the key has this stamp (C2). */
+  | { readonly kind: "replace"; readonly stamp: number; readonly writer: Writer; readonly next: Content | null }
+  /** Adds an intent if the key has this stamp. It fails as "unchanged" if the intent is there already (T2). */
+  | {
+      readonly kind: "place";
+      readonly stamp: number;
+      readonly writer: Writer;
+      readonly transaction: Transaction;
+      readonly next: Next;
+    }
+  /** At the primary key: "replace", with a record of `keys`. It also drops the records `finished` (T3). */
+  | {
+      readonly kind: "commit";
+      readonly writer: Writer;
+      readonly transaction: Transaction;
+      readonly finished: readonly string[];
+      readonly keys: Uint8Array;
+      readonly next: Content | null;
+    }
+  /** At the primary key. If the transaction is decided already, it fails with the verdict (T7). */
+  | { readonly kind: "abort"; readonly transaction: Transaction }
+  /** Ends the intent of this transaction, if the key has it (T5). */
+  | { readonly kind: "resolve"; readonly id: string; readonly isCommitted: boolean }
+  | { readonly kind: "drop-records"; readonly ids: readonly string[] }
+  | { readonly kind: "claim"; readonly writer: Writer; readonly durationMs: number }
+  | { readonly kind: "release"; readonly name: string };
+
+export function isTransactional(operation: AnyOperation | Step): operation is TransactionalOperation {
+  switch (operation.kind) {
+    case "replace":
+    case "place":
+    case "commit":
+    case "abort":
+    case "resolve":
+    case "drop-records":
+    case "claim":
+    case "release":
+      return true;
+    default:
+      return false;
+  }
+}
+
+/** True for the writes of clients that bypass the executor. They keep their order, and wait behind intents (T8). */
+export function isPlainWrite(operation: AnyOperation): boolean {
+  return operation.kind !== "expire-due" && !isTransactional(operation);
+}
+
+/** False if the operation deletes a key or ends a transaction. A store that is low on space does not refuse these. */
+export function addsData(operation: AnyOperation): boolean {
+  switch (operation.kind) {
+    case "delete":
+    case "remove":
+    case "expire-due":
+    case "abort":
+    case "resolve":
+    case "drop-records":
+      return false;
+    case "replace":
+      return operation.next !== null;
+    default:
+      return true;
+  }
+}
+
 /** A part of "steps". A read sees the effect of the steps before it. */
 export type Step = Exclude<Operation, { readonly kind: "steps" | "expire-due" }> | { readonly kind: "read" };
 
 /** Size of the values in an operation. */
-export function valueBytes(operation: Operation | Step): number {
+export function valueBytes(operation: AnyOperation | Step): number {
   if (operation.kind === "steps") return operation.steps.reduce((sum, step) => sum + valueBytes(step), 0);
-  return "value" in operation ? operation.value.length : 0;
+  if ("value" in operation) return operation.value.length;
+  return "next" in operation && operation.next !== "unchanged" ? (operation.next?.value.length ?? 0) : 0;
 }
 
 /** Limit for the steps of one operation, from clients and from peers. */
@@ -122,6 +197,11 @@ export const FAIL_REASONS = [
   "unchanged",
   "not-float",
   "not-finite",
+  "wrong-kind",
+  "locked",
+  "committed",
+  "aborted",
+  "over",
 ] as const;
 export type FailReason = (typeof FAIL_REASONS)[number];
 
@@ -137,7 +217,7 @@ export type RefuseCode =
   | "ELSEWHERE";
 
 export type WriteOutcome =
-  /** Applied exactly once, at `position`. `version` is the key's new version. */
+  /** Applied exactly once, at `position`. `version` is the key's new version, or 0 if it keeps its version. */
   | { readonly status: "ok"; readonly position: number; readonly version: number; readonly result: Result }
   /** The condition did not hold on the newest value. `result` is described at each operation. */
   | { readonly status: "failed"; readonly reason: FailReason; readonly version: number; readonly result: Result }
@@ -156,6 +236,12 @@ export type ReadOutcome =
       /** Wall-clock time of expiry in ms, 0 = none. */
       readonly expiryMs: number;
       readonly position: number;
+      /** "string" if the key is absent. For other kinds, `value` is the root of a structure. */
+      readonly kind: Kind;
+      /** The version, also of an absent key (C1). */
+      readonly stamp: number;
+      /** A replica reports them beside the old value. A node has taken them into account (T9). */
+      readonly transactions: TransactionFields;
     }
   | { readonly status: "refused"; readonly code: RefuseCode; readonly message: string };
 
@@ -165,6 +251,8 @@ export interface LiveValue {
   readonly value: Uint8Array;
   readonly version: number;
   readonly expiryMs: number;
+  /** "string" if the key is absent. */
+  readonly kind: Kind;
 }
 
 export type Evaluation =

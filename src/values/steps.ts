@@ -12,6 +12,7 @@ import {
   type Result,
   resultBytes,
 } from "./operation.js";
+import { KINDS } from "./content.js";
 
 /** The answer of one step. A read returns the value as it was at that step. */
 export type StepAnswer =
@@ -36,7 +37,7 @@ export class StepAnswers {
   addRead(live: LiveValue): void {
     const out = this.#out;
     out.u8(READ);
-    out.u8(live.exists ? 1 : 0);
+    out.u8(live.exists ? 1 + KINDS.indexOf(live.kind) : 0);
     out.varint(live.version);
     out.varint(live.expiryMs);
     out.blob(live.value);
@@ -80,10 +81,12 @@ export function readStepAnswers(result: Result, count: number): StepAnswer[] | n
 function readAnswer(reader: ByteReader): StepAnswer {
   const kind = reader.u8();
   if (kind === READ) {
-    const exists = reader.u8() === 1;
+    const shape = reader.u8();
+    if (shape > KINDS.length) reader.failed = true;
     const version = reader.varint();
     const expiryMs = reader.varint();
-    return { kind: "read", live: { exists, version, expiryMs, value: reader.blob() } };
+    const live = { exists: shape > 0, value: reader.blob(), version, expiryMs, kind: KINDS[shape - 1] ?? "string" };
+    return { kind: "read", live };
   }
   const refusal = kind === REFUSED ? FAIL_REASONS[reader.u8()] : null;
   const version = reader.varint();

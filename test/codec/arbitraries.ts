@@ -238,6 +238,7 @@ const heartbeatReply = { sentTick: wide, flushUs: wide, reaches: wide, mapVersio
 const targets = fc.array(wide, { maxLength: 5 });
 
 export const CONTROLS = byType<ControlMessage>({
+  level: fc.record({ level: fc.nat() }),
   heartbeat: fc.record({ sentTick: wide }),
   "heartbeat-reply": fc.record(heartbeatReply),
   "timed-reply": fc.record({ ...heartbeatReply, wallMs: wide }),

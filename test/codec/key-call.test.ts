@@ -5,6 +5,7 @@ import { expect, it } from "vitest";
 import { ByteReader, ByteWriter } from "../../src/base/cursor.js";
 import { decodeKeyCalls, encodeKeyCall, type KeyCall } from "../../src/codec/key-call.js";
 import { key, operation, outcome } from "./arbitraries.js";
+import { plainRead } from "../support/read-outcome.js";
 
 const number = fc.maxSafeNat();
 const refused = fc.record({
@@ -12,14 +13,16 @@ const refused = fc.record({
   code: fc.constantFrom("NOQUORUM" as const, "LOADING" as const, "CORRUPT" as const),
   message: fc.string({ maxLength: 40 }),
 });
-const found = fc.record({
-  status: fc.constant("ok" as const),
-  found: fc.boolean(),
-  value: fc.uint8Array({ maxLength: 60 }),
-  version: number,
-  expiryMs: number,
-  position: number,
-});
+const found = fc
+  .record({
+    status: fc.constant("ok" as const),
+    found: fc.boolean(),
+    value: fc.uint8Array({ maxLength: 60 }),
+    version: number,
+    expiryMs: number,
+    position: number,
+  })
+  .map(plainRead);
 const anyCall: fc.Arbitrary<KeyCall> = fc.oneof(
   fc.record({ type: fc.constant("read" as const), number, key }),
   fc.record({ type: fc.constant("write" as const), number, key, operation }),

@@ -3,7 +3,7 @@
  * simulated cluster, in which one replica claims to be of an older release.
  */
 import { describe, expect, it } from "vitest";
-import { OLDEST_PROTOCOL_VERSION as OLD, NEWEST_LEVEL as NEW } from "../../src/base/levels.js";
+import { NEWEST_GROUP_LEVEL, NEWEST_LEVEL as NEW, OLDEST_PROTOCOL_VERSION as OLD } from "../../src/base/levels.js";
 import type { SimulatedCluster } from "../../src/sim/cluster.js";
 import { claimVersion, runUntil, started, startedWithOldReplica } from "./harness.js";
 
@@ -19,7 +19,7 @@ describe("the level of a group", () => {
     cluster.kill(2);
     cluster.start(2);
     cluster.run(2000);
-    expect(levelsOf(cluster)).toEqual([NEW, NEW, NEW]);
+    expect(levelsOf(cluster)).toEqual(Array(3).fill(NEWEST_GROUP_LEVEL));
     cluster.end();
   });
 

@@ -12,6 +12,7 @@ import type { ReplySink } from "../../src/values/keys.js";
 import type { Operation, WriteOutcome } from "../../src/values/operation.js";
 import { ProcessSwitch } from "../../src/sim/process-switch.js";
 import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.js";
+import { plainRead } from "../support/read-outcome.js";
 
 const NODES = ["asking", "first", "second"];
 const MEMBERS = ["first", "second"];
@@ -63,7 +64,7 @@ function world() {
       clock.after(behaviour === "answers after a second" ? 1000 : 5, () => {
         if (isRead) {
           const value = Buffer.from(String(applied.length));
-          sink.onRead(tag, { status: "ok", found: true, value, version: 1, expiryMs: 0, position: 1 });
+          sink.onRead(tag, plainRead({ status: "ok", found: true, value, version: 1, expiryMs: 0, position: 1 }));
         } else sink.onWrite(tag, { status: "ok", position: 1, version: 1, result: applied.length });
       });
     };

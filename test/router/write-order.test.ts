@@ -50,6 +50,7 @@ function newNode(groups: MovingGroups, machine: number, layout: ClusterLayout, r
   for (const replica of replicas.values()) reachability.add(replica);
   const parts = {
     ...{ nodeId, layout, relay, reachability, requestTicks: REQUEST_MS, firstCall: 0 },
+    store: { beginIteration: () => ({ done: true }), iterateDue: () => undefined },
     clock: new VirtualClock(time, new ProcessSwitch(), { wallOffsetMs: 0 }),
     set: { get: (group: number) => replicas.get(group), all: [...replicas], close: (done: () => void) => done() },
     onClosed: (done: () => void) => done(),

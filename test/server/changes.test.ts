@@ -10,8 +10,9 @@ import { temporaryDirectory } from "../support/temporary-directory.js";
 import { startTestServer } from "./harness.js";
 import { startHttpNode } from "./http/http-harness.js";
 import { errorLike } from "./sessions.js";
+import { plainRead } from "../support/read-outcome.js";
 
-const VALUE = { status: "ok", found: true, value: Buffer.from("v"), expiryMs: 0, position: 1 } as const;
+const VALUE = plainRead({ status: "ok", found: true, value: Buffer.from("v"), expiryMs: 0, position: 1, version: 1 });
 const bulks = (...texts: string[]): Reply[] => texts.map((bulk) => ({ bulk }));
 
 describe("keyspace notifications", () => {

@@ -4,6 +4,7 @@ import { describe, expect, it } from "vitest";
 import { episode } from "../../scripts/diff-redis/generator.mjs";
 import { runEpisode, shrink } from "../../scripts/diff-redis/runner.mjs";
 import { startTestServer } from "./harness.js";
+import { plainRead } from "../support/read-outcome.js";
 
 async function twoServers() {
   const [tampered, honest] = [await startTestServer(), await startTestServer()];
@@ -31,7 +32,7 @@ describe("the differential test", () => {
     const { ports, tampered } = await twoServers();
     tampered.service.forceRead = (key) =>
       key.endsWith("k")
-        ? { status: "ok", found: true, value: Buffer.from("?"), version: 1, expiryMs: 0, position: 1 }
+        ? plainRead({ status: "ok", found: true, value: Buffer.from("?"), version: 1, expiryMs: 0, position: 1 })
         : undefined;
     const filler = Array.from({ length: 20 }, (_, i) => text("ECHO", String(i)));
     const whole = {

@@ -12,6 +12,7 @@ import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../../src
 import { NO_BALLOT, ordinaryBallot } from "../../src/paxos/ballot.js";
 import { evaluate } from "../../src/values/evaluate.js";
 import type { LiveValue, Operation, ReadOutcome, WriteOutcome } from "../../src/values/operation.js";
+import { plainRead } from "../support/read-outcome.js";
 
 const EMPTY = new Uint8Array(0);
 /** Every number of the statistics. */
@@ -170,7 +171,14 @@ export class NaiveService implements KeyService {
   }
 
   #live(key: Key): Stored {
-    const stored = this.#values.get(key) ?? { exists: false, value: EMPTY, version: 0, expiryMs: 0, position: 0 };
+    const stored = this.#values.get(key) ?? {
+      exists: false,
+      kind: "string",
+      value: EMPTY,
+      version: 0,
+      expiryMs: 0,
+      position: 0,
+    };
     const expired = stored.exists && stored.expiryMs > 0 && stored.expiryMs <= Date.now();
     return expired ? { ...stored, exists: false, value: EMPTY, expiryMs: 0 } : stored;
   }
@@ -192,8 +200,8 @@ export class NaiveService implements KeyService {
     const forced = this.forceRead(key);
     if (forced !== undefined) return forced;
     const { exists, value, version, expiryMs, position } = this.#live(key);
-    if (!exists) return { status: "ok", found: false, value: EMPTY, version: 0, expiryMs: 0, position };
-    return { status: "ok", found: true, value, version, expiryMs, position };
+    if (!exists) return plainRead({ status: "ok", found: false, value: EMPTY, version: 0, expiryMs: 0, position });
+    return plainRead({ status: "ok", found: true, value, version, expiryMs, position });
   }
 
   #later(job: () => void): void {

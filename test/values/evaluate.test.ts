@@ -11,9 +11,10 @@ import { entryAt } from "../paxos/unit.js";
 import { bytes, modelEvaluate, resultText, text } from "../verification/model/value-model.js";
 
 const WALL = 1000;
-const absent: LiveValue = { exists: false, value: new Uint8Array(0), version: 3, expiryMs: 0 };
+const absent: LiveValue = { exists: false, kind: "string", value: new Uint8Array(0), version: 3, expiryMs: 0 };
 const live = (value: string, version = 3, expiryMs = 0): LiveValue => ({
   exists: true,
+  kind: "string",
   value: bytes(value),
   version,
   expiryMs,
@@ -89,6 +90,7 @@ const value: fc.Arbitrary<LiveValue> = fc.oneof(
   fc.constant(absent),
   fc.record({
     exists: fc.constant(true),
+    kind: fc.constant("string" as const),
     value: small.map(bytes),
     version: fc.nat(5),
     expiryMs: fc.constantFrom(0, 2000, 9000),
@@ -216,7 +218,7 @@ describe("evaluating operations", () => {
 
   it("computes the digest of a value once", () => {
     const value = new Uint8Array(1000);
-    const before: LiveValue = { exists: true, value, version: 3, expiryMs: 0 };
+    const before: LiveValue = { exists: true, kind: "string", value, version: 3, expiryMs: 0 };
     const wanted: Condition = { kind: "digest", digest: xxh3(value) };
     expect(evaluate(conditional(wanted), before, WALL).applied).toBe(true);
     value[0] = 1; // no real caller does this: a digest computed again would now differ

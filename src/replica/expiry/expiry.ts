@@ -7,7 +7,7 @@
  * recent rate of its clients' writes, plus BASE_RATE.
  */
 import type { Key } from "../../base/key.js";
-import { expiryTimeOf, headOf } from "../../codec/record.js";
+import { expiryTimeOf, headOf, isPinned } from "../../codec/record.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { isSuspected } from "../../paxos/context.js";
 import { type Cursor, DIGEST_BUCKETS, MAX_DUE_SECOND, type Store } from "../../storage/store.js";
@@ -125,7 +125,7 @@ export class Expiry implements ReplySink {
     const cursor = this.#cursors[0] ?? (this.#found.length === 0 ? this.#beginWalk(store) : null);
     if (cursor === null) return;
     store.iterateDue(cursor, HEADERS_PER_BEAT, this.#second, (key, _position, header) => {
-      if (!slots.isOpen(key)) return;
+      if (!slots.isOpen(key) || isPinned(header)) return;
       this.#seen++;
       if (this.#isOwnTurn(header)) this.#found.push(key);
     });

@@ -3,7 +3,7 @@ import { addEntry } from "../../base/entry-sums.js";
 import { isDataKey, type Key, nodeKey } from "../../base/key.js";
 import { HASH_RANGES, type CollectionRefusal } from "../../codec/collection.js";
 import { type HeldState, heldState, type LoadContext } from "../../codec/key-records.js";
-import { CLASS_LIVE, CLASS_PAGE, isPastDeadline } from "../../codec/record.js";
+import { CLASS_LIVE, CLASS_PAGE, isPastDeadline, isPinned } from "../../codec/record.js";
 import { DIGEST_BUCKETS, type KeyVisitor, type LoadedKey, type Store } from "../../storage/store.js";
 import type { SlotGate } from "./slot-gate.js";
 import type { HashRange } from "./hash-range.js";
@@ -36,6 +36,7 @@ function visitRanges(store: Store, slots: SlotGate, from: number, to: number, vi
 
 /** True if the key has no entry, or if its newest one is a tombstone or has a deadline up to `cutoff` (F12). */
 export function isDead(header: Uint8Array, cutoff: number): boolean {
+  if (isPinned(header)) return false;
   return (header[0] !== CLASS_LIVE && header[0] !== CLASS_PAGE) || isPastDeadline(header, cutoff * 1000);
 }
 

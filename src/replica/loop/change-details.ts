@@ -7,10 +7,16 @@ export const CREATED = 1;
 export const EXPIRY_SET = 2;
 /** The key has lost its deadline, and kept its value. */
 export const EXPIRY_DROPPED = 4;
+/** The new value is a structure. */
+export const STRUCTURE = 8;
 
 /** `before`: null if the key had no value, or an expired one. */
 export function changeDetails(before: Entry | null, after: Entry): number {
   if (after.tombstone) return 0;
+  return lifetimeDetails(before, after) | (after.kind === "string" ? 0 : STRUCTURE);
+}
+
+function lifetimeDetails(before: Entry | null, after: Entry): number {
   if (before === null) return after.expiryMs === NO_EXPIRY ? CREATED : CREATED | EXPIRY_SET;
   if (after.expiryMs === before.expiryMs) return 0;
   if (after.expiryMs !== NO_EXPIRY) return EXPIRY_SET;

@@ -5,7 +5,7 @@
 import { isUserKey, type Key } from "../../base/key.js";
 import { HASH_RANGES } from "../../codec/collection.js";
 import type { Context } from "../../paxos/context.js";
-import { isExpired } from "../../paxos/entry.js";
+import { isExpired, isLikelyLive } from "../../paxos/entry.js";
 import { DIGEST_BUCKETS, type Store } from "../../storage/store.js";
 import type { InstanceTable } from "./instance-table.js";
 
@@ -47,7 +47,7 @@ export function keysInMemory(instances: InstanceTable, { store, context }: Parts
       for (const { instance } of instances.in(range)) {
         const { key, plog } = instance;
         if (!isUserKey(key) || !key.startsWith(prefix)) continue;
-        if (plog.chosen.tombstone || isExpired(plog.chosen, context.wallMs)) continue;
+        if ((plog.chosen.tombstone && !isLikelyLive(plog.chosen)) || isExpired(plog.chosen, context.wallMs)) continue;
         const place = store.placeOfKey(key);
         if (place < from || (until !== null && place >= until)) continue;
         keys.push(key);

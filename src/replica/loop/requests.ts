@@ -4,7 +4,7 @@
  */
 import { isDataKey, type Key } from "../../base/key.js";
 import type { Context } from "../../paxos/context.js";
-import type { Operation, ReadOutcome, RefuseCode, WriteOutcome } from "../../values/operation.js";
+import type { AnyOperation, ReadOutcome, RefuseCode, WriteOutcome } from "../../values/operation.js";
 import type { ClientTable } from "./client-table.js";
 import type { Clock } from "../../base/clock.js";
 import type { EventLoopStall } from "./event-loop-stall.js";
@@ -63,7 +63,7 @@ export class Requests {
     this.#parts = parts;
   }
 
-  write(key: Key, operation: Operation, sink: ReplySink, tag: number, closed: Refusal | null): void {
+  write(key: Key, operation: AnyOperation, sink: ReplySink, tag: number, closed: Refusal | null): void {
     const { clock, context, turns, clients, counters, stall, requestTicks } = this.#parts;
     counters.writes++;
     const tick = clock.tick();
@@ -84,7 +84,7 @@ export class Requests {
     });
   }
 
-  read(key: Key, sink: ReplySink, tag: number, closed: Refusal | null): void {
+  read(key: Key, sink: ReplySink, tag: number, closed: Refusal | null, how: "past" | "strong"): void {
     const { turns, clients, counters } = this.#parts;
     counters.reads++;
     const refused = closed ?? this.#refusalFor(key);
@@ -94,7 +94,7 @@ export class Requests {
       return;
     }
     const client = clients.add(sink, tag, false);
-    turns.enqueue(key, { type: "read", client, deadlineTick: this.#deadlineTick() });
+    turns.enqueue(key, { type: "read", client, deadlineTick: this.#deadlineTick(), allowsPast: how === "past" });
   }
 
   #refusalFor(key: Key): Refusal | null {

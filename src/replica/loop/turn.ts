@@ -38,6 +38,7 @@ import type { PeerSessions } from "../peers/peer-sessions.js";
 import { changeDetails } from "./change-details.js";
 import type { ChangeListener } from "../../values/keys.js";
 import type { Counters } from "../common/counters.js";
+import { isPinning } from "../../values/transaction-fields.js";
 
 /** Bound for rounds of messages from this replica to itself within one turn. The rest follows in the next turn. */
 const MAX_ROUNDS = 16;
@@ -103,6 +104,10 @@ export class TurnLoop {
   #timerTick = 0;
   /** Informed of each changed user key. */
   listener: ChangeListener | null = null;
+  /** Writes of the key wait for an intent or a claim (T8). */
+  onBlocked: (key: Key) => void = () => undefined;
+  /** Called in each step of a key whose chosen or accepted entry is pinned, before any vote leaves (C28). */
+  onPinned: ((key: Key) => void) | null = null;
   /** Callbacks for the end of the next turn: answers that must not come during the call of the client. */
   #atTurnEnd: (() => void)[] = [];
 
@@ -410,7 +415,9 @@ export class TurnLoop {
     const effects = this.#effects;
     effects.clear();
     const { chosen } = slot.instance.plog;
+    this.#reportPinned(slot.instance);
     step(context, slot.instance, input, effects);
+    this.#reportPinned(slot.instance);
     if (slot.instance.plog.chosen.version !== chosen.version) this.#reportChange(slot.instance, chosen);
     if (effects.restored) this.#host.counters.restored++;
     if (slot.touchedTurn !== context.turn) {
@@ -432,8 +439,15 @@ export class TurnLoop {
     else if (effects.wakeAtTick !== SAME_WAKE) {
       this.#wheel.add(slot, effects.wakeAtTick);
     }
+    if (effects.isBlocked) this.onBlocked(slot.instance.key);
     if (effects.alarm !== null) this.#host.onAlarm(slot.instance.key, effects.alarm);
     this.#records.submitIfLarge();
+  }
+
+  #reportPinned({ key, plog }: KeyInstance): void {
+    if (this.onPinned === null) return;
+    const { chosen, acceptedEntry } = plog;
+    if (isPinning(chosen.transactions) || isPinning((acceptedEntry ?? chosen).transactions)) this.onPinned(key);
   }
 
   /** Reports an expired value that was deleted without a tombstone, because its hash range was collected. */

@@ -12,6 +12,7 @@ import type { LoadedKey, Store } from "../../storage/store.js";
 import type { HashRanges } from "../gate/ranges.js";
 import type { TurnLoop } from "../loop/turn.js";
 import type { SlotIndex } from "./slot-index.js";
+import { isLikelyLive } from "../../paxos/entry.js";
 
 export interface ImportWriterParts {
   readonly store: Store;
@@ -95,7 +96,7 @@ export class ImportWriter {
       const top = held === undefined || held.slots === 0 ? 0 : held.slot[held.slots === 2 ? 1 : 0].position;
       // A copy that was given up can have left a record at this position or a higher one.
       if (held?.corrupt === true || top >= position) store.drop(key);
-      const write = { position, floor: position, entry, ...ballots, ...rights, live: !entry.tombstone, expiryMs };
+      const write = { position, floor: position, entry, ...ballots, ...rights, live: isLikelyLive(entry), expiryMs };
       encodeHeader(write, this.#header, context.level >= EXPIRY_LEVEL, key);
       store.put(key, position, position, this.#header, entry.bytes);
       known.note(key, turns.nextToken);

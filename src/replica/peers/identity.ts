@@ -5,7 +5,7 @@
  */
 import { MAX_LOSS } from "../../codec/record.js";
 import type { PeerAddress } from "../../net/options.js";
-import { OLDEST_PROTOCOL_VERSION, NEWEST_LEVEL } from "../../base/levels.js";
+import { NEWEST_GROUP_LEVEL, NEWEST_LEVEL, OLDEST_PROTOCOL_VERSION } from "../../base/levels.js";
 import type { LostPlace, StoreFacts } from "../../storage/store.js";
 import type { BindingMessage } from "../../codec/control.js";
 import { type Binding, judgeBinding } from "./binding-rules.js";
@@ -144,9 +144,9 @@ function membersFrom(nodeIds: readonly string[], raw: unknown): KnownMembers | n
   return nodes.length === nodeIds.length ? { version: raw["version"], nodes } : undefined;
 }
 
-/** The level of a new disk. A node without peers can use the newest one at once. */
+/** The level of a new disk. A group of one need not wait for peers. */
 function firstLevel({ nodeIds }: IdentityFacts): number {
-  return nodeIds.length === 1 ? NEWEST_LEVEL : OLDEST_PROTOCOL_VERSION;
+  return nodeIds.length === 1 ? NEWEST_GROUP_LEVEL : OLDEST_PROTOCOL_VERSION;
 }
 
 /**

@@ -4,7 +4,15 @@
  * both sides have durably bound each other.
  */
 import { assert } from "../../base/assert.js";
-import { CLOCKS_VERSION, NEWEST_LEVEL, PROTOCOL_VERSION, RELAY_VERSION, STANDING_VERSION } from "../../base/levels.js";
+import {
+  CLOCKS_VERSION,
+  NEWEST_GROUP_LEVEL,
+  NEWEST_LEVEL,
+  PROTOCOL_VERSION,
+  RELAY_VERSION,
+  STANDING_VERSION,
+  TRANSACTIONS_LEVEL,
+} from "../../base/levels.js";
 import type { AntiEntropyMessage } from "../../codec/anti-entropy.js";
 import type { CollectionMessage } from "../../codec/collection.js";
 import type { BindingMessage, ControlMessage, RelayMessage } from "../../codec/control.js";
@@ -51,6 +59,7 @@ export interface PeerSessionsHost extends MajorityHost {
   readonly transport: Transport;
   readonly counters: OutboxCounters;
   readonly recoveredWatermark: number;
+  readonly isAdded: boolean;
   watermark(): number;
   /** Recent time of a write with its flush, in microseconds (P17). 0: unknown, or this node does not vote. */
   flushUs(): number;
@@ -101,6 +110,8 @@ export class PeerSessions {
   #lastNoteTick = 0;
   #nextNoteTick = 0;
   #stallEndedUs = 0;
+  /** Called when this replica learns that all nodes of the cluster support the newest level (P35). */
+  onClusterLevel: () => void = () => undefined;
 
   constructor(host: PeerSessionsHost) {
     this.#host = host;
@@ -212,6 +223,7 @@ export class PeerSessions {
     }
     peer.incarnation = hello.incarnation;
     peer.boundHere = true;
+    this.#reportLevel(peer);
     this.#reportStanding(); // before the binding, so that the peer never counts a learner as a voter
     this.#sendControl(replica, {
       type: "binding",
@@ -222,7 +234,7 @@ export class PeerSessions {
       remembersWatermark: binding.watermarkBefore,
       reason: "",
     });
-    this.#raiseLevel();
+    this.#judgeLevel();
     this.#host.onReadiness();
   }
 
@@ -276,6 +288,9 @@ export class PeerSessions {
       case "standing":
         peer.standing = message;
         this.majority.judge(this.peers);
+        return;
+      case "level":
+        if (peer.refused === "") this.raiseLevel(Math.min(message.level, peer.version, NEWEST_LEVEL));
         return;
       case "map-query":
         this.sendMap(replica);
@@ -352,7 +367,7 @@ export class PeerSessions {
   #boundThere(peer: Peer, message: BindingMessage): void {
     peer.boundThere = true;
     peer.fencedLoss = Math.max(peer.fencedLoss, message.remembersLoss);
-    this.#raiseLevel();
+    this.#judgeLevel();
     this.#confirmBootstrap(peer);
     this.#host.onReadiness();
     this.#judgeFence();
@@ -383,15 +398,27 @@ export class PeerSessions {
   }
 
   /** Raises the level to what all peers support, once all are connected at the same time (P34). */
-  #raiseLevel(): void {
+  #judgeLevel(): void {
+    this.raiseLevel(Math.min(NEWEST_GROUP_LEVEL, ...this.peers.map((peer) => (isReady(peer) ? peer.version : 0))));
+  }
+
+  /** The report precedes all entries of that level on the connection. So the peer's disk has the level before them. */
+  #reportLevel({ replica, version, boundHere }: Peer): void {
+    const { level } = this.#host.identity;
+    if (boundHere && Math.min(level, version) >= TRANSACTIONS_LEVEL)
+      this.#sendControl(replica, { type: "level", level });
+  }
+
+  raiseLevel(level: number): void {
     const { context, identity, transport } = this.#host;
-    const level = Math.min(NEWEST_LEVEL, ...this.peers.map((peer) => (isReady(peer) ? peer.version : 0)));
     if (level <= identity.level) return;
     identity.level = level;
     transport.requireVersion(level);
     this.#host.saveIdentity(() => {
       context.level = Math.max(context.level, level);
     });
+    for (const peer of this.peers) this.#reportLevel(peer);
+    if (level === NEWEST_LEVEL) this.onClusterLevel();
   }
 
   #confirmBootstrap(peer: Peer): void {
@@ -400,6 +427,9 @@ export class PeerSessions {
     this.#confirmedBootstrap.add(peer.replica);
     if (this.#confirmedBootstrap.size < this.peers.length) return;
     identity.bootstrapped = true;
+    // The first groups bootstrap only in a new cluster, which has no older release to go back to (P35).
+    if (!this.#host.isAdded && this.peers.every(({ version }) => version >= NEWEST_LEVEL))
+      this.raiseLevel(NEWEST_LEVEL);
     this.#host.saveIdentity(() => this.#host.onBootstrapped());
   }
 

@@ -10,6 +10,7 @@ import type { ReplyWriter } from "../resp/reply-writer.js";
 import { ManyKeys } from "./many-keys.js";
 import type { Plan, ReadManyPlan, ServerState, WriteManyPlan } from "./plan.js";
 import { LOST_READ, LOST_WRITE } from "./replies.js";
+import { NO_FIELDS } from "../../values/transaction-fields.js";
 
 /** The steps of a plan. A plan that uses no key has none. */
 export function stepsOf(plan: Plan): readonly Step[] {
@@ -61,7 +62,14 @@ export function renderSteps(
 
 function readOutcome(answer: StepAnswer | undefined, position: number): ReadOutcome {
   if (answer?.kind !== "read") return LOST_READ;
-  return { status: "ok", found: answer.live.exists, ...answer.live, position };
+  return {
+    status: "ok",
+    found: answer.live.exists,
+    ...answer.live,
+    position,
+    stamp: answer.live.version,
+    transactions: NO_FIELDS,
+  };
 }
 
 function writeOutcome(answer: StepAnswer | undefined, position: number): WriteOutcome {

@@ -42,6 +42,9 @@ export function writeFailure(out: ReplyWriter, reason: FailReason, { limits }: S
     case "too-large":
       out.error(`ERR string exceeds maximum allowed size (storage.maxValue is ${limits.maxValueBytes} bytes)`);
       return;
+    case "wrong-kind":
+      out.error("WRONGTYPE Operation against a key holding the wrong kind of value");
+      return;
     case "not-float":
       out.error(NOT_FLOAT.text);
       return;
@@ -56,6 +59,10 @@ export function writeFailure(out: ReplyWriter, reason: FailReason, { limits }: S
     case "unchanged":
     case "no-deadline":
     case "not-due":
+    case "locked":
+    case "committed":
+    case "aborted":
+    case "over":
       out.null();
       return;
     default:

@@ -108,7 +108,7 @@ export class KeyQueue {
       return null;
     }
     const { found, value, version, expiryMs } = outcome;
-    return { live: { exists: found, value, version, expiryMs }, isRead: true };
+    return { live: { exists: found, kind: "string", value, version, expiryMs }, isRead: true };
   }
 
   async #run(batch: readonly PendingScript[], live: LiveValue, isRead: boolean): Promise<void> {

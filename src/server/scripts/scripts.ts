@@ -20,7 +20,7 @@ const UNDECLARED = failure(
 );
 /** Used for scripts without a key. No client can name it. */
 const NO_KEY = nodeKey("script");
-const ABSENT: LiveValue = { exists: false, value: new Uint8Array(0), version: 0, expiryMs: NO_EXPIRY };
+const ABSENT: LiveValue = { exists: false, kind: "string", value: new Uint8Array(0), version: 0, expiryMs: NO_EXPIRY };
 /** A script that uses an unexpected key starts again on that key, at most this many times. */
 const MAX_MOVES = 3;
 

@@ -13,7 +13,7 @@ import { testConfig } from "../harness.js";
 const MAX_MEMORY_BYTES = 32 * 2 ** 20;
 const SHA = "a-sha";
 const NOW_MS = 1_700_000_000_123;
-const ABSENT: LiveValue = { exists: false, value: new Uint8Array(0), version: 0, expiryMs: 0 };
+const ABSENT: LiveValue = { exists: false, kind: "string", value: new Uint8Array(0), version: 0, expiryMs: 0 };
 
 const SETTINGS = {
   limits: limitsFrom(testConfig()),
@@ -373,7 +373,7 @@ describe("a run of several scripts", () => {
     const shown = replies.map((reply) => (reply.kind === "reply" ? Buffer.from(reply.bytes).toString() : reply.kind));
     expect(shown).toEqual(["$-1\r\n", ":1\r\n", ":2\r\n", "$1\r\n2\r\n"]);
     expect(changes).toEqual([false, true, true, false]);
-    expect(next).toMatchObject({ exists: true, value: new Uint8Array([0x32]), version: 1 });
+    expect(next).toMatchObject({ exists: true, kind: "string", value: new Uint8Array([0x32]), version: 1 });
   });
 
   it("changes nothing when no script does", () => {

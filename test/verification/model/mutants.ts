@@ -17,6 +17,7 @@ import {
   ownState,
   pendingOperations,
 } from "./mutant-hooks.js";
+import { plainRead } from "../../support/read-outcome.js";
 
 const votes: readonly Mutant[] = [
   {
@@ -235,14 +236,14 @@ const reads: readonly Mutant[] = [
       afterStep: (cluster, replica, instance) => {
         const { position } = instance.plog.chosen;
         for (const { client } of instance.expiredReads.splice(0)) {
-          const absent = {
+          const absent = plainRead({
             status: "ok",
             found: false,
             value: new Uint8Array(0),
             version: 0,
             expiryMs: 0,
             position,
-          } as const;
+          });
           cluster.options.observer.onReadReply?.(replica, instance.key, client, absent);
         }
       },

@@ -3,7 +3,7 @@ import type { Entry } from "../../../src/paxos/entry.js";
 import { requestsOf } from "../../../src/paxos/entry.js";
 import type { RecordWrite } from "../../../src/paxos/effects.js";
 import type { Message } from "../../../src/paxos/message.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../../../src/values/operation.js";
+import { isTransactional, type Operation, type ReadOutcome, type WriteOutcome } from "../../../src/values/operation.js";
 import type { Input } from "../../../src/paxos/step.js";
 import { ballotName, requestName } from "./oracle.js";
 import { plainResult, text } from "./value-model.js";
@@ -90,7 +90,7 @@ export function renderInput(input: Input): string {
     case "message":
       return `${input.from}: ${renderMessage(input.message)}`;
     case "write":
-      return `client ${input.client} ${renderOperation(input.operation)}`;
+      return `client ${input.client} ${isTransactional(input.operation) ? input.operation.kind : renderOperation(input.operation)}`;
     case "read":
       return `client ${input.client} read`;
     case "persisted":

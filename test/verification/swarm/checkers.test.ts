@@ -12,6 +12,7 @@ import type { Operation } from "../../../src/values/operation.js";
 import { set } from "../../replica/harness.js";
 import { type ClientOperation, Ledger } from "./ledger.js";
 import { Oracle } from "./oracle.js";
+import { plainRead } from "../../support/read-outcome.js";
 
 const KEY = userKey("k");
 const B1 = ordinaryBallot(1, 0, 1);
@@ -214,7 +215,7 @@ describe("the ledger", () => {
     bench.ledger.onWriteAnswer(bench.operation(set("b")), { status: "ok", position: 2, version: 2, result: null });
     expect(bench.found).toEqual([]);
     const value = encoder.encode("a");
-    const stale = { status: "ok", found: true, value, version: 1, expiryMs: 0, position: 1 } as const;
+    const stale = plainRead({ status: "ok", found: true, value, version: 1, expiryMs: 0, position: 1 });
     bench.ledger.onReadAnswer(bench.operation(null), stale);
     expect(bench.found).toEqual(["order"]);
   });
@@ -233,14 +234,14 @@ describe("the ledger", () => {
   it("reads: reports an answer that differs from the entry", () => {
     const bench = new Bench();
     bench.choose(entry(1, "a", 1, [request(1, 1, 1)]));
-    const absent = {
+    const absent = plainRead({
       status: "ok",
       found: false,
       value: new Uint8Array(0),
       version: 0,
       expiryMs: 0,
       position: 1,
-    } as const;
+    });
     bench.ledger.onReadAnswer(bench.operation(null), absent);
     expect(bench.found).toEqual(["reads"]);
   });

@@ -22,6 +22,7 @@ import { drawPlan, type Plan } from "../plan.js";
 import { type RunResult, runPlan } from "../run.js";
 import { forge, forgetfulBinding, onMessage, rewritten } from "./tampered-frames.js";
 import { wallMsAt } from "../../../../src/sim/virtual-time.js";
+import { plainRead } from "../../../support/read-outcome.js";
 
 export interface ClusterMutant {
   readonly name: string;
@@ -142,7 +143,7 @@ const fromOwnStore: Read = (cluster, replica, key, sink, tag) => {
   const shown = tombstone
     ? { found: false, value, version: 0, expiryMs: 0 }
     : { found: true, value, version, expiryMs };
-  sink.onRead(tag, { status: "ok", position, ...shown });
+  sink.onRead(tag, plainRead({ status: "ok", position, ...shown }));
   return true;
 };
 
@@ -150,14 +151,17 @@ const absentByOwnClock: Read = (cluster, replica, key, sink, tag) => {
   const chosen = localPLog(cluster, replica, key)?.chosen;
   const due = chosen !== undefined && chosen.expiryMs > 0 && chosen.expiryMs <= wallMsAt(cluster.time.nowUs);
   if (!due) return false;
-  sink.onRead(tag, {
-    status: "ok",
-    found: false,
-    value: new Uint8Array(0),
-    version: 0,
-    expiryMs: 0,
-    position: chosen.position,
-  });
+  sink.onRead(
+    tag,
+    plainRead({
+      status: "ok",
+      found: false,
+      value: new Uint8Array(0),
+      version: 0,
+      expiryMs: 0,
+      position: chosen.position,
+    }),
+  );
   return true;
 };
 

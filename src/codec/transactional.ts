@@ -1,0 +1,50 @@
+/** The fields of the operations of transactions. Their order is part of the wire format. */
+import type { ByteReader, ByteWriter } from "../base/cursor.js";
+import type { Content } from "../values/content.js";
+import type { TransactionalOperation } from "../values/operation.js";
+import {
+  type Next,
+  readNext,
+  readTransaction,
+  type Writer,
+  writeNext,
+  writeTransaction,
+} from "../values/transaction-fields.js";
+import { readOwnBytes } from "./fields.js";
+import { flag, type Format, list, record, text, varint } from "./format.js";
+
+type Kind = TransactionalOperation["kind"];
+type Formats = { readonly [One in Kind]: Format<Omit<Extract<TransactionalOperation, { kind: One }>, "kind">> };
+
+const next: Format<Next> = { write: writeNext, read: (reader) => readNext(reader, readOwnBytes) };
+const change: Format<Content | null> = {
+  write: writeNext,
+  read: (reader) => {
+    const found = next.read(reader);
+    if (found !== "unchanged") return found;
+    reader.failed = true;
+    return null;
+  },
+};
+const keys: Format<Uint8Array> = { write: (out, bytes) => out.blob(bytes), read: readOwnBytes };
+const transaction = { write: writeTransaction, read: readTransaction };
+const writer = record<Writer>({ name: text, sinceMs: varint });
+
+const FORMATS: Formats = {
+  replace: record({ stamp: varint, writer, next: change }),
+  place: record({ stamp: varint, writer, transaction, next }),
+  commit: record({ writer, transaction, finished: list(text), keys, next: change }),
+  abort: record({ transaction }),
+  resolve: record({ id: text, isCommitted: flag }),
+  "drop-records": record({ ids: list(text) }),
+  claim: record({ writer, durationMs: varint }),
+  release: record({ name: text }),
+};
+
+export function writeTransactional(out: ByteWriter, operation: TransactionalOperation): void {
+  (FORMATS[operation.kind] as Format<object>).write(out, operation); // each format gets its own kind only
+}
+
+export function readTransactional(reader: ByteReader, kind: Kind): TransactionalOperation {
+  return { kind, ...FORMATS[kind].read(reader) } as TransactionalOperation; // the fields are those of this kind
+}

@@ -1,0 +1,65 @@
+/** What transactions need of their node: reads and conditional writes of single keys, in any group. */
+import type { Clock } from "../../base/clock.js";
+import type { Key } from "../../base/key.js";
+import type { AnyOperation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
+
+export type Found = Extract<ReadOutcome, { readonly status: "ok" }>;
+
+export interface TransactionHost {
+  readonly clock: Clock;
+  /** Names this process among all that ever run in the cluster. No such name begins with another one. */
+  readonly name: string;
+  readonly requestTicks: number;
+  /** True if all nodes have the level of transactions (P35). */
+  isEnabled(): boolean;
+  /** After that, every read and write is refused. */
+  isClosing(): boolean;
+  /** The time of the cluster (P25). */
+  wallMs(): number;
+  retryTimeoutTicks(): number;
+  /** Limit for the values and names that one transaction puts into one entry. */
+  maxEntryBytes(): number;
+  /** Returns the entry's own value, whatever its intents say. The read waits for no write of the key. */
+  read(key: Key, how: "past" | "strong", done: (outcome: ReadOutcome) => void): void;
+  write(key: Key, operation: AnyOperation, done: (outcome: WriteOutcome) => void): void;
+}
+
+/** True if the operation was applied, or if its condition did not hold. */
+export function isDecided({ status }: WriteOutcome): boolean {
+  return status === "ok" || status === "failed";
+}
+
+/** Limit for the keys of one call that are in flight at once. */
+const WINDOW = 256;
+
+/** Begins work on each item, and reports the results in the same order. Without items, `done` is called at once. */
+export function mapWindowed<Item, Result>(
+  items: readonly Item[],
+  begin: (item: Item, done: (result: Result) => void) => void,
+  done: (results: Result[]) => void,
+): void {
+  const results = new Array<Result>(items.length);
+  let [begun, ended, isBeginning] = [0, 0, false];
+  const advance = (): void => {
+    if (isBeginning) return; // an item that ends at once must not deepen the stack
+    isBeginning = true;
+    while (begun < items.length && begun - ended < WINDOW) {
+      const at = begun++;
+      begin(items[at] as Item, (result) => {
+        results[at] = result;
+        ended++;
+        advance();
+      });
+    }
+    isBeginning = false;
+    if (ended === items.length) done(results);
+  };
+  advance();
+}
+
+const MAX_PAUSE_TICKS = 50;
+
+/** Pauses between two looks at a key. Most waits end within a round or two, so the first pauses are short. */
+export function pause({ clock }: TransactionHost, waitsSinceTick: number, then: () => void): void {
+  clock.after(Math.min(1 + ((clock.tick() - waitsSinceTick) >> 3), MAX_PAUSE_TICKS), then);
+}

@@ -1,0 +1,85 @@
+/** Reads of keys that have an intent (T9). They write nothing and wait for nobody, unless the value has expired (T10). */
+import { assert } from "../../base/assert.js";
+import type { Key } from "../../base/key.js";
+import type { TransactionFigures } from "../../replica/common/transaction-figures.js";
+import type { Content } from "../../values/content.js";
+import type { ReplySink } from "../../values/keys.js";
+import { NO_EXPIRY, type ReadOutcome } from "../../values/operation.js";
+import type { Found, TransactionHost } from "./host.js";
+import type { Resolver } from "./resolver.js";
+
+const ABSENT: Content = { kind: "string", value: new Uint8Array(0), expiryMs: NO_EXPIRY };
+
+export function hasIntent(outcome: ReadOutcome): boolean {
+  return outcome.status === "ok" && outcome.transactions.intents.length > 0;
+}
+
+export class IntentReads {
+  readonly #host: TransactionHost;
+  readonly #resolver: Resolver;
+  readonly #figures: TransactionFigures;
+
+  constructor(host: TransactionHost, resolver: Resolver, figures: TransactionFigures) {
+    this.#host = host;
+    this.#resolver = resolver;
+    this.#figures = figures;
+  }
+
+  /** Turns what a replica has returned into the state of the key. `done` may be called at once. */
+  complete(key: Key, found: ReadOutcome, done: (outcome: ReadOutcome) => void): void {
+    const intent = found.status === "ok" ? found.transactions.intents.at(0) : undefined;
+    if (found.status !== "ok" || intent === undefined || intent.next === "unchanged") {
+      this.#answer(key, found, done);
+      return;
+    }
+    const { transaction, next } = intent;
+    this.#figures.readsMet++;
+    this.#resolver.query(transaction, (verdict) => {
+      if (typeof verdict !== "string") done(verdict);
+      else if (verdict === "committed") this.#answer(key, changed(found, next), done);
+      else if (verdict !== "over") this.#answer(key, found, done);
+      // Either the intent is still there, so it was aborted. Or the entry's own value was valid during this read.
+      else this.#host.read(key, "strong", (again) => this.#answer(key, again, done));
+    });
+  }
+
+  #answer(key: Key, outcome: ReadOutcome, done: (outcome: ReadOutcome) => void): void {
+    const host = this.#host;
+    const canExpire = outcome.status === "ok" && outcome.expiryMs !== NO_EXPIRY && hasIntent(outcome);
+    if (canExpire && outcome.expiryMs <= host.wallMs())
+      this.#resolver.drain(key, host.clock.tick() + host.requestTicks, done);
+    else done(outcome);
+  }
+}
+
+function changed(before: Found, next: Content | null): Found {
+  const { kind, value, expiryMs } = next ?? ABSENT;
+  const stamp = before.stamp + 1;
+  return { ...before, found: next !== null, value, version: next === null ? 0 : stamp, expiryMs, kind, stamp };
+}
+
+/** Stands between a replica and the client of one read. */
+export class CompletedRead implements ReplySink {
+  readonly #reads: IntentReads;
+  readonly #key: Key;
+  readonly #sink: ReplySink;
+
+  constructor(reads: IntentReads, key: Key, sink: ReplySink) {
+    this.#reads = reads;
+    this.#key = key;
+    this.#sink = sink;
+  }
+
+  onRead(tag: number, outcome: ReadOutcome): void {
+    if (hasIntent(outcome)) this.#complete(tag, outcome);
+    else this.#sink.onRead(tag, outcome);
+  }
+
+  #complete(tag: number, found: ReadOutcome): void {
+    this.#reads.complete(this.#key, found, (outcome) => this.#sink.onRead(tag, outcome));
+  }
+
+  onWrite(): void {
+    assert(false, "a read gets the outcome of a read");
+  }
+}

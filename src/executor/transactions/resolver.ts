@@ -1,0 +1,162 @@
+/**
+ * Ends the intents and records of transactions, whichever node began them (T5 to T7). Any number of nodes may do this
+ * at once, while the coordinator runs or after its death.
+ */
+import type { Key } from "../../base/key.js";
+import type { TransactionFigures } from "../../replica/common/transaction-figures.js";
+import type { ReadOutcome } from "../../values/operation.js";
+import {
+  isCrowded,
+  type Transaction,
+  type TransactionRecord,
+  unpackKeys,
+  type Verdict,
+  verdictOf,
+} from "../../values/transaction-fields.js";
+import { isDecided, mapWindowed, pause, type TransactionHost } from "./host.js";
+
+export type Refused = Extract<ReadOutcome, { readonly status: "refused" }>;
+
+export const STILL_LOCKED: Refused = {
+  status: "refused",
+  code: "BUSY",
+  message: "another transaction has not released a key in time; nothing was changed; try again",
+};
+
+/** A map that keeps at least its RECENT newest items, and at most twice as many. */
+const RECENT = 8192;
+
+class Recent<Value> {
+  #newer = new Map<string, Value>();
+  #older = new Map<string, Value>();
+
+  get(id: string): Value | undefined {
+    return this.#newer.get(id) ?? this.#older.get(id);
+  }
+
+  set(id: string, value: Value): void {
+    if (this.#newer.size >= RECENT) [this.#older, this.#newer] = [this.#newer, new Map<string, Value>()];
+    this.#newer.set(id, value);
+  }
+}
+
+export class Resolver {
+  readonly #host: TransactionHost;
+  readonly #figures: TransactionFigures;
+  readonly #verdicts = new Recent<Verdict>();
+  readonly #firstSeenTicks = new Recent<number>();
+
+  constructor(host: TransactionHost, figures: TransactionFigures) {
+    this.#host = host;
+    this.#figures = figures;
+  }
+
+  /** A decision never changes, so it saves later reads of the primary key. */
+  remember(id: string, verdict: Verdict): void {
+    if (verdict !== "undecided") this.#verdicts.set(id, verdict);
+  }
+
+  /** The time since this method was first called for the transaction. */
+  ageOf(id: string): number {
+    const tick = this.#host.clock.tick();
+    const firstTick = this.#firstSeenTicks.get(id) ?? tick;
+    this.#firstSeenTicks.set(id, firstTick);
+    return tick - firstTick;
+  }
+
+  /** Finds the verdict without changing anything. `done` may be called at once. */
+  query(transaction: Transaction, done: (verdict: Verdict | Refused) => void): void {
+    const known = this.#verdicts.get(transaction.id);
+    if (known !== undefined) {
+      done(known);
+      return;
+    }
+    this.#host.read(transaction.primary, "strong", (primary) => {
+      const verdict = primary.status === "ok" ? verdictOf(transaction, primary.stamp, primary.transactions) : primary;
+      if (typeof verdict === "string") this.remember(transaction.id, verdict);
+      done(verdict);
+    });
+  }
+
+  /** Aborts the transaction unless it is decided. Reports "undecided" if the primary key has not answered. */
+  abort(transaction: Transaction, done: (verdict: Verdict) => void): void {
+    this.#host.write(transaction.primary, { kind: "abort", transaction }, (outcome) => {
+      if (outcome.status === "ok") this.#figures.aborts++;
+      const reason = outcome.status === "ok" ? "aborted" : outcome.status === "failed" ? outcome.reason : null;
+      const verdict = reason === "committed" || reason === "aborted" || reason === "over" ? reason : "undecided";
+      this.remember(transaction.id, verdict);
+      done(verdict);
+    });
+  }
+
+  /** Tries once to end an intent. An undecided transaction is aborted when its time of grace is over (T6). */
+  resolve(key: Key, transaction: Transaction, done: (isEnded: boolean) => void): void {
+    const { id, graceMs } = transaction;
+    const isOverdue = this.ageOf(id) >= graceMs;
+    const follow = (verdict: Verdict | Refused): void => {
+      if (verdict === "undecided" || typeof verdict !== "string") done(false);
+      else {
+        this.#host.write(key, { kind: "resolve", id, isCommitted: verdict === "committed" }, (outcome) => {
+          if (outcome.status === "ok") this.#figures.resolved++;
+          done(isDecided(outcome));
+        });
+      }
+    };
+    this.query(transaction, (verdict) => {
+      if (verdict === "undecided" && isOverdue) this.abort(transaction, follow);
+      else follow(verdict);
+    });
+  }
+
+  /** Ends the intents of a decided transaction. Reports whether all of them are certainly gone. */
+  resolveAll(id: string, keys: readonly Key[], verdict: Verdict, done: (areEnded: boolean) => void): void {
+    const operation = { kind: "resolve", id, isCommitted: verdict === "committed" } as const;
+    mapWindowed<Key, boolean>(
+      keys,
+      (key, end) => this.#host.write(key, operation, (outcome) => end(isDecided(outcome))),
+      (all) => done(!all.includes(false)),
+    );
+  }
+
+  /** Finishes committed transactions: a record is dropped only after the last write intent (T5). */
+  finish(primary: Key, records: readonly TransactionRecord[], done: (areEnded: boolean) => void): void {
+    mapWindowed<TransactionRecord, boolean>(
+      records,
+      ({ id, keys }, end) => this.resolveAll(id, unpackKeys(keys), "committed", end),
+      (ended) => {
+        const ids = records.filter((_record, at) => ended[at]).map(({ id }) => id);
+        if (ids.length === 0) done(records.length === 0);
+        else this.#host.write(primary, { kind: "drop-records", ids }, (outcome) => done(isDecided(outcome)));
+      },
+    );
+  }
+
+  /** Reads the key as soon as it has no intent and can take one. */
+  drain(key: Key, deadlineTick: number, done: (outcome: ReadOutcome) => void): void {
+    const host = this.#host;
+    const beganTick = host.clock.tick();
+    const next = (hasAdvanced: boolean): void => {
+      if (hasAdvanced) look();
+      else pause(host, beganTick, look);
+    };
+    const look = (): void => {
+      host.read(key, "strong", (found) => {
+        if (found.status !== "ok" || (found.transactions.intents.length === 0 && !isCrowded(found.transactions))) {
+          done(found);
+          return;
+        }
+        const { intents, records } = found.transactions;
+        if (host.clock.tick() >= deadlineTick) done(STILL_LOCKED);
+        else if (intents.length === 0) this.finish(key, records, next);
+        else {
+          mapWindowed(
+            intents,
+            ({ transaction }, end: (isEnded: boolean) => void) => this.resolve(key, transaction, end),
+            (ended) => next(!ended.includes(false)),
+          );
+        }
+      });
+    };
+    look();
+  }
+}

@@ -1,0 +1,181 @@
+/** The `Commits` of a node. It connects the parts of this folder, and picks the cheapest way to confirm a batch (T1). */
+import type { Key } from "../../base/key.js";
+import { TransactionFigures } from "../../replica/common/transaction-figures.js";
+import type { Operation, ReadOutcome } from "../../values/operation.js";
+import type { Writer } from "../../values/transaction-fields.js";
+import { Claims } from "./claims.js";
+import type { Branch, CommitOutcome, Commits, Loaded } from "./commits.js";
+import { Coordinator, type Request, stateAfter } from "./coordinator.js";
+import { mapWindowed, pause, type TransactionHost } from "./host.js";
+import { type Change, choosePrimary, isChange } from "./limits.js";
+import { IntentReads } from "./reads.js";
+import { Resolver } from "./resolver.js";
+import { type ListPinned, Sweep } from "./sweep.js";
+
+const MAX_DELAY_MS = 1000;
+
+const OLDER_NODES: CommitOutcome = {
+  status: "not-applied",
+  code: "LOADING",
+  message: "a node of the cluster may still run an older release; nothing was changed",
+};
+
+const FIGURE_OF = {
+  ok: "committed",
+  lost: "conflicts",
+  "too-large": "refused",
+  "not-applied": "refused",
+  unknown: "unknown",
+} as const;
+
+type OnLoaded = (all: readonly Loaded[]) => void;
+type OnCommit = (outcome: CommitOutcome) => void;
+
+export class Transactions implements Commits {
+  readonly figures = new TransactionFigures();
+  readonly reads: IntentReads;
+  readonly #host: TransactionHost;
+  readonly #claims: Claims;
+  readonly #coordinator: Coordinator;
+  readonly #sweep: Sweep;
+  #delayedUntilTick = 0;
+
+  constructor(host: TransactionHost, listPinned: ListPinned) {
+    const resolver = new Resolver(host, this.figures);
+    this.#host = host;
+    this.reads = new IntentReads(host, resolver, this.figures);
+    this.#claims = new Claims(host, resolver, this.figures);
+    this.#coordinator = new Coordinator(host, resolver);
+    this.#sweep = new Sweep(host, resolver, this.figures, listPinned);
+  }
+
+  get isEnabled(): boolean {
+    return this.#host.isEnabled();
+  }
+
+  load(keys: readonly Key[], how: "past" | "strong", done: OnLoaded): void {
+    const { isEnabled } = this;
+    // Without stamps, a past state of an absent key cannot be told from the present one.
+    const used = isEnabled ? how : "strong";
+    const loadOne = (key: Key, end: (loaded: Loaded) => void): void => {
+      this.#host.read(key, used, (found) => {
+        this.reads.complete(key, found, (outcome) => {
+          end(loadedOf(isEnabled || outcome.status !== "ok" ? outcome : { ...outcome, stamp: outcome.version }, used));
+        });
+      });
+    };
+    if (keys.length === 0) this.#host.clock.defer(() => done([]));
+    else mapWindowed(keys, loadOne, done);
+  }
+
+  claim(keys: readonly Key[], ageMs: number, durationMs: number, done: OnLoaded): void {
+    if (!this.isEnabled || keys.length === 0) {
+      this.load(keys, "strong", done);
+      return;
+    }
+    const { clock, requestTicks } = this.#host;
+    this.#claims.claim(keys, this.#writerOf(ageMs), durationMs, clock.tick() + requestTicks - ageMs, (all) => {
+      done(all.map((outcome) => loadedOf(outcome, "strong")));
+    });
+  }
+
+  release(keys: readonly Key[]): void {
+    if (this.isEnabled) this.#claims.release(keys, this.#host.name);
+  }
+
+  /** See Claims. */
+  unblock(key: Key): void {
+    this.#claims.unblock(key);
+  }
+
+  /** New transactions wait for this time, so that a backup finds a moment without any (C28). 0 ends the wait. */
+  delay(ms: number): void {
+    this.#delayedUntilTick = this.#host.clock.tick() + Math.min(ms, MAX_DELAY_MS);
+  }
+
+  commit(branches: readonly Branch[], ageMs: number, deadlineTick: number, onOutcome: OnCommit): void {
+    const done: OnCommit = (outcome) => {
+      this.figures[FIGURE_OF[outcome.status]]++;
+      onOutcome(outcome);
+    };
+    if (!branches.some(isChange)) {
+      this.confirm(branches, done);
+      return;
+    }
+    const { clock } = this.#host;
+    const writer = this.#writerOf(ageMs);
+    const primary = choosePrimary(branches, this.#host.maxEntryBytes());
+    if (typeof primary === "string") clock.defer(() => done({ status: "too-large", message: primary }));
+    else if (!this.isEnabled && (branches.length > 1 || (primary.next?.kind ?? "string") !== "string")) {
+      clock.defer(() => done(OLDER_NODES));
+    } else if (branches.length === 1) this.#replace(primary, writer, done);
+    else this.#begin({ branches, primary, writer, deadlineTick, done }, clock.tick());
+  }
+
+  #begin(request: Request, arrivedTick: number): void {
+    const host = this.#host;
+    const isDelayed = host.clock.tick() < Math.min(this.#delayedUntilTick, arrivedTick + MAX_DELAY_MS);
+    if (isDelayed && !host.isClosing()) pause(host, arrivedTick, () => this.#begin(request, arrivedTick));
+    else this.#coordinator.begin(request);
+  }
+
+  /** If no stamp has changed, all states were valid together when this second read began (T12). */
+  confirm(branches: readonly Branch[], done: OnCommit): void {
+    const keys = branches.map(({ key }) => key);
+    this.load(keys, "strong", (all) => {
+      const refused = all.find((loaded) => loaded.status === "refused");
+      const states = all.filter((loaded) => loaded.status === "ok");
+      const lost = keys.filter((_key, at) => states[at]?.stamp !== branches[at]?.base.stamp);
+      if (refused !== undefined) done({ ...refused, status: "not-applied" });
+      else if (lost.length > 0) done({ status: "lost", keys: lost });
+      else {
+        this.release(keys);
+        done({ status: "ok", states });
+      }
+    });
+  }
+
+  #replace(change: Change, writer: Writer, done: OnCommit): void {
+    const { key, base, next } = change;
+    const { isEnabled } = this;
+    const operation = isEnabled
+      ? ({ kind: "replace", stamp: base.stamp, writer, next } as const)
+      : releasedForm(change);
+    this.#host.write(key, operation, (outcome) => {
+      if (outcome.status === "failed") done({ status: "lost", keys: [key] });
+      else if (outcome.status !== "ok") done(outcome);
+      else {
+        const state = stateAfter(change, outcome.position);
+        done({ status: "ok", states: [isEnabled ? state : { ...state, stamp: next === null ? 0 : outcome.version }] });
+      }
+    });
+  }
+
+  #writerOf(ageMs: number): Writer {
+    return { name: this.#host.name, sinceMs: Math.max(0, Math.round(this.#host.wallMs() - ageMs)) };
+  }
+
+  close(): void {
+    this.#sweep.close();
+  }
+}
+
+function loadedOf(outcome: ReadOutcome, how: "past" | "strong"): Loaded {
+  if (outcome.status === "refused") return outcome;
+  const { found, kind, value, expiryMs, stamp, position } = outcome;
+  return {
+    status: "ok",
+    isStrong: how === "strong",
+    content: found ? { kind, value, expiryMs } : null,
+    stamp,
+    position,
+  };
+}
+
+/** The change as an operation that older releases know. A value that has expired already deletes even an absent key. */
+function releasedForm({ base, next }: Change): Operation {
+  const condition = { kind: "version", version: base.content === null ? 0 : base.stamp } as const;
+  if (next === null && base.content !== null) return { kind: "remove", condition, returnOld: false };
+  const { value, expiryMs } = next ?? { value: new Uint8Array(0), expiryMs: 1 };
+  return { kind: "set", value, expiryMs, condition, returnOld: false };
+}

@@ -1,0 +1,79 @@
+/** Gives the transactions of a node what they need of its replicas, its store and its router. */
+import type { Clock } from "../base/clock.js";
+import type { Key } from "../base/key.js";
+import { hasIntent, isPinned, PINNED_SECOND } from "../codec/record.js";
+import type { TransactionHost } from "../executor/transactions/host.js";
+import type { ListPinned, PinnedKey } from "../executor/transactions/sweep.js";
+import { Transactions } from "../executor/transactions/transactions.js";
+import type { StoreLimits } from "../mesh/store-limits.js";
+import type { ClusterTime } from "../replica/common/cluster-time.js";
+import { keyInNamespace } from "../storage/namespace.js";
+import type { Store } from "../storage/store.js";
+import { IGNORE_REPLIES, type ReplySink } from "../values/keys.js";
+import type { AnyOperation } from "../values/operation.js";
+import type { ReplicaSet } from "./replica-set.js";
+
+export interface TransactionParts extends Pick<TransactionHost, "isEnabled" | "isClosing" | "requestTicks"> {
+  readonly nodeId: string;
+  /** Differs between starts. */
+  readonly firstCall: number;
+  readonly clock: Clock;
+  readonly time: ClusterTime;
+  readonly store: Store;
+  readonly limits: Pick<StoreLimits, "leastExtentBytes">;
+  readonly set: ReplicaSet;
+  /** See PinnedKey. Negative if this node is no member of the key's group. */
+  readonly rankOf: (key: Key) => number;
+  readonly readEntry: (key: Key, how: "past" | "strong", sink: ReplySink) => void;
+  readonly write: (key: Key, operation: AnyOperation, sink: ReplySink) => void;
+}
+
+const CLOSING = { code: "FAILED", message: "the node is closing" } as const;
+const LEAST_RETRY_TICKS = 10;
+const HEADERS_PER_STEP = 4096;
+/** No store takes more, however large its extents are. */
+const LARGEST_ENTRY_BYTES = 16 << 20;
+/** The part of an entry that is kept for its list of requests, and for the fields of other transactions. */
+const RESERVED_BYTES = 64 << 10;
+
+export function openTransactions(parts: TransactionParts): Transactions {
+  const { nodeId, firstCall, clock, time, limits, set, requestTicks, isEnabled, isClosing } = parts;
+  const { onRead, onWrite } = IGNORE_REPLIES;
+  const host: TransactionHost = {
+    ...{ clock, requestTicks, isEnabled, isClosing },
+    name: `${nodeId} ${firstCall.toString(36)}${Math.round(clock.wallMs()).toString(36)} `,
+    wallMs: () => time.earliestMs(),
+    retryTimeoutTicks: () => Math.max(LEAST_RETRY_TICKS, ...set.all.map(([, { facts }]) => facts.retryTimeoutTicks)),
+    maxEntryBytes: () => {
+      const entryBytes = Math.min(limits.leastExtentBytes / 4, LARGEST_ENTRY_BYTES);
+      return Math.max(entryBytes - RESERVED_BYTES, entryBytes / 2);
+    },
+    read: (key, how, done) => {
+      if (isClosing()) clock.defer(() => done({ status: "refused", ...CLOSING }));
+      else parts.readEntry(key, how, { onWrite, onRead: (_tag, outcome) => done(outcome) });
+    },
+    write: (key, operation, done) => {
+      if (isClosing()) clock.defer(() => done({ status: "not-applied", ...CLOSING }));
+      else parts.write(key, operation, { onWrite: (_tag, outcome) => done(outcome), onRead });
+    },
+  };
+  return new Transactions(host, pinnedKeysOf(parts));
+}
+
+function pinnedKeysOf({ store, clock, rankOf, isClosing }: TransactionParts): ListPinned {
+  return (done) => {
+    const pinned: PinnedKey[] = [];
+    const cursor = store.beginIteration();
+    const step = (): void => {
+      if (isClosing()) return;
+      store.iterateDue(cursor, HEADERS_PER_STEP, PINNED_SECOND, (stored, _position, header) => {
+        const key = keyInNamespace(stored);
+        const rank = isPinned(header) ? rankOf(key) : -1;
+        if (rank >= 0) pinned.push({ key, hasIntent: hasIntent(header), rank });
+      });
+      if (cursor.done) done(pinned);
+      else clock.defer(step);
+    };
+    step();
+  };
+}

@@ -1,0 +1,194 @@
+/**
+ * The state of a key while operations are folded into its next entry (P15). Operations on the value go to evaluate.ts.
+ * Those of transactions are evaluated here: each is a conditional change of one key, and does no harm if it arrives late
+ * or twice.
+ */
+import { unreachable } from "../base/assert.js";
+import type { Content } from "./content.js";
+import { deleted, evaluate } from "./evaluate.js";
+import {
+  type Evaluation,
+  type FailReason,
+  isTransactional,
+  type LiveValue,
+  NO_EXPIRY,
+  type AnyOperation,
+  type TransactionalOperation,
+} from "./operation.js";
+import {
+  blocksWrites,
+  claimAt,
+  intendedOf,
+  isCrowded,
+  MAX_CLAIM_MS,
+  NO_FIELDS,
+  normalized,
+  PLAIN_WRITES,
+  type Transaction,
+  type TransactionFields,
+  verdictOf,
+  type Writer,
+} from "./transaction-fields.js";
+
+type Of<Kind> = Extract<TransactionalOperation, { readonly kind: Kind }>;
+
+export class Draft {
+  live: LiveValue;
+  fields: TransactionFields;
+  readonly wallMs: number;
+
+  constructor(live: LiveValue, fields: TransactionFields, wallMs: number) {
+    this.live = live;
+    this.fields = fields;
+    this.wallMs = wallMs;
+  }
+
+  /** True if the value has expired. An intent keeps it until the transaction is decided (T10). */
+  isExpired(): boolean {
+    return this.#isPastExpiry() && this.fields.intents.length === 0;
+  }
+
+  #isPastExpiry(): boolean {
+    return this.live.expiryMs !== NO_EXPIRY && this.live.expiryMs <= this.wallMs;
+  }
+
+  /** The expiry is a change of its own, with a stamp of its own (P25). */
+  expire(): void {
+    this.live = deleted(this.live);
+    if (this.fields.claim !== null) this.fields = { ...this.fields, claim: null };
+  }
+
+  blocksWrites(): boolean {
+    return blocksWrites(this.fields, this.wallMs);
+  }
+
+  apply(operation: AnyOperation): Evaluation {
+    if (isTransactional(operation)) {
+      const reason = this.#applyTransactional(operation);
+      return reason === null
+        ? { applied: true, next: this.live, result: null }
+        : { applied: false, reason, result: null };
+    }
+    const evaluation = evaluate(operation, this.live, this.wallMs);
+    if (evaluation.applied) this.live = evaluation.next;
+    if (this.fields !== NO_FIELDS) this.#release(PLAIN_WRITES);
+    return evaluation;
+  }
+
+  /** The fields for the new entry, without those that have no effect any more. */
+  lastingFields(): TransactionFields {
+    const { fields } = this;
+    if (fields === NO_FIELDS) return fields;
+    const barrier = fields.barrier !== null && fields.barrier.stamp >= this.live.version ? fields.barrier : null;
+    return normalized({ ...fields, barrier, claim: claimAt(fields, this.wallMs) });
+  }
+
+  /** Returns why nothing was changed, or null. So do the methods for each kind. */
+  #applyTransactional(operation: TransactionalOperation): FailReason | null {
+    switch (operation.kind) {
+      case "replace":
+        return this.#replace(operation.stamp, operation.next, operation.writer);
+      case "place":
+        return this.#place(operation);
+      case "commit":
+        return this.#commit(operation);
+      case "abort":
+        return this.#abort(operation.transaction);
+      case "resolve":
+        return this.#resolve(operation);
+      case "drop-records":
+        return this.#dropRecords(operation.ids);
+      case "claim":
+        return this.#claim(operation);
+      case "release":
+        return this.#release(operation.name);
+      default:
+        return unreachable(operation);
+    }
+  }
+
+  #replace(stamp: number, next: Content | null, writer: Writer): FailReason | null {
+    if (this.live.version !== stamp) return "version";
+    if (this.fields.intents.length > 0 || isCrowded(this.fields) || this.#mustYield(writer)) return "locked";
+    this.#change(next);
+    this.#release(writer.name);
+    return null;
+  }
+
+  #change(next: Content | null): void {
+    const version = this.live.version + 1;
+    this.live =
+      next === null
+        ? deleted(this.live)
+        : { exists: true, value: next.value, version, expiryMs: next.expiryMs, kind: next.kind };
+  }
+
+  #place({ stamp, next, transaction, writer }: Of<"place">): FailReason | null {
+    const { fields } = this;
+    if (fields.intents.some((intent) => intent.transaction.id === transaction.id)) return "unchanged";
+    if (this.live.version !== stamp) return "version";
+    const mayShare = next === "unchanged" && intendedOf(fields) === "unchanged" && !this.#isPastExpiry();
+    if ((fields.intents.length > 0 && !mayShare) || isCrowded(fields) || this.#mustYield(writer)) return "locked";
+    this.fields = { ...fields, intents: [...fields.intents, { transaction, next }] };
+    return null;
+  }
+
+  #commit({ transaction, next, writer, keys, finished }: Of<"commit">): FailReason | null {
+    const verdict = verdictOf(transaction, this.live.version, this.fields);
+    if (verdict !== "undecided") return verdict;
+    const reason = this.#replace(transaction.stamp, next, writer);
+    if (reason !== null) return reason;
+    this.#dropRecords(finished);
+    if (keys.length > 0)
+      this.fields = { ...this.fields, records: [...this.fields.records, { id: transaction.id, keys }] };
+    return null;
+  }
+
+  #abort(transaction: Transaction): FailReason | null {
+    const { fields } = this;
+    const verdict = verdictOf(transaction, this.live.version, fields);
+    if (verdict !== "undecided") return verdict;
+    const stamp = Math.max(transaction.stamp, fields.barrier?.stamp ?? 0);
+    const position = Math.max(transaction.position, fields.barrier?.position ?? 0);
+    this.fields = { ...fields, barrier: { position, stamp } };
+    return null;
+  }
+
+  #resolve({ id, isCommitted }: Of<"resolve">): FailReason | null {
+    const { intents, claim } = this.fields;
+    const intent = intents.find(({ transaction }) => transaction.id === id);
+    if (intent === undefined) return "absent";
+    this.fields = { ...this.fields, intents: intents.filter((other) => other !== intent) };
+    if (!isCommitted) return null;
+    if (intent.next !== "unchanged") this.#change(intent.next);
+    if (claim !== null && claim.name !== PLAIN_WRITES && id.startsWith(claim.name)) this.#release(claim.name);
+    return null;
+  }
+
+  #dropRecords(ids: readonly string[]): FailReason | null {
+    const records = this.fields.records.filter(({ id }) => !ids.includes(id));
+    if (records.length === this.fields.records.length) return "absent";
+    this.fields = { ...this.fields, records };
+    return null;
+  }
+
+  /** True if an older writer has claimed the key. */
+  #mustYield({ name, sinceMs }: Writer): boolean {
+    const claim = claimAt(this.fields, this.wallMs);
+    if (claim === null || claim.name === name) return false;
+    return claim.sinceMs < sinceMs || (claim.sinceMs === sinceMs && claim.name < name);
+  }
+
+  #claim({ writer, durationMs }: Of<"claim">): FailReason | null {
+    if (this.#mustYield(writer)) return "locked";
+    const untilMs = this.wallMs + Math.min(durationMs, MAX_CLAIM_MS);
+    this.fields = { ...this.fields, claim: { name: writer.name, sinceMs: writer.sinceMs, untilMs } };
+    return null;
+  }
+
+  #release(name: string): FailReason | null {
+    if (this.fields.claim?.name !== name) return "absent";
+    this.fields = { ...this.fields, claim: null };
+    return null;
+  }
+}

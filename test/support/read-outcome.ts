@@ -1,0 +1,9 @@
+/** Builds the outcome of a read that finds a plain string, or nothing. */
+import type { ReadOutcome } from "../../src/values/operation.js";
+import { NO_FIELDS } from "../../src/values/transaction-fields.js";
+
+type Found = Extract<ReadOutcome, { status: "ok" }>;
+
+export function plainRead(fields: Omit<Found, "kind" | "stamp" | "transactions">): Found {
+  return { ...fields, kind: "string", stamp: fields.version, transactions: NO_FIELDS };
+}
