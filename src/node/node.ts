@@ -31,11 +31,22 @@ import type { ChangeListener, ReplySink } from "../values/keys.js";
 import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../replica/service.js";
 import { ClusterLevel } from "./cluster-level.js";
 import { openTransactions } from "./open-transactions.js";
+import { hashKey } from "../base/hash.js";
+import { Pages } from "../executor/pages/pages.js";
+import { DEFAULT_PAGES, type PageOptions } from "../executor/pages/parts.js";
 import { CompletedRead } from "../executor/transactions/reads.js";
 import type { Transactions } from "../executor/transactions/transactions.js";
 import type { StoreLimits } from "../mesh/store-limits.js";
 
-export interface GroupedParts {
+export interface ValueOptions {
+  /** The largest value that clients may write, given the smallest extent of the cluster's stores. */
+  readonly maxValueBytes: (leastExtentBytes: number) => number;
+  /** 96 random bits for the names of pages, drawn at this start. */
+  readonly pageSeed: Uint8Array;
+  readonly pages?: Partial<PageOptions>;
+}
+
+export interface GroupedParts extends ValueOptions {
   readonly set: ReplicaSet;
   readonly clusterId: string;
   readonly nodeId: string;
@@ -61,6 +72,7 @@ const ALL_PREFIXES = ["", ...Array.from({ length: NAMESPACES }, (_, namespace) =
 
 export class Node implements KeyService {
   readonly commits: Transactions;
+  readonly pages: Pages;
   readonly #level: ClusterLevel;
   readonly #parts: GroupedParts;
   readonly #replicas: ReplicaSet;
@@ -79,8 +91,13 @@ export class Node implements KeyService {
     this.#replicas = parts.set;
     this.#level = this.#newLevel();
     this.commits = this.#newTransactions();
+    this.pages = this.#newPages();
     parts.set.onOpened = (replica) => {
-      replica.attach({ onBlocked: (key) => this.commits.unblock(key), onLevel: () => this.#level.reach() });
+      replica.attach({
+        onBlocked: (key) => this.commits.unblock(key),
+        onLevel: () => this.#level.reach(),
+        onTreeRemoved: (root) => this.pages.freeTree(root),
+      });
       if (this.#level.isReached) replica.raiseLevel();
       else this.#level.judge();
       replica.listen(this.#listener);
@@ -121,16 +138,38 @@ export class Node implements KeyService {
     });
   }
 
+  get maxValueBytes(): number {
+    return this.#parts.maxValueBytes(this.#parts.limits.leastExtentBytes);
+  }
+
+  #newPages(): Pages {
+    const { nodeId, pages, pageSeed } = this.#parts;
+    return new Pages({
+      ...this.#parts,
+      options: { ...DEFAULT_PAGES, ...pages },
+      keys: this,
+      commits: this.commits,
+      seed: pageSeed,
+      maxValueBytes: () => this.maxValueBytes,
+      isOwnShare: (name) => {
+        const holders = this.#reachableHolders(name);
+        return holders[hashKey(name) % holders.length] === nodeId;
+      },
+    });
+  }
+
+  #reachableHolders(key: Key): readonly string[] {
+    const { layout, nodeId } = this.#parts;
+    return this.#membersOf(layout.groupOf(key)).filter((id) => id === nodeId || this.isReachable(id));
+  }
+
   #newTransactions(): Transactions {
     const { layout, nodeId } = this.#parts;
     return openTransactions({
       ...this.#parts,
       isEnabled: () => this.#level.isReached,
       isClosing: () => this.#isClosing,
-      rankOf: (key) =>
-        this.#membersOf(layout.groupOf(key))
-          .filter((id) => id === nodeId || this.isReachable(id))
-          .indexOf(nodeId),
+      rankOf: (key) => this.#reachableHolders(key).indexOf(nodeId),
       readEntry: (key, how, sink) => {
         const group = layout.groupOf(key);
         if (this.#isRemote(group, key)) this.#remote.readUnordered(key, sink, 0);
@@ -389,6 +428,7 @@ export class Node implements KeyService {
     this.#isClosing = true;
     this.#level.close();
     this.commits.close();
+    this.pages.close();
     this.#leaving.run(done);
   }
 }

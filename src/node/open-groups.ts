@@ -28,7 +28,7 @@ import { isAlone } from "../replica/peers/identity.js";
 import { readIdentity } from "../replica/peers/read-identity.js";
 import type { ClusterMapCache } from "../map/cluster-map-cache.js";
 import { Contacts } from "../mesh/contacts.js";
-import { Node } from "./node.js";
+import { Node, type ValueOptions } from "./node.js";
 import type { ClusterLayout, LayoutNode } from "../map/layout.js";
 import { MoveChannel } from "../replica/moves/move-channel.js";
 import { NodeNotes, NOTES_NAMESPACE } from "./node-notes.js";
@@ -38,7 +38,7 @@ import { ReplicaSet } from "./replica-set.js";
 import { Spaces } from "./spaces.js";
 import { StoreLimits } from "../mesh/store-limits.js";
 
-export interface GroupsOptions extends Omit<NodeFacts, "nodes" | "group" | "reachability" | "time"> {
+export interface GroupsOptions extends ValueOptions, Omit<NodeFacts, "nodes" | "group" | "reachability" | "time"> {
   /** Changes with `map`. */
   readonly layout: ClusterLayout;
   readonly map: ClusterMapCache;
@@ -191,7 +191,7 @@ function start(options: GroupsOptions, { clock, shared, store, notes }: Opened, 
   });
   reachability.add(contacts);
   const node = new Node({
-    ...{ set, store, layout, reachability, clock, time, relay, moves, requestTicks, nodeId, clusterId },
+    ...{ ...options, set, store, layout, reachability, clock, time, relay, moves, requestTicks, nodeId, clusterId },
     limits,
     firstCall: seed * 2 ** 20,
     onClosed: (done) => {

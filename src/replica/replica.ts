@@ -349,9 +349,10 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     this.#turns.listener = listener;
   }
 
-  /** Connects the replica with the transactions of its node. */
-  attach(node: { readonly onBlocked: (key: Key) => void; readonly onLevel: () => void }): void {
+  /** Connects the replica with the transactions and the pages of its node. */
+  attach(node: Pick<TurnLoop, "onBlocked" | "onTreeRemoved"> & { readonly onLevel: () => void }): void {
     this.#turns.onBlocked = node.onBlocked;
+    this.#turns.onTreeRemoved = node.onTreeRemoved;
     this.#sessions.onClusterLevel = node.onLevel;
     if (this.#parts.identity.level >= NEWEST_LEVEL) node.onLevel();
   }

@@ -2,6 +2,7 @@
  * Opens this node's replica, for the server and for `openNode`. Adapts src/node to these callers: settings become its
  * options, its callback becomes a promise, its errors become OpenErrors, and its events become log lines.
  */
+import { randomBytes } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
 import type { Logger } from "pino";
 import { type ClusterMap, decodeMap, layoutOf, layoutOfMap, withAddresses } from "../map/index.js";
@@ -9,6 +10,7 @@ import { largestValueIn, type PeerTlsFiles, type ServerConfig } from "../config/
 import type { GroupsOptions, KeyService, LayoutNode, NodeEvents, OpenedGroups } from "../node/index.js";
 import { ClusterLayout, ClusterMapCache, openGroups, Relay } from "../node/index.js";
 import { ClusterMapService } from "../node/cluster-map-service.js";
+import { PAGE_SEED_BYTES } from "../values/structures/page-names.js";
 import { asOpenError, OpenError } from "./open-error.js";
 import { peerTlsOf } from "./tls.js";
 
@@ -96,7 +98,7 @@ export async function openRunningNode(settings: NodeSettings, log: Logger): Prom
     relay,
     facts: factsOf(opened),
     get maxValueBytes() {
-      return Math.min(settings.storage.maxValueBytes, largestValueIn(opened.limits.leastExtentBytes));
+      return service.maxValueBytes;
     },
     storeLimits: opened.limits,
     failed,
@@ -145,6 +147,8 @@ function optionsOf(settings: NodeSettings): Omit<GroupsOptions, keyof Shared> {
     ...timeouts,
     repair,
     collection,
+    maxValueBytes: (leastExtentBytes) => Math.min(storage.maxValueBytes, largestValueIn(leastExtentBytes)),
+    pageSeed: randomBytes(PAGE_SEED_BYTES),
     ...(peerTls === null ? {} : { peerTls: peerTlsOf(peerTls) }),
     isOrdered: storage.ordered ?? false,
     seed: Math.floor(Math.random() * 0x1_0000_0000),

@@ -106,6 +106,8 @@ export class TurnLoop {
   listener: ChangeListener | null = null;
   /** Writes of the key wait for an intent or a claim (T8). */
   onBlocked: (key: Key) => void = () => undefined;
+  /** A tombstone or a string has replaced this root. Only the leader that the new entry names reports it (C19). */
+  onTreeRemoved: (root: Uint8Array) => void = () => undefined;
   /** Called in each step of a key whose chosen or accepted entry is pinned, before any vote leaves (C28). */
   onPinned: ((key: Key) => void) | null = null;
   /** Callbacks for the end of the next turn: answers that must not come during the call of the client. */
@@ -459,6 +461,9 @@ export class TurnLoop {
   #reportChange({ key, plog: { chosen } }: KeyInstance, before: Entry): void {
     const expired = hasExpired(before, chosen);
     if (expired) this.#host.counters.expired++;
+    if (before.kind !== "string" && chosen.kind === "string" && chosen.leader === this.#host.context.self) {
+      this.onTreeRemoved(before.value);
+    }
     if (this.listener === null || !isUserKey(key)) return;
     const details = changeDetails(before.tombstone || expired ? null : before, chosen);
     this.listener(key, chosen.version, !chosen.tombstone, expired, details);
