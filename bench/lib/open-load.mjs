@@ -9,7 +9,7 @@ import { liveKey } from "./live-key.mjs";
 import { serveJob } from "./load-job.mjs";
 import { quantile } from "./table.mjs";
 
-const TURN_MS = 1;
+const STAGGER_MS = 1;
 const MINUS = 0x2d;
 
 function quantileOf(values, q) {
@@ -89,7 +89,7 @@ async function run({ ports, connections: count, keys, valueBytes, readShare, per
         connections[Math.floor(Math.random() * count)].send(commands, nowMs);
         result.offered += many;
       }
-      if (nowMs < endMs) setTimeout(turn, TURN_MS);
+      if (nowMs < endMs) setTimeout(turn, STAGGER_MS);
       else resolve();
     };
     turn();

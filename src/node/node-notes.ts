@@ -6,7 +6,7 @@
  * Each note is stored twice, in separate runs, because a group loses its data with the note that names it as the owner.
  */
 import { type Key, nodeKey } from "../base/key.js";
-import { emptyLoadedKey } from "../storage/loaded-key.js";
+import { loadKey, newestRecord } from "../storage/loaded-key.js";
 import { NAMESPACES } from "../storage/namespace.js";
 import type { SharedStore } from "../storage/shared-store.js";
 import { HEADER_BYTES, type Store, type StoreSink, type StoreStatus } from "../storage/store.js";
@@ -54,10 +54,8 @@ export class NodeNotes implements StoreSink {
 
   #load(key: Key, done: (stored: Stored) => void): void {
     if (this.#isClosed) return;
-    const results = [emptyLoadedKey()];
-    this.#store.load([key], results);
-    const [found = emptyLoadedKey()] = results;
-    const { position, value } = found.slot[found.slots === 2 ? 1 : 0];
+    const found = loadKey(this.#store, key);
+    const { position, value } = newestRecord(found);
     if (found.slots === 0 || found.corrupt) done({ position: 0, value: null });
     else if (value !== null) done({ position, value });
     else {

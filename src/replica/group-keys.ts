@@ -12,7 +12,7 @@ import { resultAt } from "../storage/loaded-key.js";
 import { DIGEST_BUCKETS, type LoadedKey, type Store } from "../storage/store.js";
 import type { HashRanges } from "./gate/ranges.js";
 import { type KeysInMemory, stillOnPage } from "./loop/keys-in-memory.js";
-import type { SlotGate } from "./gate/slot-gate.js";
+import type { OpenSlots } from "./gate/open-slots.js";
 import { rangeOfBucket } from "./gate/survey.js";
 import { digestBytes } from "./repair/answers.js";
 import type { NodeStats } from "./stats/statistics.js";
@@ -55,7 +55,7 @@ interface Parts {
   readonly store: Store;
   readonly context: Context;
   readonly ranges: HashRanges;
-  readonly slots: SlotGate;
+  readonly slots: OpenSlots;
   readonly keysInMemory: KeysInMemory;
 }
 

@@ -143,7 +143,7 @@ export function startReplica(
     }
     const time = options.time ?? new ClusterTime(clock, options.nodeId, options.events.onWarning.bind(options.events));
     time.addPeers(identity.nodeIds);
-    const node = new Replica({
+    const parts = {
       ...notes,
       collection: { ...DEFAULT_COLLECTION, ...options.collection },
       context: newContext(selfOf(facts), identity, random, clock.tick(), time.earliestMs(), store.facts),
@@ -165,9 +165,9 @@ export function startReplica(
       reachability: options.reachability ?? null,
       map: options.map ?? null,
       relay: options.relay ?? null,
-      moves: options.moves ?? null,
       events: options.events,
-    });
+    };
+    const node = new Replica(parts, options.moves ?? null);
     options.reachability?.add(node);
     options.relay?.add(node);
     relay.target = node;

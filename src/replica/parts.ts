@@ -13,7 +13,6 @@ import type { Reachability } from "../mesh/reachability.js";
 import type { HashRanges } from "./gate/ranges.js";
 import type { CollectionOptions, RepairOptions } from "./common/options.js";
 import type { Relay } from "../mesh/relay.js";
-import type { MoveParts } from "./moves/parts.js";
 import type { SlotNotes } from "./gate/slot-notes.js";
 import type { NodeError } from "./common/node-error.js";
 
@@ -61,8 +60,6 @@ export interface ReplicaParts {
   /** Null in simulations. */
   readonly map: ClusterMapCache | null;
   readonly relay: Relay | null;
-  /** Null: no slots move to or from this group. */
-  readonly moves: MoveParts | null;
   readonly events: NodeEvents;
 }
 

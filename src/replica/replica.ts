@@ -15,6 +15,7 @@ import { Expiry } from "./expiry/expiry.js";
 import { GroupKeys } from "./group-keys.js";
 import { Requests, type NodeState, type Refusal, refusalOf } from "./loop/requests.js";
 import { ClientTable } from "./loop/client-table.js";
+import type { MoveParts } from "./moves/parts.js";
 import { IdentityRecord } from "./peers/identity-record.js";
 import type { Collection } from "./collection/collection.js";
 import { connectCollection } from "./collection/connect.js";
@@ -70,7 +71,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
   #sampleTick = 0;
   #flushUs = 0;
 
-  constructor(parts: ReplicaParts) {
+  constructor(parts: ReplicaParts, channel: MoveParts | null) {
     this.#parts = parts;
     this.#context = parts.context;
     // All connections end, so that the peers notice at once.
@@ -91,7 +92,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     this.#inspections = new Inspections(context, clock, identity);
     const [save, leave] = [this.#saveIdentity.bind(this), this.#leave.bind(this)];
     followMap({ parts, sessions: this.#sessions, isOver: () => this.#isOver(), save, leave });
-    this.moves = new RangeMoves({ parts, turns, repair: this.#repair, isServing: () => this.isServing });
+    this.moves = new RangeMoves({ parts, channel, turns, repair: this.#repair, isServing: () => this.isServing });
     const workers = { turns, repair: this.#repair, expiry: this.#expiry, collection: this.#collection };
     this.#pulse = connectPulse({ ...workers, node: this, clock, stall, sessions: this.#sessions, beat: this.#beat });
     this.#input = this.#newInput();

@@ -1,5 +1,6 @@
-/** Creates the reusable objects that `Store.load` fills. */
-import { HEADER_BYTES, type LoadedKey, type SlotView } from "./store.js";
+/** Creates and reads the reusable objects that `Store.load` fills. */
+import type { Key } from "../base/key.js";
+import { HEADER_BYTES, type LoadedKey, type SlotView, type Store } from "./store.js";
 
 function emptySlot(): SlotView {
   return { position: 0, floor: 0, lsn: 0, header: new Uint8Array(HEADER_BYTES), valueBytes: 0, value: null };
@@ -26,4 +27,16 @@ export function resultAt(results: LoadedKey[], at: number): LoadedKey {
   const made = emptyLoadedKey();
   results[at] = made;
   return made;
+}
+
+/** Loads one key into a new object. */
+export function loadKey(store: Pick<Store, "load">, key: Key): LoadedKey {
+  const results = [emptyLoadedKey()];
+  store.load([key], results);
+  return resultAt(results, 0);
+}
+
+/** The record with the highest position. It has no meaning if the key has no record. */
+export function newestRecord({ slots, slot }: LoadedKey): SlotView {
+  return slot[slots === 2 ? 1 : 0];
 }

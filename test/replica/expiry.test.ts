@@ -121,7 +121,7 @@ describe("the walk that gives older records their deadlines", () => {
     const key = userKey("old");
     writeFor(cluster, key, 600_000, 0, "v".repeat(1100));
     cluster.run(1000);
-    const namesDeadline: boolean[] = [];
+    const namesExpiry: boolean[] = [];
     const putBack = replaced(
       NativeStore.prototype,
       "put",
@@ -130,7 +130,7 @@ describe("the walk that gives older records their deadlines", () => {
           if (record[0] === nodeKey("deadlines")) {
             const records: LoadedKey[] = [];
             this.load([key], records);
-            namesDeadline.push(
+            namesExpiry.push(
               records.every(({ slot, slots }) => expiryTimeOf(slot[slots === 2 ? 1 : 0].header) !== null),
             );
           }
@@ -141,7 +141,7 @@ describe("the walk that gives older records their deadlines", () => {
     cluster.kill(2);
     restart(cluster, 2);
     cluster.run(5000);
-    expect(new Set(namesDeadline)).toEqual(new Set([true]));
+    expect(new Set(namesExpiry)).toEqual(new Set([true]));
   });
 });
 

@@ -40,8 +40,7 @@ export function connectCollection(connected: ConnectedParts): Collection {
       context,
       store,
       slots: turns.slots,
-      nextToken: () => turns.nextToken,
-      schedule: turns.schedule.bind(turns),
+      turns,
       after: (ticks, run) => {
         clock.after(ticks, () => {
           if (isServing()) run();
@@ -55,12 +54,6 @@ export function connectCollection(connected: ConnectedParts): Collection {
             if (isServing()) collection.onMessage(to, message);
           });
       },
-      takeInstances: turns.pauses.take.bind(turns.pauses),
-      isAtRest: turns.pauses.isAtRest.bind(turns.pauses),
-      enqueue: turns.resume.bind(turns),
-      refuse: turns.pauses.refuse.bind(turns.pauses),
-      restore: turns.enqueue.bind(turns),
-      onExpired: turns.reportExpired.bind(turns),
       acceptsLoss: connected.acceptsLoss,
       mustYield: connected.mustYield,
       expiredValues: connected.expiredValues,

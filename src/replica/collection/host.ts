@@ -4,38 +4,19 @@ import type { CollectionMessage } from "../../codec/collection.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
 import type { Operation } from "../../values/operation.js";
-import type { RestoreInput } from "../../paxos/restore.js";
 import type { Store } from "../../storage/store.js";
-import type { SlotGate } from "../gate/slot-gate.js";
+import type { OpenSlots } from "../gate/open-slots.js";
 import type { ReplySink } from "../../values/keys.js";
-import type { WaitingInput } from "../gate/hash-range.js";
+import type { TurnLoop } from "../loop/turn.js";
 
 export interface CollectionHost {
   readonly context: Context;
   readonly store: Store;
-  readonly slots: SlotGate;
-  /** Token of the batch that is being filled. */
-  nextToken(): number;
-  /** Sends the current batch to the disk soon. */
-  schedule(): void;
+  readonly slots: OpenSlots;
+  readonly turns: TurnLoop;
   /** Calls `run` after this many ticks, unless the node has ended. */
   after(ticks: number, run: () => void): void;
   send(to: ReplicaId, message: CollectionMessage): void;
-  /**
-   * Takes the key instances of the hash range out of memory, and returns the requests that waited in them. Returns null
-   * if an instance has work in flight (F4).
-   */
-  takeInstances(range: number): WaitingInput[] | null;
-  /** True if no write in the hash range is in flight here. */
-  isAtRest(range: number): boolean;
-  /** Queues inputs that have waited, so that the instances of their keys handle them. */
-  enqueue(inputs: readonly WaitingInput[]): void;
-  /** Answers requests whose deadline has passed. None of them was proposed. */
-  refuse(inputs: readonly WaitingInput[]): void;
-  /** Gives this replica its vote for a key back (P31). */
-  restore(key: Key, input: RestoreInput): void;
-  /** Reports that an expired value was deleted without a tombstone of its own. */
-  onExpired(key: Key, version: number): void;
   read(key: Key, sink: ReplySink): void;
   write(key: Key, operation: Operation, sink: ReplySink): void;
   /** True if this replica may lack state, or has no vote (F4, F14). */

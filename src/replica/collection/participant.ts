@@ -22,7 +22,7 @@ const MIN_ATTEMPT_TIMEOUT_TICKS = 50;
  * If an attempt gets no outcome, the replicas try to end it one after the other, this far apart. So they do not
  * compete.
  */
-const TURN_TICKS = 20;
+const STAGGER_TICKS = 20;
 const HELD_CHECK_TICKS = 1;
 /** No further hash range is frozen while the record of another one has waited longer than this for the disk. */
 const MAX_SAVE_TICKS = 1000;
@@ -53,7 +53,7 @@ export class Participant {
     const range = this.#ranges.get(number);
     if (range.phase !== "active") return;
     const { context } = this.#host;
-    if (range.heldUntilTick === 0) this.#ranges.pause(range, []);
+    if (range.heldUntilTick === 0) this.#ranges.pause(range);
     range.heldUntilTick = context.tick + HOLD_TICKS;
     this.#reportHeld(from, range, token);
   }
@@ -61,7 +61,7 @@ export class Participant {
   #reportHeld(to: ReplicaId, range: HashRange, token: number): void {
     const host = this.#host;
     if (range.phase !== "active" || range.heldUntilTick === 0) return;
-    if (host.isAtRest(range.number)) host.send(to, { type: "held", range: range.number, token });
+    if (host.turns.pauses.isAtRest(range.number)) host.send(to, { type: "held", range: range.number, token });
     else {
       host.after(HELD_CHECK_TICKS, () => this.#reportHeld(to, range, token));
     }
@@ -93,13 +93,12 @@ export class Participant {
       refuse("clock");
       return;
     }
-    const waiting = host.mustYield() ? null : host.takeInstances(range.number);
-    if (waiting === null) {
+    if (host.mustYield() || !host.turns.pauses.take(range.number)) {
       refuse("busy");
       return;
     }
     const found = this.examine(range, token, cutoff);
-    this.#ranges.pause(range, waiting);
+    this.#ranges.pause(range);
     if (found.problem !== null) {
       this.#resume(range);
       refuse(found.problem);
@@ -123,7 +122,7 @@ export class Participant {
    */
   #isDiskStuck(): boolean {
     const { tick } = this.#host.context;
-    const oldest = this.#ranges.oldestSave;
+    const oldest = this.#ranges.saves.oldest;
     if (oldest !== this.#oldestSave) this.#oldestSaveTick = tick;
     this.#oldestSave = oldest;
     return oldest !== undefined && tick > this.#oldestSaveTick + MAX_SAVE_TICKS;
@@ -149,7 +148,7 @@ export class Participant {
   adopt(number: number, attempt: number): void {
     const range = this.#ranges.get(number);
     if (range.phase !== "active" || attempt <= range.attempt) return;
-    this.#ranges.pause(range, []);
+    this.#ranges.pause(range);
     this.#enter(range, "frozen");
     range.attempt = attempt;
     range.cutoff = 0;
@@ -162,8 +161,8 @@ export class Participant {
 
   #save(range: HashRange, done: () => void): void {
     const { context } = this.#host;
-    this.#ranges.save(range, context.lossAll, this.#host.nextToken(), done);
-    this.#host.schedule();
+    this.#ranges.save(range, context.lossAll, this.#host.turns.nextToken, done);
+    this.#host.turns.schedule();
   }
 
   /** Acts on the value of the register (F7). */
@@ -172,7 +171,7 @@ export class Participant {
     if ((range.phase !== "freezing" && range.phase !== "frozen") || attempt < range.attempt) return;
     if (horizon === range.horizon) {
       this.#resume(range);
-      if (range.isDamaged) this.#save(range, () => undefined);
+      if (this.#ranges.isDamaged(range)) this.#save(range, () => undefined);
     } else if (range.phase === "frozen" && horizon > range.horizon) this.#delete(range, horizon);
     else this.#host.onAlarm(`the register of hash range ${String(number)} contradicts what this replica has reported`);
   }
@@ -198,8 +197,8 @@ export class Participant {
       record();
       return;
     }
-    this.#ranges.whenDurable(host.nextToken(), record);
-    host.schedule();
+    this.#ranges.saves.add(host.turns.nextToken, record);
+    host.turns.schedule();
   }
 
   /** Adds the deletions to the current batch, and returns their number. */
@@ -214,43 +213,33 @@ export class Participant {
     });
     for (const key of dead) {
       store.drop(key);
-      slots.index.note(key, host.nextToken());
+      slots.onRecorded(key, host.turns.nextToken);
     }
     this.keysCollected += dead.length;
     const { version } = absentEntry(horizon);
-    for (const key of expired) host.onExpired(key, version);
+    for (const key of expired) host.turns.reportExpired(key, version);
     return dead.length;
   }
 
   #resume(range: HashRange): void {
     this.#enter(range, "active");
-    this.#host.enqueue(this.#ranges.resume(range));
+    this.#ranges.resume(range);
+    this.#host.turns.resume(range.number);
   }
 
   /** Called every few ticks while the node serves. */
   beat(): void {
     const { context } = this.#host;
     for (const range of [...this.#ranges.paused]) {
-      this.#refuseOverdue(range);
       if (range.phase === "active" && context.tick >= range.heldUntilTick) this.#resume(range);
-      const turn = (context.self + range.number) % context.replicas;
-      const limit = this.attemptTimeoutTicks + TURN_TICKS * turn;
+      const rank = (context.self + range.number) % context.replicas;
+      const limit = this.attemptTimeoutTicks + STAGGER_TICKS * rank;
       const isFrozen = range.phase === "frozen" || range.phase === "freezing";
       if (isFrozen && context.tick - range.sinceTick > limit) this.#askRegister(range);
       if (range.phase !== "active") {
         this.longestFrozenTicks = Math.max(this.longestFrozenTicks, context.tick - range.sinceTick);
       }
     }
-  }
-
-  #refuseOverdue(range: HashRange): void {
-    const { tick } = this.#host.context;
-    const isOverdue = ({ input }: HashRange["waiting"][number]): boolean =>
-      (input.type === "write" || input.type === "read") && tick >= input.deadlineTick;
-    if (!range.waiting.some(isOverdue)) return;
-    const overdue = range.waiting.filter(isOverdue);
-    range.waiting = range.waiting.filter((waiting) => !isOverdue(waiting));
-    this.#host.refuse(overdue);
   }
 
   /** Finds out how the attempt ended, and decides that it has failed if nobody has decided it yet (F6). */

@@ -11,8 +11,7 @@ import type { HorizonsQuery, HorizonsReply } from "../../codec/collection.js";
 import { heldState } from "../../codec/key-records.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { RestoreInput } from "../../paxos/restore.js";
-import { emptyLoadedKey } from "../../storage/loaded-key.js";
-import type { LoadedKey } from "../../storage/store.js";
+import { loadKey, newestRecord } from "../../storage/loaded-key.js";
 import { compare, type OwnState, type PeerState } from "../repair/compare.js";
 import { setHorizon } from "../gate/hash-range.js";
 import type { CollectionHost } from "./host.js";
@@ -118,9 +117,9 @@ export class HorizonRestore {
       done();
       return;
     }
-    for (const range of known) this.#ranges.save(range, lossAll, host.nextToken(), () => undefined);
-    this.#ranges.whenDurable(host.nextToken(), done);
-    host.schedule();
+    for (const range of known) this.#ranges.save(range, lossAll, host.turns.nextToken, () => undefined);
+    this.#ranges.saves.add(host.turns.nextToken, done);
+    host.turns.schedule();
   }
 
   /**
@@ -147,16 +146,14 @@ export class HorizonRestore {
     else if (own === null && peers.every(({ state, open }) => state === null && (acceptsLoss || !open))) {
       input = { type: "restore", loss, votesFrom: 1, from: -1, position: 0 };
     }
-    if (input !== null) this.#host.restore(key, input);
+    if (input !== null) this.#host.turns.enqueue(key, input);
   }
 
   #held(key: Key): OwnState | null {
     const { store, context } = this.#host;
-    const results: LoadedKey[] = [emptyLoadedKey()];
-    store.load([key], results);
-    const [found] = results;
-    if (found === undefined || found.slots === 0 || found.corrupt) return null;
-    const { position, header } = found.slot[found.slots === 2 ? 1 : 0];
+    const found = loadKey(store, key);
+    if (found.slots === 0 || found.corrupt) return null;
+    const { position, header } = newestRecord(found);
     const held = heldState(position, header, context);
     return held === null ? null : { key, top: position, ...held, damaged: false };
   }

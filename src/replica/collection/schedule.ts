@@ -7,7 +7,7 @@ import { HASH_RANGES } from "../../codec/collection.js";
 import { CLASS_DELETED, CLASS_LIVE, CLASS_NOTHING, CLASS_PAGE } from "../../codec/record.js";
 import type { Store, StoreStats } from "../../storage/store.js";
 import type { CollectionOptions } from "../common/options.js";
-import type { SlotGate } from "../gate/slot-gate.js";
+import type { OpenSlots } from "../gate/open-slots.js";
 import { deadRanges } from "../gate/survey.js";
 
 /** Collections are urgent when dead keys exceed both MANY_DEAD and the number of live keys / LIVE_PER_DEAD. */
@@ -86,12 +86,12 @@ export class Schedule {
   }
 
   /** The next hash range to collect, or -1 if none is due. */
-  take(tick: number, store: Store, slots: SlotGate, cutoff: number, pace: Pace): number {
+  take(tick: number, store: Store, slots: OpenSlots, cutoff: number, pace: Pace): number {
     if (this.#found.length === 0) this.#look(tick, store, slots, cutoff, pace);
     return this.#found.shift() ?? -1;
   }
 
-  #look(tick: number, store: Store, slots: SlotGate, cutoff: number, pace: Pace): void {
+  #look(tick: number, store: Store, slots: OpenSlots, cutoff: number, pace: Pace): void {
     if (this.#nextTick < 0) this.#nextTick = tick;
     const rangeTicks = pace.passTicks / HASH_RANGES;
     // A pass that was delayed does not speed up afterwards to catch up.

@@ -13,7 +13,7 @@ import { isSuspected } from "../../paxos/context.js";
 import { type Cursor, DIGEST_BUCKETS, MAX_DUE_SECOND, type Store } from "../../storage/store.js";
 import type { ReplySink } from "../../values/keys.js";
 import type { ExpiryHost } from "./host.js";
-import { DeadlineUpgrade } from "./upgrade.js";
+import { ExpiryUpgrade } from "./upgrade.js";
 
 /** Number of headers that the store examines in one call of `beat`. That takes about a tenth of a millisecond. */
 const HEADERS_PER_BEAT = 2048;
@@ -38,7 +38,7 @@ const TURN_SECONDS = 10;
 
 export class Expiry implements ReplySink {
   readonly #host: ExpiryHost;
-  readonly #upgrade: DeadlineUpgrade;
+  readonly #upgrade: ExpiryUpgrade;
   /** Where this replica begins its walk over the keys. Each replica begins elsewhere, and wraps around at the end. */
   readonly #ownPlace: bigint;
   #cursors: Cursor[] = [];
@@ -59,7 +59,7 @@ export class Expiry implements ReplySink {
 
   constructor(host: ExpiryHost) {
     this.#host = host;
-    this.#upgrade = new DeadlineUpgrade(host);
+    this.#upgrade = new ExpiryUpgrade(host);
     const { context, store } = host;
     this.#ownPlace = store.placeOfBucket(Math.floor((context.self * DIGEST_BUCKETS) / context.replicas));
     this.#tick = context.tick;

@@ -6,8 +6,10 @@
 import { type Key, isUserKey, nodeKey } from "../../base/key.js";
 import { CLASS_LIVE, expiryTimeOf } from "../../codec/record.js";
 import { EXPIRY_LEVEL } from "../../base/levels.js";
+import { loadKey } from "../../storage/loaded-key.js";
 import type { WriteOutcome } from "../../values/operation.js";
-import { type Cursor, HEADER_BYTES, type LoadedKey } from "../../storage/store.js";
+import type { Cursor } from "../../storage/store.js";
+import { putMark } from "../common/local-records.js";
 import { Pace } from "../common/pace.js";
 import type { ReplySink } from "../../values/keys.js";
 import type { ExpiryHost } from "./host.js";
@@ -29,7 +31,7 @@ interface Asked {
   readonly atTick: number;
 }
 
-export class DeadlineUpgrade implements ReplySink {
+export class ExpiryUpgrade implements ReplySink {
   readonly #host: ExpiryHost;
   readonly #pace: Pace;
   #cursor: Cursor | null = null;
@@ -62,7 +64,7 @@ export class DeadlineUpgrade implements ReplySink {
     if (hasPressure) this.#pace.slowDown();
     if (this.#cursor === null) {
       this.#cursor = store.beginIteration();
-      this.#isDone = this.#load(DONE_KEY).slots > 0;
+      this.#isDone = loadKey(store, DONE_KEY).slots > 0;
       return;
     }
     this.#ask();
@@ -70,14 +72,6 @@ export class DeadlineUpgrade implements ReplySink {
     if (!this.#cursor.done) {
       if (this.#later.length < MAX_LATER) this.#walk(this.#cursor);
     } else if (this.#later.length === 0 && this.#asked.size === 0) this.#finish();
-  }
-
-  #load(key: Key): LoadedKey {
-    const results: LoadedKey[] = [];
-    this.#host.store.load([key], results);
-    const [found] = results;
-    if (found === undefined) throw new Error("load answers for each key");
-    return found;
   }
 
   #walk(cursor: Cursor): void {
@@ -95,7 +89,7 @@ export class DeadlineUpgrade implements ReplySink {
       const key = isRetry ? this.#later.shift()?.key : this.#keys.pop();
       if (key === undefined) return;
       this.#pace.takeKey();
-      const { slots, slot } = this.#load(key);
+      const { slots, slot } = loadKey(this.#host.store, key);
       for (const { valueBytes } of slot.slice(0, slots)) this.#pace.takeBytes(valueBytes);
       this.#lastTag++;
       this.#asked.set(this.#lastTag, key);
@@ -138,7 +132,7 @@ export class DeadlineUpgrade implements ReplySink {
     }
     if (this.#lastToken === 0) this.#lastToken = turns.putApart(() => undefined);
     if (turns.endedThrough < this.#lastToken - 1) return;
-    store.put(DONE_KEY, 1, 1, new Uint8Array(HEADER_BYTES), new Uint8Array(0));
+    putMark(store, DONE_KEY);
     this.#isDone = true;
     turns.schedule();
   }

@@ -5,13 +5,6 @@
 import { type Key, nodeKey } from "../../base/key.js";
 import { HASH_RANGES } from "../../codec/collection.js";
 import { absentEntry, type Entry, GENESIS } from "../../paxos/entry.js";
-import type { Input } from "../../paxos/step.js";
-import { HEADER_BYTES } from "../../storage/store.js";
-
-export interface WaitingInput {
-  readonly key: Key;
-  readonly input: Input;
-}
 
 /**
  * - active: the replica takes part in the protocol. In all other phases it does not
@@ -36,12 +29,6 @@ export interface HashRange {
   sinceTick: number;
   /** No new write of a client begins before this tick (F3). */
   heldUntilTick: number;
-  /** Position of the record on the disk, 0 = none. */
-  position: number;
-  /** The record on the disk is damaged. */
-  isDamaged: boolean;
-  /** Inputs that wait until the replica takes part again: requests of clients, and messages of other replicas. */
-  waiting: WaitingInput[];
 }
 
 export function newHashRange(number: number): HashRange {
@@ -54,9 +41,6 @@ export function newHashRange(number: number): HashRange {
     cutoff: 0,
     sinceTick: 0,
     heldUntilTick: 0,
-    position: 0,
-    isDamaged: false,
-    waiting: [],
   };
 }
 
@@ -76,42 +60,8 @@ export function rangeKey(number: number): Key {
 
 export const ALL_RANGE_KEYS: readonly Key[] = Array.from({ length: HASH_RANGES }, (_, number) => rangeKey(number));
 
-const FORMAT = 1;
-const AT_FORMAT = 1;
-const AT_HORIZON = 8;
-const AT_ATTEMPT = 16;
-const AT_LOSS = 24;
-const AT_CUTOFF = 32;
-
 /**
- * `frozen`: the replica is frozen for `attempt`. `lossAll`: number of the last loss of all state. Records with a lower
- * number do not count (F14).
+ * The record of a hash range. `attempt` and `cutoff` are 0 unless the replica is frozen. `lossAll` is the number of the
+ * last loss of all state: records with a lower number do not count (F14).
  */
-export function encodeRange({ horizon, attempt, cutoff }: HashRange, frozen: boolean, lossAll: number): Uint8Array {
-  const header = new Uint8Array(HEADER_BYTES);
-  const view = new DataView(header.buffer);
-  header[AT_FORMAT] = FORMAT;
-  view.setFloat64(AT_HORIZON, horizon, true);
-  view.setFloat64(AT_ATTEMPT, frozen ? attempt : 0, true);
-  view.setFloat64(AT_LOSS, lossAll, true);
-  view.setFloat64(AT_CUTOFF, frozen ? cutoff : 0, true);
-  return header;
-}
-
-export interface StoredRange {
-  readonly horizon: number;
-  /** 0 = not frozen. */
-  readonly attempt: number;
-  readonly cutoff: number;
-  readonly lossAll: number;
-}
-
-/** Null for a record of another format. */
-export function decodeRange(header: Uint8Array): StoredRange | null {
-  const view = new DataView(header.buffer, header.byteOffset, HEADER_BYTES);
-  const numbers = [AT_HORIZON, AT_ATTEMPT, AT_CUTOFF, AT_LOSS].map((at) => view.getFloat64(at, true));
-  const isValid = numbers.every((value) => Number.isSafeInteger(value) && value >= 0);
-  if (header[AT_FORMAT] !== FORMAT || !isValid) return null;
-  const [horizon = 0, attempt = 0, cutoff = 0, lossAll = 0] = numbers;
-  return { horizon, attempt, cutoff, lossAll };
-}
+export const RANGE_FIELDS = ["horizon", "attempt", "lossAll", "cutoff"] as const;

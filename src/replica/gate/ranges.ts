@@ -1,39 +1,24 @@
 /**
- * The hash ranges as this replica sees them. The turn loop asks here what the entry of an absent key is, and whether an
- * input may pass: a frozen replica promises, accepts, proposes, learns and answers nothing in the hash range (F4).
- * Requests of clients and messages wait until it takes part again, as if the network were slow.
+ * The hash ranges as this replica sees them: their horizons, which give the entry of an absent key, and their freezes. A
+ * frozen replica promises, accepts, proposes, learns and answers nothing in the hash range (F4).
  */
 import { slotOfName } from "../../base/hash-slot.js";
 import { isDataKey, type Key } from "../../base/key.js";
-import { HASH_RANGES } from "../../codec/collection.js";
 import { type Entry, GENESIS } from "../../paxos/entry.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
-import type { Input } from "../../paxos/step.js";
-import { emptyLoadedKey } from "../../storage/loaded-key.js";
-import { HEADER_BYTES, type LoadedKey, type Store, type StoreStatus } from "../../storage/store.js";
-import type { SlotNotes } from "./slot-notes.js";
-import { rangeOfBucket } from "./survey.js";
+import { loadKey } from "../../storage/loaded-key.js";
+import type { Store, StoreStatus } from "../../storage/store.js";
+import { LocalRecords, putMark, Saves } from "../common/local-records.js";
 import {
   ALL_RANGE_KEYS,
   ANY_RANGE_KEY,
-  decodeRange,
-  encodeRange,
   type HashRange,
   newHashRange,
+  RANGE_FIELDS,
   rangeKey,
   setHorizon,
-  type WaitingInput,
 } from "./hash-range.js";
-
-const NO_BYTES = new Uint8Array(0);
-/** Limit for the messages that wait for a frozen hash range. More are dropped, and their senders repeat them. */
-const MAX_WAITING_MESSAGES = 1024;
-
-interface Save {
-  /** The batch with the record. */
-  readonly token: number;
-  readonly done: () => void;
-}
+import type { SlotNotes } from "./slot-notes.js";
+import { rangeOfBucket } from "./survey.js";
 
 export class HashRanges {
   readonly #store: Store;
@@ -42,14 +27,15 @@ export class HashRanges {
   readonly #ranges = new Map<number, HashRange>();
   /** Hash ranges that hold back inputs now: new writes during a hold (F3), or all inputs while frozen (F4). */
   readonly #paused = new Set<HashRange>();
-  #saves: Save[] = [];
-  #hasFailed = false;
+  readonly #records: LocalRecords<(typeof RANGE_FIELDS)[number]>;
+  readonly saves = new Saves();
   /** The record with ANY_RANGE_KEY is durable. */
   #isMarked = false;
 
   constructor(store: Store, slots: SlotNotes) {
     this.#store = store;
     this.#slots = slots;
+    this.#records = new LocalRecords(store, RANGE_FIELDS);
   }
 
   /**
@@ -58,34 +44,25 @@ export class HashRanges {
    * Records from before a loss of all state do not count.
    */
   load(lossAll: number, replicas: number): boolean {
-    const results: LoadedKey[] = [emptyLoadedKey()];
-    this.#store.load([ANY_RANGE_KEY], results);
-    const [mark] = results;
-    if (mark === undefined || (mark.slots === 0 && !mark.corrupt)) return true;
+    const mark = loadKey(this.#store, ANY_RANGE_KEY);
+    if (mark.slots === 0 && !mark.corrupt) return true;
     this.#isMarked = !mark.corrupt;
     if (mark.corrupt) {
       this.#store.drop(ANY_RANGE_KEY);
-      this.#putMark();
+      putMark(this.#store, ANY_RANGE_KEY);
     }
-    this.#store.load(ALL_RANGE_KEYS, results);
     let isReadable = true;
-    for (let number = 0; number < HASH_RANGES; number++) {
-      const found = results[number];
-      if (found === undefined || (found.slots === 0 && !found.corrupt)) continue;
-      const newest = found.slot[found.slots === 2 ? 1 : 0];
-      const stored = found.corrupt ? null : decodeRange(newest.header);
+    this.#records.load(ALL_RANGE_KEYS, (_key, stored, number) => {
       if (stored === null && replicas > 1) isReadable = false;
       const range = this.get(number);
-      range.position = newest.position;
-      range.isDamaged = found.corrupt;
-      if (stored !== null && stored.lossAll < lossAll) continue;
+      if (stored !== null && stored.lossAll < lossAll) return;
       if (stored !== null) setHorizon(range, stored.horizon);
-      if (stored?.attempt === 0) continue;
+      if (stored?.attempt === 0) return;
       range.attempt = stored?.attempt ?? 0;
       range.cutoff = stored?.cutoff ?? 0;
       range.phase = "frozen";
       this.#paused.add(range);
-    }
+    });
     return isReadable;
   }
 
@@ -116,15 +93,17 @@ export class HashRanges {
   /** Hash ranges that need a record: they have a horizon, are frozen, or have a damaged record to replace. */
   known(): HashRange[] {
     return [...this.#ranges.values()].filter(
-      ({ horizon, phase, isDamaged }) => horizon > 0 || phase !== "active" || isDamaged,
+      (range) => range.horizon > 0 || range.phase !== "active" || this.isDamaged(range),
     );
+  }
+
+  isDamaged({ number }: HashRange): boolean {
+    return this.#records.damaged.has(rangeKey(number));
   }
 
   horizonOf(key: Key): number {
     if ((this.#ranges.size === 0 && !this.#slots.hasHorizons) || !isDataKey(key)) return 0;
-    const results: LoadedKey[] = [emptyLoadedKey()];
-    this.#store.load([key], results);
-    return this.absentAs(key, rangeOfBucket(results[0]?.bucket ?? 0)).position;
+    return this.absentAs(key, rangeOfBucket(loadKey(this.#store, key).bucket)).position;
   }
 
   /** True if this replica takes no part in one of the hash ranges of these digest buckets. */
@@ -144,66 +123,44 @@ export class HashRanges {
     return this.#slots.hasHorizons ? this.#slots.absentIn(slotOfName(key), absent) : absent;
   }
 
-  /** True if the input must not reach a key instance now. */
-  stops(number: number, key: Key, input: Input): boolean {
-    if (this.#paused.size === 0 || !isDataKey(key)) return false;
+  /** "held": new writes of the key wait (F3). "frozen": all its inputs wait (F4). */
+  pauseOf(number: number, key: Key): "held" | "frozen" | null {
+    if (this.#paused.size === 0 || !isDataKey(key)) return null;
     const range = this.#ranges.get(number);
-    if (range === undefined || !this.#paused.has(range)) return false;
-    const isFrozen = range.phase !== "active";
-    const isRequest = input.type === "write" || (isFrozen && input.type === "read");
-    const isMessage = isFrozen && input.type === "message" && range.waiting.length < MAX_WAITING_MESSAGES;
-    if (isRequest || isMessage) range.waiting.push({ key, input });
-    return isRequest || isFrozen;
+    if (range === undefined || !this.#paused.has(range)) return null;
+    return range.phase === "active" ? "held" : "frozen";
   }
 
-  /** Drops messages that the peer sent before its loss (P31). */
-  fencePeer(replica: ReplicaId): void {
-    for (const range of this.#paused) {
-      range.waiting = range.waiting.filter(({ input }) => input.type !== "message" || input.from !== replica);
-    }
-  }
-
-  pause(range: HashRange, waiting: readonly WaitingInput[]): void {
+  pause(range: HashRange): void {
     this.#paused.add(range);
-    range.waiting.unshift(...waiting);
   }
 
-  /** Lets all inputs of the hash range pass again. Returns the inputs that have waited. */
-  resume(range: HashRange): WaitingInput[] {
+  /** Lets all inputs of the hash range pass again. */
+  resume(range: HashRange): void {
     this.#paused.delete(range);
     range.heldUntilTick = 0;
-    return range.waiting.splice(0);
   }
 
   /** Forgets everything, because this replica lost all state (F14). The records on its disk do not count any more. */
   reset(): void {
-    for (const { number, position, isDamaged } of [...this.#ranges.values()]) {
-      this.#ranges.set(number, { ...newHashRange(number), position, isDamaged });
-    }
+    for (const number of this.#ranges.keys()) this.#ranges.set(number, newHashRange(number));
     this.#paused.clear();
-    this.#saves = [];
+    this.saves.clear();
   }
 
   /** Adds the record of the hash range to the batch `token`. `done` is called when it is durable, or never. */
   save(range: HashRange, lossAll: number, token: number, done: () => void): void {
     if (!this.#isMarked) {
       // Batches can complete out of order (D14). So each one writes ANY_RANGE_KEY, until one of them is durable.
-      this.#putMark();
-      this.whenDurable(token, () => {
+      putMark(this.#store, ANY_RANGE_KEY);
+      this.saves.add(token, () => {
         this.#isMarked = true;
       });
     }
-    if (range.isDamaged) this.#store.drop(rangeKey(range.number));
-    range.isDamaged = false;
-    range.position++;
     const isFrozen = range.phase !== "active" && range.phase !== "resuming";
-    const header = encodeRange(range, isFrozen, lossAll);
-    this.#store.put(rangeKey(range.number), range.position, range.position, header, NO_BYTES);
-    this.whenDurable(token, done);
-  }
-
-  #putMark(): void {
-    this.#store.put(ANY_RANGE_KEY, 1, 1, new Uint8Array(HEADER_BYTES), NO_BYTES);
+    const { attempt, cutoff } = isFrozen ? range : { attempt: 0, cutoff: 0 };
+    this.#records.put(rangeKey(range.number), { horizon: range.horizon, attempt, lossAll, cutoff });
+    this.saves.add(token, done);
   }
 
   /**
@@ -220,19 +177,9 @@ export class HashRanges {
     if (number < 0) {
       this.#store.drop(key);
       this.#isMarked = false;
-    } else range.isDamaged = true;
+    } else this.#records.damaged.add(key);
     this.save(range, lossAll, token, () => undefined);
     return true;
-  }
-
-  /** The save that has waited longest for its batch. Callers only compare its identity. Undefined if none waits. */
-  get oldestSave(): object | undefined {
-    return this.#saves[0];
-  }
-
-  /** Calls `done` when the batch `token` is durable, or never. */
-  whenDurable(token: number, done: () => void): void {
-    this.#saves.push({ token, done });
   }
 
   /**
@@ -241,11 +188,6 @@ export class HashRanges {
    * the hash range are durable (F4).
    */
   onDurable(token: number, status: StoreStatus): void {
-    this.#hasFailed ||= status !== "ok";
-    if (!this.#saves.some((save) => save.token === token)) return;
-    const ended = this.#saves.filter((save) => save.token === token);
-    this.#saves = this.#saves.filter((save) => save.token !== token);
-    if (this.#hasFailed) return;
-    for (const { done } of ended) done();
+    this.saves.end(token, token, status);
   }
 }

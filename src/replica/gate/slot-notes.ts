@@ -1,72 +1,37 @@
 /**
  * What a replica stores about slots that move: those that it has frozen, and those that it has imported, with their
- * horizons. Each note is a record with a header and no value, so it is always in memory and fits on a full disk. Notes
- * from before a loss of all state do not count.
+ * horizons. Notes from before a loss of all state do not count.
  */
 import { SLOTS } from "../../base/hash-slot.js";
 import { type Key, nodeKey } from "../../base/key.js";
 import type { SlotHorizon, SlotInterval, SlotMap } from "../../map/slot-map.js";
+import { LocalRecords } from "../common/local-records.js";
 import type { FrozenSlots, OwnSlots } from "./slot-states.js";
 import { absentEntry, type Entry } from "../../paxos/entry.js";
-import { HEADER_BYTES, type LoadedKey, type Store } from "../../storage/store.js";
+import type { Store } from "../../storage/store.js";
 
 const FROZEN_KEY = nodeKey("frozen-slots");
 const IMPORTED_PREFIX = nodeKey("imported-slots-");
-const NO_BYTES = new Uint8Array(0);
 const NOT_IMPORTED = -1;
-/** SLOTS must be a multiple of this. */
-const KEYS_PER_LOAD = 256;
 
-const FORMAT = 1;
-const AT_FORMAT = 1;
-/** Eight bytes each. `number`: the token of a frozen interval, or the horizon of an imported one. */
-const AT_FIRST = 8;
-const AT_LAST = 16;
-const AT_NUMBER = 24;
-const AT_LOSS = 32;
-const AT_VERSION = 40;
-
-interface Note extends SlotInterval {
-  readonly number: number;
-  readonly lossAll: number;
-  readonly version: number;
-}
-
-function encode({ first, last, number, lossAll, version }: Note): Uint8Array {
-  const header = new Uint8Array(HEADER_BYTES);
-  const view = new DataView(header.buffer);
-  header[AT_FORMAT] = FORMAT;
-  view.setFloat64(AT_FIRST, first, true);
-  view.setFloat64(AT_LAST, last, true);
-  view.setFloat64(AT_NUMBER, number, true);
-  view.setFloat64(AT_LOSS, lossAll, true);
-  view.setFloat64(AT_VERSION, version, true);
-  return header;
-}
-
-/** Null for a note of another format. */
-function decode(header: Uint8Array): Note | null {
-  const view = new DataView(header.buffer, header.byteOffset, HEADER_BYTES);
-  const numbers = [AT_FIRST, AT_LAST, AT_NUMBER, AT_LOSS, AT_VERSION].map((at) => view.getFloat64(at, true));
-  const [first = 0, last = 0, number = 0, lossAll = 0, version = 0] = numbers;
-  const isValid = numbers.every((value) => Number.isSafeInteger(value) && value >= 0) && first <= last && last < SLOTS;
-  return header[AT_FORMAT] === FORMAT && isValid ? { first, last, number, lossAll, version } : null;
-}
+/** `number`: the token of a frozen interval, or the horizon of an imported one. */
+const FIELDS = ["first", "last", "number", "lossAll", "version"] as const;
+type Note = Readonly<Record<(typeof FIELDS)[number], number>>;
 
 export class SlotNotes implements OwnSlots {
   readonly group: number;
-  readonly #store: Store;
+  readonly #records: LocalRecords<keyof Note>;
   /** The newest version of the cluster map on which this replica has acted. It never acts on an older one (M1). */
   leastVersion = 0;
   frozen: FrozenSlots | null = null;
   /** The horizon of each imported slot. Null: none was imported. */
   #horizons: Float64Array | null = null;
-  /** Notes on the disk by their keys, with their positions. */
-  readonly #notes = new Map<Key, { readonly note: Note; readonly position: number }>();
+  /** Notes on the disk by their keys. */
+  readonly #notes = new Map<Key, Note>();
   readonly #absent = new Map<number, Entry>();
 
   constructor(store: Store, group: number) {
-    this.#store = store;
+    this.#records = new LocalRecords(store, FIELDS);
     this.group = group;
   }
 
@@ -76,31 +41,17 @@ export class SlotNotes implements OwnSlots {
    * cluster ran imports slots.
    */
   load(lossAll: number, isAdded: boolean): boolean {
-    const results: LoadedKey[] = [];
-    let isReadable = this.#loadSome([FROZEN_KEY], results, lossAll);
-    for (let from = 0; isAdded && from < SLOTS; from += KEYS_PER_LOAD) {
-      const keys = Array.from({ length: KEYS_PER_LOAD }, (_, i) => importedKey(from + i));
-      if (!this.#loadSome(keys, results, lossAll)) isReadable = false;
-    }
-    return isReadable;
-  }
-
-  #loadSome(keys: readonly Key[], results: LoadedKey[], lossAll: number): boolean {
-    this.#store.load(keys, results);
+    const imported = Array.from({ length: isAdded ? SLOTS : 0 }, (_, slot) => importedKey(slot));
     let isReadable = true;
-    for (const [i, key] of keys.entries()) {
-      const found = results[i];
-      if (found === undefined || (found.slots === 0 && !found.corrupt)) continue;
-      const newest = found.slot[found.slots === 2 ? 1 : 0];
-      const note = found.corrupt ? null : decode(newest.header);
-      if (note === null) {
+    this.#records.load([FROZEN_KEY, ...imported], (key, note) => {
+      if (note === null || note.first > note.last || note.last >= SLOTS) {
         isReadable = false;
-        this.#store.drop(key);
-        continue;
+        this.#records.drop(key);
+        return;
       }
-      this.#notes.set(key, { note, position: newest.position });
+      this.#notes.set(key, note);
       if (note.lossAll >= lossAll) this.#apply(key, note);
-    }
+    });
     return isReadable;
   }
 
@@ -187,17 +138,16 @@ export class SlotNotes implements OwnSlots {
   }
 
   #put(key: Key, note: Note): void {
-    const position = (this.#notes.get(key)?.position ?? 0) + 1;
-    this.#notes.set(key, { note, position });
-    this.#store.put(key, position, position, encode(note), NO_BYTES);
+    this.#notes.set(key, note);
+    this.#records.put(key, note);
   }
 
   /** Writes a damaged note again from memory. Returns false if the key is not that of such a note. */
   rewrite(key: Key): boolean {
     const known = this.#notes.get(key);
     if (known === undefined) return false;
-    this.#store.drop(key);
-    this.#put(key, known.note);
+    this.#records.damaged.add(key);
+    this.#put(key, known);
     return true;
   }
 

@@ -5,7 +5,7 @@ import { HASH_RANGES, type CollectionRefusal } from "../../codec/collection.js";
 import { type HeldState, heldState, type LoadContext } from "../../codec/key-records.js";
 import { CLASS_LIVE, CLASS_PAGE, isPastDeadline, isPinned } from "../../codec/record.js";
 import { DIGEST_BUCKETS, type KeyVisitor, type LoadedKey, type Store } from "../../storage/store.js";
-import type { SlotGate } from "./slot-gate.js";
+import type { OpenSlots } from "./open-slots.js";
 import type { HashRange } from "./hash-range.js";
 
 const BUCKETS_PER_RANGE = DIGEST_BUCKETS / HASH_RANGES;
@@ -20,11 +20,11 @@ export function rangeOfBucket(bucket: number): number {
 /**
  * Visits the newest record of each client key of the hash range, except for slots in which this replica takes no part.
  */
-export function visitRange(store: Store, slots: SlotGate, number: number, visit: KeyVisitor): void {
+export function visitRange(store: Store, slots: OpenSlots, number: number, visit: KeyVisitor): void {
   visitRanges(store, slots, number, number + 1, visit);
 }
 
-function visitRanges(store: Store, slots: SlotGate, from: number, to: number, visit: KeyVisitor): void {
+function visitRanges(store: Store, slots: OpenSlots, from: number, to: number, visit: KeyVisitor): void {
   const [first, end] = [from * BUCKETS_PER_RANGE, to * BUCKETS_PER_RANGE];
   const cursor = store.beginIteration(store.placeOfBucket(first), store.placeOfBucket(end));
   while (!cursor.done) {
@@ -41,7 +41,7 @@ export function isDead(header: Uint8Array, cutoff: number): boolean {
 }
 
 /** The hash ranges from `from` to `to` - 1 that have dead keys. */
-export function deadRanges(store: Store, slots: SlotGate, from: number, to: number, cutoff: number): number[] {
+export function deadRanges(store: Store, slots: OpenSlots, from: number, to: number, cutoff: number): number[] {
   const dead: Key[] = [];
   visitRanges(store, slots, from, to, (key, _position, header) => {
     if (isDead(header, cutoff)) dead.push(key);
@@ -60,7 +60,7 @@ export interface Findings {
 }
 
 export interface SurveyOptions {
-  readonly slots: SlotGate;
+  readonly slots: OpenSlots;
   readonly seed: number;
   readonly cutoff: number;
   readonly newestOf: (held: HeldState) => HeldEntry;

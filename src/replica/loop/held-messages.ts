@@ -10,7 +10,7 @@ import type { OpenInstance } from "./instance-table.js";
 interface Batch {
   readonly envelopes: Envelope[];
   /** Instances with records in the batch, and for each instance the number of its last record there. */
-  readonly slots: OpenInstance[];
+  readonly instances: OpenInstance[];
   readonly sequences: number[];
 }
 
@@ -18,13 +18,13 @@ export class HeldMessages {
   /** Submitted batches by token. */
   readonly #batches = new TransientMap<number, Batch>();
   #nextToken = 1;
-  #gathering: Batch = { envelopes: [], slots: [], sequences: [] };
+  #gathering: Batch = { envelopes: [], instances: [], sequences: [] };
 
   /** Drops all waiting messages and notifications. The batches themselves continue. */
   clear(): void {
-    for (const { envelopes, slots, sequences } of [...this.#batches.values(), this.#gathering]) {
+    for (const { envelopes, instances, sequences } of [...this.#batches.values(), this.#gathering]) {
       envelopes.length = 0;
-      slots.length = 0;
+      instances.length = 0;
       sequences.length = 0;
     }
   }
@@ -36,7 +36,7 @@ export class HeldMessages {
 
   /** True if the batch that is being filled has records of key instances, and no message waits for it. */
   get isUnawaited(): boolean {
-    return this.#gathering.envelopes.length === 0 && this.#gathering.slots.length > 0;
+    return this.#gathering.envelopes.length === 0 && this.#gathering.instances.length > 0;
   }
 
   /** Number of submitted batches that are not complete. */
@@ -51,16 +51,16 @@ export class HeldMessages {
   }
 
   /** The instance of `slot` has put records into the current batch, up to number `sequence`. */
-  addInstance(slot: OpenInstance, sequence: number): void {
-    const { slots, sequences } = this.#gathering;
-    if (slot.lastToken === this.nextToken) {
-      const at = slots.lastIndexOf(slot);
+  addInstance(open: OpenInstance, sequence: number): void {
+    const { instances, sequences } = this.#gathering;
+    if (open.lastToken === this.nextToken) {
+      const at = instances.lastIndexOf(open);
       assert(at >= 0, "an instance with records in this batch is listed in it");
       sequences[at] = sequence;
       return;
     }
-    slot.lastToken = this.nextToken;
-    slots.push(slot);
+    open.lastToken = this.nextToken;
+    instances.push(open);
     sequences.push(sequence);
   }
 
@@ -81,7 +81,7 @@ export class HeldMessages {
     assert(token === this.nextToken, "tokens rise by one");
     this.#batches.set(token, this.#gathering);
     this.#nextToken++;
-    this.#gathering = { envelopes: [], slots: [], sequences: [] };
+    this.#gathering = { envelopes: [], instances: [], sequences: [] };
   }
 
   /** Removes and returns a complete batch. */

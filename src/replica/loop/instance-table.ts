@@ -31,7 +31,7 @@ export interface OpenInstance extends Sleeper<OpenInstance> {
   /** Token of the instance's last batch that was submitted separately because of a large value (D14). */
   largeToken: number;
   /** Whether the header of the newest record on disk names the deadline of its value; null = not known yet. */
-  namesDeadline: boolean | null;
+  namesExpiry: boolean | null;
   /** The last turn with a step of this instance. */
   touchedTurn: number;
   /** Neighbours in the list of the instances of its hash range. */
@@ -40,7 +40,7 @@ export interface OpenInstance extends Sleeper<OpenInstance> {
 }
 
 export class InstanceTable {
-  readonly #slots = new TransientMap<Key, OpenInstance>();
+  readonly #open = new TransientMap<Key, OpenInstance>();
   /**
    * The head of each hash range's list of instances. A freeze needs only the instances of one hash range, among
    * possibly thousands.
@@ -48,21 +48,21 @@ export class InstanceTable {
   readonly #first = new Array<OpenInstance | null>(HASH_RANGES).fill(null);
 
   get size(): number {
-    return this.#slots.size;
+    return this.#open.size;
   }
 
   get(key: Key): OpenInstance | undefined {
-    return this.#slots.get(key);
+    return this.#open.get(key);
   }
 
   add(instance: KeyInstance, range = 0): OpenInstance {
     const next = this.#first[range] ?? null;
-    const slot: OpenInstance = {
+    const open: OpenInstance = {
       instance,
       range,
       lastToken: 0,
       largeToken: 0,
-      namesDeadline: null,
+      namesExpiry: null,
       touchedTurn: 0,
       next,
       previous: null,
@@ -71,42 +71,42 @@ export class InstanceTable {
       wakesAfter: null,
       wakesBefore: null,
     };
-    if (next !== null) next.previous = slot;
-    this.#first[range] = slot;
-    this.#slots.set(instance.key, slot);
-    return slot;
+    if (next !== null) next.previous = open;
+    this.#first[range] = open;
+    this.#open.set(instance.key, open);
+    return open;
   }
 
   in(part: KeyPart): OpenInstance[] {
     const found: OpenInstance[] = [];
     if (typeof part !== "number") {
-      for (const slot of this.#slots.values()) if (isInPart(part, slot.instance.key, slot.range)) found.push(slot);
+      for (const open of this.#open.values()) if (isInPart(part, open.instance.key, open.range)) found.push(open);
       return found;
     }
-    for (let slot = this.#first[part] ?? null; slot !== null; slot = slot.next) {
-      if (isDataKey(slot.instance.key)) found.push(slot);
+    for (let open = this.#first[part] ?? null; open !== null; open = open.next) {
+      if (isDataKey(open.instance.key)) found.push(open);
     }
     return found;
   }
 
-  remove(slot: OpenInstance): void {
-    if (this.#slots.get(slot.instance.key) !== slot) return;
-    this.#slots.delete(slot.instance.key);
-    const { next, previous, range } = slot;
+  remove(open: OpenInstance): void {
+    if (this.#open.get(open.instance.key) !== open) return;
+    this.#open.delete(open.instance.key);
+    const { next, previous, range } = open;
     if (next !== null) next.previous = previous;
     if (previous === null) this.#first[range] = next;
     else previous.next = next;
-    // Otherwise a dropped slot would keep its neighbours in memory until it is garbage-collected itself.
-    slot.next = slot.previous = null;
+    // Otherwise a dropped instance would keep its neighbours in memory until it is garbage-collected itself.
+    open.next = open.previous = null;
   }
 
   clear(): void {
-    this.#slots.clear();
+    this.#open.clear();
     this.#first.fill(null);
   }
 
   values(): IterableIterator<OpenInstance> {
-    return this.#slots.values();
+    return this.#open.values();
   }
 }
 

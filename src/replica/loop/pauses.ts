@@ -1,6 +1,6 @@
 /**
  * Takes key instances out of memory: those of a hash range that freezes (F4), and those of slots that move to another
- * group. The requests of clients that wait there are handed back, or answered.
+ * group. The requests of clients that wait there go to the gate, or are answered.
  */
 import type { Key } from "../../base/key.js";
 import type { TimingWheel } from "../../base/timing-wheel.js";
@@ -8,14 +8,20 @@ import { Effects } from "../../paxos/effects.js";
 import { refusal, UNKNOWN_TIME, WRITE_NOT_DECIDED } from "../../paxos/outcome.js";
 import { cutRequests, waitingInputs } from "../../paxos/pause.js";
 import { READ_NOT_ANSWERED } from "../../paxos/reader.js";
-import type { ReadOutcome, WriteOutcome } from "../../values/operation.js";
-import type { WaitingInput } from "../gate/hash-range.js";
+import type { Input } from "../../paxos/step.js";
+import type { RefuseCode } from "../../values/operation.js";
+import type { Gate, WaitingInput } from "../gate/gate.js";
 import type { OpenInstance, InstanceTable, KeyPart } from "./instance-table.js";
 import type { Loader } from "./loader.js";
 
-const MOVED = "another group of nodes holds the key now";
-const WRITE_ELSEWHERE = refusal("ELSEWHERE", MOVED);
-const READ_ELSEWHERE: ReadOutcome = { status: "refused", code: "ELSEWHERE", message: MOVED };
+const refused = (code: RefuseCode, message: string) =>
+  ({ write: refusal(code, message), read: { status: "refused", code, message } }) as const;
+
+const REFUSALS = {
+  overdue: { write: WRITE_NOT_DECIDED, read: READ_NOT_ANSWERED },
+  unread: refused("BUSY", "the disk did not return the key's value in time; try again"),
+  elsewhere: refused("ELSEWHERE", "another group of nodes holds the key now"),
+};
 
 interface PausesParts {
   readonly instances: InstanceTable;
@@ -23,7 +29,7 @@ interface PausesParts {
   readonly wheel: TimingWheel<OpenInstance>;
   /** Gives the replies to the clients. */
   readonly reply: (effects: Effects) => void;
-  readonly turns: { schedule(): void };
+  readonly turns: { readonly gate: Gate; schedule(): void };
 }
 
 export class Pauses {
@@ -39,29 +45,30 @@ export class Pauses {
    */
   isAtRest(part: KeyPart): boolean {
     const { loader, instances, turns } = this.#parts;
-    const slots = instances.in(part);
-    if (slots.some(({ instance }) => instance.durable < instance.writes)) turns.schedule();
-    return !loader.isReading(part) && slots.every(({ instance }) => waitingInputs(instance) !== null);
+    const all = instances.in(part);
+    if (all.some(({ instance }) => instance.durable < instance.writes)) turns.schedule();
+    return !loader.isReading(part) && all.every(({ instance }) => waitingInputs(instance) !== null);
   }
 
   /**
-   * Drops the instances of these client keys. Returns the requests that waited in them. If an instance has work in
-   * flight, drops nothing and returns null.
+   * Drops the instances of these client keys. Their requests wait at the gate. If an instance has work in
+   * flight, drops nothing and returns false.
    */
-  take(part: KeyPart): WaitingInput[] | null {
-    if (!this.isAtRest(part)) return null;
+  take(part: KeyPart): boolean {
+    if (!this.isAtRest(part)) return false;
     const waiting: WaitingInput[] = [];
-    for (const slot of this.#parts.instances.in(part)) {
-      const { key } = slot.instance;
-      for (const input of waitingInputs(slot.instance) ?? []) waiting.push({ key, input });
-      this.#remove(slot);
+    for (const open of this.#parts.instances.in(part)) {
+      const { key } = open.instance;
+      for (const input of waitingInputs(open.instance) ?? []) waiting.push({ key, input });
+      this.#remove(open);
     }
-    return waiting;
+    this.#parts.turns.gate.hold(typeof part === "number" ? part : "slots", waiting);
+    return true;
   }
 
-  #remove(slot: OpenInstance): void {
-    this.#parts.wheel.remove(slot);
-    this.#parts.instances.remove(slot);
+  #remove(open: OpenInstance): void {
+    this.#parts.wheel.remove(open);
+    this.#parts.instances.remove(open);
   }
 
   /**
@@ -70,44 +77,27 @@ export class Pauses {
    */
   evict(isGone: (key: Key) => boolean): void {
     const effects = new Effects();
-    for (const slot of [...this.#parts.instances.values()]) {
-      if (!isGone(slot.instance.key)) continue;
-      const { unproposed, undecided } = cutRequests(slot.instance);
-      answer(effects, unproposed, WRITE_ELSEWHERE, READ_ELSEWHERE);
+    for (const open of [...this.#parts.instances.values()]) {
+      if (!isGone(open.instance.key)) continue;
+      const { unproposed, undecided } = cutRequests(open.instance);
+      answer(effects, unproposed, "elsewhere");
       for (const client of undecided) effects.writeReplies.push({ client, outcome: UNKNOWN_TIME });
-      this.#remove(slot);
+      this.#remove(open);
     }
     this.#parts.reply(effects);
   }
 
-  /** Answers requests that were never proposed and whose deadline has passed. */
-  refuse(inputs: readonly WaitingInput[]): void {
-    this.#answer(inputs, WRITE_NOT_DECIDED, READ_NOT_ANSWERED);
-  }
-
-  /** Answers requests that were never proposed here. Another group can decide them. */
-  sendElsewhere(inputs: readonly WaitingInput[]): void {
-    this.#answer(inputs, WRITE_ELSEWHERE, READ_ELSEWHERE);
-  }
-
-  #answer(inputs: readonly WaitingInput[], write: WriteOutcome, read: ReadOutcome): void {
+  /** Answers requests that were never proposed here. */
+  refuse(inputs: readonly Input[], why: keyof typeof REFUSALS): void {
+    if (inputs.length === 0) return;
     const effects = new Effects();
-    answer(
-      effects,
-      inputs.map(({ input }) => input),
-      write,
-      read,
-    );
+    answer(effects, inputs, why);
     this.#parts.reply(effects);
   }
 }
 
-function answer(
-  { writeReplies, readReplies }: Effects,
-  inputs: readonly WaitingInput["input"][],
-  write: WriteOutcome,
-  read: ReadOutcome,
-): void {
+function answer({ writeReplies, readReplies }: Effects, inputs: readonly Input[], why: keyof typeof REFUSALS): void {
+  const { write, read } = REFUSALS[why];
   for (const input of inputs) {
     if (input.type === "write") writeReplies.push({ client: input.client, outcome: write });
     else if (input.type === "read") readReplies.push({ client: input.client, outcome: read });

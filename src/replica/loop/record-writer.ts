@@ -9,6 +9,7 @@ import { NO_BALLOT } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
 import type { Effects, RecordWrite } from "../../paxos/effects.js";
 import { countsAsLive, type KeyInstance, votingRightsOf } from "../../paxos/key-instance.js";
+import { newestRecord } from "../../storage/loaded-key.js";
 import type { LoadedKey, Store } from "../../storage/store.js";
 import type { HeldMessages } from "./held-messages.js";
 import type { OpenInstance } from "./instance-table.js";
@@ -63,7 +64,7 @@ export class RecordWriter {
   /**
    * True if record headers name deadlines. All replicas of the group must run a release that reads such headers (P34).
    */
-  #writesDeadlines(): boolean {
+  #writesExpiry(): boolean {
     return this.#context.level >= EXPIRY_LEVEL;
   }
 
@@ -72,44 +73,44 @@ export class RecordWriter {
    * deadline either. The walk that replaces older records (expiry/upgrade.ts) would skip the key, although a header
    * update can be lost.
    */
-  #namesDeadline(slot: OpenInstance): boolean {
-    if (slot.namesDeadline === null) {
-      const { key } = slot.instance;
+  #namesExpiry(open: OpenInstance): boolean {
+    if (open.namesExpiry === null) {
+      const { key } = open.instance;
       this.#store.load([key], this.#loaded);
       const [found] = this.#loaded;
-      const newest = found === undefined || found.slots === 0 ? null : found.slot[found.slots === 2 ? 1 : 0];
-      slot.namesDeadline = newest !== null && expiryTimeOf(newest.header) !== null;
+      const newest = found === undefined || found.slots === 0 ? null : newestRecord(found);
+      open.namesExpiry = newest !== null && expiryTimeOf(newest.header) !== null;
     }
-    return slot.namesDeadline;
+    return open.namesExpiry;
   }
 
   /** Puts the records of one step into the batch. */
-  write(slot: OpenInstance, { persist, updateHeaderAt, erase }: Effects): void {
+  write(open: OpenInstance, { persist, updateHeaderAt, erase }: Effects): void {
     if (persist.length === 0 && updateHeaderAt === 0) return;
     const store = this.#store;
-    const { key } = slot.instance;
+    const { key } = open.instance;
     // A large value gets a batch of its own, so that other keys do not wait for it. So do later records of this key
     // while the large value is not durable, because they must follow it (D14).
-    const isApart = hasLargeValue(persist, store.facts.largeValueBytes) || !this.#held.hasEnded(slot.largeToken);
+    const isApart = hasLargeValue(persist, store.facts.largeValueBytes) || !this.#held.hasEnded(open.largeToken);
     if (isApart) {
       this.submit();
-      slot.largeToken = this.#held.nextToken;
+      open.largeToken = this.#held.nextToken;
     }
     if (updateHeaderAt > 0) {
       // If this step also writes the record itself, the store does not hold it yet and ignores this header.
-      const record = this.#chosenRecord(slot.instance);
-      encodeHeader(record, this.#header, this.#namesDeadline(slot), key);
+      const record = this.#chosenRecord(open.instance);
+      encodeHeader(record, this.#header, this.#namesExpiry(open), key);
       store.updateHeader(key, record.position, record.position, this.#header); // the entry is chosen: no older one is needed
     }
     if (erase) store.drop(key); // in one run with the records that follow (D6)
-    if (persist.length > 0) slot.namesDeadline = this.#writesDeadlines();
+    if (persist.length > 0) open.namesExpiry = this.#writesExpiry();
     for (const write of persist) {
-      encodeHeader(write, this.#header, this.#writesDeadlines(), key);
+      encodeHeader(write, this.#header, this.#writesExpiry(), key);
       const value = recordValue(write);
       store.put(key, write.position, write.floor, this.#header, value);
       this.#batchBytes += key.length + RECORD_HEADER_BYTES + value.length;
     }
-    this.#held.addInstance(slot, slot.instance.writes);
+    this.#held.addInstance(open, open.instance.writes);
     if (isApart) this.submit();
   }
 

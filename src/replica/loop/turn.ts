@@ -16,6 +16,7 @@ import { isIdle, type KeyInstance } from "../../paxos/key-instance.js";
 import type { Message, StateReplyMessage } from "../../paxos/message.js";
 import { type Input, step } from "../../paxos/step.js";
 import type { LoadedKey, Store } from "../../storage/store.js";
+import { Gate } from "../gate/gate.js";
 import type { HashRanges } from "../gate/ranges.js";
 import { rangeOfBucket } from "../gate/survey.js";
 import { BatchDelay, type BatchDelayHost } from "./batch-delay.js";
@@ -31,8 +32,7 @@ import { removeMessagesFrom, Loader } from "./loader.js";
 import { NOTICE_DELAY_TICKS } from "../peers/outbox.js";
 import { Pauses } from "./pauses.js";
 import { RecordWriter } from "./record-writer.js";
-import { newSlotGate } from "../moves/connect.js";
-import type { SlotGate } from "../gate/slot-gate.js";
+import { OpenSlots } from "../gate/open-slots.js";
 import type { SlotNotes } from "../gate/slot-notes.js";
 import type { PeerSessions } from "../peers/peer-sessions.js";
 import { changeDetails } from "./change-details.js";
@@ -90,7 +90,8 @@ export class TurnLoop {
   readonly #records: RecordWriter;
   readonly #wheel: TimingWheel<OpenInstance>;
   readonly pauses: Pauses;
-  readonly slots: SlotGate;
+  readonly gate: Gate;
+  readonly slots: OpenSlots;
   readonly keysInMemory: KeysInMemory;
   #inputs: QueuedInput[] = [];
   /** The queue has writes that were held back. Later writes must not overtake them (P15). */
@@ -130,25 +131,30 @@ export class TurnLoop {
       },
     });
     const [instances, loader, wheel] = [this.#instances, this.#loader, this.#wheel];
-    this.slots = newSlotGate(host, this);
+    const slots = (this.slots = new OpenSlots(host.slotNotes));
+    const { ranges, context } = host;
+    this.gate = new Gate({
+      slots,
+      ranges,
+      context,
+      sendElsewhere: (one) => this.pauses.refuse([one.input], "elsewhere"),
+    });
     this.keysInMemory = keysInMemory(instances, host);
     this.pauses = new Pauses({ instances, loader, wheel, reply: this.#reply.bind(this), turns: this });
   }
 
   #onInstance(instance: KeyInstance, range: number, inputs: readonly Input[]): void {
-    const { slots } = this;
     const { key } = instance;
-    // The key may have left this group while its value was read.
-    let passing = slots.isOn ? inputs.filter((input) => !slots.stops(key, input)) : inputs;
-    if (slots.isOn && !slots.isOpen(key)) return;
-    // Earlier writes may wait in a hash range that is held.
-    const { ranges } = this.#host;
-    if (ranges.paused.size > 0)
-      passing = passing.filter((one) => one.type !== "write" || !ranges.stops(range, key, one));
+    // While the value was read, the key may have left this group, or earlier writes may have begun to wait at the gate.
+    let passing = inputs;
+    if (this.slots.isOn || this.#host.ranges.paused.size > 0) {
+      passing = inputs.filter((one) => !this.gate.stops(key, one, one.type === "write" ? range : undefined));
+      if (!this.slots.isOpen(key)) return;
+    }
     if (passing.length > 1) passing = inCallOrder(passing, (input) => input);
-    const slot = this.#instances.add(instance, range);
+    const open = this.#instances.add(instance, range);
     // Only instances that had a step are dropped at the end of a turn. So an instance without input gets a tick.
-    for (const input of passing.length === 0 ? [TICK] : passing) this.#step(slot, input);
+    for (const input of passing.length === 0 ? [TICK] : passing) this.#step(open, input);
   }
 
   get instances(): number {
@@ -182,19 +188,12 @@ export class TurnLoop {
     return levels;
   }
 
-  /** Answers the clients for whom the disk did not return their key's value in time. Called periodically. */
+  /** Answers the requests whose deadline has passed at the gate, or while their key was loaded. Called periodically. */
   answerOverdue(): void {
-    if (this.#stopped || this.#loader.waiting === 0) return;
-    const overdue = this.#loader.takeOverdue(this.#host.context.tick);
-    if (overdue.length === 0) return;
-    const effects = this.#effects;
-    effects.clear();
-    const refusal = { code: "BUSY", message: "the disk did not return the key's value in time; try again" } as const;
-    for (const { type, client } of overdue) {
-      if (type === "read") effects.readReplies.push({ client, outcome: { status: "refused", ...refusal } });
-      else effects.writeReplies.push({ client, outcome: { status: "not-applied", ...refusal } });
-    }
-    this.#reply();
+    if (this.#stopped) return;
+    const stopped = this.gate.takeOverdue().map(({ input }) => input);
+    this.pauses.refuse(stopped, "overdue");
+    if (this.#loader.waiting > 0) this.pauses.refuse(this.#loader.takeOverdue(this.#host.context.tick), "unread");
   }
 
   /** Merge frees space between turns, and the peers propose no value until they learn of it. Called periodically. */
@@ -214,8 +213,9 @@ export class TurnLoop {
     this.#schedule();
   }
 
-  /** Queues inputs that a hash range or a slot has held back. */
-  resume(inputs: readonly { readonly key: Key; readonly input: Input }[]): void {
+  /** Queues inputs that the gate has held back for a hash range, or for slots. */
+  resume(reason: number | "slots"): void {
+    const inputs = this.gate.release(reason);
     for (const { key, input } of inputs) this.enqueue(key, input);
     this.#hasResumed ||= inputs.some(({ input }) => input.type === "write");
   }
@@ -250,7 +250,7 @@ export class TurnLoop {
 
   /** Steps every instance, because suspicion or the right to vote has changed. */
   wakeAll(): void {
-    for (const slot of this.#instances.values()) this.enqueue(slot.instance.key, TICK);
+    for (const open of this.#instances.values()) this.enqueue(open.instance.key, TICK);
   }
 
   /** All batches up to this token are complete. */
@@ -293,21 +293,21 @@ export class TurnLoop {
     for (const { instance } of this.#instances.values()) forgetVotes(instance, replica);
     removeMessagesFrom(this.#inputs, replica, ({ input }) => input);
     this.#loader.fencePeer(replica);
-    this.#host.ranges.fencePeer(replica);
-    this.slots.early.fencePeer(replica);
+    this.gate.fencePeer(replica);
   }
 
-  #drop(slot: OpenInstance): void {
-    this.#wheel.remove(slot);
-    this.#instances.remove(slot);
+  #drop(open: OpenInstance): void {
+    this.#wheel.remove(open);
+    this.#instances.remove(open);
   }
 
   /** Drops everything that is only in memory, as a crash would do. */
   clear(): void {
-    for (const slot of this.#instances.values()) this.#wheel.remove(slot);
+    for (const open of this.#instances.values()) this.#wheel.remove(open);
     this.#instances.clear();
     this.#loader.clear();
     this.#held.clear();
+    this.gate.clear();
     this.#inputs = [];
     this.#touched = [];
   }
@@ -327,11 +327,11 @@ export class TurnLoop {
       this.#host.onBatchFailed(status);
       return; // the messages that wait for it must never leave (P2)
     }
-    for (let i = 0; i < batch.slots.length; i++) {
-      const slot = batch.slots[i];
+    for (let i = 0; i < batch.instances.length; i++) {
+      const open = batch.instances[i];
       const sequence = batch.sequences[i];
-      if (slot === undefined || sequence === undefined) continue;
-      this.#inputs.push({ key: slot.instance.key, input: { type: "persisted", sequence }, only: slot });
+      if (open === undefined || sequence === undefined) continue;
+      this.#inputs.push({ key: open.instance.key, input: { type: "persisted", sequence }, only: open });
     }
     for (const envelope of batch.envelopes) this.#dispatch(envelope.to, envelope.message);
     this.#schedule();
@@ -357,7 +357,7 @@ export class TurnLoop {
     context.turn++;
     this.#records.updateFreeSpace(); // merge may have used space since the last batch
     this.#watermark = this.#host.store.watermark();
-    this.#wheel.advance(context.tick, (slot) => this.#inputs.push({ key: slot.instance.key, input: TICK, only: null }));
+    this.#wheel.advance(context.tick, (open) => this.#inputs.push({ key: open.instance.key, input: TICK, only: null }));
     if (this.#inputs.length > 0) this.#host.onInput(context.tick);
     for (let round = 0; round < MAX_ROUNDS && this.#inputs.length > 0; round++) this.#stepAll();
     this.#endTurn();
@@ -366,16 +366,15 @@ export class TurnLoop {
 
   #stepAll(): void {
     const inputs = this.#hasResumed ? inCallOrder(this.#inputs, ({ input }) => input) : this.#inputs;
-    const { slots } = this;
     this.#hasResumed = false;
     this.#inputs = [];
     const withoutInstance = new Map<Key, Input[]>();
     for (const { key, input, only } of inputs) {
-      const slot = this.#instances.get(key);
-      if (only !== null && only !== slot) continue;
-      if (slots.isOn && slots.stops(key, input)) continue;
-      if (slot !== undefined) {
-        if (!this.#host.ranges.stops(slot.range, key, input)) this.#step(slot, input);
+      const open = this.#instances.get(key);
+      if (only !== null && only !== open) continue;
+      if (this.gate.stops(key, input, open?.range)) continue;
+      if (open !== undefined) {
+        this.#step(open, input);
         continue;
       }
       if (isForCurrentInstance(input) || this.#loader.enqueue(key, input)) continue;
@@ -395,7 +394,7 @@ export class TurnLoop {
     const rest: Input[] = [];
     const range = rangeOfBucket(records.bucket);
     for (const input of inputs) {
-      if (this.#host.ranges.stops(range, key, input)) continue;
+      if (this.gate.stopsInRange(key, input, range)) continue;
       if (rest.length === 0 && input.type === "message" && input.message.type === "state-query") {
         const answer = this.#loader.answerFromHeaders(records, input.message);
         if (answer !== null) {
@@ -408,41 +407,41 @@ export class TurnLoop {
     if (rest.length > 0) this.#loader.open(key, records, rest);
   }
 
-  #step(slot: OpenInstance, given: Input): void {
+  #step(open: OpenInstance, given: Input): void {
     if (this.#stopped) return; // a client stopped the node during its callback
     const mustWait = this.#hasResumed && given.type === "write";
-    if (mustWait) this.enqueue(slot.instance.key, given);
+    if (mustWait) this.enqueue(open.instance.key, given);
     const input = mustWait ? TICK : given;
     const { context } = this.#host;
     const effects = this.#effects;
     effects.clear();
-    const { chosen } = slot.instance.plog;
-    this.#reportPinned(slot.instance);
-    step(context, slot.instance, input, effects);
-    this.#reportPinned(slot.instance);
-    if (slot.instance.plog.chosen.version !== chosen.version) this.#reportChange(slot.instance, chosen);
+    const { chosen } = open.instance.plog;
+    this.#reportPinned(open.instance);
+    step(context, open.instance, input, effects);
+    this.#reportPinned(open.instance);
+    if (open.instance.plog.chosen.version !== chosen.version) this.#reportChange(open.instance, chosen);
     if (effects.restored) this.#host.counters.restored++;
-    if (slot.touchedTurn !== context.turn) {
-      slot.touchedTurn = context.turn;
-      this.#touched.push(slot);
+    if (open.touchedTurn !== context.turn) {
+      open.touchedTurn = context.turn;
+      this.#touched.push(open);
     }
-    this.#records.write(slot, effects);
-    if (slot.instance.restore !== null) this.#delay.cancel(); // only a durable record gives the vote back (P31)
-    if (this.slots.isOn && effects.persist.length > 0) this.slots.index.note(slot.instance.key, slot.lastToken);
+    this.#records.write(open, effects);
+    if (open.instance.restore !== null) this.#delay.cancel(); // only a durable record gives the vote back (P31)
+    if (this.slots.isOn && effects.persist.length > 0) this.slots.onRecorded(open.instance.key, open.lastToken);
     const token =
-      slot.instance.durable === slot.instance.writes || this.#held.hasEnded(slot.lastToken) ? 0 : slot.lastToken;
+      open.instance.durable === open.instance.writes || this.#held.hasEnded(open.lastToken) ? 0 : open.lastToken;
     for (const envelope of effects.send) this.#dispatch(envelope.to, envelope.message);
     for (const envelope of effects.sendWhenDurable) {
       if (token === 0) this.#dispatch(envelope.to, envelope.message);
       else this.#held.hold(envelope, token);
     }
     this.#reply();
-    if (effects.wakeAtTick === 0) this.#wheel.remove(slot);
+    if (effects.wakeAtTick === 0) this.#wheel.remove(open);
     else if (effects.wakeAtTick !== SAME_WAKE) {
-      this.#wheel.add(slot, effects.wakeAtTick);
+      this.#wheel.add(open, effects.wakeAtTick);
     }
-    if (effects.isBlocked) this.onBlocked(slot.instance.key);
-    if (effects.alarm !== null) this.#host.onAlarm(slot.instance.key, effects.alarm);
+    if (effects.isBlocked) this.onBlocked(open.instance.key);
+    if (effects.alarm !== null) this.#host.onAlarm(open.instance.key, effects.alarm);
     this.#records.submitIfLarge();
   }
 
@@ -508,7 +507,7 @@ export class TurnLoop {
     if (submitTick === 0) this.#records.submit();
     else this.#wakeAt(submitTick);
     const noticesWait = this.#host.sessions.flush(this.#watermark);
-    for (const slot of this.#touched) if (isIdle(slot.instance)) this.#drop(slot);
+    for (const open of this.#touched) if (isIdle(open.instance)) this.#drop(open);
     this.#touched = [];
     const atTurnEnd = this.#atTurnEnd;
     this.#atTurnEnd = [];

@@ -1,6 +1,7 @@
 /** Reads what this replica holds of single keys, for replicas that copy or compare slots. */
 import type { Key } from "../../base/key.js";
 import { heldState } from "../../codec/key-records.js";
+import { newestRecord } from "../../storage/loaded-key.js";
 import type { HeldKey } from "./exchange.js";
 import type { Context } from "../../paxos/context.js";
 import type { LoadedKey, Store } from "../../storage/store.js";
@@ -32,7 +33,7 @@ export class HeldKeys implements RecordReader {
   stateOf(key: Key, records: LoadedKey, wanted: Wanted): HeldKey | null {
     if (records.corrupt) return { key, position: 1, hash: UNUSABLE_HASH };
     if (records.slots === 0) return null;
-    const { position, header } = records.slot[records.slots === 2 ? 1 : 0];
+    const { position, header } = newestRecord(records);
     return this.stateIn(key, position, header, wanted, () => {
       return this.#ranges.absentAs(key, rangeOfBucket(records.bucket)).position;
     });

@@ -5,6 +5,7 @@
 import type { Key } from "../../base/key.js";
 import { EXPIRY_LEVEL } from "../../base/levels.js";
 import { encodeHeader, RECORD_HEADER_BYTES } from "../../codec/record.js";
+import { newestRecord } from "../../storage/loaded-key.js";
 import type { KeyEntry } from "./exchange.js";
 import { NO_BALLOT } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
@@ -76,7 +77,7 @@ export class ImportWriter {
   #submit(put: () => void, done: () => void): void {
     const { ranges, turns } = this.#parts;
     this.#batches++;
-    ranges.whenDurable(turns.putApart(put), () => {
+    ranges.saves.add(turns.putApart(put), () => {
       this.#batches--;
       done();
     });
@@ -93,7 +94,7 @@ export class ImportWriter {
     for (const [at, { key, entry }] of entries.entries()) {
       const { position, expiryMs } = entry;
       const held = this.#results[at];
-      const top = held === undefined || held.slots === 0 ? 0 : held.slot[held.slots === 2 ? 1 : 0].position;
+      const top = held === undefined || held.slots === 0 ? 0 : newestRecord(held).position;
       // A copy that was given up can have left a record at this position or a higher one.
       if (held?.corrupt === true || top >= position) store.drop(key);
       const write = { position, floor: position, entry, ...ballots, ...rights, live: isLikelyLive(entry), expiryMs };

@@ -4,6 +4,7 @@
  */
 import { SLOTS } from "../../base/hash-slot.js";
 import { MOVES_LEVEL } from "../../base/levels.js";
+import { type FrozenSlots, hasMoves, needsImport } from "../gate/slot-states.js";
 import type { FrozenState, MemberProgress, ProgressQuery } from "./agreement.js";
 import type { Member, MoveMessage } from "./exchange.js";
 import {
@@ -17,17 +18,17 @@ import {
   type SlotMap,
   type SlotRange,
 } from "../../map/slot-map.js";
+import type { MoveParts, MovingReplica } from "./parts.js";
 import { SlotCopy } from "./slot-copy.js";
-import { type FrozenSlots, hasMoves, needsImport } from "../gate/slot-states.js";
 import type { TurnLoop } from "../loop/turn.js";
 import type { ReplicaParts } from "../parts.js";
 import type { Repair } from "../repair/repair.js";
 import { Dropper } from "./dropper.js";
 import { HeldKeys } from "./held-keys.js";
 import { ImportWriter } from "./import-writer.js";
-import type { MovingReplica } from "./parts.js";
 import { countIn } from "./slot-counts.js";
-import type { SlotGate } from "../gate/slot-gate.js";
+import type { OpenSlots } from "../gate/open-slots.js";
+import { SlotIndex } from "./slot-index.js";
 import { Source } from "./source.js";
 import { ValueReads } from "./value-reads.js";
 import { WorkPace } from "./work-pace.js";
@@ -37,6 +38,8 @@ const LATE_SLOTS = 512;
 
 export interface RangeMovesHost {
   readonly parts: ReplicaParts;
+  /** Null: no slots move to or from this group. */
+  readonly channel: MoveParts | null;
   readonly turns: TurnLoop;
   readonly repair: Repair;
   readonly isServing: () => boolean;
@@ -64,7 +67,8 @@ interface FreezeNote {
 
 export class RangeMoves implements MovingReplica {
   readonly #host: RangeMovesHost;
-  readonly #gate: SlotGate;
+  readonly #open: OpenSlots;
+  readonly #index: SlotIndex;
   readonly #held: HeldKeys;
   readonly #writer: ImportWriter;
   readonly #source: Source;
@@ -85,17 +89,26 @@ export class RangeMoves implements MovingReplica {
   constructor(host: RangeMovesHost) {
     this.#host = host;
     const { parts, turns } = host;
-    const gate = (this.#gate = turns.slots);
+    const open = (this.#open = turns.slots);
     const { store, context, ranges, slotNotes: notes, repair, group } = parts;
     this.#held = new HeldKeys(store, context, ranges);
+    const batches = {
+      submit: () => turns.putApart(() => undefined),
+      endedThrough: () => turns.endedThrough,
+      hasEnded: turns.hasEnded.bind(turns),
+    };
+    // Another replica may still ask for a page of a key list from an earlier start. So each start numbers the editions of
+    // its lists differently.
+    const index = (this.#index = new SlotIndex({ ...batches, store, held: this.#held }, context.incarnation + 1));
+    open.onRecorded = index.note.bind(index);
     this.#pace = new WorkPace(repair, parts.clock);
     this.reads = new ValueReads(store);
-    this.#writer = new ImportWriter({ store, context, ranges, turns, index: gate.index });
+    this.#writer = new ImportWriter({ store, context, ranges, turns, index });
     const schedule = turns.schedule.bind(turns);
     const isGone = (slot: number): boolean => this.#isOwn[slot] === 0;
-    this.#dropper = new Dropper({ store, context, index: gate.index, isGone, schedule });
+    this.#dropper = new Dropper({ store, context, index, isGone, schedule });
     this.#source = new Source({
-      ...{ group, gate, notes, schedule },
+      ...{ group, open, index, notes, schedule },
       held: this.#held,
       reads: this.reads,
       map: () => this.#map(),
@@ -126,7 +139,7 @@ export class RangeMoves implements MovingReplica {
   }
 
   #send(to: Member, message: MoveMessage): boolean {
-    return this.#host.parts.moves?.send(to, message) ?? false;
+    return this.#host.channel?.send(to, message) ?? false;
   }
 
   #newNumber(): number {
@@ -136,8 +149,10 @@ export class RangeMoves implements MovingReplica {
 
   /** True if there is work that needs beats. */
   get isWorking(): boolean {
-    if (!this.#gate.isOn) return false;
-    return this.#copies.length > 0 || this.#gate.hasWaiting || this.#gate.index.isWorking || this.#dropper.isWorking;
+    if (!this.#open.isOn) return false;
+    return (
+      this.#copies.length > 0 || this.#host.turns.gate.waitsForSlots || this.#index.isWorking || this.#dropper.isWorking
+    );
   }
 
   /**
@@ -146,7 +161,7 @@ export class RangeMoves implements MovingReplica {
    */
   get mustYield(): boolean {
     const { parts } = this.#host;
-    if (!this.#gate.isOn) return false;
+    if (!this.#open.isOn) return false;
     const isLeaving = ({ group, stage }: SlotRange): boolean =>
       group === parts.group && (stage === "close" || stage === "take");
     return this.#imports.length > 0 || (this.#map()?.ranges.some(isLeaving) ?? false);
@@ -166,15 +181,15 @@ export class RangeMoves implements MovingReplica {
   follow(): void {
     const { turns, parts } = this.#host;
     const map = this.#map();
-    this.#gate.isOn ||= (map !== null && hasMoves(map)) || parts.slotNotes.leastVersion > 0;
-    if (!this.#gate.isOn) return;
+    this.#open.isOn ||= (map !== null && hasMoves(map)) || parts.slotNotes.leastVersion > 0;
+    if (!this.#open.isOn) return;
     // Most versions change the slots of other groups only.
     const ownRanges = map === null ? "" : this.#rangesOf(map);
     if (map !== null && ownRanges === this.#ownRanges) return;
     this.#ownRanges = ownRanges;
     this.#update();
     if (map === null) return;
-    turns.pauses.evict((key) => this.#gate.isElsewhere(key));
+    turns.pauses.evict((key) => this.#open.isElsewhere(key));
     const range = this.#frozen === null ? null : rangeOfSlot(map, this.#frozen.first);
     if (range?.token !== this.#frozen?.token) this.#frozen = null;
     this.#expectFreeze(map);
@@ -193,9 +208,9 @@ export class RangeMoves implements MovingReplica {
     const { turns } = this.#host;
     // Without a map, this replica does not know which slots it has a part in. So it counts as frozen, and lists no keys
     // for anti-entropy.
-    this.#gate.isFrozen = this.#map()?.ranges.some((range) => this.#isFrozen(range)) ?? true;
-    this.#gate.update(this.#map());
-    turns.resume(this.#gate.takeWaiting());
+    this.#open.isFrozen = this.#map()?.ranges.some((range) => this.#isFrozen(range)) ?? true;
+    this.#open.update(this.#map());
+    turns.resume("slots");
   }
 
   /** True if this replica has frozen the range for its present attempt, also if that was before a restart. */
@@ -262,8 +277,8 @@ export class RangeMoves implements MovingReplica {
       {
         self: { group, replica: context.self },
         held: (keys) => this.#held.of(keys, "newest"),
-        keysOf: (some) => (this.#gate.index.has(some) ? this.#gate.index.all(some) : null),
-        digestOf: this.#gate.index.digestOf.bind(this.#gate.index),
+        keysOf: (some) => (this.#index.has(some) ? this.#index.all(some) : null),
+        digestOf: this.#index.digestOf.bind(this.#index),
         write: (entries, dropped, done) => {
           for (const { entry } of entries) this.#pace.noteCopied(entry.bytes.length);
           return this.#writer.write(entries, dropped, done);
@@ -296,11 +311,11 @@ export class RangeMoves implements MovingReplica {
       if (one.isWritten) continue;
       one.isWritten = true;
       const apply = one.horizons.map((horizon) => notes.import(horizon, this.#map()?.version ?? 0, context.lossAll));
-      ranges.whenDurable(turns.nextToken, () => {
+      ranges.saves.add(turns.nextToken, () => {
         if (!this.#imports.includes(one)) return;
         this.#imports = this.#imports.filter((other) => other !== one);
         for (const run of apply) run();
-        for (const slots of one.horizons) this.#gate.index.forget(slots);
+        for (const slots of one.horizons) this.#index.forget(slots);
         const map = this.#map();
         if (map !== null) this.#followCopies(map);
         this.#update();
@@ -317,12 +332,12 @@ export class RangeMoves implements MovingReplica {
     for (const range of ranges) {
       if (range.group === group || range.to === group) this.#isOwn.fill(1, range.first, range.last + 1);
     }
-    this.#gate.isEmpty = !this.#isOwn.includes(1);
+    this.#open.isEmpty = !this.#isOwn.includes(1);
     for (const slots of intervalsOf((slot) => before[slot] === 1 && this.#isOwn[slot] === 0)) this.#dropper.drop(slots);
   }
 
   receiveMove(from: Member, message: MoveMessage): void {
-    if (!this.#gate.isOn || !this.#host.isServing()) return;
+    if (!this.#open.isOn || !this.#host.isServing()) return;
     switch (message.type) {
       case "keys-query":
         this.#source.onKeysQuery(from, message);
@@ -356,12 +371,12 @@ export class RangeMoves implements MovingReplica {
     const isWhole = this.#isWhole();
     const map = this.#map();
     const range = map === null ? null : rangeOfSlot(map, slots.first);
-    const isLeaving = this.#gate.isOn && range?.group === group && range.stage !== "held";
+    const isLeaving = this.#open.isOn && range?.group === group && range.stage !== "held";
     const isClosed = isLeaving && range.stage === "close" && range.first === slots.first && range.last === slots.last;
-    const isIndexed = isLeaving && this.#gate.index.has(slots);
+    const isIndexed = isLeaving && this.#index.has(slots);
     const isQuiet = isClosed && isIndexed && ranges.frozen().length === 0 && turns.pauses.isAtRest(slots);
     if (isClosed && isQuiet && isWhole) this.#freeze(range, mayFreeze);
-    if (token > 0 && range?.stage === "copy") this.#gate.index.prepareDigest(slots, token);
+    if (token > 0 && range?.stage === "copy") this.#index.prepareDigest(slots, token);
     const copy = this.#copies.find((one) => one.slots.first === slots.first && one.slots.last === slots.last);
     return {
       isWhole,
@@ -370,7 +385,7 @@ export class RangeMoves implements MovingReplica {
       frozen: isClosed ? this.#frozenState(slots) : null,
       missingKeys: copy?.missingKeys ?? -1,
       copy: copy?.digest ?? "",
-      hasImported: this.#gate.isOn && this.#gate.isOpenIn(slots),
+      hasImported: this.#open.isOn && this.#open.isOpenIn(slots),
       // The next two fields take time, so they are computed only for the queries that need them.
       keys: token === 0 && (range === null || range.group === group) ? this.#countKeys(slots) : 0,
       freeBytes: version > 0 ? 0 : this.#freeBytes(),
@@ -379,7 +394,7 @@ export class RangeMoves implements MovingReplica {
   }
 
   #countKeys(slots: SlotInterval): number {
-    const { index } = this.#gate;
+    const index = this.#index;
     return index.isComplete(slots) ? index.count(slots) : countIn(this.#host.parts.store, slots);
   }
 
@@ -406,15 +421,13 @@ export class RangeMoves implements MovingReplica {
     const { slotNotes: notes, ranges } = parts;
     const wasFrozen = notes.frozen?.token === token; // also before a restart
     if (this.#frozen !== null || (!mayFreeze && !wasFrozen)) return;
-    if (!wasFrozen && !this.#gate.isOpenIn({ first, last })) return; // this replica still has to import the slots
-    const waiting = turns.pauses.take({ first, last });
-    if (waiting === null) return;
+    if (!wasFrozen && !this.#open.isOpenIn({ first, last })) return; // this replica still has to import the slots
+    if (!turns.pauses.take({ first, last })) return;
     const horizons = [...ranges.collected().map(({ horizon }) => horizon), ...horizonsIn({ first, last }, notes)];
     const horizon = Math.max(0, ...horizons);
     const note = this.#noteFreeze({ first, last, token });
     this.#frozen = { first, last, token, id: this.#newNumber(), horizon, note };
     note.apply();
-    this.#gate.wait(waiting);
     this.#update();
     this.#source.answerWaiting();
   }
@@ -426,7 +439,7 @@ export class RangeMoves implements MovingReplica {
   #expectFreeze({ ranges }: SlotMap): void {
     const closing = ranges.filter(({ group, stage }) => group === this.#host.parts.group && stage === "close");
     const [range] = closing;
-    if (range === undefined || closing.length > 1 || !this.#isWhole() || !this.#gate.isOpenIn(range)) return;
+    if (range === undefined || closing.length > 1 || !this.#isWhole() || !this.#open.isOpenIn(range)) return;
     this.#noteFreeze({ first: range.first, last: range.last, token: range.token ?? 0 });
   }
 
@@ -440,7 +453,7 @@ export class RangeMoves implements MovingReplica {
     const note = { token, apply, isDurable: isOld };
     this.#freezeNote = note;
     if (!isOld) {
-      ranges.whenDurable(turns.nextToken, () => {
+      ranges.saves.add(turns.nextToken, () => {
         note.isDurable = true;
       });
       turns.schedule();
@@ -452,7 +465,7 @@ export class RangeMoves implements MovingReplica {
   #digestOfFrozen({ first, last }: SlotInterval): string | null {
     const frozen = this.#frozen;
     if (frozen === null || first < frozen.first || last > frozen.last) return null;
-    return this.#gate.index.digestOf(frozen, frozen.token);
+    return this.#index.digestOf(frozen, frozen.token);
   }
 
   #frozenState(slots: SlotInterval): FrozenState | null {
@@ -464,13 +477,11 @@ export class RangeMoves implements MovingReplica {
 
   /** Called every few ticks while the node serves. */
   beat(): void {
-    const { turns, parts, repair } = this.#host;
-    if (!this.#gate.isOn) return;
+    const { parts, repair } = this.#host;
+    if (!this.#open.isOn) return;
     const { tick } = parts.context;
     this.#pace.beat(tick, repair.isLate);
-    this.#pace.run((keys) => this.#gate.index.step(keys, tick));
-    const overdue = this.#gate.takeOverdue(tick);
-    if (overdue.length > 0) turns.pauses.refuse(overdue);
+    this.#pace.run((keys) => this.#index.step(keys, tick));
     for (const copy of [...this.#copies]) copy.beat(tick);
     if (this.#frozen !== null) this.#source.answerWaiting();
     this.#writeImports();
@@ -480,7 +491,6 @@ export class RangeMoves implements MovingReplica {
   /** Starts anew after a loss of all state (P29). The replica imports its slots again, and follows the map. */
   onLostState(): void {
     this.#host.parts.slotNotes.reset();
-    this.#gate.clear();
     this.#frozen = null;
     this.#freezeNote = null;
     for (const copy of this.#copies) copy.end();
@@ -488,7 +498,7 @@ export class RangeMoves implements MovingReplica {
     this.#imports = [];
     this.#writer.clear();
     this.#source.clear();
-    this.#gate.index.clear();
+    this.#index.clear();
     this.#ownRanges = "";
     this.follow();
   }

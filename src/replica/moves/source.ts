@@ -9,8 +9,8 @@ import { decodeEntry } from "../../paxos/entry.js";
 import type { LoadedKey } from "../../storage/store.js";
 import type { HeldKeys } from "./held-keys.js";
 import { UNUSABLE_HASH, type Wanted } from "./parts.js";
-import type { SlotGate } from "../gate/slot-gate.js";
-import type { KeyPage } from "./slot-index.js";
+import type { OpenSlots } from "../gate/open-slots.js";
+import type { KeyPage, SlotIndex } from "./slot-index.js";
 import type { SlotNotes } from "../gate/slot-notes.js";
 import type { ValueReads } from "./value-reads.js";
 
@@ -27,7 +27,8 @@ const BYTES_PER_TICK = 16 << 10;
 
 export interface SourceHost {
   readonly group: number;
-  readonly gate: SlotGate;
+  readonly open: OpenSlots;
+  readonly index: SlotIndex;
   readonly notes: SlotNotes;
   readonly held: HeldKeys;
   readonly reads: ValueReads;
@@ -60,10 +61,10 @@ export class Source {
   }
 
   onKeysQuery(from: Member, query: KeysQuery): void {
-    const { group, gate, isWhole } = this.#host;
+    const { group, open, isWhole } = this.#host;
     if (from.group === group) {
       // The other replica will vote with what it gets, so nothing may be missing here.
-      const isReady = isWhole() && gate.isOpenIn(query);
+      const isReady = isWhole() && open.isOpenIn(query);
       this.#list(from, query, isReady ? "chosen" : null, false);
       return;
     }
@@ -73,7 +74,7 @@ export class Source {
     if (!isLeaving) this.#list(from, query, null, false);
     else if (range.stage !== "close") this.#list(from, query, "newest", range.stage === "take");
     else if (this.#host.isFrozen(range)) this.#list(from, query, "newest", true);
-    else if (gate.index.hasChanges(query, query.from)) this.#list(from, query, "newest", false);
+    else if (this.#host.index.hasChanges(query, query.from)) this.#list(from, query, "newest", false);
     else {
       // Nothing has changed since the last answer. The next answer waits until the range is frozen, and is then final.
       this.#waiting = this.#waiting.filter((one) => one.from.replica !== from.replica || one.from.group !== from.group);
@@ -91,12 +92,12 @@ export class Source {
     const page = wanted === null ? null : this.#page(query, query.from, wanted);
     const isUsable = page?.keys.every(({ hash }) => hash !== UNUSABLE_HASH) ?? false;
     const answer = page !== null && isUsable ? { isListed: true, ...page } : { isListed: false, keys: [], next: null };
-    const changes = page === null || wanted === "chosen" ? null : this.#host.gate.index.placeOfChanges;
+    const changes = page === null || wanted === "chosen" ? null : this.#host.index.placeOfChanges;
     this.#host.send(from, { type: "keys", query: query.query, isFinal, changes, ...answer });
   }
 
   #page(slots: SlotInterval, from: PagePlace, wanted: Wanted): KeyPage | null {
-    const { index } = this.#host.gate;
+    const { index } = this.#host;
     if (!index.has(slots)) return null;
     index.settle(slots);
     if (wanted === "newest") return index.page(slots, from, KEYS_PER_PAGE);
@@ -143,8 +144,8 @@ export class Source {
   }
 
   onHorizonsQuery(from: Member, { query, first, last }: HorizonsQuery): void {
-    const { group, gate, notes, isWhole, send } = this.#host;
-    const isReady = from.group === group && isWhole() && gate.isOpenIn({ first, last });
+    const { group, open, notes, isWhole, send } = this.#host;
+    const isReady = from.group === group && isWhole() && open.isOpenIn({ first, last });
     send(from, { type: "horizons", query, horizons: isReady ? notes.horizonsOf({ first, last }) : [] });
   }
 

@@ -4,6 +4,7 @@
  */
 import { type Key, nodeKey } from "../../base/key.js";
 import { HEADER_BYTES, type Store, type StoreStatus } from "../../storage/store.js";
+import { Saves } from "../common/local-records.js";
 import { encodeIdentity, type Identity } from "./identity.js";
 
 /**
@@ -15,21 +16,13 @@ export const IDENTITY_KEYS = [nodeKey("identity"), nodeKey("identity-copy")] as 
 /** Byte 0 is the record's class. It marks the record as no user key. */
 const HEADER = new Uint8Array(HEADER_BYTES);
 
-interface Save {
-  readonly token: number;
-  readonly done: () => void;
-}
-
 export class IdentityRecord {
   readonly #store: Store;
   readonly #identity: Identity;
-  /** Saves that are not durable yet, in the order of their batches. */
-  readonly #saves: Save[] = [];
+  readonly #saves = new Saves();
   #position: number;
   /** Position of the second record. */
   #copied = 0;
-  /** A batch has failed. From then on, no pending or later save counts as durable. */
-  #hasFailed = false;
   /** One of the records is damaged. The next save deletes both before it writes. */
   #isDamaged: boolean;
 
@@ -47,7 +40,7 @@ export class IdentityRecord {
     if (this.#isDamaged) for (const key of IDENTITY_KEYS) this.#store.drop(key);
     this.#isDamaged = false;
     this.#write(IDENTITY_KEYS[0]);
-    this.#saves.push({ token, done });
+    this.#saves.add(token, done);
   }
 
   #write(key: Key): void {
@@ -56,7 +49,7 @@ export class IdentityRecord {
 
   /** Adds the second record if the first is durable and no newer one is pending. Returns true if it did. */
   putCopy(): boolean {
-    const isDue = this.#copied < this.#position && this.#saves.length === 0;
+    const isDue = this.#copied < this.#position && this.#saves.oldest === undefined;
     if (isDue) {
       this.#copied = this.#position;
       this.#write(IDENTITY_KEYS[1]);
@@ -66,10 +59,6 @@ export class IdentityRecord {
 
   /** A batch ended with `status`, and all batches up to `through` are complete. */
   onDurable(through: number, status: StoreStatus): void {
-    this.#hasFailed ||= status !== "ok";
-    while (this.#saves.length > 0 && (this.#saves[0]?.token ?? 0) <= through) {
-      const save = this.#saves.shift();
-      if (!this.#hasFailed) save?.done();
-    }
+    this.#saves.end(0, through, status);
   }
 }

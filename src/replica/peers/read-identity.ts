@@ -1,7 +1,7 @@
 /** Reads the identity from the disk, before the node exists. It has two records, and the newer readable one counts. */
 import type { Key } from "../../base/key.js";
-import { emptyLoadedKey } from "../../storage/loaded-key.js";
-import type { LoadedKey, Store, StoreSink } from "../../storage/store.js";
+import { loadKey, newestRecord } from "../../storage/loaded-key.js";
+import type { Store, StoreSink } from "../../storage/store.js";
 import { IDENTITY_KEYS } from "./identity-record.js";
 
 /** The identity record of the disk; `record` is null on a new one. */
@@ -24,15 +24,13 @@ interface Place {
 }
 
 export function readIdentity(store: Store, relay: Relay, done: (found: FoundIdentity) => void): void {
-  const results: LoadedKey[] = [emptyLoadedKey(), emptyLoadedKey()];
-  store.load(IDENTITY_KEYS, results);
   let isDamaged = false;
   const places: Place[] = [];
-  for (const [at, key] of IDENTITY_KEYS.entries()) {
-    const found = results[at];
-    if (found === undefined || found.corrupt) isDamaged = true;
+  for (const key of IDENTITY_KEYS) {
+    const found = loadKey(store, key);
+    if (found.corrupt) isDamaged = true;
     else if (found.slots > 0) {
-      const { position, value } = found.slot[found.slots === 2 ? 1 : 0];
+      const { position, value } = newestRecord(found);
       places.push({ key, position, value });
     }
   }

@@ -6,9 +6,9 @@
 import { clusterMapKey, type Key, isReplicated } from "../../base/key.js";
 import { type HeldState, heldState, type LoadContext } from "../../codec/key-records.js";
 import type { DigestsQuery, DigestsReply, KeyState, ListQuery, ListReply } from "../../codec/anti-entropy.js";
+import { emptyLoadedKey, loadKey } from "../../storage/loaded-key.js";
 import type { HashRanges } from "../gate/ranges.js";
-import type { SlotGate } from "../gate/slot-gate.js";
-import { emptyLoadedKey } from "../../storage/loaded-key.js";
+import type { OpenSlots } from "../gate/open-slots.js";
 import type { LoadedKey, Store } from "../../storage/store.js";
 
 const PAGE_BYTES = 128 * 1024;
@@ -34,9 +34,7 @@ export function digestBytes(store: Store, first: number, count: number): Uint8Ar
  * group, its digests cover the keys of all groups of the node, and so always differ from those of its peers.
  */
 export function keepClusterMap(store: Store, group: number, first: number, picked: Uint8Array): void {
-  const results: LoadedKey[] = [];
-  store.load([clusterMapKey(group)], results);
-  const place = (results[0]?.bucket ?? 0) - first;
+  const place = loadKey(store, clusterMapKey(group)).bucket - first;
   const isPicked = picked[place] === 1;
   picked.fill(0);
   if (isPicked) picked[place] = 1;
@@ -46,7 +44,7 @@ export function answerList(
   store: Store,
   context: LoadContext,
   ranges: HashRanges,
-  slots: SlotGate,
+  slots: OpenSlots,
   query: ListQuery,
   busy: boolean,
 ): ListReply {

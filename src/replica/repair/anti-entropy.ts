@@ -78,7 +78,7 @@ interface Pass {
   isComplete: boolean;
   /** If a peer has returned during this pass, the next pass is due at this tick. */
   followedAt: number;
-  /** State of the slots at the beginning (SlotGate.changes). */
+  /** State of the slots at the beginning (OpenSlots.changes). */
   readonly slots: number;
 }
 

@@ -6,7 +6,7 @@ import type { Context } from "../../paxos/context.js";
 import type { RestoreInput } from "../../paxos/restore.js";
 import type { Store } from "../../storage/store.js";
 import type { HashRanges } from "../gate/ranges.js";
-import type { SlotGate } from "../gate/slot-gate.js";
+import type { OpenSlots } from "../gate/open-slots.js";
 import type { Pace } from "../common/pace.js";
 
 export interface AntiEntropyHost {
@@ -14,7 +14,7 @@ export interface AntiEntropyHost {
   readonly store: Store;
   readonly pace: Pace;
   readonly ranges: HashRanges;
-  readonly slots: SlotGate;
+  readonly slots: OpenSlots;
   /** The peer knows which slots this replica takes part in. Otherwise it would misunderstand a list. */
   knowsSlots(peer: ReplicaId): boolean;
   /** This replica still has to import slots. Until then, its loss of all state does not count as repaired. */

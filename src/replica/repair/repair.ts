@@ -56,7 +56,7 @@ export class Repair {
       drop: (key: Key) => {
         if (!slots.isOpen(key)) return;
         store.drop(key);
-        slots.index.note(key, turns.nextToken);
+        slots.onRecorded(key, turns.nextToken);
         turns.schedule();
       },
       hasInstance: turns.hasInstance.bind(turns),

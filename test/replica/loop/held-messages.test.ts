@@ -58,7 +58,7 @@ describe("held messages", () => {
     held.submitted(1);
     held.addInstance(first, 5);
     const batch = held.take(1);
-    expect(batch.slots).toEqual([first, second]);
+    expect(batch.instances).toEqual([first, second]);
     expect(batch.sequences).toEqual([3, 4]);
     held.submitted(2);
     expect(held.take(2).sequences).toEqual([5]);

@@ -2,6 +2,7 @@
  * Mutants of the collection of dead keys (rules F1 to F18). Each replaces one method of the real code during a run, and
  * the swarm must find a violation.
  */
+import { Gate } from "../../../../src/replica/gate/gate.js";
 import { HashRanges } from "../../../../src/replica/gate/ranges.js";
 import { Collector } from "../../../../src/replica/collection/collector.js";
 import { Participant } from "../../../../src/replica/collection/participant.js";
@@ -89,7 +90,7 @@ export const COLLECTION_MUTANTS: readonly CollectionMutant[] = [
     rule: "F4: a frozen replica continues to vote",
     plan: SWARM,
     atEachStep: writeDuringCollection,
-    apply: () => replaced(HashRanges.prototype, "stops", () => () => false),
+    apply: () => replaced(Gate.prototype, "stopsInRange", () => () => false),
   },
   {
     name: "forget_frozen_answers",
@@ -98,14 +99,12 @@ export const COLLECTION_MUTANTS: readonly CollectionMutant[] = [
     atEachStep: crashes,
     apply: () =>
       replaced(
-        HashRanges.prototype,
-        "stops",
+        Gate.prototype,
+        "stopsInRange",
         (original) =>
-          function (this: HashRanges, number, key, input) {
+          function (this: Gate, key, input, range) {
             const isQuery = input.type === "message" && ["state-query", "state-reply"].includes(input.message.type);
-            return (
-              !isQuery && input.type !== "read" && input.type !== "tick" && original.call(this, number, key, input)
-            );
+            return !isQuery && input.type !== "read" && input.type !== "tick" && original.call(this, key, input, range);
           },
       ),
   },

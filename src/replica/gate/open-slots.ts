@@ -1,0 +1,76 @@
+/** The slots in which this replica takes part. While slots have never moved, `isOn` is false and all are open. */
+import { hashBytes } from "../../base/hash.js";
+import { SLOTS, slotOfName } from "../../base/hash-slot.js";
+import { isDataKey, type Key } from "../../base/key.js";
+import type { SlotInterval, SlotMap } from "../../map/slot-map.js";
+import { ELSEWHERE, HOLDS, OPEN, type OwnSlots, SlotStates } from "./slot-states.js";
+
+export class OpenSlots {
+  isOn = false;
+  readonly #states: SlotStates;
+  #openSlots: number | null = null;
+  /** True while this replica takes no part in some slots that its group still holds. */
+  isFrozen = false;
+  /** True while writes to some slots wait, because the slots are about to be frozen. */
+  isHolding = false;
+  /** True if all slots have left the group. Only the cluster's own keys stay with it. */
+  isEmpty = false;
+  /** How often the open slots have changed. A comparison with other replicas is valid only while they stay the same. */
+  changes = 0;
+  readonly group: number;
+  /** Must be called for each record of a key that enters the batch `token`, and for each deletion. */
+  onRecorded: (key: Key, token: number) => void = () => undefined;
+
+  constructor(own: OwnSlots) {
+    this.group = own.group;
+    this.#states = new SlotStates(own);
+  }
+
+  update(map: SlotMap | null): void {
+    const before = this.openSlots;
+    this.#states.update(map);
+    this.isHolding = this.#states.has(HOLDS);
+    this.#openSlots = null;
+    if (this.openSlots !== before) this.changes++;
+  }
+
+  /** Hash of the slots in which this replica takes part, 0 = slots have never moved. */
+  get openSlots(): number {
+    if (!this.isOn) return 0;
+    this.#openSlots ??= this.#hashOpenSlots();
+    return this.#openSlots;
+  }
+
+  /** This method must be quick, because each replica calls it for each version of the map. */
+  #hashOpenSlots(): number {
+    const open = new Uint8Array(SLOTS);
+    for (let slot = 0; slot < SLOTS; slot++) if (this.#isOpenAt(slot)) open[slot] = 1;
+    return hashBytes(open);
+  }
+
+  #isOpenAt(slot: number): boolean {
+    const state = this.#states.of(slot);
+    return state === OPEN || state === HOLDS;
+  }
+
+  /** True if the state of the key's slot lets this replica vote and answer for the key. */
+  isOpen(key: Key): boolean {
+    return !this.isOn || !isDataKey(key) || this.#isOpenAt(slotOfName(key));
+  }
+
+  /** True if another group decides the key. */
+  isElsewhere(key: Key): boolean {
+    return this.stateOf(key) === ELSEWHERE;
+  }
+
+  /** One of the states of SlotStates. The cluster's own keys are in no slot. */
+  stateOf(key: Key): number {
+    return this.isOn && isDataKey(key) ? this.#states.of(slotOfName(key)) : OPEN;
+  }
+
+  /** True if this replica may vote and answer in all of these slots. */
+  isOpenIn({ first, last }: SlotInterval): boolean {
+    for (let slot = first; slot <= last; slot++) if (!this.#isOpenAt(slot)) return false;
+    return true;
+  }
+}
