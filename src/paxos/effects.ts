@@ -29,7 +29,7 @@ export interface RecordWrite {
   /** As in PLog (P31). */
   readonly votesFrom: number;
   readonly loss: number;
-  /** The key counts for DBSIZE: a client wrote it, and its newest entry is no tombstone. */
+  /** The key counts as live: a client wrote it, and its newest entry is no tombstone. */
   readonly live: boolean;
   /** Wall-clock time at which the key's newest entry expires, 0 = never (P25). */
   readonly expiryMs: number;

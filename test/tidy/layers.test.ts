@@ -1,0 +1,110 @@
+// Goal: imports run one way among the folders of src, as ARCHITECTURE.md draws them. Method: read the imports.
+import { describe, expect, it } from "vitest";
+import { COMMANDS } from "../../src/server/commands/commands.js";
+import { importsOf, lineOf, projectFiles } from "./project.js";
+
+/**
+ * The parts of a folder, from the bottom. A part imports only parts of earlier rows. "*" stands for the files that lie
+ * directly in the folder.
+ */
+const ORDERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
+  "src/": [
+    ["base"],
+    ["values"],
+    ["paxos"],
+    ["codec"],
+    ["storage", "net"],
+    ["map"],
+    ["mesh"],
+    ["replica"],
+    ["router"],
+    ["executor"],
+    ["node"],
+    ["sim", "config", "backup"],
+    ["server"],
+    ["api"],
+    ["cli", "*"],
+  ],
+  "src/replica/": [
+    ["common"],
+    ["peers"],
+    ["gate"],
+    ["loop"],
+    ["parts.ts"],
+    ["repair"],
+    ["expiry", "collection", "moves", "pages"],
+    ["stats"],
+    ["*"],
+  ],
+  "src/node/": [["*"]],
+};
+
+/** Lower folders that a folder must not know either. */
+const HIDDEN: Readonly<Record<string, readonly string[]>> = {
+  executor: ["net", "map", "mesh", "router"],
+  server: ["sim"],
+  cli: ["sim"],
+};
+
+function placeOf(path: string, folder: string): { readonly part: string; readonly row: number } {
+  const rows = ORDERS[folder] ?? [];
+  const [name = "", ...deeper] = path.slice(folder.length).split("/");
+  const part = deeper.length > 0 || rows.flat().includes(name) ? name : "*";
+  return { part, row: rows.findIndex((row) => row.includes(part)) };
+}
+
+/** Why the file `from` must not import the file `to`, or null. */
+function objection(from: string, to: string): string | null {
+  for (const folder of Object.keys(ORDERS).filter((one) => from.startsWith(one) && to.startsWith(one))) {
+    const [user, used] = [placeOf(from, folder), placeOf(to, folder)];
+    const unknown = [user, used].find(({ row }) => row < 0);
+    if (unknown !== undefined) return `give ${folder}${unknown.part} a place in layers.test.ts and in ARCHITECTURE.md`;
+    if (user.part !== used.part && (used.row >= user.row || HIDDEN[user.part]?.includes(used.part) === true)) {
+      return `${folder}${user.part} must not import ${to}; pass it in, or move what both need to a lower folder`;
+    }
+  }
+  return null;
+}
+
+const files = projectFiles();
+const sourcesIn = (folder: string) => files.filter(({ path }) => path.startsWith(folder) && path.endsWith(".ts"));
+
+describe("imports", () => {
+  it("run one way among the folders", () => {
+    const imports = sourcesIn("src/").flatMap((file) => importsOf(file, files).map((to) => ({ from: file.path, to })));
+    expect(imports.length).toBeGreaterThan(1000);
+    const findings = imports.flatMap(({ from, to }) => {
+      const text = objection(from, to.path);
+      return text === null ? [] : [`${from}:${to.line}: ${text}`];
+    });
+    expect(findings).toEqual([]);
+  });
+
+  it.each([
+    ["values", "paxos", "must not import"],
+    ["net", "storage", "must not import"],
+    ["executor", "mesh", "must not import"],
+    ["replica/gate", "replica/loop", "must not import"],
+    ["replica/stats", "replica", "must not import"],
+    ["node", "node/new", "give src/node/new a place"],
+  ])("from %s to %s are reported", (from, to, text) => {
+    expect(objection(`src/${from}/a.ts`, `src/${to}/b.ts`)).toContain(text);
+  });
+});
+
+it("src/paxos names no Redis command", () => {
+  const names = new Set(COMMANDS.map(({ name }) => name.toUpperCase()));
+  expect(names).toContain("INCR");
+  const findings = sourcesIn("src/paxos/").flatMap((file) =>
+    [...file.text.matchAll(/\b(?:[A-Z]{3,}|Redis)\b/g)]
+      .filter(([word]) => word === "Redis" || names.has(word))
+      .map(
+        ({ 0: word, index }) => `${file.path}:${lineOf(file, index)}: ${word}: what a command means belongs in values/`,
+      ),
+  );
+  expect(findings).toEqual([]);
+});
+
+it("src/node stays small: it only opens and connects the layers below it", () => {
+  expect(sourcesIn("src/node/").reduce((sum, { lines }) => sum + lines, 0)).toBeLessThan(3000);
+});
