@@ -35,3 +35,17 @@ export function uint64At(bytes: string, at: number): bigint {
   scratch.setUint32(4, uint32At(bytes, at + 4));
   return scratch.getBigUint64(0);
 }
+
+/** An integer from 0 to 2^53 in any number of bytes. */
+export function uint(value: number, bytes: number): string {
+  let text = "";
+  for (let rest = value; text.length < bytes; rest = Math.floor(rest / 256))
+    text = String.fromCharCode(rest % 256) + text;
+  return text;
+}
+
+export function uintAt(text: string, from: number, bytes: number): number {
+  let value = 0;
+  for (let at = from; at < from + bytes; at++) value = value * 256 + text.charCodeAt(at);
+  return value;
+}

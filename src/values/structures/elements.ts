@@ -1,24 +1,10 @@
 /**
- * What the data types share: numbers in sort keys, and ways to read a tree. A missing page repeats the whole run (C8),
+ * Ways to read the elements of a structure, which the data types share. A missing page repeats the whole run (C8),
  * so these functions name many missing pages at once.
  */
 import { PAGE_MISS } from "./tree.js";
 
 export type Direction = "forward" | "backward";
-
-/** An integer from 0 to 2^53 as a byte string of this length. The strings sort as the numbers do. */
-export function bigEndian(value: number, bytes: number): string {
-  let text = "";
-  for (let rest = value; text.length < bytes; rest = Math.floor(rest / 256))
-    text = String.fromCharCode(rest % 256) + text;
-  return text;
-}
-
-export function numberOf(text: string, from: number, bytes: number): number {
-  let value = 0;
-  for (let at = from; at < from + bytes; at++) value = value * 256 + text.charCodeAt(at);
-  return value;
-}
 
 /** Anything whose items have ranks. */
 export interface Ranked<Item> {

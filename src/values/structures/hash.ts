@@ -7,6 +7,7 @@
  *
  * Serial numbers give the order of insertion. They are written in LEB128: seven bits in a byte, the lowest first.
  */
+import { varint } from "./byte-string.js";
 import { areFewAnd, COMPACT_BYTES } from "./elements.js";
 import { HASH_BYTES, hashed, scanHashed, type ScanStep } from "./member-hash.js";
 import type { Element } from "./tree-range.js";
@@ -16,11 +17,6 @@ export type Field = readonly [field: string, value: string];
 
 /** Up to this size, a hash is shown in the order of insertion, as in Redis. */
 const ORDERED_FIELDS = 512;
-
-function serialText(serial: number): string {
-  if (serial < 128) return String.fromCharCode(serial);
-  return String.fromCharCode(128 + (serial % 128)) + serialText(Math.floor(serial / 128));
-}
 
 function serialBytes(stored: string): number {
   let bytes = 1;
@@ -102,8 +98,8 @@ export class Hash {
 
   #append(key: string, value: string): void {
     const tree = this.#tree;
-    const serial = tree.meta === "" ? serialText(0) : tree.meta;
+    const serial = tree.meta === "" ? varint(0) : tree.meta;
     tree.add(key, serial + value);
-    tree.meta = serialText(serialOf(serial) + 1);
+    tree.meta = varint(serialOf(serial) + 1);
   }
 }

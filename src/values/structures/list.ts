@@ -8,7 +8,8 @@
  * All numbers are big-endian. A push takes the next integer from meta, so it reads no page. An insertion takes the
  * middle between its neighbours.
  */
-import { bigEndian, chunksOf, numberOf } from "./elements.js";
+import { uint, uintAt } from "./big-endian.js";
+import { chunksOf } from "./elements.js";
 import type { Element } from "./tree-range.js";
 import type { Tree } from "./tree.js";
 
@@ -16,7 +17,7 @@ export type End = "left" | "right";
 
 const INTEGER_BYTES = 7;
 const POSITION_BYTES = 32;
-const FIRST_META = bigEndian(2 ** 52, INTEGER_BYTES).repeat(2);
+const FIRST_META = uint(2 ** 52, INTEGER_BYTES).repeat(2);
 
 /** The position in units of the smallest fraction. */
 function positionOf(element: Element | undefined): bigint {
@@ -53,12 +54,12 @@ export class List {
     const meta = tree.meta === "" ? FIRST_META : tree.meta;
     const above = meta.slice(INTEGER_BYTES);
     if (end === "left") {
-      const lowest = bigEndian(numberOf(meta, 0, INTEGER_BYTES) - 1, INTEGER_BYTES);
+      const lowest = uint(uintAt(meta, 0, INTEGER_BYTES) - 1, INTEGER_BYTES);
       tree.add(lowest, element);
       tree.meta = lowest + above;
     } else {
       tree.add(above, element);
-      tree.meta = meta.slice(0, INTEGER_BYTES) + bigEndian(numberOf(above, 0, INTEGER_BYTES) + 1, INTEGER_BYTES);
+      tree.meta = meta.slice(0, INTEGER_BYTES) + uint(uintAt(above, 0, INTEGER_BYTES) + 1, INTEGER_BYTES);
     }
   }
 

@@ -5,7 +5,7 @@
  * Names with equal hashes are neighbours in the tree, and cost nothing more. But a scan must return them in one step.
  * So the hash has a wide state: unlike with FNV or MurmurHash, one collision does not yield many more.
  */
-import { bigEndian, numberOf } from "./elements.js";
+import { uint, uintAt } from "./big-endian.js";
 import type { Element } from "./tree-range.js";
 import type { Tree } from "./tree.js";
 
@@ -65,12 +65,12 @@ export interface ScanStep<Item> {
 
 /** At least `count` of the first `size` elements of the tree, whose sort keys are `prefix` and a hashed name. */
 export function scanHashed(tree: Tree, prefix: string, size: number, cursor: number, count: number): ScanStep<Element> {
-  const rankOf = (hash: number): number => (hash < CURSORS ? tree.rank(prefix + bigEndian(hash, HASH_BYTES)) : size);
+  const rankOf = (hash: number): number => (hash < CURSORS ? tree.rank(prefix + uint(hash, HASH_BYTES)) : size);
   const from = rankOf(cursor);
   const items = tree.range(from, Math.min(size, from + count));
   const last = items.at(-1);
   if (last === undefined) return { items, cursor: 0 };
-  const next = numberOf(last[0], prefix.length, HASH_BYTES) + 1;
+  const next = uintAt(last[0], prefix.length, HASH_BYTES) + 1;
   const to = rankOf(next);
   return { items: items.concat(tree.range(from + items.length, to)), cursor: to < size ? next : 0 };
 }

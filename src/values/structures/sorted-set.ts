@@ -9,6 +9,7 @@
  * the bytes sort as the numbers do. -0 is stored as 0.
  */
 import { assert } from "../../base/assert.js";
+import { uint32 } from "./big-endian.js";
 import { areFewAnd, COMPACT_BYTES } from "./elements.js";
 import { HASH_BYTES, hashed, scanHashed, type ScanStep } from "./member-hash.js";
 import type { Element } from "./tree-range.js";
@@ -31,11 +32,7 @@ function scoreText(score: number, side: Side = "before"): string {
   const inverted = score < 0 ? -1 : 0;
   const low = ((bits.getInt32(4) ^ inverted) >>> 0) + (side === "after" ? 1 : 0);
   const high = (bits.getInt32(0) ^ (inverted | 0x8000_0000)) + (low > 0xffff_ffff ? 1 : 0);
-  return wordText(high) + wordText(low);
-}
-
-function wordText(word: number): string {
-  return String.fromCharCode(word >>> 24, (word >>> 16) & 255, (word >>> 8) & 255, word & 255);
+  return uint32(high) + uint32(low);
 }
 
 function scoreIn(text: string, from: number): number {

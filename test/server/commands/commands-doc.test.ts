@@ -10,6 +10,12 @@ import { COMMANDS } from "../../../src/server/commands/commands.js";
 
 const place = (path: string): string => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
 
+function namesOf(group: CommandSpec["group"]): string {
+  return COMMANDS.flatMap((spec) => (spec.group === group ? spec.name : []))
+    .sort()
+    .join(" ");
+}
+
 /** The commands that the server promises to have. */
 const PROMISED: readonly (readonly [topic: string, names: string])[] = [
   ["Connection", "HELLO AUTH PING ECHO SELECT QUIT RESET"],
@@ -19,9 +25,17 @@ const PROMISED: readonly (readonly [topic: string, names: string])[] = [
   ],
   ["Commands", "COMMAND COMMAND|COUNT COMMAND|DOCS COMMAND|INFO COMMAND|GETKEYS COMMAND|LIST"],
   ["Server", "INFO CONFIG|GET CONFIG|SET DBSIZE FLUSHDB FLUSHALL TIME SHUTDOWN SLOWLOG LATENCY HOTKEYS MONITOR"],
-  ["Values", "GET SET SETNX SETEX PSETEX GETSET GETDEL GETEX MGET MSET STRLEN APPEND GETRANGE SETRANGE"],
+  ["Values", "GET SET SETNX SETEX PSETEX GETSET GETDEL GETEX MGET MSET STRLEN APPEND GETRANGE SETRANGE LCS"],
   ["Numbers", "INCR INCRBY DECR DECRBY INCRBYFLOAT"],
   ["Keys", "DEL UNLINK EXISTS TYPE SCAN KEYS"],
+  ["Hashes", namesOf("hash")],
+  ["Lists", namesOf("list")],
+  ["Sets", namesOf("set")],
+  ["Sorted sets", namesOf("sorted-set")],
+  ["Sorting and sizes", "SORT SORT_RO OBJECT|ENCODING MEMORY|USAGE"],
+  ["Bitmaps", namesOf("bitmap")],
+  ["HyperLogLog", namesOf("hyperloglog")],
+  ["Places", namesOf("geo")],
   ["Deadlines", "EXPIRE PEXPIRE EXPIREAT PEXPIREAT TTL PTTL EXPIRETIME PEXPIRETIME PERSIST"],
   ["Conditions", "DELIFEQ DELEX DIGEST"],
   ["Transactions", "MULTI EXEC DISCARD WATCH UNWATCH"],

@@ -1,0 +1,137 @@
+/**
+ * A HyperLogLog sketch (Flajolet and others, 2007) in the string format of Redis, so that values can move between both.
+ *
+ *     header   "HYLL", 0 for dense or 1 for sparse, 3 unused bytes, and a cached count in 8 little-endian bytes whose
+ *              highest bit marks it as outdated
+ *     dense    16,384 registers of 6 bits, packed from the lowest bit on
+ *     sparse   runs of equal registers: 00nnnnnn and 01nnnnnn nnnnnnnn for n + 1 zeros, 1vvvvvnn for n + 1 times v + 1
+ */
+import { toByteString, toBytes } from "../../../values/structures/byte-string.js";
+
+const INDEX_BITS = 14;
+const REGISTERS = 2 ** INDEX_BITS;
+/** The bits of a hash that do not choose the register. */
+const RANK_BITS = 64 - INDEX_BITS;
+const HEADER_BYTES = 16;
+const DENSE_BYTES = HEADER_BYTES + (6 * REGISTERS) / 8;
+const MAX_SPARSE_BYTES = 3000;
+const MAX_SPARSE_REGISTER = 32;
+const DENSE = "HYLL\x00";
+const SPARSE = "HYLL\x01";
+const OUTDATED = "\0".repeat(10) + "\x80";
+
+const MULTIPLIER = 0xc6a4a7935bd1e995n;
+const SEED = 0xadc83b19n;
+const multiplied = (word: bigint): bigint => BigInt.asUintN(64, word * MULTIPLIER);
+const folded = (word: bigint): bigint => word ^ (word >> 47n);
+
+/** MurmurHash64A (Appleby) of a byte string. */
+function hashOf(element: string): bigint {
+  const padded = Buffer.from(element + "\0".repeat(7), "latin1");
+  let hash = SEED ^ multiplied(BigInt(element.length));
+  for (let at = 0; at < element.length; at += 8) {
+    const word = padded.readBigUInt64LE(at);
+    hash = multiplied(hash ^ (at + 8 <= element.length ? multiplied(folded(multiplied(word))) : word));
+  }
+  return folded(multiplied(folded(hash)));
+}
+
+/** Later terms of the two series below are smaller than the precision of a double. */
+const TERMS = 40;
+
+function sigma(x: number): number {
+  let sum = x;
+  for (let k = 1; k <= TERMS; k++) sum += x ** (2 ** k) * 2 ** (k - 1);
+  return sum;
+}
+
+function tau(x: number): number {
+  let sum = 1 - x;
+  for (let k = 1; k <= TERMS; k++) sum -= (1 - x ** (2 ** -k)) ** 2 * 2 ** -k;
+  return sum / 3;
+}
+
+export class Sketch {
+  readonly #registers = new Uint8Array(REGISTERS);
+  /** A sketch stays dense once it has been. */
+  #isDense = false;
+
+  /** Adds all that a stored sketch has counted. After a failure this sketch is useless. */
+  merge(bytes: Uint8Array): "ok" | "no-sketch" | "damaged" {
+    const form = toByteString(bytes.subarray(0, DENSE.length));
+    if (form === SPARSE && bytes.length >= HEADER_BYTES) return this.#mergeSparse(bytes) ? "ok" : "damaged";
+    if (form !== DENSE || bytes.length !== DENSE_BYTES) return "no-sketch";
+    this.#isDense = true;
+    for (let at = HEADER_BYTES, index = 0; at < DENSE_BYTES; at += 3) {
+      const four = (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8) | ((bytes[at + 2] ?? 0) << 16);
+      for (let shift = 0; shift < 24; shift += 6) this.#raise(index++, (four >> shift) & 63);
+    }
+    return "ok";
+  }
+
+  /** Returns true if the sketch has changed. */
+  add(element: string): boolean {
+    const hash = hashOf(element);
+    let rank = 1;
+    for (let rest = Number(hash >> BigInt(INDEX_BITS)); rest % 2 === 0 && rank <= RANK_BITS; rest /= 2) rank++;
+    return this.#raise(Number(BigInt.asUintN(INDEX_BITS, hash)), rank);
+  }
+
+  /** The improved raw estimator of Ertl, "New cardinality estimation algorithms for HyperLogLog sketches", 2017. */
+  estimate(): number {
+    const counts = new Uint16Array(64);
+    for (const rank of this.#registers) counts[rank] = (counts[rank] ?? 0) + 1;
+    const share = (rank: number): number => (counts[rank] ?? 0) / REGISTERS;
+    let sum = sigma(share(0)) + tau(1 - share(RANK_BITS + 1)) * 2 ** -RANK_BITS;
+    for (let rank = 1; rank <= RANK_BITS; rank++) sum += share(rank) * 2 ** -rank;
+    return Math.min(Number.MAX_SAFE_INTEGER, Math.round(REGISTERS / (2 * Math.LN2 * sum)));
+  }
+
+  encode(): Uint8Array {
+    return (this.#isDense ? null : this.#sparse()) ?? this.#dense();
+  }
+
+  #raise(index: number, rank: number): boolean {
+    if (rank <= (this.#registers[index] ?? 0)) return false;
+    this.#registers[index] = rank;
+    return true;
+  }
+
+  #mergeSparse(bytes: Uint8Array): boolean {
+    let index = 0;
+    for (let at = HEADER_BYTES; at < bytes.length && index <= REGISTERS; at++) {
+      const code = bytes[at] ?? 0;
+      if (code >= 128) for (let left = code & 3; left >= 0; left--) this.#raise(index++, ((code >> 2) & 31) + 1);
+      else index += 1 + (code < 64 ? code : (code - 64) * 256 + (bytes[++at] ?? REGISTERS));
+    }
+    return index === REGISTERS;
+  }
+
+  /** Null: the registers need the dense form. */
+  #sparse(): Uint8Array | null {
+    const registers = this.#registers;
+    let text = SPARSE + OUTDATED;
+    for (let index = 0; index < REGISTERS; index++) {
+      const rank = registers[index] ?? 0;
+      const first = index;
+      const last = Math.min(REGISTERS - 1, rank === 0 ? REGISTERS : first + 3);
+      while (index < last && registers[index + 1] === rank) index++;
+      const more = index - first;
+      if (rank > 0) text += String.fromCharCode(128 | ((rank - 1) << 2) | more);
+      else text += more < 64 ? String.fromCharCode(more) : String.fromCharCode(64 | (more >> 8), more & 255);
+      if (rank > MAX_SPARSE_REGISTER || text.length > MAX_SPARSE_BYTES) return null;
+    }
+    return toBytes(text);
+  }
+
+  #dense(): Uint8Array {
+    const bytes = new Uint8Array(DENSE_BYTES);
+    bytes.set(toBytes(DENSE + OUTDATED));
+    for (let at = HEADER_BYTES, index = 0; index < REGISTERS; ) {
+      let four = 0;
+      for (let shift = 0; shift < 24; shift += 6) four |= (this.#registers[index++] ?? 0) << shift;
+      for (let shift = 0; shift < 24; shift += 8) bytes[at++] = four >> shift;
+    }
+    return bytes;
+  }
+}
