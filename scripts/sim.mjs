@@ -1,6 +1,6 @@
-// `npm run sim`: runs simulated clusters, one per seed, in several processes. test/verification/swarm defines what happens in
-// a run. The last line of standard output is one JSON object. Exit code 1 means that a run violated something, or that a kind
-// of fault never occurred.
+// `npm run sim`: runs simulated clusters, one per seed and profile, in several processes. test/verification/searches.ts lists
+// the profiles. The last line of standard output is one JSON object. Exit code 1 means that a run violated something, or that
+// a kind of fault or operation never occurred.
 // @ts-check
 import { fork, spawnSync } from "node:child_process";
 import { availableParallelism } from "node:os";
@@ -9,8 +9,10 @@ import { Option } from "commander";
 import { alsoNamed, namesFrom, npmScript, printer, wholeNumber } from "./options.mjs";
 import { buildVerification, fromVerification, root } from "./steps.mjs";
 
-/** In a run of the swarm with this many seeds, every kind of fault must occur. */
-const SEEDS_FOR_ALL_KINDS = 200;
+/** A search passes with at most one undecided run in this many seeds. */
+const SEEDS_PER_UNDECIDED = 2000;
+/** Options that only the profiles of one group have. */
+const GROUP_OPTIONS = ["replicas", "ops", "keys", "distantMs", "inNamespace", "collects", "shrink"];
 /** Seeds that a worker gets at a time. */
 const CHUNK = 10;
 const LOG_LINES = 400;
@@ -21,6 +23,7 @@ const MAX_FAILED_SEEDS = 20;
 /**
  * @typedef {typeof import("../test/verification/swarm/index.js")} Swarm
  * @typedef {import("../test/verification/swarm/index.js").PlanOptions} PlanOptions
+ * @typedef {import("../test/verification/searches.js").Search} Search
  * @typedef {ReturnType<typeof runSeed>} SeedResult
  */
 
@@ -28,45 +31,39 @@ const isWorker = process.argv[2] === "--worker";
 if (!isWorker) buildVerification();
 /** @type {Swarm} */
 const swarm = await fromVerification("swarm/index.js");
+/** @type {typeof import("../test/verification/searches.js")} */
+const { SEARCHES, UNDECIDED } = await fromVerification("searches.js");
 
 /**
  * The result is plain data, because workers send it to their parent.
+ * @param {Search} search
  * @param {number} seed
  * @param {PlanOptions} plan
  */
-function runSeed(seed, plan, withLog = false) {
+function runSeed(search, seed, plan, withLog = false) {
   const before = process.cpuUsage();
-  const result = swarm.runPlan(swarm.drawPlan(seed, plan), { withLog });
+  const { operations, violations, traceHash, counts, virtualMs, log, hits } = search.run(seed, plan, withLog);
   const { user, system } = process.cpuUsage(before);
-  const { operations, violations, traceHash, undecided, virtualMs, forgotten, log } = result;
-  const faults = result.hits.report();
-  return {
-    seed,
-    operations,
-    violations,
-    faults,
-    traceHash,
-    undecided,
-    virtualMs,
-    forgotten,
-    log,
-    cpuUs: user + system,
-  };
+  const figures = { operations, virtualMs, cpuUs: user + system };
+  return { seed, violations, faults: hits.report(), counts, figures, traceHash, log };
 }
 
 function work() {
-  process.on("message", (/** @type {{ seeds: number[], plan: PlanOptions }} */ { seeds, plan }) => {
-    for (const seed of seeds) process.send?.(runSeed(seed, plan));
+  process.on("message", (/** @type {{ name: string, seeds: number[], plan: PlanOptions }} */ { name, seeds, plan }) => {
+    const search = SEARCHES.find((one) => one.name === name);
+    if (search === undefined) throw new Error(`there is no profile ${name}`);
+    for (const seed of seeds) process.send?.(runSeed(search, seed, plan));
     process.send?.("more");
   });
   process.send?.("more");
 }
 
 /**
+ * @param {Search} search
  * @param {{ first: number, seeds: number, jobs: number, plan: PlanOptions }} options
  * @param {(result: SeedResult) => boolean} onResult returns whether to go on
  */
-function runInWorkers({ first, seeds, jobs, plan }, onResult) {
+function runInWorkers({ name }, { first, seeds, jobs, plan }, onResult) {
   let next = first;
   let goesOn = true;
   const runWorker = () =>
@@ -82,7 +79,7 @@ function runInWorkers({ first, seeds, jobs, plan }, onResult) {
           worker.disconnect();
           return;
         }
-        worker.send({ seeds: Array.from({ length: count }, (_, i) => next + i), plan });
+        worker.send({ name, seeds: Array.from({ length: count }, (_, i) => next + i), plan });
         next += count;
       });
       worker.on("exit", (code, signal) => {
@@ -95,10 +92,11 @@ function runInWorkers({ first, seeds, jobs, plan }, onResult) {
 
 /** @returns {any} the options of the command line; `plan` has those that a run needs */
 function readOptions() {
+  const names = SEARCHES.map(({ name }) => name);
   const command = npmScript("sim", "Runs simulated clusters under faults, one per seed, and checks every answer.")
     .option("--seeds <n>", "how many seeds", wholeNumber(), 100)
     .option("--seed <s>", "the first one", wholeNumber(0), 1)
-    .addOption(new Option("--profile <name>", "which faults").choices(swarm.PROFILES).default("swarm"))
+    .option("--profile <names>", `${names.join(", ")} (default: nodes,swarm)`, namesFrom(names))
     .addOption(new Option("--engine <name>", "which store").choices(["native", "memory"]).default("native"))
     .addOption(
       new Option("--replicas <n>", "replicas; this and the next four depend on the seed unless given").choices([
@@ -121,21 +119,27 @@ function readOptions() {
   alsoNamed(command, "--in-space", "inNamespace");
   alsoNamed(command, "--story", "log");
   const { seed: first, replicas, ops: operations, ...given } = command.parse().opts();
-  const { engine, profile, clients, keys, faultyMs, distantMs, without, inNamespace, collects } = given;
-  const plan = { engine, profile, operations, clients, keys, faultyMs, distantMs, without, inNamespace, collects };
+  const { engine, clients, keys, faultyMs, distantMs, without, inNamespace, collects } = given;
+  const plan = { engine, operations, clients, keys, faultyMs, distantMs, without, inNamespace, collects };
   const drawn = Object.entries({ ...plan, replicas: replicas && Number(replicas) }).filter(
     ([, value]) => value !== undefined,
   );
-  return { ...given, first, plan: Object.fromEntries(drawn) };
+  const isForGroup = GROUP_OPTIONS.some((name) => command.opts()[name] !== undefined);
+  const wanted = given["profile"] ?? (isForGroup ? ["swarm"] : ["nodes", "swarm"]);
+  const searches = SEARCHES.filter(({ name }) => wanted.includes(name));
+  if (isForGroup && searches.some(({ runsNodes }) => runsNodes))
+    command.error("error: for whole nodes, only --engine, --clients, --faulty-ms and --without change a run");
+  return { ...given, searches, first, plan: Object.fromEntries(drawn) };
 }
 
 /**
+ * @param {Search} search
  * @param {number} seed
  * @param {PlanOptions} options
  */
-function commandOf(seed, { engine, ...plan }) {
+function commandOf({ name }, seed, { engine, ...plan }) {
   const words = swarm.planWords(engine === undefined || engine === "native" ? plan : { ...plan, engine });
-  return ["npm run sim -- --seeds 1 --seed", seed, ...words].join(" ");
+  return ["npm run sim -- --seeds 1 --seed", seed, "--profile", name, ...words].join(" ");
 }
 
 function commit() {
@@ -143,58 +147,86 @@ function commit() {
   return git.status === 0 ? { commit: git.stdout.trim() } : {};
 }
 
-async function main() {
-  const options = readOptions();
-  const { plan, seeds, first } = options;
+/**
+ * @param {Record<string, number>} sums
+ * @param {Readonly<Record<string, number>>} more
+ */
+function addTo(sums, more) {
+  for (const [name, count] of Object.entries(more)) sums[name] = (sums[name] ?? 0) + count;
+  return sums;
+}
+
+/**
+ * Runs all seeds of one profile.
+ * @param {Search} search
+ * @param {any} options
+ */
+async function runSearch(search, options) {
+  const { plan, first } = options;
   const print = printer(options.json);
-  const total = { seeds: 0, operations: 0, cpuUs: 0, undecided: 0, virtualMs: 0, forgotten: 0 };
-  /** @type {Record<string, number>} */
-  const faults = {};
+  /** @type {Record<"faults" | "counts" | "figures", Record<string, number>>} */
+  const sums = { faults: {}, counts: {}, figures: {} };
   /** @type {number[]} */
   const failed = [];
+  let [seeds, undecided] = [0, 0];
   /** @param {SeedResult} result */
-  const add = (result) => {
-    total.seeds++;
-    for (const name of /** @type {const} */ (["operations", "cpuUs", "undecided", "virtualMs", "forgotten"]))
-      total[name] += result[name];
-    for (const [kind, hits] of Object.entries(result.faults)) faults[kind] = (faults[kind] ?? 0) + hits;
-    if (result.violations.length === 0) return;
-    failed.push(result.seed);
-    print(`seed ${result.seed}:`);
-    for (const violation of result.violations) print(`  ${violation.replaceAll("\n", "\n    ")}`);
-    print(`  again: ${commandOf(result.seed, plan)}`);
+  const add = ({ seed, violations, ...result }) => {
+    if (++seeds % SEEDS_PER_PROGRESS_LINE === 0) console.error(`${new Date().toISOString()} ${seeds} seeds`);
+    for (const name of /** @type {const} */ (["faults", "counts", "figures"])) addTo(sums[name], result[name]);
+    if (violations.length === 0) return true;
+    const isUndecided = violations.every((violation) => violation.startsWith(UNDECIDED));
+    if (!isUndecided || ++undecided > options.seeds / SEEDS_PER_UNDECIDED) failed.push(seed);
+    print(`seed ${seed}:`);
+    for (const violation of violations) print(`  ${violation.replaceAll("\n", "\n    ")}`);
+    print(`  again: ${commandOf(search, seed, plan)}`);
+    return options.keepGoing || failed.length < MAX_FAILED_SEEDS;
   };
 
   let traceHash;
-  if (seeds === 1) {
-    let result = runSeed(first, plan, options.log);
+  if (options.seeds === 1) {
+    let result = runSeed(search, first, plan, options.log);
     traceHash = result.traceHash;
-    if (result.violations.length > 0 && !options.log) result = runSeed(first, plan, true);
+    if (result.violations.length > 0 && !options.log) result = runSeed(search, first, plan, true);
     for (const line of result.log.slice(options.log ? 0 : -LOG_LINES)) print(line);
     add(result);
-  } else {
-    await runInWorkers(options, (result) => {
-      add(result);
-      if (total.seeds % SEEDS_PER_PROGRESS_LINE === 0)
-        console.error(`${new Date().toISOString()} ${total.seeds} seeds, ${total.operations} operations`);
-      return options.keepGoing || failed.length < MAX_FAILED_SEEDS;
-    });
-  }
+  } else await runInWorkers(search, options, add);
   failed.sort((a, b) => a - b);
   if (options.shrink && failed[0] !== undefined) {
-    const smallest = swarm.shrink(failed[0], plan, (text) => print(`  shrinking: ${text}`));
-    print(`  smallest: ${commandOf(failed[0], smallest)}`);
+    const say = (/** @type {string} */ text) => print(`  shrinking: ${text}`);
+    const { profile: _, ...smallest } = swarm.shrink(failed[0], { ...plan, profile: search.name }, say);
+    print(`  smallest: ${commandOf(search, failed[0], smallest)}`);
   }
-  const mustMeetAll = plan.profile === "swarm" && total.seeds >= SEEDS_FOR_ALL_KINDS;
-  const missed = mustMeetAll ? swarm.kindsOf(plan).filter((kind) => faults[kind] === 0) : [];
-  for (const kind of missed) print(`fault ${kind}: never occurred in ${total.seeds} seeds`);
-  const { operations, undecided } = total;
-  const opsPerSecPerCore = Math.round(operations / (total.cpuUs / 1e6));
-  const virtualSeconds = Math.round(total.virtualMs / 1000);
-  const failedSeeds = failed.length > 0 ? { failedSeeds: failed } : {};
-  const counts = { seeds: total.seeds, operations, violations: failed.length, faults, opsPerSecPerCore, undecided };
-  const forgotten = plan.collects === true ? { forgotten: total.forgotten } : {};
-  console.log(JSON.stringify({ ...counts, ...forgotten, virtualSeconds, traceHash, ...commit(), ...failedSeeds }));
+  const missed = search.mustOccur(seeds, plan).filter((name) => !sums.faults[name] && !sums.counts[name]);
+  for (const name of missed) print(`${name}: never occurred in ${seeds} seeds of ${search.name}`);
+  return { ...sums, seeds, undecided, failed, missed, traceHash };
+}
+
+async function main() {
+  const options = readOptions();
+  /** @type {Awaited<ReturnType<typeof runSearch>>[]} */
+  const all = [];
+  for (const search of options.searches) all.push(await runSearch(search, options));
+  const sumOf = (/** @type {"faults" | "counts" | "figures"} */ name) => all.map((one) => one[name]).reduce(addTo, {});
+  const { operations = 0, cpuUs = 0, virtualMs = 0 } = sumOf("figures");
+  const { forgotten, ...counts } = sumOf("counts");
+  const [failed, missed] = [all.flatMap((one) => one.failed), all.flatMap((one) => one.missed)];
+  const summary = {
+    seeds: Math.min(...all.map(({ seeds }) => seeds)),
+    operations,
+    violations: failed.length,
+    faults: sumOf("faults"),
+    counts,
+    opsPerSecPerCore: Math.round(operations / (cpuUs / 1e6)),
+    undecided: all.reduce((sum, { undecided }) => sum + undecided, 0),
+    forgotten,
+    virtualSeconds: Math.round(virtualMs / 1000),
+    cpuSeconds: Math.round(cpuUs / 1e6),
+    traceHash: all.at(-1)?.traceHash,
+    ...commit(),
+    ...(failed.length > 0 ? { failedSeeds: failed } : {}),
+    ...(missed.length > 0 ? { missed } : {}),
+  };
+  console.log(JSON.stringify(summary));
   process.exitCode = failed.length > 0 || missed.length > 0 ? 1 : 0;
 }
 

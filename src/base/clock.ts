@@ -20,3 +20,13 @@ export interface Clock {
   /** Runs `run` once after about `ticks`. */
   after(ticks: number, run: () => void): TimerHandle;
 }
+
+/** Runs `run` again and again, with pauses of `ticks`. */
+export function every(clock: Clock, ticks: number, run: () => void): TimerHandle {
+  const again = (): void => {
+    timer = clock.after(ticks, again);
+    run();
+  };
+  let timer = clock.after(ticks, again);
+  return { cancel: () => timer.cancel() };
+}

@@ -10,11 +10,12 @@
 import { type ContactMessage, decodeContact, encodeContact } from "../codec/contact.js";
 import type { Pieces } from "../base/cursor.js";
 import type { RelayMessage } from "../codec/control.js";
-import { type DialledAddress, NodeLinks, type NodeLinksOptions, type NodeLinksSink } from "../net/node-links.js";
+import { NodeLinks, type NodeLinksOptions, type NodeLinksSink } from "../net/node-links.js";
 import type { PeerPort } from "../net/peer-port.js";
 import type { Clock, TimerHandle } from "../base/clock.js";
 import type { ClusterMapCache } from "../map/cluster-map-cache.js";
 import type { ClusterLayout, LayoutNode } from "../map/layout.js";
+import type { DialledAddress } from "../net/sockets.js";
 import { LeavingNodes } from "./leaving-nodes.js";
 import { MapSender } from "./map-sender.js";
 import { doubtAbout, judgeMap, type MapStanding } from "./map-trust.js";

@@ -11,11 +11,10 @@
  *   open      | frames                   |            |
  *   ended     | nothing; the owner was informed once
  */
-import type { Socket } from "node:net";
 import { assert } from "../base/assert.js";
+import type { Clock, TimerHandle } from "../base/clock.js";
 import type { Pieces } from "../base/cursor.js";
 import type { ReplicaId } from "../paxos/ballot.js";
-import type { ByteStream } from "./byte-stream.js";
 import {
   encodeFrame,
   encodePieces,
@@ -37,6 +36,7 @@ import {
   MAX_HANDSHAKE_BYTES,
 } from "./handshake.js";
 import type { TcpLimits } from "./options.js";
+import type { Wire, WireSink } from "./sockets.js";
 import type { Hello } from "./transport.js";
 
 const NO_PAYLOAD = new Uint8Array(0);
@@ -62,22 +62,17 @@ export interface LinkOwner {
 }
 
 interface LinkSetup {
-  readonly stream: ByteStream;
+  readonly wire: Wire;
+  readonly clock: Clock;
   /** The replica that this node connected to; null if the other side connected. */
   readonly dialled: ReplicaId | null;
   readonly attempt: number;
   readonly limits: TcpLimits;
-  /** The socket uses TLS: it is connected when the peer's certificate was accepted. */
-  readonly isSecure: boolean;
 }
 
-export class Link implements FrameReceiver {
+export class Link implements FrameReceiver, WireSink {
   readonly dialled: ReplicaId | null;
-  readonly #stream: ByteStream;
-  readonly #socket: Socket;
-  /** Frames of the present callback, which leave together at its end. */
-  #queued: Buffer[] = [];
-  #queuedBytes = 0;
+  readonly wire: Wire;
   #owner: LinkOwner;
   readonly #setup: LinkSetup;
   readonly #parser: FrameParser;
@@ -85,7 +80,7 @@ export class Link implements FrameReceiver {
   /**
    * At first the timeout of the handshake. After a refusal, it limits the time in which the peer can read the reason.
    */
-  #timer: NodeJS.Timeout | null = null;
+  #timer: TimerHandle | null = null;
   #greeting: Greeting | null = null;
   #hasReceived = false;
   #hasSent = false;
@@ -95,43 +90,33 @@ export class Link implements FrameReceiver {
   constructor(setup: LinkSetup, owner: LinkOwner) {
     this.dialled = setup.dialled;
     this.#setup = setup;
-    this.#stream = setup.stream;
-    this.#socket = setup.stream.socket;
+    this.wire = setup.wire;
     this.#owner = owner;
     this.#parser = new FrameParser(this, MAX_HANDSHAKE_BYTES);
-    const socket = this.#socket;
-    socket.setNoDelay(true);
-    setup.stream.onBytes = (piece) => this.#onData(piece);
-    socket.on("error", (error) =>
-      this.#end({ reason: error.message === "" ? error.name : error.message, refused: false }, null),
-    );
-    socket.on("end", () => this.#end({ reason: "the peer closed the connection", refused: false }, null));
-    socket.on("close", () => {
-      this.#end({ reason: "the connection closed", refused: false }, null);
-      this.#stopTimer();
-      this.#owner.onGone(this);
-    });
-    this.#timer = setTimeout(
-      () => this.refuse(`no handshake within ${setup.limits.handshakeMs} ms`),
-      setup.limits.handshakeMs,
-    );
-    if (setup.dialled === null) {
-      this.#state = "greeting";
-    } else {
-      socket.once(setup.isSecure ? "secureConnect" : "connect", () => {
-        if (this.#state !== "dialling") return;
-        this.#state = "greeting";
-        this.#write(encodeFrame(FRAME_HELLO, encodeGreeting(this.#owner.hello(), setup.attempt)));
-      });
-    }
+    const { handshakeMs } = setup.limits;
+    this.#timer = setup.clock.after(handshakeMs, () => this.refuse(`no handshake within ${handshakeMs} ms`));
+    if (setup.dialled === null) this.#state = "greeting";
+    this.wire.attach(this);
+  }
+
+  onConnected(): void {
+    if (this.#state !== "dialling") return;
+    this.#state = "greeting";
+    this.#write(encodeFrame(FRAME_HELLO, encodeGreeting(this.#owner.hello(), this.#setup.attempt)));
+  }
+
+  onBroken(reason: string): void {
+    this.cut(reason);
+  }
+
+  onClosed(): void {
+    this.cut("the connection closed");
+    this.#timer?.cancel();
+    this.#owner.onGone(this);
   }
 
   setOwner(owner: LinkOwner): void {
     this.#owner = owner;
-  }
-
-  get socket(): Socket {
-    return this.#socket;
   }
 
   /** The other side's greeting; null before it arrived. */
@@ -159,7 +144,7 @@ export class Link implements FrameReceiver {
     let length = 0;
     for (const piece of payload) length += piece.length;
     if (this.#state !== "open" || length > limits.maxFrameBytes) return false;
-    const waiting = this.#stream.waitingBytes + this.#queuedBytes;
+    const waiting = this.wire.waitingBytes;
     if (waiting > mostWaiting || waiting + length + FRAME_OVERHEAD > limits.outboxBytes) return false;
     for (const part of encodePieces(FRAME_DATA, payload)) this.#write(part);
     return true;
@@ -185,7 +170,7 @@ export class Link implements FrameReceiver {
       return;
     }
     this.#hasReceived = false;
-    if (!this.#hasSent && this.#stream.waitingBytes === 0) this.#write(encodeFrame(FRAME_KEEPALIVE, NO_PAYLOAD));
+    if (!this.#hasSent && this.wire.waitingBytes === 0) this.#write(encodeFrame(FRAME_KEEPALIVE, NO_PAYLOAD));
     this.#hasSent = false;
   }
 
@@ -225,52 +210,37 @@ export class Link implements FrameReceiver {
 
   #open(): void {
     assert(this.#greeting !== null, "a link opens after the other side's hello");
-    this.#stopTimer();
+    this.#timer?.cancel();
     this.#state = "open";
     this.#parser.setMaxPayload(this.#setup.limits.maxFrameBytes);
     this.#owner.onOpen(this, this.#greeting.hello);
   }
 
-  #onData(piece: Buffer): void {
+  onBytes(piece: Buffer): void {
     if (this.#state === "ended") return;
     this.#hasReceived = true;
     const problem = this.#parser.push(piece);
     if (problem !== null) this.refuse(problem);
   }
 
-  /** Everything that is written during one callback leaves with one system call. */
   #write(frame: Buffer): void {
     this.#hasSent = true;
-    if (this.#queued.length === 0) process.nextTick(this.#flush);
-    this.#queued.push(frame);
-    this.#queuedBytes += frame.length;
+    this.wire.write(frame);
   }
-
-  readonly #flush = (): void => {
-    const frames = this.#queued;
-    this.#queued = [];
-    this.#queuedBytes = 0;
-    this.#stream.writeAll(frames);
-  };
 
   #end(end: LinkEnd, goodbye: Buffer | null): void {
     if (this.#state === "ended") return;
     const connected = this.#state !== "dialling";
     this.#state = "ended";
-    this.#stopTimer();
+    this.#timer?.cancel();
     if (goodbye === null || !connected) {
-      this.#socket.destroy();
+      this.wire.destroy();
     } else {
-      this.#flush();
+      this.wire.write(goodbye);
       // Data that still arrives is read and discarded. Closing a socket with unread bytes would discard the reason.
-      this.#socket.end(goodbye);
-      this.#timer = setTimeout(() => this.#socket.destroy(), this.#setup.limits.lingerMs);
+      this.wire.end();
+      this.#timer = this.#setup.clock.after(this.#setup.limits.lingerMs, () => this.wire.destroy());
     }
     this.#owner.onEnded(this, end);
-  }
-
-  #stopTimer(): void {
-    if (this.#timer !== null) clearTimeout(this.#timer);
-    this.#timer = null;
   }
 }

@@ -4,13 +4,14 @@
  * opaque.
  */
 import { assert } from "../base/assert.js";
+import { every, type TimerHandle } from "../base/clock.js";
 import type { Pieces } from "../base/cursor.js";
 import type { Random } from "../base/random.js";
 import type { Greeting } from "./handshake.js";
-import { Link, type LinkEnd } from "./link.js";
+import type { Link, LinkEnd } from "./link.js";
 import type { GroupTransport, PeerPort } from "./peer-port.js";
-import { dialPeer, judgeCertificate } from "./peer-tls.js";
 import { Refusals } from "./refusals.js";
+import type { DialledAddress } from "./sockets.js";
 import type { Hello } from "./transport.js";
 import { PROTOCOL_VERSION } from "../base/levels.js";
 
@@ -18,11 +19,6 @@ import { PROTOCOL_VERSION } from "../base/levels.js";
 const NO_GROUP = 0xffff_ffff;
 /** Nodes that can be connected at a time. */
 const MAX_PEERS = 1024;
-
-export interface DialledAddress {
-  readonly host: string;
-  readonly port: number;
-}
 
 export interface NodeLinksSink {
   /** The first connection with the node `nodeId` is open. */
@@ -46,7 +42,7 @@ export interface NodeLinksOptions {
 interface Target {
   readonly address: DialledAddress;
   link: Link | null;
-  timer: NodeJS.Timeout | null;
+  timer: TimerHandle | null;
   failures: number;
 }
 
@@ -61,7 +57,7 @@ export class NodeLinks implements GroupTransport {
   readonly #open = new Map<string, Link[]>();
   readonly #links = new Set<Link>();
   readonly #refusals: Refusals;
-  #heart: NodeJS.Timeout | null = null;
+  #heart: TimerHandle | null = null;
   #attempts = 0;
   #isClosed = false;
 
@@ -70,13 +66,18 @@ export class NodeLinks implements GroupTransport {
     this.#port = port;
     this.#sink = sink;
     const { unauthenticatedReports, reportWindowMs } = port.limits;
-    this.#refusals = new Refusals((_peer, reason) => sink.onRefused(reason), unauthenticatedReports, reportWindowMs);
+    this.#refusals = new Refusals(
+      (_peer, reason) => sink.onRefused(reason),
+      port.clock,
+      unauthenticatedReports,
+      reportWindowMs,
+    );
   }
 
   start(listening: (error: Error | null) => void): void {
-    this.#heart = setInterval(() => {
+    this.#heart = every(this.#port.clock, this.#port.limits.keepaliveMs, () => {
       for (const link of this.#links) link.beat();
-    }, this.#port.limits.keepaliveMs);
+    });
     this.#port.join(this, (error) => {
       if (!this.#isClosed) listening(error);
     });
@@ -88,7 +89,7 @@ export class NodeLinks implements GroupTransport {
     for (const [name, target] of [...this.#targets]) {
       if (wanted.has(name)) continue;
       this.#targets.delete(name);
-      if (target.timer !== null) clearTimeout(target.timer);
+      target.timer?.cancel();
       target.link?.cut("this connection is not needed any more");
     }
     for (const [name, address] of wanted) {
@@ -101,23 +102,15 @@ export class NodeLinks implements GroupTransport {
 
   #connect(target: Target): void {
     if (this.#isClosed) return;
-    const { host, port } = target.address;
-    const { tls, limits } = this.#port;
-    const stream = dialPeer(tls, host, port);
     // The other side of such a connection has no replica number. `dialled` only has to be a number, which marks this
     // side as the one that connects.
-    target.link = new Link({ stream, dialled: 0, attempt: ++this.#attempts, limits, isSecure: tls !== null }, this);
+    target.link = this.#port.dial(target.address, 0, ++this.#attempts, this);
     this.#links.add(target.link);
   }
 
   #connectLater(target: Target): void {
-    const { backoffFirstMs, backoffLastMs } = this.#port.limits;
-    const longest = Math.min(backoffLastMs, backoffFirstMs * 2 ** Math.min(target.failures++, 20));
-    const delayMs = longest / 2 + this.#options.random.below(Math.ceil(longest / 2) + 1);
-    target.timer = setTimeout(() => {
-      target.timer = null;
-      this.#connect(target);
-    }, delayMs);
+    const delayMs = this.#port.backoffMs(target.failures++, this.#options.random);
+    target.timer = this.#port.clock.after(delayMs, () => this.#connect(target));
   }
 
   /** Returns false if the frame was dropped: the node is not connected, or too many bytes wait for it. */
@@ -138,7 +131,7 @@ export class NodeLinks implements GroupTransport {
     for (const link of this.#links) link.cut("this node is closing");
     if (this.#heart === null) done();
     else {
-      clearInterval(this.#heart);
+      this.#heart.cancel();
       this.#port.leave(this, done);
     }
   }
@@ -157,7 +150,7 @@ export class NodeLinks implements GroupTransport {
       return `cluster id ${JSON.stringify(hello.clusterId.slice(0, 64))}, expected ${JSON.stringify(clusterId)}`;
     if (hello.group !== NO_GROUP) return `group ${hello.group} has no replica here`;
     if (hello.nodeId === nodeId) return `this node is ${nodeId} too; each node needs its own id`;
-    return this.#port.tls === null ? null : judgeCertificate(link.socket, hello);
+    return link.wire.judge(hello);
   }
 
   adopt(link: Link): void {

@@ -67,14 +67,6 @@ export interface PeerTls {
   readonly ca: Buffer;
 }
 
-/** Where a node listens for its peers, for one group or for several. */
-export interface PortOptions {
-  readonly listen: { readonly host: string; readonly port: number };
-  readonly limits?: Partial<TcpLimits>;
-  /** Without it, nodes use plain TCP. */
-  readonly tls?: PeerTls;
-}
-
 export interface GroupOptions {
   readonly self: ReplicaId;
   /** All nodes of the group, this one included. */

@@ -1,16 +1,16 @@
 /**
  * The port where a node listens for its peers, shared by the replicas of all its groups. The peer's Hello names the
- * group, and that group's transport owns the connection from then on. This file owns the listening socket, TLS, and the
+ * group, and that group's transport owns the connection from then on. This file owns the
  * limit for connections without a handshake.
  */
-import { createServer, type Server, type Socket } from "node:net";
-import type { Server as SecureServer } from "node:tls";
 import { assert } from "../base/assert.js";
-import { ByteStream } from "./byte-stream.js";
+import type { Clock } from "../base/clock.js";
+import type { Random } from "../base/random.js";
+import type { ReplicaId } from "../paxos/ballot.js";
 import type { Greeting } from "./handshake.js";
 import { Link, type LinkEnd, type LinkOwner } from "./link.js";
-import { DEFAULT_LIMITS, type PeerTls, type PortOptions, type TcpLimits } from "./options.js";
-import { createSecureServer, secureContextOf } from "./peer-tls.js";
+import { DEFAULT_LIMITS, type TcpLimits } from "./options.js";
+import type { Acceptor, DialledAddress, Sockets, Wire } from "./sockets.js";
 import type { Hello } from "./transport.js";
 
 /** The transport of one group, as its port uses it. */
@@ -24,12 +24,10 @@ export interface GroupTransport extends LinkOwner {
   adopt(link: Link): void;
 }
 
-export class PeerPort implements LinkOwner {
+export class PeerPort implements LinkOwner, Acceptor {
   readonly limits: TcpLimits;
-  readonly #options: PortOptions;
-  readonly #server: Server;
-  #secure: SecureServer | null = null;
-  #tls: PeerTls | null;
+  readonly clock: Clock;
+  readonly #sockets: Sockets;
   readonly #groups = new Map<number, GroupTransport>();
   /** Incoming connections whose sockets are still open, whoever owns them. */
   readonly #links = new Set<Link>();
@@ -37,43 +35,22 @@ export class PeerPort implements LinkOwner {
   /** Callbacks for the result of listening. */
   #waiting: ((error: Error | null) => void)[] = [];
 
-  constructor(options: PortOptions) {
-    this.#options = options;
-    this.limits = { ...DEFAULT_LIMITS, ...options.limits };
-    this.#tls = options.tls ?? null;
-    const onSocket = (socket: Socket): void => this.#onSocket(socket);
-    if (this.#tls === null) {
-      this.#server = createServer({ pauseOnConnect: true }, onSocket);
-    } else {
-      const secure = createSecureServer(this.#tls, this.limits.handshakeMs, onSocket);
-      secure.on("tlsClientError", (error, socket) => {
-        socket.destroy();
-        this.#reportUnauthenticated(`TLS handshake with a client failed: ${error.message}`);
-      });
-      this.#server = secure;
-      this.#secure = secure;
-    }
-    this.#server.on("error", (error) => {
-      if (this.#listening === "soon") this.#reportListening(error);
-      else this.#reportUnauthenticated(`listening: ${error.message}`);
-    });
+  constructor(sockets: Sockets, clock: Clock, limits: Partial<TcpLimits> = {}) {
+    this.#sockets = sockets;
+    this.clock = clock;
+    this.limits = { ...DEFAULT_LIMITS, ...limits };
   }
 
-  get tls(): PeerTls | null {
-    return this.#tls;
+  dial(address: DialledAddress, dialled: ReplicaId, attempt: number, owner: LinkOwner): Link {
+    const { clock, limits } = this;
+    return new Link({ wire: this.#sockets.dial(address), clock, dialled, attempt, limits }, owner);
   }
 
-  /** Applies to new connections; open ones stay. Throws if certificate and key do not belong together. */
-  renewCertificates(tls: PeerTls): void {
-    assert(this.#secure !== null, "TLS cannot be enabled after the start");
-    this.#secure.setSecureContext(secureContextOf(tls));
-    this.#tls = tls;
-  }
-
-  /** The port number; 0 before the node listens. */
-  get port(): number {
-    const address = this.#server.address();
-    return address === null || typeof address === "string" ? 0 : address.port;
+  /** The pause before the next attempt to connect. */
+  backoffMs(failures: number, random: Random): number {
+    const { backoffFirstMs, backoffLastMs } = this.limits;
+    const longest = Math.min(backoffLastMs, backoffFirstMs * 2 ** Math.min(failures, 20));
+    return longest / 2 + random.below(Math.ceil(longest / 2) + 1);
   }
 
   /**
@@ -83,24 +60,18 @@ export class PeerPort implements LinkOwner {
   join(transport: GroupTransport, listening: (error: Error | null) => void): void {
     assert(!this.#groups.has(transport.group), "one transport per group");
     this.#groups.set(transport.group, transport);
-    // `maxConnections` also counts connections in their TLS handshake, which are not links yet.
-    if (this.#secure !== null) this.#secure.maxConnections = 2 * this.#mostLinks();
+    this.#sockets.limit(2 * this.#mostLinks());
     if (this.#listening === "yes") {
-      queueMicrotask(() => listening(null));
+      this.clock.defer(() => listening(null));
       return;
     }
     this.#waiting.push(listening);
     if (this.#listening === "soon") return;
     this.#listening = "soon";
-    this.#server.listen(this.#options.listen, () => {
-      this.#listening = "yes";
-      this.#reportListening(null);
+    this.#sockets.listen(this, (error) => {
+      this.#listening = error === null ? "yes" : "no";
+      for (const waiting of this.#waiting.splice(0)) waiting(error);
     });
-  }
-
-  #reportListening(error: Error | null): void {
-    if (error !== null) this.#listening = "no";
-    for (const listening of this.#waiting.splice(0)) listening(error);
   }
 
   /** Called by a transport that has ended its links. The port closes with the last group. */
@@ -112,7 +83,7 @@ export class PeerPort implements LinkOwner {
     }
     for (const link of this.#links) link.cut("this node is closing");
     this.#listening = "no";
-    this.#server.close(() => done());
+    this.#sockets.close(done);
   }
 
   #mostLinks(): number {
@@ -121,22 +92,20 @@ export class PeerPort implements LinkOwner {
     return this.limits.halfOpen + peers;
   }
 
-  #onSocket(socket: Socket): void {
+  onWire(wire: Wire): void {
     if (this.#groups.size === 0) {
-      socket.destroy();
+      wire.destroy();
       return;
     }
     if (this.#links.size >= this.#mostLinks()) {
-      socket.destroy();
-      this.#reportUnauthenticated("too many connections without a handshake");
+      wire.destroy();
+      this.onProblem("too many connections without a handshake");
       return;
     }
-    const isSecure = this.#tls !== null;
-    const stream = isSecure ? ByteStream.over(socket) : ByteStream.accept(socket);
-    this.#links.add(new Link({ stream, dialled: null, attempt: 0, limits: this.limits, isSecure }, this));
+    this.#links.add(new Link({ wire, clock: this.clock, dialled: null, attempt: 0, limits: this.limits }, this));
   }
 
-  #reportUnauthenticated(reason: string): void {
+  onProblem(reason: string): void {
     const [first] = this.#groups.values();
     first?.onUnauthenticated(reason);
   }
@@ -165,7 +134,7 @@ export class PeerPort implements LinkOwner {
   }
 
   onEnded(_link: Link, end: LinkEnd): void {
-    if (end.refused) this.#reportUnauthenticated(end.reason);
+    if (end.refused) this.onProblem(end.reason);
   }
 
   onGone(link: Link): void {

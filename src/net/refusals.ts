@@ -4,23 +4,26 @@
  * a window.
  */
 import { assert } from "../base/assert.js";
+import type { Clock, TimerHandle } from "../base/clock.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 
 type Report = (peer: ReplicaId | -1, reason: string) => void;
 
 export class Refusals {
   readonly #report: Report;
+  readonly #clock: Clock;
   readonly #bound: number;
   readonly #windowMs: number;
   /** Indexed by replica + 1; unauthenticated clients are at 0. */
   readonly #counts: number[] = [];
   readonly #last: string[] = [];
   #leftOut = 0;
-  #timer: NodeJS.Timeout | null = null;
+  #timer: TimerHandle | null = null;
 
-  constructor(report: Report, bound: number, windowMs: number) {
+  constructor(report: Report, clock: Clock, bound: number, windowMs: number) {
     assert(bound >= 1, "at least one report in a window");
     this.#report = report;
+    this.#clock = clock;
     this.#bound = bound;
     this.#windowMs = windowMs;
   }
@@ -29,7 +32,7 @@ export class Refusals {
     const at = peer + 1;
     if (peer !== -1 && this.#last[at] === reason) return;
     this.#last[at] = reason;
-    this.#timer ??= setTimeout(() => this.#endWindow(), this.#windowMs);
+    this.#timer ??= this.#clock.after(this.#windowMs, () => this.#endWindow());
     const count = (this.#counts[at] ?? 0) + 1;
     this.#counts[at] = count;
     if (count > this.#bound) this.#leftOut++;
@@ -42,7 +45,7 @@ export class Refusals {
   }
 
   close(): void {
-    if (this.#timer !== null) clearTimeout(this.#timer);
+    this.#timer?.cancel();
     this.#timer = null;
   }
 

@@ -7,13 +7,13 @@
  * `disconnect` calls onClosed before it returns. After `close` only `done` is called.
  */
 import { assert } from "../base/assert.js";
+import { every, type TimerHandle } from "../base/clock.js";
 import type { Pieces } from "../base/cursor.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import { judgeHello, judgeVersion, type Greeting } from "./handshake.js";
-import { Link, type LinkEnd } from "./link.js";
+import type { Link, LinkEnd } from "./link.js";
 import type { GroupOptions, PeerAddress, TcpLimits } from "./options.js";
 import type { GroupTransport, PeerPort } from "./peer-port.js";
-import { dialPeer, judgeCertificate } from "./peer-tls.js";
 import { Refusals } from "./refusals.js";
 import type { Hello, Transport, TransportSink } from "./transport.js";
 import { OLDEST_PROTOCOL_VERSION } from "../base/levels.js";
@@ -24,7 +24,7 @@ interface Peer {
   link: Link | null;
   /** A connection attempt. */
   dial: Link | null;
-  timer: NodeJS.Timeout | null;
+  timer: TimerHandle | null;
   /** Attempts since the last stable connection. */
   failures: number;
 }
@@ -33,7 +33,7 @@ interface Started {
   readonly sink: TransportSink;
   hello: Hello;
   readonly refusals: Refusals;
-  readonly heart: NodeJS.Timeout;
+  readonly heart: TimerHandle;
 }
 
 export class TcpTransport implements Transport, GroupTransport {
@@ -83,8 +83,13 @@ export class TcpTransport implements Transport, GroupTransport {
     this.#started = {
       sink,
       hello,
-      refusals: new Refusals(report, this.#limits.unauthenticatedReports, this.#limits.reportWindowMs),
-      heart: setInterval(() => this.#beat(), this.#limits.keepaliveMs),
+      refusals: new Refusals(
+        report,
+        this.#port.clock,
+        this.#limits.unauthenticatedReports,
+        this.#limits.reportWindowMs,
+      ),
+      heart: every(this.#port.clock, this.#limits.keepaliveMs, () => this.#beat()),
     };
     this.#port.join(this, (error) => {
       if (this.#closed) return;
@@ -128,11 +133,11 @@ export class TcpTransport implements Transport, GroupTransport {
     assert(!this.#closed, "a transport is closed once");
     this.#closed = true;
     if (this.#started !== null) {
-      clearInterval(this.#started.heart);
+      this.#started.heart.cancel();
       this.#started.refusals.close();
     }
     for (const peer of this.#peers.values()) {
-      if (peer.timer !== null) clearTimeout(peer.timer);
+      peer.timer?.cancel();
       peer.timer = null;
     }
     for (const link of this.#links) link.cut("this node is closing");
@@ -153,24 +158,13 @@ export class TcpTransport implements Transport, GroupTransport {
     const started = this.#started;
     if (this.#closed || started === null || peer.address.replica > this.#options.self) return;
     assert(peer.link === null && peer.dial === null, "one connection per pair");
-    this.#attempts++;
-    const { host, port } = peer.address;
-    const { tls } = this.#port;
-    const stream = dialPeer(tls, host, port);
-    const [dialled, attempt, limits, isSecure] = [peer.address.replica, this.#attempts, this.#limits, tls !== null];
-    peer.dial = new Link({ stream, dialled, attempt, limits, isSecure }, this);
+    peer.dial = this.#port.dial(peer.address, peer.address.replica, ++this.#attempts, this);
     this.#links.add(peer.dial);
   }
 
   #dialLater(peer: Peer): void {
-    const { backoffFirstMs, backoffLastMs } = this.#limits;
-    const longest = Math.min(backoffLastMs, backoffFirstMs * 2 ** Math.min(peer.failures, 20));
-    peer.failures++;
-    const delay = longest / 2 + this.#options.random.below(Math.ceil(longest / 2) + 1);
-    peer.timer = setTimeout(() => {
-      peer.timer = null;
-      this.#dial(peer);
-    }, delay);
+    const delayMs = this.#port.backoffMs(peer.failures++, this.#options.random);
+    peer.timer = this.#port.clock.after(delayMs, () => this.#dial(peer));
   }
 
   #beat(): void {
@@ -183,7 +177,7 @@ export class TcpTransport implements Transport, GroupTransport {
     const refusal =
       judgeHello(greeting.hello, started.hello, this.#nodes(), link.dialled) ??
       judgeVersion(greeting.hello, this.#requiredVersion);
-    const foreign = this.#port.tls === null ? null : judgeCertificate(link.socket, greeting.hello);
+    const foreign = link.wire.judge(greeting.hello);
     return refusal ?? foreign ?? this.#conflict(greeting);
   }
 

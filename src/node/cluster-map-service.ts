@@ -6,8 +6,10 @@
  * Each version names the group in which the next version is written. When that home changes, a node first copies the
  * present version to the new home, before any further change (M13).
  */
-import type { Logger } from "pino";
+import type { Clock, TimerHandle } from "../base/clock.js";
 import { clusterMapKey } from "../base/key.js";
+import type { Random } from "../base/random.js";
+import { runTask, type Task, waitFor } from "../base/task.js";
 import {
   type ClusterMap,
   completeReplacement,
@@ -24,12 +26,13 @@ import {
   withOwnAddresses,
   withReplacement,
 } from "../map/index.js";
+import { IGNORE_REPLIES } from "../values/keys.js";
+import type { Log } from "./log.js";
 import { type AskProgress, MoveService } from "./move-service.js";
 import { homeOf } from "../map/slot-map.js";
 import type { ClusterMapCache } from "./index.js";
-import { readKey, writeKey } from "./promises.js";
 import type { KeyService } from "../replica/service.js";
-import { type Condition, NO_EXPIRY, type WriteOutcome } from "../values/operation.js";
+import { type Condition, NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../values/operation.js";
 
 /**
  * Interval at which the map is read. These reads find changes that no peer announced, because the node that made them
@@ -60,7 +63,9 @@ export interface ClusterMapServiceParts {
   readonly requestMs: number;
   /** If this function is missing, this node coordinates no moves of slots. */
   readonly askProgress?: AskProgress;
-  readonly log: Logger;
+  readonly log: Log;
+  readonly clock: Clock;
+  readonly random: Random;
 }
 
 /** The map was not changed, or the outcome is unknown. The message is for operators. */
@@ -75,6 +80,10 @@ export class MapError extends Error {
   }
 }
 
+/** Returns the next version of the map, the same object to leave it, or a text that says why it is not possible. */
+type Edit = (map: ClusterMap) => ClusterMap | string;
+type OnChanged = (result: ClusterMap | MapError) => void;
+
 /** What a group stores as the cluster map. */
 interface FoundMap {
   readonly group: number;
@@ -88,11 +97,11 @@ type StoredMap = FoundMap & { readonly map: ClusterMap };
 
 export class ClusterMapService {
   /** Why a node must not leave its groups now, or null. The server sets this function. */
-  whyNeeded: (nodeId: string) => Promise<string | null> = () => Promise.resolve(null);
+  whyNeeded: (nodeId: string, done: (reason: string | null) => void) => void = (_nodeId, done) => done(null);
   readonly #parts: ClusterMapServiceParts;
-  #timer: NodeJS.Timeout | null = null;
+  #timer: TimerHandle | null = null;
   /** Timer for the second step of a replacement. */
-  #replacing: NodeJS.Timeout | null = null;
+  #replacing: TimerHandle | null = null;
   readonly #moves: MoveService | null;
   #isClosed = false;
   #known: ClusterMap;
@@ -104,10 +113,9 @@ export class ClusterMapService {
     this.#parts = parts;
     this.#known = firstMap(parts.placement);
     this.#home = homeOf(this.map);
-    const { askProgress, nodeId, service, log } = parts;
+    const { askProgress, service } = parts;
     const isReachable = service.isReachable.bind(service);
-    this.#moves =
-      askProgress === undefined ? null : new MoveService({ map: this, nodeId, isReachable, askProgress, log });
+    this.#moves = askProgress === undefined ? null : new MoveService({ ...parts, map: this, isReachable, askProgress });
   }
 
   start(): void {
@@ -117,14 +125,14 @@ export class ClusterMapService {
     });
     this.#planReplacement();
     this.#moves?.start();
-    void this.#refreshPeriodically();
+    this.#refreshPeriodically();
   }
 
   close(): void {
     this.#isClosed = true;
     this.#moves?.close();
-    if (this.#timer !== null) clearTimeout(this.#timer);
-    if (this.#replacing !== null) clearTimeout(this.#replacing);
+    this.#timer?.cancel();
+    this.#replacing?.cancel();
   }
 
   #isHolder(): boolean {
@@ -149,39 +157,39 @@ export class ClusterMapService {
     return this.#parts.mapCache.isDrained(nodeId);
   }
 
-  /** Marks a node as drained, or removes the mark. Rejects with a MapError. */
-  async drain(nodeId: string, on: boolean): Promise<ClusterMap> {
-    if (!this.map.groups.some(({ members }) => members.includes(nodeId))) {
-      throw new MapError(`there is no node ${nodeId} in this cluster`);
-    }
-    return this.change((map) => withDrained(map, nodeId, on));
+  /** Marks a node as drained, or removes the mark. */
+  drain(nodeId: string, on: boolean, done: OnChanged): void {
+    const isMember = this.map.groups.some(({ members }) => members.includes(nodeId));
+    if (isMember) this.change((map) => withDrained(map, nodeId, on), done);
+    else this.#parts.clock.defer(() => done(new MapError(`there is no node ${nodeId} in this cluster`)));
   }
 
   /**
    * Orders that `by` takes the place of `nodeId`. The members of the map's home complete the replacement as soon as the
-   * old node has answered its clients. Rejects with a MapError.
+   * old node has answered its clients.
    */
-  async replace(nodeId: string, by: MapNode): Promise<ClusterMap> {
-    return this.change((map) => withReplacement(map, this.#parts, nodeId, by));
+  replace(nodeId: string, by: MapNode, done: OnChanged): void {
+    this.change((map) => withReplacement(map, this.#parts, nodeId, by), done);
   }
 
-  /**
-   * Changes the map: `edit` returns the next version of the newest one, the same object to leave it, or a text that
-   * says why it is not possible. It may be called repeatedly. Rejects with a MapError.
-   */
-  async change(edit: (map: ClusterMap) => ClusterMap | string): Promise<ClusterMap> {
+  /** Changes the newest map. `edit` may be called repeatedly, and `done` is called once, later. */
+  change(edit: Edit, done: OnChanged): void {
+    runTask(this.#parts.clock, caught(this.#change(edit)), done);
+  }
+
+  *#change(edit: Edit): Task<ClusterMap> {
     for (let tries = 0; tries < MAX_TRIES; tries++) {
       // Clients can wait for a change while slots move. So the first try skips the read if this node seems to have the
       // newest version. If the version is outdated, the conditional write fails, and the next try reads.
       const recent = tries === 0 && this.#stored?.map.version === this.map.version ? this.#stored : null;
-      const now = recent ?? (await this.#read());
+      const now = recent ?? (yield* this.#read());
       if (typeof now === "string") throw new MapError(now);
       const edited = edit(now.map);
       if (recent !== null && (typeof edited === "string" || edited === recent.map)) continue;
       if (typeof edited === "string") throw new MapError(edited);
       if (edited === now.map) return edited;
       const next = { ...edited, version: now.map.version + 1 };
-      const outcome = await this.#write(next, now);
+      const outcome = yield* this.#write(next, now);
       if (outcome.status === "ok") return next;
       const problem = problemOf(outcome);
       if (problem !== null) throw new MapError(problem);
@@ -201,7 +209,7 @@ export class ClusterMapService {
   #planReplacement(): void {
     const { nodeId, requestMs, service } = this.#parts;
     const { replacement } = this.map;
-    if (this.#replacing !== null) clearTimeout(this.#replacing);
+    this.#replacing?.cancel();
     this.#replacing = null;
     if (replacement === undefined || this.#isClosed) return;
     const rank = mapHolders(this.map)
@@ -213,21 +221,21 @@ export class ClusterMapService {
   }
 
   #replaceAfter(ms: number, replacement: Replacement): void {
-    const timer = setTimeout(() => {
-      void this.#completeReplacement(replacement).then((isDone) => {
+    const { clock } = this.#parts;
+    const timer = clock.after(ms, () => {
+      runTask(clock, this.#completeReplacement(replacement), (isDone) => {
         // A newer map may have come meanwhile, with a timer of its own.
         if (!isDone && this.#replacing === timer && !this.#isClosed) this.#replaceAfter(TURN_MS, replacement);
       });
-    }, ms);
-    timer.unref();
+    });
     this.#replacing = timer;
   }
 
-  async #completeReplacement(replacement: Replacement): Promise<boolean> {
+  *#completeReplacement(replacement: Replacement): Task<boolean> {
     if (!this.#areReachable(replacement)) return false;
     try {
-      if ((await this.whyNeeded(replacement.node)) !== null) return false;
-      await this.change((map) => (map.replacement?.by === replacement.by ? completeReplacement(map) : map));
+      if ((yield* waitFor((done) => this.whyNeeded(replacement.node, done))) !== null) return false;
+      yield* this.#change((map) => (map.replacement?.by === replacement.by ? completeReplacement(map) : map));
       return true;
     } catch (error) {
       this.#parts.log.warn({ error: String(error) }, "a machine could not be replaced yet; it is tried again");
@@ -245,11 +253,12 @@ export class ClusterMapService {
     return [...neighbours, by].every((id) => id === node || id === nodeId || service.isReachable(id));
   }
 
-  async #refreshPeriodically(): Promise<void> {
-    const isKnown = !this.#isHolder() || (await this.#refresh());
-    if (this.#isClosed) return;
-    this.#timer = setTimeout(() => void this.#refreshPeriodically(), isKnown ? REFRESH_MS : RETRY_MS);
-    this.#timer.unref();
+  #refreshPeriodically(): void {
+    const { clock } = this.#parts;
+    runTask(clock, this.#refresh(), (isKnown) => {
+      if (!this.#isClosed)
+        this.#timer = clock.after(isKnown ? REFRESH_MS : RETRY_MS, () => this.#refreshPeriodically());
+    });
   }
 
   /** When the map gets a new home, the members of that group store the map there at once. */
@@ -257,24 +266,25 @@ export class ClusterMapService {
     const home = homeOf(this.map);
     if (home === this.#home) return;
     this.#home = home;
-    if (this.#isHolder() && !this.#isClosed) void this.#refresh();
+    runTask(this.#parts.clock, this.#refresh());
   }
 
   /** Returns false if the map is still unknown. */
-  async #refresh(): Promise<boolean> {
-    const now = await this.#read().catch((error: unknown) => String(error));
-    if (typeof now === "string") return false;
-    await this.#reportAddresses(now.map);
+  *#refresh(): Task<boolean> {
+    if (!this.#isHolder() || this.#isClosed) return true;
+    const now = yield* caught(this.#read());
+    if (typeof now === "string" || now instanceof MapError) return false;
+    yield* this.#reportAddresses(now.map);
     return true;
   }
 
   /** Writes this node's addresses to the map, for nodes whose configuration files do not name this node. */
-  async #reportAddresses(map: ClusterMap): Promise<void> {
+  *#reportAddresses(map: ClusterMap): Task<void> {
     const { nodes, nodeId, log } = this.#parts;
     const own = nodes.find(({ id }) => id === nodeId);
     if (own === undefined || withOwnAddresses(map, own) === map) return;
     try {
-      await this.change((newest) => withOwnAddresses(newest, own));
+      yield* this.#change((newest) => withOwnAddresses(newest, own));
     } catch (error) {
       log.warn({ error: String(error) }, "the cluster map does not have the new addresses of this node yet");
     }
@@ -283,30 +293,32 @@ export class ClusterMapService {
   /**
    * Reads the newest map from its home, or returns an error text. The home can store an older version than this node
    * knows, or none. That happens if the group has only just become the home, or if an operator has accepted the loss of
-   * a version (P31). Then this node first writes the newest version there. Rejects with a MapError if this node is no
+   * a version (P31). Then this node first writes the newest version there. Throws a MapError if this node is no
    * member of the home.
    */
-  async #read(): Promise<StoredMap | string> {
+  *#read(): Task<StoredMap | string> {
     for (let tries = 0; tries < MAX_TRIES; tries++) {
       if (!this.#isHolder()) {
         throw new MapError(`the cluster map is held by ${mapHolders(this.map).join(", ")}; ask one of them`, true);
       }
-      const found = await this.#find(homeOf(this.map));
+      const found = yield* this.#find(homeOf(this.map));
       if (typeof found === "string") return found;
       const { map: newest } = this;
       // This read has shown that the map has another home by now.
       if (homeOf(newest) !== found.group) continue;
       if (found.map !== null && found.map.version >= newest.version)
         return (this.#stored = { ...found, map: found.map });
-      const problem = problemOf(await this.#write(newest, found));
+      const problem = problemOf(yield* this.#write(newest, found));
       if (problem !== null) return problem;
     }
     return BUSY;
   }
 
   /** Reads the map that a group stores, with a strong read. */
-  async #find(group: number): Promise<FoundMap | string> {
-    const outcome = await readKey(this.#parts.service, clusterMapKey(group));
+  *#find(group: number): Task<FoundMap | string> {
+    const outcome = yield* waitFor<ReadOutcome>((done) => {
+      this.#parts.service.read(clusterMapKey(group), { ...IGNORE_REPLIES, onRead: (_tag, read) => done(read) }, 0);
+    });
     if (outcome.status === "refused") return `${outcome.code} ${outcome.message}`;
     if (!outcome.found) return { group, map: null, keyVersion: 0 };
     const map = decodeMap(outcome.value);
@@ -319,11 +331,14 @@ export class ClusterMapService {
   }
 
   /** Writes the map to a group, on the condition that the group still stores the version that was read there. */
-  async #write(map: ClusterMap, { group, map: before, keyVersion }: FoundMap): Promise<WriteOutcome> {
+  *#write(map: ClusterMap, { group, map: before, keyVersion }: FoundMap): Task<WriteOutcome> {
     const value = encodeMap(map);
     const condition: Condition = before === null ? { kind: "absent" } : { kind: "version", version: keyVersion };
     const operation = { kind: "set", value, expiryMs: NO_EXPIRY, condition, returnOld: false } as const;
-    const outcome = await writeKey(this.#parts.service, clusterMapKey(group), operation);
+    const outcome = yield* waitFor<WriteOutcome>((done) => {
+      const onWrite = (_tag: number, written: WriteOutcome): void => done(written);
+      this.#parts.service.write(clusterMapKey(group), operation, { ...IGNORE_REPLIES, onWrite }, 0);
+    });
     if (outcome.status === "ok") {
       this.#stored = homeOf(map) === group ? { group, map, keyVersion: outcome.version } : null;
       this.#parts.mapCache.offer(value);
@@ -332,6 +347,15 @@ export class ClusterMapService {
       this.#parts.log.info({ version, drained, replacement, moving, home: group }, "the cluster map was changed");
     }
     return outcome;
+  }
+}
+
+/** An order that cannot be computed is refused, and the node continues. */
+function* caught<T>(task: Task<T>): Task<T | MapError> {
+  try {
+    return yield* task;
+  } catch (error) {
+    return error instanceof MapError ? error : new MapError(error instanceof Error ? error.message : String(error));
   }
 }
 

@@ -5,7 +5,7 @@ export { Relay } from "../mesh/relay.js";
 export { ClusterMapCache } from "../map/cluster-map-cache.js";
 export { LeavingNodes } from "../mesh/leaving-nodes.js";
 export { NodeError, type NodeErrorCode } from "../replica/common/node-error.js";
-export { type GroupsOptions, type OpenedGroups, openGroups } from "./open-groups.js";
+export { type GroupsOptions, type Machine, type OpenedGroups, openGroups } from "./open-groups.js";
 export type { NodeEvents } from "../replica/parts.js";
 export { needsDecision } from "../replica/repair/findings.js";
 export { Replica } from "../replica/replica.js";

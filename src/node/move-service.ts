@@ -4,8 +4,10 @@
  * contains the whole state of a move, so another member can continue. Two members that act at once do no harm, because
  * a step is written only over the version that it was computed from (M1).
  */
-import type { Logger } from "pino";
+import type { Clock } from "../base/clock.js";
 import { listed } from "../base/listed.js";
+import type { Random } from "../base/random.js";
+import { runTask, type Task, waitFor, waitForAll } from "../base/task.js";
 import {
   type MemberProgress,
   MoveAgreement,
@@ -16,6 +18,7 @@ import {
 import { groupOf, type MapGroup, type SlotInterval, type SlotMap, type SlotRange } from "../map/slot-map.js";
 import { beginCopy, cancelCopy, close, complete, moveHome, reopen, take } from "../map/slot-map-changes.js";
 import { mapHolders } from "../map/cluster-map.js";
+import type { Log } from "./log.js";
 import { MovePace } from "./move-pace.js";
 import { nextHomes, nextStep, type PlanStep, sizeOf } from "../map/move-plan.js";
 
@@ -69,7 +72,7 @@ export type AskProgress = (
 /** The cluster map of a ClusterMapService. */
 export interface WritableMap {
   readonly map: SlotMap;
-  change(edit: (map: SlotMap) => SlotMap | string): Promise<SlotMap>;
+  change(edit: (map: SlotMap) => SlotMap | string, done: (result: SlotMap | Error) => void): void;
   listen(run: () => void): () => void;
 }
 
@@ -78,7 +81,9 @@ export interface MoveServiceParts {
   readonly nodeId: string;
   readonly isReachable: (nodeId: string) => boolean;
   readonly askProgress: AskProgress;
-  readonly log: Logger;
+  readonly log: Log;
+  readonly clock: Clock;
+  readonly random: Random;
 }
 
 /** What this node remembers of a range in its present stage. */
@@ -123,7 +128,7 @@ export class MoveService {
       this.#hasNews = true;
       this.#wake();
     });
-    void this.#run();
+    runTask(this.#parts.clock, this.#run());
   }
 
   close(): void {
@@ -132,38 +137,39 @@ export class MoveService {
     this.#wake();
   }
 
-  async #run(): Promise<void> {
+  *#run(): Task<void> {
     while (!this.#isClosed) {
       let pauseMs: number;
       try {
-        pauseMs = await this.#act();
+        pauseMs = yield* this.#act();
       } catch (error) {
         this.#parts.log.warn({ error: String(error) }, "slots could not be moved; it is tried again");
         pauseMs = RETRY_MS;
       }
-      // Without a pause, the event loop still gets its turn.
-      await (pauseMs > 0 ? this.#pause(pauseMs) : new Promise(setImmediate));
+      yield (resume) => this.#pause(pauseMs, resume);
     }
   }
 
   /** A newer map ends the pause, also one that came during the last step. */
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      if (this.#hasNews || this.#isClosed) {
-        resolve();
-        return;
-      }
-      const timer = ms === Infinity ? null : setTimeout(resolve, ms);
-      timer?.unref();
-      this.#wake = () => {
-        if (timer !== null) clearTimeout(timer);
-        resolve();
-      };
-    });
+  #pause(ms: number, resume: () => void): void {
+    if (ms === 0 || this.#hasNews || this.#isClosed) {
+      resume();
+      return;
+    }
+    const timer = ms === Infinity ? null : this.#parts.clock.after(Math.ceil(ms), () => this.#wake());
+    this.#wake = () => {
+      this.#wake = () => undefined;
+      timer?.cancel();
+      resume();
+    };
+  }
+
+  #nowMs(): number {
+    return this.#parts.clock.microseconds() / 1000;
   }
 
   /** Takes one step. Returns the time to wait before the next one. */
-  async #act(): Promise<number> {
+  *#act(): Task<number> {
     this.#hasNews = false;
     const { map } = this.#parts.map;
     if (map.order === undefined) return Infinity;
@@ -174,27 +180,27 @@ export class MoveService {
     }
     const closing = map.ranges.find(({ stage }) => stage === "close" || stage === "take");
     // Clients wait for a range in stage "close", so there is no pause in that stage.
-    const restMs = closing?.stage === "close" ? 0 : this.#pace.restMs(performance.now());
+    const restMs = closing?.stage === "close" ? 0 : this.#pace.restMs(this.#nowMs());
     if (restMs > 0) return restMs;
-    if (closing !== undefined) return this.#advance(map, closing);
+    if (closing !== undefined) return yield* this.#advance(map, closing);
     const step = nextStep(map);
     if (step.kind === "change") {
-      if (step.map.nextGroup > map.nextGroup) this.#pace.onNewGroups(performance.now());
-      return this.#write(map, step.map);
+      if (step.map.nextGroup > map.nextGroup) this.#pace.onNewGroups(this.#nowMs());
+      return yield* this.#write(map, step.map);
     }
     const copying = map.ranges.find(({ stage }) => stage === "copy");
-    if (copying !== undefined) return this.#advance(map, copying);
+    if (copying !== undefined) return yield* this.#advance(map, copying);
     this.#attempt = null;
     const homes = map.order.isPaused ? [] : nextHomes(map);
     if (homes.length > 0) {
-      const home = await this.#readyHome(map, homes);
-      if (home !== undefined) return this.#write(map, moveHome(map, home.number));
+      const home = yield* this.#readyHome(map, homes);
+      if (home !== undefined) return yield* this.#write(map, moveHome(map, home.number));
       // If a single node keeps the map, the map moves before all slots (M13).
       if (step.kind !== "copy" || mapHolders(map).length === 1) return RETRY_MS;
     }
     if (step.kind === "copy") {
-      const next = await this.#withCopy(map, step);
-      return next === null ? RETRY_MS : this.#write(map, next);
+      const next = yield* this.#withCopy(map, step);
+      return next === null ? RETRY_MS : yield* this.#write(map, next);
     }
     this.#waitsFor = "";
     return Infinity;
@@ -204,14 +210,11 @@ export class MoveService {
    * The group that can take the cluster map over now (M13). All groups are asked, because every replica must support a
    * move of the map. A replica whose group has too low a protocol level reports that it is not ready.
    */
-  async #readyHome(map: SlotMap, homes: readonly MapGroup[]): Promise<MapGroup | undefined> {
-    const reports = new Map<number, Reports>();
-    const ask = async ({ number }: MapGroup): Promise<void> => {
-      reports.set(number, await this.#ask(map, number, { first: 0, last: 0 }));
-    };
-    await Promise.all(map.groups.map(ask));
+  *#readyHome(map: SlotMap, homes: readonly MapGroup[]): Task<MapGroup | undefined> {
+    const numbers = map.groups.map(({ number }) => number);
+    const reports = yield* this.#ask(map, numbers, { first: 0, last: 0 });
     const obstacle = ({ number }: MapGroup, isNew: boolean): string | null =>
-      this.#obstacle(map, number, reports.get(number) ?? [], isNew);
+      this.#obstacle(map, number, reports[numbers.indexOf(number)] ?? [], isNew);
     this.#waitsFor = map.groups.map((group) => obstacle(group, false)).find((one) => one !== null) ?? "";
     return this.#waitsFor === "" ? homes.find((group) => obstacle(group, true) === null) : undefined;
   }
@@ -222,36 +225,39 @@ export class MoveService {
   }
 
   /** Writes the next version of the map. Nothing is written if another node changed the map meanwhile. */
-  async #write(seen: SlotMap, next: SlotMap | string): Promise<number> {
+  *#write(seen: SlotMap, next: SlotMap | string): Task<number> {
     if (typeof next === "string") throw new Error(next);
-    const beganMs = performance.now();
-    await this.#parts.map.change((newest) => (newest.version === seen.version ? next : newest));
-    const nowMs = performance.now();
+    const beganMs = this.#nowMs();
+    const edit = (newest: SlotMap): SlotMap => (newest.version === seen.version ? next : newest);
+    const result = yield* waitFor<SlotMap | Error>((done) => this.#parts.map.change(edit, done));
+    if (result instanceof Error) throw result;
+    const nowMs = this.#nowMs();
     this.#pace.onStep(nowMs - beganMs, nowMs);
     return 0;
   }
 
-  /** The reports of all members of a group, in their order. */
-  async #ask(map: SlotMap, group: number, { first, last }: SlotInterval, attempt?: Attempt): Promise<Reports> {
+  /** For each group, the reports of all its members in their order. */
+  *#ask(map: SlotMap, groups: readonly number[], { first, last }: SlotInterval, attempt?: Attempt): Task<Reports[]> {
     const { nodeId, isReachable, askProgress } = this.#parts;
-    const members = groupOf(map, group)?.members ?? [];
+    const membersOf = (group: number): readonly string[] => groupOf(map, group)?.members ?? [];
     const { mayFreeze = false, token = 0, isCopying = true } = attempt ?? {};
     const query = { first, last, mayFreeze, token, version: isCopying ? 0 : map.version };
-    return Promise.all(
-      members.map((id) => {
-        return new Promise<MemberProgress | null>((resolve) => {
-          if (id === nodeId || isReachable(id)) askProgress(id, group, query, resolve);
-          else resolve(null);
-        });
-      }),
+    const reports = yield* waitForAll<MemberProgress | null>(
+      groups.flatMap((group) =>
+        membersOf(group).map((id) => (done) => {
+          if (id === nodeId || isReachable(id)) askProgress(id, group, query, done);
+          else done(null);
+        }),
+      ),
     );
+    return groups.map((group) => reports.splice(0, membersOf(group).length));
   }
 
   /** The map in which the next slots are copied. Null if the replicas are not ready. */
-  async #withCopy(map: SlotMap, { slots, to }: Extract<PlanStep, { kind: "copy" }>): Promise<SlotMap | string | null> {
+  *#withCopy(map: SlotMap, { slots, to }: Extract<PlanStep, { kind: "copy" }>): Task<SlotMap | string | null> {
     const most = { first: slots.first, last: Math.min(slots.last, slots.first + this.#mostSlots - 1) };
     const from = map.ranges.find(({ first, last }) => first <= slots.first && last >= slots.first)?.group ?? -1;
-    const [old, fresh] = await Promise.all([this.#ask(map, from, most), this.#ask(map, to, most)]);
+    const [old = [], fresh = []] = yield* this.#ask(map, [from, to], most);
     this.#waitsFor = this.#obstacle(map, from, old, false) ?? this.#obstacle(map, to, fresh, true) ?? "";
     if (this.#waitsFor !== "") return null;
     const keys = Math.max(...old.map((one) => one?.keys ?? 0));
@@ -263,12 +269,12 @@ export class MoveService {
    * The map in which the range has moved. If possible, the same version begins the next copy, because each version
    * costs all nodes some time.
    */
-  async #withMoved(map: SlotMap, range: SlotRange): Promise<SlotMap | string> {
+  *#withMoved(map: SlotMap, range: SlotRange): Task<SlotMap | string> {
     const next = complete(map, range);
     if (typeof next === "string") return next;
     const step = nextStep(next);
     if (step.kind !== "copy" || nextHomes(next).length > 0) return next;
-    return (await this.#withCopy(next, step)) ?? next;
+    return (yield* this.#withCopy(next, step)) ?? next;
   }
 
   /**
@@ -286,15 +292,12 @@ export class MoveService {
     return null;
   }
 
-  async #advance(map: SlotMap, range: SlotRange): Promise<number> {
+  *#advance(map: SlotMap, range: SlotRange): Task<number> {
     const attempt = this.#attemptFor(range);
-    const askedMs = performance.now();
+    const askedMs = this.#nowMs();
     const elapsedMs = askedMs - attempt.sinceMs;
-    const [old, fresh] = await Promise.all([
-      this.#ask(map, range.group, range, attempt),
-      this.#ask(map, range.to, range, attempt),
-    ]);
-    const nowMs = performance.now();
+    const [old = [], fresh = []] = yield* this.#ask(map, [range.group, range.to], range, attempt);
+    const nowMs = this.#nowMs();
     const lateMs = fresh.includes(null) ? ABSENCE_MS : PATIENCE_MS;
     const isPatient = elapsedMs < (range.stage === "take" ? lateMs : this.#closeMs * COPY_SHARE);
     const step = attempt.agreement.next(range.stage, old, fresh, isPatient);
@@ -307,37 +310,37 @@ export class MoveService {
     switch (step.kind) {
       case "close":
         if (nowMs < this.#closeAfterMs || !this.#pace.mayClose(nowMs - askedMs)) return ASK_MS;
-        return this.#write(map, close(map, range, attempt.token));
+        return yield* this.#write(map, close(map, range, attempt.token));
       case "take":
         this.#pace.onStep(elapsedMs, nowMs);
         this.#closePauseMs = FIRST_PAUSE_MS;
         this.#closeMs = Math.min(MAX_CLOSE_MS, Math.max(CLOSE_MS, elapsedMs * 2));
-        return this.#write(map, take(map, range, { digest: step.digest, horizon: step.horizon }));
+        return yield* this.#write(map, take(map, range, { digest: step.digest, horizon: step.horizon }));
       case "complete":
         this.#mostSlots = Math.min(SLOTS_PER_MOVE, this.#mostSlots * 2);
-        return this.#write(map, await this.#withMoved(map, range));
+        return yield* this.#write(map, yield* this.#withMoved(map, range));
       case "wait":
-        return this.#wait(map, range, attempt, step, elapsedMs);
+        return yield* this.#wait(map, range, attempt, step, elapsedMs);
     }
   }
 
-  #wait(
+  *#wait(
     map: SlotMap,
     range: SlotRange,
     attempt: Attempt,
     { mayFreeze }: Extract<MoveStep, { kind: "wait" }>,
     elapsedMs: number,
-  ): Promise<number> | number {
+  ): Task<number> {
     attempt.mayFreeze = mayFreeze;
     if (range.stage === "copy" && elapsedMs > COPY_MS && sizeOf(range) > 1)
-      return this.#write(map, this.#halved(map, range));
+      return yield* this.#write(map, this.#halved(map, range));
     if (range.stage !== "close") return ASK_MS;
     if (elapsedMs < this.#closeMs) return 0;
     this.#closeMs = Math.min(MAX_CLOSE_MS, this.#closeMs * 2);
-    this.#closeAfterMs = performance.now() + this.#closePauseMs;
-    this.#pace.onStep(elapsedMs, performance.now());
+    this.#closeAfterMs = this.#nowMs() + this.#closePauseMs;
+    this.#pace.onStep(elapsedMs, this.#nowMs());
     this.#closePauseMs = Math.min(MAX_PAUSE_MS, this.#closePauseMs * 2);
-    return this.#write(map, reopen(map, range));
+    return yield* this.#write(map, reopen(map, range));
   }
 
   /** The map in which only the first half of the range is copied. The next ranges are limited to the same size. */
@@ -352,10 +355,10 @@ export class MoveService {
     if (this.#attempt?.key !== key)
       this.#attempt = {
         key,
-        sinceMs: performance.now(),
+        sinceMs: this.#nowMs(),
         agreement: new MoveAgreement(),
         isCopying: stage === "copy",
-        token: token ?? newToken(),
+        token: token ?? newToken(this.#parts.random),
         mayFreeze: false,
       };
     return this.#attempt;
@@ -373,6 +376,6 @@ function lateCopies(members: readonly string[], reports: Reports): string {
 }
 
 /** Different for each attempt to close a range. */
-function newToken(): number {
-  return 1 + Math.floor(Math.random() * (2 ** 48 - 1));
+function newToken(random: Random): number {
+  return 1 + random.below(2 ** 16 - 1) * 2 ** 32 + random.next32();
 }

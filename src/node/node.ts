@@ -19,7 +19,6 @@ import { mergeFindings, noFindings, type PassFindings } from "../replica/repair/
 import { statisticsOfSpare } from "../replica/stats/spare-statistics.js";
 import { mergeStatistics } from "../replica/stats/statistics.js";
 import type { ClusterLayout } from "../map/layout.js";
-import type { MoveChannel } from "../replica/moves/move-channel.js";
 import { LocalRead } from "../router/local-read.js";
 import { LocalWrites } from "../router/local-writes.js";
 import type { Reachability } from "../mesh/reachability.js";
@@ -58,7 +57,6 @@ export interface GroupedParts extends ValueOptions {
   readonly time: ClusterTime;
   readonly relay: Relay;
   readonly limits: StoreLimits;
-  readonly moves: MoveChannel;
   readonly requestTicks: number;
   /** See RemoteKeysParts. */
   readonly firstCall: number;
@@ -413,11 +411,6 @@ export class Node implements KeyService {
     const key = keyInNamespace(stored);
     return layout.group(layout.groupOf(key))?.space === namespaceOf(stored) ? key : NO_KEY;
   };
-
-  /** See MoveChannel. */
-  askProgress(...query: Parameters<MoveChannel["askProgress"]>): void {
-    this.#parts.moves.askProgress(...query);
-  }
 
   groupKeys(group: number): GroupKeys | null {
     return this.#replicas.get(group)?.groupKeys(group) ?? null;

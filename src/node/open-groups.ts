@@ -1,115 +1,129 @@
 /**
- * Opens a node: the store and the port once, then a replica for each of its groups, and contacts to other nodes. A node
- * without a group waits for one.
+ * Opens a node: the store and the port once, then a replica for each of its groups, contacts to other nodes, and
+ * the services of the cluster map. A node without a group waits for one. Servers and the simulator both open nodes here.
  *
  * The store contains the placement of slots with which it was created. With another placement, the node would look for
  * keys in the wrong groups, so it refuses to start. Once the cluster map names other nodes than the configuration, the
  * store also contains the newest map. So the node continues in the right groups after a restart.
  */
+import { assert } from "../base/assert.js";
+import type { Clock } from "../base/clock.js";
 import { SLOTS } from "../base/hash-slot.js";
 import { Random } from "../base/random.js";
-import { RECORD_HASH_OFFSET } from "../codec/record.js";
+import { type ClusterMap, decodeMap, layoutOf, layoutOfMap, type Placement, withAddresses } from "../map/index.js";
 import { BOOTSTRAP_GROUP, fixedSlotMap } from "../map/slot-map.js";
 import { slotMapText } from "../map/slot-map-text.js";
-import type { DialledAddress } from "../net/node-links.js";
-import type { PeerTls, TcpLimits } from "../net/options.js";
+import type { DialledAddress, Sockets } from "../net/sockets.js";
 import { PeerPort } from "../net/peer-port.js";
-import type { StoreOpenError } from "../storage/errors.js";
-import { type NativeStoreOptions, openNativeStore } from "../storage/native/open-native.js";
 import { namespaceOf, NO_NAMESPACE } from "../storage/namespace.js";
 import { SharedStore } from "../storage/shared-store.js";
-import type { Store, StoreFacts } from "../storage/store.js";
-import { SystemClock } from "./system-clock.js";
+import type { Store, StoreSink } from "../storage/store.js";
 import { ClusterTime } from "../replica/common/cluster-time.js";
 import type { MovingReplica } from "../replica/moves/parts.js";
 import { NodeError } from "../replica/common/node-error.js";
 import { type NodeFacts, SinkRelay } from "../replica/open-replica.js";
 import { isAlone } from "../replica/peers/identity.js";
 import { readIdentity } from "../replica/peers/read-identity.js";
-import type { ClusterMapCache } from "../map/cluster-map-cache.js";
+import { ClusterMapCache } from "../map/cluster-map-cache.js";
 import { Contacts } from "../mesh/contacts.js";
+import { ClusterMapService } from "./cluster-map-service.js";
+import type { Log } from "./log.js";
 import { Node, type ValueOptions } from "./node.js";
-import type { ClusterLayout, LayoutNode } from "../map/layout.js";
+import { ClusterLayout, type LayoutNode } from "../map/layout.js";
 import { MoveChannel } from "../replica/moves/move-channel.js";
 import { NodeNotes, NOTES_NAMESPACE } from "./node-notes.js";
 import { Reachability } from "../mesh/reachability.js";
-import type { Relay } from "../mesh/relay.js";
+import { Relay } from "../mesh/relay.js";
 import { ReplicaSet } from "./replica-set.js";
 import { Spaces } from "./spaces.js";
 import { StoreLimits } from "../mesh/store-limits.js";
 
-export interface GroupsOptions extends ValueOptions, Omit<NodeFacts, "nodes" | "group" | "reachability" | "time"> {
-  /** Changes with `map`. */
-  readonly layout: ClusterLayout;
-  readonly map: ClusterMapCache;
-  readonly relay: Relay;
-  /** This node, with the addresses of its configuration. */
-  readonly self: LayoutNode;
+/** Everything that a node takes from the world outside. */
+export interface Machine {
+  readonly clock: Clock;
+  readonly sockets: Sockets;
+  readonly openStore: (sink: StoreSink, done: (store: Store | Error) => void) => void;
+  /** Seed of all random numbers. It must differ between starts. */
+  readonly seed: number;
+}
+
+export interface GroupsOptions
+  extends ValueOptions,
+    Pick<NodeFacts, "clusterId" | "nodeId" | "requestMs" | "cutOffMs" | "events" | "repair" | "collection"> {
+  /** The nodes of the configuration, this one included. */
+  readonly nodes: readonly LayoutNode[];
+  readonly placement: Placement;
   /** For a node without a group: the nodes that it asks for the cluster map. */
   readonly join: readonly DialledAddress[];
-  readonly listen: DialledAddress;
-  readonly storage: Omit<NativeStoreOptions, "nodeId" | "digestOffset">;
-  /** Keeps the keys in byte order too, for listings by prefix. */
-  readonly isOrdered?: boolean;
-  /** Seed of back-off and nonces; it must differ between starts. */
-  readonly seed: number;
-  readonly transportLimits?: Partial<TcpLimits>;
-  /** Without it, nodes use plain TCP. */
-  readonly peerTls?: PeerTls;
+  readonly log: Log;
 }
 
 export interface OpenedGroups {
   readonly node: Node;
+  readonly map: ClusterMapService;
+  readonly layout: ClusterLayout;
+  readonly relay: Relay;
   readonly store: Store;
-  readonly facts: StoreFacts;
   /** Connected nodes that are in no group. */
   readonly spares: () => readonly LayoutNode[];
   readonly limits: StoreLimits;
-  /** With TLS. Throws if certificate and key do not belong together. */
-  renewCertificates(tls: PeerTls): void;
+  /** May be called repeatedly. */
+  close(done: () => void): void;
 }
 
-type OnGroups = (error: Error | null, opened: OpenedGroups | null) => void;
+type OnGroups = (opened: OpenedGroups | Error) => void;
 
+/** The configuration epoch, which peers compare (P32). It is constant, as the cluster map has versions of its own. */
+const EPOCH = 1;
 const PLACEMENT_NOTE = "placement";
 const MAP_NOTE = "map";
 const KEYS_PER_STEP = 1024;
-const ORDERED_PER_STEP = 20_000;
 /** Pause before a cluster map that could not be stored is stored again. */
 const SAVE_AGAIN_TICKS = 1000;
 
 /** `opened` is called once, when all replicas listen and the node may serve clients. */
-export function openGroups(options: GroupsOptions, opened: OnGroups): void {
-  const clock = new SystemClock();
-  const shared = new SharedStore((run) => {
-    clock.defer(run);
-  });
-  const storage = { ...options.storage, nodeId: options.nodeId, digestOffset: RECORD_HASH_OFFSET };
-  openNativeStore(storage, shared, (error: StoreOpenError | null, store) => {
-    if (store === null) {
-      opened(error ?? new NodeError("io", "the store did not open"), null);
+export function openGroups(options: GroupsOptions, machine: Machine, opened: OnGroups): void {
+  const shared = new SharedStore((run) => machine.clock.defer(run));
+  machine.openStore(shared, (store) => {
+    if (store instanceof Error) {
+      opened(store);
       return;
     }
     shared.attach(store);
     const notes = new NodeNotes(shared);
-    keepPlacement(notes, options.placement, (problem) => {
+    const parts = { ...options, ...machine, ...newMesh(options), shared, store, notes };
+    keepPlacement(notes, options.placement.digest, (problem) => {
       if (problem !== null) {
-        notes.close(() => {
-          opened(problem, null);
-        });
+        notes.close(() => opened(problem));
         return;
       }
       notes.read(MAP_NOTE, (map) => {
-        const begin = (): void => {
-          if (options.isOrdered === true && !store.buildOrder(ORDERED_PER_STEP)) clock.after(1, begin);
-          else start(options, { clock, shared, store, notes }, opened);
-        };
-        if (map !== null) options.map.offer(map);
-        if (map !== null || options.join.length === 0) begin();
-        else offerOwnCluster(options, shared, begin);
+        if (map !== null) parts.map.offer(map);
+        if (map !== null || options.join.length === 0) start(parts, opened);
+        else offerOwnCluster(parts, () => start(parts, opened));
       });
     });
   });
+}
+
+function newMesh({ nodes, nodeId, placement }: GroupsOptions): Pick<Parts, "self" | "map" | "layout" | "relay"> {
+  const self = nodes.find(({ id }) => id === nodeId);
+  assert(self !== undefined, "a node is in its own configuration");
+  const readMap = (bytes: Uint8Array): ClusterMap | null => {
+    const read = decodeMap(bytes);
+    return read === null ? null : withAddresses(read, nodes);
+  };
+  const map = new ClusterMapCache(readMap);
+  const layout = new ClusterLayout(layoutOf(nodes, placement));
+  const relay = new Relay(layout.nodeIds, nodeId, layout.connections);
+  layout.onChange(() => relay.follow(layout.nodeIds, layout.connections));
+  // This listener comes before those of the replicas: see `reroute` in router/local-writes.ts.
+  map.listen(() => {
+    const read = readMap(map.bytes);
+    const next = read === null ? null : layoutOfMap(read);
+    if (next !== null) layout.adopt(next);
+  });
+  return { self, map, layout, relay };
 }
 
 /**
@@ -117,7 +131,7 @@ export function openGroups(options: GroupsOptions, opened: OnGroups): void {
  * the map of another cluster. So if the disk shows that this node is a cluster of its own, this function offers the map
  * of that cluster to the cache.
  */
-function offerOwnCluster({ clusterId, nodeId, self, map }: GroupsOptions, shared: SharedStore, done: () => void): void {
+function offerOwnCluster({ clusterId, nodeId, self, map, shared }: Parts, done: () => void): void {
   const relay = new SinkRelay();
   const store = shared.open(NO_NAMESPACE, relay);
   readIdentity(store, relay, ({ record }) => {
@@ -154,35 +168,30 @@ function keepPlacement(notes: NodeNotes, placement: number, done: (problem: Node
   });
 }
 
-interface Opened {
-  readonly clock: SystemClock;
+interface Parts extends GroupsOptions, Machine {
+  readonly self: LayoutNode;
+  readonly map: ClusterMapCache;
+  readonly layout: ClusterLayout;
+  readonly relay: Relay;
   readonly shared: SharedStore;
   readonly store: Store;
   readonly notes: NodeNotes;
 }
 
-function start(options: GroupsOptions, { clock, shared, store, notes }: Opened, opened: OnGroups): void {
-  const { layout, relay, map, events, nodeId, clusterId, seed, requestMs: requestTicks } = options;
-  const port = new PeerPort({
-    listen: options.listen,
-    ...(options.transportLimits === undefined ? {} : { limits: options.transportLimits }),
-    ...(options.peerTls === undefined ? {} : { tls: options.peerTls }),
-  });
+function start(parts: Parts, opened: OnGroups): void {
+  const { layout, relay, map, events, nodeId, seed, clock, shared, store, notes, requestMs: requestTicks } = parts;
+  const port = new PeerPort(parts.sockets, clock);
   const reachability = new Reachability(layout.nodeIds, nodeId, relay.hops);
   const time = new ClusterTime(clock, nodeId, events.onWarning.bind(events));
   const spaces = new Spaces(shared, notes, clock);
   const replicaOf = (group: number): MovingReplica | undefined => set.get(group)?.moves;
   const moves = new MoveChannel({ nodeId, relay, map, clock, replicaOf });
-  const facts = { ...options, reachability };
+  const facts = { ...parts, epoch: EPOCH, reachability };
   const set = new ReplicaSet({ facts, layout, shared, spaces, port, clock, time, seed, moves });
   const random = new Random(seed - 1);
-  const { self, join } = options;
-  const known = { clusterId, nodeId, self, join, layout, map, relay, port, random, nonce: random.next32() };
   const limits = new StoreLimits(layout, Math.min(...store.facts.volumes.map(({ extentBytes }) => extentBytes)));
   const contacts = new Contacts({
-    ...known,
-    clock,
-    limits,
+    ...{ ...parts, port, random, limits, nonce: random.next32() },
     replicas: set,
     storageId: store.facts.storageId,
     hasData: () => hasGroupData(store),
@@ -191,8 +200,7 @@ function start(options: GroupsOptions, { clock, shared, store, notes }: Opened, 
   });
   reachability.add(contacts);
   const node = new Node({
-    ...{ ...options, set, store, layout, reachability, clock, time, relay, moves, requestTicks, nodeId, clusterId },
-    limits,
+    ...{ ...parts, set, reachability, time, limits, requestTicks },
     firstCall: seed * 2 ** 20,
     onClosed: (done) => {
       moves.close();
@@ -201,11 +209,13 @@ function start(options: GroupsOptions, { clock, shared, store, notes }: Opened, 
       });
     },
   });
-  const end = (problem: Error): void => {
-    node.close(() => {
-      opened(problem, null);
-    });
+  const askProgress = moves.askProgress.bind(moves);
+  const service = new ClusterMapService({ ...parts, service: node, mapCache: map, random, askProgress });
+  const close = (done: () => void): void => {
+    service.close();
+    node.close(done);
   };
+  const end = (problem: Error): void => close(() => opened(problem));
   layout.onChange(() => {
     reachability.follow(layout.nodeIds, relay.hops);
     saveMap(map, notes, clock, () => {
@@ -225,14 +235,13 @@ function start(options: GroupsOptions, { clock, shared, store, notes }: Opened, 
         return;
       }
       set.emptyReleased();
-      const { facts } = store;
-      const renewCertificates = port.renewCertificates.bind(port);
-      opened(null, { node, store, facts, limits, spares: () => contacts.spares, renewCertificates });
+      service.start();
+      opened({ node, map: service, layout, relay, store, limits, spares: () => contacts.spares, close });
     });
   });
 }
 
-function saveMap(map: ClusterMapCache, notes: NodeNotes, clock: SystemClock, done: () => void): void {
+function saveMap(map: ClusterMapCache, notes: NodeNotes, clock: Clock, done: () => void): void {
   notes.save(MAP_NOTE, map.bytes, (status) => {
     if (status === "ok") done();
     else if (status === "disk-full") clock.after(SAVE_AGAIN_TICKS, () => saveMap(map, notes, clock, done));

@@ -3,6 +3,7 @@
  * that a simulation decides when each of them runs.
  */
 import type { Key } from "../base/key.js";
+import type { ClusterMap } from "../map/index.js";
 import type { Operation, ReadOutcome, WriteOutcome } from "../values/operation.js";
 import { IGNORE_REPLIES, type Keys } from "../values/keys.js";
 
@@ -17,5 +18,12 @@ export function writeKey(service: Keys, key: Key, operation: Operation): Promise
   return new Promise((resolve) => {
     const onWrite = (_tag: number, outcome: WriteOutcome): void => resolve(outcome);
     service.write(key, operation, { ...IGNORE_REPLIES, onWrite }, 0);
+  });
+}
+
+/** The cluster map after a change by the ClusterMapService. Rejects with a MapError. */
+export function mapAfter(begin: (done: (result: ClusterMap | Error) => void) => void): Promise<ClusterMap> {
+  return new Promise((resolve, reject) => {
+    begin((result) => (result instanceof Error ? reject(result) : resolve(result)));
   });
 }

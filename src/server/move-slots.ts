@@ -21,6 +21,7 @@ import {
 } from "../map/move-orders.js";
 import { type NodeSpace, objection } from "../map/move-objections.js";
 import { orderedNodes } from "../map/move-plan.js";
+import { mapAfter } from "../node/promises.js";
 import { type ConfigSource, missingJoin } from "./lone-node.js";
 import type { NodeReport } from "./monitoring/cluster-report.js";
 import type { ClusterQueries } from "./monitoring/cluster-queries.js";
@@ -62,14 +63,18 @@ export async function orderMoves(context: OrderParts, command: MoveCommand): Pro
   const lineage = randomBytes(8).toString("hex");
   const first: FirstOrder = { nodes: config.nodes, placement: config.placement, lineage };
   try {
-    await map.change((now) => {
-      const added = command.kind === "add" ? spares().filter(({ id }) => command.nodes.includes(id)) : [];
-      const missing = missingJoin(now, config, source, added);
-      if (missing !== null) return missing;
-      const next =
-        command.kind === "rebalance-bytes" ? withEqualBytes(now, first, sizes) : ordered(now, first, command, spares());
-      return typeof next === "string" ? next : (objectionTo(command, now, next, spaces) ?? next);
-    });
+    await mapAfter((done) =>
+      map.change((now) => {
+        const added = command.kind === "add" ? spares().filter(({ id }) => command.nodes.includes(id)) : [];
+        const missing = missingJoin(now, config, source, added);
+        if (missing !== null) return missing;
+        const next =
+          command.kind === "rebalance-bytes"
+            ? withEqualBytes(now, first, sizes)
+            : ordered(now, first, command, spares());
+        return typeof next === "string" ? next : (objectionTo(command, now, next, spaces) ?? next);
+      }, done),
+    );
     return null;
   } catch (error) {
     return error instanceof Error ? error.message : String(error);

@@ -3,6 +3,7 @@
  * node gets its data only from them.
  */
 import type { MapNode } from "../map/index.js";
+import { mapAfter } from "../node/promises.js";
 import { type OrderParts, orderMoves } from "./move-slots.js";
 import type { NodeReport } from "./monitoring/cluster-report.js";
 
@@ -22,7 +23,7 @@ export async function replaceMachine(context: OrderParts, node: string, by: stri
   const refusal = needed ?? (await context.slotSizes.whyTooSmall([by]));
   if (refusal !== null) return refusal;
   try {
-    await map.replace(node, spare satisfies MapNode);
+    await mapAfter((done) => map.replace(node, spare satisfies MapNode, done));
     return null;
   } catch (error) {
     return error instanceof Error ? error.message : String(error);

@@ -5,11 +5,14 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
 import type { Logger } from "pino";
-import { type ClusterMap, decodeMap, layoutOf, layoutOfMap, withAddresses } from "../map/index.js";
+import type { Clock } from "../base/clock.js";
+import { RECORD_HASH_OFFSET } from "../codec/record.js";
 import { largestValueIn, type PeerTlsFiles, type ServerConfig } from "../config/index.js";
-import type { GroupsOptions, KeyService, LayoutNode, NodeEvents, OpenedGroups } from "../node/index.js";
-import { ClusterLayout, ClusterMapCache, openGroups, Relay } from "../node/index.js";
-import { ClusterMapService } from "../node/cluster-map-service.js";
+import { TcpSockets } from "../net/tcp-sockets.js";
+import type { ClusterLayout, KeyService, LayoutNode, Machine, NodeEvents, OpenedGroups, Relay } from "../node/index.js";
+import { openGroups, SystemClock } from "../node/index.js";
+import type { ClusterMapService } from "../node/cluster-map-service.js";
+import { openNativeStore } from "../storage/native/open-native.js";
 import { PAGE_SEED_BYTES } from "../values/structures/page-names.js";
 import { asOpenError, OpenError } from "./open-error.js";
 import { peerTlsOf } from "./tls.js";
@@ -57,38 +60,36 @@ export interface RunningNode {
 
 /** `storage.maxValue` limits the clients of this node. From other nodes, the store takes all that its extents allow. */
 const MAX_ENTRY_BYTES = 16 << 20;
-/** The configuration epoch, which peers compare (P32). It is constant, as the cluster map has versions of its own. */
-const EPOCH = 1;
+const ORDERED_PER_STEP = 20_000;
 /** The longest wait for the comparison of clocks. It exceeds the pause between two attempts to connect to a peer. */
 const MOST_CLOCK_WAIT_MS = 600;
 const CLOCK_POLL_MS = 5;
 
-export async function openRunningNode(settings: NodeSettings, log: Logger): Promise<RunningNode> {
+/** `overrides` replaces parts of the real machine, for example the store. */
+export async function openRunningNode(
+  settings: NodeSettings,
+  log: Logger,
+  overrides: Partial<Machine> = {},
+): Promise<RunningNode> {
   let fail: (error: OpenError) => void = () => undefined;
   const failed = new Promise<OpenError>((resolve) => {
     fail = resolve;
   });
-  const readMap = (bytes: Uint8Array): ClusterMap | null => {
-    const map = decodeMap(bytes);
-    return map === null ? null : withAddresses(map, settings.nodes);
+  const { clusterId, nodeId, nodes, placement, join = [], repair, collection = {}, timeouts, peerTls } = settings;
+  if (!nodes.some(({ id }) => id === nodeId)) throw new OpenError("CONFIG", `node ${nodeId} is not one of the nodes`);
+  const events = eventsTo(log, fail);
+  const options = {
+    ...{ clusterId, nodeId, nodes, placement, join, repair, collection, ...timeouts, events, log },
+    maxValueBytes: (extentBytes: number) => Math.min(settings.storage.maxValueBytes, largestValueIn(extentBytes)),
+    pageSeed: randomBytes(PAGE_SEED_BYTES),
   };
-  const mapCache = new ClusterMapCache(readMap);
-  const { placement, nodeId, nodes, timeouts } = settings;
-  const layout = new ClusterLayout(layoutOf(nodes, placement));
-  const relay = new Relay(layout.nodeIds, nodeId, layout.connections);
-  layout.onChange(() => relay.follow(layout.nodeIds, layout.connections));
-  // This listener comes before those of the replicas: see `reroute` in router/local-writes.ts.
-  mapCache.listen(() => {
-    const map = readMap(mapCache.bytes);
-    const next = map === null ? null : layoutOfMap(map);
-    if (next !== null) layout.adopt(next);
-  });
-  const opened = await openWith(settings, { map: mapCache, relay, layout, events: eventsTo(log, fail) });
-  const { requestMs } = timeouts;
-  const service = opened.node;
-  const askProgress = service.askProgress.bind(service);
-  const map = new ClusterMapService({ service, mapCache, placement, nodeId, nodes, requestMs, log, askProgress });
-  map.start();
+  const clock = new SystemClock();
+  const sockets = new TcpSockets(settings.peer, peerTls === null ? null : peerTlsOf(peerTls));
+  const seed = Math.floor(Math.random() * 0x1_0000_0000);
+  const machine = { clock, sockets, seed, openStore: storeOpener(settings, clock), ...overrides };
+  const opened = await new Promise<OpenedGroups | Error>((resolve) => openGroups(options, machine, resolve));
+  if (opened instanceof Error) throw asOpenError(opened);
+  const { node: service, map, layout, relay } = opened;
   await awaitClusterTime(service);
   return {
     service,
@@ -102,12 +103,8 @@ export async function openRunningNode(settings: NodeSettings, log: Logger): Prom
     },
     storeLimits: opened.limits,
     failed,
-    renewCertificates: (files) => opened.renewCertificates(peerTlsOf(files)),
-    close: () =>
-      new Promise((resolve) => {
-        map.close();
-        service.close(resolve);
-      }),
+    renewCertificates: (files) => sockets.renewCertificates(peerTlsOf(files)),
+    close: () => new Promise((resolve) => opened.close(resolve)),
   };
 }
 
@@ -120,49 +117,28 @@ async function awaitClusterTime(service: KeyService): Promise<void> {
     await setTimeout(CLOCK_POLL_MS);
 }
 
-type Shared = Pick<GroupsOptions, "map" | "relay" | "layout" | "events">;
-
-function openWith(settings: NodeSettings, shared: Shared): Promise<OpenedGroups> {
-  return new Promise((resolve, reject) => {
-    openGroups({ ...optionsOf(settings), ...shared }, (error, opened) => {
-      if (opened !== null) resolve(opened);
-      else reject(asOpenError(error ?? new OpenError("IO", "the node did not open")));
-    });
-  });
-}
-
-function optionsOf(settings: NodeSettings): Omit<GroupsOptions, keyof Shared> {
-  const { clusterId, nodeId, data, peer, nodes, placement, storage, repair, collection = {}, timeouts } = settings;
-  const { peerTls } = settings;
-  const self = nodes.find(({ id }) => id === nodeId);
-  if (self === undefined) throw new OpenError("CONFIG", `node ${nodeId} is not one of the nodes`);
-  return {
-    clusterId,
+function storeOpener({ nodeId, data, storage }: NodeSettings, clock: Clock): Machine["openStore"] {
+  const options = {
     nodeId,
-    self,
-    join: settings.join ?? [],
-    listen: peer,
-    epoch: EPOCH,
-    placement: placement.digest,
-    ...timeouts,
-    repair,
-    collection,
-    maxValueBytes: (leastExtentBytes) => Math.min(storage.maxValueBytes, largestValueIn(leastExtentBytes)),
-    pageSeed: randomBytes(PAGE_SEED_BYTES),
-    ...(peerTls === null ? {} : { peerTls: peerTlsOf(peerTls) }),
-    isOrdered: storage.ordered ?? false,
-    seed: Math.floor(Math.random() * 0x1_0000_0000),
-    storage: {
-      volumes: data,
-      sizeBytes: storage.sizeBytes,
-      keepsSize: storage.keepsSize ?? false,
-      preallocate: storage.preallocate ?? false,
-      durability: storage.durability,
-      cacheBytes: storage.cacheBytes,
-      maxValueBytes: MAX_ENTRY_BYTES,
-      merge: storage.merge,
-      scrub: storage.scrub,
-    },
+    digestOffset: RECORD_HASH_OFFSET,
+    volumes: data,
+    sizeBytes: storage.sizeBytes,
+    keepsSize: storage.keepsSize ?? false,
+    preallocate: storage.preallocate ?? false,
+    durability: storage.durability,
+    cacheBytes: storage.cacheBytes,
+    maxValueBytes: MAX_ENTRY_BYTES,
+    merge: storage.merge,
+    scrub: storage.scrub,
+  };
+  return (sink, done) => {
+    openNativeStore(options, sink, (error, store) => {
+      const order = (): void => {
+        if (storage.ordered === true && store?.buildOrder(ORDERED_PER_STEP) === false) clock.after(1, order);
+        else done(store ?? error ?? new OpenError("IO", "the store did not open"));
+      };
+      order();
+    });
   };
 }
 
@@ -180,7 +156,8 @@ function eventsTo(log: Logger, fail: (error: OpenError) => void): NodeEvents {
   };
 }
 
-function factsOf({ store, facts }: OpenedGroups): NodeFacts {
+function factsOf({ store }: OpenedGroups): NodeFacts {
+  const { facts } = store;
   const modes = new Set(facts.volumes.map((volume) => volume.ioMode));
   return {
     storageId: facts.storageId,

@@ -213,7 +213,7 @@ function connectServers(context: ServerContext, open: OpenNode, calls: NodeCalls
   connectFeed(context, calls, distanceTo);
   const queries = new ClusterQueries({ ...parts, hotKeys, load, report: () => nodeReport(context, service) });
   const slotSizes = new SlotSizes({ ...parts, storeLimits });
-  map.whyNeeded = (node) => whyNeeded({ map, queries }, node);
+  map.whyNeeded = (node, done) => void whyNeeded({ map, queries }, node).then(done);
   return {
     ...{ service, map, spares, queries, slotSizes },
     leaving: new LeavingNodes({ layout, findHolders, nowMs: () => performance.now() }),

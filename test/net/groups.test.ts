@@ -8,9 +8,9 @@ import { connectRaw, helloOf, start } from "./harness.js";
 /** Node 0 with the groups 0 and 3, and node 1 in the same two. */
 async function twoNodes() {
   const a0 = await start(0, {}, { hello: { group: 0 } });
-  const a3 = await start(0, {}, { hello: { group: 3 }, on: a0.peerPort });
+  const a3 = await start(0, {}, { hello: { group: 3 }, on: a0 });
   const b0 = await start(1, { 0: a0.port }, { hello: { group: 0 } });
-  const b3 = await start(1, { 0: a0.port }, { hello: { group: 3 }, on: b0.peerPort });
+  const b3 = await start(1, { 0: a0.port }, { hello: { group: 3 }, on: b0 });
   await Promise.all([a0, a3].map(({ sink }) => sink.event("connected 1")));
   await Promise.all([b0, b3].map(({ sink }) => sink.event("connected 0")));
   return { a0, a3, b0, b3 };
@@ -19,7 +19,6 @@ async function twoNodes() {
 describe("groups on one port", () => {
   it("have one connection each and receive nothing of the others", async () => {
     const { a0, a3, b0, b3 } = await twoNodes();
-    expect(a3.port).toBe(a0.port);
     expect(a3.sink.hellos).toEqual([helloOf(1, { group: 3 })]);
     b3.transport.send(0, [Buffer.from("three")]);
     b0.transport.send(0, [Buffer.from("zero")]);

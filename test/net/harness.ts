@@ -4,9 +4,11 @@ import { onTestFinished } from "vitest";
 import { Random } from "../../src/base/random.js";
 import type { PeerAddress, PeerTls, TcpLimits } from "../../src/net/options.js";
 import { PeerPort } from "../../src/net/peer-port.js";
+import { TcpSockets } from "../../src/net/tcp-sockets.js";
 import { TcpTransport } from "../../src/net/tcp-transport.js";
 import type { Hello, TransportSink } from "../../src/net/transport.js";
 import { PROTOCOL_VERSION } from "../../src/base/levels.js";
+import { SystemClock } from "../../src/node/system-clock.js";
 
 export function helloOf(replica: number, changes: Partial<Hello> = {}): Hello {
   return {
@@ -97,6 +99,7 @@ export interface Running {
   readonly transport: TcpTransport;
   readonly sink: SinkRecorder;
   readonly port: number;
+  readonly sockets: TcpSockets;
   readonly peerPort: PeerPort;
   /** Also called at the end of each test. */
   stop(): Promise<void>;
@@ -112,7 +115,7 @@ interface StartOptions {
   readonly nodes?: readonly PeerAddress[];
   readonly tls?: PeerTls;
   /** The port of a node that is in several groups. */
-  readonly on?: PeerPort;
+  readonly on?: Running;
 }
 
 /** Starts replica `self` of a group of three. `ports` are those of the peers that it connects to. */
@@ -126,13 +129,9 @@ export async function start(
   const nodes =
     options.nodes ??
     known.map((replica) => ({ replica, nodeId: `n${replica}`, host: "127.0.0.1", port: ports[replica] ?? 1 }));
-  const peerPort =
-    options.on ??
-    new PeerPort({
-      listen: { host: "127.0.0.1", port: options.port ?? 0 },
-      limits: { ...QUICK, ...options.limits },
-      ...(options.tls === undefined ? {} : { tls: options.tls }),
-    });
+  const limits = { ...QUICK, ...options.limits };
+  const sockets = new TcpSockets({ host: "127.0.0.1", port: options.port ?? 0 }, options.tls, limits.handshakeMs);
+  const peerPort = options.on?.peerPort ?? new PeerPort(sockets, new SystemClock(), limits);
   const transport = new TcpTransport({ self, nodes, random: new Random(self + 1) }, peerPort);
   const sink = new SinkRecorder();
   await new Promise<void>((resolve, reject) => {
@@ -144,7 +143,7 @@ export async function start(
   let stopped: Promise<void> | undefined;
   const stop = (): Promise<void> => (stopped ??= new Promise((resolve) => transport.close(resolve)));
   onTestFinished(stop);
-  return { transport, sink, port: peerPort.port, peerPort, stop };
+  return { transport, sink, port: options.on?.port ?? sockets.port, sockets, peerPort, stop };
 }
 
 /** A plain connection to a transport, for a client or a peer whose bytes the test writes. */

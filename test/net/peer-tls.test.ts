@@ -72,10 +72,10 @@ describe.runIf(canMakeCertificates)("TLS between nodes", () => {
     const b = await start(1, { 0: a.port }, { tls: tls("n1") });
     await a.sink.event("refused -1: TLS handshake");
     expect(b.sink.count("connected")).toBe(0);
-    a.peerPort.renewCertificates(tls("n0"));
+    a.sockets.renewCertificates(tls("n0"));
     await b.sink.event("connected 0");
-    expect(() => a.peerPort.renewCertificates({ ...tls("n0"), key: made.bytes("n1.key") })).toThrow();
-    b.peerPort.renewCertificates(tls("n1"));
+    expect(() => a.sockets.renewCertificates({ ...tls("n0"), key: made.bytes("n1.key") })).toThrow();
+    b.sockets.renewCertificates(tls("n1"));
     b.transport.disconnect(0, "again");
     await b.sink.until(() => b.sink.count("connected 0") === 2);
   });

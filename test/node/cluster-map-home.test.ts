@@ -7,11 +7,12 @@ import { Random } from "../../src/base/random.js";
 import { fixedSlotMap, homeOf, type SlotMap } from "../../src/map/slot-map.js";
 import { moveHome, withGroup } from "../../src/map/slot-map-changes.js";
 import { ClusterMapCache } from "../../src/map/cluster-map-cache.js";
+import { mapAfter } from "../../src/node/promises.js";
 import type { ReplySink } from "../../src/values/keys.js";
 import type { Operation } from "../../src/values/operation.js";
 import { decodeMap, encodeMap, withDrained } from "../../src/map/index.js";
 import { ClusterMapService, MapError } from "../../src/node/cluster-map-service.js";
-import { silent } from "../server/harness.js";
+import { serviceParts } from "../server/harness.js";
 import { NaiveService } from "../server/naive-service.js";
 
 const SEEDS = 300;
@@ -82,7 +83,7 @@ async function walk(seed: number): Promise<void> {
     const placement = { groups: [], digest: 0 };
     services.set(
       nodeId,
-      new ClusterMapService({ service, mapCache, nodeId, nodes: [], requestMs: 1, log: silent, placement }),
+      new ClusterMapService({ service, mapCache, nodeId, nodes: [], requestMs: 1, ...serviceParts(), placement }),
     );
   };
   for (const id of NODES) start(id, encodeMap(first));
@@ -104,7 +105,7 @@ async function walk(seed: number): Promise<void> {
           : { ...(moveHome(next, home) as SlotMap), version: next.version };
       };
       try {
-        const next = await services.get(nodeId)?.change(edit);
+        const next = await mapAfter((done) => services.get(nodeId)?.change(edit, done));
         if (next === undefined) throw new Error(nodeId);
         const text = JSON.stringify(next);
         expect(versions.get(next.version) ?? text).toBe(text);

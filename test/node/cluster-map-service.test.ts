@@ -4,10 +4,11 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { clusterKey, type Key } from "../../src/base/key.js";
 import { decodeMap, type MapNode, placementOf, type Placement } from "../../src/map/index.js";
 import { ClusterMapCache } from "../../src/map/cluster-map-cache.js";
+import { mapAfter } from "../../src/node/promises.js";
 import type { ReplySink } from "../../src/values/keys.js";
 import type { Operation } from "../../src/values/operation.js";
 import { ClusterMapService } from "../../src/node/cluster-map-service.js";
-import { silent } from "../server/harness.js";
+import { serviceParts } from "../server/harness.js";
 import { NaiveService } from "../server/naive-service.js";
 
 const NODES = ["n1", "n2", "n3", "n4", "n5", "n6"];
@@ -29,7 +30,7 @@ function openNode(
   nodes: readonly MapNode[] = [],
 ): { readonly maps: ClusterMapService; readonly mapCache: ClusterMapCache } {
   const mapCache = new ClusterMapCache(decodeMap);
-  const common = { service, mapCache, nodeId, nodes, requestMs: 1, log: silent };
+  const common = { service, mapCache, nodeId, nodes, requestMs: 1, ...serviceParts() };
   const made = new ClusterMapService({ ...common, placement: placed });
   onTestFinished(() => {
     made.close();
@@ -61,7 +62,7 @@ describe("the cluster-map service", () => {
     two.maps.start();
     await expect.poll(() => [one.mapCache.version, two.mapCache.version]).toEqual([1, 1]);
     expect(one.maps.map).toEqual(two.maps.map);
-    await one.maps.drain("n2", true);
+    await mapAfter((done) => one.maps.drain("n2", true, done));
     const late = openNode(service, ONE);
     late.maps.start();
     await expect.poll(() => late.mapCache.version).toBe(2);
@@ -71,47 +72,53 @@ describe("the cluster-map service", () => {
   it("keeps the changes of other nodes, also concurrent ones", async () => {
     const service = new NaiveService();
     const [one, two] = [openNode(service, ONE).maps, openNode(service, TWO).maps];
-    const all = await Promise.all([one.drain("n2", true), two.drain("n3", true), one.drain("n4", true)]);
+    const all = await Promise.all([
+      mapAfter((done) => one.drain("n2", true, done)),
+      mapAfter((done) => two.drain("n3", true, done)),
+      mapAfter((done) => one.drain("n4", true, done)),
+    ]);
     expect(all.map(({ version }) => version).toSorted()).toEqual([2, 3, 4]);
-    await one.drain("n5", true);
+    await mapAfter((done) => one.drain("n5", true, done));
     expect(one.map.drained).toEqual(["n2", "n3", "n4", "n5"]);
-    expect((await two.drain("n2", false)).drained).toEqual(["n3", "n4", "n5"]);
+    expect((await mapAfter((done) => two.drain("n2", false, done))).drained).toEqual(["n3", "n4", "n5"]);
   });
 
   it("does not write when nothing changes", async () => {
     const service = new NaiveService();
     const one = openNode(service, ONE).maps;
-    const before = await one.drain("n2", true);
-    expect(await one.drain("n2", true)).toEqual(before);
+    const before = await mapAfter((done) => one.drain("n2", true, done));
+    expect(await mapAfter((done) => one.drain("n2", true, done))).toEqual(before);
   });
 
   it("refuses a change on a node that does not hold the map, and an unknown node id", async () => {
     const service = new NaiveService();
-    await expect(openNode(service, OTHER).maps.drain("n1", true)).rejects.toMatchObject({
+    await expect(mapAfter((done) => openNode(service, OTHER).maps.drain("n1", true, done))).rejects.toMatchObject({
       message: expect.stringContaining(`held by ${HOLDERS.join(", ")}`),
       isElsewhere: true,
     });
-    await expect(openNode(service, ONE).maps.drain("n7", true)).rejects.toThrow("no node n7");
+    await expect(mapAfter((done) => openNode(service, ONE).maps.drain("n7", true, done))).rejects.toThrow("no node n7");
   });
 
   it("continues with the newest map that it has seen, though the store holds an older one", async () => {
     const lost = new NaiveService();
     const before = openNode(lost, ONE);
-    for (const id of ["n2", "n3", "n4"]) await before.maps.drain(id, true);
+    for (const id of ["n2", "n3", "n4"]) await mapAfter((done) => before.maps.drain(id, true, done));
     const service = new NaiveService(); // an operator gave up the store with the newest map (P31)
     const one = openNode(service, ONE);
     one.mapCache.offer(before.mapCache.bytes);
-    expect((await one.maps.drain("n5", true)).version).toBeGreaterThan(before.mapCache.version);
+    expect((await mapAfter((done) => one.maps.drain("n5", true, done))).version).toBeGreaterThan(
+      before.mapCache.version,
+    );
     expect(one.maps.map.drained).toEqual(["n2", "n3", "n4", "n5"]);
   });
 
   it("reports an unknown outcome, and the next attempt finds out", async () => {
     const service = new Unsure();
     const one = openNode(service, ONE).maps;
-    await one.drain("n2", true);
+    await mapAfter((done) => one.drain("n2", true, done));
     service.unsure = 1;
-    await expect(one.drain("n3", true)).rejects.toThrow("UNKNOWN");
-    expect((await one.drain("n3", true)).version).toBe(3);
+    await expect(mapAfter((done) => one.drain("n3", true, done))).rejects.toThrow("UNKNOWN");
+    expect((await mapAfter((done) => one.drain("n3", true, done))).version).toBe(3);
   });
 
   it("neither uses nor overwrites a value that is not a map for this configuration", async () => {
@@ -125,7 +132,7 @@ describe("the cluster-map service", () => {
       service.write(clusterKey("map"), operation, { onWrite, onRead: () => undefined }, 0);
     });
     const { maps: one, mapCache } = openNode(service, ONE);
-    await expect(one.drain("n2", true)).rejects.toThrow("does not fit this configuration");
+    await expect(mapAfter((done) => one.drain("n2", true, done))).rejects.toThrow("does not fit this configuration");
     expect([mapCache.version, one.map.version]).toEqual([0, 1]);
   });
 
@@ -139,10 +146,10 @@ describe("the cluster-map service", () => {
     maps.start();
     await expect.poll(() => mapCache.version).toBe(1);
     const address = { host: "h", port: 1 };
-    await maps.replace("n3", { id: "n4", peer: address, client: address, zone: "n4" });
-    await expect(maps.replace("n1", { id: "n5", peer: address, client: address, zone: "n5" })).rejects.toThrow(
-      "already replacing",
-    );
+    await mapAfter((done) => maps.replace("n3", { id: "n4", peer: address, client: address, zone: "n4" }, done));
+    await expect(
+      mapAfter((done) => maps.replace("n1", { id: "n5", peer: address, client: address, zone: "n5" }, done)),
+    ).rejects.toThrow("already replacing");
     expect(maps.map.groups[0]?.members).toEqual(["n1", "n2", "n3"]);
     away.clear();
     await expect.poll(() => maps.map.groups[0]?.members, { timeout: 10_000 }).toEqual(["n1", "n2", "n4"]);
@@ -157,7 +164,7 @@ describe("the cluster-map service", () => {
     const first = openNode(service, "n1", only, nodesAt(1));
     first.maps.start();
     await expect.poll(() => first.mapCache.version).toBe(1);
-    await first.maps.replace("n3", { ...nodesAt(1)[2], id: "n4" } as MapNode);
+    await mapAfter((done) => first.maps.replace("n3", { ...nodesAt(1)[2], id: "n4" } as MapNode, done));
     first.maps.close();
     const moved = openNode(service, "n2", only, nodesAt(2));
     moved.maps.start();

@@ -1,6 +1,7 @@
 // Goal: an order is carried out to its end, also when nodes that coordinate stop or act at once, and nothing moves while a
 // replica is not ready. Method: the services of several nodes over one map, with replicas that only count.
 import { describe, expect, it, onTestFinished } from "vitest";
+import { mapAfter } from "../../src/node/promises.js";
 import type { MemberProgress, ProgressQuery } from "../../src/replica/moves/agreement.js";
 import { type MapNode, overlaps, type SlotMap } from "../../src/map/slot-map.js";
 import { ClusterMapCache } from "../../src/map/cluster-map-cache.js";
@@ -9,7 +10,7 @@ import { ClusterMapService } from "../../src/node/cluster-map-service.js";
 import { withAddedNodes, withPause } from "../../src/map/move-orders.js";
 import { plannedMoves } from "../../src/map/move-plan.js";
 import { MoveService } from "../../src/node/move-service.js";
-import { silent } from "../server/harness.js";
+import { serviceParts } from "../server/harness.js";
 import { NaiveService } from "../server/naive-service.js";
 
 const NODES = [1, 2, 3, 4, 5, 6].map((number): MapNode => {
@@ -41,7 +42,7 @@ class Cluster {
         for (const other of this.#caches) other.offer(mapCache.bytes);
       });
       this.#caches.push(mapCache);
-      const common = { service: this.#service, mapCache, nodeId, nodes, requestMs: 1, log: silent };
+      const common = { service: this.#service, mapCache, nodeId, nodes, requestMs: 1, ...serviceParts() };
       const map = new ClusterMapService({ ...common, placement });
       this.#maps.set(nodeId, map);
       onTestFinished(() => {
@@ -62,7 +63,7 @@ class Cluster {
           done(this.down.has(id) ? null : this.#report(group, query));
         });
       },
-      log: silent,
+      ...serviceParts(),
     });
     mover.start();
     this.movers.set(nodeId, mover);
@@ -96,8 +97,11 @@ class Cluster {
   async add(): Promise<void> {
     const [, , , ...added] = NODES;
     const placement = { digest: 0 };
-    await this.mapOf("n1").change((map) =>
-      withAddedNodes(map, { nodes: NODES.slice(0, 3), placement, lineage: "1" }, added),
+    await mapAfter((done) =>
+      this.mapOf("n1").change(
+        (map) => withAddedNodes(map, { nodes: NODES.slice(0, 3), placement, lineage: "1" }, added),
+        done,
+      ),
     );
   }
 
@@ -175,11 +179,11 @@ describe("the move service", () => {
     await expect.poll(stage, { interval: 5 }).toBe("close");
     expect(cluster.map.ranges[0]).toMatchObject({ first: 0, last: 203 });
     await expect.poll(stage, { interval: 5, timeout: 5000 }).toBe("copy");
-    await cluster.mapOf("n2").change((map) => withPause(map, true));
+    await mapAfter((done) => cluster.mapOf("n2").change((map) => withPause(map, true), done));
     await expect.poll(() => cluster.map.ranges.length, { timeout: 5000 }).toBe(1);
     expect(stage()).toBe("held");
     cluster.reports = {};
-    await cluster.mapOf("n2").change((map) => withPause(map, false));
+    await mapAfter((done) => cluster.mapOf("n2").change((map) => withPause(map, false), done));
     await cluster.ends();
   });
 });

@@ -3,6 +3,7 @@
 import { expect, it } from "vitest";
 import { Random } from "../../src/base/random.js";
 import { PeerPort } from "../../src/net/peer-port.js";
+import { TcpSockets } from "../../src/net/tcp-sockets.js";
 import { TcpTransport } from "../../src/net/tcp-transport.js";
 import { SystemClock } from "../../src/node/system-clock.js";
 import { ClusterMapCache } from "../../src/map/cluster-map-cache.js";
@@ -26,7 +27,11 @@ it("is reported by a replica that is still starting", async () => {
     events: { onBootstrapped: ignore, onFatal: ignore, onAlarm: ignore, onWarning: ignore, onPeer: ignore },
   };
   const random = new Random(1);
-  const connect = () => new TcpTransport({ self: 0, nodes, random }, new PeerPort({ listen: { ...address, port: 0 } }));
+  const connect = () =>
+    new TcpTransport(
+      { self: 0, nodes, random },
+      new PeerPort(new TcpSockets({ ...address, port: 0 }), new SystemClock()),
+    );
   const problem = await new Promise((resolve) => {
     startReplica(facts, store, relay, connect, random, new SystemClock(), resolve);
     const groups = [{ number: 0, space: 0, members: ["n4", "n2", "n3"], first: 0, last: 16_383 }];

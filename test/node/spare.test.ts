@@ -1,5 +1,6 @@
 // Goal: a node without a group joins a running cluster, and gets a replica when the cluster map names it in one.
 import { expect, it } from "vitest";
+import { mapAfter } from "../../src/node/promises.js";
 import { until } from "../support/processes.mjs";
 import { newNodes } from "./real-nodes.js";
 
@@ -14,7 +15,7 @@ it("becomes a member of a group while it runs, and stays one after a restart", a
   const [spare] = nodes.get("n1").spares();
   expect(spare?.id).toBe("n4");
   if (spare === undefined) return;
-  await nodes.get("n1").map.replace("n3", spare);
+  await mapAfter((done) => nodes.get("n1").map.replace("n3", spare, done));
   await nodes.serving("n4");
   expect(await nodes.read("n4", "a")).toBe("1");
   await nodes.write("n4", "a", "2");
@@ -41,7 +42,7 @@ it("takes the place of a node that is down, and that learns of it when it return
   await until("n1 knows the spare", () => nodes.get("n1").spares().length === 1);
   const [spare] = nodes.get("n1").spares();
   if (spare === undefined) throw new Error("no spare");
-  await nodes.get("n1").map.replace("n3", spare);
+  await mapAfter((done) => nodes.get("n1").map.replace("n3", spare, done));
   await nodes.serving("n4");
   await nodes.start("n3");
   await until("n3 is in no group", () => nodes.get("n3").service.stats().state === "spare");
@@ -59,7 +60,7 @@ it("takes the place of the first node, and the others find theirs again on an em
   await until("n2 knows the spare", () => nodes.get("n2").spares().length === 1);
   const [spare] = nodes.get("n2").spares();
   if (spare === undefined) throw new Error("no spare");
-  await nodes.get("n2").map.replace("n1", spare);
+  await mapAfter((done) => nodes.get("n2").map.replace("n1", spare, done));
   await nodes.serving("n4");
   await nodes.restored("n4");
   await nodes.stop("n1", "n2");
@@ -81,7 +82,7 @@ it("takes the place of another one in several groups", { tags: "slow" }, async (
   await until("the spare is known", () => nodes.get(holder).spares().length === 1);
   const [spare] = nodes.get(holder).spares();
   if (spare === undefined) throw new Error("no spare");
-  await nodes.get(holder).map.replace("n6", spare);
+  await mapAfter((done) => nodes.get(holder).map.replace("n6", spare, done));
   await until("n7 has four groups", () => nodes.get("n7").service.groupStats().length === 4);
   await nodes.serving("n7");
   await nodes.restored("n7");

@@ -2,12 +2,14 @@
 import type { ConnectionOptions } from "node:tls";
 import { pino } from "pino";
 import { onTestFinished } from "vitest";
+import { Random } from "../../src/base/random.js";
 import { decodeMap, layoutOf } from "../../src/map/index.js";
 import type { Role, ServerConfig, UserEntry } from "../../src/config/index.js";
 import { hashPassword, parsePasswordHash } from "../../src/config/password.js";
 import { ClusterMapCache } from "../../src/map/cluster-map-cache.js";
 import { ClusterLayout } from "../../src/map/layout.js";
 import { Relay } from "../../src/mesh/relay.js";
+import { SystemClock } from "../../src/node/system-clock.js";
 import { limitsFrom, type ServerLimits } from "../../src/server/limits.js";
 import { ClusterMapService } from "../../src/node/cluster-map-service.js";
 import { type OpenNode, type RunningServer, startServer } from "../../src/server/server.js";
@@ -71,6 +73,11 @@ export interface TestServer {
   readonly client: RespClient;
 }
 
+/** What the services of the cluster map need from their machine. */
+export function serviceParts() {
+  return { log: silent, clock: new SystemClock(), random: new Random(1) };
+}
+
 /** The service as an opened replica. */
 export function naiveReplica(
   service: NaiveService,
@@ -80,7 +87,7 @@ export function naiveReplica(
   return {
     service,
     layout: new ClusterLayout(layoutOf(nodes, placement)),
-    map: new ClusterMapService({ service, mapCache, placement, nodeId, nodes, requestMs, log: silent }),
+    map: new ClusterMapService({ service, mapCache, placement, nodeId, nodes, requestMs, ...serviceParts() }),
     relay: new Relay([nodeId], nodeId, [[nodeId]]),
     spares: () => [],
     facts: { ioMode: "memory" },

@@ -27,11 +27,11 @@ class Cluster {
     this.map = firstMap(placement);
     this.spares = Array.from({ length: spares }, (_, i) => nodeOf(count + i + 1));
     for (const { id } of nodes) this.report(id, { movesSlots: true });
-    const change = (edit: (map: ClusterMap) => ClusterMap | string): Promise<ClusterMap> => {
+    const change = (edit: (map: ClusterMap) => ClusterMap | string, done: (result: unknown) => void): void => {
       const next = edit(this.map);
-      if (typeof next === "string") return Promise.reject(new Error(next));
+      if (typeof next === "string") return done(new Error(next));
       this.map = next;
-      return Promise.resolve(next);
+      done(next);
     };
     const self = (): ClusterMap => this.map;
     const map = {

@@ -28,9 +28,9 @@ function parts(modes: Readonly<Record<string, string>>, map: ClusterMap = MAP): 
   );
   const service = {
     map,
-    replace: (node: string, by: MapNode) => {
+    replace: (node: string, by: MapNode, done: (map: unknown) => void) => {
       orders.push(`${node} by ${by.id}`);
-      return Promise.resolve(map);
+      done(map);
     },
   };
   const fakes = {

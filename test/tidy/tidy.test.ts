@@ -29,17 +29,11 @@ const PURE = ["base", "values", "paxos", "codec"];
 const ALLOWED: readonly { readonly ban: string; readonly files: RegExp; readonly why: string }[] = [
   { ban: "Date", files: /^src\/node\/system-clock\.ts$/, why: "the one place that reads the wall clock" },
   { ban: "a timer", files: /^src\/node\/system-clock\.ts$/, why: "ticks are made here" },
-  { ban: "a timer", files: /^src\/net\/[a-z-]+\.ts$/, why: "sockets need time-outs for dialling and handshakes" },
   {
     ban: "a timer",
     files: /^src\/storage\/native\/volume-watch\.ts$/,
     why: "watches real files, never simulated ones",
   },
-  ...["a promise", "a timer", "Date", "a random source"].map((ban) => ({
-    ban,
-    files: /^src\/node\/(cluster-map-service|move-service|move-pace)\.ts$/,
-    why: "not simulated",
-  })),
   { ban: "a promise", files: /^src\/node\/promises\.ts$/, why: "made for the layers above" },
   { ban: "a random source", files: /^src\/node\/system-clock\.ts$/, why: "seeds the node's own random" },
 ];
@@ -59,7 +53,7 @@ const BANS: readonly { readonly name: string; readonly pattern: RegExp; readonly
   {
     name: "a timer",
     pattern: /\bsetTimeout\b|\bsetInterval\b/,
-    fix: "count ticks; timers belong to node/system-clock.ts and to the sockets of net",
+    fix: "count ticks; timers belong to node/system-clock.ts",
   },
 ];
 

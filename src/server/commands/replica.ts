@@ -104,10 +104,7 @@ const drain: Handler = (args) => {
   if (on === null) return NEITHER;
   const nodeId = args.latin1(2);
   return ask((answer, { map }) => {
-    void map.drain(nodeId, on).then(
-      () => answer("OK"),
-      (failure: unknown) => answer(`${REFUSED}${failure instanceof Error ? failure.message : String(failure)}`),
-    );
+    map.drain(nodeId, on, (result) => answer(result instanceof Error ? `${REFUSED}${result.message}` : "OK"));
   });
 };
 

@@ -6,7 +6,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { clientBytes, DATABASES, databaseOf } from "../../base/key.js";
 import { formatAddress, type Role } from "../../config/index.js";
-import { readKey } from "../../node/promises.js";
+import { mapAfter, readKey } from "../../node/promises.js";
 import { SLOTS } from "../../map/index.js";
 import { MapError } from "../../node/cluster-map-service.js";
 import { members, slotsServed } from "../commands/cluster-view.js";
@@ -168,8 +168,10 @@ async function drain({ context, target }: Call, method: string): Promise<null> {
   if (!context.layout.nodes.some((node) => node.id === id)) {
     throw new HttpError(404, "ABSENT", "there is no such node");
   }
+  if (context.node === null) throw recovering();
+  const { map } = context.node;
   try {
-    await context.node?.map.drain(id, method === "PUT");
+    await mapAfter((done) => map.drain(id, method === "PUT", done));
   } catch (error) {
     if (!(error instanceof MapError)) throw error;
     if (error.isElsewhere) throw new HttpError(421, "ELSEWHERE", error.message);

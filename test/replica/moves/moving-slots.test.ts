@@ -8,6 +8,7 @@ import { readKey, writeKey } from "../../../src/node/promises.js";
 import { type FirstOrder, withAddedNodes } from "../../../src/map/move-orders.js";
 import { nextStep } from "../../../src/map/move-plan.js";
 import { placementOf } from "../../../src/map/placement.js";
+import { mapAfter } from "../../../src/node/promises.js";
 import { until } from "../../support/processes.mjs";
 import { newNodes, type RealNodes } from "../../node/real-nodes.js";
 
@@ -71,7 +72,7 @@ class Numbers {
 }
 
 async function moved(nodes: RealNodes, order: (map: SlotMap) => SlotMap | string): Promise<void> {
-  await nodes.get("n1").map.change(order);
+  await mapAfter((done) => nodes.get("n1").map.change(order, done));
   const isDone = (map: SlotMap): boolean =>
     map.order !== undefined && nextStep(map).kind === "none" && map.ranges.every(({ stage }) => stage === "held");
   await until("all slots are in their places", () => isDone(nodes.get("n1").map.map), MOVED_WITHIN_MS);

@@ -21,11 +21,11 @@ export interface ModelResult {
 }
 
 export function text(bytes: Uint8Array): string {
-  return [...bytes].map((byte) => String.fromCharCode(byte)).join("");
+  return Buffer.from(bytes).toString("latin1");
 }
 
 export function bytes(latin1: string): Uint8Array {
-  return Uint8Array.from(latin1, (character) => character.charCodeAt(0));
+  return new Uint8Array(Buffer.from(latin1, "latin1"));
 }
 
 /** Converts a result to the form of the model. */
@@ -171,6 +171,13 @@ export function modelEvaluate(operation: Operation, value: ModelValue, wallMs: n
     default:
       return modelConditional(operation, value, wallMs);
   }
+}
+
+/** Like `modelEvaluate` at an unknown time up to `latestMs`. Null: the result depends on that time. */
+export function modelCertain(operation: Operation, value: ModelValue, latestMs: number): ModelResult | null {
+  const steps = operation.kind === "steps" ? operation.steps : [operation];
+  const mayBePast = steps.some((step) => "expiryMs" in step && step.expiryMs > 0 && step.expiryMs <= latestMs);
+  return mayBePast ? null : modelEvaluate(operation, value, 0);
 }
 
 function modelConditional(operation: Conditional, value: ModelValue, wallMs: number): ModelResult {

@@ -8,7 +8,9 @@ import { Random } from "../../../src/base/random.js";
 import { isIdle } from "../../../src/paxos/key-instance.js";
 import type { Operation } from "../../../src/values/operation.js";
 import type { Input } from "../../../src/paxos/step.js";
+import { oneOf } from "../draw.js";
 import { checkHistory, describeFailures } from "../swarm/linearizability.js";
+import { drawWrite } from "./operations.js";
 import { Oracle, Violation } from "./oracle.js";
 import { renderInput, renderOperation, renderRead, renderRecord, renderWrite, renderMessage } from "./render.js";
 import { bytes } from "./value-model.js";
@@ -73,37 +75,29 @@ export const FRESH_TICKS = RETRY_TIMEOUT * 30;
 export const REST_TICKS = RECOVER_TICKS * 8;
 const MAX_HEAL_MESSAGES = 20_000;
 
-function pickFrom<T>(random: Random, items: readonly T[]): T {
-  const item = items[random.below(items.length)];
-  if (item === undefined) throw new Error("nothing to pick from");
-  return item;
-}
-
 function makeProfile(random: Random): Profile {
-  const keys = random.chance(0.75)
-    ? [userKey(pickFrom(random, ["a", "b", "c", "d", "e"]))]
-    : [userKey("x"), userKey("y")];
+  const keys = random.chance(0.75) ? [userKey(oneOf(random, ["a", "b", "c", "d", "e"]))] : [userKey("x"), userKey("y")];
   return {
     keys,
     clients: 2 + random.below(6),
     actions: 150 + random.below(450),
-    loss: pickFrom(random, [0, 0, 0.03, 0.15, 0.4]),
-    duplication: pickFrom(random, [0, 0, 0.1, 0.4]),
-    reorderWindow: pickFrom(random, [1, 3, 1000, 1000]),
+    loss: oneOf(random, [0, 0, 0.03, 0.15, 0.4]),
+    duplication: oneOf(random, [0, 0, 0.1, 0.4]),
+    reorderWindow: oneOf(random, [1, 3, 1000, 1000]),
     weights: [
       ["deliver", 60],
-      ["flush", pickFrom(random, [6, 15, 30, 60])],
-      ["tick", pickFrom(random, [1, 5, 15, 40])],
-      ["invoke", pickFrom(random, [3, 10, 30])],
-      ["crash", pickFrom(random, [0, 0.3, 1, 4])],
-      ["isolate", pickFrom(random, [0, 0, 1])],
-      ["suspect", pickFrom(random, [0, 1, 4])],
-      ["drop", pickFrom(random, [0, 3])],
-      ["full", pickFrom(random, [0, 0, 0, 0.5])],
-      ["learner", pickFrom(random, [0, 0, 0, 0, 0.5])],
-      ["skew", pickFrom(random, [0, 1])],
+      ["flush", oneOf(random, [6, 15, 30, 60])],
+      ["tick", oneOf(random, [1, 5, 15, 40])],
+      ["invoke", oneOf(random, [3, 10, 30])],
+      ["crash", oneOf(random, [0, 0.3, 1, 4])],
+      ["isolate", oneOf(random, [0, 0, 1])],
+      ["suspect", oneOf(random, [0, 1, 4])],
+      ["drop", oneOf(random, [0, 3])],
+      ["full", oneOf(random, [0, 0, 0, 0.5])],
+      ["learner", oneOf(random, [0, 0, 0, 0, 0.5])],
+      ["skew", oneOf(random, [0, 1])],
     ],
-    longestDeadline: pickFrom(random, [30, 100, 400]),
+    longestDeadline: oneOf(random, [30, 100, 400]),
     plain: random.chance(0.2),
   };
 }
@@ -270,7 +264,7 @@ class Walk {
 
   invoke(replica: Replica): void {
     const { random, profile } = this;
-    const key = pickFrom(random, profile.keys);
+    const key = oneOf(random, profile.keys);
     const inputs: Input[] = [];
     const count = random.chance(0.2) ? 1 + random.below(4) : 1;
     for (let i = 0; i < count; i++) {
@@ -299,40 +293,10 @@ class Walk {
     }
     const wall = 1_000_000 + this.cluster.tick;
     if (this.options.operation !== undefined) return this.options.operation(random, wall);
-    switch (random.below(14)) {
-      case 0:
-      case 1:
-      case 2:
-        return null;
-      case 3:
-        return {
-          kind: "set",
-          value,
-          expiryMs: wall + random.below(60) - 10,
-          condition: plain,
-          returnOld: random.chance(0.5),
-        };
-      case 4:
-        return { kind: "set", value, expiryMs: 0, condition: { kind: "absent" }, returnOld: random.chance(0.5) };
-      case 5:
-        return { kind: "set", value, expiryMs: -1, condition: { kind: "present" }, returnOld: false };
-      case 6:
-      case 7: {
-        const version = random.chance(0.2) ? 0 : this.#likelyVersion();
-        return { kind: "set", value, expiryMs: 0, condition: { kind: "version", version }, returnOld: false };
-      }
-      case 8:
-        return { kind: "delete" };
-      case 9:
-      case 10:
-        return { kind: "add", delta: String(random.below(20) - 5) };
-      case 11:
-        return { kind: "append", value: bytes("z"), maxBytes: 12 };
-      case 12:
-        return random.chance(0.5) ? { kind: "persist" } : { kind: "expire", expiryMs: wall + random.below(60) - 10 };
-      default:
-        return { kind: "set", value, expiryMs: 0, condition: plain, returnOld: false };
-    }
+    if (random.chance(0.2)) return null;
+    const newValue = (): string => String(random.below(100));
+    const expiryMs = (): number => wall + random.below(60) - 10;
+    return drawWrite({ random, version: this.#likelyVersion(), maxBytes: 12, newValue, expiryMs });
   }
 
   #likelyVersion(): number {
@@ -446,7 +410,7 @@ export function runWalk(options: WalkOptions): WalkResult {
     walk.heal();
     // Histories of reads and plain sets are also checked for linearizability.
     if (walk.profile.plain) {
-      const wrong = checkHistory(walk.oracle.history()).filter(({ verdict }) => verdict === "not-linearizable");
+      const wrong = checkHistory(walk.oracle.history()).filter(({ verdict }) => verdict !== "linearizable");
       if (wrong.length > 0) violation = `NOT LINEARIZABLE: ${describeFailures(wrong)}`;
     }
   } catch (error) {

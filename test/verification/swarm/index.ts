@@ -1,6 +1,6 @@
 /**
- * The interface of the swarm: it runs whole clusters on virtual time under random faults. scripts/sim.mjs is its
- * command. Floods of connections are not covered, because the simulated network has no sockets.
+ * The swarm runs the replicas of one group on virtual time under random faults, and watches their disks.
+ * scripts/sim.mjs is its command.
  */
 export { SimulatedCluster, type ClusterOptions, QUIET } from "../../../src/sim/cluster.js";
 export { ENGINE_KINDS, FAULT_KINDS, FaultHits, type FaultKind, isFaultKind } from "../../../src/sim/fault-kinds.js";

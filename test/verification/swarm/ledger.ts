@@ -4,7 +4,7 @@
  * - Order: an operation never has a lower position than one that was answered before it began.
  * - Effects: each entry results from the one below it and its own requests.
  *
- * The ledger evaluates operations with its own code, not with that of the proposer. The search in linearizability.ts
+ * The ledger evaluates operations with the value model, not with the code of the proposer. The search in linearizability.ts
  * does not use positions and checks the same answers independently.
  */
 import { isUserKey, type Key } from "../../../src/base/key.js";
@@ -14,9 +14,10 @@ import {
   KEEP_EXPIRY,
   type Operation,
   type ReadOutcome,
-  resultBytes,
+  type Result,
   type WriteOutcome,
 } from "../../../src/values/operation.js";
+import { modelCertain, type ModelValue, resultText } from "../model/value-model.js";
 import type { KeyFacts, Oracle, Report } from "./oracle.js";
 
 /** One operation of one client, from its call to its answer. */
@@ -40,22 +41,18 @@ export interface WallClocks {
   expiredWallMs(atUs: number): number;
 }
 
+type Acknowledged = ClientOperation & { readonly result: Result; readonly latestMs: number };
+
 interface KeyLedger {
   acknowledged: number;
   /** Position of each applied request (P14). */
   readonly applied: Map<string, number>;
-  /** Acknowledged writes by their version. */
-  readonly byVersion: Map<number, ClientOperation>;
+  /** Acknowledged writes by their version, with the latest time that a clock showed when they were answered. */
+  readonly byVersion: Map<number, Acknowledged>;
   /** Number of writes with an unknown outcome. */
   unknown: number;
   /** Values of writes that were answered with NOT APPLIED. */
   readonly notApplied: Set<string>;
-}
-
-interface Value {
-  readonly exists: boolean;
-  readonly text: string;
-  readonly expiryMs: number;
 }
 
 const decoder = new TextDecoder();
@@ -168,7 +165,8 @@ export class Ledger {
         }
         if (ledger.byVersion.has(outcome.version)) this.#report("order", `${what} got the version of another write`);
         if (this.checksCallOrder) this.#inCallOrder(ledger, operation, outcome.version);
-        ledger.byVersion.set(outcome.version, operation);
+        const latestMs = this.#clocks.latestWallMs();
+        ledger.byVersion.set(outcome.version, { ...operation, result: outcome.result, latestMs });
         ledger.acknowledged = Math.max(ledger.acknowledged, outcome.position);
       }
     }
@@ -258,7 +256,7 @@ export class Ledger {
       (request) => request.position === entry.position && request.refusal === null,
     );
     let version = entry.version - applied.length;
-    let value: Value | null = version > below.version ? ABSENT : valueOf(below);
+    let value: ModelValue | null = version > below.version ? absentAt(version) : valueOf(below);
     let unmatched = 0;
     for (const request of applied) {
       version++;
@@ -270,11 +268,13 @@ export class Ledger {
         value = null;
         continue;
       }
-      const before: Value | null = value;
-      value = before === null ? afterUnknown(operation) : after(before, operation);
-      // Setting a deadline that has passed deletes the value at once.
-      if (value !== null && value.expiryMs > 0 && value.expiryMs <= this.#clocks.latestWallMs()) value = null;
-      if (before !== null && value !== null && !isAnswerTo(operation, before, value, write.outcome)) {
+      if (value === null) {
+        value = afterUnknown(operation, version, write.latestMs);
+        continue;
+      }
+      const expected = modelCertain(operation, value, write.latestMs);
+      value = expected?.next ?? null;
+      if (expected !== null && (expected.refusal !== null || expected.result !== resultText(operation, write.result))) {
         this.#report("effects", `${describe(write)} got a wrong result at ${what}`);
       }
     }
@@ -285,69 +285,28 @@ export class Ledger {
   }
 }
 
-const ABSENT: Value = { exists: false, text: "", expiryMs: 0 };
+function absentAt(version: number): ModelValue {
+  return { text: null, version, expiryMs: 0 };
+}
 
 function textOf(entry: Entry): string {
   return decoder.decode(entry.value);
 }
 
-function valueOf(entry: Entry): Value {
-  return entry.tombstone ? ABSENT : { exists: true, text: textOf(entry), expiryMs: entry.expiryMs };
+function valueOf(entry: Entry): ModelValue {
+  const { tombstone, version, expiryMs } = entry;
+  return tombstone ? absentAt(version) : { text: textOf(entry), version, expiryMs };
 }
 
-function isSame(a: Value, b: Value): boolean {
-  return a.exists === b.exists && a.text === b.text && a.expiryMs === b.expiryMs;
+function isSame(a: ModelValue, b: ModelValue): boolean {
+  return a.text === b.text && a.expiryMs === b.expiryMs;
 }
 
-/** The value after an applied operation; null: it depends on a clock. */
-function after(value: Value, operation: Operation): Value | null {
-  const { exists, text, expiryMs } = value;
-  switch (operation.kind) {
-    case "set":
-      return {
-        exists: true,
-        text: decoder.decode(operation.value),
-        expiryMs: operation.expiryMs === KEEP_EXPIRY ? expiryMs : operation.expiryMs,
-      };
-    case "delete":
-      return ABSENT;
-    case "add":
-      return { exists: true, text: String(Number(exists ? text : "0") + Number(operation.delta)), expiryMs };
-    case "append":
-      return { exists: true, text: text + decoder.decode(operation.value), expiryMs };
-    case "expire":
-      return { exists: true, text, expiryMs: operation.expiryMs };
-    case "persist":
-      return { exists: true, text, expiryMs: 0 };
-    case "expire-due":
-      return null;
-    default:
-      return null; // the workload does not use it
-  }
-}
-
-/** True if the client's result is right for an operation that changed `before` to `after`. */
-function isAnswerTo(operation: Operation, before: Value, after: Value, outcome: ClientOperation["outcome"]): boolean {
-  if (typeof outcome === "string" || outcome.status !== "ok" || !("result" in outcome)) return true;
-  const { result } = outcome;
-  switch (operation.kind) {
-    case "set":
-      if (!operation.returnOld || !before.exists) return result === null;
-      return decoder.decode(resultBytes(result) ?? undefined) === before.text;
-    case "add":
-      return result === after.text;
-    case "append":
-      return result === after.text.length;
-    default:
-      return result === (operation.kind === "expire-due" ? null : 1);
-  }
-}
-
-/** Like `after`, if the value before the operation is unknown. */
-function afterUnknown(operation: Operation): Value | null {
-  if (operation.kind === "delete") return ABSENT;
+/** The value after an applied operation, if it does not depend on the value before. */
+function afterUnknown(operation: Operation, version: number, latestMs: number): ModelValue | null {
+  if (operation.kind === "delete" || operation.kind === "remove") return absentAt(version);
   if (operation.kind !== "set" || operation.expiryMs === KEEP_EXPIRY) return null;
-  return after(ABSENT, operation);
+  return modelCertain({ ...operation, condition: { kind: "none" } }, absentAt(version - 1), latestMs)?.next ?? null;
 }
 
 export function describe({ client, id, key, operation, replica }: ClientOperation): string {

@@ -85,6 +85,23 @@ export function checkKey(
   return new Search(prepare(operations, initial), initial, maxConfigurations, forgetting).run(key);
 }
 
+/** The checker's name in a violation that only says that the search gave up. It does not count as catching a mutant. */
+export const UNDECIDED = "undecided";
+/** Configurations of one key in a seeded search. */
+const SEARCH_CONFIGURATIONS = 400_000;
+
+/** Reports all keys that are not shown to be linearizable. */
+export function judgeHistory(
+  history: Iterable<HistoryOperation>,
+  report: (checker: string, text: string) => void,
+  forgettingFrom: number = NEVER,
+): void {
+  for (const one of checkHistory(history, SEARCH_CONFIGURATIONS, forgettingFrom)) {
+    if (one.verdict === "linearizable") continue;
+    report(one.verdict === "undecided" ? UNDECIDED : "linearizability", describeFailures([one]));
+  }
+}
+
 /** Describes all failures as text. Empty if every verdict is "linearizable". */
 export function describeFailures(verdicts: readonly KeyVerdict[]): string {
   const lines: string[] = [];

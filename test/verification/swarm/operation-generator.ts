@@ -2,10 +2,11 @@
  * Draws random operations of clients, for four sorts of keys:
  * - counter, register: each value is written once, which makes the linearizability check cheap.
  * - mixed: several writes use the same small numbers.
- * - rich: all operations occur. Only the ledger can check these keys.
+ * - rich: all operations occur. These keys are checked by their versions, and not by a search.
  */
 import type { Random } from "../../../src/base/random.js";
-import { type Condition, KEEP_EXPIRY, NO_EXPIRY, type Operation } from "../../../src/values/operation.js";
+import { NO_EXPIRY, type Operation } from "../../../src/values/operation.js";
+import { drawWrite } from "../model/operations.js";
 import type { Call } from "./history.js";
 
 export type KeySort = "counter" | "register" | "mixed" | "rich";
@@ -80,40 +81,11 @@ function drawMixed({ random, version }: DrawContext): DrawnCall {
 }
 
 function drawRich(context: DrawContext): Operation | null {
-  const { random } = context;
-  const draw = random.below(100);
-  if (draw < 30) return null;
-  if (draw < 60) return drawSet(context);
-  if (draw < 68) return { kind: "delete" };
-  if (draw < 76) return { kind: "add", delta: String(random.below(2001) - 1000) };
-  if (draw < 88) return { kind: "append", value: encoder.encode(context.newTag()), maxBytes: APPEND_BOUND };
-  if (draw < 95) return { kind: "expire", expiryMs: deadline(context) };
-  return { kind: "persist" };
-}
-
-function drawSet(context: DrawContext): Operation {
-  const { random } = context;
-  const expiries = [NO_EXPIRY, NO_EXPIRY, KEEP_EXPIRY, deadline(context)];
-  const conditions: Condition[] = [
-    { kind: "none" },
-    { kind: "none" },
-    { kind: "absent" },
-    { kind: "present" },
-    { kind: "version", version: context.version },
-  ];
-  // Some values are numbers, so that a later "add" works.
-  const text = random.chance(0.2) ? String(random.below(1_000_000)) : padded(context.newTag(), context);
-  return {
-    kind: "set",
-    value: encoder.encode(text),
-    expiryMs: expiries[random.below(expiries.length)] ?? NO_EXPIRY,
-    condition: conditions[random.below(conditions.length)] ?? { kind: "none" },
-    returnOld: random.chance(0.3),
-  };
-}
-
-function deadline({ random, wallMs }: DrawContext): number {
-  return wallMs + random.below(MOST_EXPIRY_MS);
+  const { random, version, wallMs } = context;
+  if (random.chance(0.3)) return null;
+  const newValue = (): string => padded(context.newTag(), context);
+  const expiryMs = (): number => wallMs + random.below(MOST_EXPIRY_MS);
+  return drawWrite({ random, version, maxBytes: APPEND_BOUND, newValue, expiryMs });
 }
 
 function padded(tag: string, { random, mostValueBytes }: Pick<DrawContext, "random" | "mostValueBytes">): string {

@@ -13,7 +13,7 @@ import { RENDERER } from "./render.js";
 import type { FaultHits } from "../../../src/sim/fault-kinds.js";
 import { withoutGaps } from "./lifetimes.js";
 import { Ledger } from "./ledger.js";
-import { checkHistory, describeFailures } from "./linearizability.js";
+import { judgeHistory, UNDECIDED } from "./linearizability.js";
 import { replaced } from "./mutants/replaced.js";
 import { Nemesis } from "./nemesis.js";
 import { type KeyFacts, Oracle } from "./oracle.js";
@@ -28,22 +28,24 @@ export interface RunOptions {
   readonly onEnd?: (cluster: SimulatedCluster) => void;
 }
 
-export interface RunResult {
-  readonly seed: number;
+/** The result of one seed, in any profile. */
+export interface SeedResult {
   readonly operations: number;
   /** The first violations, as "checker: description". */
   readonly violations: readonly string[];
   readonly hits: FaultHits;
   readonly traceHash: string;
+  /** What has happened, by name. */
+  readonly counts: Readonly<Record<string, number>>;
+  readonly virtualMs: number;
+  readonly log: readonly string[];
+}
+
+export interface RunResult extends SeedResult {
+  readonly seed: number;
   readonly events: number;
   readonly decisions: number;
-  /** Keys for which the linearizability check gave up. The ledger has still checked them. */
-  readonly undecided: number;
-  readonly virtualMs: number;
-  /** How often a collected key was written again or read as absent. */
-  readonly forgotten: number;
   readonly statuses: ReadonlyMap<string, number>;
-  readonly log: readonly string[];
 }
 
 const WORKLOAD_STREAM = 0x776f726b;
@@ -57,8 +59,6 @@ const MOST_VIOLATIONS = 12;
 const STACK_LINES = 8;
 /** Longest time for the remaining operations of the plan after the faults have ended. */
 const REST_OF_WORKLOAD_MS = 20_000;
-/** Configurations of one key until the linearizability check gives up. */
-const MOST_CONFIGURATIONS = 40_000;
 
 export function runPlan(plan: Plan, options: RunOptions = {}): RunResult {
   return new Run(plan, options).run();
@@ -73,7 +73,6 @@ class Run {
   readonly #workload: Workload;
   readonly #nemesis: Nemesis;
   readonly #onEnd: RunOptions["onEnd"];
-  #undecided = 0;
 
   constructor(plan: Plan, options: RunOptions) {
     this.#plan = plan;
@@ -155,6 +154,8 @@ class Run {
     const traceHash = cluster.trace.hash();
     this.#onEnd?.(cluster);
     cluster.end();
+    // How often a collected key was written again or read as absent.
+    const forgotten = [...this.#oracle.keys()].reduce((sum, { absentAt }) => sum + absentAt.size, 0);
     return {
       seed: this.#plan.seed,
       operations: this.#workload.sent,
@@ -163,8 +164,7 @@ class Run {
       traceHash,
       events: cluster.trace.events,
       decisions: this.#oracle.decisions,
-      undecided: this.#undecided,
-      forgotten: [...this.#oracle.keys()].reduce((sum, { absentAt }) => sum + absentAt.size, 0),
+      counts: { ...this.#workload.counts, forgotten },
       virtualMs: Math.round(cluster.time.nowUs / 1000),
       statuses: this.#workload.statuses,
       log: cluster.trace.lines(),
@@ -226,13 +226,7 @@ class Run {
     }
     if (this.#isBroken) return;
     this.#ledger.checkEffects();
-    this.#checkLinearizability();
-  }
-
-  #checkLinearizability(): void {
-    const verdicts = checkHistory(withoutGaps(this.#workload.history, this.#oracle), MOST_CONFIGURATIONS);
-    this.#undecided = verdicts.filter(({ verdict }) => verdict === "undecided").length;
-    const failed = verdicts.filter(({ verdict }) => verdict === "not-linearizable");
-    if (failed.length > 0) this.#report("linearizability", describeFailures(failed));
+    if (!workload.statuses.has("ok")) this.#report(UNDECIDED, "no operation has succeeded");
+    judgeHistory(withoutGaps(workload.history, this.#oracle), this.#report.bind(this));
   }
 }

@@ -7,6 +7,7 @@ import type { Random } from "../../../src/base/random.js";
 import type { ReplicaId } from "../../../src/paxos/ballot.js";
 import type { ReadOutcome, WriteOutcome } from "../../../src/values/operation.js";
 import type { SimulatedCluster } from "../../../src/sim/cluster.js";
+import { featuresOf } from "../model/operations.js";
 import { generateOperation, ofCall, type DrawnCall, type KeySort, tagOf } from "./operation-generator.js";
 import type { Call, HistoryOperation, Reply, CallOutcome } from "./history.js";
 import { type ClientOperation, describe, type Ledger } from "./ledger.js";
@@ -41,6 +42,8 @@ export class Workload {
   readonly history: HistoryOperation[] = [];
   /** Number of answers by status. */
   readonly statuses = new Map<string, number>();
+  /** Successful operations by kind and condition. */
+  readonly counts: Record<string, number> = {};
   /** Operations of the plan that were sent. */
   issued = 0;
   /** All operations, including those of the checks after the faults. */
@@ -187,6 +190,8 @@ export class Workload {
     else this.#ledger.onWriteAnswer(request, outcome as WriteOutcome);
     if (outcome !== null && "version" in outcome) key.version = Math.max(key.version, outcome.version);
     this.#countHits(outcome);
+    if (status === "ok")
+      for (const name of featuresOf(request.operation)) this.counts[name] = (this.counts[name] ?? 0) + 1;
     const { call } = open;
     if (call !== null) {
       this.history.push({
@@ -211,7 +216,7 @@ export class Workload {
   }
 }
 
-function keysOf(sort: KeySort, count: number, areTogether: boolean): WorkloadKey[] {
+export function keysOf(sort: KeySort, count: number, areTogether: boolean): WorkloadKey[] {
   return Array.from({ length: count }, (_, i) => {
     const name = areTogether ? nameInRange(`${sort}${i}`, i % 2) : `${sort}${i}`;
     return { name, key: userKey(name), sort, version: 0, open: 0 };
@@ -221,7 +226,7 @@ function keysOf(sort: KeySort, count: number, areTogether: boolean): WorkloadKey
 export type { WorkloadKey };
 
 /** Converts an outcome of the node to that of a history. */
-function callOutcomeOf(call: Call, outcome: WriteOutcome | ReadOutcome | null): CallOutcome {
+export function callOutcomeOf(call: Call, outcome: WriteOutcome | ReadOutcome | null): CallOutcome {
   if (outcome === null) return { status: "unknown" };
   switch (outcome.status) {
     case "unknown":
@@ -249,7 +254,7 @@ function writeReply(call: Call, outcome: Extract<WriteOutcome, { status: "ok" }>
   return call.kind === "add" ? Number(outcome.result) : 1;
 }
 
-function renderOutcome(outcome: WriteOutcome | ReadOutcome | null): string {
+export function renderOutcome(outcome: WriteOutcome | ReadOutcome | null): string {
   if (outcome === null) return "nothing";
   switch (outcome.status) {
     case "ok":

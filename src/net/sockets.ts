@@ -1,0 +1,52 @@
+/**
+ * Connections between machines, as links and the peer port use them: bytes arrive in order until a connection ends.
+ * tcp-sockets.ts has the real ones. The simulator has its own, and runs everything above them.
+ */
+import type { Hello } from "./transport.js";
+
+export interface DialledAddress {
+  readonly host: string;
+  readonly port: number;
+}
+
+export interface WireSink {
+  /** Only on the side that has dialled. */
+  onConnected(): void;
+  /** `piece` is valid only during the call. */
+  onBytes(piece: Buffer): void;
+  /** No more bytes will come. May be called repeatedly. */
+  onBroken(reason: string): void;
+  /** The last call. */
+  onClosed(): void;
+}
+
+/** One end of a connection. No method calls the sink before it returns. */
+export interface Wire {
+  /** Bytes that were written and have not left. */
+  readonly waitingBytes: number;
+  /** Call it before the event loop continues. */
+  attach(sink: WireSink): void;
+  /** `bytes` must not change afterwards. */
+  write(bytes: Buffer): void;
+  /** Sends what was written, and then ends this direction. */
+  end(): void;
+  destroy(): void;
+  /** Why the other side is not the node that its Hello names, or null. */
+  judge(hello: Hello): string | null;
+}
+
+export interface Acceptor {
+  onWire(wire: Wire): void;
+  /** A connection failed before it became a wire. */
+  onProblem(reason: string): void;
+}
+
+export interface Sockets {
+  /** `listening` is called once, later. */
+  listen(acceptor: Acceptor, listening: (error: Error | null) => void): void;
+  /** Limits incoming connections, including those that are not wires yet. */
+  limit(connections: number): void;
+  dial(address: DialledAddress): Wire;
+  /** Stops listening. */
+  close(done: () => void): void;
+}

@@ -1,0 +1,13 @@
+/** Random choices from lists. */
+import { assert } from "../../src/base/assert.js";
+import type { Random } from "../../src/base/random.js";
+
+export function oneOf<T>(random: Random, list: readonly T[]): T {
+  assert(list.length > 0, "there is something to choose");
+  return list[random.below(list.length)] as T;
+}
+
+export function shuffled<T>(random: Random, list: readonly T[]): T[] {
+  const left = [...list];
+  return list.flatMap(() => left.splice(random.below(left.length), 1));
+}

@@ -1,0 +1,251 @@
+/**
+ * Whole nodes in one thread, on virtual time. Each is opened by the function that a server calls, on a machine whose
+ * clock, sockets, disk and seed are simulated. Searches and scripted tests start, kill and pause the processes here.
+ */
+import { assert } from "../../../src/base/assert.js";
+import { Random } from "../../../src/base/random.js";
+import { type ClusterMap, firstMap, type MapNode } from "../../../src/map/index.js";
+import { NO_PLACEMENT, type Placement, placementOf } from "../../../src/map/placement.js";
+import { type GroupsOptions, type OpenedGroups, openGroups } from "../../../src/node/open-groups.js";
+import { type ClusterParameters, QUIET } from "../../../src/sim/cluster-options.js";
+import { FaultHits } from "../../../src/sim/fault-kinds.js";
+import type { Medium, SimulatedDisk, SimulatedStore } from "../../../src/sim/medium.js";
+import { memoryMedium } from "../../../src/sim/memory-medium.js";
+import { ProcessSwitch } from "../../../src/sim/process-switch.js";
+import { Trace } from "../../../src/sim/trace.js";
+import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.js";
+import type { StoreSink } from "../../../src/storage/store.js";
+import { PAGE_SEED_BYTES } from "../../../src/values/structures/page-names.js";
+import { type HostSockets, Network } from "./network.js";
+
+export type NodeTuning = Partial<GroupsOptions>;
+
+type Hardware = Pick<
+  ClusterParameters,
+  "network" | "leastFlushUs" | "mostFlushUs" | "cacheBytes" | "capacityBytes" | "wallSkewMs" | "medium" | "renderer"
+>;
+
+export interface NodesOptions extends Partial<Hardware> {
+  readonly seed: number;
+  /** Nodes of the configuration. */
+  readonly nodes: number;
+  readonly tuning?: NodeTuning;
+  readonly watch?: NodesWatch;
+}
+
+export interface NodesWatch {
+  onKilled?(host: Host): void;
+  /** The node has stopped with an error, or did not open. Its process is killed after the present event. */
+  onFatal?(host: Host, error: Error): void;
+  onAlarm?(host: Host, text: string): void;
+  /** A node has learned a version of the map. `isNew`: it is the first one to do so. */
+  onMap?(map: ClusterMap, isNew: boolean): void;
+}
+
+export interface NodeProcess {
+  readonly events: ProcessSwitch;
+  readonly sockets: HostSockets;
+  store: SimulatedStore | null;
+  opened: OpenedGroups | null;
+}
+
+/** A machine. It outlives its processes. */
+export interface Host {
+  readonly id: string;
+  readonly self: MapNode;
+  disk: SimulatedDisk;
+  /** Factor on the time that the disk needs. */
+  slowness: number;
+  process: NodeProcess | null;
+}
+
+export class SimulatedNodes {
+  readonly time = new VirtualTime();
+  readonly hits = new FaultHits();
+  readonly trace: Trace;
+  readonly network: Network;
+  readonly hosts: Host[] = [];
+  /** What the configuration of the first nodes says. */
+  readonly configured: { readonly nodes: readonly MapNode[]; readonly placement: Placement };
+  /** The newest map that any node has known. */
+  map: ClusterMap;
+  readonly #options: NodesOptions & Hardware;
+  readonly #random: Random;
+  readonly #medium: Medium;
+  #disks = 0;
+
+  constructor(options: NodesOptions) {
+    this.#options = { ...QUIET, watch: {}, ...options };
+    this.#random = new Random(options.seed);
+    this.#medium = options.medium ?? memoryMedium();
+    this.trace = new Trace(() => this.time.nowUs, options.renderer ?? null);
+    const { time, trace, hits } = this;
+    const random = new Random(this.#random.next32());
+    this.network = new Network({ time, trace, hits, random, options: this.#options.network });
+    const nodes = Array.from({ length: options.nodes }, () => this.add().self);
+    const placement = placementOf(nodes);
+    if (typeof placement === "string") throw new Error(`the cluster ${placement}`);
+    this.configured = { nodes, placement };
+    this.map = firstMap(placement);
+    for (const host of this.hosts) this.start(host);
+  }
+
+  /** A new machine, which does not run yet. By default it is a zone of its own. */
+  add(zone?: string): Host {
+    const id = `n${this.hosts.length + 1}`;
+    const self = { id, zone: zone ?? id, peer: { host: id, port: 1 }, client: { host: id, port: 2 } };
+    const host = { id, self, disk: this.#newDisk(), slowness: 1, process: null };
+    this.hosts.push(host);
+    return host;
+  }
+
+  host(id: string): Host {
+    const host = this.hosts.find((one) => one.id === id);
+    assert(host !== undefined, "the node is one of this cluster");
+    return host;
+  }
+
+  /** The machines that are in a group. */
+  get members(): Host[] {
+    return this.hosts.filter(({ id }) => this.map.groups.some(({ members }) => members.includes(id)));
+  }
+
+  /** True if the node runs, knows the groups that hold slots, and votes for every key of its own. */
+  isWhole({ id, process }: Host): boolean {
+    const own = process?.opened?.node.groupStats();
+    if (own === undefined) return false;
+    const { groups, ranges, home = 0 } = this.map;
+    const holds = (number: number): boolean =>
+      number === home || ranges.some(({ group, stage, to }) => (stage === "take" ? to : group) === number);
+    return groups.every(({ number, members }) => {
+      if (!members.includes(id) || !holds(number)) return true;
+      const stats = own.find(({ group }) => group === number)?.stats;
+      return stats?.state === "serving" && stats.mode === "voter" && !stats.restoring;
+    });
+  }
+
+  /** Has no effect on a machine that runs. */
+  start(host: Host): void {
+    if (host.process !== null) return;
+    const random = this.#random;
+    const { wallSkewMs, watch } = this.#options;
+    this.trace.log(`${host.id} starts`);
+    const events = new ProcessSwitch();
+    const sockets = this.network.attach(host.id, events);
+    const process: NodeProcess = { events, sockets, store: null, opened: null };
+    host.process = process;
+    const clock = new VirtualClock(this.time, events, { wallOffsetMs: random.below(2 * wallSkewMs + 1) - wallSkewMs });
+    const fail = (error: Error): void => {
+      this.trace.log(`${host.id} stops with an error: ${error.message}`);
+      watch?.onFatal?.(host, error);
+      clock.defer(() => this.kill(host));
+    };
+    const openStore = (sink: StoreSink, done: (store: SimulatedStore) => void): void => {
+      const store = (process.store = this.#openStore(host, events, sink));
+      clock.defer(() => done(store));
+    };
+    openGroups(this.#optionsOf(host, fail), { clock, sockets, openStore, seed: random.next32() }, (opened) => {
+      if (opened instanceof Error) {
+        fail(opened);
+        return;
+      }
+      process.opened = opened;
+      opened.map.whyNeeded = (id, done) => done(this.whyNeeded(id));
+      opened.map.listen(() => this.#onMap(opened.map.map));
+    });
+  }
+
+  /** A server finds this out from the reports of the other servers. */
+  whyNeeded(id: string): string | null {
+    const other = this.members.find((host) => host.id !== id && !this.isWhole(host));
+    return other === undefined ? null : `${other.id} does not vote for every key`;
+  }
+
+  #onMap(map: ClusterMap): void {
+    const isNew = map.version > this.map.version;
+    if (isNew) this.map = map;
+    this.#options.watch?.onMap?.(map, isNew);
+  }
+
+  #optionsOf(host: Host, onFatal: (error: Error) => void): GroupsOptions {
+    const { tuning, watch } = this.#options;
+    const note = (text: string): void => this.trace.log(`${host.id}: ${text}`);
+    const line = (facts: object, text: string): void => note(`${text} ${JSON.stringify(facts)}`);
+    const onAlarm = (text: string): void => {
+      note(`ALARM ${text}`);
+      watch?.onAlarm?.(host, text);
+    };
+    const join = this.hosts.filter((other) => other !== host).map(({ self }) => self.peer);
+    // A node that has begun alone needs `join` before its cluster can grow (M13).
+    const isConfigured = this.configured.nodes.includes(host.self) && (this.#options.nodes > 1 || join.length === 0);
+    return {
+      clusterId: "sim",
+      nodeId: host.id,
+      ...(isConfigured ? { ...this.configured, join: [] } : { nodes: [host.self], placement: NO_PLACEMENT, join }),
+      requestMs: QUIET.requestMs,
+      events: { onBootstrapped: () => undefined, onFatal, onAlarm, onWarning: note, onPeer: note },
+      log: { info: line, warn: line, error: (_facts, text) => onAlarm(text) },
+      maxValueBytes: (extentBytes) => extentBytes / 8,
+      pageSeed: Uint8Array.from({ length: PAGE_SEED_BYTES }, () => this.#random.below(256)),
+      ...tuning,
+    };
+  }
+
+  #openStore(host: Host, events: ProcessSwitch, sink: StoreSink): SimulatedStore {
+    const { leastFlushUs, mostFlushUs, cacheBytes } = this.#options;
+    const after = (us: number, run: () => void): void => void this.time.after(us, () => events.enter(run));
+    const schedule = (run: () => void): void => {
+      if (host.slowness > 1) this.hits.hit("slow-disk");
+      after((leastFlushUs + this.#random.below(mostFlushUs - leastFlushUs + 1)) * host.slowness, run);
+    };
+    const whose = { replica: this.hosts.indexOf(host), nodeId: host.id, cacheBytes };
+    const calls = { nowUs: () => this.time.nowUs, after, schedule, onPowerLost: () => this.kill(host, "silent") };
+    const store = this.#medium.openStore(host.disk, { ...whose, ...calls }, sink);
+    assert(store !== null, "the power does not fail while a store opens");
+    return store;
+  }
+
+  /** "silent": the machine loses its power, so peers see nothing, and unflushed writes may be lost. */
+  kill(host: Host, mode: "closed" | "silent" = "closed"): void {
+    const { process } = host;
+    if (process === null) return;
+    this.trace.log(`${host.id} is killed (${mode})`);
+    host.process = null;
+    process.events.kill();
+    process.sockets.kill(mode === "silent");
+    if (host.disk.locked) process.store?.crash(this.#random.below(3));
+    if (mode === "silent") host.disk.losePower?.(this.#random.next32());
+    this.#options.watch?.onKilled?.(host);
+  }
+
+  /** Kills the process, and gives the machine an empty disk. */
+  wipe(host: Host): void {
+    this.kill(host);
+    this.trace.log(`${host.id} loses its disk`);
+    host.disk.discard();
+    host.disk = this.#newDisk();
+  }
+
+  #newDisk(): SimulatedDisk {
+    const { seed, capacityBytes } = this.#options;
+    return this.#medium.newDisk({ seed, replica: 0, starts: ++this.#disks, capacityBytes });
+  }
+
+  /** Returns false if the condition does not hold after `withinMs`. It is tested every `stepMs`. */
+  runUntil(holds: () => boolean, withinMs: number, stepMs = 10): boolean {
+    for (let ms = 0; !holds(); ms += stepMs) {
+      if (ms >= withinMs) return false;
+      this.time.runUntil(this.time.nowUs + stepMs * 1000);
+    }
+    return true;
+  }
+
+  /** Ends all processes and frees the disks. */
+  end(): void {
+    for (const { process, disk } of this.hosts) {
+      process?.events.kill();
+      if (disk.locked) process?.store?.crash(0);
+      disk.discard();
+    }
+  }
+}

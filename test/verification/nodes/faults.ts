@@ -1,0 +1,157 @@
+/**
+ * Injects faults into simulated nodes: at random times, and just after a step of a move, where they matter most. Each
+ * fault ends after a while. A disk is lost only while all members vote for every key, as the protocol assumes (P31).
+ */
+import type { Random } from "../../../src/base/random.js";
+import type { FaultKind } from "../../../src/sim/fault-kinds.js";
+import { oneOf, shuffled } from "../draw.js";
+import type { Host, SimulatedNodes } from "./cluster.js";
+import type { NodesPlan } from "./profile.js";
+
+export const NODE_FAULTS = [
+  "kill",
+  "kill-all",
+  "pause",
+  "partition",
+  "one-way-partition",
+  "isolation",
+  "bridge",
+  "clog",
+  "half-open",
+  "corrupt-frame",
+  "slow-disk",
+  "disk-lost",
+] as const satisfies readonly FaultKind[];
+
+/** A step of a move is followed by a fault as often as this much time is. */
+const STEP_WORTH_MS = 60;
+const AFTER_STEP_US = 4000;
+
+export class Faults {
+  /** Machines that have lost a disk. */
+  readonly wiped = new Set<Host>();
+  readonly #cluster: SimulatedNodes;
+  readonly #plan: NodesPlan;
+  readonly #random: Random;
+  /** Each ends one fault. */
+  readonly #undo = new Set<() => void>();
+  #isOn = false;
+
+  constructor(cluster: SimulatedNodes, plan: NodesPlan, random: Random) {
+    this.#cluster = cluster;
+    this.#plan = plan;
+    this.#random = random;
+  }
+
+  begin(): void {
+    this.#isOn = true;
+    this.#within(this.#plan.faultEveryMs * 2000, () => {
+      this.#strike();
+      this.begin();
+    });
+  }
+
+  end(): void {
+    this.#isOn = false;
+    for (const undo of this.#undo) undo();
+    this.#undo.clear();
+  }
+
+  onStep(): void {
+    if (this.#random.chance(STEP_WORTH_MS / this.#plan.faultEveryMs)) this.#within(AFTER_STEP_US, () => this.#strike());
+  }
+
+  crash(host: Host): void {
+    this.#within(1, () => this.#kill(host));
+  }
+
+  #within(us: number, run: () => void): void {
+    this.#cluster.time.after(this.#random.below(us), () => {
+      if (this.#isOn) run();
+    });
+  }
+
+  /** Most faults are short. A few outlast the time limits of requests. */
+  #durationUs(): number {
+    return this.#random.chance(0.05) ? 2_500_000 : oneOf(this.#random, [10_000, 100_000, 400_000]);
+  }
+
+  #undoLater(...all: (() => void)[]): void {
+    const undo = (): void => {
+      this.#undo.delete(undo);
+      for (const run of all) run();
+    };
+    this.#undo.add(undo);
+    this.#within(this.#durationUs(), undo);
+  }
+
+  #kill(host: Host): void {
+    if (host.process === null) return;
+    this.#cluster.hits.hit("kill");
+    this.#cluster.kill(host, this.#random.chance(0.3) ? "silent" : "closed");
+    this.#undoLater(() => this.#cluster.start(host));
+  }
+
+  #strike(): void {
+    const [cluster, random] = [this.#cluster, this.#random];
+    if (this.#plan.faults.length === 0) return;
+    const kind = oneOf(random, this.#plan.faults);
+    const host = oneOf(random, random.chance(0.8) ? cluster.members : cluster.hosts);
+    const { process } = host;
+    if (process === null) return;
+    cluster.trace.log(`fault: ${kind} at ${host.id}`);
+    switch (kind) {
+      case "kill":
+        return this.#kill(host);
+      case "kill-all":
+        for (const each of cluster.hosts) this.#kill(each);
+        return cluster.hits.hit(kind);
+      case "pause":
+        process.events.close();
+        return this.#undoLater(() => cluster.hits.hit(kind, Math.min(1, process.events.open())));
+      case "slow-disk":
+        host.slowness = 3 + random.below(60);
+        return this.#undoLater(() => (host.slowness = 1));
+      case "disk-lost":
+        return this.#loseDisk(host);
+      case "clog":
+      case "half-open":
+      case "corrupt-frame":
+        return this.#strikeConnections(host, kind);
+      default:
+        return this.#cut(host, kind);
+    }
+  }
+
+  /** Only some connections are hit, so messages between two nodes can overtake each other. */
+  #strikeConnections({ process }: Host, kind: "clog" | "half-open" | "corrupt-frame"): void {
+    const [{ time, hits }, random] = [this.#cluster, this.#random];
+    for (const end of process?.sockets.ends ?? []) {
+      if (random.chance(0.5)) continue;
+      if (kind === "corrupt-frame") end.flipsBit = true;
+      else hits.hit(kind);
+      if (kind === "half-open") end.vanish();
+      if (kind === "clog") end.notBeforeUs = Math.max(end.notBeforeUs, time.nowUs + random.below(200_000));
+    }
+  }
+
+  #cut(host: Host, kind: FaultKind): void {
+    const { network, hosts } = this.#cluster;
+    const others = shuffled(this.#random, hosts).flatMap(({ id }) => (id === host.id ? [] : [id]));
+    const side = kind === "isolation" ? [] : others.splice(0, this.#random.below(others.length));
+    if (kind !== "bridge") side.push(host.id);
+    const back = kind === "one-way-partition" ? [] : [network.cut(others, side, kind)];
+    this.#undoLater(network.cut(side, others, kind), ...back);
+  }
+
+  #loseDisk(host: Host): void {
+    const cluster = this.#cluster;
+    const hasOnlyCopy = cluster.map.groups.some(({ members }) => members.length === 1 && members[0] === host.id);
+    // A machine that has left could form the first cluster anew with others that have left.
+    if (hasOnlyCopy || !cluster.members.includes(host) || !cluster.members.every((one) => cluster.isWhole(one))) return;
+    this.wiped.add(host);
+    cluster.wipe(host);
+    cluster.hits.hit("disk-lost");
+    this.#undoLater(() => cluster.start(host));
+  }
+}

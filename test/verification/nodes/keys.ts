@@ -1,0 +1,100 @@
+/**
+ * Clients that read and write single keys, with every kind of operation. Often they send several writes at once, as a
+ * pipeline does, and they prefer keys whose slots are moving. Two independent checkers judge the answers.
+ */
+import { slotOfName } from "../../../src/base/hash-slot.js";
+import { rangeOfSlot } from "../../../src/map/slot-map.js";
+import { wallMsAt } from "../../../src/sim/virtual-time.js";
+import { oneOf } from "../draw.js";
+import { featuresOf } from "../model/operations.js";
+import type { HistoryOperation } from "../swarm/history.js";
+import { judgeHistory } from "../swarm/linearizability.js";
+import { type DrawnCall, generateOperation, ofCall } from "../swarm/operation-generator.js";
+import { callOutcomeOf, keysOf, renderOutcome, type WorkloadKey } from "../swarm/workload.js";
+import type { Client, Workload, World } from "./profile.js";
+import { type Answered, checkVersions } from "./versions.js";
+
+const MOST_PIPELINED = 4;
+
+export class KeyWorkload implements Workload {
+  readonly #world: World;
+  readonly #keys: readonly WorkloadKey[];
+  readonly #history: HistoryOperation[] = [];
+  readonly #answers: Answered[] = [];
+  #calls = 0;
+  #values = 0;
+
+  constructor(world: World) {
+    this.#world = world;
+    this.#keys = [...keysOf("counter", 4, false), ...keysOf("register", 8, false), ...keysOf("rich", 8, false)];
+  }
+
+  next(client: Client): void {
+    const { random, cluster } = this.#world;
+    const moving = this.#keys.filter(({ key }) => rangeOfSlot(cluster.map, slotOfName(key)).stage !== "held");
+    const key = oneOf(random, moving.length > 0 && random.chance(0.8) ? moving : this.#keys);
+    const newTag = (): string => `v${++this.#values}`;
+    const context = { ...key, random, newTag, mostValueBytes: 60, wallMs: wallMsAt(cluster.time.nowUs) };
+    const length = random.chance(0.3) ? 1 + random.below(MOST_PIPELINED) : 1;
+    this.#sendAll(
+      client,
+      Array.from({ length }, () => [key, generateOperation(key.sort, context)]),
+    );
+  }
+
+  finish(client: Client): void {
+    const read = ofCall({ kind: "read" });
+    const add = ofCall({ kind: "add", delta: 1 });
+    this.#sendAll(
+      client,
+      this.#keys.map((key) => [key, key.sort === "counter" ? add : read]),
+    );
+  }
+
+  #sendAll(client: Client, calls: readonly (readonly [WorkloadKey, DrawnCall])[]): void {
+    const decided: boolean[] = [];
+    for (const [key, drawn] of calls) {
+      this.#send(client, key, drawn, (isDecided) => {
+        if (decided.push(isDecided) === calls.length) client.done(!decided.includes(false));
+      });
+    }
+  }
+
+  #send(client: Client, key: WorkloadKey, { operation, call }: DrawnCall, done: (isDecided: boolean) => void): void {
+    const world = this.#world;
+    const { node, nodeId } = client;
+    const [number, start, isRouted] = [++this.#calls, world.nowUs(), !node.holds(key.key)];
+    const what = `${operation?.kind ?? "read"} #${number} of ${key.name} through ${nodeId}`;
+    let isOpen = true;
+    const onOutcome = (_tag: number, outcome: Answered["outcome"]): void => {
+      if (!isOpen) return world.report("answers", `${what} is answered twice`);
+      isOpen = false;
+      const times = { key: key.name, start, end: world.nowUs() };
+      world.log(`${what} -> ${renderOutcome(outcome)}`);
+      this.#answers.push({ ...times, what, number, nodeId, operation, outcome });
+      if (call !== null && key.sort !== "rich")
+        this.#history.push({ ...times, client: client.id, call, outcome: callOutcomeOf(call, outcome) });
+      if (outcome?.status === "ok") {
+        key.version = Math.max(key.version, outcome.version);
+        for (const name of featuresOf(operation)) world.count(name);
+        if (isRouted) world.count("routed");
+      }
+      done(outcome?.status === "ok" || outcome?.status === "failed");
+    };
+    client.onLost(() => {
+      if (isOpen) onOutcome(0, null);
+    });
+    world.log(what);
+    const sink = { onRead: onOutcome, onWrite: onOutcome };
+    if (operation === null) node.read(key.key, sink, 0);
+    else node.write(key.key, operation, sink, 0);
+  }
+
+  check(): void {
+    for (const { name } of this.#keys) {
+      const answers = this.#answers.filter(({ key }) => key === name);
+      checkVersions(answers, this.#world);
+    }
+    judgeHistory(this.#history, this.#world.report, 0);
+  }
+}

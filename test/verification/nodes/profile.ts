@@ -1,0 +1,90 @@
+/**
+ * A profile of `npm run sim` says what clients do on simulated nodes, and how their answers are checked. The run adds
+ * the rest: machines, faults, and an operator who changes the cluster. profiles.ts lists all profiles.
+ *
+ * A run has no promises and no real timers, and `World.random` is its only source of chance.
+ */
+import type { Random } from "../../../src/base/random.js";
+import type { Node } from "../../../src/node/node.js";
+import type { FaultKind } from "../../../src/sim/fault-kinds.js";
+import type { NodeTuning, SimulatedNodes } from "./cluster.js";
+
+export interface Profile {
+  readonly name: string;
+  /** Replaces parameters that the seed has drawn. */
+  readonly plan?: (random: Random) => Partial<NodesPlan>;
+  readonly workload: (world: World) => Workload;
+  /** Names for `World.count`. A search of 50 or more seeds fails if one of them never occurred. */
+  readonly mustOccur?: readonly string[];
+  readonly mutants?: readonly NodesMutant[];
+}
+
+/** "grow" adds nodes until there are six, or three after a single one. "shrink" removes all but three. */
+export type Change = "grow" | "replace" | "shrink" | "three-copies";
+
+export interface NodesPlan {
+  /** Nodes at the start: 1, 3 or 5 in one group, or 6 in eight groups. */
+  readonly nodes: number;
+  /** Ordered one after the other, while clients work and faults occur. */
+  readonly changes: readonly Change[];
+  readonly faults: readonly FaultKind[];
+  /** Average time between two faults. */
+  readonly faultEveryMs: number;
+  /** Clients and faults continue for this long, and until all changes are complete. */
+  readonly faultyMs: number;
+  readonly clients: number;
+  /** Average pause of a client. Pauses end early when slots close, so that operations meet the moves. */
+  readonly thinkMs: number;
+  /** An operation that takes longer on a running node, after the faults, is a violation. */
+  readonly patienceMs: number;
+  /** Options of all nodes, on top of those that the seed has drawn. */
+  readonly tuning: NodeTuning;
+}
+
+export interface World {
+  readonly random: Random;
+  readonly plan: NodesPlan;
+  /** For checkers that look at all nodes or their stores. */
+  readonly cluster: SimulatedNodes;
+  nowUs(): number;
+  /** Records a violation, which ends the run. So does an exception. */
+  report(checker: string, text: string): void;
+  /** Adds to a figure of the result. */
+  count(name: string, times?: number): void;
+  /** A line for `--log`. */
+  log(text: string): void;
+  /** Kills the process after the present event, unless the faults have ended. It starts again later. */
+  crash(nodeId: string): void;
+}
+
+/** A client at one process, for one operation. No callback of a process runs after its death. */
+export interface Client {
+  /** From 0. */
+  readonly id: number;
+  readonly nodeId: string;
+  readonly node: Node;
+  /** Ends the operation. A run fails if too few operations succeed. */
+  done(hasSucceeded: boolean): void;
+  /** `run` is called if the process dies before `done`. The outcome is unknown then. */
+  onLost(run: () => void): void;
+}
+
+export interface Workload {
+  /** Begins one operation, which may consist of many calls of the node. */
+  next(client: Client): void;
+  /** Last reads, at each member in turn, when all faults and operations have ended. Repeated until they succeed. */
+  finish?(client: Client): void;
+  /** Background work that must still end, or null. Asked after `finish`, for up to `patienceMs`. */
+  waitsFor?(): string | null;
+  /** Judges the run, by `World.report`. A history that cannot be decided is a violation. */
+  check(): void;
+}
+
+/** A rule that is broken on purpose. `npm run mutants` fails unless a seed of the profile finds a violation. */
+export interface NodesMutant {
+  readonly name: string;
+  readonly rule: string;
+  readonly plan?: Partial<NodesPlan>;
+  /** Breaks the rule, usually by `replaced`. Returns the function that restores it. */
+  readonly apply: () => () => void;
+}

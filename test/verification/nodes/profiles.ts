@@ -1,0 +1,46 @@
+/** The profiles of `npm run sim` that run whole nodes. */
+import { oneOf } from "../draw.js";
+import { FEATURES } from "../model/operations.js";
+import { KeyWorkload } from "./keys.js";
+import type { Profile } from "./profile.js";
+
+const workload: Profile["workload"] = (world) => new KeyWorkload(world);
+
+/** Three nodes grow to six, one is replaced before or after that, and three leave. */
+const NODES: Profile = {
+  name: "nodes",
+  workload,
+  mustOccur: [...FEATURES, "routed", "effects checked", "grow", "replace", "shrink"],
+};
+
+/** One change that moves slots, under many faults. Groups of one and of five nodes occur too. */
+const MOVES: Profile = {
+  name: "moves",
+  plan: (random) => ({
+    ...oneOf(random, [
+      { nodes: 3, changes: ["grow"] },
+      { nodes: 1, changes: ["grow"] },
+      { nodes: 5, changes: ["three-copies"] },
+      { nodes: 6, changes: ["shrink"] },
+    ] as const),
+    faultEveryMs: 200,
+    thinkMs: 60,
+  }),
+  workload,
+  mustOccur: ["grow", "three-copies", "shrink"],
+};
+
+/** Machines are replaced in place, and run on (P33). */
+const REPLACEMENT: Profile = {
+  name: "replacement",
+  plan: (random) => ({
+    nodes: oneOf(random, [3, 3, 5, 6]),
+    changes: ["replace", "replace", "replace"],
+    faultEveryMs: 200,
+    thinkMs: 60,
+  }),
+  workload,
+  mustOccur: ["replace"],
+};
+
+export const NODE_PROFILES: readonly Profile[] = [NODES, MOVES, REPLACEMENT];

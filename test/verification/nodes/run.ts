@@ -1,0 +1,202 @@
+/**
+ * Runs one seed of a profile. Clients work while the operator changes the cluster and faults occur. Then the faults end:
+ * all changes must complete, all operations end, and all members vote and serve. At last the workload judges its answers.
+ */
+import { Random } from "../../../src/base/random.js";
+import { type ClusterMap, mapText } from "../../../src/map/index.js";
+import type { FaultKind } from "../../../src/sim/fault-kinds.js";
+import { oneOf } from "../draw.js";
+import { engineMedium } from "../swarm/engine-medium.js";
+import type { EngineName } from "../swarm/plan.js";
+import { RENDERER } from "../swarm/render.js";
+import type { SeedResult } from "../swarm/run.js";
+import { Clients } from "./clients.js";
+import { type NodesOptions, type NodesWatch, SimulatedNodes } from "./cluster.js";
+import { Faults, NODE_FAULTS } from "./faults.js";
+import { Operator } from "./operator.js";
+import type { Client, NodesPlan, Profile, Workload, World } from "./profile.js";
+
+export interface NodesRunOptions extends Partial<NodesPlan> {
+  readonly engine?: EngineName;
+  readonly without?: readonly FaultKind[];
+  readonly withLog?: boolean;
+}
+
+/** Faults can keep a change from completing, so they last at most this much longer for each one. */
+const FAULTY_MS_PER_CHANGE = 10_000;
+const CALM_MS_PER_CHANGE = 90_000;
+/** Clients continue after the faults until this many operations have succeeded. */
+const LEAST_SUCCESSES = 20;
+const MOST_VIOLATIONS = 12;
+const STACK_LINES = 10;
+const PLAN_STREAM = 0x6e6f6465;
+
+export function runNodes(profile: Profile, seed: number, options: NodesRunOptions = {}): SeedResult {
+  return new Run(profile, seed, options).run();
+}
+
+function drawPlan(random: Random, profile: Profile, options: NodesRunOptions): NodesPlan {
+  const drawn: NodesPlan = {
+    nodes: 3,
+    changes: random.chance(0.5) ? ["grow", "replace", "shrink"] : ["replace", "grow", "shrink"],
+    faults: NODE_FAULTS.filter((kind) => random.chance(kind === "kill-all" ? 0.2 : 0.5)),
+    faultEveryMs: 300 + random.below(900),
+    faultyMs: 2000,
+    clients: 3 + random.below(4),
+    thinkMs: 300,
+    patienceMs: 30_000,
+    tuning: {
+      requestMs: 300 + random.below(700),
+      collection: { collects: random.chance(0.5), passSeconds: oneOf(random, [0.5, 2]), retryMs: 20 },
+    },
+  };
+  const own = profile.plan?.(random);
+  const plan = { ...drawn, ...own, ...options, tuning: { ...drawn.tuning, ...own?.tuning, ...options.tuning } };
+  return { ...plan, faults: plan.faults.filter((kind) => options.without?.includes(kind) !== true) };
+}
+
+function drawHardware(random: Random, { engine = "native" }: NodesRunOptions): Partial<NodesOptions> {
+  return {
+    network: { leastDelayUs: 30, mostDelayUs: oneOf(random, [100, 200, 600]), slowChance: 0.002, slowUs: 10_000 },
+    leastFlushUs: 30,
+    mostFlushUs: oneOf(random, [100, 200, 1000]),
+    cacheBytes: random.chance(0.3) ? 256 : 1 << 20,
+    wallSkewMs: oneOf(random, [0, 50]),
+    ...(engine === "native" ? { medium: engineMedium({ extentBytes: 256 << 10 }), capacityBytes: 16 << 20 } : {}),
+  };
+}
+
+class Run implements World {
+  readonly random: Random;
+  readonly plan: NodesPlan;
+  readonly cluster: SimulatedNodes;
+  readonly #violations: string[] = [];
+  readonly #counts: Record<string, number> = {};
+  readonly #maps = new Map<number, string>();
+  readonly #faults: Faults;
+  readonly #operator: Operator;
+  readonly #workload: Workload;
+  readonly #clients: Clients;
+
+  constructor(profile: Profile, seed: number, options: NodesRunOptions) {
+    const random = new Random(seed ^ PLAN_STREAM);
+    this.random = new Random(random.next32());
+    this.plan = drawPlan(random, profile, options);
+    this.cluster = new SimulatedNodes({
+      ...drawHardware(random, options),
+      ...(options.withLog === true ? { renderer: RENDERER } : {}),
+      ...this.plan,
+      seed,
+      watch: this.#watch(),
+    });
+    this.log(`plan: ${JSON.stringify(this.plan)}`);
+    this.#faults = new Faults(this.cluster, this.plan, new Random(random.next32()));
+    this.#operator = new Operator(this.cluster, new Random(random.next32()));
+    this.#workload = profile.workload(this);
+    this.#clients = new Clients(this, this.#workload);
+  }
+
+  readonly nowUs = (): number => this.cluster.time.nowUs;
+  readonly log = (text: string): void => this.cluster.trace.log(text);
+  readonly crash = (nodeId: string): void => this.#faults.crash(this.cluster.host(nodeId));
+
+  readonly count = (name: string, times = 1): void => {
+    this.#counts[name] = (this.#counts[name] ?? 0) + times;
+  };
+
+  readonly report = (checker: string, text: string): void => {
+    this.log(`VIOLATION of ${checker}: ${text}`);
+    if (this.#violations.length < MOST_VIOLATIONS) this.#violations.push(`${checker}: ${text}`);
+  };
+
+  #watch(): NodesWatch {
+    return {
+      onKilled: (host) => this.#clients.onKilled(host),
+      onFatal: ({ id }, error) => this.report("fatal", `${id}: ${error.message}`),
+      onAlarm: (host, text) => {
+        const isExpected = this.#faults.wiped.has(host) && /lost state|may be an old copy/.test(text);
+        if (!isExpected) this.report("alarm", `${host.id}: ${text}`);
+      },
+      onMap: (map, isNew) => this.#onMap(map, isNew),
+    };
+  }
+
+  #onMap(map: ClusterMap, isNew: boolean): void {
+    const text = mapText(map);
+    if ((this.#maps.get(map.version) ?? text) !== text) this.report("map", `two maps have version ${map.version} (M1)`);
+    this.#maps.set(map.version, text);
+    if (!isNew) return;
+    this.count("maps");
+    this.#faults.onStep();
+    if (map.order === undefined || map.ranges.some(({ stage }) => stage === "close")) this.#clients.hurry();
+  }
+
+  run(): SeedResult {
+    const { cluster } = this;
+    try {
+      this.#phases();
+    } catch (error) {
+      const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
+      this.report("assertion", text.split("\n").slice(0, STACK_LINES).join("\n"));
+    }
+    cluster.end();
+    return {
+      operations: this.#clients.begun,
+      violations: this.#violations,
+      hits: cluster.hits,
+      counts: { ...this.#counts, succeeded: this.#clients.succeeded },
+      traceHash: cluster.trace.hash(),
+      virtualMs: Math.round(cluster.time.nowUs / 1000),
+      log: cluster.trace.lines(),
+    };
+  }
+
+  #runUntil(holds: () => boolean, withinMs: number): boolean {
+    return this.cluster.runUntil(() => this.#violations.length > 0 || holds(), withinMs);
+  }
+
+  /** Runs until nothing is missing. */
+  #await(missing: () => string | null, withinMs = this.plan.patienceMs): void {
+    if (!this.#runUntil(() => missing() === null, withinMs)) this.report("liveness", `${missing()}`);
+  }
+
+  #phases(): void {
+    const { cluster, plan } = this;
+    const [clients, operator, workload] = [this.#clients, this.#operator, this.#workload];
+    this.#await(() => cluster.whyNeeded(""));
+    clients.start();
+    this.#faults.begin();
+    operator.carryOut(plan.changes, this.count);
+    this.#runUntil(() => false, plan.faultyMs);
+    this.#runUntil(() => operator.waitsFor === null, plan.changes.length * FAULTY_MS_PER_CHANGE);
+    this.log("the faults end");
+    this.#faults.end();
+    this.#await(() => this.#openChange(), plan.changes.length * CALM_MS_PER_CHANGE);
+    this.#await(() => (clients.succeeded < LEAST_SUCCESSES ? `only ${clients.succeeded} operations succeeded` : null));
+    clients.stop();
+    this.#await(() => (clients.openAt.length > 0 ? `operations at ${clients.openAt.join()} never end` : null));
+    this.#await(() => cluster.whyNeeded(""));
+    if (workload.finish !== undefined) this.#finish(workload.finish.bind(workload));
+    this.#await(() => workload.waitsFor?.() ?? null);
+    if (this.#violations.length === 0) workload.check();
+  }
+
+  #openChange(): string | null {
+    const { waitsFor } = this.#operator;
+    const reasons = this.cluster.hosts.map(({ process }) => process?.opened?.map.movesWaitFor ?? "");
+    return waitsFor === null ? null : [waitsFor, ...reasons.filter((reason) => reason !== "")].join("; ");
+  }
+
+  #finish(begin: (client: Client) => void): void {
+    for (const host of this.cluster.members) {
+      let hasSucceeded: boolean | null = false;
+      this.#await(() => {
+        if (hasSucceeded === false) {
+          hasSucceeded = null;
+          this.#clients.run(0, host, begin, (result) => (hasSucceeded = result));
+        }
+        return hasSucceeded === true ? null : `${host.id} does not serve the last reads`;
+      });
+    }
+  }
+}

@@ -1,0 +1,46 @@
+/** All profiles of `npm run sim` in one form: those of whole nodes (nodes/), and those of one group (swarm/). */
+import { FEATURES } from "./model/operations.js";
+import { NODE_FAULTS } from "./nodes/faults.js";
+import { NODE_PROFILES } from "./nodes/profiles.js";
+import { runNodes } from "./nodes/run.js";
+import { drawPlan, type PlanOptions, PROFILES } from "./swarm/plan.js";
+import { runPlan, type SeedResult } from "./swarm/run.js";
+import { kindsOf } from "./swarm/shrink.js";
+
+export { UNDECIDED } from "./swarm/linearizability.js";
+
+export interface Search {
+  readonly name: string;
+  readonly runsNodes: boolean;
+  run(seed: number, options: PlanOptions, withLog: boolean): SeedResult;
+  /** Faults and counts that a search of this many seeds must meet. */
+  mustOccur(seeds: number, options: PlanOptions): readonly string[];
+}
+
+const SEEDS_FOR_ALL = { nodes: 50, swarm: 200 };
+
+export const SEARCHES: readonly Search[] = [
+  ...NODE_PROFILES.map(
+    (profile): Search => ({
+      name: profile.name,
+      runsNodes: true,
+      run: (seed, options, withLog) => runNodes(profile, seed, { ...options, withLog }),
+      mustOccur: (seeds, { without = [] }) => {
+        const faults = profile.plan === undefined ? NODE_FAULTS.filter((kind) => !without.includes(kind)) : [];
+        return seeds < SEEDS_FOR_ALL.nodes ? [] : [...faults, ...(profile.mustOccur ?? [])];
+      },
+    }),
+  ),
+  ...PROFILES.map(
+    (profile): Search => ({
+      name: profile,
+      runsNodes: false,
+      run: (seed, options, withLog) => runPlan(drawPlan(seed, { ...options, profile }), { withLog }),
+      mustOccur: (seeds, options) => {
+        if (profile !== "swarm" || seeds < SEEDS_FOR_ALL.swarm) return [];
+        // A single key is a register, which gets only some operations.
+        return [...kindsOf(options), ...(options.keys === 1 ? [] : FEATURES)];
+      },
+    }),
+  ),
+];
