@@ -7,6 +7,7 @@ import type { KeyService, Now } from "../replica/service.js";
 import { Admission } from "./connection/admission.js";
 import type { ClusterKeys } from "./cluster-keys.js";
 import type { Flush } from "./flush.js";
+import { zeroCounters } from "./monitoring/server-counters.js";
 import { ChangeFeed } from "./notifications/change-feed.js";
 import type { Publisher } from "./notifications/publisher.js";
 import type { Client } from "./connection/client.js";
@@ -40,29 +41,6 @@ export interface Flushable {
   flush(): void;
 }
 
-/** Counters since the start, for INFO and /metrics. */
-export class ServerCounters {
-  connections = 0;
-  rejectedConnections = 0;
-  failedHandshakes = 0;
-  commands = 0;
-  busy = 0;
-  inputBytes = 0;
-  outputBytes = 0;
-  readHits = 0;
-  readMisses = 0;
-  protocolErrors = 0;
-  outputOverruns = 0;
-  timedOut = 0;
-  monitorLinesDropped = 0;
-  notificationsMissed = 0;
-
-  /** CONFIG RESETSTAT. */
-  reset(): void {
-    Object.assign(this, new ServerCounters());
-  }
-}
-
 /** An open node, with the parts of a server that need it. */
 export interface AttachedNode {
   readonly service: KeyService;
@@ -85,7 +63,7 @@ export class ServerContext {
   readonly source: ConfigSource | null;
   limits: ServerLimits;
   readonly commands: CommandTable;
-  readonly counters = new ServerCounters();
+  readonly counters = zeroCounters();
   readonly readLatency = new Histogram();
   readonly writeLatency = new Histogram();
   readonly settings: Settings;

@@ -1,4 +1,4 @@
-// Goal: the statistics of a node keep their names, order and help texts, because scripts parse them. Method: INFO and
+// Goal: the statistics of a node keep their names, order and types, because scripts parse them. Method: INFO and
 // /metrics of a server over a real node, compared with what the first release printed.
 import { beforeAll, expect, it } from "vitest";
 import { mergeStatistics } from "../../src/replica/stats/statistics.js";
@@ -25,27 +25,17 @@ const FIELDS = `
   clients_waiting
 `;
 
-/** Metrics with their own help text, then those whose help text is "Node figure NAME."; ~ marks a gauge. */
-const OWN_HELP = [
-  "plogdb_node_flush_seconds Recent duration of a write with its flush.",
-  "plogdb_node_used_bytes Bytes in extents that are in use.",
-  "plogdb_node_capacity_bytes Bytes that the store can use now.",
-];
-/** Those that came later. */
-const LATER_HELP = [
-  "plogdb_node_clock_ahead_seconds How far this node's clock is ahead of most others.",
-  "plogdb_node_allocated_bytes What the volumes occupy on the disk. Files grow with their contents.",
-  "plogdb_node_limit_bytes Size up to which the volumes may grow.",
-];
+/** ~ marks a gauge. */
 const FIGURES = `
   replica~ incarnation~ loss~ lossAll lanes~ undecided~ writes reads writesOk writesUnknown writesNotApplied
   fastRounds submittedRounds twoPhaseRounds forwards catchUps messagesSent framesSent alarms sweepPasses
   sweepBucketsDone~ sweepSinceTicks~ catchUpBacklog~ catchUpAgeTicks~ keysFetched keysRestored undecidedLevel1~
-  undecidedLevel2~ flushes runs recordsWritten bytesWritten diskReads mergeDebtBytes~ liveBytes~ freeExtents~
+  undecidedLevel2~ flushes runs recordsWritten bytesWritten diskReads flushSeconds~ usedBytes~ capacityBytes~
+  mergeDebtBytes~ liveBytes~ freeExtents~
   keptExtents~ totalExtents~ secondsToFull~ stalledBatches~ stalls mergeBytesPerSecond~ mergeBytesCopied
   mergeExtents scrubPasses scrubBytes damagedRecords corruptKeys~ indexBytes~ cacheBytes~ cacheHits cacheMisses
   protocolVersion~ expiredKeys expiredWaiting~ deadKeys~ deadKeysSinceTicks~ forgottenKeys collections
-  collectionsFailed frozenRanges~ frozenTicksMost~
+  collectionsFailed frozenRanges~ frozenTicksMost~ clockAheadSeconds~ allocatedBytes~ limitBytes~
 `;
 
 function words(text: string): string[] {
@@ -61,7 +51,7 @@ beforeAll(async () => {
   try {
     info = JSON.stringify(await client.ask("INFO", "plogdb"));
     const page = await fetch(`http://127.0.0.1:${server.http?.port}/metrics`);
-    metrics = (await page.text()).split("\n").filter((line) => /^# \w+ plogdb_node_/.test(line));
+    metrics = (await page.text()).split("\n");
   } finally {
     client.close();
     await server.close();
@@ -72,18 +62,34 @@ it("INFO has the released fields in their order", () => {
   expect([...info.matchAll(/(?<=\\n)\w+(?=:)/g)].map(([name]) => name)).toEqual(words(FIELDS));
 });
 
-it("/metrics has the released metrics of the node, with their types and help texts, in their order", () => {
-  const expected = words(FIGURES).flatMap((word) => {
+it("/metrics has the released metrics of the node, with their types, in their order", () => {
+  const expected = words(FIGURES).map((word) => {
     const name = word.replace("~", "");
     const metric = `plogdb_node_${name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)}`;
-    return word.endsWith("~")
-      ? [`# HELP ${metric} Node figure ${name}.`, `# TYPE ${metric} gauge`]
-      : [`# HELP ${metric}_total Node figure ${name}.`, `# TYPE ${metric}_total counter`];
+    return word.endsWith("~") ? `# TYPE ${metric} gauge` : `# TYPE ${metric}_total counter`;
   });
-  const own = OWN_HELP.flatMap((help) => [`# HELP ${help}`, `# TYPE ${help.split(" ")[0]} gauge`]);
-  expected.splice(expected.indexOf("# HELP plogdb_node_merge_debt_bytes Node figure mergeDebtBytes."), 0, ...own);
-  const later = LATER_HELP.flatMap((help) => [`# HELP ${help}`, `# TYPE ${help.split(" ")[0]} gauge`]);
-  expect(metrics).toEqual([...expected, ...later]);
+  expect(metrics.filter((line) => line.startsWith("# TYPE plogdb_node_")).slice(0, expected.length)).toEqual(expected);
+});
+
+/** The unit that a name promises. Any other metric counts things, is a number or a version, or is 1 in some state. */
+function unitOf(name: string): RegExp {
+  if (name.includes("_bytes")) return /^Bytes /;
+  if (name.includes("_seconds")) return /^Seconds /;
+  if (name.includes("_ticks")) return /^Milliseconds /;
+  return /^([A-Z][a-z]+s|Hash ranges|Number of|Version of|1 (for|while|until)) /;
+}
+
+it("each metric has a help text of its own, which begins with its unit", () => {
+  const helps = new Map(
+    metrics
+      .map(words)
+      .filter(([, kind]) => kind === "HELP")
+      .map(([, , name, ...text]) => [name, text.join(" ")]),
+  );
+  const names = new Set(metrics.flatMap((line) => /^# TYPE (\w+)/.exec(line)?.[1] ?? []));
+  expect(names.size).toBeGreaterThan(100);
+  for (const name of names) expect(helps.get(name), name).toMatch(unitOf(name));
+  expect(new Set(helps.values()).size).toBe(helps.size);
 });
 
 it("the groups of a node are merged: counts added, the worst state, the shared store once", () => {

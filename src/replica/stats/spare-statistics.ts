@@ -5,7 +5,7 @@ import type { Store } from "../../storage/store.js";
 import { noFindings } from "../repair/findings.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
 import { Counters } from "../common/counters.js";
-import { type NodeStats, readStatistics, type ReplicaParts } from "./statistics.js";
+import { type NodeStats, readStatistics, type Sources } from "./statistics.js";
 
 export interface SpareParts {
   readonly nodeId: string;
@@ -14,7 +14,7 @@ export interface SpareParts {
   readonly time: ClusterTime;
 }
 
-const SESSIONS: ReplicaParts["sessions"] = {
+const SESSIONS: Sources["sessions"] = {
   majority: { own: { type: "standing", votes: "none", space: "enough" }, isCutOff: false },
   waitingFor: () => [],
   unfenced: () => [],

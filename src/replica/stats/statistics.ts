@@ -1,6 +1,6 @@
 /**
  * The statistics of a node, one row each. A row reads the value of a replica, merges the values of a node's groups, and
- * says which kind of metric a number is. INFO shows every number and text under the row's name in snake case. /metrics
+ * describes the metric of a number. INFO shows every number and text under the row's name in snake case. /metrics
  * shows every number. Both keep the order of the rows. Rows are added, never renamed, because programs and scripts use
  * them.
  */
@@ -17,7 +17,7 @@ import type { Counters } from "../common/counters.js";
 import { mergePeers, type PeerContext, type ViewedSessions, viewPeers } from "./peer-view.js";
 
 /** The parts of a replica that know its statistics. */
-export interface ReplicaParts {
+export interface Sources {
   /** spare: the node is in no group. */
   readonly state: "spare" | "loading" | "waiting" | "serving" | "failed" | "closed";
   readonly context: PeerContext & Pick<Context, "level" | "replicas">;
@@ -38,7 +38,7 @@ interface Undecided {
   readonly level2: number;
 }
 
-interface NodeFacts extends ReplicaParts {
+interface Readings extends Sources {
   readonly undecided: Undecided;
   readonly rounds: { readonly fast: number; readonly twoPhase: number };
 }
@@ -50,11 +50,17 @@ interface NodeNames {
   readonly nodeIds: readonly string[];
 }
 
-/** "counter" and "gauge" are named after their row. An object describes a gauge with a name and a unit of its own. */
-type Metric = "counter" | "gauge" | { readonly name: string; readonly help: string; readonly factor: number };
+interface Metric {
+  readonly kind: "counter" | "gauge";
+  /** A sentence that begins with the unit. */
+  readonly help: string;
+  /** Takes the place of the row's name in /metrics. `factor` converts the row's value to the unit of that name. */
+  readonly name: string | null;
+  readonly factor: number;
+}
 
 interface Statistic<Value> {
-  read(replica: NodeFacts): Value;
+  read(replica: Readings): Value;
   merge(groups: readonly Value[], node: NodeNames): Value;
   readonly metric: Metric | null;
 }
@@ -83,163 +89,148 @@ function fact<Value>(read: Read<Value>, merge: Merge<Value> = same): Statistic<V
   return { read, merge, metric: null };
 }
 
-function counter(read: Read<number>, merge: Merge<number> = sum): Statistic<number> {
-  return { read, merge, metric: "counter" };
+function counter(help: string, read: Read<number>, merge = sum): Statistic<number> {
+  return { read, merge, metric: { kind: "counter", help, name: null, factor: 1 } };
 }
 
-function gauge(read: Read<number>, merge: Merge<number> = sum, metric: Metric = "gauge"): Statistic<number> {
-  return { read, merge, metric };
+function gauge(
+  help: string,
+  read: Read<number>,
+  merge = sum,
+  name: string | null = null,
+  factor = 1,
+): Statistic<number> {
+  return { read, merge, metric: { kind: "gauge", help, name, factor } };
 }
 
 const STATISTICS = {
-  nodeId: fact(({ identity }) => identity.nodeId),
+  nodeId: fact((r) => r.identity.nodeId),
   replica: gauge(
-    ({ context }) => context.self,
+    "Number of this node in the list of nodes, from 0.",
+    (r) => r.context.self,
     (_groups, { nodeId, nodeIds }) => nodeIds.indexOf(nodeId),
   ),
-  clusterId: fact(({ identity }) => identity.clusterId),
-  incarnation: gauge(({ identity }) => identity.incarnation, most),
-  storageId: fact(({ identity }) => identity.storageId),
+  clusterId: fact((r) => r.identity.clusterId),
+  incarnation: gauge("Number of this start of the node.", (r) => r.identity.incarnation, most),
+  storageId: fact((r) => r.identity.storageId),
   /** waiting: the nodes in `waitingFor` are missing for the bootstrap, or after lost state. */
-  state: fact(({ state }) => state, worst(["serving", "waiting", "loading", "closed", "failed"])),
+  state: fact((r) => r.state, worst(["serving", "waiting", "loading", "closed", "failed"])),
   /** learner: after lost state not every key is restored yet (P30, P31); learner-by-order: an operator's order. */
   mode: fact(modeOf, worst(["voter", "learner", "learner-by-order"])),
-  waitingFor: fact<readonly string[]>(({ sessions }) => sessions.waitingFor(), union),
-  /** Number of the disk's last loss, 0 = none (P31). */
-  loss: gauge(({ identity }) => identity.loss, most),
-  /** Number of the disk's last loss of all state, 0 = none. */
-  lossAll: counter(({ identity }) => identity.lossAll, most),
+  waitingFor: fact<readonly string[]>((r) => r.sessions.waitingFor(), union),
+  loss: gauge("Number of the disk's last loss of data; 0 = none.", (r) => r.identity.loss, most),
+  lossAll: counter("Number of the disk's last loss of all data; 0 = none.", (r) => r.identity.lossAll, most),
   /** Not every key is restored after that loss. */
-  lossOpen: fact(({ identity }) => identity.lossOpen, some),
+  lossOpen: fact((r) => r.identity.lossOpen, some),
   /** This replica may have no vote for some keys. False again when it has asked the others for each key. */
-  restoring: fact(({ antiEntropy }) => antiEntropy.restoring, some),
+  restoring: fact((r) => r.antiEntropy.restoring, some),
   lossReason: fact(
     ({ identity: { pendingLoss, lossReason } }) => (pendingLoss === "" ? lossReason : pendingLoss),
     (groups) => groups.find((reason) => reason !== "") ?? "",
   ),
   /** Peers that have not confirmed the last loss yet. No key is restored before they have. */
-  unfenced: fact<readonly string[]>(({ sessions }) => sessions.unfenced(), union),
+  unfenced: fact<readonly string[]>((r) => r.sessions.unfenced(), union),
   peers: fact(
     ({ context, identity, sessions }) => viewPeers(context, identity, sessions),
     (groups, { nodeIds }) => mergePeers(groups, nodeIds),
   ),
   /** Requests are refused at once, because there has been no majority for a while (P10). */
-  isCutOff: fact(({ sessions }) => sessions.majority.isCutOff, some),
-  /** Key instances in memory; the row keeps the name "lanes", because it was released under that name. */
-  lanes: gauge(({ turns }) => turns.instances),
-  undecided: gauge(({ undecided }) => undecided.level1 + undecided.level2),
-  writes: counter(({ counters }) => counters.writes),
-  reads: counter(({ counters }) => counters.reads),
-  writesOk: counter(({ counters }) => counters.writesOk),
-  writesUnknown: counter(({ counters }) => counters.writesUnknown),
-  writesNotApplied: counter(({ counters }) => counters.writesNotApplied),
-  fastRounds: counter(({ rounds }) => rounds.fast),
-  submittedRounds: counter(({ counters }) => counters.submittedRounds),
-  twoPhaseRounds: counter(({ rounds }) => rounds.twoPhase),
-  forwards: counter(({ counters }) => counters.forwards),
-  catchUps: counter(({ counters }) => counters.catchUps),
-  messagesSent: counter(({ counters }) => counters.messagesSent),
-  framesSent: counter(({ counters }) => counters.framesSent),
-  alarms: counter(({ counters }) => counters.alarms),
-  /**
-   * Anti-entropy (P26 to P31), as in AntiEntropyStats; the rows keep "sweep", because they were released under these
-   * names.
-   */
-  sweepPasses: counter(({ antiEntropy }) => antiEntropy.passes, least),
-  sweepBucketsDone: gauge(({ antiEntropy }) => antiEntropy.bucketsDone),
+  isCutOff: fact((r) => r.sessions.majority.isCutOff, some),
+  lanes: gauge("Keys with work in progress.", (r) => r.turns.instances),
+  undecided: gauge("Positions that are accepted and undecided.", (r) => r.undecided.level1 + r.undecided.level2),
+  writes: counter("Writes that the replicas received.", (r) => r.counters.writes),
+  reads: counter("Reads that the replicas received.", (r) => r.counters.reads),
+  writesOk: counter("Writes that were applied, or whose condition failed.", (r) => r.counters.writesOk),
+  writesUnknown: counter("Writes that ended with an unknown outcome.", (r) => r.counters.writesUnknown),
+  writesNotApplied: counter("Writes that were refused and not applied.", (r) => r.counters.writesNotApplied),
+  fastRounds: counter("Rounds of one phase that this node led.", (r) => r.rounds.fast),
+  submittedRounds: counter("Rounds that were submitted to a key's leader.", (r) => r.counters.submittedRounds),
+  twoPhaseRounds: counter("Rounds of two phases that this node began.", (r) => r.rounds.twoPhase),
+  forwards: counter("Writes that were forwarded to another replica.", (r) => r.counters.forwards),
+  catchUps: counter("Requests of other replicas for a newer entry.", (r) => r.counters.catchUps),
+  messagesSent: counter("Messages sent to other replicas.", (r) => r.counters.messagesSent),
+  framesSent: counter("Frames of messages sent to other replicas.", (r) => r.counters.framesSent),
+  alarms: counter("Alarms in the log, such as for damaged records.", (r) => r.counters.alarms),
+  sweepPasses: counter("Passes of comparison with the other replicas.", (r) => r.antiEntropy.passes, least),
+  sweepBucketsDone: gauge("Buckets compared in this pass, of 65,536 per group.", (r) => r.antiEntropy.bucketsDone),
   sweepSinceTicks: gauge(
-    ({ antiEntropy }) => antiEntropy.sinceTicks,
+    "Milliseconds since the last comparison ended; -1 = none has.",
+    (r) => r.antiEntropy.sinceTicks,
     (groups) => (groups.some((ticks) => ticks < 0) ? -1 : Math.max(...groups)),
   ),
   hasCompared: fact(
-    ({ antiEntropy }) => antiEntropy.hasCompared,
+    (r) => r.antiEntropy.hasCompared,
     (groups) => groups.every((one) => one),
   ),
-  sweepFound: fact(({ antiEntropy }) => antiEntropy.found, mergeFindings),
-  catchUpBacklog: gauge(({ antiEntropy }) => antiEntropy.backlog),
-  catchUpAgeTicks: gauge(({ antiEntropy }) => antiEntropy.backlogAgeTicks, most),
-  keysFetched: counter(({ antiEntropy }) => antiEntropy.keysFetched),
-  keysRestored: counter(({ counters }) => counters.restored),
-  /** Undecided positions with a key instance, below and above the age at which they are recovered (P27). */
-  undecidedLevel1: gauge(({ undecided }) => undecided.level1),
-  undecidedLevel2: gauge(({ undecided }) => undecided.level2),
-  flushes: counter(({ store }) => store.flushes, same),
-  runs: counter(({ store }) => store.runs, same),
-  recordsWritten: counter(({ store }) => store.recordsWritten, same),
-  bytesWritten: counter(({ store }) => store.bytesWritten, same),
-  diskReads: counter(({ store }) => store.diskReads, same),
-  flushUs: gauge(({ store }) => Math.round(store.flushUs), same, {
-    name: "plogdb_node_flush_seconds",
-    help: "Recent duration of a write with its flush.",
-    factor: 1e-6,
-  }),
-  bytesUsed: gauge(({ store }) => store.bytesUsed, same, {
-    name: "plogdb_node_used_bytes",
-    help: "Bytes in extents that are in use.",
-    factor: 1,
-  }),
-  bytesTotal: gauge(({ store }) => store.bytesTotal, same, {
-    name: "plogdb_node_capacity_bytes",
-    help: "Bytes that the store can use now.",
-    factor: 1,
-  }),
+  sweepFound: fact((r) => r.antiEntropy.found, mergeFindings),
+  catchUpBacklog: gauge("Keys that wait to be fetched, restored or examined.", (r) => r.antiEntropy.backlog),
+  catchUpAgeTicks: gauge("Milliseconds since the backlog's pass began.", (r) => r.antiEntropy.backlogAgeTicks, most),
+  keysFetched: counter("Keys fetched from other replicas by repair.", (r) => r.antiEntropy.keysFetched),
+  keysRestored: counter("Keys whose vote was restored after a loss.", (r) => r.counters.restored),
+  undecidedLevel1: gauge("Positions that are undecided and not yet due for recovery.", (r) => r.undecided.level1),
+  undecidedLevel2: gauge("Positions that are undecided and due for recovery.", (r) => r.undecided.level2),
+  flushes: counter("Flushes of the disk.", (r) => r.store.flushes, same),
+  runs: counter("Runs of records written to the disk.", (r) => r.store.runs, same),
+  recordsWritten: counter("Records written to the disk.", (r) => r.store.recordsWritten, same),
+  bytesWritten: counter("Bytes written to the disk.", (r) => r.store.bytesWritten, same),
+  diskReads: counter("Reads from the disk.", (r) => r.store.diskReads, same),
+  flushUs: gauge(
+    "Seconds for a recent write with its flush.",
+    (r) => Math.round(r.store.flushUs),
+    same,
+    "flush_seconds",
+    1e-6,
+  ),
+  bytesUsed: gauge("Bytes in extents that are in use.", (r) => r.store.bytesUsed, same, "used_bytes"),
+  bytesTotal: gauge("Bytes that the store can use now.", (r) => r.store.bytesTotal, same, "capacity_bytes"),
   /** Space and merge (D10 to D12). */
-  spaceLevel: fact(({ store }) => store.space.level),
-  mergeDebtBytes: gauge(({ store }) => store.space.deadBytes, same),
-  liveBytes: gauge(({ store }) => store.space.liveBytes, same),
-  freeExtents: gauge(({ store }) => store.space.freeExtents, same),
-  keptExtents: gauge(({ store }) => store.space.keptExtents, same),
-  totalExtents: gauge(({ store }) => store.space.totalExtents, same),
-  /** At the present rates; infinite = never. */
-  secondsToFull: gauge(({ store }) => store.space.secondsToFull, same),
-  stalledBatches: gauge(({ store }) => store.space.stalledBatches, same),
-  stalls: counter(({ store }) => store.space.stalls, same),
-  mergeBytesPerSecond: gauge(({ store }) => store.merge.bytesPerSecond, same),
-  mergeBytesCopied: counter(({ store }) => store.merge.bytesCopied, same),
-  mergeExtents: counter(({ store }) => store.merge.extents, same),
-  /** Scrub (D19). */
-  scrubPasses: counter(({ store }) => store.scrub.passes, same),
-  scrubBytes: counter(({ store }) => store.scrub.bytes, same),
-  damagedRecords: counter(({ store }) => store.scrub.damagedRecords, same),
-  corruptKeys: gauge(({ store }) => store.corruptKeys, same),
-  indexBytes: gauge(({ store }) => store.indexBytes, same),
-  cacheBytes: gauge(({ store }) => store.cache.bytes, same),
-  cacheHits: counter(({ store }) => store.cache.hits, same),
-  cacheMisses: counter(({ store }) => store.cache.misses, same),
-  /** The protocol version that every replica of the group supports (P34). */
-  protocolVersion: gauge(({ context }) => context.level, least),
-  /** Expired values that are gone, and those that the last walk found (P25). */
-  expiredKeys: counter(({ counters }) => counters.expired),
-  expiredWaiting: gauge(({ expiry }) => expiry.waiting),
-  /** Dead keys that are not collected yet, ms since this node last examined all hash ranges, and why attempts fail. */
-  deadKeys: gauge(({ collection }) => collection.waiting, same),
-  deadKeysSinceTicks: gauge(({ collection }) => collection.sinceTicks, most),
+  spaceLevel: fact((r) => r.store.space.level),
+  mergeDebtBytes: gauge("Bytes of obsolete records that merge can free.", (r) => r.store.space.deadBytes, same),
+  liveBytes: gauge("Bytes of current records.", (r) => r.store.space.liveBytes, same),
+  freeExtents: gauge("Extents that are free.", (r) => r.store.space.freeExtents, same),
+  keptExtents: gauge("Extents that are not reused, after damage or a loss.", (r) => r.store.space.keptExtents, same),
+  totalExtents: gauge("Extents in all volumes.", (r) => r.store.space.totalExtents, same),
+  secondsToFull: gauge("Seconds until the store is full at this rate.", (r) => r.store.space.secondsToFull, same),
+  stalledBatches: gauge("Batches that wait for merge to free space.", (r) => r.store.space.stalledBatches, same),
+  stalls: counter("Times that writing had to wait for merge.", (r) => r.store.space.stalls, same),
+  mergeBytesPerSecond: gauge(
+    "Bytes that merge reads and writes per second.",
+    (r) => r.store.merge.bytesPerSecond,
+    same,
+  ),
+  mergeBytesCopied: counter("Bytes that merge has copied.", (r) => r.store.merge.bytesCopied, same),
+  mergeExtents: counter("Extents that merge has emptied.", (r) => r.store.merge.extents, same),
+  scrubPasses: counter("Passes of scrub over the whole store.", (r) => r.store.scrub.passes, same),
+  scrubBytes: counter("Bytes that scrub has checked.", (r) => r.store.scrub.bytes, same),
+  damagedRecords: counter("Records that were found damaged.", (r) => r.store.scrub.damagedRecords, same),
+  corruptKeys: gauge("Keys whose current record is damaged.", (r) => r.store.corruptKeys, same),
+  indexBytes: gauge("Bytes of memory for the index of keys.", (r) => r.store.indexBytes, same),
+  cacheBytes: gauge("Bytes of memory for cached values.", (r) => r.store.cache.bytes, same),
+  cacheHits: counter("Values that were found in the cache.", (r) => r.store.cache.hits, same),
+  cacheMisses: counter("Values that were not found in the cache.", (r) => r.store.cache.misses, same),
+  protocolVersion: gauge("Version of the protocol that all replicas support.", (r) => r.context.level, least),
+  expiredKeys: counter("Values that have expired and are removed.", (r) => r.counters.expired),
+  expiredWaiting: gauge("Values that have expired and are not removed yet.", (r) => r.expiry.waiting),
+  deadKeys: gauge("Keys that are deleted and not collected yet.", (r) => r.collection.waiting, same),
+  deadKeysSinceTicks: gauge("Milliseconds since the last search for dead keys.", (r) => r.collection.sinceTicks, most),
   deadKeysProblem: fact(
-    ({ collection }) => collection.problem,
+    (r) => r.collection.problem,
     (groups) => groups.find((problem) => problem !== "") ?? "",
   ),
-  forgottenKeys: counter(({ collection }) => collection.collected),
-  collections: counter(({ collection }) => collection.succeeded),
-  collectionsFailed: counter(({ collection }) => collection.failed),
-  frozenRanges: gauge(({ collection }) => collection.frozen),
-  frozenTicksMost: gauge(({ collection }) => collection.longestFrozenTicks, most),
-  /** By how much this node's clock is ahead of the cluster's time (P25); below 0: behind. */
-  clockAheadMs: gauge(({ time }) => time.deviationMs(), same, {
-    name: "plogdb_node_clock_ahead_seconds",
-    help: "How far this node's clock is ahead of most others.",
-    factor: 1e-3,
-  }),
-  /** Space that the store occupies, and may occupy, on the underlying disk (D25). */
-  bytesAllocated: gauge(({ store }) => store.space.allocatedBytes, same, {
-    name: "plogdb_node_allocated_bytes",
-    help: "What the volumes occupy on the disk. Files grow with their contents.",
-    factor: 1,
-  }),
-  bytesLimit: gauge(({ store }) => store.space.limitBytes, same, {
-    name: "plogdb_node_limit_bytes",
-    help: "Size up to which the volumes may grow.",
-    factor: 1,
-  }),
+  forgottenKeys: counter("Keys that collections have removed.", (r) => r.collection.collected),
+  collections: counter("Collections of dead keys that succeeded.", (r) => r.collection.succeeded),
+  collectionsFailed: counter("Collections of dead keys that failed.", (r) => r.collection.failed),
+  frozenRanges: gauge("Hash ranges that are frozen for a collection.", (r) => r.collection.frozen),
+  frozenTicksMost: gauge("Milliseconds of the longest freeze.", (r) => r.collection.longestFrozenTicks, most),
+  clockAheadMs: gauge(
+    "Seconds by which this clock is ahead of most others.",
+    (r) => r.time.deviationMs(),
+    same,
+    "clock_ahead_seconds",
+    1e-3,
+  ),
+  bytesAllocated: gauge("Bytes that the volumes occupy.", (r) => r.store.space.allocatedBytes, same, "allocated_bytes"),
+  bytesLimit: gauge("Bytes up to which the volumes may grow.", (r) => r.store.space.limitBytes, same, "limit_bytes"),
 };
 
 type Rows = typeof STATISTICS;
@@ -251,7 +242,7 @@ export type NodeStats = { readonly [Name in keyof Rows]: ReturnType<Rows[Name]["
 /** The rows with a metric. */
 type NumberName = { [Name in keyof Rows]: NodeStats[Name] extends number ? Name : never }[keyof Rows];
 
-function modeOf({ identity, state }: NodeFacts): "voter" | "learner" | "learner-by-order" {
+function modeOf({ identity, state }: Readings): "voter" | "learner" | "learner-by-order" {
   const { bootstrapped, pendingLoss, learnerOrder, lossOpen } = identity;
   if (learnerOrder) return "learner-by-order";
   return bootstrapped && pendingLoss === "" && !lossOpen && state !== "waiting" ? "voter" : "learner";
@@ -263,7 +254,7 @@ function collect(valueOf: (row: Statistic<unknown>, name: keyof Rows) => unknown
   return stats as NodeStats; // each row yields a value of its own type
 }
 
-export function readStatistics(replica: ReplicaParts): NodeStats {
+export function readStatistics(replica: Sources): NodeStats {
   const rounds = replica.counters.rounds(replica.context.replicas - 1);
   const facts = { ...replica, undecided: replica.turns.undecided(), rounds };
   return collect((row) => row.read(facts));

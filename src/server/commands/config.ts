@@ -11,6 +11,7 @@ import {
   type ServerParameters,
 } from "../../config/parameters.js";
 import { isLoopback } from "../../config/units.js";
+import { zeroCounters } from "../monitoring/server-counters.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import { cString, SYNTAX_ERROR, wordsFrom } from "./arguments.js";
 import { ADMIN, ANY_TIME, entries, flags, help, ON_ALL_NODES } from "./command-entry.js";
@@ -74,7 +75,7 @@ function changesFrom(args: Arguments): Partial<ServerParameters> | ErrorPlan {
 }
 
 const resetStat = change((out, _client, server) => {
-  server.counters.reset();
+  Object.assign(server.counters, zeroCounters());
   for (const writer of [server.out, server.scratch]) writer.errorCodes.clear();
   for (const command of server.commands.withSubcommands) command.resetCounts();
   out.simple("OK");

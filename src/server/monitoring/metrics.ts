@@ -10,6 +10,7 @@ import { isReady } from "./readiness.js";
 import { replicaStatus } from "./replica-status.js";
 import type { ServerContext } from "../server-context.js";
 import { PLOGDB_VERSION } from "../version.js";
+import { SERVER_COUNTERS } from "./server-counters.js";
 
 type Kind = "counter" | "gauge";
 
@@ -53,25 +54,23 @@ export function metricsText(context: ServerContext): string {
 
 function serverMetrics(page: Page, context: ServerContext): void {
   const { counters, commands } = context;
-  page.head("plogdb_build_info", "gauge", "Version of the program.");
+  page.head("plogdb_build_info", "gauge", "1 for the version of the program.");
   page.labelled("plogdb_build_info", { version: PLOGDB_VERSION, node: process.version }, 1);
-  page.one("plogdb_clients", "gauge", "Open client connections.", context.clients.size);
-  const counts: readonly (readonly [string, unknown])[] = Object.entries(counters);
-  for (const [name, value] of counts) {
-    if (typeof value !== "number") continue;
-    page.one(`plogdb_server_${snakeCase(name)}_total`, "counter", `Server counter ${name}.`, value);
+  page.one("plogdb_clients", "gauge", "Connections of clients that are open.", context.clients.size);
+  for (const [name, help] of SERVER_COUNTERS) {
+    page.one(`plogdb_server_${snakeCase(name)}_total`, "counter", help, counters[name]);
   }
   page.one("plogdb_requests_in_flight", "gauge", "Operations at the node.", context.admission.inFlight);
   const { bound } = context.admission;
-  page.one("plogdb_requests_in_flight_bound", "gauge", "Operations beyond this number wait for their turn.", bound);
-  page.one("plogdb_clients_waiting", "gauge", "Clients that wait for their turn.", context.admission.waiting);
+  page.one("plogdb_requests_in_flight_bound", "gauge", "Operations that the node admits at once.", bound);
+  page.one("plogdb_clients_waiting", "gauge", "Clients that wait to be admitted.", context.admission.waiting);
   page.one("plogdb_request_bytes_in_flight", "gauge", "Bytes of values at the node.", context.admission.inFlightBytes);
   page.head("plogdb_commands_total", "counter", "Commands by name.");
   for (const { spec, calls } of commands.withSubcommands) {
     if (calls > 0) page.labelled("plogdb_commands_total", { command: spec.name }, calls);
   }
-  page.histogram("plogdb_read_seconds", "From a read's arrival to its reply.", context.readLatency);
-  page.histogram("plogdb_write_seconds", "From a write's arrival to its reply.", context.writeLatency);
+  page.histogram("plogdb_read_seconds", "Seconds from a read's arrival to its reply.", context.readLatency);
+  page.histogram("plogdb_write_seconds", "Seconds from a write's arrival to its reply.", context.writeLatency);
 }
 
 function nodeMetrics(page: Page, context: ServerContext): void {
@@ -83,14 +82,9 @@ function nodeMetrics(page: Page, context: ServerContext): void {
   page.labelled("plogdb_state", { state: stats.state }, 1);
   page.head("plogdb_mode", "gauge", "1 for the present mode of the node: voter, learner or learner-by-order.");
   page.labelled("plogdb_mode", { mode: stats.mode }, 1);
-  page.one(
-    "plogdb_loss_open",
-    "gauge",
-    "1 while not every key is restored after a loss of the disk.",
-    stats.lossOpen ? 1 : 0,
-  );
+  page.one("plogdb_loss_open", "gauge", "1 until all keys of a lost disk are restored.", stats.lossOpen ? 1 : 0);
   page.one("plogdb_restoring", "gauge", "1 while there may be keys without a vote here.", stats.restoring ? 1 : 0);
-  page.head("plogdb_sweep_found", "gauge", "What the last pass of verification found.");
+  page.head("plogdb_sweep_found", "gauge", "Findings of the last comparison with the other replicas.");
   for (const [what, count] of Object.entries(stats.sweepFound)) {
     page.labelled("plogdb_sweep_found", { what: snakeCase(what) }, count);
   }
@@ -100,21 +94,17 @@ function nodeMetrics(page: Page, context: ServerContext): void {
   page.one("plogdb_cluster_map_version", "gauge", "Version of the cluster's map.", map?.map.version ?? 0);
   const isDrained = map?.isDrained(stats.nodeId) === true;
   page.one("plogdb_drained", "gauge", "1 while this node is drained.", isDrained ? 1 : 0);
-  page.one("plogdb_keys", "gauge", "Live keys at this replica.", service.countKeys());
+  page.one("plogdb_keys", "gauge", "Keys with a value at this node.", service.countKeys());
   for (const { row, metric } of NUMBERS) {
-    const value = stats[row];
-    if (typeof metric === "object") page.one(metric.name, "gauge", metric.help, value * metric.factor);
-    else {
-      const name = `plogdb_node_${snakeCase(row)}${metric === "counter" ? "_total" : ""}`;
-      page.one(name, metric, `Node figure ${row}.`, value);
-    }
+    const name = `plogdb_node_${metric.name ?? snakeCase(row)}${metric.kind === "counter" ? "_total" : ""}`;
+    page.one(name, metric.kind, metric.help, stats[row] * metric.factor);
   }
   page.head("plogdb_peer_connected", "gauge", "1 while the peer is connected and not suspected.");
   for (const peer of stats.peers) {
     if (peer.state === "self") continue;
     page.labelled("plogdb_peer_connected", { peer: peer.nodeId }, peer.state === "connected" ? 1 : 0);
   }
-  page.head("plogdb_peer_rtt_seconds", "gauge", "Measured round trip to the peer.");
+  page.head("plogdb_peer_rtt_seconds", "gauge", "Seconds of a round trip to the peer.");
   for (const peer of stats.peers) {
     if (peer.state !== "self") page.labelled("plogdb_peer_rtt_seconds", { peer: peer.nodeId }, peer.rttUs / 1e6);
   }
@@ -128,17 +118,17 @@ function healthMetrics(page: Page, context: ServerContext): void {
   for (const { kind, severity, remedy } of RULES) {
     page.labelled("plogdb_problem", { kind, severity, remedy }, present.includes(kind) ? 1 : 0);
   }
-  page.head("plogdb_certificate_expiry_timestamp_seconds", "gauge", "When a certificate in use expires.");
+  page.head("plogdb_certificate_expiry_timestamp_seconds", "gauge", "Seconds from 1970 to a certificate's expiry.");
   for (const { setting, validUntilMs } of certificates) {
     page.labelled("plogdb_certificate_expiry_timestamp_seconds", { setting }, validUntilMs / 1000);
   }
-  page.one("plogdb_memory_limit_bytes", "gauge", "Memory of the machine or the control group.", memoryLimitBytes);
+  page.one("plogdb_memory_limit_bytes", "gauge", "Bytes of memory of the machine or control group.", memoryLimitBytes);
 }
 
 function processMetrics(page: Page): void {
   const { rss, heapUsed } = process.memoryUsage();
   const { user, system } = process.cpuUsage();
-  page.one("process_resident_memory_bytes", "gauge", "Resident memory.", rss);
-  page.one("nodejs_heap_size_used_bytes", "gauge", "Used JavaScript heap.", heapUsed);
-  page.one("process_cpu_seconds_total", "counter", "Processor time.", (user + system) / 1e6);
+  page.one("process_resident_memory_bytes", "gauge", "Bytes of resident memory.", rss);
+  page.one("nodejs_heap_size_used_bytes", "gauge", "Bytes of the JavaScript heap in use.", heapUsed);
+  page.one("process_cpu_seconds_total", "counter", "Seconds of processor time.", (user + system) / 1e6);
 }

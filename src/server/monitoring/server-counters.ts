@@ -1,0 +1,23 @@
+/** The counters of a server, for INFO and /metrics. Each has a help text that begins with its unit. */
+export const SERVER_COUNTERS = [
+  ["connections", "Connections that Redis clients have opened."],
+  ["rejectedConnections", "Connections that were refused, because too many were open."],
+  ["failedHandshakes", "Handshakes of TLS that failed, and failed logins over HTTP."],
+  ["commands", "Commands received."],
+  ["busy", "Requests that were refused as BUSY."],
+  ["inputBytes", "Bytes received from Redis clients."],
+  ["outputBytes", "Bytes sent to Redis clients."],
+  ["readHits", "Reads that found their key."],
+  ["readMisses", "Reads of keys that do not exist."],
+  ["protocolErrors", "Requests that were not valid RESP."],
+  ["outputOverruns", "Connections that were closed, because too many replies were unread."],
+  ["timedOut", "Connections that were closed after a timeout."],
+  ["monitorLinesDropped", "Lines of MONITOR that a slow client missed."],
+  ["notificationsMissed", "Messages that a slow subscriber missed."],
+] as const;
+
+type ServerCounters = Record<(typeof SERVER_COUNTERS)[number][0], number>;
+
+export function zeroCounters(): ServerCounters {
+  return Object.fromEntries(SERVER_COUNTERS.map(([name]) => [name, 0])) as ServerCounters; // one pair for each name
+}
