@@ -10,14 +10,13 @@ import { encodeFrame, FRAME_DATA, FRAME_HELLO, FRAME_WELCOME } from "../../src/n
 import { encodeGreeting } from "../../src/net/handshake.js";
 import type { Hello } from "../../src/net/transport.js";
 import { PROTOCOL_VERSION } from "../../src/base/levels.js";
-import { Cluster } from "../support/cluster.mjs";
-import { pause } from "../support/processes.mjs";
+import { Cluster, SEED } from "../support/cluster.mjs";
+import { pause, until } from "../support/processes.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
 
-const SEED = Number(process.env["PLOGDB_SEED"] ?? Math.floor(Math.random() * 1e6));
 const OPTIONS = {
   storage: "{ size: 128MiB, durability: flush, cache: 16MiB }",
-  extra: "limits: { maxClients: 300, maxOutput: 4MiB }",
+  extra: "limits: { maxClients: 300, maxOutput: 4MiB }\ntimeouts: { requestMs: 20000 }",
 };
 /** Limit for the growth of memory during a scenario. */
 const MOST_GROWTH_MIB = 400;
@@ -26,6 +25,7 @@ const WITNESS_MS = 60_000;
 
 let cluster: Cluster;
 let known: Map<string, string>;
+let witnessed = 0;
 
 beforeAll(async () => {
   console.log(`seed ${SEED}`);
@@ -84,9 +84,16 @@ async function witness(client: RespClient, over: () => boolean): Promise<Seen> {
     known.set(key, value);
     seen.slowestMs = Math.max(seen.slowestMs, performance.now() - since);
     seen.answered++;
+    witnessed++;
     await pause(5);
   }
   return seen;
+}
+
+/** Lets a scenario last for this many further answers to the well-behaved client. */
+async function untilWitnessed(answers: number): Promise<void> {
+  const wanted = witnessed + answers;
+  await until("the witness is answered", () => witnessed >= wanted);
 }
 
 async function endure(
@@ -192,7 +199,7 @@ describe("a node under abuse", { tags: "slow" }, () => {
         socket.write(command("GET", "large").repeat(2000));
         socket.write(command("INCR", "deep").repeat(20_000));
       }
-      await pause(4000);
+      await untilWitnessed(50);
       endAll(sockets);
     });
   });
@@ -208,7 +215,7 @@ describe("a node under abuse", { tags: "slow" }, () => {
       // One half of a large value on each connection, at the same time.
       for (const socket of sockets)
         socket.write(`*3\r\n${bulk("SET")}${bulk("half")}$200000\r\n${"h".repeat(100_000)}`);
-      await pause(1500);
+      await untilWitnessed(50);
       endAll(sockets);
     });
   });
@@ -218,9 +225,15 @@ describe("a node under abuse", { tags: "slow" }, () => {
       for (let round = 0; round < 3; round++) {
         const sockets = await many(600, () => open(client));
         for (const socket of sockets.slice(0, 100)) socket.end();
-        await pause(300);
+        await untilWitnessed(10);
         endAll(sockets);
-        await pause(200);
+        await until("the connections have ended", async () => {
+          const info = await cluster
+            .node(0)
+            .info()
+            .catch(() => null);
+          return Number(info?.get("connected_clients")) < 10;
+        });
       }
     });
     const after = await cluster.node(0).connect();
@@ -316,11 +329,11 @@ describe("a node under abuse", { tags: "slow" }, () => {
           ),
         ),
       );
-      await pause(1000);
+      await untilWitnessed(50);
       endAll(halves);
-      await pause(500);
-      const alive = await fetch(`http://127.0.0.1:${port}/livez`);
-      expect(alive.status).toBe(200);
+      const isServed = async () => (await fetch(`http://127.0.0.1:${port}/v1/keys/after`)).status === 404;
+      await until("HTTP is served again", () => isServed().catch(() => false));
+      expect((await fetch(`http://127.0.0.1:${port}/livez`)).status).toBe(200);
       const put = await fetch(`http://127.0.0.1:${port}/v1/keys/after`, { method: "PUT", body: "served" });
       expect(put.status).toBe(200);
       for (const name of ["http-a", "http-half", "http-never"]) {

@@ -5,7 +5,15 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { slotOfKey } from "../../src/base/hash-slot.js";
-import { type Cluster, LONG, runCommand, startCommand, tempDir, withCluster } from "../support/cluster.mjs";
+import {
+  type Cluster,
+  type ClusterNode,
+  LONG,
+  runCommand,
+  startCommand,
+  tempDir,
+  withCluster,
+} from "../support/cluster.mjs";
 import { pause } from "../support/processes.mjs";
 import { each, listed, lost, SlotLoad } from "./slot-load.js";
 
@@ -32,10 +40,16 @@ async function fill(cluster: Cluster, bySlot: readonly (readonly number[])[]): P
   return written;
 }
 
-/** Starts the command, kills it when `isUnderWay`, and runs it again to its end. */
-async function runTwice(words: readonly string[], dir: string, isUnderWay: () => boolean): Promise<string> {
+/** Starts the command, kills it and a node when `isUnderWay`, and runs it again to its end. */
+async function runTwice(
+  words: readonly string[],
+  dir: string,
+  victim: ClusterNode,
+  isUnderWay: () => boolean,
+): Promise<string> {
   const first = startCommand([...words, "--json"], dir);
   while (first.running && !isUnderWay()) await pause(5);
+  await victim.kill();
   await first.end("SIGKILL");
   const second = await runCommand([...words, "--json"], dir, MOST_MS);
   expect([second.exitCode, second.stderr]).toEqual([0, ""]);
@@ -52,15 +66,13 @@ describe.runIf(LONG)("a backup of six nodes under load", () => {
       const filled = await fill(cluster, bySlot);
       const load = new SlotLoad(cluster, bySlot);
       load.start();
-      await pause(1000);
+      await load.further(100);
       const words = ["backup", "--config", cluster.node(3).plan.configFile, "--to", to];
-      const killed = pause(500).then(() => cluster.node(1).kill());
-      const printed = await runTwice(words, dir, () => {
+      const printed = await runTwice(words, dir, cluster.node(1), () => {
         if (!existsSync(join(to, "0001-000001.data.partial"))) return false;
         expected = new Map([...filled, ...load.acknowledged]); // before the second command begins
         return true;
       });
-      await killed;
       await load.stop();
       expect(expected.size).toBeGreaterThanOrEqual(KEYS);
       console.log(`${String(expected.size)} writes before the backup; ${printed.split("\n").at(-2) ?? ""}`);
@@ -68,17 +80,15 @@ describe.runIf(LONG)("a backup of six nodes under load", () => {
     await withCluster({ nodes: 3, storage: STORAGE }, async (cluster) => {
       const client = await cluster.node(0).connect();
       const words = ["restore", "--config", cluster.node(0).plan.configFile, "--from", to];
-      const killed = pause(1500).then(() => cluster.node(2).kill());
       let keys: unknown = 0;
       const watch = setInterval(() => {
         void client.call(["DBSIZE"]).then((answer) => {
           if (answer.status === "reply") keys = answer.value;
         });
       }, 20);
-      const printed = await runTwice(words, dir, () => Number(keys) > 100);
+      const printed = await runTwice(words, dir, cluster.node(2), () => Number(keys) > 100);
       clearInterval(watch);
       client.close();
-      await killed;
       console.log(printed.split("\n").at(-2));
       expect(await lost(cluster, await listed(cluster, 0), expected)).toEqual([]);
     });

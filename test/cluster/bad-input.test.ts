@@ -5,11 +5,10 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { describe, expect, it } from "vitest";
 import { Random } from "../../src/base/random.js";
-import { type Cluster, runCommand, withCluster } from "../support/cluster.mjs";
+import { type Cluster, runCommand, SEED, withCluster } from "../support/cluster.mjs";
 import { freePorts, type ServerProcess } from "../support/processes.mjs";
 
 const SMALL = { storage: "{ size: 64MiB, durability: flush }" };
-const SEED = Number(process.env["PLOGDB_SEED"] ?? Math.floor(Math.random() * 1e6));
 
 /** Sends bytes to a port. Returns what it receives until the other side closes the connection, or until a timeout. */
 async function sendBytes(port: number, bytes: Buffer | string): Promise<string> {

@@ -6,14 +6,13 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { type HistoryOperation, VERSIONS_PER_POSITION } from "../verification/swarm/history.js";
 import { checkHistory, describeFailures, MAX_CONFIGURATIONS } from "../verification/swarm/linearizability.js";
-import { type Cluster, type ClusterNode, LONG, withCluster } from "../support/cluster.mjs";
+import { type Cluster, type ClusterNode, LONG, SEED, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
 import { Network, whyNoNetwork } from "./namespaces.js";
 import { nowUs, Workload } from "./workload.js";
 
-const SEED = Number(process.env["PLOGDB_SEED"] ?? Math.floor(Math.random() * 1e6));
-const ROUNDS = LONG ? 20 : 4;
-const JUMPS_PER_ROUND = 5;
+const ROUNDS = LONG ? 20 : 2;
+const JUMPS_PER_ROUND = LONG ? 5 : 3;
 /** A node stays away until each other node has acknowledged this many writes. */
 const WRITES_WITHOUT = 100;
 const COLLECTING = "collection: { passSeconds: 1 }";
@@ -86,22 +85,20 @@ async function runRounds(
 
 /** Returns when the nodes have no frozen hash range, and each has acknowledged further writes. */
 async function untilServing(cluster: Cluster, workload: Workload, nodes: readonly number[]): Promise<void> {
-  const fromMs = performance.now();
-  const writesOf = (index: number): number =>
-    workload.successes.filter(({ node, isWrite, sentMs }) => isWrite && node === index && sentMs > fromMs).length;
   for (const index of nodes) {
     const node = cluster.node(index);
     await until("the freeze ends", async () => (await node.info()).get("frozen_ranges") === "0", HANGS_MS);
-    await until("the node writes", () => writesOf(index) >= WRITES_WITHOUT, HANGS_MS);
   }
+  await workload.further(WRITES_WITHOUT, nodes);
 }
 
 describe("three real nodes that collect deleted keys", { tags: "slow", timeout: (ROUNDS + 2) * HANGS_MS }, () => {
   it(`stay linearizable through ${String(ROUNDS)} kills`, async () => {
     await withCluster({ extra: COLLECTING }, (cluster) =>
-      runRounds(cluster, false, async (round) => {
+      runRounds(cluster, false, async (round, workload) => {
         // Every fourth round has no single victim, and kills all nodes.
-        const victim = cluster.nodes[round % (cluster.nodes.length + 1)];
+        const victim = cluster.nodes[(round + 2) % (cluster.nodes.length + 1)];
+        await workload.further(20);
         await untilFrozen(victim ?? cluster.node(0));
         await (victim === undefined ? cluster.killAll() : victim.kill());
         await cluster.startAll();
@@ -109,7 +106,7 @@ describe("three real nodes that collect deleted keys", { tags: "slow", timeout: 
     );
   });
 
-  it("stay linearizable while single nodes are stopped with SIGSTOP, or cut off", async ({ skip }) => {
+  it.runIf(LONG)("stay linearizable while single nodes are stopped with SIGSTOP, or cut off", async ({ skip }) => {
     const why = whyNoNetwork();
     skip(why !== "", why);
     const network = Network.create(3);

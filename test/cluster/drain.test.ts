@@ -3,7 +3,7 @@
 // Method: real processes, the operator's command, and clients that reload the map continuously.
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { Cluster, type Cluster as Running, runCommand } from "../support/cluster.mjs";
-import { pause, until } from "../support/processes.mjs";
+import { until } from "../support/processes.mjs";
 import { listed, lost, SlotLoad } from "./slot-load.js";
 
 const DRAINED = 0;
@@ -12,7 +12,7 @@ const ID = "n1";
 let cluster: Running;
 
 beforeAll(async () => {
-  cluster = await Cluster.start({ nodes: 6 });
+  cluster = await Cluster.start({ nodes: 6, extra: "timeouts: { requestMs: 20000 }" });
 });
 
 afterAll(async () => {
@@ -30,7 +30,7 @@ async function all(map: string): Promise<void> {
   await until(
     `all nodes have ${map}`,
     async () => (seen = await maps()).every((one) => one === map),
-    10_000,
+    undefined,
     () => seen.join(", "),
   );
 }
@@ -63,14 +63,12 @@ describe("the map of six nodes", { tags: "slow" }, () => {
   it("allows stopping and starting the drained node under load without a failed request", async () => {
     const load = new SlotLoad(cluster, await listed(cluster, 1));
     load.start();
-    await pause(1000);
-    const before = load.acknowledged.size;
+    await load.further(200);
     expect(await cluster.node(DRAINED).process?.end("SIGTERM")).toBe(0);
-    await pause(1500);
+    await load.further(300);
     await load.stop();
     console.log(`${String(load.firstAttempts)} first attempts while a drained node was stopped, all answered`);
     expect(load.failures).toEqual([]);
-    expect(load.acknowledged.size).toBeGreaterThan(before);
     await cluster.node(DRAINED).start();
     expect(await lost(cluster, load.bySlot, load.acknowledged)).toEqual([]);
   });

@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 import { type ClusterNode, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
 import { startSpare } from "../support/spare.mjs";
-import { MOVED_WITHIN_MS, order } from "./move-load.js";
+import { MOVED_WITHIN_MS, order } from "./orders.js";
 
 /** KEYS needs two pages for them. */
 const KEYS = Array.from({ length: 1100 }, (_, i) => `key:${i}`).toSorted();
@@ -47,17 +47,13 @@ it("lists each key once while the first group holds keys", { tags: "slow", timeo
       await forAllKeys(node, "GET", [], "v");
       await until("all keys are stored", async () => (await node.ask(["DBSIZE"])) === KEYS.length);
     }
-    const spare = await startSpare(cluster, "n4", "a");
-    try {
-      await order(cluster, "add", "n4");
-      for (const node of cluster.nodes) {
-        await until("the node has further groups", () => Promise.resolve(/group \d+: /.test(node.describe())));
-      }
-      await order(cluster, "moves", "pause");
-      expect(await scanned(cluster.nodes)).toEqual(KEYS);
-      expect(((await cluster.node(0).ask(["KEYS", "*"])) as string[]).toSorted()).toEqual(KEYS);
-    } finally {
-      await spare.kill();
+    await startSpare(cluster, "n4", "a");
+    await order(cluster, "add", "n4");
+    for (const node of cluster.nodes) {
+      await until("the node has further groups", () => Promise.resolve(/group \d+: /.test(node.describe())));
     }
+    await order(cluster, "moves", "pause");
+    expect(await scanned(cluster.nodes)).toEqual(KEYS);
+    expect(((await cluster.node(0).ask(["KEYS", "*"])) as string[]).toSorted()).toEqual(KEYS);
   });
 });

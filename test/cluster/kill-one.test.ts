@@ -1,15 +1,14 @@
 // Goal: a cluster stays linearizable and available while its nodes are killed and restarted one after the other. Each
 // write is immediately visible through every node. Method: 20 clients record a history, which is then checked.
-// PLOGDB_LONG=1 runs the full minute. PLOGDB_SEED=n repeats the random choices.
+// PLOGDB_LONG=1 kills more often. PLOGDB_SEED=n repeats the random choices.
 import { describe, expect, it } from "vitest";
 import { checkHistory, describeFailures } from "../verification/swarm/linearizability.js";
-import { LONG, withCluster } from "../support/cluster.mjs";
-import { pause } from "../support/processes.mjs";
+import { LONG, SEED, withCluster } from "../support/cluster.mjs";
 import { NO_COLLECTIONS, Workload } from "./workload.js";
 
-const SEED = Number(process.env["PLOGDB_SEED"] ?? Math.floor(Math.random() * 1e6));
-const SECONDS = LONG ? 60 : 6;
-const LEAST_KILLS = 3;
+const KILLS = LONG ? 24 : 3;
+/** Acknowledged writes before each kill, and before each start. */
+const WRITES = LONG ? 2000 : 200;
 const WAIT_BOUND_MS = 5_000;
 
 describe("three real nodes", () => {
@@ -30,29 +29,27 @@ describe("three real nodes", () => {
     });
   });
 
-  it(`stay linearizable while one at a time is killed and restarted for ${String(SECONDS)} s`, {
-    timeout: (SECONDS + 120) * 1000,
+  it(`stay linearizable while one at a time is killed and restarted ${KILLS} times`, {
+    tags: "slow",
+    timeout: KILLS * 100_000,
   }, async () => {
     console.log(`seed ${String(SEED)}`);
     await withCluster({ extra: NO_COLLECTIONS }, async (cluster) => {
       const workload = new Workload(cluster, { clients: 20, counters: 10, registers: 40, seed: SEED });
       workload.start();
-      const endMs = performance.now() + SECONDS * 1000;
-      let kills = 0;
-      while (performance.now() < endMs || kills < LEAST_KILLS) {
-        await pause(1_000);
+      for (let kills = 0; kills < KILLS; kills++) {
+        await workload.further(WRITES);
         const victim = cluster.node(kills % cluster.nodes.length);
         await victim.kill();
-        kills++;
-        await pause(1_000);
+        await workload.further(WRITES);
         await victim.start();
       }
-      await pause(500);
+      await workload.further(WRITES);
       await workload.stop();
       const final = await workload.readAll();
       const verdicts = checkHistory(workload.history);
       const explored = verdicts.reduce((sum, verdict) => sum + verdict.explored, 0);
-      console.log(`${String(kills)} kills; ${workload.summary()}; ${String(explored)} configurations`);
+      console.log(`${workload.summary()}; ${String(explored)} configurations`);
 
       expect(describeFailures(verdicts)).toBe("");
       for (const key of workload.keys.filter((name) => name.startsWith("counter:"))) {
@@ -61,8 +58,7 @@ describe("three real nodes", () => {
         expect(sum, key).toBeGreaterThanOrEqual(acknowledged);
         expect(sum, key).toBeLessThanOrEqual(atMost);
       }
-      expect(kills).toBeGreaterThanOrEqual(LEAST_KILLS);
-      expect(workload.longestWaitMs, workload.longestWait).toBeLessThan(WAIT_BOUND_MS);
+      if (LONG) expect(workload.longestWaitMs, workload.longestWait).toBeLessThan(WAIT_BOUND_MS);
     });
   });
 });

@@ -1,11 +1,11 @@
 // Goal: a cluster grows from three machines to six and shrinks to three again while clients continue. No call of an unmodified
 // client fails, no acknowledged write is lost, and none is applied twice. The same holds when the number of copies changes.
-// Method: real processes, the operator's commands, ioredis and node-redis. The longest wait for an answer is printed. The long form
+// Method: real processes, the operator's commands, ioredis and node-redis. The long form
 // has more machines, and kills each process, and then all at once.
-import { Cluster as RedisCluster } from "ioredis";
 import { expect, it } from "vitest";
 import { type Cluster, LONG, runCommand, withCluster } from "../support/cluster.mjs";
-import { countDuring, MOVED_WITHIN_MS, order, Rising, valuesAt } from "./move-load.js";
+import { countDuring, Counters, ioredis, orderWithKills } from "./counters.js";
+import { MOVED_WITHIN_MS } from "./orders.js";
 import { startSpare } from "../support/spare.mjs";
 
 const EXTRA = "timeouts: { requestMs: 60000 }";
@@ -18,13 +18,9 @@ async function withCounting(
 ): Promise<void> {
   await withCluster({ nodes, extra: EXTRA }, async (cluster) => {
     const start = (zone: string, i: number) => startSpare(cluster, `n${String(nodes + i + 1)}`, zone);
-    const spares = await Promise.all(spareZones.map(start));
-    try {
-      const sums = await countDuring(cluster, (run) => body(run, cluster));
-      expect(await valuesAt(cluster.node(nodes - 1), sums.keys())).toEqual(sums);
-    } finally {
-      await Promise.all(spares.map((node) => node.kill()));
-    }
+    await Promise.all(spareZones.map(start));
+    const counters = await countDuring(cluster, (run) => body(run, cluster));
+    await counters.expectApplied(cluster.node(nodes - 1), "once");
   });
 }
 
@@ -48,14 +44,14 @@ it.runIf(LONG)("grows with five copies of each key", SLOW, async () => {
   await withCounting(5, ["c"], (run) => run("add", "n6"));
 });
 
-it("changes the number of copies of each key", SLOW, async () => {
+it.runIf(LONG)("changes the number of copies of each key", SLOW, async () => {
   await withCounting(5, [], async (run) => {
     await run("replicas", "3");
     await run("replicas", "5");
   });
 });
 
-it("refuses to leave two copies of a key in one zone without --anyway", SLOW, async () => {
+it.runIf(LONG)("refuses to leave two copies of a key in one zone without --anyway", SLOW, async () => {
   await withCounting(3, ["a"], async (run, cluster) => {
     await run("add", "n4");
     const words = ["cluster", "remove", "n2", "--config", cluster.node(0).plan.configFile];
@@ -71,30 +67,11 @@ it.runIf(LONG)(
   { timeout: 1_800_000 },
   async () => {
     await withCluster({ nodes: 3 }, async (cluster) => {
-      const spares = await Promise.all(
-        ["a", "b", "c"].map((zone, i) => startSpare(cluster, `n${String(i + 4)}`, zone)),
-      );
-      const nodes = [...cluster.nodes, ...spares];
-      const client = new RedisCluster(nodes.map(({ plan }) => ({ host: "127.0.0.1", port: plan.clientPort })));
-      try {
-        const rising = new Rising(client);
-        for (const action of ["add", "remove"]) {
-          await order(cluster, action, "n4", "n5", "n6");
-          for (const killed of [...nodes.map((node) => [node]), nodes]) {
-            await Promise.all(killed.map((node) => node.kill()));
-            for (const node of killed) node.spawn();
-            await cluster.node(0).serving();
-            await rising.further(100);
-          }
-          await order(cluster, action, "n4", "n5", "n6", "--wait");
-        }
-        const acknowledged = await rising.end();
-        const found = await valuesAt(cluster.node(1), acknowledged.keys());
-        expect([...acknowledged].filter(([key, number]) => (found.get(key) ?? 0) < number)).toEqual([]);
-      } finally {
-        client.disconnect();
-        await Promise.all(spares.map((node) => node.kill()));
-      }
+      await Promise.all(["a", "b", "c"].map((zone, i) => startSpare(cluster, `n${String(i + 4)}`, zone)));
+      const counters = new Counters(cluster, [ioredis(cluster)]).start();
+      for (const action of ["add", "remove"]) await orderWithKills(cluster, counters, action, "n4", "n5", "n6");
+      await counters.stop();
+      await counters.expectApplied(cluster.node(1), "at least once");
     });
   },
 );

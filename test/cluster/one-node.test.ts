@@ -3,14 +3,14 @@
 // the operator's commands, ioredis and node-redis. The long form grows to six, leaves the first three, and kills each process, and
 // then all at once.
 import { appendFileSync, mkdirSync, rmSync } from "node:fs";
-import { Cluster as RedisCluster } from "ioredis";
 import { expect, it } from "vitest";
 import { slotOfKey } from "../../src/base/hash-slot.js";
 import { parseSlotMap } from "../../src/map/slot-map-text.js";
 import { holderOf, rangeOfSlot } from "../../src/map/slot-map.js";
 import { type Cluster, type ClusterNode, LONG, runCommand, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
-import { countDuring, MOVED_WITHIN_MS, order, Rising, valuesAt } from "./move-load.js";
+import { countDuring, Counters, ioredis, orderWithKills } from "./counters.js";
+import { MOVED_WITHIN_MS, order } from "./orders.js";
 import { startSpare } from "../support/spare.mjs";
 
 /** Does what `cluster add` demands when it refuses: adds the line that its error names to the configuration. */
@@ -58,32 +58,30 @@ it("grows from one node, which then comes back on an empty disk", {
         startSpare(cluster, `n${String(i + 2)}`, "abc".charAt((i + 1) % 3)),
       ),
     );
-    try {
-      const sums = await countDuring(cluster, async (run) => {
-        await nameOthers(cluster, "n2", "n3");
-        await run("add", "n2", "n3");
-        if (!LONG) return;
-        await run("add", "n4", "n5", "n6");
-        await run("remove", "n1", "n2", "n3");
-      });
-      if (!LONG) await loseDisk(cluster.node(0));
-      for (const reader of [spares.at(-1) ?? cluster.node(0), cluster.node(0)]) {
-        expect(await valuesAt(reader, sums.keys())).toEqual(sums);
-      }
-    } finally {
-      await Promise.all(spares.map((node) => node.kill()));
+    const counters = await countDuring(cluster, async (run) => {
+      await nameOthers(cluster, "n2", "n3");
+      await run("add", "n2", "n3");
+      if (!LONG) return;
+      await run("add", "n4", "n5", "n6");
+      await run("remove", "n1", "n2", "n3");
+    });
+    if (!LONG) await loseDisk(cluster.node(0));
+    for (const reader of [spares.at(-1) ?? cluster.node(0), cluster.node(0)]) {
+      await counters.expectApplied(reader, "once");
     }
   });
 });
 
-it("never answers without the data of a lost disk that had the only copy", {
-  tags: "slow",
-  timeout: MOVED_WITHIN_MS,
-}, async () => {
-  await withCluster({ nodes: 1, extra: "timeouts: { requestMs: 1000 }" }, async (cluster) => {
-    const spares = await Promise.all(["b", "c"].map((zone, i) => startSpare(cluster, `n${String(i + 2)}`, zone)));
-    const [first, other] = [cluster.node(0), spares[0] ?? cluster.node(0)];
-    try {
+it.runIf(LONG)(
+  "never answers without the data of a lost disk that had the only copy",
+  {
+    tags: "slow",
+    timeout: MOVED_WITHIN_MS,
+  },
+  async () => {
+    await withCluster({ nodes: 1, extra: "timeouts: { requestMs: 1000 }" }, async (cluster) => {
+      const spares = await Promise.all(["b", "c"].map((zone, i) => startSpare(cluster, `n${String(i + 2)}`, zone)));
+      const [first, other] = [cluster.node(0), spares[0] ?? cluster.node(0)];
       const keys = Array.from({ length: 100 }, (_, i) => `key:${String(i)}`);
       for (const key of keys) await first.ask(["SET", key, "1"]);
       await nameOthers(cluster, "n2", "n3");
@@ -115,35 +113,18 @@ it("never answers without the data of a lost disk that had the only copy", {
       await until("the node lists keys again", isListed, MOVED_WITHIN_MS);
       await order(cluster, "moves", "resume");
       await order(cluster, "add", "n2", "n3", "--wait");
-    } finally {
-      await Promise.all(spares.map((node) => node.kill()));
-    }
-  });
-});
+    });
+  },
+);
 
 it.runIf(LONG)("completes the growth after any process was killed", { timeout: 1_800_000 }, async () => {
   await withCluster({ nodes: 1 }, async (cluster) => {
-    const spares = await Promise.all(["b", "c"].map((zone, i) => startSpare(cluster, `n${String(i + 2)}`, zone)));
-    const nodes = [...cluster.nodes, ...spares];
-    const client = new RedisCluster(nodes.map(({ plan }) => ({ host: "127.0.0.1", port: plan.clientPort })));
-    try {
-      const rising = new Rising(client);
-      await nameOthers(cluster, "n2", "n3");
-      await order(cluster, "add", "n2", "n3");
-      for (const killed of [...nodes.map((node) => [node]), nodes]) {
-        await Promise.all(killed.map((node) => node.kill()));
-        for (const node of killed) node.spawn();
-        await cluster.node(0).serving();
-        await rising.further(100);
-      }
-      await order(cluster, "add", "n2", "n3", "--wait");
-      const acknowledged = await rising.end();
-      await loseDisk(cluster.node(0));
-      const found = await valuesAt(cluster.node(0), acknowledged.keys());
-      expect([...acknowledged].filter(([key, number]) => (found.get(key) ?? 0) < number)).toEqual([]);
-    } finally {
-      client.disconnect();
-      await Promise.all(spares.map((node) => node.kill()));
-    }
+    await Promise.all(["b", "c"].map((zone, i) => startSpare(cluster, `n${String(i + 2)}`, zone)));
+    const counters = new Counters(cluster, [ioredis(cluster)]).start();
+    await nameOthers(cluster, "n2", "n3");
+    await orderWithKills(cluster, counters, "add", "n2", "n3");
+    await counters.stop();
+    await loseDisk(cluster.node(0));
+    await counters.expectApplied(cluster.node(0), "at least once");
   });
 });

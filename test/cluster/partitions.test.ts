@@ -1,20 +1,20 @@
 // Goal: during any network fault, nodes with a majority continue, a minority answers nothing, and all answers are
 // linearizable. The faults are a partial partition, isolation, one-way loss and random loss. Method: three real nodes
 // in network namespaces, packets dropped by nftables, and 18 clients that stay with their nodes and record a history.
-// Skipped without root, ip or nft.
+// The short form has the first two faults, and no limits of time. Skipped without root, ip or nft.
 import { describe, expect, it } from "vitest";
 import { checkHistory, describeFailures } from "../verification/swarm/linearizability.js";
-import { LONG, withCluster } from "../support/cluster.mjs";
-import { pause, until } from "../support/processes.mjs";
+import { LONG, SEED, withCluster } from "../support/cluster.mjs";
+import { pause } from "../support/processes.mjs";
 import { Network, whyNoNetwork } from "./namespaces.js";
 import { NO_COLLECTIONS, Workload } from "./workload.js";
 
-const SEED = Number(process.env["PLOGDB_SEED"] ?? Math.floor(Math.random() * 1e6));
-const SECONDS = 10;
+const SECONDS = LONG ? 10 : 2;
+const WRITES = LONG ? 300 : 50;
 const WITHIN_MS = 1000;
 const UNDER_LOSS_MS = 10_000;
 /** Requests that were in progress at the cut can still be answered during this time. */
-const LATE_ANSWERS_MS = 50;
+const LATE_ANSWERS_MS = LONG ? 50 : Infinity;
 const CLIENTS = 18;
 
 interface Scenario {
@@ -95,21 +95,11 @@ const SCENARIOS: Scenario[] = [
   },
 ];
 
-/** The longest time in ms between two of these moments, from `fromMs` to `toMs`. */
-function longestGap(moments: readonly number[], fromMs: number, toMs: number): number {
-  let longest = 0;
-  let last = fromMs;
-  for (const moment of [...moments.filter((at) => at > fromMs && at < toMs), toMs]) {
-    longest = Math.max(longest, moment - last);
-    last = moment;
-  }
-  return longest;
-}
-
-const why = LONG ? whyNoNetwork() : "a long test: PLOGDB_LONG=1";
+const why = whyNoNetwork();
 
 describe.skipIf(why !== "")(`three real nodes on hosts of their own${why === "" ? "" : ` (${why})`}`, () => {
   it("are linearizable, available with a majority, and silent without one, whatever packets are lost", {
+    tags: "slow",
     timeout: (SCENARIOS.length * (SECONDS + 40) + 60) * 1000,
   }, async () => {
     console.log(`seed ${String(SEED)}`);
@@ -126,16 +116,17 @@ describe.skipIf(why !== "")(`three real nodes on hosts of their own${why === "" 
         const writesOf = (nodes: readonly number[]): number[] =>
           workload.successes.filter(({ node, isWrite }) => isWrite && nodes.includes(node)).map(({ atMs }) => atMs);
         workload.start();
-        await pause(1000);
+        await workload.further(WRITES, all);
         const problems: string[] = [];
-        for (const { name, available, gapMs, silent, begin } of SCENARIOS) {
+        for (const { name, available, gapMs, silent, begin } of LONG ? SCENARIOS : SCENARIOS.slice(0, 2)) {
           begin(network);
           const fromMs = performance.now();
           await pause(Math.max(SECONDS * 1000, gapMs * 1.5));
+          if (!LONG) await workload.further(WRITES, available.flat());
           const toMs = performance.now();
           const gaps = available.map((nodes) => ({
             group: nodes.map((node) => `n${String(node + 1)}`).join("+"),
-            ms: longestGap(writesOf(nodes), fromMs, toMs),
+            ms: workload.longestGapMs(nodes, fromMs, toMs),
           }));
           const answers = workload.successes.filter(
             ({ node, sentMs, atMs }) =>
@@ -144,21 +135,17 @@ describe.skipIf(why !== "")(`three real nodes on hosts of their own${why === "" 
           const counts = all.map((node) => writesOf([node]).filter((at) => at > fromMs && at < toMs).length);
           network.heal();
           const healedMs = performance.now();
-          await until(
-            `after "${name}" every node writes`,
-            () => all.every((node) => writesOf([node]).some((at) => at > healedMs)),
-            30_000,
-          );
+          await workload.further(1, all);
           const longest = gaps.map(({ group, ms }) => `${group} ${ms.toFixed(0)} ms`).join(", ");
           console.log(
             `${name}: longest time without a write: ${longest}; writes ${counts.join("/")}; ` +
               `${String(answers)} answers of a minority; all nodes write ${(performance.now() - healedMs).toFixed(0)} ms after`,
           );
           for (const { group, ms } of gaps) {
-            if (ms > gapMs) problems.push(`${name}: ${group} wrote nothing for ${ms.toFixed(0)} ms`);
+            if (LONG && ms > gapMs) problems.push(`${name}: ${group} wrote nothing for ${ms.toFixed(0)} ms`);
           }
           if (answers > 0) problems.push(`${name}: ${String(answers)} answers of a node without a majority`);
-          await pause(1000);
+          await workload.further(WRITES, all);
         }
         await workload.stop();
         await workload.readAll();

@@ -7,12 +7,12 @@ import { closeSync, fstatSync, openSync, readSync, rmSync, writeSync } from "nod
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFailed } from "vitest";
 import { Random } from "../../src/base/random.js";
-import { Cluster, type ClusterNode, runCommand } from "../support/cluster.mjs";
+import { Cluster, type ClusterNode, LONG, runCommand } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
 import { RespFailure } from "../support/resp.mjs";
 import { scatteredOffsets } from "../support/scattered.js";
 import { startSpare } from "../support/spare.mjs";
-import { order } from "./move-load.js";
+import { order } from "./orders.js";
 
 const STORAGE = "{ size: 64MiB }";
 const NAMES = Array.from({ length: 60 }, (_, i) => `key:${String(i)}`);
@@ -55,7 +55,7 @@ function scatterDamage({ plan }: ClusterNode, seed: number): void {
   closeSync(file);
 }
 
-describe.each(["three nodes", "a replacement", "growth"])("recovery with %s", (shape) => {
+describe.each(LONG ? ["three nodes", "a replacement", "growth"] : ["growth"])("recovery with %s", (shape) => {
   let cluster: Cluster;
   let members: readonly ClusterNode[] = [];
   let n1: ClusterNode;
@@ -133,7 +133,6 @@ describe.each(["three nodes", "a replacement", "growth"])("recovery with %s", (s
   });
 
   afterAll(async () => {
-    await Promise.all(members.map((node) => node.kill()));
     await cluster.destroy();
   });
 
@@ -166,6 +165,8 @@ describe.each(["three nodes", "a replacement", "growth"])("recovery with %s", (s
     for (const node of [n1, n2]) node.eraseData();
     await acceptLoss();
   });
+
+  if (!LONG) return;
 
   recovers("an empty disk and an old copy, by accept-loss", async () => {
     await stop(n1, n2);
@@ -216,9 +217,10 @@ describe.each(["three nodes", "a replacement", "growth"])("recovery with %s", (s
   });
 });
 
-it("a smaller store joins only if all values fit, and then limits the values of all nodes", async () => {
+it.runIf(LONG)("a smaller store joins only if all values fit, and then limits the values of all nodes", async () => {
   const cluster = await Cluster.start({ storage: "{ size: 256MiB }" });
-  const [n1, n4] = [cluster.node(0), await startSpare(cluster, "n4", "c", STORAGE)];
+  const n1 = cluster.node(0);
+  await startSpare(cluster, "n4", "c", STORAGE);
   const large = ["SET", "large", "v".repeat(300_000)];
   try {
     await n1.ask(large);
@@ -237,7 +239,6 @@ it("a smaller store joins only if all values fit, and then limits the values of 
     await order(cluster, "replace", "n3", "n4", "--wait");
     await expect(n1.ask(large)).rejects.toThrow(/131072/);
   } finally {
-    await n4.kill();
     await cluster.destroy();
   }
 });

@@ -6,11 +6,11 @@ import { cpSync, existsSync, openSync, readSync, renameSync, rmSync, statSync, w
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { type Cluster, type ClusterNode, LONG, runCommand, withCluster } from "../support/cluster.mjs";
-import { pause, until } from "../support/processes.mjs";
+import { until } from "../support/processes.mjs";
 import { RespFailure } from "../support/resp.mjs";
 
 const MILLION = process.env["PLOGDB_MILLION"] === "1";
-const KEYS = MILLION ? 1_000_000 : LONG ? 6000 : 1200;
+const KEYS = MILLION ? 1_000_000 : LONG ? 6000 : 600;
 const CHANGED = MILLION ? 100_000 : KEYS / 4;
 const REPAIR_MS = MILLION ? 600_000 : 60_000;
 const STORAGE = MILLION ? "{ size: 2GiB, durability: flush }" : "{ size: 128MiB, durability: flush }";
@@ -82,6 +82,17 @@ async function expectAll(cluster: Cluster, index: number, known: ReadonlyMap<str
 }
 
 const volumeOf = (cluster: Cluster, index: number): string => join(cluster.node(index).plan.dataDir, "volume.plog");
+
+/** Waits until all nodes have stored all writes, also those that were outside the majority. */
+async function untilStored(cluster: Cluster): Promise<void> {
+  for (const node of cluster.nodes) {
+    await until(
+      "no key is behind",
+      async () => (await node.report(["REPLICA", "VERIFY"], REPAIR_MS)).behind === 0,
+      REPAIR_MS,
+    );
+  }
+}
 
 /** Waits until the node votes for every key and has nothing left to repair. */
 async function untilRepaired(cluster: Cluster, index: number, leastLoss = 0): Promise<Status> {
@@ -228,7 +239,7 @@ describe("three real nodes repair themselves", () => {
         cpSync(dataDir, `${dataDir}.copy`, { recursive: true });
         await cluster.node(1).start();
         await writeAll(cluster.node(0), 0, CHANGED, "second", known);
-        await pause(1500); // about every second, the peers store the watermark of its disk
+        await untilStored(cluster);
         await cluster.node(1).kill();
         rmSync(dataDir, { recursive: true });
         renameSync(`${dataDir}.copy`, dataDir);
@@ -262,14 +273,14 @@ describe("three real nodes repair themselves", () => {
     });
   });
 
-  it(
+  it.runIf(LONG)(
     "a node with a flipped bit in every 64 KiB of its volume answers correctly, and repairs itself (P30, D19)",
     SLOW,
     async () => {
       await withCluster(OPTIONS, async (cluster) => {
         const known = new Map<string, string>();
         await writeAll(cluster.node(0), 0, KEYS, "first", known);
-        await pause(500);
+        await untilStored(cluster);
         await cluster.node(1).kill();
         const flipped = flipBits(volumeOf(cluster, 1));
         await cluster.node(1).start();
@@ -289,7 +300,7 @@ describe("three real nodes repair themselves", () => {
     await withCluster(OPTIONS, async (cluster) => {
       const known = new Map<string, string>();
       await writeAll(cluster.node(0), 0, KEYS, "first", known);
-      await pause(500);
+      await untilStored(cluster);
       // Each node is repaired before the next one is damaged. Otherwise two nodes could lose the same key.
       for (const index of [0, 1, 2]) {
         await cluster.node(index).kill();
@@ -315,7 +326,7 @@ describe("three real nodes repair themselves", () => {
         for (const i of numbers) known.set(keyOf(i), marked(i));
       }
       client.close();
-      await pause(1000); // by then, nodes outside the majority have the writes, too
+      await untilStored(cluster);
       await Promise.all([0, 1, 2].map((index) => cluster.node(index).kill()));
       // A flipped bit damages a block with about sixty such records. Records of one block must be intact on the other
       // nodes.
@@ -335,30 +346,34 @@ describe("three real nodes repair themselves", () => {
     });
   });
 
-  it("keys lost on two disks wait for the operator's decision, which the command makes (P31)", SLOW, async () => {
-    await withCluster(OPTIONS, async (cluster) => {
-      const known = new Map<string, string>();
-      const client = await cluster.node(0).connect();
-      await writeAll(cluster.node(0), 0, 500, "first", known);
-      await Promise.all([1, 2].map((index) => cluster.node(index).kill()));
-      for (const index of [1, 2]) rmSync(cluster.node(index).plan.dataDir, { recursive: true });
-      for (const index of [1, 2]) cluster.node(index).spawn();
-      const needsDecision = async (): Promise<boolean> =>
-        (await Promise.all([1, 2].map((index) => statusOf(cluster, index)))).every(({ loss }) => loss.needsDecision);
-      // No key has a majority, so neither node serves.
-      await until("both ask for a decision", () => needsDecision().catch(() => false));
-      const refused = await client.call(["GET", keyOf(1)], REPAIR_MS);
-      expect(refused).toMatchObject({ status: "reply", value: expect.any(RespFailure) });
-      client.close();
-      const order = ["cluster", "accept-loss", "n2", "--config", cluster.node(0).plan.configFile];
-      const done = await runCommand(order, cluster.dir);
-      expect([done.exitCode, done.stderr]).toEqual([0, ""]);
-      for (const index of [1, 2]) await untilRepaired(cluster, index, 1);
-      expect((await runCommand(order, cluster.dir)).exitCode).toBe(1); // no loss needs a decision any more
-      await cluster.node(0).kill();
-      await expectAll(cluster, 2, known);
-    });
-  });
+  it.runIf(LONG)(
+    "keys lost on two disks wait for the operator's decision, which the command makes (P31)",
+    SLOW,
+    async () => {
+      await withCluster(OPTIONS, async (cluster) => {
+        const known = new Map<string, string>();
+        const client = await cluster.node(0).connect();
+        await writeAll(cluster.node(0), 0, 500, "first", known);
+        await Promise.all([1, 2].map((index) => cluster.node(index).kill()));
+        for (const index of [1, 2]) rmSync(cluster.node(index).plan.dataDir, { recursive: true });
+        for (const index of [1, 2]) cluster.node(index).spawn();
+        const needsDecision = async (): Promise<boolean> =>
+          (await Promise.all([1, 2].map((index) => statusOf(cluster, index)))).every(({ loss }) => loss.needsDecision);
+        // No key has a majority, so neither node serves.
+        await until("both ask for a decision", () => needsDecision().catch(() => false));
+        const refused = await client.call(["GET", keyOf(1)], REPAIR_MS);
+        expect(refused).toMatchObject({ status: "reply", value: expect.any(RespFailure) });
+        client.close();
+        const order = ["cluster", "accept-loss", "n2", "--config", cluster.node(0).plan.configFile];
+        const done = await runCommand(order, cluster.dir);
+        expect([done.exitCode, done.stderr]).toEqual([0, ""]);
+        for (const index of [1, 2]) await untilRepaired(cluster, index, 1);
+        expect((await runCommand(order, cluster.dir)).exitCode).toBe(1); // no loss needs a decision any more
+        await cluster.node(0).kill();
+        await expectAll(cluster, 2, known);
+      });
+    },
+  );
 
   it.runIf(LONG)(
     "the command turns a node into a learner and back, with output for scripts (P30)",

@@ -7,7 +7,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { slotOfKey } from "../../src/base/hash-slot.js";
-import { runCommand, withCluster } from "../support/cluster.mjs";
+import { LONG, runCommand, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
 import { CALLERS, listed, lost, SlotLoad } from "./slot-load.js";
 
@@ -26,14 +26,14 @@ describe("six nodes in groups of three", { tags: "slow" }, () => {
           expect(new Set(nodes.map((node) => node % 3)), "a node of each zone").toHaveLength(3);
         const load = new SlotLoad(cluster, bySlot, DEAD);
         load.start();
-        await until("it takes its share", () => (load.takenOver.get(DEAD) ?? 0) > 50, 60_000);
+        await load.until("it takes its share", () => (load.takenOver.get(DEAD) ?? 0) > 50);
         const before = new Map(load.takenOver);
         await cluster.node(DEAD).kill();
         const sharesNow = () =>
           [...load.takenOver]
             .map(([node, count]) => ({ node: `n${String(node + 1)}`, count: count - (before.get(node) ?? 0) }))
             .filter(({ node }) => node !== `n${String(DEAD + 1)}`);
-        await until("the others take over", () => sharesNow().reduce((sum, { count }) => sum + count, 0) > 200, 60_000);
+        await load.until("the others take over", () => sharesNow().reduce((sum, { count }) => sum + count, 0) > 200);
         await load.stop();
 
         const shares = sharesNow();
@@ -73,7 +73,7 @@ describe("six nodes in groups of three", { tags: "slow" }, () => {
         expect(await lost(cluster, bySlot, load.acknowledged)).toEqual([]);
         const again = new SlotLoad(cluster, bySlot);
         again.start();
-        await until("it continues", () => again.firstAttempts > 100, 60_000);
+        await again.further(100);
         await again.stop();
         expect(again.failures).toEqual([]);
       },
@@ -130,7 +130,7 @@ describe("six nodes in groups of three", { tags: "slow" }, () => {
     });
   });
 
-  it("keep their placement: a node configured with other zones does not start", async () => {
+  it.runIf(LONG)("keep their placement: a node configured with other zones does not start", async () => {
     await withCluster({ nodes: NODES }, async (cluster) => {
       const node = cluster.node(2);
       await node.process?.end("SIGTERM");

@@ -4,6 +4,7 @@ import { SLOTS, slotOfKey } from "../../src/base/hash-slot.js";
 import type { Cluster } from "../support/cluster.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
 import { RespFailure } from "../support/resp.mjs";
+import { Load, REPLY_MS, type Sent } from "./load.js";
 
 export const CALLERS = 24;
 
@@ -26,58 +27,55 @@ export async function listed(cluster: Cluster, through: number): Promise<number[
 }
 
 /** Clients that wait for each reply, with keys of their own. */
-export class SlotLoad {
+export class SlotLoad extends Load {
   readonly acknowledged = new Map<string, string>();
   readonly failures: FirstFailure[] = [];
   /** First attempts on keys whose first node is the watched one, counted by the node that answered. */
   readonly takenOver = new Map<number, number>();
   firstAttempts = 0;
-  readonly #cluster: Cluster;
+  readonly bySlot: readonly (readonly number[])[];
   readonly #watched: number;
-  readonly #count: number;
-  /** Can be replaced during the run. */
-  bySlot: readonly (readonly number[])[];
-  #running = true;
-  #callers: Promise<void>[] = [];
+  /** Nodes that have ended or refused a connection. Clients use the next one instead. */
+  readonly #gone = new Set<number>();
+  /** Counts over all loads, so that no write can hide the loss of an earlier one. */
+  static #serial = 0;
 
   constructor(cluster: Cluster, bySlot: readonly (readonly number[])[], watched = -1, callers = CALLERS) {
-    this.#cluster = cluster;
-    this.#count = callers;
+    super(cluster, callers);
     this.bySlot = bySlot;
     this.#watched = watched;
   }
 
-  start(): void {
-    this.#callers = Array.from({ length: this.#count }, (_, caller) => this.#run(caller));
-  }
-
-  async stop(): Promise<void> {
-    this.#running = false;
-    await Promise.all(this.#callers);
-  }
-
-  async #run(caller: number): Promise<void> {
-    const clients: (RespClient | undefined)[] = [];
-    for (const node of this.#cluster.nodes) clients.push(node.alive ? await node.connect() : undefined);
-    for (let serial = 0; this.#running; serial++) {
-      const key = `key:${String(caller)}:${String(serial)}`;
-      const order = this.bySlot[slotOfKey(Buffer.from(key))] ?? [];
-      // If a client knows that a node is down, it uses the next one.
-      const [node = -1, other = -1] = order.filter((one) => clients[one]?.ended === false);
-      this.firstAttempts++;
-      if (order[0] === this.#watched) this.takenOver.set(node, (this.takenOver.get(node) ?? 0) + 1);
-      const why = await set(clients[node], key);
-      if (why !== null) this.failures.push({ node, why });
-      if (why === null || (await set(clients[other], key)) === null) this.acknowledged.set(key, `value of ${key}`);
+  protected async send(caller: number): Promise<Sent> {
+    const key = `key:${SlotLoad.#serial++}`;
+    const order = this.bySlot[slotOfKey(Buffer.from(key))] ?? [];
+    let isFirst = true;
+    for (const node of order.filter((one) => !this.#gone.has(one))) {
+      const client = await this.connection(caller, node);
+      const why = client === null ? "lost" : await set(client, key);
+      if (why === "lost") this.#gone.add(node);
+      if (client === null) continue;
+      if (isFirst) this.#noteFirstAttempt(order, node, why);
+      isFirst = false;
+      if (why !== null) continue;
+      this.acknowledged.set(key, `value of ${key}`);
+      return { node, isWrite: true };
     }
-    for (const client of clients) client?.close();
+    if (isFirst) this.#noteFirstAttempt(order, -1, "no node left");
+    return null;
+  }
+
+  #noteFirstAttempt(order: readonly number[], node: number, why: string | null): void {
+    this.firstAttempts++;
+    if (order[0] === this.#watched) this.takenOver.set(node, (this.takenOver.get(node) ?? 0) + 1);
+    if (why !== null) this.failures.push({ node, why });
   }
 }
 
 /** Null: the write was acknowledged. Else the reason why not. */
-async function set(client: RespClient | undefined, key: string): Promise<string | null> {
-  const answer = await client?.call(["SET", key, `value of ${key}`]);
-  if (answer?.status !== "reply") return answer?.status ?? "no node left";
+async function set(client: RespClient, key: string): Promise<string | null> {
+  const answer = await client.call(["SET", key, `value of ${key}`], REPLY_MS);
+  if (answer.status !== "reply") return answer.status;
   return answer.value instanceof RespFailure ? answer.value.message : null;
 }
 

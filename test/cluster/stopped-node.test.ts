@@ -4,16 +4,18 @@
 // disconnected wait in the sockets of the frozen node. PLOGDB_LONG=1 runs the full minute.
 import { describe, expect, it } from "vitest";
 import { checkHistory, describeFailures } from "../verification/swarm/linearizability.js";
-import { LONG, withCluster } from "../support/cluster.mjs";
+import { type ClusterNode, LONG, SEED, withCluster } from "../support/cluster.mjs";
 import { pause, until } from "../support/processes.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
 import { NO_COLLECTIONS, Workload } from "./workload.js";
 
-const SEED = Number(process.env["PLOGDB_SEED"] ?? Math.floor(Math.random() * 1e6));
 const STOP_MS = LONG ? 60_000 : 5_000;
 /** Longer than the time limit of a node (3 s) and of the clients. */
 const GIVEN_UP_MS = 6_000;
 const KEYS = 40;
+const WRITES = LONG ? 1000 : 100;
+const OTHERS = [0, 2];
+/** Only the long form limits times, because it has the machine to itself. */
 const GAP_MS = 1000;
 
 function names(prefix: string): string[] {
@@ -21,41 +23,44 @@ function names(prefix: string): string[] {
 }
 
 async function readAll(client: RespClient, keys: readonly string[]): Promise<unknown[]> {
-  return Promise.all(keys.map((key) => client.must("GET", key)));
+  return Promise.all(keys.map((key) => client.readInTime("GET", key)));
+}
+
+/** Waits until the nodes serve and work on no key. Then they have done whatever they will do with old requests. */
+async function untilIdle(...nodes: readonly ClusterNode[]): Promise<void> {
+  for (const node of nodes) await node.serving();
+  for (const node of nodes) await until("the node is idle", async () => (await node.info()).get("lanes") === "0");
 }
 
 describe("a node that is stopped and continues", { tags: "slow" }, () => {
   it(`keeps histories linearizable after a stall of ${String(STOP_MS / 1000)} s during its proposals`, {
-    timeout: STOP_MS + 90_000,
+    timeout: STOP_MS + 300_000,
   }, async () => {
     console.log(`seed ${String(SEED)}`);
     await withCluster({ extra: NO_COLLECTIONS }, async (cluster) => {
       const workload = new Workload(cluster, { clients: 18, counters: 10, registers: 40, seed: SEED, pinned: true });
-      const writesOf = (node: number): number[] =>
-        workload.successes.filter((one) => one.node === node && one.isWrite).map(({ atMs }) => atMs);
       workload.start();
-      await pause(1000);
+      await workload.further(WRITES, [0, 1, 2]);
       const victim = cluster.node(1);
       const stoppedMs = performance.now();
       victim.process?.child.kill("SIGSTOP");
       await pause(STOP_MS);
+      await workload.further(WRITES, OTHERS);
       const wokenMs = performance.now();
       victim.process?.child.kill("SIGCONT");
-      await until("it writes again", () => writesOf(1).some((at) => at > wokenMs), 30_000);
+      await workload.further(1, [1]);
       const wakingMs = performance.now() - wokenMs;
-      await pause(2000);
+      await workload.further(WRITES, [0, 1, 2]);
+      const endMs = performance.now();
       await workload.stop();
       await workload.readAll();
 
-      const gaps = [0, 2].map((node) => {
-        const moments = writesOf(node).filter((at) => at > stoppedMs - 100 && at < wokenMs + 2000);
-        return moments.reduce((longest, at, i) => Math.max(longest, at - (moments[i - 1] ?? at)), 0);
-      });
+      const gaps = OTHERS.map((node) => workload.longestGapMs([node], stoppedMs, endMs));
       console.log(
         `longest interruptions of the others ${gaps.map((ms) => ms.toFixed(0)).join(", ")} ms; it writes ${wakingMs.toFixed(0)} ms after; ${workload.summary()}`,
       );
       expect(describeFailures(checkHistory(workload.history))).toBe("");
-      for (const gap of gaps) expect(gap).toBeLessThan(GAP_MS);
+      if (LONG) for (const gap of gaps) expect(gap).toBeLessThan(GAP_MS);
     });
   });
 
@@ -78,15 +83,13 @@ describe("a node that is stopped and continues", { tags: "slow" }, () => {
       through.close();
       late.close();
       third.process?.child.kill("SIGCONT");
-      await until("a majority serves", async () => (await reader.call(["GET", "ready"])).status === "reply");
-      await pause(2000);
+      await untilIdle(first, third);
       const keys = [...pending, ...forwarded, ...fresh];
       const before = await readAll(reader, keys);
       expect(before.slice(0, KEYS)).toEqual(pending.map(() => "before"));
 
       victim.process?.child.kill("SIGCONT");
-      await victim.serving();
-      await pause(2000);
+      await untilIdle(victim, first, third);
       expect(await readAll(reader, keys)).toEqual(before);
       const again = await victim.connect();
       expect(await readAll(again, keys)).toEqual(before);

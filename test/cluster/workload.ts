@@ -1,20 +1,16 @@
-// Clients that keep a cluster busy and record a history. They wait for each reply and use all nodes. The keys are
+// A load that records a history. The clients wait for each reply and use all nodes. The keys are
 // counters (INCR, GET) and registers (SET, GET, DEL, SET NX, VGET, VSET). Each value is written only once, so that the
 // checker can distinguish the writes.
-//
-// The outcome is unknown after -UNKNOWN, a lost connection or a timeout. Every other error means that the command was
-// not applied.
 import { Random } from "../../src/base/random.js";
 import type { Call, HistoryOperation, Reply, CallOutcome } from "../verification/swarm/history.js";
 import type { Cluster } from "../support/cluster.mjs";
-import { pause } from "../support/processes.mjs";
 import type { Answer } from "../support/reply.js";
-import { RespClient } from "../support/resp-client.mjs";
+import type { RespClient } from "../support/resp-client.mjs";
 import { RespFailure } from "../support/resp.mjs";
+import { fateOf, Load, type Sent } from "./load.js";
 
 /** A client waits no longer than this for a reply. */
 const COMMAND_TIMEOUT_MS = 8_000;
-const RECONNECT_PAUSE_MS = 10;
 
 /**
  * Configuration for tests that demand that each change raises a version by exactly one. By default, the nodes can
@@ -29,14 +25,6 @@ export interface WorkloadOptions {
   readonly seed: number;
   /** Each client always uses the same node. */
   readonly pinned?: boolean;
-}
-
-/** A successful read or write, with its times on the clock of performance.now(). */
-export interface Success {
-  readonly node: number;
-  readonly isWrite: boolean;
-  readonly sentMs: number;
-  readonly atMs: number;
 }
 
 /** Monotonic clock of this process, in microseconds. */
@@ -66,9 +54,8 @@ export function words(key: string, call: Call): string[] {
 /** Converts a reply to the outcome in a history. */
 export function outcomeOf(call: Call, answer: Answer): CallOutcome {
   if (answer.status !== "reply") return { status: "unknown" };
-  const { value } = answer;
-  if (value instanceof RespFailure) return { status: value.prefix === "UNKNOWN" ? "unknown" : "not-applied" };
-  return { status: "replied", reply: replyOf(call, value) };
+  const status = fateOf(answer);
+  return status === "replied" ? { status, reply: replyOf(call, answer.value) } : { status };
 }
 
 function replyOf(call: Call, value: Exclude<Answer, { status: "lost" | "timeout" }>["value"]): Reply {
@@ -84,35 +71,25 @@ function replyOf(call: Call, value: Exclude<Answer, { status: "lost" | "timeout"
   throw new Error(`${call.kind}: an answer of the wrong shape: ${JSON.stringify(value)}`);
 }
 
-export class Workload {
+export class Workload extends Load {
   readonly history: HistoryOperation[] = [];
-  readonly successes: Success[] = [];
   /** Number of error replies by their first word, and of "lost" and "timeout". */
   readonly troubles = new Map<string, number>();
   /** The longest time in ms that a client waited between two definite replies. */
   longestWaitMs = 0;
   longestWait = "";
-  readonly #cluster: Cluster;
   readonly #options: WorkloadOptions;
   readonly #versions = new Map<string, number>();
   #serial = 0;
-  #running = true;
-  #clients: Promise<void>[] = [];
+  readonly #random: Random;
+  /** For each client: its present node, and the time of its newest definite reply. */
+  readonly #targets = new Map<number, number>();
+  readonly #repliedMs = new Map<number, number>();
 
   constructor(cluster: Cluster, options: WorkloadOptions) {
-    this.#cluster = cluster;
+    super(cluster, options.clients);
     this.#options = options;
-  }
-
-  start(): void {
-    this.#running = true;
-    this.#clients = Array.from({ length: this.#options.clients }, (_, i) => this.#run(i));
-  }
-
-  /** Stops each client after its present command. */
-  async stop(): Promise<void> {
-    this.#running = false;
-    await Promise.all(this.#clients);
+    this.#random = new Random(options.seed);
   }
 
   get keys(): string[] {
@@ -126,7 +103,7 @@ export class Workload {
   /** Reads every key through every node. The reads are part of the history. */
   async readAll(): Promise<Map<string, string | null>> {
     const found = new Map<string, string | null>();
-    for (const node of this.#cluster.nodes) {
+    for (const node of this.cluster.nodes) {
       const client = await node.connect();
       for (const key of this.keys) {
         const outcome = await this.#perform(client, -1, key, { kind: "read" });
@@ -162,42 +139,23 @@ export class Workload {
     );
   }
 
-  async #run(id: number): Promise<void> {
-    const random = new Random(this.#options.seed * 1000 + id);
-    let target = id % this.#cluster.nodes.length;
-    let client: RespClient | null = null;
-    let lastUsefulMs = performance.now();
-    while (this.#running) {
-      if (client === null || client.ended) {
-        client = await this.#connect(target);
-        if (client === null) {
-          if (this.#options.pinned !== true) target = (target + 1) % this.#cluster.nodes.length;
-          await pause(RECONNECT_PAUSE_MS);
-          continue;
-        }
-      }
-      const { key, call } = this.#draw(random);
-      const sentMs = performance.now();
-      const outcome = await this.#perform(client, id, key, call);
-      const nowMs = performance.now();
-      const waitedMs = nowMs - lastUsefulMs;
-      if (waitedMs > this.longestWaitMs) {
-        this.longestWaitMs = waitedMs;
-        this.longestWait = `client ${String(id)} at ${nowMs.toFixed(0)} ms, ${words(key, call).join(" ")}: ${outcome.status}`;
-      }
-      if (outcome.status === "replied") {
-        lastUsefulMs = nowMs;
-        const isWrite = call.kind !== "read" && call.kind !== "read-version";
-        this.successes.push({ node: target, isWrite, sentMs, atMs: nowMs });
-      } else if (!client.ended) await pause(RECONNECT_PAUSE_MS);
-      if (client.ended && this.#options.pinned !== true) target = (target + 1) % this.#cluster.nodes.length;
+  protected async send(id: number): Promise<Sent> {
+    const node = (this.#targets.get(id) ?? id) % this.cluster.nodes.length;
+    const client = await this.connection(id, node);
+    if (client === null) {
+      if (this.#options.pinned !== true) this.#targets.set(id, node + 1);
+      return null;
     }
-    client?.close();
-  }
-
-  async #connect(target: number): Promise<RespClient | null> {
-    const node = this.#cluster.node(target);
-    return node.alive ? RespClient.connect(node.plan.clientPort, { host: node.plan.host.address }) : null;
+    const { key, call } = this.#draw(this.#random);
+    const sinceMs = this.#repliedMs.get(id) ?? performance.now();
+    const { status } = await this.#perform(client, id, key, call);
+    const nowMs = performance.now();
+    if (nowMs - sinceMs > this.longestWaitMs) {
+      this.longestWaitMs = nowMs - sinceMs;
+      this.longestWait = `client ${id} at ${nowMs.toFixed(0)} ms, ${words(key, call).join(" ")}: ${status}`;
+    }
+    this.#repliedMs.set(id, status === "replied" ? nowMs : sinceMs);
+    return status === "replied" ? { node, isWrite: call.kind !== "read" && call.kind !== "read-version" } : null;
   }
 
   #draw(random: Random): { key: string; call: Call } {

@@ -6,13 +6,18 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { COMMAND } from "./built.mjs";
 import { Certificates } from "./certificates.mjs";
-import { freePorts, ServerProcess, until } from "./processes.mjs";
+import { freePorts, pause, ServerProcess, until } from "./processes.mjs";
 import { RespClient, valueOf } from "./resp-client.mjs";
 import { RespFailure } from "./resp.mjs";
 
 /** Enables the long variants of tests. `npm run nightly` sets the variable. */
 export const LONG = process.env["PLOGDB_LONG"] === "1";
+/** Seed of the clients' random choices. Long tests take another one in each run, and print it. */
+export const SEED = Number(process.env["PLOGDB_SEED"] ?? (LONG ? Math.floor(Math.random() * 1e6) : 1));
+/** In a short test, V8's optimizing compiler costs more than it gains: a quarter of the processor time. */
+const SHORT_FLAGS = process.env["VITEST"] !== undefined && !LONG ? ["--no-opt"] : [];
 const START_TIMEOUT_MS = 100_000;
+const RETRY_MS = 50;
 const CLUSTER_ID = "test";
 
 export function tempDir(parent = tmpdir()) {
@@ -34,7 +39,7 @@ const LOOPBACK = { address: "127.0.0.1", enter: [] };
  * @param {readonly string[]} nodeFlags
  */
 export function startCommand(args, cwd, host = LOOPBACK, nodeFlags = [], plogdb = COMMAND) {
-  const [command = "", ...words] = [...host.enter, process.execPath, ...nodeFlags, plogdb, ...args];
+  const [command = "", ...words] = [...host.enter, process.execPath, ...SHORT_FLAGS, ...nodeFlags, plogdb, ...args];
   return new ServerProcess(command, words, cwd);
 }
 
@@ -189,6 +194,22 @@ export class ClusterNode {
   }
 
   /**
+   * Repeats a command until it succeeds, and returns its value. For commands that may be applied twice.
+   * @param {readonly string[]} words
+   */
+  async insist(words) {
+    const deadline = performance.now() + START_TIMEOUT_MS;
+    for (;;) {
+      try {
+        return await this.ask(words);
+      } catch (error) {
+        if (performance.now() > deadline) throw error;
+        await pause(RETRY_MS);
+      }
+    }
+  }
+
+  /**
    * What a command answers as JSON, such as REPLICA STATUS.
    * @param {readonly string[]} words
    * @returns {Promise<any>}
@@ -217,6 +238,8 @@ export class ClusterNode {
 export class Cluster {
   dir;
   nodes;
+  /** Nodes that were started later. They end with the cluster. @type {ClusterNode[]} */
+  spares = [];
   /** Certificate of the authority if clients use TLS, else null. */
   ca;
 
@@ -281,11 +304,11 @@ export class Cluster {
 
   /** Sends SIGKILL to all nodes at once. */
   async killAll() {
-    await Promise.all(this.nodes.map((node) => node.kill()));
+    await Promise.all([...this.nodes, ...this.spares].map((node) => node.kill()));
   }
 
   describe() {
-    return this.nodes.map((node) => node.describe()).join("\n");
+    return [...this.nodes, ...this.spares].map((node) => node.describe()).join("\n");
   }
 
   /** Ends every process and removes the directory. */

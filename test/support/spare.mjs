@@ -15,6 +15,8 @@ export async function startSpare(cluster, id, zone, storage = "{ size: 256MiB, d
   const known = cluster.nodes.map((node) => `127.0.0.1:${node.plan.peerPort}`);
   writeFileSync(plan.configFile, configText(plan, [plan], { storage, extra: `join: [${known.join(", ")}]` }));
   const node = new ClusterNode(plan, cluster.dir, [], null);
+  node.command = cluster.node(0).command;
+  cluster.spares.push(node);
   node.spawn();
   return node;
 }
