@@ -10,7 +10,7 @@ const TWO_32 = 0x1_0000_0000;
  * Adds a hash of key, position and entry to each sum. Each sum gets a different hash, and all hashes depend on `seed`.
  *
  * `isOver`: the key is deleted or has expired. The hash includes this flag, because two replicas with the same entry
- * may disagree on whether it has expired: a record that an older release wrote has no deadline in its header.
+ * may disagree on whether it has expired: a record that an older release wrote has no expiry time in its header.
  */
 export function addEntry(
   sums: Uint32Array,

@@ -33,7 +33,7 @@ export interface FreezeMessage {
   readonly token: number;
   readonly attempt: number;
   readonly horizon: number;
-  /** Values with a deadline at or before this second are dead (F12). */
+  /** Values with an expiry time at or before this second are dead (F12). */
   readonly cutoff: number;
 }
 

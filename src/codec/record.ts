@@ -13,7 +13,7 @@
  *   | 3        | 3        | proposer of the entry                                                             |
  *   | 4        | 4        | leader of the next position, as the entry names it                                |
  *   | 5-7      | 5-7      | number of the loss after which the key was restored (P31); see `loss` in PLog     |
- *   | -        | 8-11     | deadline of the value in seconds since 1970, rounded up, 0 = none (P25)           |
+ *   | -        | 8-11     | expiry time of the value in seconds since 1970, rounded up, 0 = none (P25)        |
  *   | 8-23     | 12-24    | promised ballot: round + 1 in 7 (5) bytes, replica in 1, incarnation in 8 (7)     |
  *   | 24-39    | 25-37    | accepted ballot, likewise; in a chosen record the ballot at which it was chosen   |
  *   | 40-47    | 40-47    | hash of the entry, 0 without one                                                  |
@@ -21,7 +21,7 @@
  *   | 56-63    | 56-63    | first position at which the writer votes, 0 = from the beginning (P31)            |
  *
  * Sizes in brackets are those of format 2. The engine finds expired keys by bytes 2 and 8 to 11. In format 1 only the
- * value contains the deadline. Format 1 is written while the group may contain a release that does not know format 2.
+ * value contains the expiry time. Format 1 is written while the group may contain a release that does not know format 2.
  * It is also written for ballots whose round does not fit into format 2.
  */
 import { assert } from "../base/assert.js";
@@ -143,16 +143,16 @@ function expirySecond(expiryMs: number): number {
 
 /**
  * The second from which on the value of a record is expired, 0 = never. Null for format 1, where only the value
- * contains the deadline.
+ * contains the expiry time.
  */
 export function expiryTimeOf(header: Uint8Array): number | null {
   return header[AT_FORMAT] === FORMAT_2 ? u32At(header, AT_EXPIRY) : null;
 }
 
-/** True if the value has expired at `wallMs`. False also if the header does not name the deadline. */
+/** True if the value has expired at `wallMs`. False also if the header does not name the expiry time. */
 export function isPastDeadline(header: Uint8Array, wallMs: number): boolean {
-  const deadline = expiryTimeOf(header) ?? 0;
-  return deadline > 0 && deadline * 1000 <= wallMs && !isPinned(header);
+  const expiry = expiryTimeOf(header) ?? 0;
+  return expiry > 0 && expiry * 1000 <= wallMs && !isPinned(header);
 }
 
 /** True if the record shows that the key is deleted. */

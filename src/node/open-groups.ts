@@ -21,7 +21,7 @@ import type { Store, StoreSink } from "../storage/store.js";
 import { ClusterTime } from "../replica/common/cluster-time.js";
 import type { MovingReplica } from "../replica/moves/parts.js";
 import { NodeError } from "../replica/common/node-error.js";
-import { type NodeFacts, SinkRelay } from "../replica/open-replica.js";
+import { type ReplicaOptions, SinkRelay } from "../replica/open-replica.js";
 import { isAlone } from "../replica/peers/identity.js";
 import { readIdentity } from "../replica/peers/read-identity.js";
 import { ClusterMapCache } from "../map/cluster-map-cache.js";
@@ -49,7 +49,7 @@ export interface Machine {
 
 export interface GroupsOptions
   extends ValueOptions,
-    Pick<NodeFacts, "clusterId" | "nodeId" | "requestMs" | "cutOffMs" | "events" | "repair" | "collection"> {
+    Pick<ReplicaOptions, "clusterId" | "nodeId" | "requestMs" | "cutOffMs" | "events" | "repair" | "collection"> {
   /** The nodes of the configuration, this one included. */
   readonly nodes: readonly LayoutNode[];
   readonly placement: Placement;

@@ -12,7 +12,7 @@ import type { Clock } from "../base/clock.js";
 import type { ClusterTime } from "../replica/common/cluster-time.js";
 import { NodeError } from "../replica/common/node-error.js";
 import type { NodeEvents } from "../replica/parts.js";
-import { type OnReplica, type NodeFacts, selfOf, SinkRelay, startReplica } from "../replica/open-replica.js";
+import { type OnReplica, type ReplicaOptions, selfOf, SinkRelay, startReplica } from "../replica/open-replica.js";
 import type { Replica } from "../replica/replica.js";
 import type { ClusterLayout, LayoutGroup } from "../map/layout.js";
 import type { MoveChannel } from "../replica/moves/move-channel.js";
@@ -20,7 +20,7 @@ import type { Spaces } from "./spaces.js";
 
 export interface ReplicaSetParts {
   /** Equal for all groups. */
-  readonly facts: Omit<NodeFacts, "nodes" | "group" | "placement">;
+  readonly facts: Omit<ReplicaOptions, "nodes" | "group" | "placement">;
   readonly layout: ClusterLayout;
   readonly shared: SharedStore;
   readonly spaces: Spaces;

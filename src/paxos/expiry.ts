@@ -1,6 +1,6 @@
 /**
  * Proposes the tombstone of an expired value (P25). The proposer is the replica that first reads the value, or first
- * finds the passed deadline in its store.
+ * finds the passed expiry time in its store.
  */
 import { isBallot } from "./ballot.js";
 import type { Context } from "./context.js";
@@ -16,8 +16,8 @@ const LATER = refusal("BUSY", "other writes to the key are under way, or the sto
 
 /**
  * Answers the operation "expire-due" if there is no tombstone to propose now, else returns null. The node also issues
- * "expire-due" for each record whose header has no field for a deadline. If the value of such a record has a deadline,
- * this function writes the record again, with the deadline in its header.
+ * "expire-due" for each record whose header has no field for an expiry time. If the value of such a record has an
+ * expiry time, this function writes the record again, with the expiry time in its header.
  */
 export function answerNothingDue(context: Context, instance: KeyInstance, effects: Effects): WriteOutcome | null {
   const { operations, forwarded, plog } = instance;

@@ -96,8 +96,8 @@ export function onSubmit(
   const [waiting] = instance.operations;
   const canStart =
     waiting !== undefined && !waiting.confirming && !context.diskFull && !hasBlockedWrites(context, instance);
-  const isOwnTurn = canStart && waiting.waitsSince < plog.chosen.position;
-  if (mayUseFastBallot(context, instance) && !isLate && !isOwnTurn) {
+  const isDueHere = canStart && waiting.waitsSince < plog.chosen.position;
+  if (mayUseFastBallot(context, instance) && !isLate && !isDueHere) {
     grantFastBallot(context, instance, entry, from, firstVoters(context, from, entry), effects);
     return;
   }

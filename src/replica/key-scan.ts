@@ -1,6 +1,6 @@
 /**
  * Iterates over the live user keys of this replica, for SCAN and KEYS, a bounded number per step. A key is live if its
- * newest record is live, or its chosen entry in memory. A key whose deadline has passed is left out.
+ * newest record is live, or its chosen entry in memory. A key whose expiry time has passed is left out.
  */
 import { databaseNamespace, isUserKey, type Key } from "../base/key.js";
 import { CLASS_LIVE, mayBeLive } from "../codec/record.js";

@@ -45,7 +45,7 @@ const KEYS_PER_STEP = 2048;
 const INCARNATIONS_PER_GROUP = 2 ** 20;
 
 /** What a replica needs to know, whatever its store and transport are. */
-export interface NodeFacts {
+export interface ReplicaOptions {
   readonly clusterId: string;
   readonly nodeId: string;
   /** All nodes of the group by replica number, this one included. */
@@ -103,7 +103,7 @@ export class SinkRelay implements StoreSink {
   }
 }
 
-export function selfOf({ nodes, nodeId }: Pick<NodeFacts, "nodes" | "nodeId">): number {
+export function selfOf({ nodes, nodeId }: Pick<ReplicaOptions, "nodes" | "nodeId">): number {
   const self = nodes.find((node) => node.nodeId === nodeId);
   if (self === undefined) throw new NodeError("foreign", `node ${nodeId} is not one of the nodes`);
   return self.replica;
@@ -114,7 +114,7 @@ export function selfOf({ nodes, nodeId }: Pick<NodeFacts, "nodes" | "nodeId">): 
  * those in the options. The simulator calls this function too.
  */
 export function startReplica(
-  options: NodeFacts,
+  options: ReplicaOptions,
   store: Store,
   relay: SinkRelay,
   connect: (members: readonly PeerAddress[] | null) => Transport,
@@ -211,7 +211,7 @@ function findIdentity(
  * Loads what the replica has stored about hash ranges and slots. An unreadable record counts as a loss of all state.
  */
 function loadNotes(
-  { group, isAdded = false }: NodeFacts,
+  { group, isAdded = false }: ReplicaOptions,
   identity: Identity,
   store: Store,
   hasKeys: boolean,
@@ -237,7 +237,7 @@ function loadNotes(
  * The members of the group that the newest known map names. That is the map in the cache, or the one whose members the
  * identity has stored. Null if only the configuration names them (P33).
  */
-function membersOf({ map, group }: NodeFacts, { record }: FoundIdentity): KnownMembers | null {
+function membersOf({ map, group }: ReplicaOptions, { record }: FoundIdentity): KnownMembers | null {
   const stored = storedMembers(record);
   const nodes = map?.membersOf(group) ?? null;
   if (map === undefined || nodes === null || map.version < (stored?.version ?? 0)) return stored;
@@ -249,7 +249,7 @@ function membersOf({ map, group }: NodeFacts, { record }: FoundIdentity): KnownM
  * number here (P29, P31).
  */
 function identityOf(
-  options: NodeFacts,
+  options: ReplicaOptions,
   members: KnownMembers | null,
   facts: StoreFacts,
   found: FoundIdentity,

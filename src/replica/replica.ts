@@ -102,7 +102,15 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     const [parts, sessions, turns] = [this.#parts, this.#sessions, this.#turns];
     const hasHorizons = (): boolean => this.#collection.isRestored;
     const hasImports = (): boolean => this.moves.hasImports;
-    return new Repair({ parts, sessions, turns, gate: this.#requests, losses: this.#losses, hasHorizons, hasImports });
+    return new Repair({
+      parts,
+      sessions,
+      turns,
+      requests: this.#requests,
+      losses: this.#losses,
+      hasHorizons,
+      hasImports,
+    });
   }
 
   #newCollection(): Collection {

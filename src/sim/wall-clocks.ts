@@ -1,6 +1,6 @@
 /**
  * The errors of the wall clocks of a simulated cluster. The clocks of a minority, the `wrongClocks`, can show any time.
- * Checkers compare deadlines with the earliest and the latest time that the remaining clocks can show.
+ * Checkers compare expiry times with the earliest and the latest time that the remaining clocks can show.
  */
 import type { Random } from "../base/random.js";
 import type { ReplicaId } from "../paxos/ballot.js";
@@ -53,14 +53,14 @@ export class WallClocks {
     return wallMsAt(this.#time.nowUs) + this.#mostOffsetMs + this.#errorMs();
   }
 
-  /** The earliest time from which a node can count deadlines. */
+  /** The earliest time from which a node can count expiry times. */
   earliestWallMs(): number {
     return wallMsAt(this.#time.nowUs) + this.#leastOffsetMs - this.#errorMs();
   }
 
   /**
-   * At the virtual time `atUs`, all nodes treat deadlines up to the returned time as expired. Returns 0 if the cluster
-   * has `wrongClocks`, because nodes keep values while the time is uncertain.
+   * At the virtual time `atUs`, all nodes treat expiry times up to the returned time as expired. Returns 0 if the
+   * cluster has `wrongClocks`, because nodes keep values while the time is uncertain.
    */
   expiredWallMs(atUs: number): number {
     return this.#wrong.length > 0 ? 0 : wallMsAt(atUs) + this.#leastOffsetMs - this.#errorMs() - STEP_MS;

@@ -2,9 +2,9 @@
  * The storage interface. A store keeps up to two records per key and makes them durable in batches. Writes to one key
  * become durable in order.
  *
- * A store knows keys, positions and opaque headers, but no ballots and no quorums. The native engine and the
- * simulator's memory store implement the interface, and both pass the same tests. Results arrive through callbacks
- * (`StoreSink`), not promises.
+ * A store knows keys, positions and headers, but no ballots and no quorums. Of a header it reads only class, expiry time
+ * and hash. The native engine and the simulator's memory store implement the interface, and both pass the same tests.
+ * Results arrive through callbacks (`StoreSink`), not promises.
  */
 import type { Key } from "../base/key.js";
 
@@ -12,8 +12,8 @@ import type { Key } from "../base/key.js";
 export const HEADER_BYTES = 64;
 
 /**
- * A header names the deadline of its value if its byte at HEADER_FORMAT_AT is EXPIRY_FORMAT. The deadline has four
- * bytes at EXPIRY_AT: little-endian, in seconds, 0 = none. Storage reads no deadline from other headers (D24).
+ * A header names the expiry time of its value if its byte at HEADER_FORMAT_AT is EXPIRY_FORMAT. The expiry time has
+ * four bytes at EXPIRY_AT: little-endian, in seconds, 0 = none. Storage reads no expiry time from other headers (D24).
  */
 export const HEADER_FORMAT_AT = 2;
 export const EXPIRY_FORMAT = 2;
@@ -447,7 +447,7 @@ export interface Store {
   iterate(cursor: Cursor, limit: number, visit: KeyVisitor): void;
 
   /**
-   * Visits the newest records whose deadline is at or before `second`, and advances the cursor. It examines about
+   * Visits the newest records whose expiry time is at or before `second`, and advances the cursor. It examines about
    * `limit` headers. Parts of the store without such a key cost almost nothing. `visit` may use the store (D24).
    *
    * @example

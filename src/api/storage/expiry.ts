@@ -1,5 +1,5 @@
 /**
- * The expiry of a key, as an option and in the header of its record. The header has the engine's deadline in seconds
+ * The expiry of a key, as an option and in the header of its record. The header has the engine's expiry time in seconds
  * (D24), the exact time, and a mark that tells it from the headers of `putRecord`.
  */
 import { type OptionNames, warnOfUnknownOptions } from "../../config/known-options.js";

@@ -94,7 +94,7 @@ export class RedisServers {
     }
   }
 
-  /** Largest difference between two reads of the same deadline, in ms. */
+  /** Largest difference between two reads of the same expiry time, in ms. */
   get deadlineMs(): number {
     return Math.max(...[...this.#byName.values()].map(({ deadlineMs }) => deadlineMs));
   }

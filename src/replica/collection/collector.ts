@@ -16,7 +16,7 @@ const MAX_HORIZON = 2 ** 46;
  */
 const CLOCK_MARGIN_MS = 1000;
 
-/** The cutoff of an attempt that begins now: deadlines up to this second have passed at all replicas. */
+/** The cutoff of an attempt that begins now: expiry times up to this second have passed at all replicas. */
 export function cutoffAt(wallMs: number): number {
   return Math.max(0, Math.floor((wallMs - CLOCK_MARGIN_MS) / 1000));
 }

@@ -1,24 +1,24 @@
 /**
- * The cluster's time, which decides about deadlines (P25). It is the median of the wall clocks of a group, which the
+ * The cluster's time, which decides about expiry times (P25). It is the median of the wall clocks of a group, which the
  * nodes compare by heartbeats. While fewer than half of the clocks are wrong, the median is right. A clock that is not
  * known yet can show any time, so the median is then only known to lie between two bounds:
  *
  *   earliest  decides whether a value has expired, so that no value expires too early
- *   latest    is the time from which new deadlines count, for the same reason
+ *   latest    is the time from which new expiry times count, for the same reason
  *
  * When all clocks of an odd group are known, both bounds are the median.
  */
 import type { Clock } from "../../base/clock.js";
 
-/** The time from which deadlines count (P25). */
+/** The time from which expiry times count (P25). */
 export interface Now {
   /** In ms since 1970. */
   readonly wallMs: number;
-  /** Why no deadline can be counted from now, or null. */
+  /** Why no expiry time can be counted from now, or null. */
   readonly refusal: string | null;
 }
 
-/** New deadlines are refused while the two bounds are further apart than this. */
+/** New expiry times are refused while the two bounds are further apart than this. */
 const MOST_DOUBT_MS = 60_000;
 /**
  * A step is a jump of the time, as when an operator sets the clocks. The clocks of a group are not all set at the same
@@ -175,12 +175,12 @@ export class ClusterTime {
     return ticks;
   }
 
-  /** Values with a deadline up to this have expired. 0 while a majority of the clocks is unknown. */
+  /** Values with an expiry time up to this have expired. 0 while a majority of the clocks is unknown. */
   earliestMs(): number {
     return Math.max(0, Math.round(this.#refresh() + this.#earliest.offsetMs));
   }
 
-  /** The time from which new deadlines count. */
+  /** The time from which new expiry times count. */
   latestMs(): number {
     const ticks = this.#refresh();
     return this.isKnown ? Math.round(ticks + this.#latest.offsetMs) : this.#clock.wallMs();

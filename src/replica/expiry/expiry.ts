@@ -1,7 +1,7 @@
 /**
- * Removes expired values in the background (P25). Every second, the store names the keys whose deadlines have passed.
- * The leader of a key's next position proposes the tombstone, because the leader needs only one round. If the leader
- * does not, the other replicas step in one after the other.
+ * Removes expired values in the background (P25). Every second, the store names the keys whose expiry times have
+ * passed. The leader of a key's next position proposes the tombstone, because the leader needs only one round. If the
+ * leader does not, the other replicas step in one after the other.
  *
  * The pace follows the clients, because everything that they write may expire. So the node proposes tombstones at the
  * recent rate of its clients' writes, plus BASE_RATE.
@@ -34,7 +34,7 @@ const RATE_SAMPLE_TICKS = 1000;
 const BURST = 64;
 const MAX_IN_FLIGHT = 256;
 /** A replica waits this long for each replica that has its turn earlier, before it removes a value itself. */
-const TURN_SECONDS = 10;
+const STAGGER_SECONDS = 10;
 
 export class Expiry implements ReplySink {
   readonly #host: ExpiryHost;
@@ -42,7 +42,7 @@ export class Expiry implements ReplySink {
   /** Where this replica begins its walk over the keys. Each replica begins elsewhere, and wraps around at the end. */
   readonly #ownPlace: bigint;
   #cursors: Cursor[] = [];
-  /** The walk looks for deadlines at or before this second. */
+  /** The walk looks for expiry times at or before this second. */
   #second = 0;
   readonly #found: Key[] = [];
   #inFlight = 0;
@@ -127,7 +127,7 @@ export class Expiry implements ReplySink {
     store.iterateDue(cursor, HEADERS_PER_BEAT, this.#second, (key, _position, header) => {
       if (!slots.isOpen(key) || isPinned(header)) return;
       this.#seen++;
-      if (this.#isOwnTurn(header)) this.#found.push(key);
+      if (this.#isDueHere(header)) this.#found.push(key);
     });
     if (cursor.done) this.#cursors.shift();
     if (this.#cursors.length === 0) this.#waiting = this.#seen;
@@ -144,14 +144,14 @@ export class Expiry implements ReplySink {
   }
 
   /** True for the leader, and for each further replica if those before it did not remove the value in time. */
-  #isOwnTurn(header: Uint8Array): boolean {
+  #isDueHere(header: Uint8Array): boolean {
     const { context } = this.#host;
     const leader = headOf(header, context.replicas)?.leader ?? 0;
     const before = this.#replicasBefore(leader);
     if (before === 0) return true;
     const overdue = this.#second - (expiryTimeOf(header) ?? 0);
     const started = (context.tick - this.#startedTick) / 1000;
-    return Math.min(overdue, started) >= before * TURN_SECONDS;
+    return Math.min(overdue, started) >= before * STAGGER_SECONDS;
   }
 
   /** Number of reachable replicas whose turn comes before this one's. The turns begin at the leader. */

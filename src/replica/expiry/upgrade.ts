@@ -1,7 +1,7 @@
 /**
- * Upgrades older records, whose headers do not name the deadline of the value (codec/record.ts). Only the value itself
- * contains the deadline, so each such value is read once, at a slow pace. A value with a deadline gets a new record.
- * When the walk over all keys is complete, the node stores that fact, and no later start repeats the walk.
+ * Upgrades older records, whose headers do not name the expiry time of the value (codec/record.ts). Only the value
+ * itself contains the expiry time, so each such value is read once, at a slow pace. A value with an expiry time gets a
+ * new record. When the walk over all keys is complete, the node stores that fact, and no later start repeats the walk.
  */
 import { type Key, isUserKey, nodeKey } from "../../base/key.js";
 import { CLASS_LIVE, expiryTimeOf } from "../../codec/record.js";

@@ -23,7 +23,7 @@ export interface HashRange {
   phase: Phase;
   /** The attempt for which the replica is or was last frozen. */
   attempt: number;
-  /** Values with a deadline at or before this second are dead if that attempt collects (F12). */
+  /** Values with an expiry time at or before this second are dead if that attempt collects (F12). */
   cutoff: number;
   /** Tick at which this phase began. */
   sinceTick: number;

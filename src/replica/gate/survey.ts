@@ -34,7 +34,7 @@ function visitRanges(store: Store, slots: OpenSlots, from: number, to: number, v
   }
 }
 
-/** True if the key has no entry, or if its newest one is a tombstone or has a deadline up to `cutoff` (F12). */
+/** True if the key has no entry, or if its newest one is a tombstone or has an expiry time up to `cutoff` (F12). */
 export function isDead(header: Uint8Array, cutoff: number): boolean {
   if (isPinned(header)) return false;
   return (header[0] !== CLASS_LIVE && header[0] !== CLASS_PAGE) || isPastDeadline(header, cutoff * 1000);

@@ -3,9 +3,9 @@ import type { Entry } from "../../paxos/entry.js";
 import { NO_EXPIRY } from "../../values/operation.js";
 
 export const CREATED = 1;
-/** The key has a new deadline. */
+/** The key has a new expiry time. */
 export const EXPIRY_SET = 2;
-/** The key has lost its deadline, and kept its value. */
+/** The key has lost its expiry time, and kept its value. */
 export const EXPIRY_DROPPED = 4;
 /** The new value is a structure. */
 export const STRUCTURE = 8;

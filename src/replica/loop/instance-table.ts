@@ -30,7 +30,7 @@ export interface OpenInstance extends Sleeper<OpenInstance> {
   lastToken: number;
   /** Token of the instance's last batch that was submitted separately because of a large value (D14). */
   largeToken: number;
-  /** Whether the header of the newest record on disk names the deadline of its value; null = not known yet. */
+  /** Whether the header of the newest record on disk names the expiry time of its value; null = not known yet. */
   namesExpiry: boolean | null;
   /** The last turn with a step of this instance. */
   touchedTurn: number;

@@ -62,15 +62,16 @@ export class RecordWriter {
   }
 
   /**
-   * True if record headers name deadlines. All replicas of the group must run a release that reads such headers (P34).
+   * True if record headers name expiry times. All replicas of the group must run a release that reads such headers
+   * (P34).
    */
   #writesExpiry(): boolean {
     return this.#context.level >= EXPIRY_LEVEL;
   }
 
   /**
-   * True if the newest record names its deadline on the disk. If it does not, a header update must not name the
-   * deadline either. The walk that replaces older records (expiry/upgrade.ts) would skip the key, although a header
+   * True if the newest record names its expiry time on the disk. If it does not, a header update must not name the
+   * expiry time either. The walk that replaces older records (expiry/upgrade.ts) would skip the key, although a header
    * update can be lost.
    */
   #namesExpiry(open: OpenInstance): boolean {

@@ -18,7 +18,7 @@ export interface Refusal {
   readonly message: string;
 }
 
-interface RequestGateParts {
+interface RequestsParts {
   readonly clock: Clock;
   readonly context: Context;
   readonly turns: TurnLoop;
@@ -57,9 +57,9 @@ export const CUT_OFF: Refusal = {
 const FULL: Refusal = { code: "BUSY", message: "too many requests are in flight at this node" };
 
 export class Requests {
-  readonly #parts: RequestGateParts;
+  readonly #parts: RequestsParts;
 
-  constructor(parts: RequestGateParts) {
+  constructor(parts: RequestsParts) {
     this.#parts = parts;
   }
 

@@ -21,7 +21,7 @@ interface RepairParts {
   readonly parts: ReplicaParts;
   readonly sessions: PeerSessions;
   readonly turns: TurnLoop;
-  readonly gate: Requests;
+  readonly requests: Requests;
   readonly losses: Losses;
   readonly hasImports: () => boolean;
   /** After a loss of all state: the horizons are known again (F14). */
@@ -36,7 +36,7 @@ export class Repair {
 
   constructor(parts: RepairParts) {
     this.#parts = parts;
-    const { sessions, turns, gate, losses } = parts;
+    const { sessions, turns, requests, losses } = parts;
     const { context, store, ranges, repair: options } = parts.parts;
     const { slots } = turns;
     const host = {
@@ -51,7 +51,7 @@ export class Repair {
       isReady: (peer: ReplicaId) => isReady(sessions.peer(peer)),
       fetch: (peer: ReplicaId, key: Key, position: number, recover: boolean) =>
         turns.send(peer, { type: "fetch", key, position, recover }),
-      openInstance: gate.openInstance.bind(gate),
+      openInstance: requests.openInstance.bind(requests),
       restore: turns.enqueue.bind(turns),
       drop: (key: Key) => {
         if (!slots.isOpen(key)) return;
@@ -71,7 +71,7 @@ export class Repair {
 
   /** Clients of this group wait longer than usual. */
   get hasPressure(): boolean {
-    return this.isLate && this.#parts.gate.inFlight > 0;
+    return this.isLate && this.#parts.requests.inFlight > 0;
   }
 
   /** The event loop is busy: the clients of all groups of this node wait longer than usual. */

@@ -1,6 +1,6 @@
 /**
- * The commands that set and read deadlines. A relative time becomes absolute here, once. Whether a new deadline applies
- * (NX, XX, GT, LT) is decided by the replica that proposes the key's next entry.
+ * The commands that set and read expiry times. A relative time becomes absolute here, once. Whether a new expiry time
+ * applies (NX, XX, GT, LT) is decided by the replica that proposes the key's next entry.
  */
 import type { ExpiryRule } from "../../values/operation.js";
 import type { Arguments } from "../resp/stored-arguments.js";
@@ -37,7 +37,7 @@ function ruleFrom(args: Arguments, index: number): ExpiryRule | null | ErrorPlan
   if (nx && (xx || gt || lt)) return error("ERR NX and XX, GT or LT options at the same time are not compatible");
   if (gt && lt) return error("ERR GT and LT options at the same time are not compatible");
   if (nx) return "without";
-  if (gt) return "later"; // applies only to keys with a deadline, so XX changes nothing
+  if (gt) return "later"; // applies only to keys with an expiry time, so XX changes nothing
   if (lt) return xx ? "with-sooner" : "sooner";
   return xx ? "with" : null;
 }

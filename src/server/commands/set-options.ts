@@ -48,8 +48,8 @@ export function readOptions(args: Arguments, index: number, command: "set" | "ge
 }
 
 /**
- * Reads an option about the deadline, and returns the number of arguments taken. 0: the word is no such option, or is
- * not allowed here.
+ * Reads an option about the expiry time, and returns the number of arguments taken. 0: the word is no such option, or
+ * is not allowed here.
  */
 function readTime(args: Arguments, at: number, command: "set" | "getex", options: Options): number {
   const [word, deadline] = command === "set" ? (["keepttl", "keep"] as const) : (["persist", "drop"] as const);
@@ -96,7 +96,7 @@ export function readCondition(args: Arguments, at: number): Condition | ErrorPla
   return DIGEST.test(digest) ? { kind: word === "ifdeq" ? "digest" : "other-digest", digest } : BAD_DIGEST;
 }
 
-/** The deadline at argument `index` for commands that accept only times above zero. */
+/** The expiry time at argument `index` for commands that accept only times above zero. */
 export function positiveExpiry(
   args: Arguments,
   index: number,

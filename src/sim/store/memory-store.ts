@@ -443,8 +443,8 @@ export class MemoryStore implements Store {
   iterateDue(cursor: Cursor, limit: number, second: number, visit: KeyVisitor): void {
     checkDue(limit, second);
     this.iterate(cursor, limit, (key, position, header) => {
-      const deadline = Buffer.from(header).readUInt32LE(EXPIRY_AT);
-      const isDue = header[HEADER_FORMAT_AT] === EXPIRY_FORMAT && deadline > 0 && deadline <= second;
+      const expiry = Buffer.from(header).readUInt32LE(EXPIRY_AT);
+      const isDue = header[HEADER_FORMAT_AT] === EXPIRY_FORMAT && expiry > 0 && expiry <= second;
       if (isDue && this.#disk.find(key, position)?.corrupt === false) visit(key, position, header);
     });
   }

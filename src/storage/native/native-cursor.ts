@@ -27,7 +27,7 @@ export class NativeCursor implements Cursor {
     return this.#words[LAYOUT.cursorDone >>> 2] === 1 || this.position >= this.#until;
   }
 
-  /** With `due`, visits only keys with a deadline at or before that second. */
+  /** With `due`, visits only keys with an expiry time at or before that second. */
   advance(handle: OpenHandle, limit: number, visit: KeyVisitor, due = -1): void {
     const packed = due < 0 ? handle.iterate(this.#position, limit) : handle.iterate(this.#position, limit, due);
     const scanned = Buffer.from(packed);
