@@ -122,14 +122,7 @@ export function isAbsent(entry: Entry): boolean {
   return entry.coveredFrom > entry.position;
 }
 
-export interface EntryFields {
-  readonly position: number;
-  readonly tombstone: boolean;
-  readonly version: number;
-  readonly expiryMs: number;
-  readonly leader: ReplicaId;
-  readonly coveredFrom: number;
-  readonly value: Uint8Array;
+export interface EntryFields extends Omit<Entry, "kind" | "transactions" | "bytes" | "hash"> {
   readonly kind?: Kind;
   readonly transactions?: TransactionFields;
 }

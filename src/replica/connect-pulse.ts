@@ -1,12 +1,12 @@
 /** Connects the pulse with the parts of a node whose work needs beats. */
 import type { Collection } from "./collection/collection.js";
 import type { Expiry } from "./expiry/expiry.js";
+import { Pulse, type PulseHost } from "./loop/pulse.js";
+import type { TurnLoop } from "./loop/turn.js";
 import type { RangeMoves } from "./moves/range-moves.js";
 import type { PeerSessions } from "./peers/peer-sessions.js";
 import { isAwaited, needsHeartbeat } from "./peers/peers.js";
 import type { Repair } from "./repair/repair.js";
-import { Pulse, type PulseHost } from "./loop/pulse.js";
-import type { TurnLoop } from "./loop/turn.js";
 
 interface PulseParts extends Pick<PulseHost, "clock" | "stall" | "beat"> {
   readonly node: { readonly isServing: boolean; readonly moves: RangeMoves };

@@ -6,11 +6,11 @@
  * - For any other key, this replica becomes a learner. A read makes it fetch the chosen entry from the others.
  */
 import { isReplicated, type Key } from "../base/key.js";
+import { IGNORE_REPLIES, type ReplySink } from "../values/keys.js";
 import type { TurnLoop } from "./loop/turn.js";
 import type { ReplicaParts } from "./parts.js";
 import { IDENTITY_KEYS } from "./peers/identity-record.js";
 import type { Losses } from "./peers/losses.js";
-import { IGNORE_REPLIES, type ReplySink } from "../values/keys.js";
 
 interface DamageHost {
   readonly parts: ReplicaParts;

@@ -10,13 +10,13 @@ import type { Context } from "../paxos/context.js";
 import type { Entry } from "../paxos/entry.js";
 import { resultAt } from "../storage/loaded-key.js";
 import { DIGEST_BUCKETS, type LoadedKey, type Store } from "../storage/store.js";
-import type { HashRanges } from "./gate/ranges.js";
-import { type KeysInMemory, stillOnPage } from "./loop/keys-in-memory.js";
 import type { OpenSlots } from "./gate/open-slots.js";
+import type { HashRanges } from "./gate/ranges.js";
 import { rangeOfBucket } from "./gate/survey.js";
+import { indexedKeys, mostIndexed } from "./key-scan.js";
+import { type KeysInMemory, stillOnPage } from "./loop/keys-in-memory.js";
 import { digestBytes } from "./repair/answers.js";
 import type { NodeStats } from "./stats/statistics.js";
-import { indexedKeys, mostIndexed } from "./key-scan.js";
 
 /** Limits of a page, so that clients wait only a millisecond or two. A single larger value is a page of its own. */
 const PAGE_BYTES = 256 << 10;

@@ -2,12 +2,12 @@
  * Queries every replica for its state of one key, for operators (PLOG). No key instance takes part, because nothing is
  * decided with the answers.
  */
+import type { Clock } from "../base/clock.js";
 import type { Key } from "../base/key.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import { NO_BALLOT } from "../paxos/ballot.js";
 import type { Context } from "../paxos/context.js";
 import type { Message, StateReplyMessage } from "../paxos/message.js";
-import type { Clock } from "../base/clock.js";
 import type { TurnLoop } from "./loop/turn.js";
 import type { Identity } from "./peers/identity.js";
 import type { PLogView } from "./service.js";

@@ -1,6 +1,10 @@
 /** Starts a replica on an open store: the identity with a new incarnation (P29), the transport, and the node. */
+import type { Clock } from "../base/clock.js";
 import type { Key } from "../base/key.js";
 import type { Random } from "../base/random.js";
+import type { ClusterMapCache } from "../map/cluster-map-cache.js";
+import type { Reachability } from "../mesh/reachability.js";
+import type { Relay } from "../mesh/relay.js";
 import type { PeerAddress } from "../net/options.js";
 import type { Transport } from "../net/transport.js";
 import type { ReplicaId } from "../paxos/ballot.js";
@@ -8,8 +12,14 @@ import type { Context } from "../paxos/context.js";
 import { HandoffLog } from "../paxos/handoffs.js";
 import type { StoreOpenError } from "../storage/errors.js";
 import type { Store, StoreFacts, StoreSink, StoreStatus } from "../storage/store.js";
-import type { Clock } from "../base/clock.js";
+import { REPLACED } from "./change-members.js";
 import { ClusterTime } from "./common/cluster-time.js";
+import { NodeError } from "./common/node-error.js";
+import { type CollectionOptions, DEFAULT_COLLECTION, DEFAULT_REPAIR, type RepairOptions } from "./common/options.js";
+import { HashRanges } from "./gate/ranges.js";
+import { SlotNotes } from "./gate/slot-notes.js";
+import type { MoveParts } from "./moves/parts.js";
+import type { NodeEvents } from "./parts.js";
 import {
   firstIdentity,
   type Identity,
@@ -20,18 +30,8 @@ import {
   recordLostPlaces,
   storedMembers,
 } from "./peers/identity.js";
-import { HashRanges } from "./gate/ranges.js";
-import { type CollectionOptions, DEFAULT_COLLECTION, DEFAULT_REPAIR, type RepairOptions } from "./common/options.js";
-import { REPLACED } from "./change-members.js";
-import { type FoundIdentity, readIdentity } from "./peers/read-identity.js";
-import type { ClusterMapCache } from "../map/cluster-map-cache.js";
-import { NodeError } from "./common/node-error.js";
-import type { Reachability } from "../mesh/reachability.js";
-import type { Relay } from "../mesh/relay.js";
-import type { MoveParts } from "./moves/parts.js";
-import { SlotNotes } from "./gate/slot-notes.js";
-import type { NodeEvents } from "./parts.js";
 import { CUT_OFF_TICKS } from "./peers/majority.js";
+import { type FoundIdentity, readIdentity } from "./peers/read-identity.js";
 import { Replica } from "./replica.js";
 
 /** Age of an undecided position at which a replica recovers it (P27, level 2). */
@@ -123,9 +123,7 @@ export function startReplica(
   opened: OnReplica,
 ): void {
   const giveUp = (error: NodeError): void => {
-    store.close(() => {
-      opened(error, null);
-    });
+    store.close(() => opened(error, null));
   };
   findIdentity(store, relay, clock, (found, hasKeys) => {
     const members = membersOf(options, found);
@@ -173,10 +171,7 @@ export function startReplica(
     relay.target = node;
     node.start((problem) => {
       if (problem === null) opened(null, { node, store, facts: store.facts });
-      else
-        node.close(() => {
-          opened(problem, null);
-        });
+      else node.close(() => opened(problem, null));
     });
   });
 }

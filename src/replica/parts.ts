@@ -1,20 +1,20 @@
 /**
  * The opened parts that a Replica is built from, and the events that it reports. open-replica.ts opens the parts.
  */
-import type { Hello, Transport } from "../net/transport.js";
-import { PROTOCOL_VERSION } from "../base/levels.js";
-import type { Context } from "../paxos/context.js";
-import type { Store } from "../storage/store.js";
 import type { Clock } from "../base/clock.js";
-import type { ClusterTime } from "./common/cluster-time.js";
-import type { Identity } from "./peers/identity.js";
+import { PROTOCOL_VERSION } from "../base/levels.js";
 import type { ClusterMapCache } from "../map/cluster-map-cache.js";
 import type { Reachability } from "../mesh/reachability.js";
-import type { HashRanges } from "./gate/ranges.js";
-import type { CollectionOptions, RepairOptions } from "./common/options.js";
 import type { Relay } from "../mesh/relay.js";
-import type { SlotNotes } from "./gate/slot-notes.js";
+import type { Hello, Transport } from "../net/transport.js";
+import type { Context } from "../paxos/context.js";
+import type { Store } from "../storage/store.js";
+import type { ClusterTime } from "./common/cluster-time.js";
 import type { NodeError } from "./common/node-error.js";
+import type { CollectionOptions, RepairOptions } from "./common/options.js";
+import type { HashRanges } from "./gate/ranges.js";
+import type { SlotNotes } from "./gate/slot-notes.js";
+import type { Identity } from "./peers/identity.js";
 
 export interface NodeEvents {
   /** The node votes from now on, after its bootstrap. */

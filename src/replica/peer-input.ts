@@ -2,19 +2,19 @@
  * Receives everything from the peers. It decodes their frames and passes each message to the part of the node that
  * handles it, if this node may act on it.
  */
+import type { Clock } from "../base/clock.js";
 import { type FrameVisitor, readFrame } from "../codec/frame.js";
 import type { Hello, Transport, TransportSink } from "../net/transport.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import type { Context } from "../paxos/context.js";
 import type { Message } from "../paxos/message.js";
-import type { Clock } from "../base/clock.js";
 import type { Collection } from "./collection/collection.js";
+import type { Counters } from "./common/counters.js";
 import type { Inspections } from "./inspect.js";
 import type { Pulse } from "./loop/pulse.js";
 import type { TurnLoop } from "./loop/turn.js";
-import type { Repair } from "./repair/repair.js";
-import type { Counters } from "./common/counters.js";
 import type { PeerSessions } from "./peers/peer-sessions.js";
+import type { Repair } from "./repair/repair.js";
 
 interface PeerInputHost {
   readonly context: Context;
@@ -76,24 +76,16 @@ export class PeerInput implements TransportSink {
   #visitorFor(peer: ReplicaId): FrameVisitor {
     const { sessions, repair, collection, transport } = this.#host;
     return {
-      onWatermark: (watermark) => {
-        sessions.onWatermark(peer, watermark);
-      },
-      onMessage: (message) => {
-        this.#onMessage(peer, message);
-      },
-      onControl: (message) => {
-        sessions.onControl(peer, message);
-      },
+      onWatermark: (watermark) => sessions.onWatermark(peer, watermark),
+      onMessage: (message) => this.#onMessage(peer, message),
+      onControl: (message) => sessions.onControl(peer, message),
       onAntiEntropy: (message) => {
         if (this.#mayAnswer(peer)) repair.onMessage(peer, message);
       },
       onCollection: (message) => {
         if (this.#mayAnswer(peer)) collection.onMessage(peer, message);
       },
-      onBad: (reason) => {
-        transport.disconnect(peer, `unreadable frame: ${reason}`);
-      },
+      onBad: (reason) => transport.disconnect(peer, `unreadable frame: ${reason}`),
     };
   }
 

@@ -4,41 +4,41 @@
  * a ReplicaService.
  */
 import type { Key } from "../base/key.js";
-import type { RelayMessage } from "../codec/control.js";
 import { NEWEST_LEVEL } from "../base/levels.js";
+import { Once } from "../base/once.js";
+import type { RelayMessage } from "../codec/control.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import type { Context } from "../paxos/context.js";
-import type { AnyOperation } from "../values/operation.js";
 import type { StoreSink, StoreStatus } from "../storage/store.js";
+import type { ChangeListener, ReplySink } from "../values/keys.js";
+import type { AnyOperation } from "../values/operation.js";
+import { followMap, REPLACED } from "./change-members.js";
+import type { Collection } from "./collection/collection.js";
+import { connectCollection } from "./collection/connect.js";
+import { Counters } from "./common/counters.js";
+import { NodeError } from "./common/node-error.js";
+import { connectPulse } from "./connect-pulse.js";
 import { repairDamaged } from "./damaged-records.js";
 import { Expiry } from "./expiry/expiry.js";
 import { GroupKeys } from "./group-keys.js";
-import { Requests, type NodeState, type Refusal, refusalOf } from "./loop/requests.js";
-import { ClientTable } from "./loop/client-table.js";
-import type { MoveParts } from "./moves/parts.js";
-import { IdentityRecord } from "./peers/identity-record.js";
-import type { Collection } from "./collection/collection.js";
-import { connectCollection } from "./collection/connect.js";
 import { Inspections } from "./inspect.js";
 import { countBySlot, countLiveKeys, scanLiveKeys } from "./key-scan.js";
+import { ClientTable } from "./loop/client-table.js";
 import { EventLoopStall } from "./loop/event-loop-stall.js";
-import { connectPulse } from "./connect-pulse.js";
 import { LATE_TICKS, type Pulse } from "./loop/pulse.js";
-import { followMap, REPLACED } from "./change-members.js";
-import { PeerSessions } from "./peers/peer-sessions.js";
-import { Losses } from "./peers/losses.js";
+import { Requests, type NodeState, type Refusal, refusalOf } from "./loop/requests.js";
+import { TurnLoop } from "./loop/turn.js";
+import type { MoveParts } from "./moves/parts.js";
 import { RangeMoves } from "./moves/range-moves.js";
-import { Once } from "../base/once.js";
-import { NodeError } from "./common/node-error.js";
-import { PeerInput } from "./peer-input.js";
-import { Repair } from "./repair/repair.js";
 import { helloOf, type ReplicaParts } from "./parts.js";
+import { PeerInput } from "./peer-input.js";
+import { IdentityRecord } from "./peers/identity-record.js";
+import { Losses } from "./peers/losses.js";
+import { PeerSessions } from "./peers/peer-sessions.js";
+import type { PassFindings } from "./repair/findings.js";
+import { Repair } from "./repair/repair.js";
 import type { GroupStats, NodeAdmin, NodeStats, Now, PLogView, ReplicaService } from "./service.js";
 import { readStatistics } from "./stats/statistics.js";
-import type { ChangeListener, ReplySink } from "../values/keys.js";
-import { Counters } from "./common/counters.js";
-import type { PassFindings } from "./repair/findings.js";
-import { TurnLoop } from "./loop/turn.js";
 
 /** Interval for reading the flush time from the store, and for judging the clocks. */
 const SAMPLE_TICKS = 128;
@@ -88,7 +88,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     this.#requests = new Requests({ majority, clock, context, turns, clients, counters, requestTicks, stall });
     this.#repair = this.#newRepair();
     this.#collection = this.#newCollection();
-    this.#expiry = new Expiry({ context, store, clients, counters, requestTicks, turns });
+    this.#expiry = new Expiry({ context, store, clients, counters, requests: this.#requests, turns });
     this.#inspections = new Inspections(context, clock, identity);
     const [save, leave] = [this.#saveIdentity.bind(this), this.#leave.bind(this)];
     followMap({ parts, sessions: this.#sessions, isOver: () => this.#isOver(), save, leave });
@@ -124,11 +124,8 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
       expiredValues: () => this.#expiry.waiting,
       isRestoring: () => this.#repair.stats.restoring,
       isServing: () => this.isServing,
-      read: this.read.bind(this),
-      write: this.write.bind(this),
-      onHorizons: () => {
-        this.#repair.antiEntropy.restoreLearners();
-      },
+      keys: this,
+      onHorizons: () => this.#repair.antiEntropy.restoreLearners(),
       onAlarm: this.#alarm.bind(this),
     });
   }
@@ -161,9 +158,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
       reachability,
       map,
       relay,
-      onBadMap: (nodeId) => {
-        this.#alarm(`${nodeId} sent an unreadable cluster map, which is ignored`);
-      },
+      onBadMap: (nodeId) => this.#alarm(`${nodeId} sent an unreadable cluster map, which is ignored`),
       clock,
       time,
       context,
@@ -178,15 +173,9 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
       watermark: () => store.watermark(),
       flushUs: () => (context.mayVote ? Math.round(this.#flushUs) : 0),
       saveIdentity: this.#saveIdentity.bind(this),
-      onReadiness: () => {
-        this.#judge();
-      },
-      onBootstrapped: () => {
-        this.#beginServing();
-      },
-      onPeerLoss: (replica) => {
-        this.#turns.fencePeer(replica);
-      },
+      onReadiness: () => this.#judge(),
+      onBootstrapped: () => this.#beginServing(),
+      onPeerLoss: (replica) => this.#turns.fencePeer(replica),
       onLostState: (reason) => {
         this.#onLostState(reason);
         if (identity.bootstrapped) this.#parts.events.onOldCopy?.(reason);
@@ -200,12 +189,8 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
           this.#beginServing();
         });
       },
-      onFence: () => {
-        this.#repair.antiEntropy.restoreLearners();
-      },
-      onFatal: (error) => {
-        this.#fail(error);
-      },
+      onFence: () => this.#repair.antiEntropy.restoreLearners(),
+      onFatal: (error) => this.#fail(error),
     });
   }
 
@@ -222,18 +207,12 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
       counters: this.#counters,
       stall: this.#stall,
       sessions: this.#sessions,
-      onInput: (tick) => {
-        this.#pulse.onInput(tick);
-      },
+      onInput: (tick) => this.#pulse.onInput(tick),
       onOwnReply: (message) => this.#inspections.onReply(context.self, message),
-      onAlarm: (key, text) => {
-        this.#alarm(`${JSON.stringify(key.slice(1))}: ${text}`);
-      },
+      onAlarm: (key, text) => this.#alarm(`${JSON.stringify(key.slice(1))}: ${text}`),
       onDamaged: this.#losses.markDamaged.bind(this.#losses),
       flushUs: () => this.#flushUs,
-      onBatchFailed: (status) => {
-        this.#storeFailed(`a batch could not be written (${status})`);
-      },
+      onBatchFailed: (status) => this.#storeFailed(`a batch could not be written (${status})`),
     });
   }
 
@@ -270,9 +249,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
   /** May be called repeatedly and in every state. */
   close(done: () => void): void {
     this.#stop("closed", "the node is closing");
-    this.#leaving.run(() => {
-      this.#parts.store.close(done);
-    });
+    this.#leaving.run(() => this.#parts.store.close(done));
   }
 
   write(key: Key, operation: AnyOperation, sink: ReplySink, tag: number): void {

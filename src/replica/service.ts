@@ -3,11 +3,11 @@
  * tag; the public API wraps them in promises.
  */
 import type { Key } from "../base/key.js";
+import type { Ballot, ReplicaId } from "../paxos/ballot.js";
 import type { ChangeListener, Keys } from "../values/keys.js";
 import type { Now } from "./common/cluster-time.js";
 import type { GroupKeys } from "./group-keys.js";
 import type { PassFindings } from "./repair/findings.js";
-import type { Ballot, ReplicaId } from "../paxos/ballot.js";
 import type { NodeStats } from "./stats/statistics.js";
 
 export type { NodeStats, Now };

@@ -7,15 +7,15 @@ import { COLLECTION_LEVEL } from "../../base/levels.js";
 import type { CollectionMessage } from "../../codec/collection.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { StoreStatus } from "../../storage/store.js";
+import type { CollectionOptions } from "../common/options.js";
+import type { HashRanges } from "../gate/ranges.js";
+import type { CollectionStats } from "./collection-stats.js";
 import { Collector, type AttemptResult, cutoffAt } from "./collector.js";
 import type { CollectionHost } from "./host.js";
 import { Participant } from "./participant.js";
-import type { HashRanges } from "../gate/ranges.js";
 import { describeFailure, describeObstacle } from "./problems.js";
-import { HorizonRestore } from "./restore.js";
 import { HeldRegisters, Registers } from "./registers.js";
-import type { CollectionStats } from "./collection-stats.js";
-import type { CollectionOptions } from "../common/options.js";
+import { HorizonRestore } from "./restore.js";
 import { type Pace, paceOf, countDead, Schedule } from "./schedule.js";
 
 /**

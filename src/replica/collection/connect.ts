@@ -1,32 +1,25 @@
 /** Connects the collection of dead keys with the parts of the node that it needs. */
-import type { Key } from "../../base/key.js";
 import { COLLECTION_LEVEL } from "../../base/levels.js";
 import type { CollectionMessage } from "../../codec/collection.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
-import type { Operation } from "../../values/operation.js";
-import type { TurnLoop } from "../loop/turn.js";
 import type { ReplicaParts } from "../parts.js";
 import type { Losses } from "../peers/losses.js";
 import type { PeerSessions } from "../peers/peer-sessions.js";
 import { isReady } from "../peers/peers.js";
-import type { ReplySink } from "../../values/keys.js";
 import { Collection } from "./collection.js";
+import type { CollectionHost } from "./host.js";
 
-export interface ConnectedParts {
+export interface ConnectedParts
+  extends Pick<
+    CollectionHost,
+    "turns" | "keys" | "acceptsLoss" | "mustYield" | "expiredValues" | "onHorizons" | "onAlarm"
+  > {
   readonly parts: ReplicaParts;
-  readonly turns: TurnLoop;
   readonly sessions: PeerSessions;
   readonly losses: Losses;
   /** True if this replica may have no vote for some keys (P31). */
   readonly isRestoring: () => boolean;
   readonly isServing: () => boolean;
-  readonly acceptsLoss: () => boolean;
-  readonly mustYield: () => boolean;
-  readonly expiredValues: () => number;
-  readonly read: (key: Key, sink: ReplySink, tag: number) => void;
-  readonly write: (key: Key, operation: Operation, sink: ReplySink, tag: number) => void;
-  readonly onHorizons: () => void;
-  readonly onAlarm: (text: string) => void;
 }
 
 export function connectCollection(connected: ConnectedParts): Collection {
@@ -37,10 +30,10 @@ export function connectCollection(connected: ConnectedParts): Collection {
   const isAware = (peer: ReplicaId): boolean => sessions.peer(peer).version >= COLLECTION_LEVEL;
   const collection: Collection = new Collection(
     {
+      ...connected,
       context,
       store,
       slots: turns.slots,
-      turns,
       after: (ticks, run) => {
         clock.after(ticks, () => {
           if (isServing()) run();
@@ -54,11 +47,6 @@ export function connectCollection(connected: ConnectedParts): Collection {
             if (isServing()) collection.onMessage(to, message);
           });
       },
-      acceptsLoss: connected.acceptsLoss,
-      mustYield: connected.mustYield,
-      expiredValues: connected.expiredValues,
-      read: (key, sink) => connected.read(key, sink, 0),
-      write: (key, operation, sink) => connected.write(key, operation, sink, 0),
       hasLoss: () =>
         context.lossOpen ||
         !context.mayVote ||
@@ -74,8 +62,6 @@ export function connectCollection(connected: ConnectedParts): Collection {
       },
       nameOf: (replica) => identity.nodeIds[replica] ?? "",
       isFenced: () => losses.isFenced,
-      onHorizons: connected.onHorizons,
-      onAlarm: connected.onAlarm,
     },
     ranges,
     options,

@@ -1,12 +1,10 @@
 /** What the collection of dead keys needs of its node. */
-import type { Key } from "../../base/key.js";
 import type { CollectionMessage } from "../../codec/collection.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
-import type { Operation } from "../../values/operation.js";
 import type { Store } from "../../storage/store.js";
+import type { Keys } from "../../values/keys.js";
 import type { OpenSlots } from "../gate/open-slots.js";
-import type { ReplySink } from "../../values/keys.js";
 import type { TurnLoop } from "../loop/turn.js";
 
 export interface CollectionHost {
@@ -17,8 +15,7 @@ export interface CollectionHost {
   /** Calls `run` after this many ticks, unless the node has ended. */
   after(ticks: number, run: () => void): void;
   send(to: ReplicaId, message: CollectionMessage): void;
-  read(key: Key, sink: ReplySink): void;
-  write(key: Key, operation: Operation, sink: ReplySink): void;
+  readonly keys: Keys;
   /** True if this replica may lack state, or has no vote (F4, F14). */
   hasLoss(): boolean;
   /** The newest loss number of `replica` that this replica has bound. */

@@ -10,10 +10,10 @@ import type { HeldState } from "../../codec/key-records.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { absentEntry } from "../../paxos/entry.js";
 import { type HashRange, setHorizon } from "../gate/hash-range.js";
-import type { CollectionHost } from "./host.js";
 import type { HashRanges } from "../gate/ranges.js";
-import type { Registers } from "./registers.js";
 import { type Findings, type HeldEntry, isDead, newestOf, survey, visitRange } from "../gate/survey.js";
+import type { CollectionHost } from "./host.js";
+import type { Registers } from "./registers.js";
 
 /** New writes wait this long for a freeze (F3). */
 export const HOLD_TICKS = 20;

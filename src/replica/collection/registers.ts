@@ -4,8 +4,9 @@
  */
 import { clusterKey, type Key } from "../../base/key.js";
 import { decodeRegister, encodeRegister, HASH_RANGES, type RegisterValue } from "../../codec/collection.js";
-import { NO_EXPIRY } from "../../values/operation.js";
 import type { Store } from "../../storage/store.js";
+import { IGNORE_REPLIES } from "../../values/keys.js";
+import { NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../../values/operation.js";
 import type { CollectionHost } from "./host.js";
 
 /** A register as it was read. `version` is 0 if it was never written. */
@@ -22,18 +23,16 @@ export class Registers {
 
   /** Calls `done` once, with null if no majority answered in time. */
   read(range: number, done: (state: RegisterState | null) => void): void {
-    this.#host.read(registerKey(range), {
-      onWrite: () => undefined,
-      onRead: (_tag, outcome) => {
-        if (outcome.status !== "ok") done(null);
-        else if (!outcome.found) done({ attempt: 0, horizon: 0, version: 0 });
-        else {
-          const value = decodeRegister(outcome.value);
-          if (value === null) this.#host.onAlarm(`the register of hash range ${String(range)} is unreadable`);
-          done(value === null ? null : { ...value, version: outcome.version });
-        }
-      },
-    });
+    const onRead = (_tag: number, outcome: ReadOutcome): void => {
+      if (outcome.status !== "ok") done(null);
+      else if (!outcome.found) done({ attempt: 0, horizon: 0, version: 0 });
+      else {
+        const value = decodeRegister(outcome.value);
+        if (value === null) this.#host.onAlarm(`the register of hash range ${String(range)} is unreadable`);
+        done(value === null ? null : { ...value, version: outcome.version });
+      }
+    };
+    this.#host.keys.read(registerKey(range), { ...IGNORE_REPLIES, onRead }, 0);
   }
 
   /**
@@ -48,10 +47,8 @@ export class Registers {
       condition: { kind: "version", version },
       returnOld: false,
     } as const;
-    this.#host.write(registerKey(range), operation, {
-      onRead: () => undefined,
-      onWrite: (_tag, { status }) => done(status === "ok"),
-    });
+    const onWrite = (_tag: number, { status }: WriteOutcome): void => done(status === "ok");
+    this.#host.keys.write(registerKey(range), operation, { ...IGNORE_REPLIES, onWrite }, 0);
   }
 }
 

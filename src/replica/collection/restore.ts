@@ -12,11 +12,11 @@ import { heldState } from "../../codec/key-records.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { RestoreInput } from "../../paxos/restore.js";
 import { loadKey, newestRecord } from "../../storage/loaded-key.js";
-import { compare, type OwnState, type PeerState } from "../repair/compare.js";
 import { setHorizon } from "../gate/hash-range.js";
+import type { HashRanges } from "../gate/ranges.js";
+import { compare, type OwnState, type PeerState } from "../repair/compare.js";
 import type { CollectionHost } from "./host.js";
 import type { Participant } from "./participant.js";
-import type { HashRanges } from "../gate/ranges.js";
 import { registerKey } from "./registers.js";
 
 /** Pause between two queries while a horizon or an outcome is missing. */

@@ -165,17 +165,9 @@ export class Expiry implements ReplySink {
   }
 
   #expire(key: Key): void {
-    const { context, clients, requestTicks } = this.#host;
-    if (clients.isFull) return;
+    if (this.#host.clients.isFull) return;
     this.#inFlight++;
-    context.lastRequest++;
-    this.#host.turns.enqueue(key, {
-      type: "write",
-      client: clients.add(this, 0, false),
-      request: { replica: context.self, incarnation: context.incarnation, counter: context.lastRequest },
-      operation: { kind: "expire-due" },
-      deadlineTick: context.tick + requestTicks,
-    });
+    this.#host.requests.expire(key, this, 0);
   }
 
   onWrite(): void {

@@ -4,14 +4,14 @@
  * new record. When the walk over all keys is complete, the node stores that fact, and no later start repeats the walk.
  */
 import { type Key, isUserKey, nodeKey } from "../../base/key.js";
-import { CLASS_LIVE, expiryTimeOf } from "../../codec/record.js";
 import { EXPIRY_LEVEL } from "../../base/levels.js";
+import { CLASS_LIVE, expiryTimeOf } from "../../codec/record.js";
 import { loadKey } from "../../storage/loaded-key.js";
-import type { WriteOutcome } from "../../values/operation.js";
 import type { Cursor } from "../../storage/store.js";
+import type { ReplySink } from "../../values/keys.js";
+import type { WriteOutcome } from "../../values/operation.js";
 import { putMark } from "../common/local-records.js";
 import { Pace } from "../common/pace.js";
-import type { ReplySink } from "../../values/keys.js";
 import type { ExpiryHost } from "./host.js";
 
 const DONE_KEY = nodeKey("deadlines");
@@ -83,7 +83,7 @@ export class ExpiryUpgrade implements ReplySink {
   }
 
   #ask(): void {
-    const { context, clients, requestTicks } = this.#host;
+    const { context, clients, requests } = this.#host;
     while (this.#asked.size < MAX_IN_FLIGHT && this.#pace.mayTake && !clients.isFull) {
       const isRetry = (this.#later[0]?.atTick ?? Number.MAX_SAFE_INTEGER) <= context.tick;
       const key = isRetry ? this.#later.shift()?.key : this.#keys.pop();
@@ -93,14 +93,7 @@ export class ExpiryUpgrade implements ReplySink {
       for (const { valueBytes } of slot.slice(0, slots)) this.#pace.takeBytes(valueBytes);
       this.#lastTag++;
       this.#asked.set(this.#lastTag, key);
-      context.lastRequest++;
-      this.#host.turns.enqueue(key, {
-        type: "write",
-        client: clients.add(this, this.#lastTag, false),
-        request: { replica: context.self, incarnation: context.incarnation, counter: context.lastRequest },
-        operation: { kind: "expire-due" },
-        deadlineTick: context.tick + requestTicks,
-      });
+      requests.expire(key, this, this.#lastTag);
     }
   }
 

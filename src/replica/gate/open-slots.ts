@@ -1,6 +1,6 @@
 /** The slots in which this replica takes part. While slots have never moved, `isOn` is false and all are open. */
-import { hashBytes } from "../../base/hash.js";
 import { SLOTS, slotOfName } from "../../base/hash-slot.js";
+import { hashBytes } from "../../base/hash.js";
 import { isDataKey, type Key } from "../../base/key.js";
 import type { SlotInterval, SlotMap } from "../../map/slot-map.js";
 import { ELSEWHERE, HOLDS, OPEN, type OwnSlots, SlotStates } from "./slot-states.js";

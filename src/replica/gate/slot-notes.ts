@@ -5,10 +5,10 @@
 import { SLOTS } from "../../base/hash-slot.js";
 import { type Key, nodeKey } from "../../base/key.js";
 import type { SlotHorizon, SlotInterval, SlotMap } from "../../map/slot-map.js";
-import { LocalRecords } from "../common/local-records.js";
-import type { FrozenSlots, OwnSlots } from "./slot-states.js";
 import { absentEntry, type Entry } from "../../paxos/entry.js";
 import type { Store } from "../../storage/store.js";
+import { LocalRecords } from "../common/local-records.js";
+import type { FrozenSlots, OwnSlots } from "./slot-states.js";
 
 const FROZEN_KEY = nodeKey("frozen-slots");
 const IMPORTED_PREFIX = nodeKey("imported-slots-");

@@ -5,8 +5,8 @@ import { HASH_RANGES, type CollectionRefusal } from "../../codec/collection.js";
 import { type HeldState, heldState, type LoadContext } from "../../codec/key-records.js";
 import { CLASS_LIVE, CLASS_PAGE, isPastDeadline, isPinned } from "../../codec/record.js";
 import { DIGEST_BUCKETS, type KeyVisitor, type LoadedKey, type Store } from "../../storage/store.js";
-import type { OpenSlots } from "./open-slots.js";
 import type { HashRange } from "./hash-range.js";
+import type { OpenSlots } from "./open-slots.js";
 
 const BUCKETS_PER_RANGE = DIGEST_BUCKETS / HASH_RANGES;
 const KEYS_PER_STEP = 1024;

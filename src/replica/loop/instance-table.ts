@@ -2,9 +2,9 @@
  * The key instances in memory, with what the turn loop stores beside each. An instance exists only while something
  * about its key is in flight.
  */
-import type { Sleeper } from "../../base/timing-wheel.js";
 import { slotOfName } from "../../base/hash-slot.js";
 import { isDataKey, type Key } from "../../base/key.js";
+import type { Sleeper } from "../../base/timing-wheel.js";
 import { TransientMap } from "../../base/transient-map.js";
 import { HASH_RANGES } from "../../codec/collection.js";
 import type { SlotInterval } from "../../map/slot-map.js";

@@ -4,13 +4,13 @@
  */
 import type { Key } from "../../base/key.js";
 import { type LoadOutcome, loadPLog, stateOf } from "../../codec/key-records.js";
-import type { LoadedKey, Store, StoreStatus } from "../../storage/store.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
 import type { Entry } from "../../paxos/entry.js";
 import { type KeyInstance, newKeyInstance } from "../../paxos/key-instance.js";
 import type { StateQueryMessage, StateReplyMessage } from "../../paxos/message.js";
 import type { Input } from "../../paxos/step.js";
+import type { LoadedKey, Store, StoreStatus } from "../../storage/store.js";
 import { rangeOfBucket } from "../gate/survey.js";
 import { isInPart, type KeyPart } from "./instance-table.js";
 

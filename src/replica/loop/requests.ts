@@ -2,14 +2,14 @@
  * The entry point for client requests. Each request gets a deadline, or is refused at once. Each is answered exactly
  * once, and never during the call that brought it.
  */
+import type { Clock } from "../../base/clock.js";
 import { isDataKey, type Key } from "../../base/key.js";
 import type { Context } from "../../paxos/context.js";
-import type { AnyOperation, ReadOutcome, RefuseCode, WriteOutcome } from "../../values/operation.js";
-import type { ClientTable } from "./client-table.js";
-import type { Clock } from "../../base/clock.js";
-import type { EventLoopStall } from "./event-loop-stall.js";
 import { IGNORE_REPLIES, type ReplySink } from "../../values/keys.js";
+import type { AnyOperation, ReadOutcome, RefuseCode, WriteOutcome } from "../../values/operation.js";
 import type { Counters } from "../common/counters.js";
+import type { ClientTable } from "./client-table.js";
+import type { EventLoopStall } from "./event-loop-stall.js";
 import type { TurnLoop } from "./turn.js";
 
 /** Why the node refuses requests. */
@@ -64,7 +64,7 @@ export class Requests {
   }
 
   write(key: Key, operation: AnyOperation, sink: ReplySink, tag: number, closed: Refusal | null): void {
-    const { clock, context, turns, clients, counters, stall, requestTicks } = this.#parts;
+    const { clock, turns, clients, counters, stall, requestTicks } = this.#parts;
     counters.writes++;
     const tick = clock.tick();
     const ageTicks = stall.at(tick);
@@ -74,14 +74,19 @@ export class Requests {
       turns.afterTurn(() => sink.onWrite(tag, outcome));
       return;
     }
-    context.lastRequest++;
-    turns.enqueue(key, {
-      type: "write",
-      client: clients.add(sink, tag, true),
-      request: { replica: context.self, incarnation: context.incarnation, counter: context.lastRequest },
-      operation,
-      deadlineTick: tick + requestTicks - ageTicks,
-    });
+    this.#enqueueWrite(key, operation, clients.add(sink, tag, true), tick + requestTicks - ageTicks);
+  }
+
+  /** Proposes the tombstone of the key's value, if that has expired (P25). The table of clients must not be full. */
+  expire(key: Key, sink: ReplySink, tag: number): void {
+    const { context, clients, requestTicks } = this.#parts;
+    this.#enqueueWrite(key, { kind: "expire-due" }, clients.add(sink, tag, false), context.tick + requestTicks);
+  }
+
+  #enqueueWrite(key: Key, operation: AnyOperation, client: number, deadlineTick: number): void {
+    const { context, turns } = this.#parts;
+    const request = { replica: context.self, incarnation: context.incarnation, counter: ++context.lastRequest };
+    turns.enqueue(key, { type: "write", client, request, operation, deadlineTick });
   }
 
   read(key: Key, sink: ReplySink, tag: number, closed: Refusal | null, how: "past" | "strong"): void {

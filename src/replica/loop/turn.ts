@@ -4,41 +4,41 @@
  * durable (P2). A batch that nobody waits for can stay open for some more turns (batch-delay.ts). This file does not
  * deal with handshakes or client protocols.
  */
+import type { Clock, TimerHandle } from "../../base/clock.js";
 import { isUserKey, type Key } from "../../base/key.js";
 import { TimingWheel } from "../../base/timing-wheel.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
 import { Effects, SAME_WAKE } from "../../paxos/effects.js";
-import { forgetVotes } from "../../paxos/fence.js";
 import type { Entry } from "../../paxos/entry.js";
 import { hasExpired } from "../../paxos/expiry.js";
+import { forgetVotes } from "../../paxos/fence.js";
 import { isIdle, type KeyInstance } from "../../paxos/key-instance.js";
 import type { Message, StateReplyMessage } from "../../paxos/message.js";
 import { type Input, step } from "../../paxos/step.js";
 import type { LoadedKey, Store } from "../../storage/store.js";
+import type { ChangeListener } from "../../values/keys.js";
+import { isPinning } from "../../values/transaction-fields.js";
+import type { ClusterTime } from "../common/cluster-time.js";
+import type { Counters } from "../common/counters.js";
 import { Gate } from "../gate/gate.js";
+import { OpenSlots } from "../gate/open-slots.js";
 import type { HashRanges } from "../gate/ranges.js";
+import type { SlotNotes } from "../gate/slot-notes.js";
 import { rangeOfBucket } from "../gate/survey.js";
+import { NOTICE_DELAY_TICKS } from "../peers/outbox.js";
+import type { PeerSessions } from "../peers/peer-sessions.js";
 import { BatchDelay, type BatchDelayHost } from "./batch-delay.js";
 import { inCallOrder } from "./call-order.js";
+import { changeDetails } from "./change-details.js";
 import type { ClientTable } from "./client-table.js";
-import type { Clock, TimerHandle } from "../../base/clock.js";
-import type { ClusterTime } from "../common/cluster-time.js";
-import { HeldMessages } from "./held-messages.js";
 import type { EventLoopStall } from "./event-loop-stall.js";
+import { HeldMessages } from "./held-messages.js";
 import { type OpenInstance, InstanceTable, isForCurrentInstance } from "./instance-table.js";
 import { type KeysInMemory, keysInMemory } from "./keys-in-memory.js";
 import { removeMessagesFrom, Loader } from "./loader.js";
-import { NOTICE_DELAY_TICKS } from "../peers/outbox.js";
 import { Pauses } from "./pauses.js";
 import { RecordWriter } from "./record-writer.js";
-import { OpenSlots } from "../gate/open-slots.js";
-import type { SlotNotes } from "../gate/slot-notes.js";
-import type { PeerSessions } from "../peers/peer-sessions.js";
-import { changeDetails } from "./change-details.js";
-import type { ChangeListener } from "../../values/keys.js";
-import type { Counters } from "../common/counters.js";
-import { isPinning } from "../../values/transaction-fields.js";
 
 /** Bound for rounds of messages from this replica to itself within one turn. The rest follows in the next turn. */
 const MAX_ROUNDS = 16;

@@ -1,12 +1,12 @@
 /** Reads what this replica holds of single keys, for replicas that copy or compare slots. */
 import type { Key } from "../../base/key.js";
 import { heldState } from "../../codec/key-records.js";
-import { newestRecord } from "../../storage/loaded-key.js";
-import type { HeldKey } from "./exchange.js";
 import type { Context } from "../../paxos/context.js";
+import { newestRecord } from "../../storage/loaded-key.js";
 import type { LoadedKey, Store } from "../../storage/store.js";
 import type { HashRanges } from "../gate/ranges.js";
 import { newestOf, rangeOfBucket } from "../gate/survey.js";
+import type { HeldKey } from "./exchange.js";
 import { type RecordReader, UNUSABLE_HASH, type Wanted } from "./parts.js";
 
 export class HeldKeys implements RecordReader {

@@ -5,15 +5,15 @@
 import type { Key } from "../../base/key.js";
 import { EXPIRY_LEVEL } from "../../base/levels.js";
 import { encodeHeader, RECORD_HEADER_BYTES } from "../../codec/record.js";
-import { newestRecord } from "../../storage/loaded-key.js";
-import type { KeyEntry } from "./exchange.js";
 import { NO_BALLOT } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
+import { isLikelyLive } from "../../paxos/entry.js";
+import { newestRecord } from "../../storage/loaded-key.js";
 import type { LoadedKey, Store } from "../../storage/store.js";
 import type { HashRanges } from "../gate/ranges.js";
 import type { TurnLoop } from "../loop/turn.js";
+import type { KeyEntry } from "./exchange.js";
 import type { SlotIndex } from "./slot-index.js";
-import { isLikelyLive } from "../../paxos/entry.js";
 
 export interface ImportWriterParts {
   readonly store: Store;

@@ -3,9 +3,6 @@ import { assert } from "../../base/assert.js";
 import type { ByteReader } from "../../base/cursor.js";
 import { SLOTS } from "../../base/hash-slot.js";
 import { isDataKey } from "../../base/key.js";
-import type { HeldKey, KeyEntry, MoveMessage, PagePlace } from "./exchange.js";
-import type { SlotInterval } from "../../map/slot-map.js";
-import { decodeEntry, GENESIS } from "../../paxos/entry.js";
 import { readPosition, readOwnBytes, readDataKey } from "../../codec/fields.js";
 import {
   checked,
@@ -18,6 +15,9 @@ import {
   record,
   varint,
 } from "../../codec/format.js";
+import type { SlotInterval } from "../../map/slot-map.js";
+import { decodeEntry, GENESIS } from "../../paxos/entry.js";
+import type { HeldKey, KeyEntry, MoveMessage, PagePlace } from "./exchange.js";
 
 const slots = { first: varint, last: varint };
 const areSlots = ({ first, last }: SlotInterval): boolean => first <= last && last < SLOTS;

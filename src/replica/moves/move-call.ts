@@ -3,10 +3,10 @@
  * node that coordinates the move. They travel as relayed messages.
  */
 import type { ByteReader, ByteWriter } from "../../base/cursor.js";
-import type { MemberProgress, ProgressQuery } from "./agreement.js";
-import type { Member, MoveMessage } from "./exchange.js";
 import { readFlag, readText, writeFlag, writeText } from "../../codec/fields.js";
 import { type Format, messages, optional, readMessage, record, varint } from "../../codec/format.js";
+import type { MemberProgress, ProgressQuery } from "./agreement.js";
+import type { Member, MoveMessage } from "./exchange.js";
 import { MOVE_MESSAGE } from "./messages.js";
 
 export type MoveCall =

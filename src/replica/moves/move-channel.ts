@@ -2,15 +2,15 @@
  * Carries the messages between replicas of different groups while slots move, also between two replicas of this node.
  * For the node that coordinates a move, it asks replicas for their progress. A message is delivered once or never.
  */
+import type { Clock, TimerHandle } from "../../base/clock.js";
 import { ByteReader, ByteWriter, joinPieces } from "../../base/cursor.js";
-import { decodeMoveCall, encodeMoveCall, type MoveCall } from "./move-call.js";
+import type { ClusterMapCache } from "../../map/cluster-map-cache.js";
+import { groupOf } from "../../map/slot-map.js";
+import type { Relay } from "../../mesh/relay.js";
 import type { MemberProgress, ProgressQuery } from "./agreement.js";
 import type { Member } from "./exchange.js";
-import { groupOf } from "../../map/slot-map.js";
-import type { Clock, TimerHandle } from "../../base/clock.js";
+import { decodeMoveCall, encodeMoveCall, type MoveCall } from "./move-call.js";
 import type { MoveParts, MovingReplica } from "./parts.js";
-import type { ClusterMapCache } from "../../map/cluster-map-cache.js";
-import type { Relay } from "../../mesh/relay.js";
 
 /** A replica that has not reported its progress after this time counts as down. */
 const SILENCE_TICKS = 500;

@@ -4,9 +4,6 @@
  */
 import { SLOTS } from "../../base/hash-slot.js";
 import { MOVES_LEVEL } from "../../base/levels.js";
-import { type FrozenSlots, hasMoves, needsImport } from "../gate/slot-states.js";
-import type { FrozenState, MemberProgress, ProgressQuery } from "./agreement.js";
-import type { Member, MoveMessage } from "./exchange.js";
 import {
   groupOf,
   holderOf,
@@ -18,16 +15,19 @@ import {
   type SlotMap,
   type SlotRange,
 } from "../../map/slot-map.js";
-import type { MoveParts, MovingReplica } from "./parts.js";
-import { SlotCopy } from "./slot-copy.js";
+import type { OpenSlots } from "../gate/open-slots.js";
+import { type FrozenSlots, hasMoves, needsImport } from "../gate/slot-states.js";
 import type { TurnLoop } from "../loop/turn.js";
 import type { ReplicaParts } from "../parts.js";
 import type { Repair } from "../repair/repair.js";
+import type { FrozenState, MemberProgress, ProgressQuery } from "./agreement.js";
 import { Dropper } from "./dropper.js";
+import type { Member, MoveMessage } from "./exchange.js";
 import { HeldKeys } from "./held-keys.js";
 import { ImportWriter } from "./import-writer.js";
+import type { MoveParts, MovingReplica } from "./parts.js";
+import { SlotCopy } from "./slot-copy.js";
 import { countIn } from "./slot-counts.js";
-import type { OpenSlots } from "../gate/open-slots.js";
 import { SlotIndex } from "./slot-index.js";
 import { Source } from "./source.js";
 import { ValueReads } from "./value-reads.js";
@@ -117,9 +117,7 @@ export class RangeMoves implements MovingReplica {
       tick: () => context.tick,
       send: this.#send.bind(this),
     });
-    parts.map?.listen(() => {
-      this.follow();
-    });
+    parts.map?.listen(() => this.follow());
     this.follow();
   }
 

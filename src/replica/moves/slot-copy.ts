@@ -8,6 +8,7 @@
  * them. That member may have taken part in later decisions, but it holds everything that the old group has decided.
  */
 import type { Key } from "../../base/key.js";
+import type { SlotHorizon, SlotInterval, SlotRange } from "../../map/slot-map.js";
 import {
   type EntriesReply,
   FIRST_PAGE,
@@ -19,7 +20,6 @@ import {
   type MoveMessage,
   type PagePlace,
 } from "./exchange.js";
-import type { SlotHorizon, SlotInterval, SlotRange } from "../../map/slot-map.js";
 
 /** Keys in one query for entries. */
 const MAX_KEYS_PER_QUERY = 64;

@@ -3,15 +3,15 @@
  * the group to which the slots move, and replicas of its own group that have not imported the slots yet.
  */
 import type { Key } from "../../base/key.js";
-import type { EntriesQuery, HorizonsQuery, KeyEntry, KeysQuery, Member, MoveMessage, PagePlace } from "./exchange.js";
 import { rangeOfSlot, type SlotInterval, type SlotMap } from "../../map/slot-map.js";
 import { decodeEntry } from "../../paxos/entry.js";
 import type { LoadedKey } from "../../storage/store.js";
+import type { OpenSlots } from "../gate/open-slots.js";
+import type { SlotNotes } from "../gate/slot-notes.js";
+import type { EntriesQuery, HorizonsQuery, KeyEntry, KeysQuery, Member, MoveMessage, PagePlace } from "./exchange.js";
 import type { HeldKeys } from "./held-keys.js";
 import { UNUSABLE_HASH, type Wanted } from "./parts.js";
-import type { OpenSlots } from "../gate/open-slots.js";
 import type { KeyPage, SlotIndex } from "./slot-index.js";
-import type { SlotNotes } from "../gate/slot-notes.js";
 import type { ValueReads } from "./value-reads.js";
 
 const KEYS_PER_PAGE = 500;

@@ -3,13 +3,13 @@
  * disk, and the binding of each peer. binding-rules.ts decides which peers are trusted, and losses.ts what follows from
  * a loss.
  */
+import { NEWEST_GROUP_LEVEL, NEWEST_LEVEL, OLDEST_PROTOCOL_VERSION } from "../../base/levels.js";
+import type { BindingMessage } from "../../codec/control.js";
 import { MAX_LOSS } from "../../codec/record.js";
 import type { PeerAddress } from "../../net/options.js";
-import { NEWEST_GROUP_LEVEL, NEWEST_LEVEL, OLDEST_PROTOCOL_VERSION } from "../../base/levels.js";
 import type { LostPlace, StoreFacts } from "../../storage/store.js";
-import type { BindingMessage } from "../../codec/control.js";
-import { type Binding, judgeBinding } from "./binding-rules.js";
 import { NodeError } from "../common/node-error.js";
+import { type Binding, judgeBinding } from "./binding-rules.js";
 import type { Peer } from "./peers.js";
 
 export interface Identity {

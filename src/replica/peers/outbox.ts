@@ -2,10 +2,10 @@
  * Collects the messages for one peer and sends them as one frame at the end of a turn. A commit notice waits up to two
  * ticks, so that it can be piggybacked on another message (P13).
  */
-import { FrameWriter } from "../../codec/frame.js";
-import type { ControlMessage, RelayMessage } from "../../codec/control.js";
 import type { AntiEntropyMessage } from "../../codec/anti-entropy.js";
 import type { CollectionMessage } from "../../codec/collection.js";
+import type { ControlMessage, RelayMessage } from "../../codec/control.js";
+import { FrameWriter } from "../../codec/frame.js";
 import type { Transport } from "../../net/transport.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { ChosenMessage, Message } from "../../paxos/message.js";

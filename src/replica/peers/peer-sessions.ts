@@ -4,6 +4,7 @@
  * both sides have durably bound each other.
  */
 import { assert } from "../../base/assert.js";
+import type { Clock } from "../../base/clock.js";
 import {
   CLOCKS_VERSION,
   NEWEST_GROUP_LEVEL,
@@ -16,20 +17,19 @@ import {
 import type { AntiEntropyMessage } from "../../codec/anti-entropy.js";
 import type { CollectionMessage } from "../../codec/collection.js";
 import type { BindingMessage, ControlMessage, RelayMessage } from "../../codec/control.js";
+import type { ClusterMapCache } from "../../map/cluster-map-cache.js";
+import type { Reachability } from "../../mesh/reachability.js";
+import type { Relay } from "../../mesh/relay.js";
 import type { Hello, Transport } from "../../net/transport.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { HandoffLog } from "../../paxos/handoffs.js";
 import { type Message, needsAnswer } from "../../paxos/message.js";
-import type { Clock } from "../../base/clock.js";
 import type { ClusterTime } from "../common/cluster-time.js";
+import { NodeError } from "../common/node-error.js";
 import { judgeHello, judgeRefusals, refusalTo } from "./binding-rules.js";
 import { Heartbeats } from "./heartbeats.js";
 import { type Identity, judgeOwnDisk, takeWatermark } from "./identity.js";
 import { Majority, type MajorityHost } from "./majority.js";
-import { NodeError } from "../common/node-error.js";
-import type { ClusterMapCache } from "../../map/cluster-map-cache.js";
-import type { Reachability } from "../../mesh/reachability.js";
-import type { Relay } from "../../mesh/relay.js";
 import { Outbox, type OutboxCounters } from "./outbox.js";
 import {
   GOOD_STANDING,

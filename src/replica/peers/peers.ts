@@ -5,8 +5,8 @@
  */
 import { CLOCKS_VERSION, OLDEST_PROTOCOL_VERSION } from "../../base/levels.js";
 import type { StandingMessage } from "../../codec/control.js";
-import type { Context } from "../../paxos/context.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
+import type { Context } from "../../paxos/context.js";
 import { hasVote, majorityOf } from "../../paxos/quorum.js";
 
 /** No peer is suspected for a shorter silence (P10). */

@@ -4,12 +4,12 @@
  * highest position at which it can have voted. A list may also contain newer state.
  */
 import { clusterMapKey, type Key, isReplicated } from "../../base/key.js";
-import { type HeldState, heldState, type LoadContext } from "../../codec/key-records.js";
 import type { DigestsQuery, DigestsReply, KeyState, ListQuery, ListReply } from "../../codec/anti-entropy.js";
+import { type HeldState, heldState, type LoadContext } from "../../codec/key-records.js";
 import { emptyLoadedKey, loadKey } from "../../storage/loaded-key.js";
-import type { HashRanges } from "../gate/ranges.js";
-import type { OpenSlots } from "../gate/open-slots.js";
 import type { LoadedKey, Store } from "../../storage/store.js";
+import type { OpenSlots } from "../gate/open-slots.js";
+import type { HashRanges } from "../gate/ranges.js";
 
 const PAGE_BYTES = 128 * 1024;
 const PAGE_KEYS = 2048;

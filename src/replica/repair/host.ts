@@ -5,9 +5,9 @@ import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
 import type { RestoreInput } from "../../paxos/restore.js";
 import type { Store } from "../../storage/store.js";
-import type { HashRanges } from "../gate/ranges.js";
-import type { OpenSlots } from "../gate/open-slots.js";
 import type { Pace } from "../common/pace.js";
+import type { OpenSlots } from "../gate/open-slots.js";
+import type { HashRanges } from "../gate/ranges.js";
 
 export interface AntiEntropyHost {
   readonly context: Context;

@@ -3,14 +3,14 @@
  * differences, and repeats the comparison until nothing is left to do. Its owner decides when it runs.
  */
 import { type Key, isReplicated } from "../../base/key.js";
-import { heldState } from "../../codec/key-records.js";
 import type { KeyState, ListReply } from "../../codec/anti-entropy.js";
+import { heldState } from "../../codec/key-records.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
-import { damagedKeys } from "./answers.js";
 import { NOT_POLLED } from "../../paxos/restore.js";
+import { damagedKeys } from "./answers.js";
 import { type Action, compare, type OwnState, type PeerState } from "./compare.js";
-import type { AntiEntropyHost } from "./host.js";
 import type { Findings } from "./findings.js";
+import type { AntiEntropyHost } from "./host.js";
 
 /** Keys in flight have this long to complete before they count as different. */
 const IN_FLIGHT_TICKS = 20;

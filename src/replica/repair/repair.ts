@@ -2,14 +2,14 @@
 import type { Key } from "../../base/key.js";
 import type { AntiEntropyMessage } from "../../codec/anti-entropy.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
-import type { Requests } from "../loop/requests.js";
-import type { ReplicaParts } from "../parts.js";
-import type { PeerSessions } from "../peers/peer-sessions.js";
-import type { Losses } from "../peers/losses.js";
-import { isReady } from "../peers/peers.js";
 import { Pace } from "../common/pace.js";
-import { AntiEntropy, type AntiEntropyStats } from "./anti-entropy.js";
+import type { Requests } from "../loop/requests.js";
 import type { TurnLoop } from "../loop/turn.js";
+import type { ReplicaParts } from "../parts.js";
+import type { Losses } from "../peers/losses.js";
+import type { PeerSessions } from "../peers/peer-sessions.js";
+import { isReady } from "../peers/peers.js";
+import { AntiEntropy, type AntiEntropyStats } from "./anti-entropy.js";
 
 /** With more key instances or batches in flight than this, anti-entropy pauses for the clients. */
 const BUSY_INSTANCES = 1000;

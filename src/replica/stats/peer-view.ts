@@ -1,8 +1,8 @@
 /** How a node sees the other nodes of its groups, for operators and for advice to clients. */
-import type { Context } from "../../paxos/context.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
-import type { Identity } from "../peers/identity.js";
+import type { Context } from "../../paxos/context.js";
 import { majorityOf } from "../../paxos/quorum.js";
+import type { Identity } from "../peers/identity.js";
 import { answers, type Majority } from "../peers/majority.js";
 import type { PeerSessions } from "../peers/peer-sessions.js";
 import { isLastinglySlow, isReady, type Peer } from "../peers/peers.js";

@@ -1,10 +1,10 @@
 /** What a node without a group reports: its store and its clock. Everything about replicas is empty. */
-import { firstIdentity } from "../peers/identity.js";
-import type { ClusterTime } from "../common/cluster-time.js";
 import type { Store } from "../../storage/store.js";
-import { noFindings } from "../repair/findings.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
+import type { ClusterTime } from "../common/cluster-time.js";
 import { Counters } from "../common/counters.js";
+import { firstIdentity } from "../peers/identity.js";
+import { noFindings } from "../repair/findings.js";
 import { type NodeStats, readStatistics, type Sources } from "./statistics.js";
 
 export interface SpareParts {

@@ -7,13 +7,13 @@
 import { assert } from "../../base/assert.js";
 import type { Context } from "../../paxos/context.js";
 import type { StoreStats } from "../../storage/store.js";
+import type { CollectionStats } from "../collection/collection-stats.js";
 import type { ClusterTime } from "../common/cluster-time.js";
+import type { Counters } from "../common/counters.js";
 import type { Identity } from "../peers/identity.js";
 import type { PeerSessions } from "../peers/peer-sessions.js";
-import type { CollectionStats } from "../collection/collection-stats.js";
 import type { AntiEntropyStats } from "../repair/anti-entropy.js";
 import { mergeFindings } from "../repair/findings.js";
-import type { Counters } from "../common/counters.js";
 import { mergePeers, type PeerContext, type ViewedSessions, viewPeers } from "./peer-view.js";
 
 /** The parts of a replica that know its statistics. */
