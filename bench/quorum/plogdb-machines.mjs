@@ -2,7 +2,7 @@
 // groups stand for the six machines of one cluster, in which each key has three of them, one in each site.
 import { userKey } from "../../dist/base/key.js";
 import { Random } from "../../dist/base/random.js";
-import { QUIET, SimulatedCluster } from "../../dist/sim/cluster.js";
+import { HARDWARE, SimulatedNodes } from "../../dist/sim/nodes.js";
 import { memoryMedium } from "../../dist/sim/memory-medium.js";
 import { DiskHead } from "./disk-head.mjs";
 
@@ -44,17 +44,15 @@ export class PlogdbMachines {
 
   constructor(seed, networkUs) {
     const [leastDelayUs, mostDelayUs] = networkUs;
-    this.#cluster = new SimulatedCluster({
-      ...QUIET,
+    this.#cluster = new SimulatedNodes({
       seed,
-      replicas: SITES,
-      network: { ...QUIET.network, leastDelayUs, mostDelayUs },
+      nodes: SITES,
+      network: { ...HARDWARE.network, leastDelayUs, mostDelayUs },
       cacheBytes: 1 << 30,
-      repair: { verifySeconds: 3600 },
+      tuning: { repair: { verifySeconds: 3600 }, collection: { collects: false } },
       medium: mechanicalMedium(seed),
     });
-    this.#cluster.startAll();
-    if (!this.#cluster.runUntilServing(60_000)) throw new Error("the nodes do not serve");
+    if (!this.#cluster.runUntil(() => this.#cluster.isServing, 60_000)) throw new Error("the nodes do not serve");
   }
 
   get time() {
@@ -67,21 +65,26 @@ export class PlogdbMachines {
 
   /** A site without power. Nobody is told. */
   stopSite(site) {
-    this.#cluster.kill(site, "silent");
+    this.#cluster.kill(this.#cluster.hosts[site], "silent");
   }
 
   /** Returns when the machines serve. */
   startSite(site) {
-    this.#cluster.start(site);
-    if (!this.#cluster.runUntilServing(60_000)) throw new Error("the node does not serve again");
+    this.#cluster.start(this.#cluster.hosts[site]);
+    if (!this.#cluster.runUntil(() => this.#cluster.isServing, 60_000))
+      throw new Error("the node does not serve again");
   }
 
   /** `done(true)` with the outcome of a request that has reached the machine; a dead one never answers. */
   request(replica, key, isWrite, done) {
     const name = userKey(`k${key}`);
-    const end = (outcome) => done(outcome.status === "ok");
-    const isServing = isWrite ? this.#cluster.write(replica, name, SET, end) : this.#cluster.read(replica, name, end);
-    if (!isServing && this.#cluster.isUp(replica)) done(false);
+    const end = (_tag, outcome) => done(outcome.status === "ok");
+    const sink = { onRead: end, onWrite: end };
+    const host = this.#cluster.hosts[replica];
+    const isOpen = this.#cluster.enter(host, (node) =>
+      isWrite ? node.write(name, SET, sink, 0) : node.read(name, sink, 0),
+    );
+    if (!isOpen && host.process !== null) done(false);
   }
 
   end() {

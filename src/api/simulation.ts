@@ -10,7 +10,7 @@
  */
 import { setImmediate } from "node:timers/promises";
 import { Random } from "../base/random.js";
-import { QUIET, SimulatedCluster } from "../sim/cluster.js";
+import { HARDWARE, type Host, REQUEST_MS, SimulatedNodes } from "../sim/nodes.js";
 import { LastingService } from "../sim/lasting-service.js";
 import { wallMsAt } from "../sim/virtual-time.js";
 import { FaultInjector, WEATHER_KINDS, type WeatherKind } from "../sim/fault-injector.js";
@@ -75,10 +75,18 @@ const LIMIT_MS = 3_600_000;
 const START_MS = 10_000;
 /** The simulation runs for at most this much virtual time before it lets the scenario's promises continue. */
 const SLICE_MS = 50;
+const MAX_VALUE_BYTES = 1 << 20;
+/** Nodes reconnect and compare their data sooner than on real machines, so that short scenarios see a recovery. */
+const TUNING = {
+  linkLimits: { backoffLastMs: 20 },
+  repair: { verifySeconds: 3 },
+  collection: { collects: false },
+  maxValueBytes: () => MAX_VALUE_BYTES,
+};
 
 /** The argument of a scenario: the nodes, and control over time and faults. */
 export class Simulation {
-  readonly #cluster: SimulatedCluster;
+  readonly #cluster: SimulatedNodes;
   readonly #faultInjector: FaultInjector | null;
   readonly #random: Random;
   readonly #services: readonly LastingService[];
@@ -88,23 +96,22 @@ export class Simulation {
 
   /** @internal */
   constructor(options: SimulationOptions) {
-    const { seed = DEFAULT_SEED, replicas = QUIET.replicas, requestMs = QUIET.requestMs, clockSkewMs = 0 } = options;
-    const { leastDelayUs, mostDelayUs } = QUIET.network;
+    const { seed = DEFAULT_SEED, replicas = 3, requestMs = REQUEST_MS, clockSkewMs = 0 } = options;
+    const { leastDelayUs, mostDelayUs } = HARDWARE.network;
     const [leastNetworkUs, mostNetworkUs] = options.networkUs ?? [leastDelayUs, mostDelayUs];
-    const [leastFlushUs, mostFlushUs] = options.diskUs ?? [QUIET.leastFlushUs, QUIET.mostFlushUs];
+    const [leastFlushUs, mostFlushUs] = options.diskUs ?? [HARDWARE.leastFlushUs, HARDWARE.mostFlushUs];
     this.#random = new Random(seed ^ 0x73696d);
-    this.#cluster = new SimulatedCluster({
-      ...QUIET,
+    this.#cluster = new SimulatedNodes({
       seed,
-      replicas,
-      requestMs,
-      network: { ...QUIET.network, leastDelayUs: leastNetworkUs, mostDelayUs: mostNetworkUs },
+      nodes: replicas,
+      tuning: { ...TUNING, requestMs },
+      network: { ...HARDWARE.network, leastDelayUs: leastNetworkUs, mostDelayUs: mostNetworkUs },
       leastFlushUs,
       mostFlushUs,
       wallSkewMs: clockSkewMs,
       watch: {
-        onKilled: (replica) => this.#services[replica]?.lose(),
-        onOpened: (replica) => this.#services[replica]?.onOpened(),
+        onKilled: (host) => this.#services[this.#cluster.hosts.indexOf(host)]?.lose(),
+        onOpened: (host) => this.#services[this.#cluster.hosts.indexOf(host)]?.onOpened(),
       },
     });
     const { faults = WEATHER_KINDS, faultEveryMs = FAULT_EVERY_MS } = options;
@@ -114,7 +121,7 @@ export class Simulation {
     const wake = (): void => {
       this.#isAwaited = true;
     };
-    this.#services = this.#cluster.disks.map((_, replica) => new LastingService(this.#cluster, replica, wake));
+    this.#services = this.#cluster.hosts.map((host) => new LastingService(this.#cluster, host, wake));
     const { time } = this.#cluster;
     const timers: Timers = {
       nowMs: () => time.nowUs / 1000,
@@ -183,7 +190,7 @@ export class Simulation {
    * ```
    */
   kill(index: number): void {
-    this.#cluster.kill(index);
+    for (const host of this.#hostsAt(index)) this.#cluster.kill(host);
   }
 
   /**
@@ -197,7 +204,7 @@ export class Simulation {
    * ```
    */
   start(index: number): void {
-    if (!this.#cluster.isUp(index)) this.#cluster.start(index);
+    for (const host of this.#hostsAt(index)) this.#cluster.start(host);
   }
 
   /**
@@ -211,7 +218,8 @@ export class Simulation {
    * ```
    */
   cut(from: number, to: number): void {
-    this.#cluster.network.cut(from, to);
+    const idsAt = (index: number): string[] => this.#hostsAt(index).map(({ id }) => id);
+    this.#cluster.network.cut(idsAt(from), idsAt(to));
   }
 
   /**
@@ -237,7 +245,12 @@ export class Simulation {
    * ```
    */
   isRunning(index: number): boolean {
-    return this.#cluster.isUp(index);
+    return this.#hostsAt(index).some(({ process }) => process !== null);
+  }
+
+  /** Empty if there is no such node. */
+  #hostsAt(index: number): Host[] {
+    return this.#cluster.hosts.filter((_, at) => at === index);
   }
 
   /**
@@ -255,7 +268,7 @@ export class Simulation {
     this.#cluster.network.heal();
     this.#cluster.startAll();
     for (let waited = 0; waited < START_MS; waited += SLICE_MS) {
-      if (this.nodes.every((_, index) => this.#cluster.node(index) !== null)) return;
+      if (this.#cluster.isServing) return;
       await this.sleep(SLICE_MS);
     }
     throw new Error(`not every node serves ${START_MS} ms after all faults ended`);
@@ -271,8 +284,8 @@ export class Simulation {
   }
 
   async #live<T>(scenario: (simulation: Simulation) => Promise<T>, limitMs: number): Promise<SimulationReport<T>> {
-    this.#cluster.startAll();
-    if (!this.#cluster.runUntilServing(START_MS)) throw new Error("the simulated cluster did not start");
+    if (!this.#cluster.runUntil(() => this.#cluster.isServing, START_MS))
+      throw new Error("the simulated cluster did not start");
     // A service returns its last statistics while its node is down, so they are read once now.
     for (const service of this.#services) service.stats();
     const { time } = this.#cluster;
@@ -319,7 +332,6 @@ warnOfSurplusOptions(Simulation.prototype, {
   live: 2,
 });
 
-const MAX_VALUE_BYTES = 1 << 20;
 /** One year. */
 const MAX_MS = 365 * 86_400_000;
 

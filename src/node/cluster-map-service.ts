@@ -30,7 +30,7 @@ import { IGNORE_REPLIES } from "../values/keys.js";
 import type { Log } from "./log.js";
 import { type AskProgress, MoveService } from "./move-service.js";
 import { homeOf } from "../map/slot-map.js";
-import type { ClusterMapCache } from "./index.js";
+import type { ClusterMapCache } from "../map/cluster-map-cache.js";
 import type { KeyService } from "../replica/service.js";
 import { type Condition, NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../values/operation.js";
 

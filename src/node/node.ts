@@ -177,6 +177,11 @@ export class Node implements KeyService {
     });
   }
 
+  /** True once all nodes are known to support the newest protocol level (P35). */
+  get hasNewestLevel(): boolean {
+    return this.#level.isReached;
+  }
+
   get isCutOff(): boolean {
     const holding = this.#holding();
     return holding.length > 0 && holding.every(([, replica]) => replica.isCutOff);

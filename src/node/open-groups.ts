@@ -13,6 +13,7 @@ import { Random } from "../base/random.js";
 import { type ClusterMap, decodeMap, layoutOf, layoutOfMap, type Placement, withAddresses } from "../map/index.js";
 import { BOOTSTRAP_GROUP, fixedSlotMap } from "../map/slot-map.js";
 import { slotMapText } from "../map/slot-map-text.js";
+import type { TcpLimits } from "../net/options.js";
 import type { DialledAddress, Sockets } from "../net/sockets.js";
 import { PeerPort } from "../net/peer-port.js";
 import { namespaceOf, NO_NAMESPACE } from "../storage/namespace.js";
@@ -56,6 +57,7 @@ export interface GroupsOptions
   /** For a node without a group: the nodes that it asks for the cluster map. */
   readonly join: readonly DialledAddress[];
   readonly log: Log;
+  readonly linkLimits?: Partial<TcpLimits>;
 }
 
 export interface OpenedGroups {
@@ -180,7 +182,7 @@ interface Parts extends GroupsOptions, Machine {
 
 function start(parts: Parts, opened: OnGroups): void {
   const { layout, relay, map, events, nodeId, seed, clock, shared, store, notes, requestMs: requestTicks } = parts;
-  const port = new PeerPort(parts.sockets, clock);
+  const port = new PeerPort(parts.sockets, clock, parts.linkLimits);
   const reachability = new Reachability(layout.nodeIds, nodeId, relay.hops);
   const time = new ClusterTime(clock, nodeId, events.onWarning.bind(events));
   const spaces = new Spaces(shared, notes, clock);

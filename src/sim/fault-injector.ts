@@ -1,12 +1,12 @@
 /**
  * Injects faults into a simulated cluster and ends each after a while. One seed determines the kind of each fault, its
- * replica, its start and its duration. The faults are mild, because they are meant for tests of applications: except
- * for "kill-all", at most one replica has a fault at a time, so a majority is alive most of the time.
+ * node, its start and its duration. The faults are mild, because they are meant for tests of applications: except
+ * for "kill-all", at most one node has a fault at a time, so a majority is alive most of the time.
  */
 import { assert } from "../base/assert.js";
 import type { Random } from "../base/random.js";
 import type { TimerHandle } from "../base/clock.js";
-import type { SimulatedCluster } from "./cluster.js";
+import type { Host, SimulatedNodes } from "./nodes.js";
 
 export const WEATHER_KINDS = ["kill", "kill-all", "pause", "isolate", "one-way", "slow-disk", "clock-jump"] as const;
 export type WeatherKind = (typeof WEATHER_KINDS)[number];
@@ -16,7 +16,7 @@ const SLOW_DISK_TIMES = 50;
 const MOST_JUMP_MS = 5000;
 
 export class FaultInjector {
-  readonly #cluster: SimulatedCluster;
+  readonly #cluster: SimulatedNodes;
   readonly #random: Random;
   readonly #kinds: readonly WeatherKind[];
   readonly #meanMs: number;
@@ -25,7 +25,7 @@ export class FaultInjector {
   #undo: (() => void) | null = null;
 
   /** `meanMs`: average pause before a fault. A fault lasts half as long on average. */
-  constructor(cluster: SimulatedCluster, random: Random, kinds: readonly WeatherKind[], meanMs: number) {
+  constructor(cluster: SimulatedNodes, random: Random, kinds: readonly WeatherKind[], meanMs: number) {
     assert(kinds.length > 0 && meanMs > 0, "faults need kinds and a rate");
     this.#cluster = cluster;
     this.#random = random;
@@ -57,9 +57,10 @@ export class FaultInjector {
 
   #inject(): void {
     const kind = this.#kinds[this.#random.below(this.#kinds.length)];
-    assert(kind !== undefined, "one of the kinds");
+    const host = this.#cluster.hosts[this.#random.below(this.#cluster.hosts.length)];
+    assert(kind !== undefined && host !== undefined, "one of the kinds, at one of the machines");
     this.#counts.set(kind, (this.#counts.get(kind) ?? 0) + 1);
-    this.#undo = this.#startFault(kind, this.#random.below(this.#cluster.options.replicas));
+    this.#undo = this.#startFault(kind, host);
     this.#next = this.#after(this.#meanMs / 2, () => {
       this.end();
       this.begin();
@@ -67,39 +68,29 @@ export class FaultInjector {
   }
 
   /** Starts a fault. Returns the function that ends it. */
-  #startFault(kind: WeatherKind, replica: number): () => void {
+  #startFault(kind: WeatherKind, host: Host): () => void {
     const cluster = this.#cluster;
+    const { id, process } = host;
+    const all = cluster.hosts.map((one) => one.id);
     switch (kind) {
       case "kill":
-        cluster.kill(replica);
-        return () => cluster.startAll();
       case "kill-all":
-        for (let each = 0; each < cluster.options.replicas; each++) cluster.kill(each);
+        for (const each of kind === "kill" ? [host] : cluster.hosts) cluster.kill(each);
         return () => cluster.startAll();
       case "pause":
-        cluster.pause(replica);
-        return () => cluster.resume(replica);
+        process?.events.close();
+        return () => process?.events.open();
       case "isolate":
-        for (const other of this.#others(replica)) {
-          cluster.network.cut(replica, other);
-          cluster.network.cut(other, replica);
-        }
-        return () => cluster.network.heal();
       case "one-way":
-        for (const other of this.#others(replica)) cluster.network.cut(replica, other);
+        cluster.network.cut([id], all);
+        if (kind === "isolate") cluster.network.cut(all, [id]);
         return () => cluster.network.heal();
       case "slow-disk":
-        cluster.slowDisk(replica, SLOW_DISK_TIMES);
-        return () => cluster.slowDisk(replica, 1);
+        host.slowness = SLOW_DISK_TIMES;
+        return () => (host.slowness = 1);
       case "clock-jump":
-        cluster.jumpWall(replica, this.#random.below(2 * MOST_JUMP_MS) - MOST_JUMP_MS);
+        process?.clock.jump(this.#random.below(2 * MOST_JUMP_MS) - MOST_JUMP_MS);
         return () => undefined;
     }
-  }
-
-  #others(replica: number): readonly number[] {
-    return Array.from({ length: this.#cluster.options.replicas }, (_, other) => other).filter(
-      (other) => other !== replica,
-    );
   }
 }

@@ -1,5 +1,5 @@
 /**
- * The service of one replica, across restarts of its process. Requests are refused while the replica does not serve. If
+ * The service of one node, across restarts of its process. Requests are refused while the node does not serve. If
  * the process dies during a write, the outcome is unknown. As with a real node, an outcome is never reported
  * synchronously.
  */
@@ -7,85 +7,90 @@ import { assert } from "../base/assert.js";
 import { SLOTS } from "../base/hash-slot.js";
 import type { Key } from "../base/key.js";
 import type { GroupKeys } from "../replica/group-keys.js";
-import type { ChangeListener, ReplySink } from "../values/keys.js";
+import { type ChangeListener, IGNORE_REPLIES, type ReplySink } from "../values/keys.js";
 import type { GroupStats, ReplicaService, NodeStats, Now, PLogView } from "../replica/service.js";
-import type { ReplicaId } from "../paxos/ballot.js";
+import type { Node } from "../node/node.js";
 import type { Operation, ReadOutcome, WriteOutcome } from "../values/operation.js";
-import { nameOf, type SimulatedCluster } from "./cluster.js";
+import type { Host, SimulatedNodes } from "./nodes.js";
 import { wallMsAt } from "./virtual-time.js";
-
-interface Call {
-  /** Ends the call, because the process died. */
-  lost(): void;
-}
 
 export class LastingService implements ReplicaService {
   readonly holds = (): boolean => true;
-  readonly #cluster: SimulatedCluster;
-  readonly #replica: ReplicaId;
+  readonly #cluster: SimulatedNodes;
+  readonly #host: Host;
   /** Called after every answer, so that the simulation lets the waiting caller continue. */
   readonly #onAnswer: () => void;
-  readonly #pending = new Set<Call>();
+  /** Each ends one call. */
+  readonly #pending = new Set<(answer: "died") => void>();
   #listener: ChangeListener | null = null;
   #lastStats: NodeStats | null = null;
 
-  constructor(cluster: SimulatedCluster, replica: ReplicaId, onAnswer: () => void) {
+  constructor(cluster: SimulatedNodes, host: Host, onAnswer: () => void) {
     this.#cluster = cluster;
-    this.#replica = replica;
+    this.#host = host;
     this.#onAnswer = onAnswer;
   }
 
-  write(key: Key, operation: Operation, sink: ReplySink, tag: number): void {
-    const end = (outcome: WriteOutcome): void => {
-      if (!this.#pending.delete(call)) return;
-      sink.onWrite(tag, outcome);
+  #node(): Node | undefined {
+    return this.#host.process?.opened?.node;
+  }
+
+  /** Calls `done` once. "down": `begin` was not called. "died": the process ended before the answer. */
+  readonly reach = <Answer extends object>(
+    begin: (node: Node, done: (answer: Answer) => void) => void,
+    done: (answer: Answer | "down" | "died") => void,
+  ): void => {
+    const end = (answer: Answer | "down" | "died"): void => {
+      this.#pending.delete(end);
+      done(answer);
       this.#onAnswer();
     };
-    const name = nameOf(this.#replica);
-    const call = { lost: () => end({ status: "unknown", message: `${name} died before it answered` }) };
-    this.#pending.add(call);
-    if (this.#cluster.write(this.#replica, key, operation, end)) return;
-    this.#cluster.time.after(0, () =>
-      end({ status: "not-applied", code: "LOADING", message: `${name} does not serve` }),
+    if (this.#node() === undefined) this.#cluster.time.after(0, () => end("down"));
+    else this.#pending.add(end);
+    this.#cluster.enter(this.#host, (node) => begin(node, end));
+  };
+
+  #why(answer: "down" | "died"): string {
+    return `${this.#host.id} ${answer === "down" ? "does not serve" : "died before it answered"}`;
+  }
+
+  write(key: Key, operation: Operation, sink: ReplySink, tag: number): void {
+    this.reach<WriteOutcome>(
+      (node, done) => node.write(key, operation, { ...IGNORE_REPLIES, onWrite: (_tag, outcome) => done(outcome) }, 0),
+      (answer) => {
+        if (typeof answer !== "string") sink.onWrite(tag, answer);
+        else if (answer === "died") sink.onWrite(tag, { status: "unknown", message: this.#why(answer) });
+        else sink.onWrite(tag, { status: "not-applied", code: "LOADING", message: this.#why(answer) });
+      },
     );
   }
 
   read(key: Key, sink: ReplySink, tag: number): void {
-    const end = (outcome: ReadOutcome): void => {
-      if (!this.#pending.delete(call)) return;
-      sink.onRead(tag, outcome);
-      this.#onAnswer();
-    };
-    const refused = (why: string): void =>
-      end({ status: "refused", code: "LOADING", message: `${nameOf(this.#replica)} ${why}` });
-    const call = { lost: () => refused("died before it answered") };
-    this.#pending.add(call);
-    if (this.#cluster.read(this.#replica, key, end)) return;
-    this.#cluster.time.after(0, () => refused("does not serve"));
+    this.reach<ReadOutcome>(
+      (node, done) => node.read(key, { ...IGNORE_REPLIES, onRead: (_tag, outcome) => done(outcome) }, 0),
+      (answer) => {
+        if (typeof answer !== "string") sink.onRead(tag, answer);
+        else sink.onRead(tag, { status: "refused", code: "LOADING", message: this.#why(answer) });
+      },
+    );
   }
 
   inspect(key: Key, done: (views: readonly PLogView[]) => void): void {
-    const answer = (views: readonly PLogView[]): void => {
-      if (!this.#pending.delete(call)) return;
-      done(views);
-      this.#onAnswer();
-    };
-    const call = { lost: () => answer([]) };
-    this.#pending.add(call);
-    const node = this.#cluster.node(this.#replica);
-    if (node === null) this.#cluster.time.after(0, call.lost);
-    else node.inspect(key, answer);
+    this.reach<readonly PLogView[]>(
+      (node, answer) => node.inspect(key, answer),
+      (views) => done(typeof views === "string" ? [] : views),
+    );
   }
 
   now(): Now {
-    const refusal = `${nameOf(this.#replica)} does not serve`;
-    return this.#cluster.node(this.#replica)?.now() ?? { wallMs: wallMsAt(this.#cluster.time.nowUs), refusal };
+    const refusal = this.#why("down");
+    return this.#node()?.now() ?? { wallMs: wallMsAt(this.#cluster.time.nowUs), refusal };
   }
 
-  /** While the replica's process is down, returns the same statistics as the previous call. */
+  /** While the node's process is down, returns the same statistics as the previous call. */
   stats(): NodeStats {
-    this.#lastStats = this.#cluster.opened(this.#replica)?.stats() ?? this.#lastStats;
-    assert(this.#lastStats !== null, "a replica has statistics after its first start");
+    this.#lastStats = this.#node()?.stats() ?? this.#lastStats;
+    assert(this.#lastStats !== null, "a node has statistics after its first start");
     return this.#lastStats;
   }
 
@@ -98,37 +103,37 @@ export class LastingService implements ReplicaService {
     this.onOpened();
   }
 
-  /** Call this when the replica has a new process. */
+  /** Call this when the node has a new process. */
   onOpened(): void {
     if (this.#listener === null) return;
-    this.#cluster.opened(this.#replica)?.listen((...change) => {
+    this.#node()?.listen((...change) => {
       this.#listener?.(...change);
       this.#onAnswer();
     });
   }
 
   get isCutOff(): boolean {
-    return this.#cluster.opened(this.#replica)?.isCutOff ?? false;
+    return this.#node()?.isCutOff ?? false;
   }
 
   countKeys(): number {
-    return this.#cluster.node(this.#replica)?.countKeys() ?? 0;
+    return this.#node()?.countKeys() ?? 0;
   }
 
   countBySlot(database: number): Uint32Array {
-    return this.#cluster.node(this.#replica)?.countBySlot(database) ?? new Uint32Array(SLOTS);
+    return this.#node()?.countBySlot(database) ?? new Uint32Array(SLOTS);
   }
 
   scanKeys(cursor: bigint, limit: number, visit: (key: Key) => void): bigint {
-    return this.#cluster.node(this.#replica)?.scanKeys(cursor, limit, visit) ?? 0n;
+    return this.#node()?.scanKeys(cursor, limit, visit) ?? 0n;
   }
 
   groupKeys(group: number): GroupKeys | null {
-    return this.#cluster.opened(this.#replica)?.groupKeys(group) ?? null;
+    return this.#node()?.groupKeys(group) ?? null;
   }
 
   /** Call this when the process died. */
   lose(): void {
-    for (const call of [...this.#pending]) call.lost();
+    for (const end of [...this.#pending]) end("died");
   }
 }

@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
 import { userKey } from "../../src/base/key.js";
 import { IDENTITY_KEYS } from "../../src/replica/peers/identity-record.js";
-import type { SimulatedCluster } from "../../src/sim/cluster.js";
+import type { SimulatedCluster } from "../verification/group/cluster.js";
 import { emptyLoadedKey } from "../../src/storage/loaded-key.js";
 import { runUntil, set, startedWithOldReplica, write } from "../replica/harness.js";
 import { directoryOfFile } from "../support/temporary-directory.js";

@@ -4,7 +4,7 @@
 import { expect, it } from "vitest";
 import type { Key } from "../../src/base/key.js";
 import { Random } from "../../src/base/random.js";
-import type { SimulatedCluster } from "../../src/sim/cluster.js";
+import type { SimulatedCluster } from "../verification/group/cluster.js";
 import { keysOf, restart, runUntil, set, started, viewsOf, write } from "./harness.js";
 
 const FIRST_SEED = Number(process.env["PLOGDB_SEED"] ?? 1);

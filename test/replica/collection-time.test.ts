@@ -6,7 +6,7 @@ import { describe, expect, it } from "vitest";
 import { type Key, userKey } from "../../src/base/key.js";
 import { rangeOfBucket } from "../../src/replica/gate/survey.js";
 import { Expiry } from "../../src/replica/expiry/expiry.js";
-import type { SimulatedCluster } from "../../src/sim/cluster.js";
+import type { SimulatedCluster } from "../verification/group/cluster.js";
 import { bucketOf } from "../../src/sim/store/memory-scan.js";
 import { wallMsAt } from "../../src/sim/virtual-time.js";
 import { nameInRange } from "../verification/swarm/names.js";

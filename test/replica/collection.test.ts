@@ -12,7 +12,7 @@ import { Expiry } from "../../src/replica/expiry/expiry.js";
 import { bucketOf } from "../../src/sim/store/memory-scan.js";
 import { emptyLoadedKey } from "../../src/storage/loaded-key.js";
 import type { SpaceLevel } from "../../src/storage/store.js";
-import type { SimulatedCluster } from "../../src/sim/cluster.js";
+import type { SimulatedCluster } from "../verification/group/cluster.js";
 import {
   collectMissedKey,
   collectUnknownWrite,

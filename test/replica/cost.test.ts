@@ -2,7 +2,7 @@
 // network and disk times, so that a write's latency shows what it waited for.
 import { describe, expect, it } from "vitest";
 import { userKey } from "../../src/base/key.js";
-import { QUIET, type SimulatedCluster } from "../../src/sim/cluster.js";
+import { QUIET, type SimulatedCluster } from "../verification/group/cluster.js";
 import { runUntil, set, started, statsOf, write } from "./harness.js";
 
 const KEY = userKey("steady");

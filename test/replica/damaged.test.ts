@@ -5,7 +5,7 @@
 import { describe, expect, it } from "vitest";
 import { type Key, userKey } from "../../src/base/key.js";
 import { IDENTITY_KEYS } from "../../src/replica/peers/identity-record.js";
-import type { SimulatedCluster } from "../../src/sim/cluster.js";
+import type { SimulatedCluster } from "../verification/group/cluster.js";
 import { breakRecords, memoryDisk, read, restart, set, started, textOf, viewsOf, write } from "./harness.js";
 
 const KEY = userKey("k");

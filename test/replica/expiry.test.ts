@@ -7,7 +7,7 @@ import { type Key, nodeKey, userKey } from "../../src/base/key.js";
 import { expiryTimeOf } from "../../src/codec/record.js";
 import { Expiry } from "../../src/replica/expiry/expiry.js";
 import type { LoadedKey } from "../../src/storage/store.js";
-import type { SimulatedCluster } from "../../src/sim/cluster.js";
+import type { SimulatedCluster } from "../verification/group/cluster.js";
 import { NativeStore } from "../../src/storage/native/native-store.js";
 import { wallMsAt } from "../../src/sim/virtual-time.js";
 import { MEDIA } from "../verification/swarm/engine-medium.js";

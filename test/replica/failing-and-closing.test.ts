@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { userKey } from "../../src/base/key.js";
 import type { PLogView } from "../../src/replica/service.js";
 import { memoryMedium } from "../../src/sim/memory-medium.js";
-import { QUIET, SimulatedCluster } from "../../src/sim/cluster.js";
+import { QUIET, SimulatedCluster } from "../verification/group/cluster.js";
 import { answered, codesOf, read, restart, set, started, viewsOf, write } from "./harness.js";
 
 const KEY = userKey("k");

@@ -4,7 +4,7 @@ import { type Key, userKey } from "../../src/base/key.js";
 import { OLDEST_PROTOCOL_VERSION } from "../../src/base/levels.js";
 import type { NodeStats, PLogView } from "../../src/replica/service.js";
 import type { Operation, ReadOutcome, WriteOutcome } from "../../src/values/operation.js";
-import { type ClusterOptions, QUIET, SimulatedCluster } from "../../src/sim/cluster.js";
+import { type ClusterOptions, QUIET, SimulatedCluster } from "../verification/group/cluster.js";
 import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
 import { wallMsAt } from "../../src/sim/virtual-time.js";
 

@@ -4,7 +4,7 @@
 import { expect, it } from "vitest";
 import { userKey } from "../../src/base/key.js";
 import { Random } from "../../src/base/random.js";
-import { QUIET, SimulatedCluster } from "../../src/sim/cluster.js";
+import { QUIET, SimulatedCluster } from "../verification/group/cluster.js";
 import { MEDIA } from "../verification/swarm/engine-medium.js";
 
 const KEY = userKey("hot");

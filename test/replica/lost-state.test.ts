@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { nodeKey, userKey } from "../../src/base/key.js";
 import { memoryMedium } from "../../src/sim/memory-medium.js";
 import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
-import { QUIET, SimulatedCluster } from "../../src/sim/cluster.js";
+import { QUIET, SimulatedCluster } from "../verification/group/cluster.js";
 import { MEDIA } from "../verification/swarm/engine-medium.js";
 import {
   answered,

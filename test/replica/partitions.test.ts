@@ -6,7 +6,7 @@ import { describe, expect, it } from "vitest";
 import { userKey } from "../../src/base/key.js";
 import { Random } from "../../src/base/random.js";
 import type { WriteOutcome } from "../../src/values/operation.js";
-import type { CutMode } from "../../src/sim/network.js";
+import type { CutMode } from "../verification/group/network.js";
 import { keyLedBy } from "../verification/model/keys.js";
 import { read, set, started, textOf, write } from "./harness.js";
 

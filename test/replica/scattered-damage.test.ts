@@ -6,7 +6,7 @@ import { expect, it } from "vitest";
 import type { Key } from "../../src/base/key.js";
 import { Random } from "../../src/base/random.js";
 import type { Operation } from "../../src/values/operation.js";
-import type { SimulatedCluster } from "../../src/sim/cluster.js";
+import type { SimulatedCluster } from "../verification/group/cluster.js";
 import { LONG } from "../support/cluster.mjs";
 import { scatteredOffsets } from "../support/scattered.js";
 import { EngineDisk } from "../verification/swarm/engine-disk.js";

@@ -4,7 +4,7 @@
  */
 import { describe, expect, it } from "vitest";
 import { userKey } from "../../src/base/key.js";
-import { QUIET, SimulatedCluster } from "../../src/sim/cluster.js";
+import { QUIET, SimulatedCluster } from "../verification/group/cluster.js";
 import { MEDIA } from "../verification/swarm/engine-medium.js";
 import { read, restart, set, started, textOf, write } from "./harness.js";
 

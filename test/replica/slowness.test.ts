@@ -3,7 +3,7 @@
 import { describe, expect, it } from "vitest";
 import { type Key, userKey } from "../../src/base/key.js";
 import type { Operation } from "../../src/values/operation.js";
-import { QUIET, SimulatedCluster } from "../../src/sim/cluster.js";
+import { QUIET, SimulatedCluster } from "../verification/group/cluster.js";
 import { keyLedBy } from "../verification/model/keys.js";
 import { engineMedium, MEDIA } from "../verification/swarm/engine-medium.js";
 import { answered, keysOf, read, set, started, statsOf, textOf, viewsOf, write } from "./harness.js";

@@ -4,7 +4,7 @@
  */
 import { describe, expect, it } from "vitest";
 import { NEWEST_GROUP_LEVEL, NEWEST_LEVEL as NEW, OLDEST_PROTOCOL_VERSION as OLD } from "../../src/base/levels.js";
-import type { SimulatedCluster } from "../../src/sim/cluster.js";
+import type { SimulatedCluster } from "../verification/group/cluster.js";
 import { claimVersion, runUntil, started, startedWithOldReplica } from "./harness.js";
 
 function levelsOf(cluster: SimulatedCluster): (number | undefined)[] {

@@ -9,7 +9,7 @@ import { Node, type GroupedParts } from "../../src/node/node.js";
 import { ClusterLayout, type Layout } from "../../src/map/layout.js";
 import { Reachability } from "../../src/mesh/reachability.js";
 import { Relay } from "../../src/mesh/relay.js";
-import type { SimulatedCluster } from "../../src/sim/cluster.js";
+import type { SimulatedCluster } from "../verification/group/cluster.js";
 import { ProcessSwitch } from "../../src/sim/process-switch.js";
 import { VirtualClock } from "../../src/sim/virtual-time.js";
 import { layoutOfMap } from "../../src/map/layout-of.js";

@@ -5,7 +5,7 @@
 import { expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.js";
 import { ALL_RANGE_KEYS } from "../../../src/replica/gate/hash-range.js";
-import type { SimulatedCluster } from "../../../src/sim/cluster.js";
+import type { SimulatedCluster } from "../../verification/group/cluster.js";
 import type { Medium } from "../../../src/sim/medium.js";
 import { memoryMedium } from "../../../src/sim/memory-medium.js";
 import { emptyLoadedKey } from "../../../src/storage/loaded-key.js";

@@ -8,7 +8,7 @@ import { HeldMessages } from "../../../src/replica/loop/held-messages.js";
 import { InstanceTable } from "../../../src/replica/loop/instance-table.js";
 import { newKeyInstance } from "../../../src/paxos/key-instance.js";
 import { emptyPLog } from "../../../src/paxos/plog.js";
-import { type ClusterOptions, QUIET, type SimulatedCluster } from "../../../src/sim/cluster.js";
+import { type ClusterOptions, QUIET, type SimulatedCluster } from "../../verification/group/cluster.js";
 import { answered, keysOf, memoryDisk, read, restart, runUntil, set, started, statsOf, write } from "../harness.js";
 
 const KEY = userKey("key");

@@ -5,7 +5,7 @@ import { type Key, userKey } from "../../../src/base/key.js";
 import { rangeOfBucket } from "../../../src/replica/gate/survey.js";
 import { type KeysInMemory, keysOfAll } from "../../../src/replica/loop/keys-in-memory.js";
 import type { KeyService } from "../../../src/replica/service.js";
-import type { SimulatedCluster } from "../../../src/sim/cluster.js";
+import type { SimulatedCluster } from "../../verification/group/cluster.js";
 import { bucketOf } from "../../../src/sim/store/memory-scan.js";
 import { keysOf, read, set, setFor, started, write } from "../harness.js";
 

@@ -4,7 +4,7 @@
  */
 import { describe, expect, it } from "vitest";
 import { Relay } from "../../../src/mesh/relay.js";
-import { QUIET, SimulatedCluster } from "../../../src/sim/cluster.js";
+import { QUIET, SimulatedCluster } from "../../verification/group/cluster.js";
 
 describe("binding a peer", () => {
   it("accepts an answer on a new connection while the binding of the old one is being written", () => {

@@ -3,7 +3,7 @@
 import { describe, expect, it } from "vitest";
 import { hasMajority } from "../../../src/replica/stats/peer-view.js";
 import type { WriteOutcome } from "../../../src/values/operation.js";
-import type { SimulatedCluster } from "../../../src/sim/cluster.js";
+import type { SimulatedCluster } from "../../verification/group/cluster.js";
 import { keyLedBy } from "../../verification/model/keys.js";
 import { breakRecords, keysOf, read, restart, runUntil, set, started, statsOf, textOf, write } from "../harness.js";
 

@@ -6,7 +6,7 @@ import { describe, expect, it } from "vitest";
 import { type Key, userKey } from "../../../src/base/key.js";
 import { headOf } from "../../../src/codec/record.js";
 import type { NodeStats } from "../../../src/replica/service.js";
-import type { SimulatedCluster } from "../../../src/sim/cluster.js";
+import type { SimulatedCluster } from "../../verification/group/cluster.js";
 import { emptyLoadedKey } from "../../../src/storage/loaded-key.js";
 import { MEDIA } from "../../verification/swarm/engine-medium.js";
 import {

@@ -25,7 +25,7 @@ import {
 import { beginCopy, close, complete, reopen, take, withGroup } from "../../../src/map/slot-map-changes.js";
 import { ClusterMapCache } from "../../../src/map/cluster-map-cache.js";
 import type { Replica } from "../../../src/replica/replica.js";
-import { type ClusterOptions, nameOf, QUIET, SimulatedCluster } from "../../../src/sim/cluster.js";
+import { type ClusterOptions, nameOf, QUIET, SimulatedCluster } from "../group/cluster.js";
 import { VirtualTime } from "../../../src/sim/virtual-time.js";
 import { decodeMap, encodeMap } from "../../../src/map/index.js";
 

@@ -3,7 +3,7 @@
 import { expect, it, onTestFinished, vi } from "vitest";
 import { clusterKey, type Key, userKey } from "../../../src/base/key.js";
 import type { Operation, WriteOutcome } from "../../../src/values/operation.js";
-import type { ClusterOptions, SimulatedCluster } from "../../../src/sim/cluster.js";
+import type { ClusterOptions, SimulatedCluster } from "../group/cluster.js";
 import { MemoryStore } from "../../../src/sim/store/memory-store.js";
 import { keysOf, memoryDisk, read, set, textOf, write } from "../../replica/harness.js";
 import { MovingGroups } from "./groups.js";

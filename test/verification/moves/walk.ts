@@ -5,7 +5,7 @@
  */
 import { type Key, userKey } from "../../../src/base/key.js";
 import { Random } from "../../../src/base/random.js";
-import type { ClusterOptions } from "../../../src/sim/cluster.js";
+import type { ClusterOptions } from "../group/cluster.js";
 import type { RefuseCode } from "../../../src/values/operation.js";
 import type { Call, CallOutcome, HistoryOperation } from "../swarm/history.js";
 import { checkHistory, describeFailures } from "../swarm/linearizability.js";

@@ -5,7 +5,7 @@
 import { assert } from "../../../src/base/assert.js";
 import type { TimerHandle } from "../../../src/base/clock.js";
 import { oneOf } from "../draw.js";
-import type { Host } from "./cluster.js";
+import type { Host } from "../../../src/sim/nodes.js";
 import type { Client, Workload, World } from "./profile.js";
 
 /** For this long after a step of a move, clients hardly pause. */

@@ -5,7 +5,7 @@
 import type { Random } from "../../../src/base/random.js";
 import type { FaultKind } from "../../../src/sim/fault-kinds.js";
 import { oneOf, shuffled } from "../draw.js";
-import type { Host, SimulatedNodes } from "./cluster.js";
+import type { Host, SimulatedNodes } from "../../../src/sim/nodes.js";
 import type { NodesPlan } from "./profile.js";
 
 export const NODE_FAULTS = [

@@ -7,7 +7,7 @@ import { type ClusterMap, mapHolders, withReplacement } from "../../../src/map/i
 import { withAddedNodes, withCopies, withExchangedNode, withoutNodes } from "../../../src/map/move-orders.js";
 import { moveProgress } from "../../../src/map/move-progress.js";
 import { oneOf, shuffled } from "../draw.js";
-import type { Host, SimulatedNodes } from "./cluster.js";
+import type { Host, SimulatedNodes } from "../../../src/sim/nodes.js";
 import type { Change } from "./profile.js";
 
 interface Order {

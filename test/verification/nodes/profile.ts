@@ -7,7 +7,7 @@
 import type { Random } from "../../../src/base/random.js";
 import type { Node } from "../../../src/node/node.js";
 import type { FaultKind } from "../../../src/sim/fault-kinds.js";
-import type { NodeTuning, SimulatedNodes } from "./cluster.js";
+import type { NodeTuning, SimulatedNodes } from "../../../src/sim/nodes.js";
 
 export interface Profile {
   readonly name: string;

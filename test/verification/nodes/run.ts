@@ -11,7 +11,7 @@ import type { EngineName } from "../swarm/plan.js";
 import { RENDERER } from "../swarm/render.js";
 import type { SeedResult } from "../swarm/run.js";
 import { Clients } from "./clients.js";
-import { type NodesOptions, type NodesWatch, SimulatedNodes } from "./cluster.js";
+import { type NodesOptions, type NodesWatch, SimulatedNodes } from "../../../src/sim/nodes.js";
 import { Faults, NODE_FAULTS } from "./faults.js";
 import { Operator } from "./operator.js";
 import type { Client, NodesPlan, Profile, Workload, World } from "./profile.js";
@@ -163,7 +163,7 @@ class Run implements World {
   #phases(): void {
     const { cluster, plan } = this;
     const [clients, operator, workload] = [this.#clients, this.#operator, this.#workload];
-    this.#await(() => cluster.whyNeeded(""));
+    this.#await(() => (cluster.isServing ? null : "the cluster does not start"));
     clients.start();
     this.#faults.begin();
     operator.carryOut(plan.changes, this.count);

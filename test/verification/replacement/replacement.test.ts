@@ -6,7 +6,7 @@ import { describe, expect, it } from "vitest";
 import { joinPieces } from "../../../src/base/cursor.js";
 import { userKey } from "../../../src/base/key.js";
 import { FrameWriter, readFrame } from "../../../src/codec/frame.js";
-import type { ClusterTamper } from "../../../src/sim/cluster.js";
+import type { ClusterTamper } from "../group/cluster.js";
 import { read, set, textOf, write } from "../../replica/harness.js";
 import { IGNORED } from "../ignored-frames.js";
 import { ReplacementWalk, walkReplacements } from "./walk.js";

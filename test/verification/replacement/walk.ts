@@ -7,7 +7,7 @@ import { userKey } from "../../../src/base/key.js";
 import { Random } from "../../../src/base/random.js";
 import { fixedSlotMap } from "../../../src/map/slot-map.js";
 import { ClusterMapCache } from "../../../src/map/cluster-map-cache.js";
-import { type ClusterTamper, nameOf, QUIET, SimulatedCluster } from "../../../src/sim/cluster.js";
+import { type ClusterTamper, nameOf, QUIET, SimulatedCluster } from "../group/cluster.js";
 import {
   type ClusterMap,
   completeReplacement,

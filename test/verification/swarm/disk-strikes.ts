@@ -12,7 +12,7 @@ import { MemoryDisk } from "../../../src/sim/store/memory-disk.js";
 import type { MemoryFaults } from "../../../src/sim/store/memory-store.js";
 import type { Store } from "../../../src/storage/store.js";
 import type { StoreOpenError } from "../../../src/storage/errors.js";
-import { nameOf, type SimulatedCluster } from "../../../src/sim/cluster.js";
+import { nameOf, type SimulatedCluster } from "../group/cluster.js";
 import type { Report } from "./oracle.js";
 import { type DiskFaultKind, EngineDisk } from "./engine-disk.js";
 import type { FaultKind } from "../../../src/sim/fault-kinds.js";

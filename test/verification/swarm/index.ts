@@ -2,7 +2,7 @@
  * The swarm runs the replicas of one group on virtual time under random faults, and watches their disks.
  * scripts/sim.mjs is its command.
  */
-export { SimulatedCluster, type ClusterOptions, QUIET } from "../../../src/sim/cluster.js";
+export { SimulatedCluster, type ClusterOptions, QUIET } from "../group/cluster.js";
 export { ENGINE_KINDS, FAULT_KINDS, FaultHits, type FaultKind, isFaultKind } from "../../../src/sim/fault-kinds.js";
 export {
   drawPlan,

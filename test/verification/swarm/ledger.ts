@@ -34,7 +34,7 @@ export interface ClientOperation {
   outcome: WriteOutcome | ReadOutcome | "open" | "lost";
 }
 
-/** The range of the wall clocks, without those of a minority that can show any time. See src/sim/wall-clocks.ts. */
+/** The range of the wall clocks, without those of a minority that can show any time. See test/verification/group/wall-clocks.ts. */
 export interface WallClocks {
   latestWallMs(): number;
   earliestWallMs(): number;

@@ -7,7 +7,7 @@
 import type { Random } from "../../../src/base/random.js";
 import type { NodeError } from "../../../src/replica/common/node-error.js";
 import type { ReplicaId } from "../../../src/paxos/ballot.js";
-import type { SimulatedCluster } from "../../../src/sim/cluster.js";
+import type { SimulatedCluster } from "../group/cluster.js";
 import { DiskStrikes } from "./disk-strikes.js";
 import { FAULT_KINDS, type FaultKind } from "../../../src/sim/fault-kinds.js";
 import { strikeNetwork } from "./network-strikes.js";

@@ -2,7 +2,7 @@
 import type { ReplicaId } from "../../../src/paxos/ballot.js";
 import type { FaultKind } from "../../../src/sim/fault-kinds.js";
 import type { Arena } from "./nemesis.js";
-import type { CutMode } from "../../../src/sim/network.js";
+import type { CutMode } from "../group/network.js";
 
 type Direction = readonly [from: ReplicaId, to: ReplicaId];
 

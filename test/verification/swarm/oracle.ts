@@ -21,7 +21,7 @@ import { absentEntry, decodeEntry, type Entry, GENESIS } from "../../../src/paxo
 import { emptyLoadedKey } from "../../../src/storage/loaded-key.js";
 import type { LoadedKey, Store, StoreStatus } from "../../../src/storage/store.js";
 import { renderBallot } from "./render.js";
-import type { StoreWatch } from "../../../src/sim/tapped-store.js";
+import type { StoreWatch } from "../group/tapped-store.js";
 
 /** Reports a violation. */
 export type Report = (checker: string, text: string) => void;

@@ -9,7 +9,7 @@ import { headOf } from "../../../src/codec/record.js";
 import { needsDecision } from "../../../src/node/index.js";
 import type { ReplicaId } from "../../../src/paxos/ballot.js";
 import { emptyLoadedKey } from "../../../src/storage/loaded-key.js";
-import { nameOf, type SimulatedCluster } from "../../../src/sim/cluster.js";
+import { nameOf, type SimulatedCluster } from "../group/cluster.js";
 import { EngineDisk } from "./engine-disk.js";
 import { type DrawnCall, ofCall } from "./operation-generator.js";
 import type { Oracle, Report } from "./oracle.js";

@@ -5,7 +5,7 @@
  */
 import { Random } from "../../../src/base/random.js";
 import { Expiry } from "../../../src/replica/expiry/expiry.js";
-import { type ClusterTamper, SimulatedCluster } from "../../../src/sim/cluster.js";
+import { type ClusterTamper, SimulatedCluster } from "../group/cluster.js";
 import { QuiescenceChecks } from "./quiescence.js";
 import { memoryMedium } from "../../../src/sim/memory-medium.js";
 import { engineMedium } from "./engine-medium.js";

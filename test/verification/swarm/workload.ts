@@ -6,7 +6,7 @@ import { type Key, userKey } from "../../../src/base/key.js";
 import type { Random } from "../../../src/base/random.js";
 import type { ReplicaId } from "../../../src/paxos/ballot.js";
 import type { ReadOutcome, WriteOutcome } from "../../../src/values/operation.js";
-import type { SimulatedCluster } from "../../../src/sim/cluster.js";
+import type { SimulatedCluster } from "../group/cluster.js";
 import { featuresOf } from "../model/operations.js";
 import { generateOperation, ofCall, type DrawnCall, type KeySort, tagOf } from "./operation-generator.js";
 import type { Call, HistoryOperation, Reply, CallOutcome } from "./history.js";

@@ -2,7 +2,7 @@
  * Mutants of P31: how a replica gets its votes back after it lost its disk. A schedule that harms such a mutant is rare,
  * so a scripted scenario catches each.
  */
-import type { ClusterTamper } from "../../../../src/sim/cluster.js";
+import type { ClusterTamper } from "../../group/cluster.js";
 import { Scene, sceneKey, set } from "./scene.js";
 import type { ClusterMutant } from "./mutants.js";
 import { rewritingLists, rewritten } from "./tampered-frames.js";

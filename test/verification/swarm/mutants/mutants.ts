@@ -13,7 +13,7 @@ import type { Message } from "../../../../src/paxos/message.js";
 import type { Operation } from "../../../../src/values/operation.js";
 import type { PLog } from "../../../../src/paxos/plog.js";
 import { emptyLoadedKey } from "../../../../src/storage/loaded-key.js";
-import type { ClusterTamper, SimulatedCluster } from "../../../../src/sim/cluster.js";
+import type { ClusterTamper, SimulatedCluster } from "../../group/cluster.js";
 import type { FaultKind } from "../../../../src/sim/fault-kinds.js";
 import { MemoryDisk } from "../../../../src/sim/store/memory-disk.js";
 import { CLOCK_MUTANTS } from "./clock-mutants.js";

@@ -5,7 +5,7 @@
 import { type Key, userKey } from "../../../../src/base/key.js";
 import type { CollectionOptions, RepairOptions } from "../../../../src/replica/common/options.js";
 import type { Operation, ReadOutcome, WriteOutcome } from "../../../../src/values/operation.js";
-import { type ClusterTamper, QUIET, SimulatedCluster } from "../../../../src/sim/cluster.js";
+import { type ClusterTamper, QUIET, SimulatedCluster } from "../../group/cluster.js";
 import { nameInRange } from "../names.js";
 import { Oracle } from "../oracle.js";
 

@@ -4,8 +4,8 @@ import type { KeyState } from "../../../../src/codec/anti-entropy.js";
 import { FrameWriter, readFrame } from "../../../../src/codec/frame.js";
 import type { ReplicaId } from "../../../../src/paxos/ballot.js";
 import type { Message } from "../../../../src/paxos/message.js";
-import type { ClusterTamper } from "../../../../src/sim/cluster.js";
-import type { SimulatedNetwork } from "../../../../src/sim/network.js";
+import type { ClusterTamper } from "../../group/cluster.js";
+import type { SimulatedNetwork } from "../../group/network.js";
 import { IGNORED } from "../../ignored-frames.js";
 
 const MOST_REPLICAS = 256;

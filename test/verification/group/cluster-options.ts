@@ -1,43 +1,30 @@
 /** Parameters of a simulated cluster, and the callbacks that observe it. */
-import type { CollectionOptions, RepairOptions } from "../replica/common/options.js";
-import type { ClusterMapCache } from "../map/cluster-map-cache.js";
-import type { Relay } from "../mesh/relay.js";
-import type { MoveParts } from "../replica/moves/parts.js";
-import type { NodeError } from "../replica/common/node-error.js";
-import type { KeyService } from "../replica/service.js";
-import type { ReplicaId } from "../paxos/ballot.js";
-import type { Medium } from "./medium.js";
-import type { NetworkOptions } from "./network.js";
+import type { CollectionOptions, RepairOptions } from "../../../src/replica/common/options.js";
+import type { ClusterMapCache } from "../../../src/map/cluster-map-cache.js";
+import type { Relay } from "../../../src/mesh/relay.js";
+import type { MoveParts } from "../../../src/replica/moves/parts.js";
+import type { NodeError } from "../../../src/replica/common/node-error.js";
+import type { KeyService } from "../../../src/replica/service.js";
+import type { ReplicaId } from "../../../src/paxos/ballot.js";
+import { HARDWARE, type Hardware } from "../../../src/sim/nodes.js";
 import type { StoreWatch } from "./tapped-store.js";
-import type { Renderer } from "./trace.js";
-import type { VirtualTime } from "./virtual-time.js";
+import type { Renderer } from "../../../src/sim/trace.js";
+import type { VirtualTime } from "../../../src/sim/virtual-time.js";
 
-export interface ClusterParameters {
+export interface ClusterParameters extends Hardware {
   readonly seed: number;
   readonly replicas: number;
   /** Number of spare machines, which can replace the machine of a replica. They do not run at first. Default: none. */
   readonly spares?: number;
-  readonly network: NetworkOptions;
-  /** Shortest and longest duration of a batch on disk. */
-  readonly leastFlushUs: number;
-  readonly mostFlushUs: number;
   readonly requestMs: number;
-  /** Wall clocks differ by up to this much. */
-  readonly wallSkewMs: number;
   /** Replicas whose wall clocks may show any time; default: none. The other clocks differ by `wallSkewMs` at most. */
   readonly wrongClocks?: readonly ReplicaId[];
   /** Monotonic clocks run fast or slow by up to this share; default: none. */
   readonly rateSkew?: number;
   /** The node uses a namespace of its store, as in a node with several groups. */
   readonly inNamespace?: boolean;
-  /** Values beyond this budget are read from disk. */
-  readonly cacheBytes: number;
   /** Some completions of batches reach the node late and out of order (D14); default: none. */
   readonly delayedCompletions?: boolean;
-  /** The replicas' disks, and the stores on them. Default: in memory. */
-  readonly medium?: Medium;
-  /** Size of each disk. Default: the medium's. */
-  readonly capacityBytes?: number;
   /** The cluster id in each replica's configuration; default: the same for all. */
   readonly clusterIdOf?: (replica: ReplicaId) => string;
   /** Anti-entropy (P26, P28); default: the node's options, with a few seconds between passes. */
@@ -73,11 +60,7 @@ export interface ClusterWatch extends StoreWatch {
 export type Service = Pick<KeyService, "read" | "write">;
 
 export const QUIET: Omit<ClusterParameters, "seed"> = {
+  ...HARDWARE,
   replicas: 3,
-  network: { leastDelayUs: 50, mostDelayUs: 150, slowChance: 0, slowUs: 1 },
-  leastFlushUs: 80,
-  mostFlushUs: 200,
   requestMs: 3000,
-  wallSkewMs: 0,
-  cacheBytes: 1 << 20,
 };

@@ -2,13 +2,20 @@
  * Sockets on virtual time. As in TCP, the bytes of a connection arrive in order, wait while the way is cut, and are lost
  * only with their connection. Frames, handshakes, keepalives and reconnection are those of the product.
  */
-import type { Random } from "../../../src/base/random.js";
-import type { Acceptor, DialledAddress, Sockets, Wire, WireSink } from "../../../src/net/sockets.js";
-import type { FaultHits, FaultKind } from "../../../src/sim/fault-kinds.js";
-import type { ProcessSwitch } from "../../../src/sim/process-switch.js";
-import type { NetworkOptions } from "../../../src/sim/network.js";
-import type { Trace } from "../../../src/sim/trace.js";
-import type { VirtualTime } from "../../../src/sim/virtual-time.js";
+import type { Random } from "../base/random.js";
+import type { Acceptor, DialledAddress, Sockets, Wire, WireSink } from "../net/sockets.js";
+import type { FaultHits, FaultKind } from "./fault-kinds.js";
+import type { ProcessSwitch } from "./process-switch.js";
+import type { Trace } from "./trace.js";
+import type { VirtualTime } from "./virtual-time.js";
+
+export interface NetworkOptions {
+  readonly leastDelayUs: number;
+  readonly mostDelayUs: number;
+  /** Chance that a packet takes up to `slowUs`. */
+  readonly slowChance: number;
+  readonly slowUs: number;
+}
 
 export interface NetworkParts {
   readonly time: VirtualTime;
@@ -58,10 +65,20 @@ export class Network {
     this.#cuts.add(cut);
     return () => {
       this.#cuts.delete(cut);
-      const stalled = [...this.#stalled];
-      this.#stalled.clear();
-      for (const end of stalled) this.parts.time.after(this.delayUs(), end.receive);
+      this.#release();
     };
+  }
+
+  /** Ends all cuts. What has waited is lost, and its connections are reset. */
+  heal(): void {
+    this.#cuts.clear();
+    for (const end of this.#stalled) end.destroy();
+    this.#release();
+  }
+
+  #release(): void {
+    for (const end of this.#stalled) this.parts.time.after(this.delayUs(), end.receive);
+    this.#stalled.clear();
   }
 
   /** True if packets for `end` have to wait. It receives them when the cut has ended. */

@@ -1,29 +1,49 @@
 /**
  * Whole nodes in one thread, on virtual time. Each is opened by the function that a server calls, on a machine whose
- * clock, sockets, disk and seed are simulated. Searches and scripted tests start, kill and pause the processes here.
+ * clock, sockets, disk and seed are simulated. Callers start, kill and pause the processes here.
  */
-import { assert } from "../../../src/base/assert.js";
-import { Random } from "../../../src/base/random.js";
-import { type ClusterMap, firstMap, type MapNode } from "../../../src/map/index.js";
-import { NO_PLACEMENT, type Placement, placementOf } from "../../../src/map/placement.js";
-import { type GroupsOptions, type OpenedGroups, openGroups } from "../../../src/node/open-groups.js";
-import { type ClusterParameters, QUIET } from "../../../src/sim/cluster-options.js";
-import { FaultHits } from "../../../src/sim/fault-kinds.js";
-import type { Medium, SimulatedDisk, SimulatedStore } from "../../../src/sim/medium.js";
-import { memoryMedium } from "../../../src/sim/memory-medium.js";
-import { ProcessSwitch } from "../../../src/sim/process-switch.js";
-import { Trace } from "../../../src/sim/trace.js";
-import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.js";
-import type { StoreSink } from "../../../src/storage/store.js";
-import { PAGE_SEED_BYTES } from "../../../src/values/structures/page-names.js";
-import { type HostSockets, Network } from "./network.js";
+import { assert } from "../base/assert.js";
+import { Random } from "../base/random.js";
+import { type ClusterMap, firstMap, type MapNode } from "../map/index.js";
+import { NO_PLACEMENT, type Placement, placementOf } from "../map/placement.js";
+import type { Node } from "../node/node.js";
+import { type GroupsOptions, type OpenedGroups, openGroups } from "../node/open-groups.js";
+import { FaultHits } from "./fault-kinds.js";
+import type { Medium, SimulatedDisk, SimulatedStore } from "./medium.js";
+import { memoryMedium } from "./memory-medium.js";
+import { ProcessSwitch } from "./process-switch.js";
+import { type Renderer, Trace } from "./trace.js";
+import { VirtualClock, VirtualTime } from "./virtual-time.js";
+import type { StoreSink } from "../storage/store.js";
+import { PAGE_SEED_BYTES } from "../values/structures/page-names.js";
+import { type HostSockets, Network, type NetworkOptions } from "./sockets.js";
 
 export type NodeTuning = Partial<GroupsOptions>;
 
-type Hardware = Pick<
-  ClusterParameters,
-  "network" | "leastFlushUs" | "mostFlushUs" | "cacheBytes" | "capacityBytes" | "wallSkewMs" | "medium" | "renderer"
->;
+export interface Hardware {
+  readonly network: NetworkOptions;
+  /** Shortest and longest duration of a batch on disk. */
+  readonly leastFlushUs: number;
+  readonly mostFlushUs: number;
+  /** Wall clocks differ by up to this much. */
+  readonly wallSkewMs: number;
+  /** Values beyond this budget are read from disk. */
+  readonly cacheBytes: number;
+  /** The disks, and the stores on them. Default: in memory. */
+  readonly medium?: Medium;
+  /** Size of each disk. Default: the medium's. */
+  readonly capacityBytes?: number;
+}
+
+export const HARDWARE: Hardware = {
+  network: { leastDelayUs: 50, mostDelayUs: 150, slowChance: 0, slowUs: 1 },
+  leastFlushUs: 80,
+  mostFlushUs: 200,
+  wallSkewMs: 0,
+  cacheBytes: 1 << 20,
+};
+
+export const REQUEST_MS = 3000;
 
 export interface NodesOptions extends Partial<Hardware> {
   readonly seed: number;
@@ -31,9 +51,12 @@ export interface NodesOptions extends Partial<Hardware> {
   readonly nodes: number;
   readonly tuning?: NodeTuning;
   readonly watch?: NodesWatch;
+  /** With it, the trace keeps a log as text. */
+  readonly renderer?: Renderer;
 }
 
 export interface NodesWatch {
+  onOpened?(host: Host): void;
   onKilled?(host: Host): void;
   /** The node has stopped with an error, or did not open. Its process is killed after the present event. */
   onFatal?(host: Host, error: Error): void;
@@ -45,6 +68,7 @@ export interface NodesWatch {
 export interface NodeProcess {
   readonly events: ProcessSwitch;
   readonly sockets: HostSockets;
+  readonly clock: VirtualClock;
   store: SimulatedStore | null;
   opened: OpenedGroups | null;
 }
@@ -75,7 +99,7 @@ export class SimulatedNodes {
   #disks = 0;
 
   constructor(options: NodesOptions) {
-    this.#options = { ...QUIET, watch: {}, ...options };
+    this.#options = { ...HARDWARE, ...options };
     this.#random = new Random(options.seed);
     this.#medium = options.medium ?? memoryMedium();
     this.trace = new Trace(() => this.time.nowUs, options.renderer ?? null);
@@ -87,7 +111,7 @@ export class SimulatedNodes {
     if (typeof placement === "string") throw new Error(`the cluster ${placement}`);
     this.configured = { nodes, placement };
     this.map = firstMap(placement);
-    for (const host of this.hosts) this.start(host);
+    this.startAll();
   }
 
   /** A new machine, which does not run yet. By default it is a zone of its own. */
@@ -124,6 +148,25 @@ export class SimulatedNodes {
     });
   }
 
+  /** True if all members serve, and know the time and the level of the cluster. */
+  get isServing(): boolean {
+    return this.members.every(({ process }) => {
+      const node = process?.opened?.node;
+      return node?.hasNewestLevel === true && node.stats().state === "serving" && node.now().refusal === null;
+    });
+  }
+
+  /** Calls `run` as an event of the machine's process. Returns false if its node is not open. */
+  enter({ process }: Host, run: (node: Node) => void): boolean {
+    const node = process?.opened?.node;
+    if (node !== undefined) process?.events.enter(() => run(node));
+    return node !== undefined;
+  }
+
+  startAll(): void {
+    for (const host of this.hosts) this.start(host);
+  }
+
   /** Has no effect on a machine that runs. */
   start(host: Host): void {
     if (host.process !== null) return;
@@ -132,9 +175,9 @@ export class SimulatedNodes {
     this.trace.log(`${host.id} starts`);
     const events = new ProcessSwitch();
     const sockets = this.network.attach(host.id, events);
-    const process: NodeProcess = { events, sockets, store: null, opened: null };
-    host.process = process;
     const clock = new VirtualClock(this.time, events, { wallOffsetMs: random.below(2 * wallSkewMs + 1) - wallSkewMs });
+    const process: NodeProcess = { events, sockets, clock, store: null, opened: null };
+    host.process = process;
     const fail = (error: Error): void => {
       this.trace.log(`${host.id} stops with an error: ${error.message}`);
       watch?.onFatal?.(host, error);
@@ -152,6 +195,7 @@ export class SimulatedNodes {
       process.opened = opened;
       opened.map.whyNeeded = (id, done) => done(this.whyNeeded(id));
       opened.map.listen(() => this.#onMap(opened.map.map));
+      watch?.onOpened?.(host);
     });
   }
 
@@ -182,7 +226,7 @@ export class SimulatedNodes {
       clusterId: "sim",
       nodeId: host.id,
       ...(isConfigured ? { ...this.configured, join: [] } : { nodes: [host.self], placement: NO_PLACEMENT, join }),
-      requestMs: QUIET.requestMs,
+      requestMs: REQUEST_MS,
       events: { onBootstrapped: () => undefined, onFatal, onAlarm, onWarning: note, onPeer: note },
       log: { info: line, warn: line, error: (_facts, text) => onAlarm(text) },
       maxValueBytes: (extentBytes) => extentBytes / 8,

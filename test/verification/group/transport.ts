@@ -2,15 +2,15 @@
  * The Transport of one simulated process. Its callbacks go through the gate of the process. The two ends of a
  * connection can disagree about whether it is open.
  */
-import { joinPieces, type Pieces } from "../base/cursor.js";
-import type { Hello, Transport, TransportSink } from "../net/transport.js";
-import { OLDEST_PROTOCOL_VERSION } from "../base/levels.js";
-import type { PeerAddress } from "../net/options.js";
-import type { ReplicaId } from "../paxos/ballot.js";
+import { joinPieces, type Pieces } from "../../../src/base/cursor.js";
+import type { Hello, Transport, TransportSink } from "../../../src/net/transport.js";
+import { OLDEST_PROTOCOL_VERSION } from "../../../src/base/levels.js";
+import type { PeerAddress } from "../../../src/net/options.js";
+import type { ReplicaId } from "../../../src/paxos/ballot.js";
 import type { Connection } from "./connection.js";
-import type { ProcessSwitch } from "./process-switch.js";
-import type { Trace } from "./trace.js";
-import type { VirtualTime } from "./virtual-time.js";
+import type { ProcessSwitch } from "../../../src/sim/process-switch.js";
+import type { Trace } from "../../../src/sim/trace.js";
+import type { VirtualTime } from "../../../src/sim/virtual-time.js";
 
 export type TransportConnection = Connection<SimulatedTransport>;
 

@@ -2,8 +2,8 @@
  * The state of one simulated connection between two processes: the frames in flight in each direction, and their order.
  * network.ts decides when a frame leaves, arrives or is lost.
  */
-import type { Random } from "../base/random.js";
-import { encodeFrame, FRAME_DATA, FRAME_OVERHEAD, FrameParser } from "../net/framing.js";
+import type { Random } from "../../../src/base/random.js";
+import { encodeFrame, FRAME_DATA, FRAME_OVERHEAD, FrameParser } from "../../../src/net/framing.js";
 
 /** 0: from the first end to the second. 1: back. */
 export type Direction = 0 | 1;

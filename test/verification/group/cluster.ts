@@ -1,32 +1,32 @@
 /**
- * A cluster in one process on virtual time. Node, codec and consensus code are real; disks, network and clocks are
- * simulated, and one seed determines them. Callers inject faults into processes, clocks and disks here, and into
- * connections through `network`.
+ * The replicas of one group on virtual time, without the layers of a node above them (src/sim/nodes.ts has those). So a
+ * test can watch every record, and lose, repeat or change single frames. Callers inject faults into processes, clocks
+ * and disks here, and into connections through `network`.
  */
-import { assert } from "../base/assert.js";
-import type { Key } from "../base/key.js";
-import { Random } from "../base/random.js";
-import type { Clock } from "../base/clock.js";
-import type { ClusterTime } from "../replica/common/cluster-time.js";
-import { SinkRelay, startReplica } from "../replica/open-replica.js";
-import type { NodeError } from "../replica/common/node-error.js";
-import type { Replica } from "../replica/replica.js";
-import { IGNORE_REPLIES } from "../values/keys.js";
-import type { PeerAddress } from "../net/options.js";
-import type { ReplicaId } from "../paxos/ballot.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../values/operation.js";
-import { SharedStore } from "../storage/shared-store.js";
-import type { Store, StoreSink } from "../storage/store.js";
+import { assert } from "../../../src/base/assert.js";
+import type { Key } from "../../../src/base/key.js";
+import { Random } from "../../../src/base/random.js";
+import type { Clock } from "../../../src/base/clock.js";
+import type { ClusterTime } from "../../../src/replica/common/cluster-time.js";
+import { SinkRelay, startReplica } from "../../../src/replica/open-replica.js";
+import type { NodeError } from "../../../src/replica/common/node-error.js";
+import type { Replica } from "../../../src/replica/replica.js";
+import { IGNORE_REPLIES } from "../../../src/values/keys.js";
+import type { PeerAddress } from "../../../src/net/options.js";
+import type { ReplicaId } from "../../../src/paxos/ballot.js";
+import type { Operation, ReadOutcome, WriteOutcome } from "../../../src/values/operation.js";
+import { SharedStore } from "../../../src/storage/shared-store.js";
+import type { Store, StoreSink } from "../../../src/storage/store.js";
 import type { ClusterParameters, Service } from "./cluster-options.js";
-import { FaultHits } from "./fault-kinds.js";
-import { ProcessSwitch } from "./process-switch.js";
-import type { Medium, SimulatedDisk, SimulatedStore } from "./medium.js";
-import { memoryMedium } from "./memory-medium.js";
+import { FaultHits } from "../../../src/sim/fault-kinds.js";
+import { ProcessSwitch } from "../../../src/sim/process-switch.js";
+import type { Medium, SimulatedDisk, SimulatedStore } from "../../../src/sim/medium.js";
+import { memoryMedium } from "../../../src/sim/memory-medium.js";
 import { type FrameTamper, SimulatedNetwork } from "./network.js";
 import type { SimulatedTransport } from "./transport.js";
 import { type StoreTamper, TappedStore, tappedSink } from "./tapped-store.js";
-import { Trace } from "./trace.js";
-import { VirtualClock, VirtualTime } from "./virtual-time.js";
+import { Trace } from "../../../src/sim/trace.js";
+import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.js";
 import { WallClocks } from "./wall-clocks.js";
 
 export { type ClusterWatch, QUIET } from "./cluster-options.js";
