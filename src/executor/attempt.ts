@@ -139,7 +139,7 @@ export class Attempt {
       this.#onRun(runCalls(input, parts, jobs.length, (at, keyspace) => jobs[at]?.call.run(keyspace)));
       return;
     }
-    const calls = jobs.map(({ call }) => call);
+    const calls = jobs.map(({ call }) => call.portable?.());
     thread.run({ input, limits: pages.limits, pages: this.#loads.pages }, calls, (answer) => this.#onAnswer(answer));
   }
 

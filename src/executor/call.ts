@@ -11,6 +11,8 @@ export interface Call<Result = unknown> {
   readonly keys: readonly Key[];
   /** "write" calls of a node take effect in the order of their arrival, for each of their `keys`. */
   readonly access: "read" | "write";
+  /** A "read" call keeps that order too. */
+  readonly isOrdered?: boolean;
   /** Calls with the same sequence keep their order, whatever their keys. It must not be the name of a client's key. */
   readonly sequence?: Key | undefined;
   /** The size of its arguments. */
@@ -20,6 +22,8 @@ export interface Call<Result = unknown> {
   /** Where the call can run instead of `run`, so that it can share a batch with a call that needs this thread. */
   readonly thread?: RunThread;
   readonly needsThread?: boolean;
+  /** The call as plain data, for its thread. */
+  portable?(): unknown;
   /** Counts the loads and commits of batches that begin with this call. */
   readonly meter?: Meter | undefined;
 }
@@ -78,5 +82,5 @@ export type ThreadAnswer =
 export interface RunThread {
   /** The time since its first start ended. Calls do not run out of time while it starts. */
   readonly readyForMs: number;
-  run(run: ThreadRun, calls: readonly Call[], done: (answer: ThreadAnswer) => void): void;
+  run(run: ThreadRun, calls: readonly unknown[], done: (answer: ThreadAnswer) => void): void;
 }

@@ -147,8 +147,8 @@ export class Executor {
 
   /** A reader queues behind woken calls, so that it does not see an element that a blocked client is about to take. */
   #enqueue(job: Job): void {
-    const { access, sequence } = job.call;
-    const isFree = access === "read" && sequence === undefined && job.losses === 0;
+    const { access, isOrdered = false } = job.call;
+    const isFree = access === "read" && !isOrdered && job.losses === 0;
     if (isFree && !job.keys.some((key) => this.#parking.hasWoken(key))) this.#readers.push(job);
     else this.#queue.add(job);
     this.#schedule();

@@ -30,7 +30,7 @@ export interface RunInput {
 
 export interface WorkspaceParts {
   readonly pages: PageSource;
-  /** Called when a call lacks a key or a page. */
+  /** Called once for each key or page that the run lacks. */
   readonly onMiss?: () => void;
 }
 
@@ -147,7 +147,7 @@ export class Workspace implements Keyspace {
     if (evaluation.applied) {
       const { next } = evaluation;
       if (!next.exists) draft.replace(null);
-      else if (live.kind === "string" || step.kind === "set") this.#putString(draft, next.value, next.expiryMs);
+      else if (next.kind === "string") this.#putString(draft, next.value, next.expiryMs);
       else draft.setExpiry(next.expiryMs);
     }
     const refusal = evaluation.applied ? null : evaluation.reason;
@@ -251,9 +251,9 @@ export class Workspace implements Keyspace {
   #page(name: Key, owner: Key): Page | undefined {
     const page = this.#parts.pages.get(name);
     if (page === undefined) {
+      if (!this.missedPages.has(name)) this.#parts.onMiss?.();
       this.missedPages.set(name, owner);
       this.isVoid = true;
-      this.#parts.onMiss?.();
       return undefined;
     }
     const read = (this.#pagesRead ??= new Set());

@@ -31,6 +31,9 @@ import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../replic
 import { ClusterLevel } from "./cluster-level.js";
 import { openTransactions } from "./open-transactions.js";
 import { hashKey } from "../base/hash.js";
+import { hashBytes } from "../base/hash.js";
+import { Random } from "../base/random.js";
+import { Executor } from "../executor/executor.js";
 import { Pages } from "../executor/pages/pages.js";
 import { DEFAULT_PAGES, type PageOptions } from "../executor/pages/parts.js";
 import { CompletedRead } from "../executor/transactions/reads.js";
@@ -71,6 +74,7 @@ const ALL_PREFIXES = ["", ...Array.from({ length: NAMESPACES }, (_, namespace) =
 export class Node implements KeyService {
   readonly commits: Transactions;
   readonly pages: Pages;
+  readonly executor: Executor;
   readonly #level: ClusterLevel;
   readonly #parts: GroupedParts;
   readonly #replicas: ReplicaSet;
@@ -90,6 +94,7 @@ export class Node implements KeyService {
     this.#level = this.#newLevel();
     this.commits = this.#newTransactions();
     this.pages = this.#newPages();
+    this.executor = this.#newExecutor();
     parts.set.onOpened = (replica) => {
       replica.attach({
         onBlocked: (key) => this.commits.unblock(key),
@@ -98,7 +103,7 @@ export class Node implements KeyService {
       });
       if (this.#level.isReached) replica.raiseLevel();
       else this.#level.judge();
-      replica.listen(this.#listener);
+      replica.listen(this.#onChange);
     };
     const judge = (): void => {
       const { layout, nodeId } = parts;
@@ -138,6 +143,20 @@ export class Node implements KeyService {
 
   get maxValueBytes(): number {
     return this.#parts.maxValueBytes(this.#parts.limits.leastExtentBytes);
+  }
+
+  #newExecutor(): Executor {
+    const { clock, requestTicks, pageSeed, time } = this.#parts;
+    return new Executor({
+      clock,
+      requestTicks,
+      commits: this.commits,
+      pages: this.pages,
+      random: new Random(hashBytes(pageSeed)),
+      wallMs: () => time.now().wallMs,
+      maxValueBytes: () => this.maxValueBytes,
+      holds: (key) => this.holds(key),
+    });
   }
 
   #newPages(): Pages {
@@ -340,8 +359,12 @@ export class Node implements KeyService {
 
   listen(listener: ChangeListener | null): void {
     this.#listener = listener;
-    for (const replica of this.#all()) replica.listen(listener);
   }
+
+  readonly #onChange: ChangeListener = (key, version, live, expired, details) => {
+    this.executor.onChange(key, version, live);
+    this.#listener?.(key, version, live, expired, details);
+  };
 
   isReachable(nodeId: string): boolean {
     return this.#parts.reachability.has(nodeId);
@@ -426,6 +449,7 @@ export class Node implements KeyService {
     this.#isClosing = true;
     this.#level.close();
     this.commits.close();
+    this.executor.close();
     this.pages.close();
     this.#leaving.run(done);
   }

@@ -22,6 +22,8 @@ const KINDS = [
   "subscribers",
   "order",
   "backup",
+  "watch-events",
+  "events",
 ] as const;
 export type CallKind = (typeof KINDS)[number];
 

@@ -12,6 +12,7 @@ import { TcpSockets } from "../net/tcp-sockets.js";
 import type { ClusterLayout, KeyService, LayoutNode, Machine, NodeEvents, OpenedGroups, Relay } from "../node/index.js";
 import { openGroups, SystemClock } from "../node/index.js";
 import type { ClusterMapService } from "../node/cluster-map-service.js";
+import type { Node } from "../node/node.js";
 import { openNativeStore } from "../storage/native/open-native.js";
 import { PAGE_SEED_BYTES } from "../values/structures/page-names.js";
 import { asOpenError, OpenError } from "./open-error.js";
@@ -39,7 +40,7 @@ export type NodeFacts = Readonly<Record<string, string | number | boolean | null
 
 /** A replica that has recovered its data and listens for its peers. */
 export interface RunningNode {
-  readonly service: KeyService;
+  readonly service: KeyService & Pick<Node, "executor" | "commits" | "pages">;
   readonly map: ClusterMapService;
   /** The nodes and groups of the cluster, as of the newest map. */
   readonly layout: ClusterLayout;

@@ -26,8 +26,9 @@ import type { CertificateReport } from "./monitoring/cluster-report.js";
 import { LoadHistory } from "./monitoring/load-history.js";
 import { Rates } from "./monitoring/rates.js";
 import { ReplyWriter } from "./resp/reply-writer.js";
-import type { WorkerSettings } from "./scripts/protocol.js";
-import { Scripts } from "./scripts/scripts.js";
+import type { Executor } from "../executor/executor.js";
+import { CommandRunner } from "./calls/command-runner.js";
+import { type ScriptHost, ScriptThread } from "./scripts/script-thread.js";
 import { Settings } from "./settings.js";
 import type { SlotSizes } from "./slot-sizes.js";
 import { SlowLog } from "./monitoring/slow-log.js";
@@ -44,6 +45,7 @@ export interface Flushable {
 /** An open node, with the parts of a server that need it. */
 export interface AttachedNode {
   readonly service: KeyService;
+  readonly executor: Executor;
   readonly map: ClusterMapService;
   /** Running nodes without keys, which can replace others. */
   readonly spares: () => readonly MapNode[];
@@ -97,7 +99,8 @@ export class ServerContext {
   port = 0;
   readonly admission: Admission;
   readonly feed: ChangeFeed;
-  readonly scripts: Scripts;
+  readonly scripts: ScriptThread;
+  readonly runner = new CommandRunner(() => this.limits);
   readonly inputShare = new InputShare(() => this.nowUs());
   /** Bytes of commands queued for EXEC. */
   queuedBytes = 0;
@@ -133,14 +136,14 @@ export class ServerContext {
     const namesFor = (...roles: readonly Role[]): readonly string[] =>
       commands.withSubcommands.filter(({ role }) => roles.includes(role)).map(({ spec }) => spec.name);
     // Opening the store can lower the limit for values. The thread for scripts starts later, and reads the limits then.
-    const settings = (): WorkerSettings => ({
+    const settings: ScriptHost["settings"] = () => ({
       limits: this.limits,
       commands: namesFor("read", "write", "admin"),
       forbidden: { read: namesFor("write", "admin"), write: namesFor("admin"), admin: [] },
       redisVersion: REDIS_VERSION,
       maxMemoryBytes: scriptMemoryBytes(limits),
     });
-    this.scripts = new Scripts(settings, config.timeouts.requestMs, this.admission);
+    this.scripts = new ScriptThread({ settings, now: () => this.now(), maxWaitMs: config.timeouts.requestMs });
   }
 
   get service(): KeyService | null {

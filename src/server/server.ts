@@ -28,6 +28,7 @@ import { Flush } from "./flush.js";
 import { NodeCalls } from "./node-calls.js";
 import { ClusterQueries } from "./monitoring/cluster-queries.js";
 import { nodeReport } from "./monitoring/node-report.js";
+import { CommandEvents } from "./notifications/command-events.js";
 import { RemoteChanges } from "./notifications/remote-changes.js";
 import { Publisher } from "./notifications/publisher.js";
 import { whyNeeded } from "./replace-machine.js";
@@ -39,7 +40,7 @@ export type OpenNode = Pick<
   RunningNode,
   "layout" | "spares" | "map" | "relay" | "facts" | "failed" | "renewCertificates" | "close"
 > & {
-  readonly service: KeyService;
+  readonly service: KeyService & Pick<AttachedNode, "executor">;
   readonly maxValueBytes?: number;
   readonly storeLimits?: RunningNode["storeLimits"];
 };
@@ -210,12 +211,13 @@ function connectServers(context: ServerContext, open: OpenNode, calls: NodeCalls
   const parts = { service, calls, admission, layout, nodeId };
   const findHolders = (): readonly string[] => layout.ranges.flatMap(({ group }) => layout.membersOf(group));
   const distanceTo = relay.distanceTo.bind(relay);
-  connectFeed(context, calls, distanceTo);
+  connectFeed(context, service, calls, distanceTo);
   const queries = new ClusterQueries({ ...parts, hotKeys, load, report: () => nodeReport(context, service) });
   const slotSizes = new SlotSizes({ ...parts, storeLimits });
   map.whyNeeded = (node, done) => void whyNeeded({ map, queries }, node).then(done);
   return {
     ...{ service, map, spares, queries, slotSizes },
+    executor: service.executor,
     leaving: new LeavingNodes({ layout, findHolders, nowMs: () => performance.now() }),
     // A machine that was replaced can still have subscribers.
     publisher: new Publisher(context.feed, calls, () => layout.nodeIds.filter((id) => id !== nodeId)),
@@ -227,9 +229,22 @@ function connectServers(context: ServerContext, open: OpenNode, calls: NodeCalls
 }
 
 /** In a cluster of several groups, the port of a subscriber decides which keys it is notified of. */
-function connectFeed(context: ServerContext, calls: NodeCalls, distanceTo: (nodeId: string) => number): void {
+function connectFeed(
+  context: ServerContext,
+  { executor }: OpenNode["service"],
+  calls: NodeCalls,
+  distanceTo: (nodeId: string) => number,
+): void {
   const { feed, layout, config } = context;
-  const changes = new RemoteChanges({ calls, feed, layout, nodeId: config.nodeId, distanceTo });
+  const parts = { calls, feed, executor, nodeId: config.nodeId };
+  const changes = new RemoteChanges({ ...parts, layout, distanceTo });
+  const events = new CommandEvents({ ...parts, others: () => layout.nodeIds.filter((id) => id !== config.nodeId) });
+  feed.onInterest = () => {
+    changes.watchAll();
+    events.onInterest();
+  };
+  feed.onInterest();
+  feed.isCommitting = (key) => executor.isBusy(key);
   feed.onChange = changes.onChange.bind(changes);
   layout.onChange(() => feed.waits?.onLayout());
   feed.isListed = (key) => listedSlots(context)?.[slotOfName(key)] !== false;

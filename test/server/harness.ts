@@ -104,7 +104,10 @@ export async function startTestServer(
   seed = 1,
 ): Promise<TestServer> {
   const config = { ...testConfig(), ...change };
-  const service = new NaiveService(seed);
+  const service = new NaiveService(seed, {
+    requestTicks: config.timeouts.requestMs,
+    maxValueBytes: limits.maxValueBytes ?? config.storage.maxValueBytes,
+  });
   const replica = naiveReplica(service, config);
   const open = () => Promise.resolve(replica);
   const server = await startServer(config, silent, open, { ...limitsFrom(config), ...limits });

@@ -10,9 +10,14 @@ import { databaseOf, type Key } from "../../src/base/key.js";
 import type { ChangeListener, ReplySink } from "../../src/values/keys.js";
 import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../../src/replica/service.js";
 import { NO_BALLOT, ordinaryBallot } from "../../src/paxos/ballot.js";
-import { evaluate } from "../../src/values/evaluate.js";
-import type { LiveValue, Operation, ReadOutcome, WriteOutcome } from "../../src/values/operation.js";
-import { plainRead } from "../support/read-outcome.js";
+import type { Executor } from "../../src/executor/executor.js";
+import { CompletedRead } from "../../src/executor/transactions/reads.js";
+import type { Transactions } from "../../src/executor/transactions/transactions.js";
+import { STRUCTURE } from "../../src/replica/loop/change-details.js";
+import { Draft } from "../../src/values/draft.js";
+import { NO_FIELDS, type TransactionFields } from "../../src/values/transaction-fields.js";
+import { naiveExecutor, type NaiveSettings } from "./naive-executor.js";
+import type { AnyOperation, LiveValue, Operation, ReadOutcome, WriteOutcome } from "../../src/values/operation.js";
 
 const EMPTY = new Uint8Array(0);
 /** Every number of the statistics. */
@@ -20,7 +25,18 @@ const ZEROS = Object.fromEntries(NUMBERS.map(({ row }) => [row, 0])) as Record<(
 
 interface Stored extends LiveValue {
   readonly position: number;
+  readonly fields: TransactionFields;
 }
+
+const NEW_KEY: Stored = {
+  exists: false,
+  kind: "string",
+  value: EMPTY,
+  version: 0,
+  expiryMs: 0,
+  position: 0,
+  fields: NO_FIELDS,
+};
 
 export class NaiveService implements KeyService {
   servesAllKeys = true;
@@ -38,15 +54,37 @@ export class NaiveService implements KeyService {
   pending = 0;
   maxPending = 0;
   /** The outcome of a write; undefined = evaluate it. */
-  forceWrite: (key: Key, operation: Operation) => WriteOutcome | undefined = () => undefined;
+  forceWrite: (key: Key, operation: AnyOperation) => WriteOutcome | undefined = () => undefined;
   forceRead: (key: Key) => ReadOutcome | undefined = () => undefined;
   state: NodeStats["state"] = "serving";
   protocolVersion = 8;
   /** Why no deadline can be counted from now. */
   clockRefusal: string | null = null;
 
-  constructor(seed = 1) {
+  /** False: the cluster has a node of an older release. */
+  hasTransactions = true;
+  readonly executor: Executor;
+  readonly commits: Transactions;
+  readonly storedPages: Map<Key, Uint8Array>;
+  /** Writes that wait for the end of an intent. */
+  readonly #blocked: (() => void)[] = [];
+
+  constructor(seed = 1, settings?: NaiveSettings) {
     this.#random = new Random(seed);
+    const { executor, commits, storedPages } = naiveExecutor(
+      {
+        isEnabled: () => this.hasTransactions,
+        read: (key, _how, done) => this.#read(key, done),
+        write: (key, operation, done) => {
+          this.#write(key, operation, done);
+          for (const retry of this.#blocked.splice(0)) retry();
+        },
+      },
+      settings,
+    );
+    this.executor = executor;
+    this.commits = commits;
+    this.storedPages = storedPages;
   }
 
   now(): Now {
@@ -54,15 +92,24 @@ export class NaiveService implements KeyService {
   }
 
   write(key: Key, operation: Operation, sink: ReplySink, tag: number): void {
+    if (this.#draft(key).blocksWrites()) this.#blocked.push(() => this.write(key, operation, sink, tag));
+    else this.#write(key, operation, (outcome) => sink.onWrite(tag, outcome));
+  }
+
+  #write(key: Key, operation: AnyOperation, done: (outcome: WriteOutcome) => void): void {
     this.writes++;
     const outcome = this.forceWrite(key, operation) ?? this.#apply(key, operation);
-    this.#later(() => sink.onWrite(tag, outcome));
+    this.#later(() => done(outcome));
   }
 
   read(key: Key, sink: ReplySink, tag: number): void {
+    this.#read(key, (outcome) => new CompletedRead(this.commits.reads, key, sink).onRead(tag, outcome));
+  }
+
+  #read(key: Key, done: (outcome: ReadOutcome) => void): void {
     this.reads++;
     const early = this.#random.chance(0.5) ? this.#look(key) : null;
-    this.#later(() => sink.onRead(tag, early ?? this.#look(key)));
+    this.#later(() => done(early ?? this.#look(key)));
   }
 
   inspect(key: Key, done: (views: readonly PLogView[]) => void): void {
@@ -170,38 +217,39 @@ export class NaiveService implements KeyService {
     this.#schedule();
   }
 
-  #live(key: Key): Stored {
-    const stored = this.#values.get(key) ?? {
-      exists: false,
-      kind: "string",
-      value: EMPTY,
-      version: 0,
-      expiryMs: 0,
-      position: 0,
-    };
-    const expired = stored.exists && stored.expiryMs > 0 && stored.expiryMs <= Date.now();
-    return expired ? { ...stored, exists: false, value: EMPTY, expiryMs: 0 } : stored;
+  #draft(key: Key): Draft {
+    const stored = this.#values.get(key) ?? NEW_KEY;
+    const draft = new Draft(stored, stored.fields, Date.now());
+    if (draft.isExpired()) draft.expire();
+    return draft;
   }
 
-  #apply(key: Key, operation: Operation): WriteOutcome {
-    const live = this.#live(key);
-    const evaluation = evaluate(operation, live, Date.now());
+  #apply(key: Key, operation: AnyOperation): WriteOutcome {
+    const before = this.#values.get(key) ?? NEW_KEY;
+    const draft = this.#draft(key);
+    const expired = before.exists && !draft.live.exists;
+    const evaluation = draft.apply(operation);
     const { result } = evaluation;
-    if (!evaluation.applied) return { status: "failed", reason: evaluation.reason, version: live.version, result };
-    const { next } = evaluation;
+    const { exists, kind, value, version } = draft.live;
+    if (!evaluation.applied) return { status: "failed", reason: evaluation.reason, version, result };
+    const position = before.position + 1;
     // The value is a view of received bytes: copy it, as an entry does.
-    const expired = !live.exists && this.#values.get(key)?.exists === true;
-    this.#values.set(key, { ...next, value: next.value.slice(), position: live.position + 1 });
-    if (next.version !== live.version) this.#listener?.(key, next.version, next.exists, expired);
-    return { status: "ok", position: live.position + 1, version: next.version, result };
+    this.#values.set(key, { ...draft.live, value: new Uint8Array(value), position, fields: draft.lastingFields() });
+    if (version !== before.version) {
+      this.executor.onChange(key, version, exists);
+      this.#listener?.(key, version, exists, expired, kind === "string" ? 0 : STRUCTURE);
+    }
+    return { status: "ok", position, version, result };
   }
 
   #look(key: Key): ReadOutcome {
-    const forced = this.forceRead(key);
-    if (forced !== undefined) return forced;
-    const { exists, value, version, expiryMs, position } = this.#live(key);
-    if (!exists) return plainRead({ status: "ok", found: false, value: EMPTY, version: 0, expiryMs: 0, position });
-    return plainRead({ status: "ok", found: true, value, version, expiryMs, position });
+    const { live, fields: transactions } = this.#draft(key);
+    const { exists: found, kind, value, version: stamp, expiryMs } = live;
+    const { position } = this.#values.get(key) ?? NEW_KEY;
+    const version = found ? stamp : 0;
+    return (
+      this.forceRead(key) ?? { status: "ok", found, kind, value, version, stamp, expiryMs, position, transactions }
+    );
   }
 
   #later(job: () => void): void {

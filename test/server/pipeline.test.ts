@@ -197,8 +197,9 @@ describe("outcomes", () => {
     }
   });
 
-  it("a partly applied MSET or DEL is answered UNKNOWN", async () => {
+  it("an MSET or DEL that goes key by key and is partly applied is answered UNKNOWN", async () => {
     const { client, service } = await startTestServer();
+    service.hasTransactions = false;
     await client.ask("MSET", "a", "1", "b", "1", "c", "1");
     service.forceWrite = (key) => (key === "ub" ? { status: "not-applied", code: "NOQUORUM", message } : undefined);
     for (const args of [
@@ -272,11 +273,15 @@ describe("bounds", () => {
     expect(service.maxPending).toBe(1);
   });
 
-  it("a command on many keys has a bounded number of operations at the node", async () => {
+  it.each([
+    [false, 50],
+    [true, 256],
+  ])("a command on many keys has a bounded number of operations at the node (atomic: %s)", async (isAtomic, most) => {
     const { client, service } = await startTestServer({}, { maxInFlight: 50 });
+    service.hasTransactions = isAtomic;
     const pairs = Array.from({ length: 2000 }, (_, index) => [`k${index}`, "v"]).flat();
     expect(await client.ask("MSET", ...pairs)).toEqual(OK);
-    expect(service.maxPending).toBeLessThanOrEqual(50);
+    expect(service.maxPending).toBeLessThanOrEqual(most);
     expect(await client.ask("DBSIZE")).toBe(2000);
   });
 

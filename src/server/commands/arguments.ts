@@ -32,14 +32,18 @@ export function keyAt(args: Arguments, index: number, { database }: DatabaseOwne
 
 const OLDER_NODES = error("ERR databases other than 0 can be selected once all nodes run this release");
 
-/** The database that SELECT names, or why it cannot be selected. */
-export function selectedDatabase(args: Arguments, { service }: Pick<ServerFacts, "service">): number | ErrorPlan {
-  const digits = digitsAt(args, 1);
+export function databaseAt(args: Arguments, index: number): number | ErrorPlan {
+  const digits = digitsAt(args, index);
   if (digits === null) return NOT_INTEGER;
   const database = Number(digits);
   if (database !== (database | 0)) return BEYOND_INT;
-  if (database < 0 || database >= DATABASES) return error("ERR DB index is out of range");
-  if (database === 0) return database;
+  return database < 0 || database >= DATABASES ? error("ERR DB index is out of range") : database;
+}
+
+/** The database that SELECT names, or why it cannot be selected. */
+export function selectedDatabase(args: Arguments, { service }: Pick<ServerFacts, "service">): number | ErrorPlan {
+  const database = databaseAt(args, 1);
+  if (typeof database !== "number" || database === 0) return database;
   if (service === null) return LOADING;
   return service.stats().protocolVersion < DATABASES_VERSION ? OLDER_NODES : database;
 }

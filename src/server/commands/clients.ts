@@ -1,7 +1,7 @@
 /** CLIENT: name and reply mode of this connection; describing and closing any connection. */
 import type { Client, ClientFacts } from "../connection/client.js";
 import type { Arguments } from "../resp/stored-arguments.js";
-import { BAD_NAME, cString, digitsAt, isPlain, SYNTAX_ERROR } from "./arguments.js";
+import { BAD_NAME, cString, digitsAt, isPlain, NOT_INTEGER, SYNTAX_ERROR } from "./arguments.js";
 import { ADMIN, ANY_TIME, entries, flags, help, VARYING } from "./command-entry.js";
 import { change, type ErrorPlan, error, type Handler, OK, reply, type ServerFacts } from "./plan.js";
 
@@ -63,7 +63,10 @@ function userNameOf({ user }: ClientFacts): string {
 function describe(client: ClientFacts): string {
   const nowMs = Date.now();
   const flags =
-    (client.isMonitor ? "O" : "") + (client.subscriptions > 0 ? "P" : "") + (client.queuedCommands === null ? "" : "x");
+    (client.isMonitor ? "O" : "") +
+    (client.isBlocked ? "b" : "") +
+    (client.subscriptions > 0 ? "P" : "") +
+    (client.queuedCommands === null ? "" : "x");
   const channels = client.subscriptions - client.patterns;
   return (
     `id=${client.id} addr=${client.remoteAddress} laddr=${client.localAddress} fd=-1 name=${client.name} ` +
@@ -170,6 +173,20 @@ function killFilter(args: Arguments, at: number, { users }: ServerFacts): Filter
   return SYNTAX_ERROR;
 }
 
+/** CLIENT UNBLOCK id [TIMEOUT | ERROR]. */
+const unblock: Handler = (args) => {
+  if (args.argc > 4) return SYNTAX_ERROR;
+  const how = args.argc === 3 ? "timeout" : (["timeout", "error"] as const).find((word) => args.is(3, word));
+  if (how === undefined) return error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+  const digits = digitsAt(args, 2);
+  if (digits === null) return NOT_INTEGER;
+  return change((out, _client, { clients }) => {
+    const found = [...clients].find(({ id, isBlocked }) => id === Number(digits) && isBlocked);
+    found?.unblock(how);
+    out.integer(found === undefined ? 0 : 1);
+  });
+};
+
 const CLIENT = [
   ...entries("connection", flags("noscript", "loading", "stale"), [
     ["client|getname", 2, "2.6.9", "Returns the name of the connection.", getName],
@@ -183,6 +200,7 @@ const CLIENT = [
   ...entries("connection", ADMIN, [
     ["client|kill", -3, "2.4.0", "Closes connections.", kill],
     ["client|list", -2, "2.4.0", "Describes the open connections.", list, VARYING],
+    ["client|unblock", -3, "5.0.0", "Ends the blocking command of a connection at this node.", unblock],
     ["client|no-evict", 3, "7.0.0", "Accepted without effect: no connection is ever evicted.", switchNothing],
   ]),
   ...entries("connection", ANY_TIME, [help("client", "5.0.0")]),

@@ -5,6 +5,7 @@ import { LCS_COMMANDS } from "./bits/lcs.js";
 import type { CommandSpec } from "./command-table.js";
 import { EXPIRY_COMMANDS } from "./expiry.js";
 import { GEO_COMMANDS } from "./geo/geo.js";
+import { KEY_COPY_COMMANDS } from "./key-copies.js";
 import { KEY_COMMANDS } from "./keys.js";
 import type { Handler } from "./plan.js";
 import { STRING_COMMANDS } from "./strings.js";
@@ -19,6 +20,7 @@ import { SORTED_SET_COMMANDS } from "./structures/sorted-sets.js";
 
 export const DATA_COMMANDS: readonly CommandSpec<Handler>[] = [
   ...KEY_COMMANDS,
+  ...KEY_COPY_COMMANDS,
   ...STRING_COMMANDS,
   ...EXPIRY_COMMANDS,
   ...HASH_COMMANDS,

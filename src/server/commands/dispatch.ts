@@ -13,7 +13,8 @@ import { Routing } from "./cluster-view.js";
 import type { Command, CommandTable } from "./command-table.js";
 import { firstKey, lastKey } from "./key-places.js";
 import { change, type ErrorPlan, error, type Handler, LOADING, NO_GROUPS, type Plan } from "./plan.js";
-import { planExec, queue, runsInTransaction, type TransactionOwner } from "./transactions.js";
+import { planExec } from "./exec.js";
+import { queue, runsInTransaction, type TransactionOwner } from "./transactions.js";
 
 const SHOWN_NAME = 128;
 const SHOWN_ARGUMENTS = 128;

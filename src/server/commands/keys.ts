@@ -47,11 +47,12 @@ const DELETED = oneKey("RW delete");
 const REMOVED = { ...keysAt(1, -1, 1, "RM delete"), ...AGGREGATED };
 
 export const KEY_COMMANDS = [
-  ...entries("generic", flags("write"), [["del", -2, "1.0.0", "Deletes keys; not atomic across keys.", del, REMOVED]]),
+  ...entries("generic", flags("write"), [["del", -2, "1.0.0", "Deletes keys.", del, REMOVED]]),
   ...entries("generic", flags("write", "fast"), [["unlink", -2, "4.0.0", "The same as DEL.", del, REMOVED]]),
   ...entries("generic", flags("readonly", "fast"), [
     ["exists", -2, "1.0.0", "Counts how many of the keys exist.", exists, COUNTED],
-    ["type", 2, "1.0.0", "Returns string, or none.", type, oneKey("RO")],
+    ["touch", -2, "3.2.1", "The same as EXISTS: no access times are kept.", exists, COUNTED],
+    ["type", 2, "1.0.0", "Returns the kind of the value, or none.", type, oneKey("RO")],
   ]),
   ...entries("generic", flags("readonly", "no_multi"), [
     ["plog", 2, "0.1.0", "Returns every replica's state of a key.", plog, oneKey("RO")],

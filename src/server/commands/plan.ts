@@ -5,14 +5,16 @@
  * "change" and the renderer of an outcome may alter state, and neither of them can start an operation.
  */
 import type { Key } from "../../base/key.js";
-import type { KeyLists, KeyService, NodeReports, Now, PLogView } from "../../replica/service.js";
+import type { KeyLists, NodeReports, Now, PLogView } from "../../replica/service.js";
 import type { Operation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
 import type { Keyspace } from "../../values/keyspace.js";
+import type { CallOutcome } from "../../executor/call.js";
+import type { Program, ProgramResult } from "../calls/program.js";
 import type { Client, ClientFacts } from "../connection/client.js";
 import type { ServerLimits } from "../limits.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
 import type { Arguments } from "../resp/stored-arguments.js";
-import type { ScriptReply } from "../scripts/protocol.js";
+import type { ScriptCall } from "../scripts/protocol.js";
 import type { AttachedNode, ServerContext } from "../server-context.js";
 import type { Users } from "../users.js";
 import type { ManyKeys } from "./many-keys.js";
@@ -72,16 +74,18 @@ export interface WritePlan {
   readonly isBarrier: boolean;
 }
 
-/** Independent reads, one reply. */
+/** Reads of several keys, one reply. The executor makes them atomic, within its limits. */
 export interface ReadManyPlan {
   readonly kind: "read-many";
   readonly keys: readonly Key[];
   /** "existence": values are dropped as they arrive. */
   readonly keeping: "values" | "existence";
+  /** The renderer needs the stamps, and alters the connection. So the reads are independent, and later commands wait. */
+  readonly isWatch?: boolean;
   readonly render: Renderer<ManyKeys>;
 }
 
-/** Independent writes, one operation per key, one reply. Not atomic across keys. */
+/** One operation per key, one reply. The executor makes them atomic, within its limits. */
 export interface WriteManyPlan {
   readonly kind: "write-many";
   readonly keys: readonly Key[];
@@ -126,16 +130,12 @@ export interface WaitPlan {
   readonly render: Renderer<ReadOutcome | null>;
 }
 
-/** Runs a script. Later commands of the connection on its keys wait for it. */
 export interface ScriptPlan {
   readonly kind: "script";
   readonly keys: readonly Key[];
-  /** Size of its text and arguments. */
-  readonly bytes: number;
-  /** If true, all later commands wait, because `keys` does not show what the script affects. */
-  readonly isBarrier: boolean;
-  readonly begin: (done: (reply: ScriptReply) => void, service: KeyService, server: ServerState) => void;
-  readonly render: Renderer<ScriptReply | null>;
+  /** The text, unless the client has sent its SHA-1. */
+  readonly given: Uint8Array | null;
+  readonly call: Omit<ScriptCall, "text" | "isMonitored">;
 }
 
 /** A command that the executor runs. `run` is pure, and checks everything before its first change and its first byte. */
@@ -155,6 +155,39 @@ export interface Blocking {
   readonly atOnce?: (out: ReplyWriter) => void;
 }
 
+/** A plan that can be a part of a program. */
+export type KeyPlan = ReadPlan | WritePlan | ReadManyPlan | WriteManyPlan | CallPlan | ScriptPlan;
+
+const KEY_PLANS: ReadonlySet<Plan["kind"]> = new Set(["read", "write", "read-many", "write-many", "call", "script"]);
+
+export function isKeyPlan(plan: Plan): plan is KeyPlan {
+  if (plan.kind === "write") return plan.operation.kind !== "steps";
+  return plan.kind === "read-many" ? plan.isWatch !== true : KEY_PLANS.has(plan.kind);
+}
+
+export type Part =
+  | { readonly plan: KeyPlan; readonly args: Arguments; readonly database: number }
+  | { readonly script: ScriptCall }
+  | { readonly error: string };
+
+/** One call of the executor. Handlers do not return it: EXEC and the pipeline make it of their plans. */
+export interface ProgramPlan extends Pick<Program<Part>, "parts" | "watches" | "versioned"> {
+  readonly kind: "program";
+  readonly keys: readonly Key[];
+  readonly access: "read" | "write";
+  /** The size of its arguments. */
+  readonly bytes: number;
+  /** It keeps its order with all commands of the connection, as a script must that may use other keys than `keys`. */
+  readonly usesAnyKey: boolean;
+  /** If true, later commands of the client wait for this reply. */
+  readonly isBarrier: boolean;
+  /** Null: it does not block. */
+  readonly timeoutMs: number | null;
+  /** The same command key by key, for the case that it is too large for a transaction. */
+  readonly series: ReadManyPlan | WriteManyPlan | null;
+  readonly render: Renderer<CallOutcome<ProgramResult>>;
+}
+
 /** Answers later. */
 export type PendingPlan =
   | ReadPlan
@@ -165,9 +198,9 @@ export type PendingPlan =
   | AskPlan
   | AuthenticatePlan
   | WaitPlan
-  | ScriptPlan;
+  | ProgramPlan;
 
-export type Plan = ImmediatePlan | PendingPlan | CallPlan;
+export type Plan = ImmediatePlan | PendingPlan | CallPlan | ScriptPlan;
 
 export function error(text: string): ErrorPlan {
   return { kind: "error", text };

@@ -5,6 +5,7 @@
 import { unreachable } from "../../base/assert.js";
 import type { FailReason, ReadOutcome, RefuseCode, WriteOutcome } from "../../values/operation.js";
 import { NO_EXPIRY, resultBytes } from "../../values/operation.js";
+import { WrongKind } from "../../values/errors.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
 import { NOT_INTEGER } from "./arguments.js";
 import type { ManyKeys } from "./many-keys.js";
@@ -12,6 +13,7 @@ import { error, type Renderer, type ServerState } from "./plan.js";
 
 type ReadOk = Extract<ReadOutcome, { status: "ok" }>;
 
+const WRONG_TYPE = `WRONGTYPE ${new WrongKind().message}`;
 export const NOT_FLOAT = error("ERR value is not a valid float");
 
 /** In place of an outcome that did not arrive in a readable form. */
@@ -27,6 +29,7 @@ export function refusal(code: RefuseCode, message: string): string {
 export function writeRefused(out: ReplyWriter, outcome: WriteOutcome): boolean {
   if (outcome.status === "not-applied") out.error(refusal(outcome.code, outcome.message));
   else if (outcome.status === "unknown") out.error(`UNKNOWN ${outcome.message}`);
+  else if (outcome.status === "failed" && outcome.reason === "wrong-kind") out.error(WRONG_TYPE);
   else return false;
   return true;
 }
@@ -43,7 +46,7 @@ export function writeFailure(out: ReplyWriter, reason: FailReason, { limits }: S
       out.error(`ERR string exceeds maximum allowed size (storage.maxValue is ${limits.maxValueBytes} bytes)`);
       return;
     case "wrong-kind":
-      out.error("WRONGTYPE Operation against a key holding the wrong kind of value");
+      out.error(WRONG_TYPE);
       return;
     case "not-float":
       out.error(NOT_FLOAT.text);
@@ -137,10 +140,18 @@ export function renderManySum(out: ReplyWriter, many: ManyKeys): void {
   if (!manyFailed(out, many)) out.integer(many.sum);
 }
 
+type WriteRead = (out: ReplyWriter, read: ReadOk, server: ServerState) => void;
+
+/** A renderer for reads of a string. A structure is answered with an error. */
+export function renderRead(write: WriteRead): Renderer<ReadOutcome> {
+  return renderAnyRead((out, read, server) => {
+    if (read.kind === "string") write(out, read, server);
+    else out.error(WRONG_TYPE);
+  });
+}
+
 /** A renderer for reads that succeeded; a refused one is answered with its error. */
-export function renderRead(
-  write: (out: ReplyWriter, read: ReadOk, server: ServerState) => void,
-): Renderer<ReadOutcome> {
+function renderAnyRead(write: WriteRead): Renderer<ReadOutcome> {
   return (out, outcome, _client, server) => {
     if (outcome.status === "ok") write(out, outcome, server);
     else out.error(refusal(outcome.code, outcome.message));
@@ -154,11 +165,11 @@ export const renderValue = renderRead((out, { found, value }) => {
 
 export const renderLength = renderRead((out, { value }) => out.integer(value.length));
 
-export const renderType = renderRead((out, { found }) => out.simple(found ? "string" : "none"));
+export const renderType = renderAnyRead((out, { found, kind }) => out.simple(found ? kind : "none"));
 
 /** -2: no such key; -1: no deadline. */
 function renderExpiry(answer: (expiryMs: number, server: ServerState) => number): Renderer<ReadOutcome> {
-  return renderRead((out, { found, expiryMs }, server) => {
+  return renderAnyRead((out, { found, expiryMs }, server) => {
     if (!found) out.integer(-2);
     else out.integer(expiryMs === NO_EXPIRY ? -1 : answer(expiryMs, server));
   });
@@ -200,7 +211,7 @@ export function renderManyValues(out: ReplyWriter, many: ManyKeys): void {
   if (readRefused(out, many)) return;
   out.array(many.reads.length);
   for (const read of many.reads) {
-    if (read?.status === "ok" && read.found) out.bulk(read.value);
+    if (read?.status === "ok" && read.found && read.kind === "string") out.bulk(read.value);
     else out.null();
   }
 }

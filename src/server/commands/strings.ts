@@ -18,7 +18,7 @@ import {
   wrongArity,
 } from "./arguments.js";
 import { entries, flags, keysAt, oneKey, tips } from "./command-entry.js";
-import { type ErrorPlan, error, type Handler, type Plan, read, type ServerFacts, write } from "./plan.js";
+import { call, type ErrorPlan, error, type Handler, type Plan, read, type ServerFacts, write } from "./plan.js";
 import {
   NOT_FLOAT,
   renderApplied,
@@ -222,19 +222,18 @@ const mset: Handler = (args, client, server) => {
   return { kind: "write-many", keys: keysFrom(args, 1, 2, client), operations, render: renderManyOk };
 };
 
-/**
- * MSETNX must set all its keys or none, which cannot be guaranteed across keys. So all its keys must be the same key.
- * The last value given is the one that is set.
- */
 const msetnx: Handler = (args, client, server) => {
   const operations = pairs(args, "msetnx", IF_ABSENT, server);
   if ("kind" in operations) return operations;
   const keys = keysFrom(args, 1, 2, client);
-  const [key, operation] = [keyAt(args, 1, client), operations.at(-1)];
-  if (operation === undefined || keys.some((other) => other !== key)) {
-    return error("CROSSKEY all keys of MSETNX must be one key");
-  }
-  return write(key, operation, renderApplied);
+  const [key, last] = [keyAt(args, 1, client), operations.at(-1)];
+  if (last !== undefined && keys.every((other) => other === key)) return write(key, last, renderApplied);
+  const values = keys.map((one, at) => [one, args.bytes(2 + 2 * at)] as const);
+  return call(keys, (keyspace, out) => {
+    const isSet = keys.every((one) => keyspace.kindOf(one) === null);
+    if (isSet) for (const [one, value] of values) keyspace.setString(one, value);
+    out.integer(isSet ? 1 : 0);
+  });
 };
 
 const READ = oneKey("RO access");
@@ -282,8 +281,8 @@ export const STRING_COMMANDS = [
     ["vset", 4, "0.1.0", "Sets the value if the key has the given version.", vset, UPDATED],
   ]),
   ...entries("string", flags("write", "denyoom"), [
-    ["mset", -3, "1.0.1", "Sets the values of several keys; not atomic across keys.", mset, ALL_OVERWRITTEN],
-    ["msetnx", -3, "1.0.1", "Sets the value if the key does not exist; takes only one key.", msetnx, ALL_INSERTED],
+    ["mset", -3, "1.0.1", "Sets the values of several keys.", mset, ALL_OVERWRITTEN],
+    ["msetnx", -3, "1.0.1", "Sets the values if none of the keys exists.", msetnx, ALL_INSERTED],
     ["psetex", 4, "2.6.0", "Sets the value with a deadline in milliseconds.", psetex, OVERWRITTEN],
     ["set", -3, "1.0.0", "Sets the value, with conditions and a deadline.", set, SET_KEY],
     ["setex", 4, "2.0.0", "Sets the value with a deadline in seconds.", setex, OVERWRITTEN],

@@ -1,40 +1,31 @@
-/**
- * MULTI, EXEC, DISCARD, WATCH and UNWATCH. MULTI queues commands; EXEC plans all of them and turns the plans into one
- * operation, so every command means the same inside a transaction and outside. All keys must be one key, because only
- * one key's log can change atomically.
- */
+/** MULTI, DISCARD, WATCH and UNWATCH, and the queue of commands that EXEC runs (exec.ts). */
 import type { Key } from "../../base/key.js";
-import { type Condition, MAX_STEPS, type Step, type WriteOutcome } from "../../values/operation.js";
-import { readStepAnswers, type StepAnswer } from "../../values/steps.js";
-import type { Client } from "../connection/client.js";
-import type { ReplyWriter } from "../resp/reply-writer.js";
+import { MAX_CALL_BYTES, MAX_CALL_KEYS, tooManyKeys } from "../../executor/limits.js";
+import { bytesOfArguments } from "../calls/program-plan.js";
+import type { Client, Watch } from "../connection/client.js";
 import { type Arguments, StoredArguments } from "../resp/stored-arguments.js";
 import type { ServerContext } from "../server-context.js";
 import { keyAt, keysFrom, selectedDatabase } from "./arguments.js";
 import { coversCluster } from "./cluster-scan.js";
 import { entries, flags, keysAt, ORDERED } from "./command-entry.js";
 import type { Command } from "./command-table.js";
-import { showMonitors } from "./diagnostics.js";
-import { answerNow, change, type ErrorPlan, error, type Handler, type Plan, read, reply } from "./plan.js";
-import { renderSteps, stepsOf } from "./plan-steps.js";
-import { refusal, writeFailure, writeRefused } from "./replies.js";
+import type { ManyKeys } from "./many-keys.js";
+import { change, type ErrorPlan, error, type Handler, type Plan, type Renderer, reply } from "./plan.js";
+import { readRefused } from "./replies.js";
 
-/** The error if a transaction, or its WATCH, names a second key. */
-const CROSSKEY = error(
-  "CROSSKEY a transaction can change one key only, and this is another one. Nothing is applied. " +
-    "Send the commands without MULTI (a pipeline takes as few round trips), or use MSET, MGET or DEL",
+export const CROSSKEY = error(
+  "CROSSKEY a transaction can change one key only, until all nodes of the cluster run this release. Nothing is applied",
 );
-const NOT_ALLOWED = error("ERR Command not allowed inside a transaction");
-const BROKEN = error("EXECABORT Transaction discarded because of previous errors.");
-/** Many clients show only the error of EXEC, so it repeats the reason. */
-const BROKEN_BY_CROSSKEY = error(`EXECABORT Transaction discarded because of: ${CROSSKEY.text}`);
+export const NOT_ALLOWED = error("ERR Command not allowed inside a transaction");
 const QUEUED = reply((out) => out.simple("QUEUED"));
-const NOT_EXECUTED = reply((out) => out.nullArray());
 
+/** All commands of a transaction run without a break, while the node does nothing else. */
+const MAX_COMMANDS = 65_536;
+const MAX_WATCHED_BYTES = 1024 * 1024;
 /** Memory of a queued argument besides its bytes. */
 const ARGUMENT_BYTES = 64;
 
-interface Queued {
+export interface Queued {
   readonly command: Command<Handler>;
   readonly args: Arguments;
   /** The database of the command. An earlier SELECT of the transaction can have changed it. */
@@ -44,35 +35,35 @@ interface Queued {
 /** The commands that a connection has queued since MULTI. */
 export class Transaction {
   readonly queued: Queued[] = [];
-  key: Key | null = null;
+  /** Memory of the queued commands. It is part of the server's total until `release`. */
+  bytes = 0;
   /** A command could not be queued, so EXEC refuses the transaction. */
   isBroken = false;
-  /** The command that could not be queued named a second key. */
+  /** The command that could not be queued named a second key, in a cluster with an older release. */
   isCrossKey = false;
   /** The database for the next queued command. */
   #database: number;
-  /** Memory of the queued commands; part of the server's total. */
-  #bytes = 0;
-  /** Upper bound for the number of steps in the operation that EXEC makes of the queued commands. */
-  #steps = 0;
+  readonly #keys = new Set<Key>();
 
   constructor(database: number) {
     this.#database = database;
   }
 
   /** Queues a copy of the command; returns the error when it cannot be queued. */
-  add(command: Command<Handler>, args: Arguments, watched: Key | null, context: ServerContext): ErrorPlan | null {
+  add(command: Command<Handler>, args: Arguments, watch: Watch | null, context: ServerContext): ErrorPlan | null {
     const database = this.#database;
-    const keys = command.keyIndexes(args).map((index) => keyAt(args, index, { database }));
-    const key = this.key ?? watched ?? keys[0] ?? null;
-    if (keys.some((other) => other !== key)) return CROSSKEY;
-    const bytes = bytesOf(args);
-    const steps = Math.max(1, keys.length);
-    const limit = this.#exceededLimit(bytes, steps, context);
-    if (limit !== null) return error(`ERR too much is queued in this transaction (${limit})`);
-    if (keys.length > 0) this.key = key;
-    this.#bytes += bytes;
-    this.#steps += steps;
+    // EXEC will refuse a broken transaction, so its further commands need no memory.
+    if (this.isBroken) return null;
+    if (this.#keys.size === 0) for (const key of watch?.keys.keys() ?? []) this.#keys.add(key);
+    for (const index of command.keyIndexes(args)) this.#keys.add(keyAt(args, index, { database }));
+    const bytes = bytesOfArguments(args) + args.argc * ARGUMENT_BYTES;
+    const limit = this.#exceededLimit(bytes, context);
+    const isCrossKey = this.#keys.size > 1 && context.node?.executor.isEnabled !== true;
+    if (isCrossKey || limit !== null) {
+      this.#keys.clear();
+      return limit === null ? CROSSKEY : error(`ERR too much is queued in this transaction (${limit})`);
+    }
+    this.bytes += bytes;
     context.queuedBytes += bytes;
     this.queued.push({ command, args: StoredArguments.copyOf(args), database });
     const selected = command.spec.name === "select" ? selectedDatabase(args, context) : null;
@@ -80,24 +71,19 @@ export class Transaction {
     return null;
   }
 
-  #exceededLimit(bytes: number, steps: number, { limits, queuedBytes }: ServerContext): string | null {
+  #exceededLimit(bytes: number, { limits, queuedBytes }: ServerContext): string | null {
     const { maxValueBytes, maxPartialBytes } = limits;
-    if (this.#steps + steps > MAX_STEPS) return `the limit is ${MAX_STEPS} commands or keys`;
-    if (this.#bytes + bytes > maxValueBytes) return `storage.maxValue is ${maxValueBytes} bytes`;
+    const maxBytes = Math.max(MAX_CALL_BYTES, maxValueBytes);
+    if (this.queued.length >= MAX_COMMANDS) return `the limit is ${MAX_COMMANDS} commands`;
+    if (this.#keys.size > MAX_CALL_KEYS) return `the limit is ${MAX_CALL_KEYS} keys`;
+    if (this.bytes + bytes > maxBytes) return `the limit is ${maxBytes} bytes`;
     return queuedBytes + bytes > maxPartialBytes ? `all transactions together may have ${maxPartialBytes} bytes` : null;
   }
 
   /** Subtracts its memory from the server's total. */
   release(context: ServerContext): void {
-    context.queuedBytes -= this.#bytes;
-    this.#bytes = 0;
+    context.queuedBytes -= this.bytes;
   }
-}
-
-function bytesOf(args: Arguments): number {
-  let bytes = 0;
-  for (let index = 0; index < args.argc; index++) bytes += args.bytesOf(index) + ARGUMENT_BYTES;
-  return bytes;
 }
 
 export interface TransactionOwner extends Client {
@@ -120,109 +106,11 @@ export function queue(
 ): Plan {
   const { flags, name } = command.spec;
   const isAllowed = !flags.includes("no_multi") && !(name === "dbsize" && coversCluster(client, context));
-  const refused = isAllowed ? transaction.add(command, args, client.watch?.key ?? null, context) : NOT_ALLOWED;
+  const refused = isAllowed ? transaction.add(command, args, client.watch, context) : NOT_ALLOWED;
   if (refused === null) return QUEUED;
   transaction.isBroken = true;
   transaction.isCrossKey ||= refused === CROSSKEY;
   return refused;
-}
-
-/**
- * Ends the transaction and plans its commands. They are planned now and not when they were queued, because a relative
- * deadline counts from EXEC.
- */
-export function planExec(client: TransactionOwner, transaction: Transaction, context: ServerContext): Plan {
-  const { watch, database } = client;
-  client.endTransaction();
-  if (transaction.isBroken) return transaction.isCrossKey ? BROKEN_BY_CROSSKEY : BROKEN;
-  if (watch?.version === null) return NOT_EXECUTED;
-  const plans = transaction.queued.map((queued) => {
-    const { command, args } = queued;
-    command.calls++;
-    client.database = queued.database;
-    if (context.monitors.size > 0) showMonitors(client, args, command, context);
-    return command.spec.handler?.(args, client, context) ?? NOT_ALLOWED;
-  });
-  client.database = database; // a queued SELECT takes effect with the others
-  const execution = new Execution(transaction.queued, plans, client, context);
-  const { steps } = execution;
-  const key = transaction.key ?? watch?.key ?? null;
-  if (key === null || (watch === null && steps.length === 0)) {
-    return change((out) => execution.renderAll(out, [], 0));
-  }
-  const condition: Condition = watch === null ? { kind: "none" } : { kind: "version", version: watch.version };
-  return {
-    kind: "write",
-    key,
-    operation: { kind: "steps", condition, steps, maxBytes: 2 * context.limits.maxValueBytes },
-    render: (out, outcome) => execution.render(out, outcome),
-    isBarrier: plans.some(({ kind }) => kind === "change"),
-  };
-}
-
-/** Converts the plans of one EXEC to the steps of one operation, and the outcome of that operation to replies. */
-class Execution {
-  readonly steps: readonly Step[];
-  readonly #queued: readonly Queued[];
-  readonly #plans: readonly Plan[];
-  readonly #client: Client;
-  readonly #context: ServerContext;
-
-  constructor(queued: readonly Queued[], plans: readonly Plan[], client: Client, context: ServerContext) {
-    this.steps = plans.flatMap(stepsOf);
-    this.#queued = queued;
-    this.#plans = plans;
-    this.#client = client;
-    this.#context = context;
-  }
-
-  render(out: ReplyWriter, outcome: WriteOutcome): void {
-    if (writeRefused(out, outcome)) return;
-    if (outcome.status === "failed" && outcome.reason === "version") {
-      out.nullArray();
-      return;
-    }
-    if (outcome.status === "failed" && outcome.reason !== "unchanged") {
-      writeFailure(out, outcome.reason, this.#context);
-      return;
-    }
-    const isDecided = outcome.status === "ok" || outcome.status === "failed";
-    const answers = readStepAnswers(isDecided ? outcome.result : null, this.steps.length);
-    if (answers === null) out.error("UNKNOWN the transaction was decided, but its answers were lost");
-    else this.renderAll(out, answers, outcome.status === "ok" ? outcome.position : 0);
-  }
-
-  /**
-   * Replies to each command as outside of a transaction. Changes to the connection or the server take place here, in
-   * the order of the commands.
-   */
-  renderAll(out: ReplyWriter, answers: readonly StepAnswer[], index: number): void {
-    out.array(this.#plans.length);
-    let next = 0;
-    const { errors } = out;
-    for (const [at, plan] of this.#plans.entries()) {
-      const count = stepsOf(plan).length;
-      out.resp3 = this.#client.resp3;
-      this.#renderOne(out, plan, answers.slice(next, next + count), index);
-      next += count;
-      // The queued command has failed, not EXEC.
-      const command = this.#queued[at]?.command;
-      if (command !== undefined && out.errors > errors) command.failed++;
-      out.errors = errors;
-    }
-  }
-
-  #renderOne(out: ReplyWriter, plan: Plan, answers: readonly StepAnswer[], index: number): void {
-    const client = this.#client;
-    const context = this.#context;
-    if (plan.kind === "error" || plan.kind === "reply" || plan.kind === "change") {
-      const before = out.length;
-      answerNow(out, plan, client, context);
-      if (out.length === before) out.simple("OK"); // CLIENT REPLY OFF has no reply, but the array needs an element
-    } else if (plan.kind === "ask" && plan.atOnce !== undefined) plan.atOnce(out, context);
-    // AUTH, and HELLO with a password: the user cannot change in the middle of EXEC.
-    else if (!renderSteps(out, plan, answers, index, client, context)) out.error(NOT_ALLOWED.text);
-  }
 }
 
 const begin = change((out, client) => {
@@ -245,22 +133,39 @@ const multi: Handler = (_args, client) =>
 
 const discard: Handler = (_args, client) => (client.queuedCommands === null ? error("ERR DISCARD without MULTI") : end);
 
+/** After a WATCH that failed, EXEC changes nothing. */
+function failWatch(client: Client): void {
+  client.watch = { keys: new Map(), bytes: 0, hasFailed: true };
+}
+
+const WATCHES_TOO_MUCH = change((out, client) => {
+  failWatch(client);
+  out.error(`ERR ${tooManyKeys().message}, whose names may have ${MAX_WATCHED_BYTES} bytes`);
+});
+
+const renderWatch: Renderer<ManyKeys> = (out, many, client) => {
+  if (readRefused(out, many)) {
+    failWatch(client);
+    return;
+  }
+  const held: Watch = (client.watch ??= { keys: new Map(), bytes: 0, hasFailed: false });
+  for (const [at, key] of many.keys.entries()) {
+    const read = many.reads[at];
+    if (read?.status !== "ok") continue;
+    held.keys.set(key, { version: read.found ? read.version : 0, stamp: read.stamp });
+    held.bytes += key.length;
+  }
+  out.simple("OK");
+};
+
 const watch: Handler = (args, client) => {
   if (client.queuedCommands !== null) return error("ERR WATCH inside MULTI is not allowed");
   const held = client.watch;
-  const keys = keysFrom(args, 1, 1, client);
-  const key = held?.key ?? keyAt(args, 1, client);
-  if (keys.some((other) => other !== key)) return CROSSKEY;
-  return read(key, (out, outcome, watcher) => {
-    if (outcome.status === "ok") {
-      // A repeated WATCH keeps the version of the first one, so that a change between the two is noticed.
-      watcher.watch = held ?? { key, version: outcome.found ? outcome.version : 0 };
-      out.simple("OK");
-    } else {
-      watcher.watch = { key, version: null };
-      out.error(refusal(outcome.code, outcome.message));
-    }
-  });
+  // A repeated WATCH keeps the stamp of the first one, so that a change between the two is noticed.
+  const keys = [...new Set(keysFrom(args, 1, 1, client))].filter((key) => held?.keys.has(key) !== true);
+  const bytes = keys.reduce((sum, key) => sum + key.length, held?.bytes ?? 0);
+  if (keys.length + (held?.keys.size ?? 0) > MAX_CALL_KEYS || bytes > MAX_WATCHED_BYTES) return WATCHES_TOO_MUCH;
+  return { kind: "read-many", keys, keeping: "existence", isWatch: true, render: renderWatch };
 };
 
 const WATCHED = { ...keysAt(1, -1, 1, "RO"), ...ORDERED };
@@ -268,9 +173,9 @@ const WATCHED = { ...keysAt(1, -1, 1, "RO"), ...ORDERED };
 export const TRANSACTION_COMMANDS = [
   ...entries("transactions", flags("noscript", "loading", "stale", "fast", "allow_busy"), [
     ["discard", 1, "2.0.0", "Drops the transaction.", discard],
-    ["multi", 1, "1.2.0", "Starts a transaction on one key.", multi, ORDERED],
+    ["multi", 1, "1.2.0", "Starts a transaction.", multi],
     ["unwatch", 1, "2.2.0", "Stops watching.", () => forgetWatch, ORDERED],
-    ["watch", -2, "2.2.0", "Makes the next EXEC fail if the key changes before it.", watch, WATCHED],
+    ["watch", -2, "2.2.0", "Makes the next EXEC fail if one of the keys changes before it.", watch, WATCHED],
   ]),
   ...entries("transactions", flags("noscript", "loading", "stale", "skip_slowlog"), [
     ["exec", 1, "1.2.0", "Executes the queued commands as one atomic change.", () => error("ERR EXEC without MULTI")],

@@ -123,15 +123,15 @@ export class Admission {
     if (this.#waiting.delete(waiter)) this.#schedule();
   }
 
-  begin(): void {
-    this.inFlight++;
-    this.#turnLeft--;
+  begin(operations = 1): void {
+    this.inFlight += operations;
+    this.#turnLeft -= operations;
     if (this.inFlight > this.#peak) this.#peak = this.inFlight;
   }
 
-  end(): void {
-    this.inFlight--;
-    this.#completed++;
+  end(operations = 1): void {
+    this.inFlight -= operations;
+    this.#completed += operations;
     this.#schedule();
   }
 

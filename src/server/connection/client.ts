@@ -15,11 +15,13 @@ export type ReplyMode = "on" | "off" | "skip" | "skipping";
  */
 export type Audience = "any" | "single" | "cluster";
 
-/** The key of WATCH. */
+/** The keys of WATCH. */
 export interface Watch {
-  readonly key: Key;
-  /** The live value's version, 0 = absent; null = the read failed, and EXEC changes nothing. */
-  readonly version: number | null;
+  /** `version` is 0 for an absent key. */
+  readonly keys: Map<Key, { readonly version: number; readonly stamp: number }>;
+  /** Of their names. */
+  bytes: number;
+  readonly hasFailed: boolean;
 }
 
 export interface ClientFacts {
@@ -47,6 +49,8 @@ export interface ClientFacts {
   readonly subscriptions: number;
   readonly patterns: number;
   readonly isMonitor: boolean;
+  /** A blocking command has found nothing, and waits. */
+  readonly isBlocked: boolean;
   readonly remoteAddress: string;
   readonly localAddress: string;
   readonly connectedAtMs: number;
@@ -67,10 +71,12 @@ export interface Client extends ClientFacts {
   watch: Watch | null;
   authenticateAs(user: User | null): void;
   beginTransaction(): void;
-  /** Drops the queued commands and the watched key. */
+  /** Drops the queued commands and the watched keys. */
   endTransaction(): void;
   /** Sends a message that is not a reply. False: too much output is pending, and the message was dropped. */
   push(bytes: Uint8Array): boolean;
+  /** Ends a blocking command as its timeout does, or with an error. */
+  unblock(reply: "timeout" | "error"): void;
   /** Reads no further command, answers the pending ones, then closes. */
   quit(): void;
   /** Closes at once. */

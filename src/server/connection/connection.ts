@@ -101,7 +101,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     this.user = context.users.initial;
     const { parser, unauthenticatedParser } = context.limits;
     this.#parser = new RespParser(this.user === null ? unauthenticatedParser : parser);
-    this.#pipeline = new Pipeline(context, this);
+    this.#pipeline = new Pipeline(context, this, this.#parser);
     this.#backlog = new Backlog(context.config.timeouts.requestMs);
     stream.onBytes = (chunk, isBorrowed) => this.#receive(chunk, isBorrowed);
     stream.onEnd = () => this.end();
@@ -144,7 +144,15 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     return this.#context.monitors.has(this);
   }
 
+  get isBlocked(): boolean {
+    return this.#pipeline.isBlocked;
+  }
+
   // ---- changes by commands
+
+  unblock(reply: "timeout" | "error"): void {
+    this.#pipeline.unblock(reply);
+  }
 
   authenticateAs(user: User | null): void {
     this.user = user;
@@ -224,10 +232,10 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     pipeline.batch = ++context.batch;
     pipeline.arrivedUs = context.nowUs();
     context.admission.adapt(pipeline.arrivedUs);
-    let isBlocked = false;
+    let mustStop = false;
     while (this.#phase === "open") {
-      isBlocked = this.#isBlocked();
-      if (isBlocked) break;
+      mustStop = this.#mustStop();
+      if (mustStop) break;
       if (!pipeline.isWaiting) {
         const result = parser.next();
         if (result === "more") {
@@ -242,8 +250,9 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
       this.#run();
       if (pipeline.isWaiting) break;
     }
+    if (this.#isInputOver) pipeline.unblock("close");
     this.#accountInput();
-    this.#isStopped = (isBlocked || pipeline.isWaiting) && this.#phase === "open";
+    this.#isStopped = (mustStop || pipeline.isWaiting) && this.#phase === "open";
     if (pipeline.isQueued) this.#backlog.begin(pipeline.arrivedUs);
     this.#pause(this.#isStopped && !this.#readsAhead());
   }
@@ -255,10 +264,12 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     if (this.#isInputOver) this.#phase = "draining";
   }
 
-  /** The connection waits for its turn at the node and may read ahead. */
+  /** A connection reads ahead while it waits for admission. A blocked one must also notice that its client has gone. */
   #readsAhead(): boolean {
     const most = Math.min(READ_AHEAD_BYTES, ALL_READ_AHEAD_BYTES / Math.max(1, this.#context.admission.waiting));
-    return this.#pipeline.isQueued && !this.#isInputOver && this.#parser.pendingBytes < most;
+    return (
+      (this.#pipeline.isQueued || this.#pipeline.mayBlock) && !this.#isInputOver && this.#parser.pendingBytes < most
+    );
   }
 
   /** The node can take this connection's next commands. */
@@ -270,7 +281,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   }
 
   /** Pending commands or unsent replies block further commands. */
-  #isBlocked(): boolean {
+  #mustStop(): boolean {
     const { limits, out } = this.#context;
     const { isFull, hasBarrier } = this.#pipeline;
     return isFull || hasBarrier || this.pendingOutputBytes + out.length > limits.softOutputBytes;
@@ -373,7 +384,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     const pipeline = this.#pipeline;
     if (pipeline.isReady) return this.#socket.writableLength < this.#context.limits.softOutputBytes;
     if (!this.#isStopped || this.#isHeld || this.#phase !== "open" || pipeline.isWaiting) return false;
-    return !this.#isBlocked();
+    return !this.#mustStop();
   }
 
   // ---- the end

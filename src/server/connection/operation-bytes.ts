@@ -1,5 +1,6 @@
 /** Sizes of operations on their way to the node. */
 import type { Operation } from "../../values/operation.js";
+import type { Plan } from "../commands/plan.js";
 
 /** Bytes of the values in an operation, including those of its condition. */
 export function valueBytes(operation: Operation): number {
@@ -10,6 +11,7 @@ export function valueBytes(operation: Operation): number {
   return bytes;
 }
 
-export function bytesOfAll(operations: readonly Operation[]): number {
-  return operations.reduce((sum, operation) => sum + valueBytes(operation), 0);
+export function bytesOfPlan(plan: Plan): number {
+  if (plan.kind === "write") return valueBytes(plan.operation);
+  return plan.kind === "write-many" ? plan.operations.reduce((sum, operation) => sum + valueBytes(operation), 0) : 0;
 }

@@ -7,7 +7,9 @@ import type { ReadOutcome, WriteOutcome } from "../../values/operation.js";
 import type { Command } from "../commands/command-table.js";
 import type { ManyKeys } from "../commands/many-keys.js";
 import type { PendingPlan } from "../commands/plan.js";
-import type { ScriptReply } from "../scripts/protocol.js";
+import type { CallOutcome } from "../../executor/call.js";
+import type { ProgramCall } from "../calls/program-call.js";
+import type { ProgramResult } from "../calls/program.js";
 
 /** Most pending replies of a connection. A power of two, because tags are split with a mask. */
 export const MAX_PENDING = 1024;
@@ -34,7 +36,14 @@ export class PendingReply {
   read: ReadOutcome | null = null;
   many: ManyKeys | null = null;
   views = NO_VIEWS;
-  script: ScriptReply | null = null;
+  call: ProgramCall | null = null;
+  program: CallOutcome<ProgramResult> | null = null;
+  /** Who keeps the order of this command and later ones of its sort, once they have started. */
+  orderedBy: "node" | "executor" | null = null;
+  /** The number of earlier commands that delay its start, and the later ones that it delays (command-order.ts). */
+  waitsFor = 0;
+  afterStart: PendingReply[] | null = null;
+  afterEnd: PendingReply[] | null = null;
   text = "";
   /** A reply that was rendered at once and waits for pending ones. */
   ready: Uint8Array | null = null;
@@ -60,7 +69,11 @@ export class PendingReply {
     this.read = null;
     this.many = null;
     this.views = NO_VIEWS;
-    this.script = null;
+    this.call = null;
+    this.program = null;
+    this.orderedBy = null;
+    this.afterStart = null;
+    this.afterEnd = null;
     this.text = "";
     this.ready = null;
     this.inputBytes = 0;

@@ -1,41 +1,56 @@
 /**
  * Executes the plans of one connection. The node may answer in any order. Replies nevertheless leave in the order of
- * the commands, and commands on one key take effect in that order:
- * - Writes of one key enter the node one after the other, and the node keeps their order.
- * - A read waits for earlier writes of its key, and a write for earlier reads.
- * - Reads of one key that arrived together share an answer.
+ * the commands, and commands on one key take effect in that order (command-order.ts). Reads of one key that arrived
+ * together share an answer.
  *
  * The pipeline does not use the socket. It notifies its owner when the next reply is ready.
  */
-import type { Key } from "../../base/key.js";
+import { assert } from "../../base/assert.js";
+import { type Key, nodeKey } from "../../base/key.js";
 import type { PLogView } from "../../replica/service.js";
 import type { ReplySink } from "../../values/keys.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
+import type { ReadOutcome, WriteOutcome } from "../../values/operation.js";
 import type { Command } from "../commands/command-table.js";
 import { ManyKeys } from "../commands/many-keys.js";
 import {
   answerNow,
   error,
   type ImmediatePlan,
-  type InspectPlan,
+  isKeyPlan,
   LOADING,
   type PendingPlan,
   type Plan,
   type ReadPlan,
-  type ScriptPlan,
-  type WritePlan,
+  type ProgramPlan,
 } from "../commands/plan.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
-import type { ScriptReply } from "../scripts/protocol.js";
+import type { CallHandle, CallOutcome } from "../../executor/call.js";
+import type { Executor } from "../../executor/executor.js";
+import { LimitError } from "../../values/errors.js";
+import { ProgramCall } from "../calls/program-call.js";
+import { CallStopped, programOf } from "../calls/program-plan.js";
+import type { ProgramResult } from "../calls/program.js";
+import type { Arguments } from "../resp/stored-arguments.js";
 import type { ServerContext } from "../server-context.js";
 import type { Waiter } from "./admission.js";
 import type { Client } from "./client.js";
-import { LatestCommands } from "./latest-commands.js";
-import { bytesOfAll, valueBytes } from "./operation-bytes.js";
+import { CommandOrder } from "./command-order.js";
+import { bytesOfPlan } from "./operation-bytes.js";
 import { renderOutcome } from "./render-outcome.js";
 import { indexOfTag, MAX_PENDING, PendingReply, idOfTag, tagOf } from "./pending-reply.js";
 
 const BUSY = error("BUSY too many requests are under way, try again later");
+
+const UNBLOCKED = {
+  status: "thrown",
+  error: new CallStopped("UNBLOCKED client unblocked via CLIENT UNBLOCK"),
+} as const;
+
+/** A plan that the node or the executor carries out on its keys. */
+type OrderedPlan = Exclude<PendingPlan, { readonly kind: "ask" | "authenticate" | "wait" }>;
+
+/** How a blocking command that has found nothing ends. "close": without a reply, as the last one of its connection. */
+type Unblocking = "timeout" | "error" | "close";
 
 /** Decay of #expectedBytes per reply. */
 const SIZE_DECAY = 0.95;
@@ -71,14 +86,25 @@ export class Pipeline implements ReplySink, Waiter {
   #tail: PendingReply | null = null;
   /** Commands on several keys that have operations waiting for admission. */
   readonly #unfinished = new Set<PendingReply>();
-  readonly #latest = new LatestCommands();
+  readonly #order = new CommandOrder((pending) => this.#start(pending));
+  /** The arguments of the present command. */
+  readonly #args: Arguments;
+  /**
+   * Unfinished programs that may use any key. While there are some, all commands become calls in one sequence, which the
+   * executor keeps in order and can commit together (C5).
+   */
+  #usingAnyKey = 0;
+  /** Unfinished commands outside of that sequence. */
+  #unsequenced = 0;
+  #blocking: { readonly handle: CallHandle; ending: Unblocking } | null = null;
   /** A command whose reply may change the connection. Later commands wait for it. */
   #barrier: PendingReply | null = null;
   #command: Command | null = null;
   #isSilent = false;
   #isClosed = false;
 
-  constructor(context: ServerContext, owner: PipelineOwner) {
+  constructor(context: ServerContext, owner: PipelineOwner, args: Arguments) {
+    this.#args = args;
     this.#context = context;
     this.#owner = owner;
   }
@@ -98,6 +124,21 @@ export class Pipeline implements ReplySink, Waiter {
     return this.pendingReplies >= MAX_PENDING || this.pendingReplies * this.#expectedBytes > maxOutputBytes / 2;
   }
 
+  get mayBlock(): boolean {
+    return this.#blocking !== null;
+  }
+
+  get isBlocked(): boolean {
+    return this.#blocking?.handle.isWaiting === true;
+  }
+
+  /** A pop that is under way can still succeed, and is answered then (C23). */
+  unblock(ending: Unblocking): void {
+    if (this.#blocking === null) return;
+    this.#blocking.ending = ending;
+    this.#blocking.handle.cancel();
+  }
+
   get hasBarrier(): boolean {
     return this.#barrier !== null;
   }
@@ -110,6 +151,7 @@ export class Pipeline implements ReplySink, Waiter {
   /** The connection is closed. Outcomes that still arrive only update the totals. */
   close(): void {
     this.#isClosed = true;
+    this.unblock("timeout");
     this.#context.admission.leave(this);
   }
 
@@ -142,92 +184,115 @@ export class Pipeline implements ReplySink, Waiter {
 
   #begin(plan: Plan): boolean {
     switch (plan.kind) {
-      case "read":
-        return this.#read(plan);
-      case "write":
-        return this.#write(plan);
-      case "read-many":
-        return this.#issueMany(plan, plan.keys, null, 0);
-      case "write-many":
-        return this.#issueMany(plan, plan.keys, plan.operations, bytesOfAll(plan.operations));
-      case "inspect":
-        return this.#inspect(plan);
-      case "script":
-        return this.#script(plan);
-      case "call":
-        return this.#answer(error("ERR this node has no executor"));
+      case "error":
+      case "reply":
+      case "change":
+        // A command such as DBSIZE or SCRIPT FLUSH must not overtake a script. Queuing a command has no such effect.
+        return (
+          (this.#usingAnyKey === 0 || this.#command === null || this.#command.spec.name === "multi") &&
+          this.#answer(plan)
+        );
       case "ask":
       case "authenticate":
       case "wait":
-        return this.#request(plan);
-      default:
-        return this.#answer(plan);
+        return this.#usingAnyKey === 0 && this.#request(plan);
+      default: {
+        const { node } = this.#context;
+        if (node === null || this.isRefusing) return this.#refuse();
+        if (this.#order.isFull) return false;
+        if (plan.kind === "program") return this.#program(plan);
+        if (plan.kind === "call" || plan.kind === "script" || this.#becomesCall(plan, node.executor)) {
+          assert(isKeyPlan(plan) && this.#command !== null, "a plan on keys belongs to a command");
+          const planned = { plan, command: this.#command, args: this.#args, database: this.#owner.database };
+          return this.#program(programOf(planned, this.#context));
+        }
+        return this.#usingAnyKey === 0 && this.#operation(plan);
+      }
     }
   }
 
-  #read(plan: ReadPlan): boolean {
-    const context = this.#context;
-    const { service } = context;
-    if (service === null || this.isRefusing) return this.#refuse();
-    const latest = this.#latest.get(plan.key);
-    const isShared = latest?.plan?.kind === "read" && latest.batch === this.batch;
-    if (latest === undefined ? !this.#admits(0) : !isShared) return false;
-    context.hotKeys.note(plan.key);
-    const pending = this.#append(plan);
-    this.#latest.set(plan.key, pending);
-    if (latest !== undefined) {
-      // Both commands had arrived before the node began the first read, so its answer is linearizable for both.
-      latest.follower = pending;
-      return true;
-    }
-    context.admission.begin();
-    service.read(plan.key, this, tagOf(pending, 0));
-    return true;
+  /** A command on several keys is atomic as a call. One on a single key joins the calls that it would have to wait for. */
+  #becomesCall(plan: OrderedPlan, executor: Executor): boolean {
+    const key = "key" in plan ? plan.key : plan.keys.length === 1 ? plan.keys[0] : undefined;
+    // Other commands than those of the client's data can plan reads too, such as SCAN.
+    const mayRun = (): boolean => isKeyPlan(plan) && (this.#command?.spec.keys.length ?? 0) > 0;
+    if (key === undefined) return executor.isEnabled && mayRun();
+    return (
+      (this.#usingAnyKey > 0 || this.#order.latest(key)?.orderedBy === "executor" || executor.hasWoken(key)) && mayRun()
+    );
   }
 
-  #write(plan: WritePlan): boolean {
-    const context = this.#context;
-    const { service } = context;
-    const bytes = valueBytes(plan.operation);
-    if (service === null || this.isRefusing) return this.#refuse();
-    if (this.#delaysWrite(plan.key) || !this.#admits(bytes)) return false;
-    const pending = this.#append(plan);
-    if (plan.isBarrier) this.#barrier = pending;
-    pending.inputBytes = bytes;
-    this.#latest.set(plan.key, pending);
-    context.hotKeys.note(plan.key);
-    context.admission.begin();
-    context.admission.addBytes(bytes);
-    service.write(plan.key, plan.operation, this, tagOf(pending, 0));
-    return true;
-  }
-
-  /** A write need not wait for an earlier single-key write of its key. It waits for any other command on the key. */
-  #delaysWrite(key: Key): boolean {
-    const latest = this.#latest.get(key);
-    return latest !== undefined && latest.plan?.kind !== "write";
-  }
-
-  #issueMany(
-    plan: Extract<PendingPlan, { readonly kind: "read-many" | "write-many" }>,
-    keys: readonly Key[],
-    operations: readonly Operation[] | null,
-    bytes: number,
-  ): boolean {
-    const context = this.#context;
-    if (context.service === null || this.isRefusing) return this.#refuse();
-    for (const key of keys) if (operations === null ? this.#latest.has(key) : this.#delaysWrite(key)) return false;
+  #operation(plan: Exclude<OrderedPlan, ProgramPlan>): boolean {
+    if (plan.kind === "read" && this.#sharesRead(plan)) return true;
+    const bytes = bytesOfPlan(plan);
     if (!this.#admits(bytes)) return false;
-    const many = new ManyKeys(keys, operations, plan.kind === "read-many" ? plan.keeping : "values");
     const pending = this.#append(plan);
-    pending.inputBytes = bytes;
-    pending.many = many;
-    for (const key of keys) this.#latest.set(key, pending);
-    context.admission.addBytes(bytes);
-    this.#issueNext(pending, many);
-    // Without keys, no outcome arrives that would finish the command.
-    if (keys.length === 0) this.#finish(pending);
+    if (plan.kind === "write") pending.orderedBy = "node";
+    if (plan.kind === "write" ? plan.isBarrier : "isWatch" in plan) this.#barrier = pending;
+    return this.#enter(pending, plan, bytes);
+  }
+
+  /** Both commands had arrived before the node began the first read, so its answer is linearizable for both. */
+  #sharesRead(plan: ReadPlan): boolean {
+    const latest = this.#order.latest(plan.key);
+    if (latest?.plan?.kind !== "read" || latest.batch !== this.batch) return false;
+    this.#context.hotKeys.note(plan.key);
+    const pending = this.#append(plan);
+    pending.follower = latest.follower;
+    latest.follower = pending;
     return true;
+  }
+
+  #program(plan: ProgramPlan): boolean {
+    const isSequenced = plan.usesAnyKey || this.#usingAnyKey > 0;
+    // A command that can fall back to single keys may leave the executor, so the executor cannot keep its order.
+    if (isSequenced && (this.#unsequenced > 0 || plan.series !== null)) return false;
+    // A blocking command can be cancelled only after its start.
+    if (plan.timeoutMs !== null && this.#unsequenced > 0) return false;
+    if (!this.#admits(plan.bytes)) return false;
+    const isOrdered = isSequenced || plan.access === "write" || !this.isEmpty;
+    const sequence = isSequenced ? nodeKey(`connection-${this.#owner.id}`) : undefined;
+    const pending = this.#append(plan);
+    pending.call = new ProgramCall(plan, { resp3: this.#owner.resp3, isOrdered, sequence }, this.#context);
+    if (isOrdered && plan.series === null) pending.orderedBy = "executor";
+    if (plan.isBarrier) this.#barrier = pending;
+    if (plan.usesAnyKey) this.#usingAnyKey++;
+    if (isSequenced) this.#unsequenced--;
+    return this.#enter(pending, plan, plan.timeoutMs === null ? plan.bytes : 0);
+  }
+
+  #enter(pending: PendingReply, plan: OrderedPlan, bytes: number): true {
+    pending.inputBytes = bytes;
+    this.#context.admission.addBytes(bytes);
+    if ("key" in plan) this.#follow(pending, plan.key);
+    else for (const key of plan.keys) this.#follow(pending, key);
+    this.#order.begin(pending);
+    return true;
+  }
+
+  #follow(pending: PendingReply, key: Key): void {
+    if (pending.plan?.kind !== "inspect") this.#context.hotKeys.note(key);
+    this.#order.follow(pending, key);
+  }
+
+  #start(pending: PendingReply): void {
+    const { node, admission } = this.#context;
+    const { plan, call } = pending;
+    assert(node !== null && plan !== null, "a command on keys begins only at an open node");
+    if (plan.kind === "read-many" || plan.kind === "write-many") {
+      const isRead = plan.kind === "read-many";
+      pending.many = new ManyKeys(plan.keys, isRead ? null : plan.operations, isRead ? plan.keeping : "values");
+      this.#continueMany(pending, pending.many);
+      return;
+    }
+    admission.begin(call?.operations ?? 1);
+    if (plan.kind === "read") node.service.read(plan.key, this, tagOf(pending, 0));
+    else if (plan.kind === "write") node.service.write(plan.key, plan.operation, this, tagOf(pending, 0));
+    else if (plan.kind === "inspect") node.service.inspect(plan.key, (views) => this.#onInspected(pending, views));
+    else if (plan.kind === "program" && call !== null) {
+      const handle = node.executor.submit(call, (outcome) => this.#onProgram(pending, plan, call, outcome));
+      if (call.wait !== undefined) this.#blocking = { handle, ending: "timeout" };
+    }
   }
 
   #issueNext(pending: PendingReply, many: ManyKeys): void {
@@ -243,59 +308,10 @@ export class Pipeline implements ReplySink, Waiter {
       const key = many.keys[index];
       if (key === undefined) return;
       const operation = many.operations?.[index];
-      context.hotKeys.note(key);
       admission.begin();
       if (operation === undefined) service.read(key, this, tagOf(pending, index));
       else service.write(key, operation, this, tagOf(pending, index));
     }
-  }
-
-  #inspect(plan: InspectPlan): boolean {
-    const { service, admission } = this.#context;
-    if (service === null || this.isRefusing) return this.#refuse();
-    if (this.#latest.has(plan.key) || !this.#admits(0)) return false;
-    const pending = this.#append(plan);
-    this.#latest.set(plan.key, pending);
-    admission.begin();
-    service.inspect(plan.key, (views: readonly PLogView[]) => {
-      admission.end();
-      pending.views = views;
-      this.#latest.forget(plan.key, pending);
-      this.#finish(pending);
-    });
-    return true;
-  }
-
-  /** Admission counts the script's operations, not the script. So scripts that wait for each other block nobody. */
-  #script(plan: ScriptPlan): boolean {
-    const context = this.#context;
-    const { service, admission } = context;
-    if (service === null || this.isRefusing) return this.#refuse();
-    if (plan.isBarrier && !this.isEmpty) return false;
-    if (plan.keys.some((key) => this.#delaysScript(key, plan)) || !this.#admits(plan.bytes)) return false;
-    const pending = this.#append(plan);
-    if (plan.isBarrier) this.#barrier = pending;
-    pending.inputBytes = plan.bytes;
-    for (const key of plan.keys) {
-      this.#latest.set(key, pending);
-      context.hotKeys.note(key);
-    }
-    admission.addBytes(plan.bytes);
-    const finish = (reply: ScriptReply): void => {
-      pending.script = reply;
-      if (reply.kind === "reply") this.#hold(pending, reply.bytes.length);
-      for (const key of plan.keys) this.#latest.forget(key, pending);
-      this.#finish(pending);
-    };
-    plan.begin(finish, service, context);
-    return true;
-  }
-
-  /** A script waits for earlier commands on its keys, unless both are single-key scripts: KeyQueue orders those. */
-  #delaysScript(key: Key, { keys }: ScriptPlan): boolean {
-    const before = this.#latest.get(key)?.plan;
-    if (before === undefined) return false;
-    return keys.length !== 1 || before?.kind !== "script" || before.keys.length !== 1;
   }
 
   #request(plan: Extract<PendingPlan, { readonly kind: "ask" | "authenticate" | "wait" }>): boolean {
@@ -383,6 +399,7 @@ export class Pipeline implements ReplySink, Waiter {
     else this.#tail.next = pending;
     this.#tail = pending;
     this.pendingReplies++;
+    if (plan !== null && plan.kind !== "wait") this.#unsequenced++;
     return pending;
   }
 
@@ -404,7 +421,6 @@ export class Pipeline implements ReplySink, Waiter {
       return;
     }
     pending.write = outcome;
-    if (pending.plan?.kind === "write") this.#latest.forget(pending.plan.key, pending);
     if ((outcome.status === "ok" || outcome.status === "failed") && outcome.result instanceof Uint8Array) {
       this.#hold(pending, outcome.result.length);
     }
@@ -427,20 +443,46 @@ export class Pipeline implements ReplySink, Waiter {
       return;
     }
     const bytes = outcome.status === "ok" ? outcome.value.length : 0;
-    let last = first;
     for (let pending: PendingReply | null = first; pending !== null; pending = pending.follower) {
       pending.read = outcome;
       this.#hold(pending, bytes);
-      last = pending;
     }
-    if (last.plan?.kind === "read") this.#latest.forget(last.plan.key, last);
     for (let pending: PendingReply | null = first; pending !== null; pending = pending.follower) this.#finish(pending);
+  }
+
+  #onInspected(pending: PendingReply, views: readonly PLogView[]): void {
+    this.#context.admission.end();
+    pending.views = views;
+    this.#finish(pending);
+  }
+
+  #onProgram(pending: PendingReply, plan: ProgramPlan, call: ProgramCall, outcome: CallOutcome<ProgramResult>): void {
+    this.#context.admission.end(call.operations);
+    if (plan.usesAnyKey) this.#usingAnyKey--;
+    if (plan.series !== null && needsSeries(plan.series, outcome)) {
+      this.#context.counters.keyByKey++;
+      pending.plan = plan.series;
+      this.#start(pending);
+      return;
+    }
+    pending.program = outcome;
+    if (outcome.status === "ok") {
+      call.onConfirmed(outcome.result);
+      this.#hold(pending, outcome.result.replyBytes);
+      const ending = outcome.result.blocked === null ? null : this.#blocking?.ending;
+      if (ending === "error") pending.program = UNBLOCKED;
+      else if (ending === "close") {
+        pending.isSilent = true;
+        this.#owner.quit();
+      }
+    }
+    if (call.wait !== undefined) this.#blocking = null;
+    this.#finish(pending);
   }
 
   #continueMany(pending: PendingReply, many: ManyKeys): void {
     if (!this.#isClosed) this.#issueNext(pending, many);
     if (this.#isClosed ? many.issued > many.finished : !many.isComplete) return;
-    for (const key of many.keys) this.#latest.forget(key, pending);
     this.#finish(pending);
   }
 
@@ -451,6 +493,8 @@ export class Pipeline implements ReplySink, Waiter {
 
   #finish(pending: PendingReply): void {
     pending.isDone = true;
+    if (pending.call?.sequence === undefined && pending.plan?.kind !== "wait") this.#unsequenced--;
+    this.#order.end(pending);
     this.#unfinished.delete(pending);
     if (pending.inputBytes > 0) this.#context.admission.removeBytes(pending.inputBytes);
     pending.inputBytes = 0;
@@ -489,11 +533,18 @@ export class Pipeline implements ReplySink, Waiter {
     renderOutcome(target, pending, plan, this.#owner, context);
     if (pending.isSilent) target.discard();
     if (command !== null && target.errors > errors) command.failed++;
-    if (plan.kind === "wait") return;
-    const isWrite = plan.kind === "write" || plan.kind === "write-many";
+    if (plan.kind === "wait" || pending.call?.wait !== undefined) return;
+    const isWrite = pending.call?.access === "write" || plan.kind === "write" || plan.kind === "write-many";
     (isWrite ? context.writeLatency : context.readLatency).record(durationUs);
     if (command === null) return;
     command.addDuration(durationUs, context.settings.parameters);
     if (durationUs >= context.settings.slowerThanUs) this.#owner.onSlow(plan, command, durationUs);
   }
+}
+
+/** MSET, MGET, DEL and EXISTS work at any size, and DEL also on a full disk or a damaged key. Then they go key by key. */
+function needsSeries(plan: NonNullable<ProgramPlan["series"]>, outcome: CallOutcome): boolean {
+  if (outcome.status === "thrown") return outcome.error instanceof LimitError;
+  const isDeletion = plan.kind === "write-many" && plan.operations[0]?.kind === "delete";
+  return isDeletion && outcome.status === "not-applied" && (outcome.code === "DISKFULL" || outcome.code === "CORRUPT");
 }

@@ -27,8 +27,8 @@ export function renderOutcome(
     case "inspect":
       plan.render(out, pending.views, client, server);
       return;
-    case "script":
-      plan.render(out, pending.script, client, server);
+    case "program":
+      if (pending.program !== null) plan.render(out, pending.program, client, server);
       return;
     case "ask":
     case "authenticate":

@@ -75,7 +75,7 @@ function clientFields(context: ServerContext): Fields {
     ["connected_clients", context.clients.size],
     ["cluster_connections", 0],
     ["maxclients", context.limits.maxClients],
-    ["blocked_clients", context.feed.waits?.waiting ?? 0],
+    ["blocked_clients", (context.feed.waits?.waiting ?? 0) + (context.node?.executor.waiting ?? 0)],
     ["pubsub_clients", context.feed.subscriptions.clients],
     ["tracking_clients", 0],
     ["monitor_clients", context.monitors.size],

@@ -2,7 +2,8 @@
  * Reports changes of keys, as this node learns of them, to subscribers (Redis keyspace notifications) and to
  * key-waits.ts.
  *
- * Events name the kind of change, not the command. "set": the key has a new value. "del": the key was deleted or has
+ * Commands on structures announce events of their own (command-events.ts).
+ * All others name the kind of change, not the command. "set": the key has a new string. "del": the key was deleted or has
  * expired. An event "expired" precedes either of these if the previous value expired. "new" can precede a "set", and
  * "expire" or "persist" can follow it. Each change is reported at most once.
  * If several changes of a key arrive together, only the latest is reported.
@@ -15,15 +16,13 @@
  */
 import { clientBytes, databaseOf, type Key } from "../../base/key.js";
 import { hasEventClass } from "../../config/parameters.js";
-import { CREATED, EXPIRY_DROPPED, EXPIRY_SET } from "../../replica/loop/change-details.js";
+import { CREATED, EXPIRY_DROPPED, EXPIRY_SET, STRUCTURE } from "../../replica/loop/change-details.js";
 import type { ServedKeys } from "../../replica/service.js";
+import type { KeyEvent } from "../../executor/workspace.js";
 import type { Client } from "../connection/client.js";
 import { KeyWaits, type Timers } from "./key-waits.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
 import { Subscriptions } from "./subscriptions.js";
-
-/** The letter in notify-keyspace-events that enables each event. */
-const CLASSES = { expired: "x", new: "n", set: "$", del: "g", expire: "g", persist: "g" } as const;
 
 interface FeedHost {
   /** Used to encode messages. */
@@ -42,6 +41,9 @@ export class ChangeFeed {
   onChange: (key: Key, live: boolean, expired: boolean, details: number) => void = () => undefined;
   /** True if SCAN at this node lists the key for cluster clients. */
   isListed: (key: Key) => boolean = () => true;
+  /** True while the executor of this node may still announce an event of the key. */
+  isCommitting: (key: Key) => boolean = () => false;
+  #holds: (key: Key) => boolean = () => true;
   #classes = "";
   /** Null until the node is open. */
   waits: KeyWaits | null = null;
@@ -71,6 +73,18 @@ export class ChangeFeed {
     return this.#isEnabled() && this.subscriptions.has((client) => client.audience === "single");
   }
 
+  get wantsEvents(): boolean {
+    return !this.subscriptions.isEmpty && this.#isEnabled();
+  }
+
+  onCommandEvents(events: readonly KeyEvent[]): void {
+    for (const [key, eventClass, event] of events) {
+      const isFor: Receives = ({ audience }) =>
+        audience === "single" || (this.#holds(key) && (audience === "any" || this.isListed(key)));
+      this.#publishEvent(key, eventClass, event, isFor);
+    }
+  }
+
   #isEnabled(): boolean {
     return this.#classes.includes("K") || this.#classes.includes("E");
   }
@@ -78,13 +92,17 @@ export class ChangeFeed {
   attach(service: ServedKeys, timers?: Timers): void {
     const waits = new KeyWaits(service, timers);
     this.waits = waits;
+    this.#holds = (key) => service.holds(key);
     service.listen((key, version, live, expired, details = 0) => {
       waits.onChange(key, version, live);
       this.onChange(key, live, expired, details);
       if (this.#followers.size > 0) for (const onKey of this.#followers) onKey(key);
-      if (this.subscriptions.isEmpty || !this.#isEnabled()) return;
+      if (!this.wantsEvents) return;
       const isListed = this.isListed(key);
-      this.#notify(key, live, expired, details, ({ audience }) => audience !== "cluster" || isListed);
+      const isFor: Receives = ({ audience }) => audience !== "cluster" || isListed;
+      // The event of the command that has emptied a structure comes before "del".
+      if (!live && this.isCommitting(key)) process.nextTick(() => this.#notify(key, live, expired, details, isFor));
+      else this.#notify(key, live, expired, details, isFor);
     });
   }
 
@@ -101,16 +119,18 @@ export class ChangeFeed {
   }
 
   #notify(key: Key, live: boolean, expired: boolean, details: number, isFor: Receives): void {
-    if (expired) this.#publishEvent(key, "expired", isFor);
-    if ((details & CREATED) !== 0) this.#publishEvent(key, "new", isFor);
-    this.#publishEvent(key, live ? "set" : "del", isFor);
-    if ((details & EXPIRY_SET) !== 0) this.#publishEvent(key, "expire", isFor);
-    if ((details & EXPIRY_DROPPED) !== 0) this.#publishEvent(key, "persist", isFor);
+    if (expired) this.#publishEvent(key, "x", "expired", isFor);
+    if ((details & CREATED) !== 0) this.#publishEvent(key, "n", "new", isFor);
+    if (!live) this.#publishEvent(key, "g", "del", isFor);
+    else if ((details & STRUCTURE) === 0) this.#publishEvent(key, "$", "set", isFor);
+    if ((details & EXPIRY_SET) !== 0) this.#publishEvent(key, "g", "expire", isFor);
+    if ((details & EXPIRY_DROPPED) !== 0) this.#publishEvent(key, "g", "persist", isFor);
   }
 
-  #publishEvent(key: Key, event: keyof typeof CLASSES, isFor: Receives): void {
+  /** `eventClass`: the letter in notify-keyspace-events that enables the event. */
+  #publishEvent(key: Key, eventClass: string, event: string, isFor: Receives): void {
     const classes = this.#classes;
-    if (!hasEventClass(classes, CLASSES[event])) return;
+    if (!hasEventClass(classes, eventClass)) return;
     const name = clientBytes(key);
     const database = databaseOf(key);
     if (classes.includes("K")) this.publish(`__keyspace@${database}__:${name}`, Buffer.from(event, "latin1"), isFor);

@@ -3,17 +3,21 @@
  * subscribers, it asks one member of each other group to send the changes of that group's keys. This request is a
  * *watch*. A watch expires unless it is renewed, so a node that dies or loses its subscribers costs nothing. As with
  * all notifications, changes can be missed when nodes or connections fail, but none is reported twice.
+ *
+ * For blocked clients, a watch names only the keys that they wait for (C22).
  */
 import { z } from "zod";
 import { slotOfName } from "../../base/hash-slot.js";
 import type { Key } from "../../base/key.js";
 import type { ClusterLayout } from "../../node/index.js";
+import type { Executor } from "../../executor/executor.js";
 import type { NodeCalls } from "../node-calls.js";
 import { decodeMessage, encodeMessage, keyShape } from "../node-message.js";
 import type { ChangeFeed } from "./change-feed.js";
 
 const RENEW_MS = 1000;
 const WATCH_MS = 3000;
+const KEYS_PER_WATCH = 64;
 const SILENCE_MS = 1000;
 /** Limit for the bytes of key names that wait to be sent to one node. Further changes are dropped. */
 const MAX_WAITING_BYTES = 1 << 20;
@@ -22,14 +26,16 @@ const MAX_WAITING_BYTES = 1 << 20;
 const changeShape = z.tuple([/* key */ keyShape, /* live */ z.boolean(), /* expired */ z.boolean()]);
 type Change = z.infer<typeof changeShape>;
 
-/** The request of a node for the changes of one group. */
-const watchShape = z.object({ node: z.string(), group: z.int() });
+/** The request of a node for the changes of one group, or of some of its keys. */
+const watchShape = z.object({ node: z.string(), group: z.int(), keys: z.array(keyShape).optional() });
 /** `details` has one number per change. It is a list of its own, because earlier releases refuse a longer tuple. */
 const reportShape = watchShape.extend({ changes: z.array(changeShape), details: z.array(z.int()).optional() });
 type ChangeReport = z.infer<typeof reportShape>;
 
 interface Watcher {
+  /** The end of the watch of all keys, and of the watches of single keys. */
   untilMs: number;
+  readonly keys: Map<Key, number>;
   changes: Change[];
   details: number[];
   waitingBytes: number;
@@ -38,6 +44,7 @@ interface Watcher {
 export interface RemoteChangesHost {
   readonly calls: NodeCalls;
   readonly feed: ChangeFeed;
+  readonly executor: Pick<Executor, "onWatched" | "watchedKeys" | "check">;
   readonly layout: ClusterLayout;
   readonly nodeId: string;
   /** The number of hops to a node. */
@@ -50,16 +57,18 @@ export class RemoteChanges {
   readonly #sources = new Map<number, string[]>();
   /** By group and node. */
   readonly #watchers = new Map<number, Map<string, Watcher>>();
+  /** The keys that were named in a watch since the last renewal. */
+  readonly #named = new Set<Key>();
   #timer: NodeJS.Timeout | null = null;
   #isScheduled = false;
 
   constructor(host: RemoteChangesHost) {
     this.#host = host;
-    const { calls, feed, layout } = host;
+    const { calls, feed, layout, executor } = host;
     this.#findSources();
     layout.onChange(() => {
       this.#findSources();
-      this.#watchAll();
+      this.watchAll();
     });
     calls.handle("watch", (request, { answer }) => {
       const watch = decodeMessage(watchShape, request);
@@ -72,9 +81,10 @@ export class RemoteChanges {
       if (report !== null && this.#sources.get(report.group)?.[0] === report.node) {
         for (const [at, change] of report.changes.entries()) feed.onRemoteChange(...change, report.details?.[at] ?? 0);
       }
+      for (const [key] of report?.changes ?? []) executor.check(key);
       answer(encodeMessage(true));
     });
-    feed.onInterest = () => this.#watchAll();
+    executor.onWatched = (key) => this.#watchKeys([key], () => executor.check(key));
   }
 
   #findSources(): void {
@@ -92,9 +102,10 @@ export class RemoteChanges {
   /** This node has learned of a change. */
   onChange(key: Key, live: boolean, expired: boolean, details: number): void {
     if (this.#watchers.size === 0) return;
-    const group = this.#host.layout.bySlot[slotOfName(key)]?.number ?? -1;
-    for (const watcher of this.#watchers.get(group)?.values() ?? []) {
-      if (watcher.waitingBytes > MAX_WAITING_BYTES) continue;
+    const nowMs = performance.now();
+    for (const watcher of this.#watchers.get(this.#groupOf(key))?.values() ?? []) {
+      const isWatched = nowMs <= watcher.untilMs || nowMs <= (watcher.keys.get(key) ?? 0);
+      if (!isWatched || watcher.waitingBytes > MAX_WAITING_BYTES) continue;
       watcher.changes.push([key, live, expired]);
       watcher.details.push(details);
       watcher.waitingBytes += key.length;
@@ -103,33 +114,76 @@ export class RemoteChanges {
   }
 
   /** Watches all other groups, and renews the watches periodically while subscribers want their changes. */
-  #watchAll(): void {
+  watchAll(): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = null;
-    if (!this.#host.feed.wantsAllChanges || this.#sources.size === 0) return;
-    for (const [group, members] of this.#sources) this.#watch(group, members, members.length);
-    this.#timer = setTimeout(() => this.#watchAll(), RENEW_MS).unref();
+    this.#named.clear();
+    this.#dropExpired();
+    const { feed, executor } = this.#host;
+    if (feed.wantsAllChanges) for (const group of this.#sources.keys()) this.#watch({ group }, () => undefined);
+    this.#watchKeys(executor.watchedKeys, () => undefined);
+    if (this.#watchers.size > 0) this.#renewLater();
   }
 
-  #watch(group: number, members: string[], triesLeft: number): void {
+  #renewLater(): void {
+    this.#timer ??= setTimeout(() => this.watchAll(), RENEW_MS).unref();
+  }
+
+  #groupOf(key: Key): number {
+    return this.#host.layout.bySlot[slotOfName(key)]?.number ?? -1;
+  }
+
+  /** Changes before `onBegun` are not reported. */
+  #watchKeys(all: readonly Key[], onBegun: () => void): void {
+    const unnamed = all.filter((key) => !this.#named.has(key)).map((key) => ({ key, group: this.#groupOf(key) }));
+    for (const group of this.#sources.keys()) {
+      const keys = unnamed.filter((one) => one.group === group).map(({ key }) => key);
+      for (const key of keys) this.#named.add(key);
+      while (keys.length > 0) this.#watch({ group, keys: keys.splice(-KEYS_PER_WATCH) }, onBegun);
+    }
+  }
+
+  #watch(what: Omit<z.infer<typeof watchShape>, "node">, onBegun: () => void, tries = 0): void {
+    const members = this.#sources.get(what.group) ?? [];
     const [member] = members;
-    if (member === undefined || triesLeft === 0) return;
+    if (member === undefined || tries === members.length) return;
     const { calls, nodeId } = this.#host;
-    calls.ask("watch", [member], encodeMessage({ node: nodeId, group }), SILENCE_MS, (answers) => {
-      if (answers.get(member)?.length !== 0 && answers.has(member)) return;
-      if (members[0] !== member) return; // another watch has moved on already
-      members.push(...members.splice(0, 1));
-      this.#watch(group, members, triesLeft - 1);
+    this.#renewLater();
+    calls.ask("watch", [member], encodeMessage({ node: nodeId, ...what }), SILENCE_MS, (answers) => {
+      if ((answers.get(member)?.length ?? 0) > 0) onBegun();
+      else {
+        // Another watch may have moved on already.
+        if (members[0] === member) members.push(...members.splice(0, 1));
+        this.#watch(what, onBegun, tries + 1);
+      }
     });
   }
 
-  #addWatcher({ node, group }: z.infer<typeof watchShape>): void {
+  #addWatcher({ node, group, keys }: z.infer<typeof watchShape>): void {
     const watchers = this.#watchers.get(group) ?? new Map<string, Watcher>();
-    this.#watchers.set(group, watchers);
+    const watcher: Watcher = watchers.get(node) ?? {
+      untilMs: 0,
+      keys: new Map(),
+      changes: [],
+      details: [],
+      waitingBytes: 0,
+    };
+    this.#watchers.set(group, watchers.set(node, watcher));
     const untilMs = performance.now() + WATCH_MS;
-    const known = watchers.get(node);
-    if (known === undefined) watchers.set(node, { untilMs, changes: [], details: [], waitingBytes: 0 });
-    else known.untilMs = untilMs;
+    if (keys === undefined) watcher.untilMs = untilMs;
+    else for (const key of keys) watcher.keys.set(key, untilMs);
+    this.#renewLater();
+  }
+
+  #dropExpired(): void {
+    const nowMs = performance.now();
+    for (const [group, watchers] of this.#watchers) {
+      for (const [node, { untilMs, keys }] of watchers) {
+        for (const [key, endMs] of keys) if (nowMs > endMs) keys.delete(key);
+        if (nowMs > untilMs && keys.size === 0) watchers.delete(node);
+      }
+      if (watchers.size === 0) this.#watchers.delete(group);
+    }
   }
 
   #sendSoon(): void {
@@ -143,11 +197,9 @@ export class RemoteChanges {
 
   #send(): void {
     const { calls, nodeId } = this.#host;
-    const nowMs = performance.now();
     for (const [group, watchers] of this.#watchers) {
       for (const [node, watcher] of watchers) {
-        if (nowMs > watcher.untilMs) watchers.delete(node);
-        else if (watcher.changes.length > 0) {
+        if (watcher.changes.length > 0) {
           const report: ChangeReport = { node: nodeId, group, changes: watcher.changes, details: watcher.details };
           calls.ask("changes", [node], encodeMessage(report), SILENCE_MS, () => undefined);
         }
@@ -155,7 +207,6 @@ export class RemoteChanges {
         watcher.details = [];
         watcher.waitingBytes = 0;
       }
-      if (watchers.size === 0) this.#watchers.delete(group);
     }
   }
 }

@@ -24,6 +24,14 @@ export class StoredArguments implements Arguments {
     this.#all = all;
   }
 
+  /** Shares the received bytes, and so keeps them in memory. */
+  static viewOf(from: Arguments): StoredArguments {
+    if (from instanceof StoredArguments) return from;
+    const all: Buffer[] = [];
+    for (let index = 0; index < from.argc; index++) all.push(from.bytes(index));
+    return new StoredArguments(all);
+  }
+
   static copyOf(from: Arguments): StoredArguments {
     return new StoredArguments(Array.from({ length: from.argc }, (_, index) => Buffer.from(from.bytes(index))));
   }

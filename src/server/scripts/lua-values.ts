@@ -1,4 +1,5 @@
 /** Converts between replies and values of Lua, as Redis does. */
+import { CallStopped } from "../calls/program-plan.js";
 import { doubleText } from "../resp/double-text.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
 import { toLong, wholeText } from "./lua/c-numbers.js";
@@ -9,14 +10,13 @@ const MAX_DEPTH = 100;
 const STACK_LIMIT = "ERR reached lua stack limit";
 /** The field by which Redis marks the errors of commands. */
 const OF_COMMAND = "ignore_error_stats_update";
-const CR = 0x0d;
 
 /** Pushes the reply at `from` as a value. Returns the position after it. */
-export function pushReply(lua: LuaStack, bytes: Buffer, from = 0): number {
-  const end = bytes.indexOf(CR, from);
-  const line = bytes.toString("latin1", from + 1, end);
+export function pushReply(lua: LuaStack, text: string, from = 0): number {
+  const end = text.indexOf("\r", from);
+  const line = text.slice(from + 1, end);
   const next = end + 2;
-  switch (String.fromCharCode(bytes[from] ?? 0)) {
+  switch (text[from]) {
     case "+":
       pushNamed(lua, "ok", line);
       return next;
@@ -33,12 +33,21 @@ export function pushReply(lua: LuaStack, bytes: Buffer, from = 0): number {
         lua.pushBoolean(false);
         return next;
       }
-      lua.pushBytes(bytes.subarray(next, next + Number(line)));
+      lua.pushText(text.slice(next, next + Number(line)));
       return next + Number(line) + 2;
     case "*":
-      if (line !== "-1") return pushItems(lua, bytes, next, Number(line));
+      if (line !== "-1") return pushItems(lua, text, next, Number(line));
       lua.pushBoolean(false);
       return next;
+    case ",":
+      lua.pushTable();
+      lua.pushNumber(Number(line.replace("inf", "Infinity")));
+      lua.setField("double");
+      return next;
+    case "%":
+      return pushPairs(lua, text, next, Number(line), "map");
+    case "~":
+      return pushPairs(lua, text, next, Number(line), "set");
     default:
       // The null of RESP3. The commands of scripts have no other type of RESP3 in their replies.
       lua.pushNil();
@@ -54,13 +63,27 @@ export function pushNamed(lua: LuaStack, name: string, text: string): 1 {
   return 1;
 }
 
-function pushItems(lua: LuaStack, bytes: Buffer, from: number, count: number): number {
+function pushItems(lua: LuaStack, text: string, from: number, count: number): number {
   let at = from;
   lua.pushTable();
   for (let item = 1; item <= count; item++) {
-    at = pushReply(lua, bytes, at);
+    at = pushReply(lua, text, at);
     lua.setItem(item);
   }
+  return at;
+}
+
+function pushPairs(lua: LuaStack, text: string, from: number, count: number, kind: "map" | "set"): number {
+  let at = from;
+  lua.pushTable();
+  lua.pushTable();
+  for (let pair = 0; pair < count; pair++) {
+    at = pushReply(lua, text, at);
+    if (kind === "map") at = pushReply(lua, text, at);
+    else lua.pushBoolean(true);
+    lua.setPair();
+  }
+  lua.setField(kind);
   return at;
 }
 
@@ -79,11 +102,8 @@ export function isErrorOfCommand(lua: LuaStack): boolean {
   return isMarked;
 }
 
-/** A reply exceeds a limit. The message is the error for the client. */
-export class ReplyRefused extends Error {}
-
-export function tooLarge(maxBytes: number): ReplyRefused {
-  return new ReplyRefused(
+function tooLarge(maxBytes: number): CallStopped {
+  return new CallStopped(
     `ERR the reply of the script is too large (limits.maxOutput is ${maxBytes} bytes); nothing was changed`,
   );
 }
@@ -145,9 +165,9 @@ export class ValueWriter {
     const lua = this.#lua;
     const path = this.#path;
     // No limit would be enough for a table that contains itself.
-    if (path.includes(lua.identity(-1))) throw new ReplyRefused(STACK_LIMIT);
+    if (path.includes(lua.identity(-1))) throw new CallStopped(STACK_LIMIT);
     if (path.push(lua.identity(-1)) > MAX_DEPTH || !lua.hasSpace(8)) {
-      throw new ReplyRefused(`${STACK_LIMIT} (a reply has at most ${MAX_DEPTH} nested tables); nothing was changed`);
+      throw new CallStopped(`${STACK_LIMIT} (a reply has at most ${MAX_DEPTH} nested tables); nothing was changed`);
     }
     const isTyped = TYPED_FIELDS.some(([name, type]) => {
       const isWritten = lua.getField(name) === type && this.#typed(name);

@@ -1,8 +1,6 @@
 /** Messages between the server and its thread for scripts. */
-import type { Key } from "../../base/key.js";
 import type { Role } from "../../config/index.js";
-import type { Now } from "../../replica/service.js";
-import type { LiveValue, RefuseCode } from "../../values/operation.js";
+import type { ThreadRun } from "../../executor/call.js";
 import type { ServerLimits } from "../limits.js";
 
 /** Settings of the thread, which do not change. */
@@ -16,6 +14,10 @@ export interface WorkerSettings {
   readonly redisVersion: string;
   /** Limit of Lua's memory: code, values and libraries. */
   readonly maxMemoryBytes: number;
+  /** Random bytes for the names of new pages. */
+  readonly pageSeed: Uint8Array;
+  /** Shared memory: 1 once the present run has missed a key or a page. The server reads it when it stops the thread. */
+  readonly hasMissed: Int32Array;
 }
 
 /** A script with its arguments. */
@@ -25,8 +27,8 @@ export interface ScriptCall {
   readonly text: Uint8Array;
   /** The SHA-1 of the text, for errors. */
   readonly sha: string;
-  readonly keys: readonly Uint8Array[];
-  readonly args: readonly Uint8Array[];
+  readonly keys: readonly string[];
+  readonly args: readonly string[];
   /** The error that writing commands get; null: they are allowed. */
   readonly writeRefusal: string | null;
   readonly role: Role;
@@ -38,51 +40,40 @@ export interface ScriptCall {
   readonly isLoad: boolean;
 }
 
-/** Scripts to run one after the other on the value of a key. */
-export interface Run {
-  readonly key: Key;
-  readonly live: LiveValue;
-  /** The present time. It is the same for all scripts of the run. */
-  readonly now: Now;
-  readonly calls: readonly ScriptCall[];
+export interface Run<Program> extends ThreadRun {
+  readonly programs: readonly Program[];
+  /** Why no expiry can be counted from the time of the run. */
+  readonly clockRefusal: string | null;
 }
 
-export interface CommandCounts {
-  readonly name: string;
-  calls: number;
-  rejected: number;
-  failed: number;
-}
+/** What a call has thrown. An error would lose its class on the way. */
+export type Thrown = { readonly limit: string } | { readonly reply: string };
 
-/** The commands that a script has called. */
-export interface ScriptTrace {
-  readonly commands: readonly CommandCounts[];
-  /** The number of their errors, by code. */
-  readonly errors: Readonly<Record<string, number>>;
-  /** As MONITOR shows them. */
-  readonly shown: readonly string[];
-}
+export type CommandCounts = [name: string, calls: number, rejected: number, failed: number];
+export type ScriptMessage = readonly [command: "publish" | "spublish", channel: string, message: string];
 
-export type ScriptReply =
-  | { readonly kind: "reply"; readonly bytes: Uint8Array; readonly trace?: ScriptTrace }
-  | { readonly kind: "error"; readonly text: string; readonly trace?: ScriptTrace }
-  /** The node could not read or write the key, and nothing was changed. */
-  | { readonly kind: "refused"; readonly code: RefuseCode; readonly message: string }
-  /** The script was stopped, because the first key that it uses is `key` and not the key of the run. */
-  | { readonly kind: "other-key"; readonly key: Key };
-
+/** From redis.log. */
 export interface ScriptLine {
   readonly level: number;
   readonly text: string;
 }
 
-export interface RunResult {
-  /** One per call. */
-  readonly replies: readonly ScriptReply[];
-  /** For each call, whether it changed the value. */
-  readonly changes: readonly boolean[];
-  /** The value after the last call; null: no call changed it. */
-  readonly next: LiveValue | null;
-  /** From redis.log. */
+/** What a script has done besides changing keys. */
+export interface ScriptTrace {
+  readonly sha: string;
+  readonly end: "ran" | "compiled" | "invalid";
+  /** Others than the first of KEYS. */
+  readonly usesOtherKeys: boolean;
+  readonly commands: readonly CommandCounts[];
+  /** The number of their errors, by code. */
+  readonly errors: Readonly<Record<string, number>>;
+  /** As MONITOR shows them. */
+  readonly shown: readonly (readonly [database: number, text: string])[];
+  readonly messages: readonly ScriptMessage[];
   readonly lines: readonly ScriptLine[];
+}
+
+/** A message between threads carries the whole buffer of which some bytes are a part, so such bytes are copied first. */
+export function ownBytes(bytes: Uint8Array): Uint8Array {
+  return bytes.length === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes);
 }

@@ -1,14 +1,13 @@
 /** The table `redis` of scripts. */
 import { assert } from "../../base/assert.js";
 import { doubleText } from "../resp/double-text.js";
-import { ReplyWriter } from "../resp/reply-writer.js";
-import type { KeyCommands } from "./key-commands.js";
 import type { Library, LuaStack } from "./lua/stack.js";
-import { pushNamed, pushReply, tooLarge } from "./lua-values.js";
-import type { ScriptCall, ScriptLine, WorkerSettings } from "./protocol.js";
+import { pushNamed, pushReply } from "./lua-values.js";
+import type { ScriptCall, WorkerSettings } from "./protocol.js";
 import { shaOf } from "./script-cache.js";
+import type { ScriptCommands } from "./script-commands.js";
 
-/** Limits of redis.log in one run. Further lines and characters are dropped. */
+/** Limits of redis.log in one script. Further lines and characters are dropped. */
 const MAX_LINES = 16;
 const MAX_LINE_LENGTH = 1024;
 
@@ -18,16 +17,14 @@ const WRONG_ARGUMENTS = "ERR wrong number or type of arguments";
 
 interface Running {
   readonly call: ScriptCall;
-  readonly commands: KeyCommands;
+  readonly commands: ScriptCommands;
 }
 
 export class RedisLibrary {
   readonly fields: Library;
-  /** From redis.log. The owner takes them out after each run. */
-  readonly lines: ScriptLine[] = [];
+  /** The script has called redis.setresp(3). */
+  resp3 = false;
   readonly #settings: WorkerSettings;
-  /** Encodes the replies that the script gets from commands. */
-  readonly #answers = new ReplyWriter();
   #running: Running | null = null;
 
   constructor(settings: WorkerSettings) {
@@ -56,15 +53,9 @@ export class RedisLibrary {
     };
   }
 
-  /** The script has called redis.setresp(3). */
-  get resp3(): boolean {
-    return this.#answers.resp3;
-  }
-
-  begin(call: ScriptCall, commands: KeyCommands): void {
+  begin(call: ScriptCall, commands: ScriptCommands): void {
     this.#running = { call, commands };
-    this.#answers.resp3 = false;
-    this.#answers.discard();
+    this.resp3 = false;
   }
 
   #script(): Running {
@@ -79,23 +70,19 @@ export class RedisLibrary {
       pushNamed(lua, "err", words);
       return false;
     }
-    const answers = this.#answers;
-    const { errors } = answers;
     const { commands } = this.#script();
-    commands.run(words, answers);
-    if (commands.otherKey !== null) raise(lua, commands.otherKey.message);
-    const { maxOutputBytes } = this.#settings.limits;
-    if (answers.length > maxOutputBytes) throw tooLarge(maxOutputBytes);
+    const reply = commands.run(words, this);
+    if (commands.stop !== null) raise(lua, "ERR the script was stopped");
     lua.setTop(0);
-    pushReply(lua, answers.take());
-    return answers.errors === errors;
+    pushReply(lua, typeof reply === "string" ? reply : `-${reply.error}\r\n`);
+    return typeof reply === "string";
   }
 
   #setResp(lua: LuaStack): number {
     if (lua.top() !== 1) raise(lua, "ERR redis.setresp() requires one argument.");
     const version = Math.trunc(lua.toNumber(1));
     if (version !== 2 && version !== 3) raise(lua, "ERR RESP version must be 2 or 3.");
-    this.#answers.resp3 = version === 3;
+    this.resp3 = version === 3;
     return 0;
   }
 
@@ -105,12 +92,13 @@ export class RedisLibrary {
     if (!lua.isNumber(1)) raise(lua, "ERR First argument must be a number (log level).");
     const level = Math.trunc(lua.toNumber(1));
     if (!Object.values(LOG_LEVELS).includes(level)) raise(lua, "ERR Invalid debug level.");
-    if (this.#script().call.writeRefusal !== null || this.lines.length >= MAX_LINES) return 0;
+    const { lines } = this.#script().commands.trace;
+    if (this.#script().call.writeRefusal !== null || lines.length >= MAX_LINES) return 0;
     let text = "";
     for (let index = 2; index <= lua.top() && text.length <= MAX_LINE_LENGTH; index++) {
       if (lua.isText(index)) text += ` ${lua.toBytes(index).toString("utf8")}`;
     }
-    this.lines.push({ level, text: text.slice(1, 1 + MAX_LINE_LENGTH) });
+    lines.push({ level, text: text.slice(1, 1 + MAX_LINE_LENGTH) });
     return 0;
   }
 
@@ -118,7 +106,7 @@ export class RedisLibrary {
     const words = wordsOf(lua);
     if (typeof words === "string") raise(lua, words);
     const { commands, forbidden } = this.#settings;
-    const [first = "", second] = words.slice(0, 2).map((word) => word.toString("latin1").toLowerCase());
+    const [first = "", second] = words.slice(0, 2).map((word) => word.toLowerCase());
     const isSubcommand = second !== undefined && commands.some((one) => one.startsWith(`${first}|`));
     const name = isSubcommand ? `${first}|${second}` : first;
     if (!commands.includes(name)) raise(lua, "ERR Invalid command passed to redis.acl_check_cmd()");
@@ -132,16 +120,16 @@ function raise(lua: LuaStack, error: string): never {
 }
 
 /** The arguments of redis.call, or the error. */
-function wordsOf(lua: LuaStack): readonly Buffer[] | string {
+function wordsOf(lua: LuaStack): readonly string[] | string {
   const count = lua.top();
   if (count === 0) return "ERR Please specify at least one argument for this redis lib call";
-  const words: Buffer[] = [];
+  const words: string[] = [];
   let bytes = 0;
   for (let index = 1; index <= count; index++) {
     const type = lua.typeOf(index);
     if (type !== "number" && type !== "string")
       return "ERR Lua redis lib command arguments must be strings or integers";
-    const word = type === "string" ? lua.toBytes(index) : numberWord(lua, index);
+    const word = type === "string" ? lua.toText(index) : numberWord(lua, index);
     // One string of Lua can be passed many times.
     bytes += word.length;
     if (bytes > lua.maxBytes) return `ERR command is too large (the limit in a script is ${lua.maxBytes} bytes)`;
@@ -151,9 +139,9 @@ function wordsOf(lua: LuaStack): readonly Buffer[] | string {
 }
 
 /** Zero has no sign here. NaN has one, which only Lua can tell. */
-function numberWord(lua: LuaStack, index: number): Buffer {
+function numberWord(lua: LuaStack, index: number): string {
   const value = lua.toNumber(index);
-  return Number.isNaN(value) ? lua.toBytes(index) : Buffer.from(value === 0 ? "0" : doubleText(value), "latin1");
+  return Number.isNaN(value) ? lua.toText(index) : value === 0 ? "0" : doubleText(value);
 }
 
 function sha1hex(lua: LuaStack): number {

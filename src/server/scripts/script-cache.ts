@@ -14,6 +14,8 @@ export function shaOf(text: Uint8Array): string {
 export class ScriptCache {
   /** By SHA-1, in the order of their latest use. */
   readonly #texts = new Map<string, Uint8Array>();
+  /** For each script that has run: whether all its runs used only their first key. */
+  readonly #keepsToKeys = new Map<string, boolean>();
   #bytes = 0;
 
   get size(): number {
@@ -37,23 +39,38 @@ export class ScriptCache {
     return text;
   }
 
-  add(sha: string, text: Uint8Array): void {
-    if (this.get(sha) !== null) return;
+  keepsToItsKeys(sha: string): boolean {
+    return this.#keepsToKeys.get(sha) === true;
+  }
+
+  noteRun(sha: string, { usesOtherKeys }: { readonly usesOtherKeys: boolean }): void {
+    if (this.has(sha) && this.#keepsToKeys.get(sha) !== false) this.#keepsToKeys.set(sha, !usesOtherKeys);
+  }
+
+  /** Returns the text in a buffer of its own, for the thread. Another text with the same SHA-1 does not replace it. */
+  add(sha: string, given: Uint8Array): Uint8Array {
+    const known = this.get(sha);
+    if (known !== null && Buffer.compare(known, given) === 0) return known;
+    const text = new Uint8Array(given);
+    if (known !== null) return text;
     this.#texts.set(sha, text);
     this.#bytes += text.length;
     for (const oldest of this.#texts.keys()) {
-      if (this.#texts.size <= MAX_SCRIPTS && this.#bytes <= MAX_BYTES) return;
+      if (this.#texts.size <= MAX_SCRIPTS && this.#bytes <= MAX_BYTES) break;
       this.delete(oldest);
     }
+    return text;
   }
 
   delete(sha: string): void {
     this.#bytes -= this.#texts.get(sha)?.length ?? 0;
+    this.#keepsToKeys.delete(sha);
     this.#texts.delete(sha);
   }
 
   clear(): void {
     this.#texts.clear();
+    this.#keepsToKeys.clear();
     this.#bytes = 0;
   }
 }

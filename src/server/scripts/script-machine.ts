@@ -1,12 +1,15 @@
-/** Runs scripts on the value of a key, and turns their results into replies. */
+/** Runs one script on the keys of a run, and turns its result into a reply. */
+import type { Keyspace } from "../../values/keyspace.js";
+import type { CommandReply } from "../calls/command-runner.js";
+import { CallStopped } from "../calls/program-plan.js";
 import { ReplyWriter } from "../resp/reply-writer.js";
-import { KeyCommands, OtherKey, ScriptEnvironment } from "./key-commands.js";
 import { LuaBroken } from "./lua/runtime.js";
 import { Sandbox } from "./lua/sandbox.js";
 import type { LuaStack } from "./lua/stack.js";
-import { isErrorOfCommand, ReplyRefused, takeText, ValueWriter } from "./lua-values.js";
-import type { Run, RunResult, ScriptCall, ScriptReply, WorkerSettings } from "./protocol.js";
+import { isErrorOfCommand, takeText, ValueWriter } from "./lua-values.js";
+import type { ScriptCall, ScriptTrace, WorkerSettings } from "./protocol.js";
 import { RedisLibrary } from "./redis-library.js";
+import { ScriptCommands, type ScriptEnvironment } from "./script-commands.js";
 import { NOT_READ_ONLY, READ_ONLY, readShebang } from "./shebang.js";
 
 export class ScriptMachine {
@@ -17,82 +20,61 @@ export class ScriptMachine {
   /** Null while a script runs. If an exception skips Lua's own cleanup, the next script thus gets a new sandbox. */
   #idle: Sandbox | null;
 
-  constructor(settings: WorkerSettings) {
+  constructor(settings: WorkerSettings, environment: ScriptEnvironment) {
     this.#settings = settings;
-    this.#environment = new ScriptEnvironment(settings);
+    this.#environment = environment;
     this.#redis = new RedisLibrary(settings);
     this.#idle = this.#newSandbox();
   }
 
-  run(run: Run): RunResult {
-    const { live, calls } = run;
-    const replies: ScriptReply[] = [];
-    const changes: boolean[] = [];
-    let now = live;
-    for (const call of calls) {
-      const { error: malformed, isReadOnly, mayWrite, text } = readShebang(call.text);
-      const error = malformed ?? (mayWrite && call.writeRefusal === READ_ONLY ? NOT_READ_ONLY : null);
-      const writeRefusal = call.writeRefusal ?? (isReadOnly ? READ_ONLY : null);
-      const commands = new KeyCommands(this.#environment, run, now, { ...call, writeRefusal });
-      replies.push(error === null ? this.#reply(call, text, commands) : failure(error));
-      const isChange = commands.live !== now;
-      changes.push(isChange);
-      // All changes of a run become one change of the key.
-      if (isChange) now = { ...commands.live, version: live.version + 1 };
+  /** Throws if the changes of the script must be dropped. An error of the script itself keeps them, as in Redis. */
+  run(call: ScriptCall, keyspace: Keyspace, traces: ScriptTrace[]): CommandReply {
+    const { error: malformed, isReadOnly, mayWrite, text } = readShebang(call.text);
+    if (mayWrite && call.writeRefusal === READ_ONLY) return { error: NOT_READ_ONLY };
+    const writeRefusal = call.writeRefusal ?? (isReadOnly ? READ_ONLY : null);
+    const commands = new ScriptCommands(this.#environment, keyspace, call, writeRefusal);
+    const sandbox = this.#idle ?? this.#newSandbox();
+    this.#idle = null;
+    this.#redis.begin(call, commands);
+    try {
+      const error = malformed ?? compile(sandbox, call.sha, text);
+      const reply = error === null ? this.#execute(sandbox, call, commands, keyspace) : { error };
+      if (sandbox.isReusable) {
+        sandbox.reset();
+        this.#idle = sandbox;
+      }
+      if (commands.stop !== null) throw commands.stop.error;
+      traces.push(commands.trace.result(error !== null ? "invalid" : call.isLoad ? "compiled" : "ran"));
+      return reply;
+    } catch (error) {
+      throw this.#explained(commands.stop?.error ?? error);
+    } finally {
+      this.#out.discard();
     }
-    return { replies, changes, next: now === live ? null : now, lines: this.#redis.lines.splice(0) };
   }
 
   #newSandbox(): Sandbox {
     return new Sandbox(this.#settings.maxMemoryBytes, this.#redis.fields);
   }
 
-  #reply(call: ScriptCall, text: Uint8Array, commands: KeyCommands): ScriptReply {
-    const { live } = commands;
-    const sandbox = this.#idle ?? this.#newSandbox();
-    this.#idle = null;
-    this.#redis.begin(call, commands);
-    try {
-      const reply = this.#execute(sandbox, call, text, commands);
-      if (sandbox.isReusable) {
-        sandbox.reset();
-        this.#idle = sandbox;
-      }
-      if (commands.otherKey !== null) throw commands.otherKey;
-      return reply;
-    } catch (error) {
-      commands.live = live;
-      return this.#stopped(commands.otherKey ?? error, commands);
-    } finally {
-      this.#out.discard();
-    }
-  }
-
-  /** The reply of a script whose changes were dropped. */
-  #stopped(error: unknown, { isUsed }: KeyCommands): ScriptReply {
-    if (error instanceof OtherKey) {
-      if (!isUsed) return { kind: "other-key", key: error.key };
-      return failure("CROSSKEY a script can use only one key, because each key has its own log; nothing was changed");
-    }
-    if (error instanceof ReplyRefused) return failure(error.message);
-    if (error instanceof RangeError)
-      return failure(`ERR the script was stopped, and nothing was changed: ${error.message}`);
-    if (!(error instanceof LuaBroken)) throw error;
+  #explained(error: unknown): unknown {
+    const stopped = "ERR the script was stopped, and nothing was changed";
+    if (error instanceof RangeError) return new CallStopped(`${stopped}: ${error.message}`);
+    if (!(error instanceof LuaBroken)) return error;
     const limit = `${Math.floor(this.#settings.maxMemoryBytes / 2 ** 20)} MiB`;
-    return failure(`ERR the script was stopped, and nothing was changed: it needs more than ${limit} of memory`);
+    return new CallStopped(`${stopped}: it needs more than ${limit} of memory`);
   }
 
-  #execute(sandbox: Sandbox, call: ScriptCall, text: Uint8Array, { trace }: KeyCommands): ScriptReply {
+  #execute(sandbox: Sandbox, call: ScriptCall, { trace }: ScriptCommands, keyspace: Keyspace): CommandReply {
     const { lua } = sandbox;
     const { sha } = call;
-    if (!sandbox.compile(sha, text)) return failure(`ERR Error compiling script (new function): ${lua.toCText(-1)}`);
-    if (call.isLoad) return { kind: "reply", bytes: Buffer.from(`$${sha.length}\r\n${sha}\r\n`) };
-    const hasReturned = sandbox.run(call.keys, call.args);
+    if (call.isLoad) return `$${sha.length}\r\n${sha}\r\n`;
+    const hasReturned = sandbox.run(call.keys, call.args, keyspace);
     const isTable = lua.typeOf(-1) === "table";
     const error = hasReturned ? (isTable ? takeText(lua, "err") : null) : errorText(lua, sha);
     if (error !== null) {
       if (isTable && isErrorOfCommand(lua)) trace.onPassedOn(error);
-      return { kind: "error", text: error, trace: trace.result() };
+      return { error };
     }
     const out = this.#out;
     out.resp3 = call.resp3;
@@ -101,12 +83,13 @@ export class ScriptMachine {
       hasBooleans: this.#redis.resp3,
       maxBytes: this.#settings.limits.maxOutputBytes,
     }).write();
-    return { kind: "reply", bytes: out.take(), trace: trace.result() };
+    return out.takeText();
   }
 }
 
-function failure(text: string): ScriptReply {
-  return { kind: "error", text };
+/** Pushes the script as a function, or returns the error. */
+function compile(sandbox: Sandbox, sha: string, text: Uint8Array): string | null {
+  return sandbox.compile(sha, text) ? null : `ERR Error compiling script (new function): ${sandbox.lua.toCText(-1)}`;
 }
 
 /** Formats the error of `Sandbox.run` as Redis does, with the script and the line. */

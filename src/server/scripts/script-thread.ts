@@ -1,9 +1,17 @@
 /**
- * Owns the thread for scripts. The thread starts with the first script. It gets one run (a batch of scripts on one key)
+ * Owns the thread for scripts. The thread starts with the first script. It gets one run (a batch with a script)
  * at a time, and is ended when a run takes too long.
  */
+import { randomBytes } from "node:crypto";
 import { Worker } from "node:worker_threads";
-import type { Run, RunResult, WorkerSettings } from "./protocol.js";
+import type { RunThread, ThreadAnswer, ThreadRun } from "../../executor/call.js";
+import type { RunResult } from "../../executor/run.js";
+import type { Now } from "../../replica/service.js";
+import { LimitError } from "../../values/errors.js";
+import { PAGE_SEED_BYTES } from "../../values/structures/page-names.js";
+import { CallStopped } from "../calls/program-plan.js";
+import { ownBytes, type Run, type ScriptLine, type Thrown, type WorkerSettings } from "./protocol.js";
+import { ScriptCache } from "./script-cache.js";
 
 /** Limit of the processor time of a run. */
 export const MAX_RUN_MS = 1000;
@@ -11,39 +19,51 @@ export const MAX_RUN_MS = 1000;
 /** Limit of the thread's memory outside of Lua: arguments, values and replies. */
 const RESOURCE_LIMITS = { maxOldGenerationSizeMb: 512 };
 
-/**
- * Why a run has no result. In all cases, the run has changed nothing.
- * - slow: it was ended after MAX_RUN_MS.
- * - late: it waited too long for other runs and did not begin.
- * - broken: the thread does not work.
- */
-export type RunFailure = { readonly kind: "slow" | "late" } | { readonly kind: "broken"; readonly message: string };
-export type RunAnswer = RunResult | RunFailure;
+const SLOW = `ERR the script was stopped after ${MAX_RUN_MS} ms, and nothing was changed`;
+
+function broken(why: string): string {
+  return `ERR the script did not run, and nothing was changed: ${why}`;
+}
+
+export interface ScriptHost {
+  /** Called at each start of the thread. */
+  settings(): Omit<WorkerSettings, "pageSeed" | "hasMissed">;
+  now(): Now;
+  /** A run that waits for longer does not begin. */
+  readonly maxWaitMs: number;
+}
 
 interface Waiting {
-  readonly run: Run;
-  readonly done: (answer: RunAnswer) => void;
+  readonly run: Run<unknown>;
+  readonly done: (answer: ThreadAnswer) => void;
   readonly sinceMs: number;
 }
 
-export class ScriptThread {
-  readonly #settings: () => WorkerSettings;
+export class ScriptThread implements RunThread {
+  readonly cache = new ScriptCache();
+  /** Called for each redis.log; the server sets it. */
+  onLine: (line: ScriptLine) => void = () => undefined;
+  readonly #host: ScriptHost;
+  readonly #hasMissed = new Int32Array(new SharedArrayBuffer(4));
   readonly #waiting: Waiting[] = [];
   #worker: Worker | null = null;
   #isReady = false;
   #current: Waiting | null = null;
   #timer: NodeJS.Timeout | null = null;
   #isClosed = false;
-  readonly #maxWaitMs: number;
   #readyMs = 0;
 
-  /** A run that waits for more than `maxWaitMs` does not begin. Each start of the thread calls `settings`. */
-  constructor(settings: () => WorkerSettings, maxWaitMs: number) {
-    this.#maxWaitMs = maxWaitMs;
-    this.#settings = settings;
+  constructor(host: ScriptHost) {
+    this.#host = host;
   }
 
-  run(run: Run, done: (answer: RunAnswer) => void): void {
+  get readyForMs(): number {
+    if (this.#readyMs > 0) return performance.now() - this.#readyMs;
+    return this.#worker === null ? Number.POSITIVE_INFINITY : 0;
+  }
+
+  run(batch: ThreadRun, programs: readonly unknown[], done: (answer: ThreadAnswer) => void): void {
+    const run = { ...batch, programs, clockRefusal: this.#host.now().refusal };
     this.#waiting.push({ run, done, sinceMs: performance.now() });
     this.#next();
   }
@@ -51,14 +71,14 @@ export class ScriptThread {
   async close(): Promise<void> {
     this.#isClosed = true;
     const worker = this.#worker;
-    this.#fail({ kind: "broken", message: "the server is closing" });
+    this.#fail(broken("the server is closing"));
     await worker?.terminate();
   }
 
   #next(): void {
     if (this.#current !== null) return;
     if (this.#isClosed) {
-      for (const { done } of this.#waiting.splice(0)) done({ kind: "broken", message: "the server is closing" });
+      for (const { done } of this.#waiting.splice(0)) done(stopped(broken("the server is closing")));
       return;
     }
     if (this.#waiting.length === 0) return;
@@ -69,9 +89,8 @@ export class ScriptThread {
     if (next === undefined) return;
     this.#current = next;
     this.#watch(process.cpuUsage(), MAX_RUN_MS);
-    const { live } = next.run;
-    // The value can be a part of a larger buffer, and postMessage would send the whole buffer. So it is copied first.
-    this.#worker.postMessage({ ...next.run, live: { ...live, value: new Uint8Array(live.value) } });
+    Atomics.store(this.#hasMissed, 0, 0);
+    this.#worker.postMessage(portable(next.run));
   }
 
   /**
@@ -82,7 +101,7 @@ export class ScriptThread {
     this.#timer = setTimeout(() => {
       const { user, system } = process.cpuUsage(since);
       const usedMs = (user + system) / 1000;
-      if (usedMs >= MAX_RUN_MS) this.#fail({ kind: "slow" });
+      if (usedMs >= MAX_RUN_MS) this.#fail(SLOW);
       else this.#watch(since, Math.ceil(MAX_RUN_MS - usedMs));
     }, remainingMs);
   }
@@ -91,19 +110,19 @@ export class ScriptThread {
    * True: a run that arrived at `sinceMs` has waited too long. The first start of the thread does not count as waiting.
    * Later starts do, because slow scripts cause them.
    */
-  isLate(sinceMs: number): boolean {
-    return this.#readyMs > 0 && performance.now() - Math.max(sinceMs, this.#readyMs) > this.#maxWaitMs;
+  #isLate(sinceMs: number): boolean {
+    return this.#readyMs > 0 && performance.now() - Math.max(sinceMs, this.#readyMs) > this.#host.maxWaitMs;
   }
 
   #dropLate(): void {
-    const count = this.#waiting.findIndex(({ sinceMs }) => !this.isLate(sinceMs));
+    const count = this.#waiting.findIndex(({ sinceMs }) => !this.#isLate(sinceMs));
     const late = this.#waiting.splice(0, count < 0 ? this.#waiting.length : count);
-    for (const { done } of late) done({ kind: "late" });
+    for (const { done } of late) done({ status: "late" });
   }
 
   #start(): Worker {
     const worker = new Worker(new URL("./worker.js", import.meta.url), {
-      workerData: this.#settings(),
+      workerData: { ...this.#host.settings(), pageSeed: randomBytes(PAGE_SEED_BYTES), hasMissed: this.#hasMissed },
       resourceLimits: RESOURCE_LIMITS,
     });
     // An idle thread does not keep the process running.
@@ -113,36 +132,58 @@ export class ScriptThread {
       if (message === "ready") {
         this.#isReady = true;
         if (this.#readyMs === 0) this.#readyMs = performance.now();
-      } else this.#finish(message);
+      } else this.#finish({ status: "ran", result: withErrors(message) });
       this.#next();
     });
     worker.on("exit", () => {
-      if (worker === this.#worker) this.#fail({ kind: "broken", message: "the thread for scripts has ended" });
+      if (worker === this.#worker) this.#fail(broken("the thread for scripts has ended"));
     });
     worker.on("error", (error) => {
-      if (worker === this.#worker) this.#fail({ kind: "broken", message: error.message });
+      if (worker === this.#worker) this.#fail(broken(error.message));
     });
     return worker;
   }
 
   /** Ends the thread and its current run. If the thread had not started, the waiting runs fail too. */
-  #fail(failure: RunFailure): void {
+  #fail(reply: string): void {
     const worker = this.#worker;
     this.#worker = null;
     const hasStarted = this.#isReady;
     this.#isReady = false;
     void worker?.terminate();
     const unstarted = hasStarted ? [] : this.#waiting.splice(0);
-    this.#finish(failure);
-    for (const { done } of unstarted) done(failure);
+    this.#finish({ ...stopped(reply), hasMissed: Atomics.load(this.#hasMissed, 0) === 1 });
+    for (const { done } of unstarted) done(stopped(reply));
     this.#next();
   }
 
-  #finish(answer: RunAnswer): void {
+  #finish(answer: ThreadAnswer): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = null;
     const current = this.#current;
     this.#current = null;
     current?.done(answer);
   }
+}
+
+function stopped(reply: string): Extract<ThreadAnswer, { status: "stopped" }> {
+  return { status: "stopped", error: new CallStopped(reply), hasMissed: false };
+}
+
+function portable(run: Run<unknown>): Run<unknown> {
+  const states = new Map(run.input.states);
+  for (const [key, { content, stamp, position }] of states) {
+    states.set(key, { content: content && { ...content, value: ownBytes(content.value) }, stamp, position });
+  }
+  const pages = new Map([...run.pages].map(([name, bytes]) => [name, ownBytes(bytes)]));
+  return { ...run, input: { ...run.input, states }, pages };
+}
+
+function withErrors(result: RunResult): RunResult {
+  const errorOf = (thrown: Thrown): Error =>
+    "limit" in thrown ? new LimitError(thrown.limit) : new CallStopped(thrown.reply);
+  return {
+    ...result,
+    calls: result.calls.map((call) => (call.isThrown ? { ...call, value: errorOf(call.value as Thrown) } : call)),
+  };
 }

@@ -1,38 +1,43 @@
 /**
- * What the commands of a script did, for INFO and MONITOR. The trace travels with the reply, so a script that runs
- * several times counts once.
+ * Records what a script does for INFO, MONITOR, the log and subscribers. The trace travels with the reply, so a script that
+ * runs several times has these effects once.
  */
 import { monitorText } from "../commands/monitor-line.js";
 import { errorCode } from "../resp/reply-writer.js";
 import type { Arguments } from "../resp/stored-arguments.js";
-import type { CommandCounts, ScriptTrace } from "./protocol.js";
+import type { CommandCounts, ScriptCall, ScriptLine, ScriptMessage, ScriptTrace } from "./protocol.js";
 
 /** MONITOR misses further commands of the script. */
 const MAX_SHOWN = 1000;
 
+const [CALLS, REJECTED, FAILED] = [1, 2, 3] as const;
+
 export class TraceRecorder {
+  usesOtherKeys = false;
+  readonly messages: ScriptMessage[] = [];
+  readonly lines: ScriptLine[] = [];
   readonly #commands: CommandCounts[] = [];
   readonly #errors: Record<string, number> = {};
-  readonly #shown: string[] = [];
-  readonly #isMonitored: boolean;
+  readonly #shown: [number, string][] = [];
+  readonly #call: ScriptCall;
 
-  constructor({ isMonitored }: { readonly isMonitored: boolean }) {
-    this.#isMonitored = isMonitored;
+  constructor(call: ScriptCall) {
+    this.#call = call;
   }
 
   /** `error`: the reply, if it is an error. */
-  onCalled(name: string, args: Arguments, error: string | null): void {
+  onCalled(name: string, args: Arguments, database: number, error: string | null): void {
     const counts = this.#countsOf(name);
-    counts.calls++;
-    if (this.#isMonitored && this.#shown.length < MAX_SHOWN) this.#shown.push(monitorText(args));
+    counts[CALLS]++;
+    if (this.#call.isMonitored && this.#shown.length < MAX_SHOWN) this.#shown.push([database, monitorText(args)]);
     if (error === null) return;
-    counts.failed++;
+    counts[FAILED]++;
     this.#count(error);
   }
 
   /** `name`: null for an unknown command. */
   onRejected(name: string | null, error: string): void {
-    if (name !== null) this.#countsOf(name).rejected++;
+    if (name !== null) this.#countsOf(name)[REJECTED]++;
     this.#count(error);
   }
 
@@ -42,8 +47,18 @@ export class TraceRecorder {
     if (Object.hasOwn(this.#errors, code)) this.#count(error, -1);
   }
 
-  result(): ScriptTrace {
-    return { commands: this.#commands, errors: this.#errors, shown: this.#shown };
+  result(end: ScriptTrace["end"]): ScriptTrace {
+    const { usesOtherKeys, messages, lines } = this;
+    return {
+      sha: this.#call.sha,
+      end,
+      usesOtherKeys,
+      messages,
+      lines,
+      commands: this.#commands,
+      errors: this.#errors,
+      shown: this.#shown,
+    };
   }
 
   #count(error: string, by = 1): void {
@@ -52,8 +67,8 @@ export class TraceRecorder {
   }
 
   #countsOf(name: string): CommandCounts {
-    for (const counts of this.#commands) if (counts.name === name) return counts;
-    const counts = { name, calls: 0, rejected: 0, failed: 0 };
+    for (const counts of this.#commands) if (counts[0] === name) return counts;
+    const counts: CommandCounts = [name, 0, 0, 0];
     this.#commands.push(counts);
     return counts;
   }

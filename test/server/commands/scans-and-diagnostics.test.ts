@@ -8,7 +8,7 @@ import type { Reply } from "../../support/reply.js";
 const SESSIONS: Sessions = {
   "iteration over keys": [
     ["SCAN 0", [bulk("0"), []]],
-    ["MSET k1 a k2 b other c", OK],
+    ["MSET other c k1 a k2 b", OK],
     ["SCAN 0 MATCH k* COUNT 100", [bulk("0"), [bulk("k1"), bulk("k2")]]],
     ["SCAN 0 TYPE string MATCH other", [bulk("0"), [bulk("other")]]],
     ["SCAN 0 TYPE hash", [bulk("0"), []]],
@@ -26,7 +26,9 @@ const SESSIONS: Sessions = {
     ["SCAN 0 BLA 1", SYNTAX],
     ["MSETNX m 1 m 2", 1],
     ["GET m", bulk("2")],
-    ["MSETNX m 1 n 2", error("CROSSKEY all keys of MSETNX must be one key")],
+    ["MSETNX m 1 n 2", 0],
+    ["MSETNX n 1 o 2", 1],
+    ["MGET m n o", [bulk("2"), bulk("1"), bulk("2")]],
     ["MSETNX m 1 n", arity("msetnx")],
   ],
   "the group and the buckets of a backup are integers": [

@@ -3,17 +3,18 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.js";
-import type { LiveValue } from "../../../src/values/operation.js";
+import type { ProgramResult } from "../../../src/server/calls/program.js";
+import { treeLimits } from "../../../src/values/structures/tree.js";
 import { limitsFrom } from "../../../src/server/limits.js";
-import type { RunResult, ScriptCall } from "../../../src/server/scripts/protocol.js";
-import { ScriptMachine } from "../../../src/server/scripts/script-machine.js";
+import type { ScriptCall, Thrown } from "../../../src/server/scripts/protocol.js";
+import { ScriptRuns } from "../../../src/server/scripts/script-runs.js";
 import { NOT_READ_ONLY, READ_ONLY } from "../../../src/server/scripts/shebang.js";
 import { testConfig } from "../harness.js";
 
 const MAX_MEMORY_BYTES = 32 * 2 ** 20;
 const SHA = "a-sha";
 const NOW_MS = 1_700_000_000_123;
-const ABSENT: LiveValue = { exists: false, kind: "string", value: new Uint8Array(0), version: 0, expiryMs: 0 };
+const KEY = userKey("k");
 
 const SETTINGS = {
   limits: limitsFrom(testConfig()),
@@ -21,24 +22,47 @@ const SETTINGS = {
   forbidden: { read: ["set", "config|set"], write: ["config|set"], admin: [] },
   redisVersion: "7.2.0",
   maxMemoryBytes: MAX_MEMORY_BYTES,
+  pageSeed: new Uint8Array(12),
+  hasMissed: new Int32Array(1),
 };
-const machine = new ScriptMachine(SETTINGS);
+const machine = new ScriptRuns(SETTINGS);
 
 function callOf(text: string, change: Partial<ScriptCall> = {}): ScriptCall {
-  const args = ["7", "\xff\0"].map((arg) => Buffer.from(arg, "latin1"));
-  const call = { database: 0, text: Buffer.from(text), sha: SHA, keys: [Buffer.from("k")], args };
+  const args = ["7", "\xff\0"];
+  const call = { database: 0, text: Buffer.from(text), sha: SHA, keys: ["k"], args };
   return { ...call, writeRefusal: null, role: "write", isMonitored: false, resp3: false, isLoad: false, ...change };
 }
 
-function run(calls: readonly ScriptCall[], on = machine): RunResult {
-  return on.run({ key: userKey("k"), live: ABSENT, now: { wallMs: NOW_MS, refusal: null }, calls });
+let seed = 0;
+
+/** Only KEY is loaded, and it is absent. An error begins with a minus sign. */
+function run(scripts: readonly ScriptCall[], on = machine, stopsAtMiss = false) {
+  const { maxValueBytes } = SETTINGS.limits;
+  const states = new Map([[KEY, { content: null, stamp: 0, position: 0 }]]);
+  const input = { states, nowMs: NOW_MS, maxValueBytes, seed: ++seed, stopsAtMiss, recordsEvents: false };
+  const programs = scripts.map((script) => ({
+    parts: [{ script }],
+    watches: [],
+    versioned: [],
+    resp3: false,
+    note: undefined,
+  }));
+  const result = on.run({ input, limits: treeLimits(maxValueBytes), pages: new Map(), programs, clockRefusal: null });
+  const values = result.calls.map(({ value }) => value as ProgramResult | Thrown);
+  const replies = values.map((value) => {
+    if (!("replies" in value)) return "reply" in value ? `-${value.reply}` : `-ERR ${value.limit}`;
+    const [reply = ""] = value.replies ?? [];
+    return typeof reply === "string" ? reply : `-${reply.error}`;
+  });
+  const lines = values.flatMap((value) => ("traces" in value ? value.traces.flatMap((trace) => trace.lines) : []));
+  const changes = result.calls.map(({ isChange }) => isChange);
+  return { ...result, replies, lines, changes, next: result.changes.get(KEY)?.next ?? null };
 }
 
-/** The reply as it is sent, one character per byte; an error begins with a minus sign. */
+/** The reply as it is sent, one character per byte. */
 function replyOf(text: string, change: Partial<ScriptCall> = {}): string {
-  const [reply] = run([callOf(text, change)]).replies;
-  if (reply?.kind === "reply") return Buffer.from(reply.bytes).toString("latin1").replaceAll("\r\n", " ").trimEnd();
-  return reply?.kind === "error" ? `-${reply.text}` : "another key";
+  const [reply = ""] = run([callOf(text, change)]).replies;
+  return reply.startsWith("-") ? reply : reply.replaceAll("\r\n", " ").trimEnd();
 }
 
 const AT = `script: ${SHA}, on @user_script:1.`;
@@ -208,8 +232,8 @@ describe("a script", () => {
   it("can make a long string after a script that has cut the memory into pieces", () => {
     const texts = ["local t = {} for i = 1, 30 do t[i] = ('x'):rep(1e6) .. i end", "return #('x'):rep(15e6)"];
     const calls = texts.map((text) => callOf(text));
-    const { replies } = run(calls, new ScriptMachine({ ...SETTINGS, maxMemoryBytes: 2 * MAX_MEMORY_BYTES }));
-    expect(replies.map(({ kind }) => kind)).toEqual(["reply", "reply"]);
+    const { replies } = run(calls, new ScriptRuns({ ...SETTINGS, maxMemoryBytes: 2 * MAX_MEMORY_BYTES }));
+    expect(replies).toEqual(["$-1\r\n", ":15000000\r\n"]);
   });
 
   it("gets new random numbers, unless it sets a seed", () => {
@@ -221,9 +245,18 @@ describe("a script", () => {
     expect(new Set(drawn).size).toBeGreaterThan(18);
   });
 
-  it("cannot catch the use of another key", () => {
-    expect(replyOf("pcall(redis.call, 'get', 'other') return 1")).toBe("another key");
-    expect(replyOf("repeat until pcall(redis.call, 'get', 'other')")).toBe("another key");
+  it("takes keys that are not loaded for absent, and reports all of them (C8)", () => {
+    const result = run([callOf("return {redis.call('exists', 'a'), redis.call('exists', 'b')}")]);
+    expect(result).toMatchObject({ replies: ["*2\r\n:0\r\n:0\r\n"], missedKeys: ["ua", "ub"], isVoid: false });
+  });
+
+  it("cannot catch its end at a key that is not loaded", () => {
+    for (const text of [
+      "pcall(redis.call, 'get', 'other') return 1",
+      "repeat until pcall(redis.call, 'get', 'other')",
+    ]) {
+      expect(run([callOf(text)], machine, true)).toMatchObject({ missedKeys: ["uother"], isVoid: true });
+    }
   });
 
   it.each([
@@ -248,9 +281,11 @@ describe("a script", () => {
 describe("the libraries", () => {
   /** The text that an expression gives for the argument `arg`. */
   function textOf(expression: string, arg: Uint8Array | string = ""): Buffer {
-    const [reply] = run([callOf(`return tostring((${expression}))`, { args: [Buffer.from(arg)] })]).replies;
-    if (reply?.kind !== "reply") throw new Error(JSON.stringify(reply));
-    return Buffer.from(reply.bytes.subarray(reply.bytes.indexOf(0x0a) + 1, -2));
+    const [reply] = run([
+      callOf(`return tostring((${expression}))`, { args: [Buffer.from(arg).toString("latin1")] }),
+    ]).replies;
+    if (reply?.startsWith("$") !== true) throw new Error(JSON.stringify(reply));
+    return Buffer.from(reply.slice(reply.indexOf("\n") + 1, -2), "latin1");
   }
 
   it.each([
@@ -353,7 +388,7 @@ describe("what a script can reach is bounded:", () => {
     "local t = {('x'):rep(1e6)} for i = 1, 15 do t = {t, t} end cmsgpack.pack(t)",
   ])("the libraries: %s", (text) => {
     const { replies, next } = run([callOf(`redis.call('set', KEYS[1], 1) ${text}`)]);
-    expect(replies).toMatchObject([{ text: expect.stringMatching(/needs more than 32 MiB/) as string }]);
+    expect(replies).toMatchObject([expect.stringMatching(/needs more than 32 MiB/)]);
     expect(next).toBeNull();
   });
 
@@ -368,23 +403,20 @@ describe("a run of several scripts", () => {
   const incr = "return redis.call('incr', KEYS[1])";
   const get = "return redis.call('get', KEYS[1])";
 
-  it("is one change: each sees the effect of those before it, and the version rises by one", () => {
+  it("is one change: each sees the effect of those before it", () => {
     const { replies, changes, next } = run([get, incr, incr, get].map((text) => callOf(text)));
-    const shown = replies.map((reply) => (reply.kind === "reply" ? Buffer.from(reply.bytes).toString() : reply.kind));
-    expect(shown).toEqual(["$-1\r\n", ":1\r\n", ":2\r\n", "$1\r\n2\r\n"]);
+    expect(replies).toEqual(["$-1\r\n", ":1\r\n", ":2\r\n", "$1\r\n2\r\n"]);
     expect(changes).toEqual([false, true, true, false]);
-    expect(next).toMatchObject({ exists: true, kind: "string", value: new Uint8Array([0x32]), version: 1 });
+    expect(next).toMatchObject({ kind: "string", value: new Uint8Array([0x32]) });
   });
 
   it("changes nothing when no script does", () => {
     expect(run([callOf(get), callOf("return 1")])).toMatchObject({ changes: [false, false], next: null });
   });
 
-  it("drops the changes of a script that uses a second key, and keeps those of the others", () => {
-    const second = "redis.call('set', KEYS[1], 'lost') return redis.call('get', 'other')";
-    const { replies, next } = run([callOf(incr), callOf(second), callOf(incr)]);
-    expect(replies[1]).toMatchObject({ kind: "error", text: expect.stringMatching(/^CROSSKEY /) as string });
-    expect(Buffer.from(next?.value ?? []).toString()).toBe("2");
+  it("changes nothing if a script is stopped after a change, and names that script", () => {
+    const stopped = "redis.call('set', KEYS[1], 7) local t = {} t[1] = t return t";
+    expect(run([callOf(incr), callOf(stopped), callOf(incr)])).toMatchObject({ spoilers: [1], next: null });
   });
 
   it("keeps what a script changed before an error, as Redis does", () => {

@@ -1,4 +1,4 @@
-// Goal: a script is one atomic change of one key, also among other writers. No script blocks the others or the node. A
+// Goal: a script is one atomic change, also among other writers. No script blocks the others or the node. A
 // script whose write may have been applied is not run again. Method: servers over a service in memory, with real script
 // threads.
 import { describe, expect, it, onTestFinished, vi } from "vitest";
@@ -53,8 +53,10 @@ const SESSIONS: Sessions = {
     ["EVAL return(redis.call('incr',KEYS[2])) 2 b a", 7],
     ["GET a", bulk("7")],
     ["MULTI", OK],
-    ["EVAL return(1) 0", error("ERR Command not allowed inside a transaction")],
-    ["DISCARD", OK],
+    ["INCR a", { simple: "QUEUED" }],
+    ["EVAL return(redis.call('incr','a')) 0", { simple: "QUEUED" }],
+    ["GET a", { simple: "QUEUED" }],
+    ["EXEC", [8, 9, bulk("9")]],
   ],
   "a read-only script cannot write": [
     ["EVAL_RO return(redis.call('get',KEYS[1])) 1 a", null],
@@ -110,10 +112,12 @@ describe("scripts on one key", () => {
   it("run again when another write came between", async () => {
     const { service, client } = await startTestServer();
     let conflicts = 3;
-    service.forceWrite = () =>
-      conflicts-- > 0 ? { status: "failed", reason: "version", version: 9, result: null } : undefined;
+    service.forceWrite = (_key, { kind }) =>
+      kind === "replace" && conflicts-- > 0
+        ? { status: "failed", reason: "version", version: 9, result: null }
+        : undefined;
     expect(await client.ask("EVAL", INCR, "1", "n")).toBe(1);
-    expect(service.writes).toBe(4);
+    expect(conflicts).toBe(-1);
     expect(await client.ask("GET", "n")).toEqual(bulk("1"));
   });
 
@@ -168,11 +172,12 @@ describe("scripts on one key", () => {
     expect(await client.ask("EXISTS", "n")).toBe(0);
   });
 
-  it("refuse a second key, with an error that names the limit", async () => {
-    const { client } = await startTestServer();
+  it("refuse a second key while a node runs an older release", async () => {
+    const { client, service } = await startTestServer();
+    service.hasTransactions = false;
     const second = "redis.call('SET', KEYS[1], 1) return redis.call('SET', KEYS[2], 1)";
-    expect(await client.ask("EVAL", second, "2", "a", "b")).toEqual(errorLike(/^CROSSKEY .*only one key/));
-    expect(await client.ask("EVAL", "return redis.call('GET', 'b')", "1", "a")).toEqual(errorLike(/^CROSSKEY /));
+    expect(await client.ask("EVAL", second, "2", "a", "b")).toEqual(errorLike(/^CROSSKEY .*this release on all nodes/));
+    expect(await client.ask("EVAL", INCR, "2", "c", "b")).toBe(1);
     expect(await client.ask("EXISTS", "a", "b")).toBe(0);
   });
 });

@@ -1,18 +1,13 @@
-// Goal: MULTI to EXEC is one change of one key, answers as Redis does, and WATCH notices every change in between.
+// Goal: MULTI to EXEC is one change, answers as Redis does, and WATCH notices every change in between.
 // Method: sessions on connections to a server over a service in memory that answers in random order.
 import { describe, expect, it } from "vitest";
 import { MAX_STEPS } from "../../../src/values/operation.js";
 import { startTestServer } from "../harness.js";
-import { bulk, error, OK, playSessions, type Sessions } from "../sessions.js";
+import { bulk, error, errorLike, OK, playSessions, type Sessions } from "../sessions.js";
 import type { Reply } from "../../support/reply.js";
 
 const QUEUED: Reply = { simple: "QUEUED" };
 const ABORTED = error("EXECABORT Transaction discarded because of previous errors.");
-const CROSSKEY_TEXT =
-  "CROSSKEY a transaction can change one key only, and this is another one. Nothing is applied. " +
-  "Send the commands without MULTI (a pipeline takes as few round trips), or use MSET, MGET or DEL";
-const CROSSKEY = error(CROSSKEY_TEXT);
-const ABORTED_BY_CROSSKEY = error(`EXECABORT Transaction discarded because of: ${CROSSKEY_TEXT}`);
 const NOTHING: Reply = { nullArray: true };
 
 const SESSIONS: Sessions = {
@@ -93,22 +88,28 @@ const SESSIONS: Sessions = {
     ["PING x", QUEUED],
     ["EXEC", [bulk("x")]],
   ],
-  "a second key is refused when it is queued": [
+  "a transaction uses several keys, kinds and databases": [
     ["MULTI", OK],
     ["SET a 1", QUEUED],
-    ["SET b 1", CROSSKEY],
-    ["GET a", QUEUED],
-    ["EXEC", ABORTED_BY_CROSSKEY],
+    ["RPUSH b x y", QUEUED],
+    ["INCR b", QUEUED],
+    ["BLPOP none 0", QUEUED],
+    ["RENAME b c", QUEUED],
+    ["SELECT 1", QUEUED],
+    ["SET a 2", QUEUED],
+    ["EXEC", [OK, 2, errorLike(/^WRONGTYPE /), NOTHING, OK, OK, OK]],
+    ["GET a", bulk("2")],
+    ["SELECT 0", OK],
+    ["MGET a b c", [bulk("1"), null, null]],
+    ["LRANGE c 0 -1", [bulk("x"), bulk("y")]],
+  ],
+  "WATCH notices that an absent key was created and deleted again": [
+    ["WATCH a b", OK],
+    ["SET b 1", OK],
+    ["DEL b", 1],
     ["MULTI", OK],
-    ["MGET a b", CROSSKEY],
-    ["EXEC", ABORTED_BY_CROSSKEY],
-    ["WATCH a b", CROSSKEY],
-    ["WATCH a", OK],
-    ["WATCH a a", OK],
-    ["WATCH b", CROSSKEY],
-    ["MULTI", OK],
-    ["SET b 1", CROSSKEY],
-    ["EXEC", ABORTED_BY_CROSSKEY],
+    ["SET a 1", QUEUED],
+    ["EXEC", NOTHING],
     ["EXISTS a b", 0],
   ],
   "EXEC takes place if the watched key has not changed": [
@@ -153,7 +154,7 @@ const SESSIONS: Sessions = {
   ],
 };
 
-playSessions("transactions on one key", SESSIONS);
+playSessions("transactions", SESSIONS);
 
 describe("a transaction", () => {
   it("is one operation at the node", async () => {
@@ -208,20 +209,29 @@ describe("a transaction", () => {
     expect((await client.receiveMany(3)).at(-1)).toEqual(NOTHING);
   });
 
-  it("has a bounded number of commands and bytes", async () => {
+  it("is refused for a second key while a node runs an older release", async () => {
+    const { client, service } = await startTestServer();
+    service.hasTransactions = false;
+    client.send(
+      ["MULTI"],
+      ["SET", "a", "1"],
+      ["SET", "b", "1"],
+      ["EXEC"],
+      ["EXISTS", "a", "b"],
+      ["HSET", "h", "f", "v"],
+    );
+    const refused = errorLike(/^CROSSKEY /);
+    expect(await client.receiveMany(6)).toEqual([OK, QUEUED, refused, errorLike(/^EXECABORT .*CROSSKEY/), 0, refused]);
+  });
+
+  it("has a bounded number of keys and commands", async () => {
     const { client } = await startTestServer();
-    client.send(["MULTI"], ...Array.from({ length: 1024 }, () => ["INCR", "a"]), ["INCR", "a"], ["EXEC"]);
-    const replies = await client.receiveMany(1027);
-    expect(replies.slice(-2)).toEqual([
-      error("ERR too much is queued in this transaction (the limit is 1024 commands or keys)"),
-      ABORTED,
-    ]);
-    const large = "x".repeat(600_000);
-    client.send(["MULTI"], ["SET", "a", large], ["SET", "a", large], ["EXEC"]);
-    expect((await client.receiveMany(4)).slice(2)).toEqual([
-      error("ERR too much is queued in this transaction (storage.maxValue is 1048576 bytes)"),
-      ABORTED,
-    ]);
+    const keys = Array.from({ length: 16_384 }, (_, at) => `k${at}`);
+    const refused = (limit: string) => error(`ERR too much is queued in this transaction (the limit is ${limit})`);
+    client.send(["MULTI"], ["SET", "a", "1"], ["DEL", ...keys], ["EXEC"]);
+    expect(await client.receiveMany(4)).toEqual([OK, QUEUED, refused("16384 keys"), ABORTED]);
+    client.raw(`MULTI\r\n${"INCR a\r\n".repeat(65_537)}EXEC\r\nEXISTS a\r\n`);
+    expect((await client.receiveMany(65_540)).slice(-4)).toEqual([QUEUED, refused("65536 commands"), ABORTED, 0]);
   });
 
   it("is refused while the transactions of all connections exceed their bound", async () => {
@@ -250,22 +260,11 @@ describe("a transaction", () => {
       .toEqual([OK]);
   });
 
-  it.each(["MGET", "EXISTS", "DEL", "MSET"])(
-    "has at most as many keys of %s as an operation has steps",
-    async (name) => {
-      const { client } = await startTestServer();
-      const words = (count: number): string[] => Array.from({ length: name === "MSET" ? 2 * count : count }, () => "a");
-      client.send(["MULTI"], [name, ...words(MAX_STEPS)], ["EXEC"], ["MULTI"], [name, ...words(MAX_STEPS - 1)]);
-      client.send([name, ...words(2)], ["EXEC"]);
-      const replies = await client.receiveMany(7);
-      expect(replies[2]).toHaveLength(1);
-      expect(replies.slice(4)).toEqual([
-        QUEUED,
-        error("ERR too much is queued in this transaction (the limit is 1024 commands or keys)"),
-        ABORTED,
-      ]);
-    },
-  );
+  it.each([MAX_STEPS, MAX_STEPS + 1])("runs %i commands on one key", async (count) => {
+    const { client } = await startTestServer();
+    client.send(["MULTI"], ...Array.from({ length: count }, () => ["INCR", "a"]), ["EXEC"], ["VGET", "a"]);
+    expect((await client.receiveMany(count + 3)).at(-1)).toEqual([1, bulk(String(count))]);
+  });
 
   it("changes nothing if its answers would be too large", async () => {
     const { client } = await startTestServer();

@@ -2,7 +2,6 @@
  * `math.random` and `math.randomseed`. The generator is lrand48 of POSIX, so a seed gives the same numbers as in Redis.
  * A script that sets no seed gets a random one.
  */
-import { randomInt } from "node:crypto";
 import type { Library, LuaStack } from "./stack.js";
 
 const MULTIPLIER = 0x5_deec_e66dn;
@@ -11,6 +10,8 @@ const SEED_LOW_BITS = 0x330en;
 const MAX_DRAW = 2 ** 31 - 1;
 
 export class RandomNumbers {
+  /** The same in the repeated runs of a script, so that they use the same keys. */
+  seeds: { random(): number } = Math;
   /** 48 bits; null: no seed yet. */
   #state: bigint | null = null;
 
@@ -24,10 +25,14 @@ export class RandomNumbers {
 
   reset(): void {
     this.#state = null;
+    this.seeds = Math;
   }
 
   #random(lua: LuaStack): number {
-    this.#state = BigInt.asUintN(48, (this.#state ?? BigInt(randomInt(2 ** 48 - 1))) * MULTIPLIER + INCREMENT);
+    this.#state = BigInt.asUintN(
+      48,
+      (this.#state ?? BigInt(Math.floor(this.seeds.random() * 2 ** 48))) * MULTIPLIER + INCREMENT,
+    );
     const share = (Number(this.#state >> 17n) % MAX_DRAW) / MAX_DRAW;
     const count = lua.top();
     if (count === 0) return share;

@@ -108,7 +108,8 @@ export class Sandbox {
    * Replaces the script on top of the stack by its result. False: by its error, which is a table of the handler, or a
    * string if the handler failed too.
    */
-  run(keys: readonly Uint8Array[], args: readonly Uint8Array[]): boolean {
+  run(keys: readonly string[], args: readonly string[], seeds: RandomNumbers["seeds"]): boolean {
+    this.#random.seeds = seeds;
     this.#setArguments(keys, args);
     return this.lua.call(0, 1, HANDLER);
   }
@@ -149,7 +150,7 @@ export class Sandbox {
     this.#isCollectorChanged = false;
   }
 
-  #setArguments(keys: readonly Uint8Array[], args: readonly Uint8Array[]): void {
+  #setArguments(keys: readonly string[], args: readonly string[]): void {
     pushRealGlobals(this.lua);
     setList(this.lua, "KEYS", keys);
     setList(this.lua, "ARGV", args);
@@ -157,11 +158,11 @@ export class Sandbox {
   }
 }
 
-function setList(lua: LuaStack, name: string, all: readonly Uint8Array[]): void {
+function setList(lua: LuaStack, name: string, all: readonly string[]): void {
   lua.pushTable();
   let item = 0;
-  for (const bytes of all) {
-    lua.pushBytes(bytes);
+  for (const text of all) {
+    lua.pushText(text);
     lua.setItem(++item);
   }
   lua.setField(name);

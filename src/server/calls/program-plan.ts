@@ -1,0 +1,99 @@
+/** Turns the plans of commands into the plan of a program, and the outcome of a program into a reply. */
+import { type CallFailure, type CallOutcome, NeedsUpgrade } from "../../executor/call.js";
+import { LimitError } from "../../values/errors.js";
+import { DamagedStructure } from "../../values/structures/tree.js";
+import type { Command } from "../commands/command-table.js";
+import type { Blocking, KeyPlan, Part, ProgramPlan, ServerState } from "../commands/plan.js";
+import { refusal } from "../commands/replies.js";
+import type { ReplyWriter } from "../resp/reply-writer.js";
+import { type Arguments, StoredArguments } from "../resp/stored-arguments.js";
+import { type CommandReply, keysOf } from "./command-runner.js";
+import type { ProgramResult } from "./program.js";
+
+const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
+const NONE: readonly never[] = [];
+
+export type ProgramHost = Pick<ServerState, "scripts" | "monitors">;
+
+export interface Planned {
+  readonly plan: KeyPlan;
+  readonly command: Command;
+  readonly args: Arguments;
+  readonly database: number;
+}
+
+/** Finds the text of a script in the cache, or adds it there. */
+export function partOf({ plan, args, database }: Planned, { scripts, monitors }: ProgramHost): Part {
+  if (plan.kind !== "script") return { plan, args: StoredArguments.viewOf(args), database };
+  const { call, given } = plan;
+  const text = given === null ? scripts.cache.get(call.sha) : scripts.cache.add(call.sha, given);
+  return text === null ? { error: NO_SCRIPT } : { script: { ...call, text, isMonitored: monitors.size > 0 } };
+}
+
+export function mayWrite({ plan, command }: Planned): boolean {
+  return plan.kind === "script" ? plan.call.writeRefusal === null : command.spec.flags.includes("write");
+}
+
+/** A script is ordered by its key only if it has one key, and has not been seen to use others (C5). */
+export function mayUseAnyKey({ plan }: Planned, { scripts }: ProgramHost): boolean {
+  return plan.kind === "script" && !(plan.keys.length === 1 && scripts.cache.keepsToItsKeys(plan.call.sha));
+}
+
+export function showsVersion({ spec }: Command): boolean {
+  return spec.name === "vget" || spec.name === "vset";
+}
+
+export function bytesOfArguments(args: Arguments): number {
+  let bytes = 0;
+  for (let index = 0; index < args.argc; index++) bytes += args.bytesOf(index);
+  return bytes;
+}
+
+/** The program of a single command or script. */
+export function programOf(planned: Planned, host: ProgramHost): ProgramPlan {
+  const { plan, command, args } = planned;
+  const keys = keysOf(plan);
+  const blocking = plan.kind === "call" ? plan.blocking : null;
+  const isSeries = (plan.kind === "read-many" || plan.kind === "write-many") && keys.length > 1;
+  return {
+    kind: "program",
+    keys,
+    parts: [partOf(planned, host)],
+    watches: NONE,
+    versioned: showsVersion(command) ? keys : NONE,
+    access: mayWrite(planned) ? "write" : "read",
+    bytes: bytesOfArguments(args),
+    usesAnyKey: mayUseAnyKey(planned, host),
+    isBarrier: blocking !== null,
+    timeoutMs: blocking?.timeoutMs ?? null,
+    series: isSeries ? plan : null,
+    render: (out, outcome) => renderOne(out, outcome, blocking),
+  };
+}
+
+function renderOne(out: ReplyWriter, outcome: CallOutcome<ProgramResult>, blocking: Blocking | null): void {
+  if (outcome.status !== "ok") out.error(failureText(outcome));
+  else if (outcome.result.blocked !== null && blocking !== null) blocking.onTimeout(out);
+  else writeReply(out, outcome.result.replies?.[0]);
+}
+
+export function writeReply(out: ReplyWriter, reply: CommandReply | undefined): void {
+  if (typeof reply === "string") out.rawText(reply);
+  else out.error(reply?.error ?? "UNKNOWN the reply was lost");
+}
+
+export function failureText(failure: CallFailure): string {
+  if (failure.status === "unknown") return `UNKNOWN ${failure.message}`;
+  return failure.status === "thrown" ? thrownText(failure.error) : refusal(failure.code, failure.message);
+}
+
+/** Ends a call without a change. Its message is the whole error reply. */
+export class CallStopped extends Error {}
+
+export function thrownText(error: unknown): string {
+  if (error instanceof CallStopped) return error.message;
+  if (error instanceof NeedsUpgrade) return `CROSSKEY ${error.message}`;
+  if (error instanceof LimitError) return `ERR ${error.message}; nothing was changed`;
+  if (error instanceof DamagedStructure) return `CORRUPT ${error.message}; nothing was changed`;
+  return `ERR internal error, nothing was changed: ${String(error)}`;
+}

@@ -1,0 +1,166 @@
+/**
+ * EXEC: plans the queued commands, and joins their plans. String commands on one key become one operation of the kind
+ * "steps", which cannot lose against other writers. Everything else becomes a program for the executor (C5).
+ */
+import type { Key } from "../../base/key.js";
+import type { CallOutcome } from "../../executor/call.js";
+import { type Condition, MAX_STEPS, type WriteOutcome } from "../../values/operation.js";
+import { readStepAnswers } from "../../values/steps.js";
+import { keysOf } from "../calls/command-runner.js";
+import type { ProgramResult } from "../calls/program.js";
+import {
+  failureText,
+  mayUseAnyKey,
+  mayWrite,
+  partOf,
+  type Planned,
+  showsVersion,
+  writeReply,
+} from "../calls/program-plan.js";
+import type { Client, Watch } from "../connection/client.js";
+import type { ReplyWriter } from "../resp/reply-writer.js";
+import type { ServerContext } from "../server-context.js";
+import { showMonitors } from "./diagnostics.js";
+import { answerNow, change, error, isKeyPlan, type KeyPlan, type Plan, reply } from "./plan.js";
+import { renderSteps, stepsOf } from "./plan-steps.js";
+import { writeFailure, writeRefused } from "./replies.js";
+import { CROSSKEY, NOT_ALLOWED, type Queued, type Transaction, type TransactionOwner } from "./transactions.js";
+
+const BROKEN = error("EXECABORT Transaction discarded because of previous errors.");
+/** Many clients show only the error of EXEC, so it repeats the reason. */
+const BROKEN_BY_CROSSKEY = error(`EXECABORT Transaction discarded because of: ${CROSSKEY.text}`);
+const NOT_EXECUTED = reply((out) => out.nullArray());
+
+type QueuedPlan = Queued & { readonly plan: Plan };
+
+/** Ends the transaction. Its commands are planned now, because a relative expiry counts from EXEC. */
+export function planExec(client: TransactionOwner, transaction: Transaction, context: ServerContext): Plan {
+  const { watch, database } = client;
+  client.endTransaction();
+  if (transaction.isBroken) return transaction.isCrossKey ? BROKEN_BY_CROSSKEY : BROKEN;
+  if (watch?.hasFailed === true) return NOT_EXECUTED;
+  const all = transaction.queued.map((queued): QueuedPlan => {
+    const { command, args } = queued;
+    command.calls++;
+    client.database = queued.database;
+    if (context.monitors.size > 0) showMonitors(client, args, command, context);
+    return { ...queued, plan: command.spec.handler?.(args, client, context) ?? NOT_ALLOWED };
+  });
+  client.database = database; // a queued SELECT takes effect with the others
+  return new Execution(all, client, context).plan(watch, transaction.bytes);
+}
+
+class Execution {
+  readonly #all: readonly QueuedPlan[];
+  /** The commands that use keys or run scripts. */
+  readonly #onKeys: readonly Planned[];
+  readonly #client: Client;
+  readonly #context: ServerContext;
+
+  constructor(all: readonly QueuedPlan[], client: Client, context: ServerContext) {
+    this.#all = all;
+    this.#onKeys = all.filter((one): one is Queued & Planned => isKeyPlan(one.plan));
+    this.#client = client;
+    this.#context = context;
+  }
+
+  plan(watch: Watch | null, bytes: number): Plan {
+    const onKeys = this.#onKeys;
+    const context = this.#context;
+    // A transaction follows all earlier commands of its connection. Pipelined ones do so in one sequence, and commit together.
+    const isBehind = this.#client.pendingReplies > 0 && context.node !== null;
+    if (watch === null && onKeys.length === 0 && !isBehind)
+      return change((out) => this.#renderAll(out, () => undefined));
+    const hasStamps = context.node?.executor.isEnabled === true;
+    const watched = [...(watch?.keys ?? [])];
+    const keys = [...new Set(onKeys.flatMap(({ plan }) => keysOf(plan)).concat(watched.map(([key]) => key)))];
+    const isBarrier = this.#all.some(({ plan }) => plan.kind === "change");
+    const fitsEntry = !isBehind && keys.length === 1 && bytes <= context.limits.maxValueBytes;
+    const steps = fitsEntry && keys[0] !== undefined ? this.#asSteps(keys[0], watch, isBarrier) : null;
+    return (
+      steps ?? {
+        kind: "program",
+        keys,
+        parts: onKeys.map((one) => partOf(one, context)),
+        watches: watched.map(([key, { stamp, version }]) => [key, hasStamps ? stamp : version]),
+        versioned: onKeys.flatMap(({ command, plan }) => (showsVersion(command) ? keysOf(plan) : [])),
+        access: onKeys.some(mayWrite) ? "write" : "read",
+        bytes,
+        usesAnyKey: isBehind || onKeys.some((one) => mayUseAnyKey(one, context)),
+        isBarrier,
+        timeoutMs: null,
+        series: null,
+        render: (out, outcome) => this.#renderProgram(out, outcome),
+      }
+    );
+  }
+
+  #asSteps(key: Key, watch: Watch | null, isBarrier: boolean): Plan | null {
+    if (this.#onKeys.some(({ plan }) => plan.kind === "call" || plan.kind === "script")) return null;
+    const { limits, node } = this.#context;
+    const steps = this.#onKeys.flatMap(({ plan }) => stepsOf(plan));
+    const version = watch?.keys.get(key)?.version;
+    // Only its stamp shows whether an absent key was created and deleted again (C1).
+    if (steps.length > MAX_STEPS || (version === 0 && node?.executor.isEnabled === true)) return null;
+    const condition: Condition = version === undefined ? { kind: "none" } : { kind: "version", version };
+    const operation = { kind: "steps", condition, steps, maxBytes: 2 * limits.maxValueBytes } as const;
+    return {
+      kind: "write",
+      key,
+      operation,
+      render: (out, outcome) => this.#renderSteps(out, outcome, steps.length),
+      isBarrier,
+    };
+  }
+
+  #renderProgram(out: ReplyWriter, outcome: CallOutcome<ProgramResult>): void {
+    let next = 0;
+    if (outcome.status !== "ok") out.error(failureText(outcome));
+    else if (outcome.result.replies === null) out.nullArray();
+    else this.#renderAll(out, () => writeReply(out, outcome.result.replies?.[next++]));
+  }
+
+  #renderSteps(out: ReplyWriter, outcome: WriteOutcome, count: number): void {
+    if (writeRefused(out, outcome)) return;
+    if (outcome.status === "failed" && outcome.reason !== "unchanged") {
+      if (outcome.reason === "version") out.nullArray();
+      else writeFailure(out, outcome.reason, this.#context);
+      return;
+    }
+    const answers = readStepAnswers("result" in outcome ? outcome.result : null, count);
+    if (answers === null) {
+      out.error("UNKNOWN the transaction was decided, but its answers were lost");
+      return;
+    }
+    let next = 0;
+    this.#renderAll(out, (plan) => {
+      const own = answers.slice(next, next + keysOf(plan).length);
+      next += own.length;
+      renderSteps(out, plan, own, outcome.status === "ok" ? outcome.position : 0, this.#client, this.#context);
+    });
+  }
+
+  /** Changes to the connection or the server take place here, after the commit and in the order of the commands. */
+  #renderAll(out: ReplyWriter, renderOnKeys: (plan: KeyPlan) => void): void {
+    out.array(this.#all.length);
+    const { errors } = out;
+    for (const { plan, command } of this.#all) {
+      out.resp3 = this.#client.resp3;
+      if (isKeyPlan(plan)) renderOnKeys(plan);
+      else this.#renderOther(out, plan);
+      // The queued command has failed, not EXEC.
+      if (out.errors > errors) command.failed++;
+      out.errors = errors;
+    }
+  }
+
+  #renderOther(out: ReplyWriter, plan: Plan): void {
+    if (plan.kind === "error" || plan.kind === "reply" || plan.kind === "change") {
+      const before = out.length;
+      answerNow(out, plan, this.#client, this.#context);
+      if (out.length === before) out.simple("OK"); // CLIENT REPLY OFF has no reply, but the array needs an element
+    } else if (plan.kind === "ask" && plan.atOnce !== undefined) plan.atOnce(out, this.#context);
+    // AUTH, and HELLO with a password: the user cannot change in the middle of EXEC.
+    else out.error(NOT_ALLOWED.text);
+  }
+}

@@ -1,0 +1,54 @@
+// The real executor and the real transactions, on single keys that a test provides. Pages are kept in a map.
+import type { Clock } from "../../src/base/clock.js";
+import type { Key } from "../../src/base/key.js";
+import { Random } from "../../src/base/random.js";
+import { Executor } from "../../src/executor/executor.js";
+import type { PageStore } from "../../src/executor/loads.js";
+import type { TransactionHost } from "../../src/executor/transactions/host.js";
+import { Transactions } from "../../src/executor/transactions/transactions.js";
+import { PageCache, PageNames, treeLimits } from "../../src/values/structures/tree.js";
+
+const MAX_VALUE_BYTES = 1 << 20;
+
+/** Its timers do not keep a test running. */
+const clock: Clock = {
+  tick: () => Math.floor(performance.now()) + 1,
+  microseconds: () => Math.floor(performance.now() * 1000),
+  wallMs: () => Date.now(),
+  defer: (run) => void setImmediate(run),
+  after: (ticks, run) => {
+    const timer = setTimeout(run, ticks).unref();
+    return { cancel: () => clearTimeout(timer) };
+  },
+};
+
+export interface NaiveSettings {
+  readonly requestTicks: number;
+  readonly maxValueBytes: number;
+}
+
+export function naiveExecutor(
+  keys: Pick<TransactionHost, "read" | "write" | "isEnabled">,
+  { requestTicks, maxValueBytes }: NaiveSettings = { requestTicks: 3000, maxValueBytes: MAX_VALUE_BYTES },
+): { executor: Executor; commits: Transactions; storedPages: Map<Key, Uint8Array> } {
+  const common = { clock, requestTicks, wallMs: () => Date.now() };
+  const host = { ...keys, ...common, name: "naive.", isClosing: () => false, retryTimeoutTicks: () => 10 };
+  const commits = new Transactions({ ...host, maxEntryBytes: () => maxValueBytes }, (done) => done([]));
+  commits.close(); // ends only its sweep
+  const storedPages = new Map<Key, Uint8Array>();
+  const drop = (all: readonly { name: Key }[]): void => all.forEach(({ name }) => storedPages.delete(name));
+  const pages: PageStore = {
+    cache: new PageCache(1 << 20),
+    names: new PageNames("naive-executor"),
+    limits: treeLimits(maxValueBytes),
+    load: (names, done) => clock.defer(() => done(names.map((name) => storedPages.get(name) ?? null))),
+    write: (all, done) => {
+      for (const { name, bytes } of all) storedPages.set(name, bytes);
+      clock.defer(() => done(null));
+    },
+    free: drop,
+    discard: drop,
+  };
+  const parts = { commits, pages, random: new Random(1), maxValueBytes: () => maxValueBytes, holds: () => true };
+  return { executor: new Executor({ ...common, ...parts }), commits, storedPages };
+}
