@@ -36,7 +36,8 @@ export interface ScriptHost {
 interface Waiting {
   readonly run: Run<unknown>;
   readonly done: (answer: ThreadAnswer) => void;
-  readonly sinceMs: number;
+  /** When it arrived; if the thread was not running then, when the thread became ready. */
+  sinceMs: number;
 }
 
 export class ScriptThread implements RunThread {
@@ -64,7 +65,7 @@ export class ScriptThread implements RunThread {
 
   run(batch: ThreadRun, programs: readonly unknown[], done: (answer: ThreadAnswer) => void): void {
     const run = { ...batch, programs, clockRefusal: this.#host.now().refusal };
-    this.#waiting.push({ run, done, sinceMs: performance.now() });
+    this.#waiting.push({ run, done, sinceMs: this.#isReady ? performance.now() : Number.POSITIVE_INFINITY });
     this.#next();
   }
 
@@ -106,16 +107,8 @@ export class ScriptThread implements RunThread {
     }, remainingMs);
   }
 
-  /**
-   * True: a run that arrived at `sinceMs` has waited too long. The first start of the thread does not count as waiting.
-   * Later starts do, because slow scripts cause them.
-   */
-  #isLate(sinceMs: number): boolean {
-    return this.#readyMs > 0 && performance.now() - Math.max(sinceMs, this.#readyMs) > this.#host.maxWaitMs;
-  }
-
   #dropLate(): void {
-    const count = this.#waiting.findIndex(({ sinceMs }) => !this.#isLate(sinceMs));
+    const count = this.#waiting.findIndex(({ sinceMs }) => performance.now() - sinceMs <= this.#host.maxWaitMs);
     const late = this.#waiting.splice(0, count < 0 ? this.#waiting.length : count);
     for (const { done } of late) done({ status: "late" });
   }
@@ -131,6 +124,7 @@ export class ScriptThread implements RunThread {
       if (worker !== this.#worker) return;
       if (message === "ready") {
         this.#isReady = true;
+        for (const one of this.#waiting) one.sinceMs = Math.min(one.sinceMs, performance.now());
         if (this.#readyMs === 0) this.#readyMs = performance.now();
       } else this.#finish({ status: "ran", result: withErrors(message) });
       this.#next();

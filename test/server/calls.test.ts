@@ -1,0 +1,161 @@
+// Goal: calls of the executor keep the order of their connection, have their effects once, and fail without harming the
+// other calls of their batch (C5 to C10). Method: a server with the real executor and script thread, over a service in
+// memory that answers in random order.
+import { describe, expect, it } from "vitest";
+import { Random } from "../../src/base/random.js";
+import { startTestServer } from "./harness.js";
+import { bulk, error, errorLike, OK } from "./sessions.js";
+
+const LOST = { status: "failed", reason: "version", version: 0, result: null } as const;
+const FILL = "for i = 1, ARGV[1] do redis.call('rpush', KEYS[1], ('x'):rep(200) .. i) end";
+
+function randomCommands(random: Random): string[][] {
+  const key = (): string => `k${random.below(5)}`;
+  const value = (): string => String(random.below(100));
+  const forms = [
+    () => [["SET", key(), value()]],
+    () => [["GET", key()]],
+    () => [["INCR", key()]],
+    () => [["DEL", key()]],
+    () => [["DEL", key(), key()]],
+    () => [["MSET", key(), value(), key(), value()]],
+    () => [["MGET", key(), key()]],
+    () => [["RPUSH", key(), value()]],
+    () => [["LRANGE", key(), "0", "-1"]],
+    () => [["RENAME", key(), key()]],
+    () => [["EVAL", "return redis.pcall('incr', KEYS[1])", "1", key()]],
+    () => [["EVAL", "return redis.pcall('append', ARGV[1], 1)", "0", key()]],
+    () => [["MULTI"], ["INCR", key()], ["TYPE", key()], ["EXEC"]],
+  ].filter((_, at) => at < 2 || random.chance(0.6));
+  return Array.from({ length: 200 }, () => forms[random.below(forms.length)]?.() ?? []).flat();
+}
+
+describe("a pipeline", () => {
+  it("gets the same replies as its commands one by one", async () => {
+    const { connect } = await startTestServer();
+    const [single, pipelined] = [connect(), connect()];
+    await pipelined.ask("SELECT", "1");
+    for (let seed = 1; seed <= 12; seed++) {
+      const commands = randomCommands(new Random(seed));
+      const expected = [];
+      for (const command of commands) expected.push(await single.ask(...command));
+      pipelined.send(...commands);
+      expect(await pipelined.receiveMany(commands.length), `seed ${seed}`).toEqual(expected);
+    }
+  });
+
+  it("goes on while a GET waits for the SET of its key", async () => {
+    const { client, service } = await startTestServer();
+    service.held = true;
+    for (let at = 0; at < 50; at++) client.send(["SET", `k${at}`, "v"], ["GET", `k${at}`]);
+    await expect.poll(() => service.writes, { timeout: 60_000 }).toBe(50);
+    expect(service.reads).toBe(0);
+    service.release();
+    expect((await client.receiveMany(100)).slice(-2)).toEqual([OK, bulk("v")]);
+  });
+
+  it("commits its calls on one key together", async () => {
+    const { client, service } = await startTestServer();
+    client.send(
+      ...Array.from({ length: 100 }, (_, at) => (at % 2 === 0 ? ["HINCRBY", "h", "f", "1"] : ["EXPIRE", "h", "99"])),
+    );
+    expect((await client.receiveMany(100)).at(-2)).toBe(50);
+    expect(service.writes).toBeLessThan(5);
+  });
+
+  it("shows a version that no later change of the same batch shares", async () => {
+    const { client } = await startTestServer();
+    client.send(["SETBIT", "a", "1", "1"], ["VGET", "a"], ["SET", "a", "x"], ["VSET", "a", "y", "1"]);
+    expect(await client.receiveMany(4)).toEqual([0, [1, bulk("@")], OK, null]);
+  });
+});
+
+describe("a script", () => {
+  it("publishes once although it runs several times, and not at all if it fails to commit", async () => {
+    const { client, connect, service } = await startTestServer();
+    const subscriber = connect();
+    await subscriber.ask("SUBSCRIBE", "news");
+    const script = "redis.call('publish', 'news', ARGV[1]) return redis.call('incr', KEYS[1])";
+    let losses = 2;
+    service.forceWrite = (_key, { kind }) => (kind === "replace" && losses-- > 0 ? LOST : undefined);
+    expect(await client.ask("EVAL", script, "1", "n", "first")).toBe(1);
+    service.forceWrite = () => ({ status: "not-applied", code: "NOQUORUM", message: "alone" });
+    expect(await client.ask("EVAL", script, "1", "n", "refused")).toEqual(error("NOQUORUM alone"));
+    await client.ask("PUBLISH", "news", "last");
+    expect(await subscriber.receiveMany(2)).toEqual(
+      ["first", "last"].map((text) => ["message", "news", text].map(bulk)),
+    );
+  });
+
+  it("succeeds although it would loop if an undeclared key were absent", async () => {
+    const { client } = await startTestServer();
+    await client.ask("SET", "flag", "1");
+    expect(await client.ask("EVAL", "local v = redis.call('get', 'flag') while not v do end return v", "0")).toEqual(
+      bulk("1"),
+    );
+  });
+
+  it("walks through pages that its thread does not have", async () => {
+    const { client } = await startTestServer();
+    await client.ask("RPUSH", "q", ...Array.from({ length: 1500 }, () => "x".repeat(200)));
+    const drain =
+      "local n = 0 while redis.call('llen', KEYS[1]) > 0 do redis.call('lpop', KEYS[1]) n = n + 1 end return n";
+    expect(await client.ask("EVAL", drain, "1", "q")).toBe(1500);
+  });
+
+  it("that is stopped changes nothing, and the others of its batch succeed", async () => {
+    const { client } = await startTestServer();
+    const stopped = "redis.call('set', 'a', 9) redis.call('set', 'b', 9) local t = {} t[1] = t return t";
+    client.send(["EVAL", "return redis.call('incr', 'a')", "0"], ["EVAL", stopped, "0"], ["INCR", "a"], ["GET", "b"]);
+    expect(await client.receiveMany(4)).toEqual([1, errorLike(/stack limit/), 2, null]);
+  });
+
+  it("is refused beyond the limit of keys", async () => {
+    const { client } = await startTestServer();
+    const script =
+      "for i = 0, 170 do local t = {} for j = 1, 100 do t[j] = i .. ':' .. j end redis.call('del', 'a', unpack(t)) end";
+    await client.ask("SET", "a", "1");
+    expect(await client.ask("EVAL", script, "0")).toEqual(errorLike(/at most 16384 keys; nothing was changed/));
+    expect(await client.ask("EXISTS", "a")).toBe(1);
+  });
+});
+
+describe("a call", () => {
+  it("changes no key if one of them is refused", async () => {
+    const { client, service } = await startTestServer();
+    service.forceWrite = (key) =>
+      key === "ub" ? { status: "not-applied", code: "NOQUORUM", message: "alone" } : undefined;
+    expect(await client.ask("MSET", "a", "1", "b", "1", "c", "1")).toEqual(error("NOQUORUM alone"));
+    expect(await client.ask("EXISTS", "a", "b", "c")).toBe(0);
+  });
+
+  it("reports a lost page instead of a shorter structure, and DEL still works", async () => {
+    const { client, service } = await startTestServer();
+    await client.ask("EVAL", FILL, "1", "q", "200");
+    service.storedPages.clear();
+    expect(await client.ask("LRANGE", "q", "0", "-1")).toEqual(errorLike(/^CORRUPT /));
+    expect(await client.ask("DEL", "q")).toBe(1);
+  });
+
+  it("goes key by key if it is an MSET or MGET beyond the limits", async () => {
+    const { client } = await startTestServer();
+    const keys = Array.from({ length: 16_385 }, (_, at) => `k${at}`);
+    client.send(["MSET", ...keys.flatMap((key) => [key, "1"])], ["INCR", "k16384"], ["EXISTS", ...keys]);
+    expect(await client.receiveMany(3)).toEqual([OK, 2, 16_385]);
+  });
+
+  it("copies, renames and moves a large structure with its expiry", async () => {
+    const { client } = await startTestServer();
+    await client.ask("EVAL", FILL, "1", "a", "200");
+    const elements = await client.ask("LRANGE", "a", "0", "-1");
+    client.send(
+      ["EXPIREAT", "a", "9999999999"],
+      ["COPY", "a", "b"],
+      ["RENAMENX", "a", "b"],
+      ["RENAME", "b", "a"],
+      ["MOVE", "a", "2"],
+    );
+    client.send(["EXISTS", "a", "b"], ["SELECT", "2"], ["EXPIRETIME", "a"], ["LRANGE", "a", "0", "-1"]);
+    expect(await client.receiveMany(9)).toEqual([1, 1, 0, OK, 1, 0, OK, 9_999_999_999, elements]);
+  });
+});
