@@ -24,6 +24,7 @@ const KINDS = [
   "backup",
   "watch-events",
   "events",
+  "shard-publish",
 ] as const;
 export type CallKind = (typeof KINDS)[number];
 

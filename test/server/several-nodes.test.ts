@@ -161,6 +161,20 @@ describe("PUBSUB", () => {
     expect(await client.ask("PUBSUB", "NUMSUB", "\u00e4")).toEqual([bulk("\u00e4"), 2]);
   });
 
+  it("keeps sharded channels apart from other channels and from patterns", async () => {
+    const { connect } = await subscribed();
+    const [listener, client] = [connect(0), connect(1)];
+    await listener.ask("SUBSCRIBE", "other");
+    expect(await listener.must("SSUBSCRIBE", "own2")).toEqual(["ssubscribe", "own2", 1]);
+    expect(await client.must("PUBSUB", "SHARDCHANNELS")).toEqual(["own2"]);
+    expect(await client.must("PUBSUB", "SHARDNUMSUB", "own1", "own2")).toEqual(["own1", 0, "own2", 1]);
+    expect(await client.must("PUBLISH", "own2", "plain")).toBe(4);
+    expect(await client.must("SPUBLISH", "own2", "sharded")).toBe(1);
+    expect(await listener.next()).toEqual(["smessage", "own2", "sharded"]);
+    expect(await listener.must("SUNSUBSCRIBE")).toEqual(["sunsubscribe", "own2", 0]);
+    expect(await client.must("SPUBLISH", "own2", "unheard")).toBe(0);
+  });
+
   it("gives the right sum to a cluster client that asks every node", async () => {
     const { connect, servers } = await subscribed();
     const cluster = new Cluster([{ host: "127.0.0.1", port: servers[0]?.client.port ?? 0 }]);

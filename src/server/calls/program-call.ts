@@ -112,7 +112,12 @@ function applyTrace(trace: ScriptTrace, server: ServerContext): void {
   for (const [code, count] of Object.entries(trace.errors)) if (count > 0) server.out.countErrors(code, count);
   for (const [database, text] of trace.shown) sendToMonitors(server, database, "lua", text);
   for (const line of trace.lines) scripts.onLine(line);
-  for (const [, channel, message] of trace.messages) {
-    node?.publisher.publish(channel, Buffer.from(message, "latin1"), () => undefined);
+  for (const [command, channel, message] of trace.messages) {
+    node?.publisher.publish(
+      channel,
+      Buffer.from(message, "latin1"),
+      () => undefined,
+      command === "spublish" ? "shard" : "channel",
+    );
   }
 }

@@ -67,11 +67,11 @@ function describe(client: ClientFacts): string {
     (client.isBlocked ? "b" : "") +
     (client.subscriptions > 0 ? "P" : "") +
     (client.queuedCommands === null ? "" : "x");
-  const channels = client.subscriptions - client.patterns;
+  const channels = client.subscriptions - client.patterns - client.shardChannels;
   return (
     `id=${client.id} addr=${client.remoteAddress} laddr=${client.localAddress} fd=-1 name=${client.name} ` +
     `age=${secondsSince(nowMs, client.connectedAtMs)} idle=${secondsSince(nowMs, client.lastInputMs)} ` +
-    `flags=${flags || "N"} db=${client.database} sub=${channels} psub=${client.patterns} ssub=0 multi=${client.queuedCommands ?? -1} ` +
+    `flags=${flags || "N"} db=${client.database} sub=${channels} psub=${client.patterns} ssub=${client.shardChannels} multi=${client.queuedCommands ?? -1} ` +
     `qbuf=${client.pendingInputBytes} qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 ` +
     `oll=${client.pendingReplies} omem=${client.pendingOutputBytes} tot-mem=0 events=r ` +
     `cmd=${client.lastCommand} user=${userNameOf(client)} redir=-1 resp=${client.resp3 ? "3" : "2"} ` +

@@ -8,6 +8,7 @@ import { GEO_COMMANDS } from "./geo/geo.js";
 import { KEY_COPY_COMMANDS } from "./key-copies.js";
 import { KEY_COMMANDS } from "./keys.js";
 import type { Handler } from "./plan.js";
+import { STREAM_COMMANDS } from "./streams/index.js";
 import { STRING_COMMANDS } from "./strings.js";
 import { ALGEBRA_COMMANDS } from "./structures/algebra-commands.js";
 import { HASH_COMMANDS } from "./structures/hashes.js";
@@ -21,6 +22,7 @@ import { SORTED_SET_COMMANDS } from "./structures/sorted-sets.js";
 export const DATA_COMMANDS: readonly CommandSpec<Handler>[] = [
   ...KEY_COMMANDS,
   ...KEY_COPY_COMMANDS,
+  ...STREAM_COMMANDS,
   ...STRING_COMMANDS,
   ...EXPIRY_COMMANDS,
   ...HASH_COMMANDS,

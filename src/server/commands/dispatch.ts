@@ -23,7 +23,7 @@ const NO_AUTH = error("NOAUTH Authentication required.");
 
 /** All that a subscribed RESP2 connection may send. It would mistake the replies to other commands for messages. */
 const WHILE_SUBSCRIBED: ReadonlySet<string> = new Set([
-  ...["subscribe", "psubscribe", "unsubscribe", "punsubscribe", "ping", "quit", "reset"],
+  ...["subscribe", "psubscribe", "unsubscribe", "punsubscribe", "ssubscribe", "sunsubscribe", "ping", "quit", "reset"],
 ]);
 
 export interface Session extends TransactionOwner {

@@ -6,30 +6,30 @@ import { CUT_OFF } from "../../replica/loop/requests.js";
 import type { ReadOutcome } from "../../values/operation.js";
 import type { Client, ClientFacts } from "../connection/client.js";
 import { countHere, type Counts, MAX_NAME_BYTES, type Question } from "../notifications/subscriber-counts.js";
-import { MAX_SUBSCRIPTIONS, type SubscriptionKind } from "../notifications/subscriptions.js";
+import { type ChannelKind, MAX_SUBSCRIPTIONS, type SubscriptionKind } from "../notifications/subscriptions.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
 import { cString, digitsAt, keyAt, NOT_INTEGER, refusedValue, versionAt, wordsFrom } from "./arguments.js";
 import { slotRanges } from "./cluster-view.js";
-import { ANY_TIME, entries, flags, type Flags, help, oneKey, ORDERED } from "./command-entry.js";
+import { ANY_TIME, entries, flags, type Flags, help, keysAt, oneKey, ORDERED } from "./command-entry.js";
 import { error, type Handler, pushing, reply, type ServerFacts, type ServerState } from "./plan.js";
 import { writeData } from "./reply-data.js";
 import { renderRead } from "./replies.js";
 
 const MAX_WAIT_MS = 3_600_000;
 
-function confirm(out: ReplyWriter, client: Client, word: string, name: string | null): void {
+function confirm(out: ReplyWriter, client: Client, kind: SubscriptionKind, word: string, name: string | null): void {
   out.push(3);
   out.text(word);
   if (name === null) out.null();
   else out.bulk(Buffer.from(name, "latin1"));
-  out.integer(client.subscriptions);
+  out.integer(kind === "shard" ? client.shardChannels : client.subscriptions - client.shardChannels);
 }
 
 function subscribe(kind: SubscriptionKind, word: string): Handler {
   return (args) =>
     pushing((out, client, { feed: { subscriptions } }) => {
       for (const name of wordsFrom(args, 1)) {
-        if (subscriptions.add(client, kind, name)) confirm(out, client, word, name);
+        if (subscriptions.add(client, kind, name)) confirm(out, client, kind, word, name);
         else out.error(`ERR a connection has at most ${MAX_SUBSCRIPTIONS} subscriptions`);
       }
     });
@@ -42,9 +42,9 @@ function unsubscribe(kind: SubscriptionKind, word: string): Handler {
       const names = named.length > 0 ? named : subscriptions.namesOf(client, kind);
       for (const name of names) {
         subscriptions.remove(client, kind, name);
-        confirm(out, client, word, name);
+        confirm(out, client, kind, word, name);
       }
-      if (names.length === 0) confirm(out, client, word, null);
+      if (names.length === 0) confirm(out, client, kind, word, null);
     });
 }
 
@@ -52,18 +52,23 @@ function unsubscribe(kind: SubscriptionKind, word: string): Handler {
  * Replies with the number of receivers at all nodes that answer in time. In a transaction, only the receivers at this
  * node are counted.
  */
-const publish: Handler = (args, _client, server) => {
-  const refused = refusedValue(args, 2, server);
-  if (refused !== null) return refused;
-  if (server.cluster?.service?.isCutOff === true) return error(`${CUT_OFF.code} ${CUT_OFF.message}`);
-  const [channel, message] = [args.latin1(1), Buffer.from(args.bytes(2))];
-  return {
-    kind: "ask",
-    begin: (answer, { publisher }) => publisher.publish(channel, message, (receivers) => answer(String(receivers))),
-    atOnce: (out, { node }) => out.integer(node?.publisher.publish(channel, message, () => undefined) ?? 0),
-    render: (out, receivers) => out.integer(Number(receivers)),
+function publishing(kind: ChannelKind): Handler {
+  return (args, _client, server) => {
+    const refused = refusedValue(args, 2, server);
+    if (refused !== null) return refused;
+    if (server.cluster?.service?.isCutOff === true) return error(`${CUT_OFF.code} ${CUT_OFF.message}`);
+    const [channel, message] = [args.latin1(1), Buffer.from(args.bytes(2))];
+    return {
+      kind: "ask",
+      begin: (answer, { publisher }) =>
+        publisher.publish(channel, message, (receivers) => answer(String(receivers)), kind),
+      atOnce: (out, { node }) => out.integer(node?.publisher.publish(channel, message, () => undefined, kind) ?? 0),
+      render: (out, receivers) => out.integer(Number(receivers)),
+    };
   };
-};
+}
+
+const publish = publishing("channel");
 
 /**
  * Whose subscribers PUBSUB counts. Cluster clients add up the answers of all nodes, so each subscriber must be in only one
@@ -84,7 +89,7 @@ function counting(
 ): Handler {
   return (args, client, server) => {
     const names = [...wordsFrom(args, 2)];
-    if (of === "channels" && names.length > 1) {
+    if (of.endsWith("channels") && names.length > 1) {
       return error(
         `ERR unknown subcommand or wrong number of arguments for '${cString(args.latin1(1))}'. Try PUBSUB HELP.`,
       );
@@ -97,7 +102,7 @@ function counting(
     return {
       kind: "ask",
       // A list can be long, and pending ones do not count as output. So a connection gets one at a time.
-      isBarrier: of !== "named",
+      isBarrier: !of.endsWith("named"),
       atOnce,
       begin: (answer, { publisher }) => {
         void publisher.subscribers.count({ of, names }).then((found) => {
@@ -114,19 +119,23 @@ function counting(
   };
 }
 
-const channels = counting("channels", (out, counts) => {
+function writeNames(out: ReplyWriter, counts: Counts): void {
   out.array(counts.size);
   for (const name of counts.keys()) out.bulk(Buffer.from(name, "latin1"));
-});
+}
 
-const numsub = counting("named", (out, counts, names) => {
+function writeCounts(out: ReplyWriter, counts: Counts, names: readonly string[]): void {
   out.array(2 * names.length);
   for (const name of names) {
     out.bulk(Buffer.from(name, "latin1"));
     out.integer(counts.get(name) ?? 0);
   }
-});
+}
 
+const channels = counting("channels", writeNames);
+const numsub = counting("named", writeCounts);
+const shardChannels = counting("shard-channels", writeNames);
+const shardNumsub = counting("shard-named", writeCounts);
 const numpat = counting("patterns", (out, counts) => out.integer(counts.size));
 
 /**
@@ -172,22 +181,29 @@ const PUBSUB = [
     ["pubsub|channels", -2, "2.8.0", "Lists the channels with subscribers by name.", channels],
     ["pubsub|numpat", 2, "2.8.0", "Counts the patterns with subscribers.", numpat],
     ["pubsub|numsub", -2, "2.8.0", "Counts the subscribers of channels.", numsub],
+    ["pubsub|shardchannels", -2, "7.0.0", "Lists the sharded channels with subscribers.", shardChannels],
+    ["pubsub|shardnumsub", -2, "7.0.0", "Counts the subscribers of sharded channels.", shardNumsub],
   ]),
   ...entries("pubsub", ANY_TIME, [help("pubsub", "6.2.0")]),
 ];
 
 const WRITING = { role: "write" } as const;
+const TO_SHARD = { ...WRITING, ...oneKey("not_key") };
+const SHARDS = { ...ORDERED, ...keysAt(1, -1, 1, "not_key") };
 const AWAITED = { ...oneKey("RO access"), ...ORDERED };
 
 export const PUBSUB_COMMANDS = [
   ...entries("pubsub", SUBSCRIBING, [
     ["psubscribe", -2, "2.0.0", "Subscribes to channels by pattern.", subscribe("pattern", "psubscribe"), ORDERED],
     ["punsubscribe", -1, "2.0.0", "Cancels PSUBSCRIBE.", unsubscribe("pattern", "punsubscribe"), ORDERED],
+    ["ssubscribe", -2, "7.0.0", "Subscribes to sharded channels.", subscribe("shard", "ssubscribe"), SHARDS],
+    ["sunsubscribe", -1, "7.0.0", "Cancels SSUBSCRIBE.", unsubscribe("shard", "sunsubscribe"), SHARDS],
     ["subscribe", -2, "2.0.0", "Subscribes to channels by name.", subscribe("channel", "subscribe"), ORDERED],
     ["unsubscribe", -1, "2.0.0", "Cancels SUBSCRIBE.", unsubscribe("channel", "unsubscribe"), ORDERED],
   ]),
   ...entries("pubsub", flags("pubsub", "loading", "stale", "fast"), [
     ["publish", 3, "2.0.0", "Sends a message to the subscribers of a channel at all nodes.", publish, WRITING],
+    ["spublish", 3, "7.0.0", "Sends a message to a sharded channel.", publishing("shard"), TO_SHARD],
   ]),
   ...entries("pubsub", flags(), [
     ["pubsub", -2, "2.8.0", "Commands about subscriptions.", null, { subcommands: PUBSUB }],

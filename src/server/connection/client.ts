@@ -48,6 +48,7 @@ export interface ClientFacts {
   /** Number of subscribed channels and patterns. */
   readonly subscriptions: number;
   readonly patterns: number;
+  readonly shardChannels: number;
   readonly isMonitor: boolean;
   /** A blocking command has found nothing, and waits. */
   readonly isBlocked: boolean;

@@ -140,6 +140,10 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     return this.#context.feed.subscriptions.namesOf(this, "pattern").length;
   }
 
+  get shardChannels(): number {
+    return this.#context.feed.subscriptions.namesOf(this, "shard").length;
+  }
+
   get isMonitor(): boolean {
     return this.#context.monitors.has(this);
   }

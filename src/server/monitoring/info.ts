@@ -151,6 +151,7 @@ function statsFields(context: ServerContext): Fields {
     ["keyspace_misses", counters.readMisses],
     ["pubsub_channels", context.feed.subscriptions.names("channel").length],
     ["pubsub_patterns", context.feed.subscriptions.names("pattern").length],
+    ["pubsubshard_channels", context.feed.subscriptions.names("shard").length],
     ["total_error_replies", [...errorCounts(context).values()].reduce((sum, count) => sum + count, 0)],
   ];
 }

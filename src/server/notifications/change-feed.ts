@@ -22,7 +22,7 @@ import type { KeyEvent } from "../../executor/workspace.js";
 import type { Client } from "../connection/client.js";
 import { KeyWaits, type Timers } from "./key-waits.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
-import { Subscriptions } from "./subscriptions.js";
+import { type ChannelKind, Subscriptions } from "./subscriptions.js";
 
 interface FeedHost {
   /** Used to encode messages. */
@@ -138,14 +138,14 @@ export class ChangeFeed {
   }
 
   /** Sends a message to the subscribers at this node. Returns their number. Names have one character per byte. */
-  publish(channel: string, message: Uint8Array, isFor: Receives = () => true): number {
+  publish(channel: string, message: Uint8Array, isFor: Receives = () => true, to: ChannelKind = "channel"): number {
     let receivers = 0;
     // Encoded once for all subscribers of the same kind: a message can be large.
     const encoded = new Map<string, Uint8Array>();
-    this.subscriptions.forEachReceiver(channel, (client, pattern) => {
+    this.subscriptions.forEachReceiver(to, channel, (client, pattern) => {
       if (!isFor(client)) return;
       const kind = `${client.resp3 ? "3" : "2"}${pattern === null ? "" : `:${pattern}`}`;
-      const bytes = encoded.get(kind) ?? this.#messageFor(client, pattern, channel, message);
+      const bytes = encoded.get(kind) ?? this.#messageFor(client, to, pattern, channel, message);
       encoded.set(kind, bytes);
       receivers++;
       if (!client.push(bytes)) this.#host.onMissed();
@@ -153,10 +153,17 @@ export class ChangeFeed {
     return receivers;
   }
 
-  #messageFor(client: Client, pattern: string | null, channel: string, message: Uint8Array): Uint8Array {
+  #messageFor(
+    client: Client,
+    to: ChannelKind,
+    pattern: string | null,
+    channel: string,
+    message: Uint8Array,
+  ): Uint8Array {
     const { scratch } = this.#host;
     scratch.resp3 = client.resp3;
-    const names = pattern === null ? ["message", channel] : ["pmessage", pattern, channel];
+    const names =
+      pattern === null ? [to === "shard" ? "smessage" : "message", channel] : ["pmessage", pattern, channel];
     scratch.push(names.length + 1);
     for (const name of names) scratch.bulk(Buffer.from(name, "latin1"));
     scratch.bulk(message);

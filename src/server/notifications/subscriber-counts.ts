@@ -13,8 +13,14 @@ export const MAX_NAME_BYTES = 8 * 2 ** 20;
 /** Counted for each name besides its bytes. */
 const ENTRY_BYTES = 4;
 
-/** "named": the channels in `names`. "channels": those that match `names[0]`, or all. "patterns": all patterns. */
-const questionShape = z.object({ of: z.enum(["named", "channels", "patterns"]), names: z.array(z.string()) });
+/**
+ * "named": the channels in `names`. "channels": those that match `names[0]`, or all. "patterns": all patterns.
+ * "shard-": the same for sharded channels.
+ */
+const questionShape = z.object({
+  of: z.enum(["named", "channels", "patterns", "shard-named", "shard-channels"]),
+  names: z.array(z.string()),
+});
 export type Question = z.infer<typeof questionShape>;
 
 const answerShape = z.union([z.array(z.tuple([z.string(), z.int().min(1)])), z.literal("too-large")]);
@@ -23,9 +29,9 @@ const answerShape = z.union([z.array(z.tuple([z.string(), z.int().min(1)])), z.l
 export type Counts = Map<string, number>;
 
 export function countHere(subscriptions: Subscriptions, { of, names }: Question): Counts {
-  const kind = of === "patterns" ? "pattern" : "channel";
+  const kind = of === "patterns" ? "pattern" : of.startsWith("shard-") ? "shard" : "channel";
   const counts: Counts = new Map();
-  for (const name of of === "named" ? names : subscriptions.names(kind, names[0])) {
+  for (const name of of.endsWith("named") ? names : subscriptions.names(kind, names[0])) {
     const count = subscriptions.subscribers(kind, name);
     if (count > 0) counts.set(name, count);
   }

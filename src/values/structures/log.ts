@@ -130,13 +130,14 @@ export class Log {
     return this.#tree.range(rank, rank + taken).map(([, value]) => value.slice(WIDTH));
   }
 
-  /** Drops an unfinished upload, and returns the number of the new one. Null: that upload is still active. */
-  beginUpload(nowMs: number): number | null {
+  hasActiveUpload(nowMs: number): boolean {
+    return this.isUploading(this.#get("upload")) && Math.abs(nowMs - this.#get("uploadMs")) < UPLOAD_SILENCE_MS;
+  }
+
+  /** Drops an unfinished upload, and returns the number of the new one. */
+  beginUpload(): number {
     const latest = this.#get("upload");
-    if (this.isUploading(latest)) {
-      if (Math.abs(nowMs - this.#get("uploadMs")) < UPLOAD_SILENCE_MS) return null;
-      this.#dropChunks(latest);
-    }
+    if (this.isUploading(latest)) this.#dropChunks(latest);
     this.#set("upload", latest + 1);
     return latest + 1;
   }

@@ -139,35 +139,32 @@ export class Stream implements StreamHistory {
   /** The position of a group after it has read `entries`, which are its next ones. */
   advance(position: GroupPosition, entries: readonly StreamEntry[]): GroupPosition {
     let { lastId, entriesRead } = position;
-    const gap = this.#lastGap();
+    const { firstId } = this;
     for (const { id } of entries) {
-      entriesRead = entriesRead !== null && id > gap ? entriesRead + 1n : this.#addedUpTo(id);
+      const hasSkipped = lastId < firstId || this.#hasDeletedFrom(lastId);
+      entriesRead = entriesRead === null || hasSkipped ? this.#addedUpTo(id, firstId) : entriesRead + 1n;
       lastId = id;
     }
     return { lastId, entriesRead };
   }
 
-  /** The number of entries that were added after the position. Null: the counters do not determine it. */
+  /** The number of entries behind the position. Null: as in Redis, the counters do not determine it. */
   lagOf({ lastId, entriesRead }: GroupPosition): bigint | null {
-    const isCounted = entriesRead !== null && this.entriesAdded > 0n && lastId > this.#lastGap();
-    const read = isCounted ? entriesRead : this.#addedUpTo(lastId);
+    const { firstId, length } = this;
+    if (length === 0 || (lastId < firstId && !this.#hasDeletedFrom(firstId))) return BigInt(length);
+    const read = entriesRead === null || this.#hasDeletedFrom(lastId) ? this.#addedUpTo(lastId, firstId) : entriesRead;
     return read === null ? null : this.entriesAdded - read;
   }
 
-  /** The highest deleted id behind the first entry; -1 if there is none. */
-  #lastGap(): bigint {
-    const deleted = this.maxDeletedId;
-    return deleted > 0n && this.length > 0 && deleted >= this.firstId ? deleted : -1n;
+  #hasDeletedFrom(id: StreamId): boolean {
+    const { maxDeletedId } = this;
+    return maxDeletedId > 0n && maxDeletedId >= id;
   }
 
-  /** How many entries were ever added up to `id`. As in Redis, this is known only at the two ends of the stream. */
-  #addedUpTo(id: StreamId): bigint | null {
-    const { entriesAdded, lastId, length } = this;
-    if (entriesAdded === 0n || id === lastId) return entriesAdded;
-    if (length === 0) return id < lastId ? entriesAdded : null;
-    const { firstId } = this;
-    if (id > firstId || this.#lastGap() > 0n) return null;
-    return entriesAdded - BigInt(id === firstId ? length - 1 : length);
+  /** How many entries were ever added up to `id`. That is known only at the two ends of the stream. */
+  #addedUpTo(id: StreamId, firstId: StreamId): bigint | null {
+    if (id === this.lastId) return this.entriesAdded;
+    return id === firstId && !this.#hasDeletedFrom(id) ? this.entriesAdded - BigInt(this.length - 1) : null;
   }
 
   #load(ids: readonly StreamId[]): string[] {
