@@ -2,6 +2,7 @@
 import { oneOf } from "../draw.js";
 import { FEATURES } from "../model/operations.js";
 import { KeyWorkload } from "./keys.js";
+import { LOGS } from "./logs.js";
 import type { Profile } from "./profile.js";
 
 const workload: Profile["workload"] = (world) => new KeyWorkload(world);
@@ -43,4 +44,4 @@ const REPLACEMENT: Profile = {
   mustOccur: ["replace"],
 };
 
-export const NODE_PROFILES: readonly Profile[] = [NODES, MOVES, REPLACEMENT];
+export const NODE_PROFILES: readonly Profile[] = [NODES, MOVES, REPLACEMENT, LOGS];
