@@ -187,7 +187,7 @@ function start(parts: Parts, opened: OnGroups): void {
   const time = new ClusterTime(clock, nodeId, events.onWarning.bind(events));
   const spaces = new Spaces(shared, notes, clock);
   const replicaOf = (group: number): MovingReplica | undefined => set.get(group)?.moves;
-  const moves = new MoveChannel({ nodeId, relay, map, clock, replicaOf });
+  const moves = new MoveChannel({ nodeId, relay, map, clock, replicaOf, firstCall: seed });
   const facts = { ...parts, epoch: EPOCH, reachability };
   const set = new ReplicaSet({ facts, layout, shared, spaces, port, clock, time, seed, moves });
   const random = new Random(seed - 1);

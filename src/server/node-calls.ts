@@ -1,9 +1,11 @@
 /**
- * Requests to the servers of other nodes, each with one answer per node. Messages can be lost, so a call stops waiting for a
- * node that is silent for too long. A node that needs longer for its answer reports progress.
+ * Requests to the servers of other nodes, each with one answer per node: their kinds, bytes and handlers. A node that
+ * needs longer for its answer reports progress.
  */
 import type { z } from "zod";
-import type { Relay } from "../node/index.js";
+import type { Clock } from "../base/clock.js";
+import { Calls } from "../mesh/calls.js";
+import { type Relay, SystemClock } from "../node/index.js";
 import { decodeMessage, encodeMessage } from "./node-message.js";
 
 /** Part of the wire format: append only. */
@@ -39,9 +41,6 @@ const HEAD_BYTES = 8;
 
 const NOTHING = new Uint8Array(0);
 
-/** While this many calls are open, a new call sends its request but does not wait for answers. */
-const MAX_CALLS = 10_000;
-const CHECK_MS = 100;
 /** Time between two reports of progress. Callers accept a silence of at least a second. */
 const PROGRESS_MS = 250;
 
@@ -58,24 +57,13 @@ export type CallHandler = (request: Uint8Array, answering: Answering) => void;
 /** By node; nodes without an answer are missing. */
 export type Answers = ReadonlyMap<string, Uint8Array>;
 
-interface Call {
-  readonly kind: CallKind;
-  readonly silenceMs: number;
-  /** For each node without an answer yet: when it last sent something. */
-  readonly heardMs: Map<string, number>;
-  readonly answers: Map<string, Uint8Array>;
-  readonly done: (answers: Answers) => void;
-}
-
 export class NodeCalls {
   readonly #relay: Relay;
   readonly #handlers = new Map<CallKind, CallHandler>();
-  readonly #calls = new Map<number, Call>();
-  /** Differs after each start, so that answers for an earlier process match no call. */
-  #lastCall = Math.floor(Math.random() * 2 ** 40);
-  #timer: NodeJS.Timeout | null = null;
+  readonly #calls: Calls<Uint8Array>;
 
-  constructor(relay: Relay) {
+  constructor(relay: Relay, clock: Clock = new SystemClock()) {
+    this.#calls = new Calls(clock, Math.floor(Math.random() * 2 ** 40));
     this.#relay = relay;
     relay.listen("servers", (from, bytes) => this.#receive(from, bytes));
   }
@@ -95,16 +83,9 @@ export class NodeCalls {
     silenceMs: number,
     done: (answers: Answers) => void,
   ): void {
-    const number = ++this.#lastCall;
-    const nowMs = performance.now();
-    const heardMs = new Map(to.map((node) => [node, nowMs]));
-    const isCounted = this.#calls.size < MAX_CALLS;
-    if (isCounted) this.#calls.set(number, { kind, silenceMs, heardMs, answers: new Map(), done });
-    const unreachable = to.length === 0 ? [] : this.#relay.send("servers", to, message(REQUEST, kind, number, request));
-    for (const node of unreachable) heardMs.delete(node);
-    if (!isCounted) done(new Map());
-    else if (heardMs.size === 0) this.#end(number);
-    else this.#timer ??= setInterval(() => this.#endSilent(), CHECK_MS);
+    const send = (number: number): string[] =>
+      to.length === 0 ? [] : this.#relay.send("servers", to, message(REQUEST, kind, number, request));
+    this.#calls.ask(to, silenceMs, send, done);
   }
 
   /** Like `ask`, but decodes the answers from JSON. Answers that do not match `shape` are left out. */
@@ -145,7 +126,7 @@ export class NodeCalls {
 
   /** Ends all calls with the answers that have come. */
   close(): void {
-    for (const number of [...this.#calls.keys()]) this.#end(number);
+    this.#calls.close();
     this.#relay.listen("servers", null);
   }
 
@@ -156,7 +137,8 @@ export class NodeCalls {
     const number = view.readUIntLE(2, 6);
     const body = bytes.subarray(HEAD_BYTES);
     if (view[0] === REQUEST) this.#serve(from, kind, number, body);
-    else this.#onAnswer(from, kind, number, view[0] === ANSWER ? body : null);
+    else if (view[0] === ANSWER) this.#calls.onAnswer(from, number, body);
+    else this.#calls.onProgress(from, number);
   }
 
   #serve(from: string, kind: CallKind, number: number, request: Uint8Array): void {
@@ -168,38 +150,6 @@ export class NodeCalls {
     else {
       handler(request, { progress: () => send(PROGRESS, NOTHING), answer: (bytes) => send(ANSWER, bytes) });
     }
-  }
-
-  /** `body`: null reports progress. */
-  #onAnswer(from: string, kind: CallKind, number: number, body: Uint8Array | null): void {
-    const call = this.#calls.get(number);
-    if (call?.kind !== kind || !call.heardMs.has(from)) return; // late
-    if (body === null) {
-      call.heardMs.set(from, performance.now());
-      return;
-    }
-    call.answers.set(from, body);
-    call.heardMs.delete(from);
-    if (call.heardMs.size === 0) this.#end(number);
-  }
-
-  #endSilent(): void {
-    const nowMs = performance.now();
-    for (const [number, { heardMs, silenceMs }] of [...this.#calls]) {
-      for (const [node, atMs] of [...heardMs]) if (nowMs - atMs > silenceMs) heardMs.delete(node);
-      if (heardMs.size === 0) this.#end(number);
-    }
-  }
-
-  /** Has no effect on a call that has ended. */
-  #end(number: number): void {
-    const call = this.#calls.get(number);
-    this.#calls.delete(number);
-    if (this.#calls.size === 0 && this.#timer !== null) {
-      clearInterval(this.#timer);
-      this.#timer = null;
-    }
-    call?.done(call.answers);
   }
 }
 

@@ -3,9 +3,12 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import type { RelayMessage } from "../../src/codec/control.js";
 import { Relay } from "../../src/mesh/relay.js";
+import { SystemClock } from "../../src/node/system-clock.js";
 import { type Answering, type Answers, NodeCalls } from "../../src/server/node-calls.js";
 
 const IDS = ["n1", "n2"];
+/** Follows the fake timers. */
+const CLOCK = Object.assign(new SystemClock(), { tick: () => Date.now() });
 const REQUEST = Buffer.from("question");
 
 function pair(): { readonly asking: NodeCalls; readonly answering: NodeCalls } {
@@ -19,7 +22,7 @@ function pair(): { readonly asking: NodeCalls; readonly answering: NodeCalls } {
       },
     });
   }
-  const [asking, answering] = relays.map((relay) => new NodeCalls(relay));
+  const [asking, answering] = relays.map((relay) => new NodeCalls(relay, CLOCK));
   if (asking === undefined || answering === undefined) throw new Error("there are two nodes");
   return { asking, answering };
 }

@@ -2,10 +2,11 @@
  * Carries the messages between replicas of different groups while slots move, also between two replicas of this node.
  * For the node that coordinates a move, it asks replicas for their progress. A message is delivered once or never.
  */
-import type { Clock, TimerHandle } from "../../base/clock.js";
+import type { Clock } from "../../base/clock.js";
 import { ByteReader, ByteWriter, joinPieces } from "../../base/cursor.js";
 import type { ClusterMapCache } from "../../map/cluster-map-cache.js";
 import { groupOf } from "../../map/slot-map.js";
+import { Calls } from "../../mesh/calls.js";
 import type { Relay } from "../../mesh/relay.js";
 import type { MemberProgress, ProgressQuery } from "./agreement.js";
 import type { Member } from "./exchange.js";
@@ -25,22 +26,19 @@ export interface MoveChannelParts {
   readonly relay: Relay;
   readonly map: ClusterMapCache;
   readonly clock: Clock;
+  /** See Calls. */
+  readonly firstCall: number;
   /** The replica of the group on this node. */
   readonly replicaOf: (group: number) => MovingReplica | undefined;
 }
 
-interface Query {
-  readonly done: (progress: MemberProgress | null) => void;
-  readonly timer: TimerHandle;
-}
-
 export class MoveChannel {
   readonly #parts: MoveChannelParts;
-  readonly #queries = new Map<number, Query>();
-  #lastQuery = 0;
+  readonly #queries: Calls<MemberProgress | null>;
 
   constructor(parts: MoveChannelParts) {
     this.#parts = parts;
+    this.#queries = new Calls(parts.clock, parts.firstCall);
     parts.relay.listen("moves", this.#receive);
   }
 
@@ -54,25 +52,16 @@ export class MoveChannel {
     };
   }
 
-  /** Calls `done` once, later. Null: the node does not answer, or has no replica of the group. */
+  /** Calls `done` once. Null: the node does not answer, or has no replica of the group. */
   askProgress(
     node: string,
     group: number,
     query: ProgressQuery,
     done: (progress: MemberProgress | null) => void,
   ): void {
-    const number = ++this.#lastQuery;
-    const timer = this.#parts.clock.after(SILENCE_TICKS, () => this.#end(number, null));
-    this.#queries.set(number, { done, timer });
-    if (this.#send(node, { type: "progress-query", number, group, query })) return;
-    this.#parts.clock.defer(() => this.#end(number, null));
-  }
-
-  #end(number: number, progress: MemberProgress | null): void {
-    const query = this.#queries.get(number);
-    this.#queries.delete(number);
-    query?.timer.cancel();
-    query?.done(progress);
+    const send = (number: number): string[] =>
+      this.#send(node, { type: "progress-query", number, group, query }) ? [] : [node];
+    this.#queries.ask([node], SILENCE_TICKS, send, (answers) => done(answers.get(node) ?? null));
   }
 
   /**
@@ -107,7 +96,7 @@ export class MoveChannel {
       if (this.#nodeOf(from) === node && this.#nodeOf(to) === nodeId) replicaOf(to.group)?.receiveMove(from, message);
     } else if (call.type === "progress-query") {
       this.#answer(node, call, this.#parts.clock.tick() + NEWS_TICKS);
-    } else this.#end(call.number, call.progress);
+    } else this.#queries.onAnswer(node, call.number, call.progress);
   }
 
   #answer(node: string, call: Extract<MoveCall, { type: "progress-query" }>, untilTick: number): void {
@@ -124,6 +113,6 @@ export class MoveChannel {
   /** Ends all open queries without an answer. */
   close(): void {
     this.#parts.relay.listen("moves", null);
-    for (const number of [...this.#queries.keys()]) this.#end(number, null);
+    this.#queries.close();
   }
 }

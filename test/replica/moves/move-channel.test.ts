@@ -68,7 +68,7 @@ function world() {
         hasMoveNews: () => true,
       };
     };
-    return new MoveChannel({ nodeId, relay, map: cacheWithMap(), clock, replicaOf });
+    return new MoveChannel({ nodeId, relay, map: cacheWithMap(), clock, replicaOf, firstCall: 0 });
   });
   const pass = (ms: number): void => time.runUntil(time.nowUs + ms * 1000);
   return { channels, received, cut, pass };
