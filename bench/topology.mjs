@@ -6,14 +6,13 @@
 //
 // bench/README.md explains the columns.
 import { wholeNumber } from "../scripts/options.mjs";
-import { beginCopy, close, complete, take } from "../dist/map/slot-map-changes.js";
-import { ClusterMapCache } from "../dist/map/cluster-map-cache.js";
-import { ClusterLayout } from "../dist/map/layout.js";
+import { beginCopy, close, complete, take } from "../dist/map/map-changes.js";
+import { KnownMap } from "../dist/map/known-map.js";
 import { Reachability } from "../dist/mesh/reachability.js";
 import { Relay } from "../dist/mesh/relay.js";
 import { HEARTBEAT } from "../dist/replica/peers/heartbeats.js";
 import { DEFAULT_REPAIR } from "../dist/replica/common/options.js";
-import { completeReplacement, decodeMap, encodeMap, firstMap, layoutOfMap, placementOf } from "../dist/map/index.js";
+import { completeReplacement, encodeMap, firstMap, placementOf } from "../dist/map/index.js";
 import { withAddedNodes, withoutNodes } from "../dist/map/move-orders.js";
 import { nextStep } from "../dist/map/move-plan.js";
 import { KEYS_PER_MOVE, SLOTS_PER_MOVE } from "../dist/node/move-service.js";
@@ -89,18 +88,17 @@ function follow(first) {
 function costsOf(map) {
   const bytes = encodeMap(map);
   const versions = Array.from({ length: 2 * REPEATS }, (_, i) => encodeMap({ ...map, version: i + 2 }));
-  const layout = new ClusterLayout(layoutOfMap({ ...map, version: 1 }));
+  const layout = new KnownMap();
+  layout.adopt({ ...map, version: 1 });
   const relay = new Relay(layout.nodeIds, "n2", layout.connections);
   const reachability = new Reachability(layout.nodeIds, "n2", relay.hops);
-  const cache = new ClusterMapCache(decodeMap);
-  cache.listen(() => {
-    layout.adopt(layoutOfMap(decodeMap(cache.bytes)));
+  layout.onChange(() => {
     relay.follow(layout.nodeIds, layout.connections);
     reachability.follow(layout.nodeIds, relay.hops);
   });
   return {
     mapKib: Math.round(bytes.length / 1024),
-    followMs: cpuMs((i) => cache.offer(versions[i])),
+    followMs: cpuMs((i) => layout.offer(versions[i])),
     planMs: cpuMs(() => nextStep(map)),
   };
 }

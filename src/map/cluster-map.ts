@@ -1,90 +1,221 @@
 /**
- * The cluster map as it is stored: which nodes and groups there are, which group holds which slots, and which nodes are
- * drained (map/slot-map.ts). It is one value under one key of one group, so its changes have one order. Pure
- * functions.
+ * The cluster map: the nodes, their groups, and the group of each range of slots. Ranges can move between groups (M1,
+ * M2). This file defines its contents and look-ups. A map is never changed: map-changes.ts makes the next version,
+ * map-text.ts stores it, and topology/ decides what changes.
  */
-import { fixedGroups, parseSlotMap, slotMapText } from "./slot-map-text.js";
-import { fixedSlotMap, holderOf, homeOf, type SlotMap } from "./slot-map.js";
-import type { Group, Placement } from "./placement.js";
+import { assert } from "../base/assert.js";
+import { SLOTS } from "../base/hash-slot.js";
 
-export type ClusterMap = SlotMap;
+/** The first group of a cluster. It keeps the map until another group takes it over. */
+export const BOOTSTRAP_GROUP = 0;
 
-/**
- * The initial map of a cluster. It has version 0 if this node joins a running cluster, whose map it does not know yet.
- */
-export function firstMap({ groups }: Placement): ClusterMap {
-  return fixedSlotMap(groups, groups.length === 0 ? 0 : 1);
+/** Neighbouring slots, both ends inclusive. */
+export interface SlotInterval {
+  readonly first: number;
+  readonly last: number;
 }
 
-/** The next version, with the node drained or not. Returns the same map if nothing changes. */
-export function withDrained(map: ClusterMap, nodeId: string, on: boolean): ClusterMap {
-  if (map.drained.includes(nodeId) === on) return map;
-  const others = map.drained.filter((id) => id !== nodeId);
-  return { ...map, version: map.version + 1, drained: on ? [...others, nodeId].toSorted() : others };
-}
-
-export function encodeMap(map: ClusterMap): Uint8Array {
-  return new TextEncoder().encode(slotMapText(map));
-}
-
-/** Results of `decodeMap`. Several parts of a node decode each version, and a large map takes some milliseconds. */
-const decoded = new WeakMap<Uint8Array, ClusterMap | null>();
-
-/** Returns null if the bytes are not a map. The caller must not change the bytes later. */
-export function decodeMap(bytes: Uint8Array): ClusterMap | null {
-  const known = decoded.get(bytes);
-  if (known !== undefined) return known;
-  let map: ClusterMap | null = null;
-  try {
-    map = parseSlotMap(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
-  } catch {
-    // Not UTF-8.
-  }
-  decoded.set(bytes, map);
-  return map;
+/** Nodes that hold the same keys. */
+export interface MapGroup {
+  /** Never used again for another group (M2). */
+  readonly number: number;
+  /** The group was added while the cluster ran. Only such a group receives slots. */
+  readonly isAdded: boolean;
+  /** Namespace of the group's keys in its members' stores. Groups that share a member have different ones. */
+  readonly space: number;
+  /** Node ids in the order of their replica numbers. */
+  readonly members: readonly string[];
+  /** The slots that the group held earlier. It never gets them back (M2). */
+  readonly past: readonly SlotInterval[];
 }
 
 /**
- * True if the map fits this node's configuration. Until slots move, each group must have the same slots in both. Until
- * a machine is replaced, each group must also have the same members. A node that has joined a running cluster has no
- * groups in its configuration, so every map fits.
+ * - held: `group` serves
+ * - copy: `group` serves, and `to` copies the slots
+ * - close: like copy, but `group` begins no new writes
+ * - take: `to` takes over. The move can no longer be reverted
  */
-export function isPlacedAs(map: ClusterMap, { groups, digest }: Placement): boolean {
-  if (groups.length === 0) return true;
-  const fixed = fixedGroups(map);
-  if (fixed === null) return map.placement === digest;
-  const encode = map.nodes === undefined ? encodeGroups : encodeSlots;
-  return encode(fixed) === encode(groups);
+export type Stage = "held" | "copy" | "close" | "take";
+
+/** Slots that share a holder and a stage. */
+export interface SlotRange extends SlotInterval {
+  readonly group: number;
+  readonly stage: Stage;
+  /** The new group of a range that is being moved, -1 = none. */
+  readonly to: number;
+  /** True if `group` got the range by a move. Then each of its replicas imports the range before it votes (M8). */
+  readonly wasMoved: boolean;
+  /**
+   * From "close" on: the number of this attempt to close the range, drawn by the coordinator. A range with a token is
+   * never split, nor merged with a neighbour.
+   */
+  readonly token?: number;
+  /** In "take": what the replicas of the new group must hold before they vote. */
+  readonly content?: RangeContent;
 }
 
-function encodeGroups(groups: readonly Group[]): string {
-  return JSON.stringify(groups.map(({ number, space, members, first, last }) => [number, space, members, first, last]));
+/** What a majority of the old group held of a range while it was frozen (M6). */
+export interface RangeContent {
+  readonly digest: string;
+  /** A key without a record is a tombstone at this position, or at a lower one (F1). */
+  readonly horizon: number;
 }
 
-function encodeSlots(groups: readonly Group[]): string {
-  return JSON.stringify(groups.map(({ number, space, first, last }) => [number, space, first, last]));
+export interface MapAddress {
+  readonly host: string;
+  readonly port: number;
 }
 
-/** The group of each range of slots. A group with several ranges is returned several times. */
-export function placedGroups(map: ClusterMap): Group[] {
-  return map.ranges.flatMap((range) => {
-    const group = map.groups.find(({ number }) => number === holderOf(range));
-    if (group === undefined) return [];
-    const { number, space, members } = group;
-    return [{ number, space, members, first: range.first, last: range.last }];
-  });
+/** A node with its addresses. */
+export interface MapNode {
+  readonly id: string;
+  readonly zone: string;
+  readonly peer: MapAddress;
+  readonly client: MapAddress;
+  readonly clusterClientPort?: number;
 }
 
-interface Membership {
-  readonly groups: readonly { readonly number: number; readonly members: readonly string[] }[];
+/** The node `by` is about to take the place of `node`. Until then, `node` sends its clients to other nodes (P33). */
+export interface Replacement {
+  readonly node: string;
+  readonly by: string;
+}
+
+/** Slots that an operator wants on certain nodes. */
+export interface PinnedSlots extends SlotInterval {
+  readonly members: readonly string[];
+}
+
+/** The placement that operators have ordered. map/move-plan.ts derives from it which slots move. */
+export interface MoveOrder {
+  /** The groups that are to hold the keys, each as a list of its members. Each group gets an equal share. */
+  readonly groups: readonly (readonly string[])[];
+  /** By rising slot, without overlaps. */
+  readonly pinned: readonly PinnedSlots[];
+  /** No move begins. */
+  readonly isPaused: boolean;
+}
+
+export interface ClusterMap {
+  /** Begins at 1 and rises with each change. */
+  readonly version: number;
+  /** The number of the next new group. */
+  readonly nextGroup: number;
+  /** The group that keeps the map. The next version is written there. Undefined = the bootstrap group. */
   readonly home?: number | undefined;
+  /** By rising number. */
+  readonly groups: readonly MapGroup[];
+  /** By rising slot, without gaps. Neighbouring ranges that would differ only in their slots are merged into one. */
+  readonly ranges: readonly SlotRange[];
+  /** Sorted node ids. Clients are advised to use these nodes last, and their replicas lead no position (P17). */
+  readonly drained: readonly string[];
+  /**
+   * All nodes. Undefined until the first one is replaced or added: until then, only the configuration names them. A
+   * node keeps its place in this list while it is in a group. Afterwards a new node can get the place
+   * (map/known-nodes.ts).
+   */
+  readonly nodes?: readonly MapNode[] | undefined;
+  /**
+   * The digest of the first placement (map/placement.ts), which nodes compare when they connect. Undefined as long
+   * as `nodes` is undefined.
+   */
+  readonly placement?: number | undefined;
+  /**
+   * A random text, drawn with the first order to move slots. Nodes that share no group compare it, so that they do not
+   * accept the map of an older cluster with the same name.
+   */
+  readonly lineage?: string | undefined;
+  /** A replacement that was ordered and has not taken place yet. */
+  readonly replacement?: Replacement | undefined;
+  /** Undefined until slots are to move for the first time. */
+  readonly order?: MoveOrder | undefined;
 }
 
-/** The nodes whose stores hold the map. */
-export function mapHolders({ groups, home }: Membership): readonly string[] {
-  return groups.find(({ number }) => number === homeOf({ home }))?.members ?? [];
+/** A group of a cluster whose slots were never moved, as topology/ places it. */
+export interface PlacedGroup extends SlotInterval {
+  readonly number: number;
+  readonly space: number;
+  readonly members: readonly string[];
 }
 
-export function holdsMap(map: Membership, nodeId: string): boolean {
-  return mapHolders(map).includes(nodeId);
+/** The map of a cluster whose slots were never moved. `groups`: by rising number and slot, and together all slots. */
+export function fixedMap(groups: readonly PlacedGroup[], version = 1, drained: readonly string[] = []): ClusterMap {
+  return {
+    version,
+    nextGroup: groups.length,
+    groups: groups.map(({ number, space, members }) => ({ number, isAdded: false, space, members, past: [] })),
+    ranges: groups.map(({ number, first, last }) => heldRange({ first, last }, number, false)),
+    drained,
+  };
+}
+
+export function heldRange({ first, last }: SlotInterval, group: number, wasMoved: boolean): SlotRange {
+  return { first, last, group, stage: "held", to: -1, wasMoved };
+}
+
+export function rangeOfSlot({ ranges }: ClusterMap, slot: number): SlotRange {
+  assert(slot >= 0 && slot < SLOTS, "a slot is below 16,384");
+  let low = 0;
+  let high = ranges.length - 1;
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if ((ranges[middle]?.last ?? SLOTS) < slot) low = middle + 1;
+    else high = middle;
+  }
+  const range = ranges[low];
+  assert(range !== undefined, "a map has a range for each slot");
+  return range;
+}
+
+/** The group that decides the keys of the range. Clients are sent to it. */
+export function holderOf({ group, stage, to }: SlotRange): number {
+  return stage === "take" ? to : group;
+}
+
+export function homeOf({ home = BOOTSTRAP_GROUP }: Pick<ClusterMap, "home">): number {
+  return home;
+}
+
+export function groupOf({ groups }: ClusterMap, number: number): MapGroup | undefined {
+  return groups.find((group) => group.number === number);
+}
+
+/**
+ * The parts of an interval that are moved one by one. They begin at multiples of `size`, so their borders stay when the
+ * ranges of the map are divided and merged.
+ */
+export function partsOf({ first, last }: SlotInterval, size: number): SlotInterval[] {
+  const parts: SlotInterval[] = [];
+  for (let from = first; from <= last; ) {
+    const to = Math.min(last, from - (from % size) + size - 1);
+    parts.push({ first: from, last: to });
+    from = to + 1;
+  }
+  return parts;
+}
+
+/** The slots for which the condition holds, as few intervals as possible. */
+export function intervalsOf(
+  isMeant: (slot: number) => boolean,
+  { first, last } = { first: 0, last: SLOTS - 1 },
+): SlotInterval[] {
+  const found: SlotInterval[] = [];
+  for (let slot = first; slot <= last; slot++) {
+    if (!isMeant(slot)) continue;
+    const before = found.at(-1);
+    if (before?.last === slot - 1) found[found.length - 1] = { first: before.first, last: slot };
+    else found.push({ first: slot, last: slot });
+  }
+  return found;
+}
+
+export function overlaps(a: SlotInterval, b: SlotInterval): boolean {
+  return a.first <= b.last && b.first <= a.last;
+}
+
+/**
+ * Neighbouring slots with the same horizon: a key that is not held is a tombstone at this horizon, or at a higher one.
+ */
+export interface SlotHorizon extends SlotInterval {
+  readonly horizon: number;
 }

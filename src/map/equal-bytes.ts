@@ -4,7 +4,7 @@
  * functions.
  */
 import { SLOTS } from "../base/hash-slot.js";
-import { groupOf, holderOf, type MoveOrder, type PinnedSlots, type SlotMap } from "./slot-map.js";
+import { groupOf, holderOf, type MoveOrder, type PinnedSlots, type ClusterMap } from "./cluster-map.js";
 import { membersKey } from "./move-plan.js";
 
 /** A group, and the bytes in the slots that are assigned to it. */
@@ -16,7 +16,7 @@ interface Share {
 /** All slots, each pinned to the members of a group. `bytes`: size of the keys in each slot. */
 export function slotsWithEqualBytes(
   { groups }: MoveOrder,
-  map: SlotMap,
+  map: ClusterMap,
   bytes: ArrayLike<number>,
 ): readonly PinnedSlots[] {
   const sizeOf = (slot: number): number => bytes[slot] ?? 0;

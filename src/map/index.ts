@@ -2,10 +2,9 @@
  * Which nodes hold which keys: hash slots, the placement of slots on groups of nodes, and the versioned cluster map.
  * cluster-map-service.ts reads and changes the map.
  */
-export { BOOTSTRAP_GROUP, type MapNode, type Replacement } from "./slot-map.js";
-export { slotMapText as mapText } from "./slot-map-text.js";
+export { BOOTSTRAP_GROUP, type ClusterMap, type MapNode, type Replacement } from "./cluster-map.js";
+export { mapText } from "./map-text.js";
 export {
-  type ClusterMap,
   decodeMap,
   encodeMap,
   firstMap,
@@ -14,8 +13,7 @@ export {
   mapHolders,
   placedGroups,
   withDrained,
-} from "./cluster-map.js";
-export { layoutOf, layoutOfMap } from "./layout-of.js";
-export { completeReplacement, withReplacement, withAddresses, withOwnAddresses } from "./replacement.js";
+} from "./stored-map.js";
+export { completeReplacement, withReplacement, withOwnAddresses } from "./replacement.js";
 export { SLOTS, slotOfKey, slotOfName } from "../base/hash-slot.js";
-export { type Group, groupBySlot, groupsWith, type Placement, placementOf } from "./placement.js";
+export { type Group, groupBySlot, type Placement, placementOf } from "./placement.js";

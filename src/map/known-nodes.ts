@@ -2,7 +2,7 @@
  * The list of nodes in a cluster map. Messages between nodes name a node by its place in this list, so a node keeps its
  * place while it is in the cluster. Pure functions.
  */
-import type { MapNode, SlotMap } from "./slot-map.js";
+import type { MapNode, ClusterMap } from "./cluster-map.js";
 
 /** Number of nodes that keep their places after they have left, because clients may still use them. */
 const LEFT_NODES = 4;
@@ -11,7 +11,11 @@ const LEFT_NODES = 4;
  * The list `known`, extended by the nodes `added` and updated with their addresses. New nodes take the places of nodes
  * that have left.
  */
-export function withKnownNodes(map: SlotMap, known: readonly MapNode[], added: readonly MapNode[]): readonly MapNode[] {
+export function withKnownNodes(
+  map: ClusterMap,
+  known: readonly MapNode[],
+  added: readonly MapNode[],
+): readonly MapNode[] {
   const inUse = new Set([...usedNodes(map), ...added.map(({ id }) => id)]);
   const nodes = known.map((node) => added.find(({ id }) => id === node.id) ?? node);
   const left = nodes.flatMap(({ id }, place) => (inUse.has(id) ? [] : [place]));
@@ -23,7 +27,7 @@ export function withKnownNodes(map: SlotMap, known: readonly MapNode[], added: r
 }
 
 /** The nodes that hold keys, or are to hold some. */
-function usedNodes({ groups, order, replacement }: SlotMap): string[] {
+function usedNodes({ groups, order, replacement }: ClusterMap): string[] {
   const ordered = order === undefined ? [] : [...order.groups, ...order.pinned.map(({ members }) => members)];
   const exchanged = replacement === undefined ? [] : [replacement.node, replacement.by];
   return [...groups.flatMap(({ members }) => members), ...ordered.flat(), ...exchanged];

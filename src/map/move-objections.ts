@@ -2,7 +2,7 @@
  * Objections to an order to move slots. Such an order is possible, but would put copies of a key into the same zone,
  * make a node hold everything, or fill a store. Operators can overrule an objection. Pure functions.
  */
-import type { MapNode, SlotMap } from "./slot-map.js";
+import type { MapNode, ClusterMap } from "./cluster-map.js";
 import { orderedNodes } from "./move-plan.js";
 
 /** Merge needs free space, so a store is not filled further than this. */
@@ -18,8 +18,8 @@ export interface NodeSpace {
  * that has answered.
  */
 export function objection(
-  map: SlotMap,
-  next: SlotMap,
+  map: ClusterMap,
+  next: ClusterMap,
   nodes: readonly MapNode[],
   spaces: ReadonlyMap<string, NodeSpace>,
 ): string | null {
@@ -27,22 +27,22 @@ export function objection(
 }
 
 /** The part of all keys that each node is to hold, from 0 to 1. */
-function sharesIn(map: SlotMap): ReadonlyMap<string, number> {
+function sharesIn(map: ClusterMap): ReadonlyMap<string, number> {
   const groups = map.order?.groups ?? map.groups.map(({ members }) => members);
   const shares = new Map<string, number>();
   for (const id of groups.flat()) shares.set(id, (shares.get(id) ?? 0) + 1 / groups.length);
   return shares;
 }
 
-function zonesOf(map: SlotMap, nodes: readonly MapNode[]): string[] {
+function zonesOf(map: ClusterMap, nodes: readonly MapNode[]): string[] {
   return orderedNodes(map).map((id) => nodes.find((node) => node.id === id)?.zone ?? id);
 }
 
-function copiesIn({ order, groups }: SlotMap): number {
+function copiesIn({ order, groups }: ClusterMap): number {
   return (order?.groups[0] ?? groups[0]?.members ?? []).length;
 }
 
-function fewZones(map: SlotMap, next: SlotMap, nodes: readonly MapNode[]): string | null {
+function fewZones(map: ClusterMap, next: ClusterMap, nodes: readonly MapNode[]): string | null {
   const [before, after] = [map, next].map((one) => new Set(zonesOf(one, nodes)).size);
   const copies = copiesIn(next);
   if (before === undefined || after === undefined || after >= copies || before < copies) return null;
@@ -50,7 +50,7 @@ function fewZones(map: SlotMap, next: SlotMap, nodes: readonly MapNode[]): strin
 }
 
 /** No objection if there are only as many nodes as copies: then each node holds everything anyway. */
-function fullCopy(map: SlotMap, next: SlotMap, nodes: readonly MapNode[]): string | null {
+function fullCopy(map: ClusterMap, next: ClusterMap, nodes: readonly MapNode[]): string | null {
   const ids = orderedNodes(next);
   if (ids.length <= copiesIn(next)) return null;
   const [before, after] = [sharesIn(map), sharesIn(next)];
@@ -63,7 +63,7 @@ function fullCopy(map: SlotMap, next: SlotMap, nodes: readonly MapNode[]): strin
 }
 
 /** Checks the present nodes. The space of a new node is known only when it has joined. */
-function fullStore(map: SlotMap, next: SlotMap, spaces: ReadonlyMap<string, NodeSpace>): string | null {
+function fullStore(map: ClusterMap, next: ClusterMap, spaces: ReadonlyMap<string, NodeSpace>): string | null {
   const [before, after] = [sharesIn(map), sharesIn(next)];
   let [bytes, share] = [0, 0];
   for (const [id, { liveBytes }] of spaces) {

@@ -11,8 +11,8 @@ import {
   type MoveOrder,
   overlaps,
   type SlotInterval,
-  type SlotMap,
-} from "./slot-map.js";
+  type ClusterMap,
+} from "./cluster-map.js";
 import { pinnedByHand, slotsWithEqualBytes } from "./equal-bytes.js";
 import { withKnownNodes } from "./known-nodes.js";
 import { membersKey, orderedNodes } from "./move-plan.js";
@@ -23,12 +23,12 @@ const USUAL_COPIES = 3;
 
 /** What the first order adds to the map. */
 export interface FirstOrder extends ConfiguredCluster {
-  /** Distinguishes this cluster's maps from those of an older cluster with the same name. See SlotMap. */
+  /** Distinguishes this cluster's maps from those of an older cluster with the same name. See ClusterMap. */
   readonly lineage: string;
 }
 
 /** Adds nodes, which get an equal share of the keys. */
-export function withAddedNodes(map: SlotMap, first: FirstOrder, added: readonly MapNode[]): SlotMap | string {
+export function withAddedNodes(map: ClusterMap, first: FirstOrder, added: readonly MapNode[]): ClusterMap | string {
   const present = orderedNodes(map);
   const others = added.filter(({ id }) => !present.includes(id));
   if (others.length === 0) return map;
@@ -39,7 +39,7 @@ export function withAddedNodes(map: SlotMap, first: FirstOrder, added: readonly 
 }
 
 /** Removes nodes, which give all their keys to others. */
-export function withoutNodes(map: SlotMap, first: FirstOrder, removed: readonly string[]): SlotMap | string {
+export function withoutNodes(map: ClusterMap, first: FirstOrder, removed: readonly string[]): ClusterMap | string {
   const present = orderedNodes(map);
   const staying = present.filter((id) => !removed.includes(id));
   if (staying.length === present.length) return map;
@@ -52,7 +52,7 @@ export function withoutNodes(map: SlotMap, first: FirstOrder, removed: readonly 
  * Gives everything that `node` holds to `by`. The map must contain an order already. For a map without an order, use
  * `withReplacement` (P33).
  */
-export function withExchangedNode(map: SlotMap, node: string, by: MapNode): SlotMap | string {
+export function withExchangedNode(map: ClusterMap, node: string, by: MapNode): ClusterMap | string {
   const { order, nodes = [] } = map;
   if (order === undefined) return "no slots were moved yet";
   const present = orderedNodes(map);
@@ -68,7 +68,7 @@ export function withExchangedNode(map: SlotMap, node: string, by: MapNode): Slot
 }
 
 /** Sets how many nodes hold each key. Pinned slots are released. */
-export function withCopies(map: SlotMap, first: FirstOrder, copies: number): SlotMap | string {
+export function withCopies(map: ClusterMap, first: FirstOrder, copies: number): ClusterMap | string {
   const begun = withOrder(map, first);
   if (typeof begun === "string") return begun;
   if (copiesIn(begun.order) === copies) return map;
@@ -77,11 +77,11 @@ export function withCopies(map: SlotMap, first: FirstOrder, copies: number): Slo
 
 /** Pins slots to these nodes. They stay there until `rebalanced`. */
 export function withPinnedSlots(
-  map: SlotMap,
+  map: ClusterMap,
   first: FirstOrder,
   { first: from, last: to }: SlotInterval,
   members: readonly string[],
-): SlotMap | string {
+): ClusterMap | string {
   const slots = { first: from, last: to };
   const begun = withOrder(map, first);
   if (typeof begun === "string") return begun;
@@ -116,7 +116,7 @@ function cut<T extends SlotInterval>(one: T, { first, last }: SlotInterval): T[]
 }
 
 /** Gives each group an equal share of the slots again, and releases pinned slots. */
-export function rebalanced(map: SlotMap, first: FirstOrder): SlotMap | string {
+export function rebalanced(map: ClusterMap, first: FirstOrder): ClusterMap | string {
   if (orderedNodes(map).length === 1) return map;
   const begun = withOrder(map, first);
   if (typeof begun === "string") return begun;
@@ -126,7 +126,7 @@ export function rebalanced(map: SlotMap, first: FirstOrder): SlotMap | string {
 }
 
 /** Gives each group an equal share of the bytes. `bytes`: size of the keys in each slot. */
-export function withEqualBytes(map: SlotMap, first: FirstOrder, bytes: ArrayLike<number>): SlotMap | string {
+export function withEqualBytes(map: ClusterMap, first: FirstOrder, bytes: ArrayLike<number>): ClusterMap | string {
   const next = rebalanced(map, first);
   if (typeof next === "string" || next.order === undefined) return next;
   const { order } = next;
@@ -136,17 +136,17 @@ export function withEqualBytes(map: SlotMap, first: FirstOrder, bytes: ArrayLike
   return { ...next, version: map.version + 1, order: { ...order, pinned } };
 }
 
-export function withPause(map: SlotMap, isPaused: boolean): SlotMap | string {
+export function withPause(map: ClusterMap, isPaused: boolean): ClusterMap | string {
   const { order } = map;
   if (order === undefined) return "no slots were ordered to move";
   return order.isPaused === isPaused ? map : { ...map, version: map.version + 1, order: { ...order, isPaused } };
 }
 
-type OrderedMap = SlotMap & Required<Pick<SlotMap, "order" | "nodes">> & { readonly order: MoveOrder };
+type OrderedMap = ClusterMap & Required<Pick<ClusterMap, "order" | "nodes">> & { readonly order: MoveOrder };
 
 /** The map with all fields that an order needs. If it has no order yet, the new one names the present groups. */
 function withOrder(
-  map: SlotMap,
+  map: ClusterMap,
   { nodes, placement, lineage }: FirstOrder,
 ): (OrderedMap & { nodes: readonly MapNode[] }) | string {
   const { replacement, order } = map;
@@ -162,7 +162,7 @@ function withOrder(
 }
 
 /** The members of the groups that hold slots, each once. */
-function presentGroups(map: SlotMap): string[][] {
+function presentGroups(map: ClusterMap): string[][] {
   const all = map.ranges.map((range) => groupOf(map, holderOf(range))?.members ?? []);
   return [...new Map(all.map((members) => [membersKey(members), [...members]])).values()];
 }
@@ -177,7 +177,7 @@ function copiesIn({ groups }: MoveOrder): number {
 }
 
 /** The next version, in which the keys are spread over these nodes. */
-function ordered(map: OrderedMap, ids: readonly string[], copies = copiesIn(map.order)): SlotMap | string {
+function ordered(map: OrderedMap, ids: readonly string[], copies = copiesIn(map.order)): ClusterMap | string {
   const { nodes = [], order } = map;
   const placed = ids.map((id) => ({ id, zone: nodes.find((node) => node.id === id)?.zone ?? id }));
   const groups = targetGroups(placed, copies, order.groups);

@@ -10,10 +10,10 @@ import {
   type MoveOrder,
   overlaps,
   type SlotInterval,
-  type SlotMap,
+  type ClusterMap,
   type SlotRange,
-} from "./slot-map.js";
-import { beginCopy, cancelCopy, withGroup } from "./slot-map-changes.js";
+} from "./cluster-map.js";
+import { beginCopy, cancelCopy, withGroup } from "./map-changes.js";
 
 /** Slots that are to be held by a group of these nodes. */
 export interface PlannedMove extends SlotInterval {
@@ -22,7 +22,7 @@ export interface PlannedMove extends SlotInterval {
 
 export type PlanStep =
   /** Write this version of the map. */
-  | { readonly kind: "change"; readonly map: SlotMap }
+  | { readonly kind: "change"; readonly map: ClusterMap }
   /** Copy these slots to a group, as soon as its replicas serve. */
   | { readonly kind: "copy"; readonly slots: SlotInterval; readonly to: number }
   /** All slots are in their places, or are already moving there. */
@@ -47,7 +47,7 @@ export function membersKey(members: readonly string[]): string {
 }
 
 /** All slots that are not where the order wants them, by rising slot. Empty if the map has no order. */
-export function plannedMoves(map: SlotMap): readonly PlannedMove[] {
+export function plannedMoves(map: ClusterMap): readonly PlannedMove[] {
   const { order } = map;
   if (order === undefined) return [];
   const byNodes = groupsByNodes(map);
@@ -77,7 +77,7 @@ export function plannedMoves(map: SlotMap): readonly PlannedMove[] {
 type GroupsByNodes = ReadonlyMap<string, readonly MapGroup[]>;
 
 /** The groups of the same nodes, by rising number. */
-function groupsByNodes({ groups }: SlotMap): GroupsByNodes {
+function groupsByNodes({ groups }: ClusterMap): GroupsByNodes {
   const byNodes = new Map<string, MapGroup[]>();
   for (const group of groups) {
     const key = membersKey(group.members);
@@ -187,7 +187,7 @@ const GROUPS_OF_SAME_NODES = 2;
  * Returns a test for groups that must give all their slots away. That includes the first group of a cluster that began
  * with one group: its keys have no namespace, so its digests cover the keys of all groups of a node.
  */
-function leavingTest(map: SlotMap, byNodes: GroupsByNodes): (group: MapGroup) => boolean {
+function leavingTest(map: ClusterMap, byNodes: GroupsByNodes): (group: MapGroup) => boolean {
   return ({ number, members }) => {
     if (number === BOOTSTRAP_GROUP && map.placement === 0) return true;
     const newer = (byNodes.get(membersKey(members)) ?? []).filter((one) => one.number > number);
@@ -196,7 +196,7 @@ function leavingTest(map: SlotMap, byNodes: GroupsByNodes): (group: MapGroup) =>
 }
 
 /** The groups that can take over the cluster map, best first. Empty if the map's present group is to stay. */
-export function nextHomes(map: SlotMap): readonly MapGroup[] {
+export function nextHomes(map: ClusterMap): readonly MapGroup[] {
   const { order, groups } = map;
   if (order === undefined) return [];
   const wanted = new Set([...order.groups, ...order.pinned.map(({ members }) => members)].map(membersKey));
@@ -206,7 +206,7 @@ export function nextHomes(map: SlotMap): readonly MapGroup[] {
 }
 
 /** The nodes that are to hold keys, sorted. */
-export function orderedNodes({ order, groups }: SlotMap): readonly string[] {
+export function orderedNodes({ order, groups }: ClusterMap): readonly string[] {
   const wanted = order === undefined ? groups : [...order.groups.map((members) => ({ members })), ...order.pinned];
   return [...new Set(wanted.flatMap(({ members }) => members))].toSorted();
 }
@@ -240,7 +240,7 @@ function without(ranges: readonly SlotRange[], taken: readonly SlotInterval[]): 
 }
 
 /** The next step. It first cancels copies that the order no longer wants. All other moves that have begun continue. */
-export function nextStep(map: SlotMap): PlanStep {
+export function nextStep(map: ClusterMap): PlanStep {
   const { order } = map;
   if (order === undefined) return { kind: "none" };
   const moves = plannedMoves(map);
@@ -253,18 +253,18 @@ export function nextStep(map: SlotMap): PlanStep {
   return withoutIdleGroups(map, moves) ?? withNewGroups(map, moves) ?? nextCopy(map, moves) ?? { kind: "none" };
 }
 
-function changeTo(map: SlotMap | string): PlanStep {
+function changeTo(map: ClusterMap | string): PlanStep {
   return typeof map === "string" ? { kind: "none" } : { kind: "change", map };
 }
 
 /** The newest group of these nodes that has never held any of the slots. */
-function groupFor({ groups }: SlotMap, { members, ...slots }: PlannedMove): MapGroup | undefined {
+function groupFor({ groups }: ClusterMap, { members, ...slots }: PlannedMove): MapGroup | undefined {
   const isFree = ({ isAdded, past }: MapGroup): boolean => isAdded && !past.some((one) => overlaps(one, slots));
   return groups.findLast((group) => membersKey(group.members) === membersKey(members) && isFree(group));
 }
 
 /** Removes groups that hold no slots and will get none, because the order was changed. */
-function withoutIdleGroups(map: SlotMap, moves: readonly PlannedMove[]): PlanStep | null {
+function withoutIdleGroups(map: ClusterMap, moves: readonly PlannedMove[]): PlanStep | null {
   const awaited = new Set(moves.map((move) => groupFor(map, move)?.number));
   const holding = new Set(map.ranges.flatMap(({ group, to }) => [group, to]));
   const isUsed = ({ number }: MapGroup): boolean =>
@@ -277,7 +277,7 @@ function withoutIdleGroups(map: SlotMap, moves: readonly PlannedMove[]): PlanSte
  * Adds groups for the next moves. Null if these moves have their groups already, or if no group can be added until
  * other groups have ended.
  */
-function withNewGroups(map: SlotMap, moves: readonly PlannedMove[]): PlanStep | null {
+function withNewGroups(map: ClusterMap, moves: readonly PlannedMove[]): PlanStep | null {
   let next = map;
   const wanted = new Set<string>();
   for (const move of moves) {
@@ -291,7 +291,7 @@ function withNewGroups(map: SlotMap, moves: readonly PlannedMove[]): PlanStep | 
 }
 
 /** The next slots to copy. Null if none can begin to move. */
-function nextCopy(map: SlotMap, moves: readonly PlannedMove[]): PlanStep | null {
+function nextCopy(map: ClusterMap, moves: readonly PlannedMove[]): PlanStep | null {
   for (const move of moves) {
     const to = groupFor(map, move);
     const [range] = within(map.ranges, move);

@@ -6,6 +6,7 @@
 import { hashBytes } from "../base/hash.js";
 import { NAMESPACES } from "../storage/namespace.js";
 import { SLOTS } from "../base/hash-slot.js";
+import type { PlacedGroup } from "./cluster-map.js";
 
 const GROUP_SIZE = 3;
 const LARGEST_SINGLE_GROUP = 7;
@@ -18,17 +19,7 @@ export interface PlacedNode {
   readonly zone: string;
 }
 
-/** Nodes that hold the same keys. */
-export interface Group {
-  readonly number: number;
-  /** Namespace of the group's keys in its members' stores. Groups that share a member have different ones. */
-  readonly space: number;
-  /** Node ids in the order of their replica numbers. */
-  readonly members: readonly string[];
-  /** The first and the last slot, both inclusive. */
-  readonly first: number;
-  readonly last: number;
-}
+export type Group = PlacedGroup;
 
 export interface Placement {
   readonly groups: readonly Group[];
@@ -140,10 +131,6 @@ function freeNamespace(groups: readonly Group[], members: readonly string[]): nu
 function withDigest(groups: readonly Group[]): Placement {
   const text = JSON.stringify(groups.map(({ space, members, first, last }) => [space, members, first, last]));
   return { groups, digest: hashBytes(new TextEncoder().encode(text)) >>> 0 || 1 };
-}
-
-export function groupsWith(placement: Placement, id: string): readonly Group[] {
-  return placement.groups.filter(({ members }) => members.includes(id));
 }
 
 /** The group of each slot, indexed by slot. */

@@ -1,6 +1,7 @@
 /** Which groups hold which slots, in the forms that readers of all keys compare. */
 import { hashBytes } from "../base/hash.js";
-import { type ClusterMap, placedGroups } from "./cluster-map.js";
+import type { ClusterMap } from "./cluster-map.js";
+import { placedGroups } from "./stored-map.js";
 import type { Group, Placement } from "./placement.js";
 
 /** A number that changes when slots get another group. */

@@ -2,8 +2,7 @@
  * The replacement of a machine by another one, as two changes of the cluster map (P33). With the first one, the old
  * node sends its clients to other nodes. With the second one, the new node has its place in the group. Pure functions.
  */
-import { BOOTSTRAP_GROUP, type MapGroup, type MapNode } from "./slot-map.js";
-import type { ClusterMap } from "./cluster-map.js";
+import { BOOTSTRAP_GROUP, type ClusterMap, type MapGroup, type MapNode } from "./cluster-map.js";
 import { withKnownNodes } from "./known-nodes.js";
 import type { Placement } from "./placement.js";
 
@@ -59,15 +58,6 @@ function isSameAddress({ peer, client }: MapNode, other: MapNode): boolean {
   const text = (of: Pick<MapNode, "peer" | "client">): string =>
     [of.peer, of.client].map(({ host, port }) => `${host}:${String(port)}`).join(" ");
   return text({ peer, client }) === text(other);
-}
-
-/**
- * The map, with each node's addresses taken from this node's configuration if that names the node. So operators can
- * change the address of a machine: they edit the configuration of all nodes, and restart the nodes one after the other.
- */
-export function withAddresses(map: ClusterMap, nodes: readonly MapNode[]): ClusterMap {
-  if (map.nodes === undefined) return map;
-  return { ...map, nodes: map.nodes.map((node) => nodes.find(({ id }) => id === node.id) ?? node) };
 }
 
 /**

@@ -13,8 +13,8 @@ import type { RelayMessage } from "../codec/control.js";
 import { NodeLinks, type NodeLinksOptions, type NodeLinksSink } from "../net/node-links.js";
 import type { PeerPort } from "../net/peer-port.js";
 import type { Clock, TimerHandle } from "../base/clock.js";
-import type { ClusterMapCache } from "../map/cluster-map-cache.js";
-import type { ClusterLayout, LayoutNode } from "../map/layout.js";
+import type { KnownMap } from "../map/known-map.js";
+import type { MapNode } from "../map/cluster-map.js";
 import type { DialledAddress } from "../net/sockets.js";
 import { LeavingNodes } from "./leaving-nodes.js";
 import { MapSender } from "./map-sender.js";
@@ -25,11 +25,10 @@ import type { StoreLimits } from "./store-limits.js";
 export interface ContactsParts extends NodeLinksOptions {
   readonly port: PeerPort;
   /** This node with the addresses of its configuration. */
-  readonly self: LayoutNode;
+  readonly self: MapNode;
   /** Addresses of nodes to ask first. */
   readonly join: readonly DialledAddress[];
-  readonly layout: ClusterLayout;
-  readonly map: ClusterMapCache;
+  readonly map: KnownMap;
   readonly relay: Relay;
   readonly clock: Clock;
   readonly limits: StoreLimits;
@@ -62,7 +61,7 @@ export class Contacts implements NodeLinksSink, RelayLink {
   readonly #parts: ContactsParts;
   readonly #links: NodeLinks;
   /** Connected nodes that have introduced themselves. */
-  readonly #introduced = new Map<string, LayoutNode>();
+  readonly #introduced = new Map<string, MapNode>();
   /** The disks of connected nodes. Older releases name none. */
   readonly #storageIds = new Map<string, string>();
   readonly #stopListening: () => void;
@@ -80,7 +79,7 @@ export class Contacts implements NodeLinksSink, RelayLink {
   constructor(parts: ContactsParts) {
     this.#parts = parts;
     this.#links = new NodeLinks(parts, parts.port, this);
-    const { map, clock, layout } = parts;
+    const { map, clock } = parts;
     const send = (id: string, payload: Pieces): boolean =>
       this.#links.send(id, payload, MOST_WAITING_BYTES) || !this.nodeIds.includes(id);
     this.#maps = new MapSender({ map, clock, send });
@@ -90,14 +89,14 @@ export class Contacts implements NodeLinksSink, RelayLink {
       // in a cluster in which not all nodes are connected with each other.
       const isWriter = this.#wasHolder || this.#isHolder();
       this.#wasHolder = this.#isHolder();
-      const isReceiver = (id: string): boolean => isWriter || (!layout.areAllConnected && !layout.hasReplica(id));
+      const isReceiver = (id: string): boolean => isWriter || (!map.areAllConnected && !map.hasReplica(id));
       this.#maps.sendTo(this.nodeIds.filter(isReceiver), this.#movingNodes());
       clock.defer(() => this.#judgeDoubted());
     });
     this.#wasHolder = this.#isHolder();
-    const findHolders = (): readonly string[] => layout.groups.flatMap(({ replicas }) => replicas);
-    this.#leaving = new LeavingNodes({ layout, findHolders, nowMs: () => clock.tick() });
-    layout.onChange(this.#dial);
+    const findHolders = (): readonly string[] => map.groups.flatMap(({ replicas }) => replicas);
+    this.#leaving = new LeavingNodes({ layout: map, findHolders, nowMs: () => clock.tick() });
+    map.onChange(this.#dial);
     parts.relay.add(this);
   }
 
@@ -130,12 +129,12 @@ export class Contacts implements NodeLinksSink, RelayLink {
 
   /** A node that is a whole cluster has no peers. With `join`, it cannot rule out that the cluster has grown since. */
   #isConfirmed(): boolean {
-    const { replicas, layout, join } = this.#parts;
-    return layout.nodes.length === 1 ? join.length === 0 : replicas.isConfirmed;
+    const { replicas, map, join } = this.#parts;
+    return map.nodes.length === 1 ? join.length === 0 : replicas.isConfirmed;
   }
 
   #standingOf(sender: string, storageId: string | undefined): MapStanding["sender"] {
-    if (!this.#parts.layout.hasReplica(sender)) return "unknown";
+    if (!this.#parts.map.hasReplica(sender)) return "unknown";
     const remembered = this.#parts.replicas.storageIdsOf(sender);
     if (storageId === undefined || remembered.length === 0) return "named";
     return remembered.includes(storageId) ? "known" : "unknown";
@@ -143,13 +142,13 @@ export class Contacts implements NodeLinksSink, RelayLink {
 
   /** Follows the map if it can be trusted. Returns true if it is newer and was not followed. */
   #takeMap({ sender, storageId, bytes }: Offer): boolean {
-    const { map, layout, self, replicas } = this.#parts;
+    const { map, self, replicas } = this.#parts;
     const offered = map.readNewer(bytes);
     if (offered === null) this.#parts.onPeer(`${sender} sent an unreadable cluster map`);
     if (offered === null || offered === undefined) return false;
     const verdict = judgeMap(offered, {
       lineage: map.slots?.lineage,
-      isSpare: !layout.isMember(self.id),
+      isSpare: !map.isMember(self.id),
       sender: this.#standingOf(sender, storageId),
       isCutOff: this.#isCutOff && replicas.isCutOff,
       isBlank: this.#isBlank && replicas.isBlank,
@@ -167,8 +166,8 @@ export class Contacts implements NodeLinksSink, RelayLink {
   }
 
   #needsMap(): boolean {
-    const { layout, self } = this.#parts;
-    return this.#isCutOff || !layout.isMember(self.id);
+    const { map, self } = this.#parts;
+    return this.#isCutOff || !map.isMember(self.id);
   }
 
   /**
@@ -177,25 +176,25 @@ export class Contacts implements NodeLinksSink, RelayLink {
    * existing connections to such a node stay open while replies may still be on their way to it.
    */
   readonly #dial = (): void => {
-    const { layout, self, join } = this.#parts;
-    const { nodes, nodeIds, areAllConnected } = layout;
+    const { map, self, join } = this.#parts;
+    const { nodes, nodeIds, areAllConnected } = map;
     const earlier = areAllConnected ? nodes.slice(0, nodeIds.indexOf(self.id)) : [];
     const asksAll = this.#needsMap() || (!areAllConnected && (this.#isStarting || !this.#isConfirmed()));
     const wanted = asksAll ? nodes.filter(({ id }) => id !== self.id) : earlier;
     const leaving = this.#leaving.ids;
-    const others = wanted.filter(({ id }) => layout.hasReplica(id) || leaving.includes(id)).map(({ peer }) => peer);
+    const others = wanted.filter(({ id }) => map.hasReplica(id) || leaving.includes(id)).map(({ peer }) => peer);
     this.#links.dial(this.#needsMap() ? [...join, ...others] : others);
   };
 
   /** True if this node has a replica of the group that keeps the map. */
   #isHolder(): boolean {
-    const { layout, self } = this.#parts;
-    return layout.group(layout.home)?.replicas.includes(self.id) === true;
+    const { map, self } = this.#parts;
+    return map.group(map.home)?.replicas.includes(self.id) === true;
   }
 
   /** Connected nodes that are in no group and have no data of one. */
-  get spares(): readonly LayoutNode[] {
-    return [...this.#introduced.values()].filter(({ id }) => !this.#parts.layout.isMember(id));
+  get spares(): readonly MapNode[] {
+    return [...this.#introduced.values()].filter(({ id }) => !this.#parts.map.isMember(id));
   }
 
   get nodeIds(): readonly string[] {
@@ -210,10 +209,10 @@ export class Contacts implements NodeLinksSink, RelayLink {
   }
 
   sendRelay(peer: number, message: RelayMessage): boolean {
-    const { layout } = this.#parts;
+    const { map } = this.#parts;
     const id = this.nodeIds[peer] ?? "";
     // Such members are contacts only while one asks for maps. That connection is then cut, with the messages on it.
-    if (!layout.areAllConnected && !this.#needsMap() && layout.hasReplica(id)) return false;
+    if (!map.areAllConnected && !this.#needsMap() && map.hasReplica(id)) return false;
     return this.#links.send(id, encodeContact(message), MOST_WAITING_BYTES);
   }
 
@@ -223,10 +222,10 @@ export class Contacts implements NodeLinksSink, RelayLink {
 
   /** The members of the groups between which slots are moving, and the members of the group that keeps the map. */
   #movingNodes(): ReadonlySet<string> {
-    const { layout, map } = this.#parts;
+    const { map } = this.#parts;
     const moving = map.slots?.ranges.filter(({ stage }) => stage !== "held") ?? [];
-    const groups = [layout.home, ...moving.flatMap(({ group, to }) => [group, to])];
-    return new Set(groups.flatMap((number) => layout.group(number)?.replicas ?? []));
+    const groups = [map.home, ...moving.flatMap(({ group, to }) => [group, to])];
+    return new Set(groups.flatMap((number) => map.group(number)?.replicas ?? []));
   }
 
   onConnected(nodeId: string): void {

@@ -3,7 +3,7 @@
  * other nodes stay connected to these nodes, and still name them to clients. That matters because a cluster client
  * drops the connection to a node that CLUSTER SLOTS does not name, and fails the requests that are in progress there.
  */
-import type { ClusterLayout } from "../map/layout.js";
+import type { KnownMap } from "../map/known-map.js";
 
 /**
  * How long a node counts as leaving. This exceeds the time of a request, and the interval at which clients refresh
@@ -12,7 +12,7 @@ import type { ClusterLayout } from "../map/layout.js";
 const LEAVING_MS = 60_000;
 
 export interface LeavingNodesParts {
-  readonly layout: ClusterLayout;
+  readonly layout: KnownMap;
   /** Returns the nodes that have keys, or a replica, at present. */
   readonly findHolders: () => readonly string[];
   readonly nowMs: () => number;

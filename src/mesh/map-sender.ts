@@ -6,10 +6,10 @@
 import { encodeContact } from "../codec/contact.js";
 import type { Pieces } from "../base/cursor.js";
 import type { Clock, TimerHandle } from "../base/clock.js";
-import type { ClusterMapCache } from "../map/cluster-map-cache.js";
+import type { KnownMap } from "../map/known-map.js";
 
 export interface MapSenderParts {
-  readonly map: ClusterMapCache;
+  readonly map: KnownMap;
   readonly clock: Clock;
   /** Returns false if the node is connected and cannot take the bytes now. */
   send(nodeId: string, payload: Pieces): boolean;

@@ -3,7 +3,7 @@
  * copy, and then needs the map. But the sender may also be left over from an older cluster of the same name, and
  * following its map would delete this node's data. Pure functions.
  */
-import type { SlotMap } from "../map/slot-map.js";
+import type { ClusterMap } from "../map/cluster-map.js";
 
 export interface MapStanding {
   /** Of the newest map that this node has followed. */
@@ -26,7 +26,7 @@ export interface MapStanding {
 /** "suspend": the node keeps its data, but neither votes nor serves until the doubt is resolved. */
 export type MapVerdict = "follow" | "suspend" | "ignore";
 
-export function judgeMap({ lineage }: Pick<SlotMap, "lineage">, standing: MapStanding): MapVerdict {
+export function judgeMap({ lineage }: Pick<ClusterMap, "lineage">, standing: MapStanding): MapVerdict {
   if (standing.isSpare) return "follow";
   if (standing.lineage !== undefined) return lineage === standing.lineage ? "follow" : "ignore";
   if (standing.sender === "known" || standing.isBlank) return "follow";

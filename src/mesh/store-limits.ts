@@ -2,17 +2,17 @@
  * The extent size of each node's store, as the nodes have introduced themselves. It limits the size of a value, and it
  * depends on the size with which the store was created. A value must fit at all nodes that may come to hold it.
  */
-import type { ClusterLayout } from "../map/layout.js";
+import type { KnownMap } from "../map/known-map.js";
 
 export class StoreLimits {
   readonly ownExtentBytes: number;
-  readonly #layout: ClusterLayout;
+  readonly #layout: KnownMap;
   readonly #others = new Map<string, number>();
   #leastExtentBytes: number;
   /** Called when `leastExtentBytes` has changed. */
   onChange: () => void = () => undefined;
 
-  constructor(layout: ClusterLayout, ownExtentBytes: number) {
+  constructor(layout: KnownMap, ownExtentBytes: number) {
     this.#layout = layout;
     this.ownExtentBytes = ownExtentBytes;
     this.#leastExtentBytes = ownExtentBytes;

@@ -1,6 +1,6 @@
 /**
  * Reads and changes the cluster map. The members of the map's home, the group that keeps it, read and write it there.
- * All other nodes receive it from their peers, through the cluster-map cache. A change is written only over the version
+ * All other nodes receive it from their peers. A change is written only over the version
  * that it was derived from. So of two concurrent changes, one is computed again.
  *
  * Each version names the group in which the next version is written. When that home changes, a node first copies the
@@ -15,7 +15,6 @@ import {
   completeReplacement,
   decodeMap,
   encodeMap,
-  firstMap,
   holdsMap,
   isPlacedAs,
   type MapNode,
@@ -29,8 +28,8 @@ import {
 import { IGNORE_REPLIES } from "../values/keys.js";
 import type { Log } from "./log.js";
 import { type AskProgress, MoveService } from "./move-service.js";
-import { homeOf } from "../map/slot-map.js";
-import type { ClusterMapCache } from "../map/cluster-map-cache.js";
+import { homeOf } from "../map/cluster-map.js";
+import type { KnownMap } from "../map/known-map.js";
 import type { KeyService } from "../replica/service.js";
 import { type Condition, NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../values/operation.js";
 
@@ -54,7 +53,7 @@ const WRONG_MAP =
 
 export interface ClusterMapServiceParts {
   readonly service: KeyService;
-  readonly mapCache: ClusterMapCache;
+  readonly known: KnownMap;
   readonly placement: Placement;
   readonly nodeId: string;
   /** Nodes of the configuration. */
@@ -104,14 +103,12 @@ export class ClusterMapService {
   #replacing: TimerHandle | null = null;
   readonly #moves: MoveService | null;
   #isClosed = false;
-  #known: ClusterMap;
   /** The map as this node last read it from the store, or wrote it there. */
   #stored: StoredMap | null = null;
   #home: number;
 
   constructor(parts: ClusterMapServiceParts) {
     this.#parts = parts;
-    this.#known = firstMap(parts.placement);
     this.#home = homeOf(this.map);
     const { askProgress, service } = parts;
     const isReachable = service.isReachable.bind(service);
@@ -119,7 +116,7 @@ export class ClusterMapService {
   }
 
   start(): void {
-    this.#parts.mapCache.listen(() => {
+    this.#parts.known.listen(() => {
       this.#planReplacement();
       this.#followHome();
     });
@@ -141,9 +138,7 @@ export class ClusterMapService {
 
   /** The newest known map; at first the initial map of the configuration. */
   get map(): ClusterMap {
-    const { mapCache } = this.#parts;
-    if (mapCache.version > this.#known.version) this.#known = decodeMap(mapCache.bytes) ?? this.#known;
-    return this.#known;
+    return this.#parts.known.current;
   }
 
   /**
@@ -154,7 +149,7 @@ export class ClusterMapService {
   }
 
   isDrained(nodeId: string): boolean {
-    return this.#parts.mapCache.isDrained(nodeId);
+    return this.#parts.known.isDrained(nodeId);
   }
 
   /** Marks a node as drained, or removes the mark. */
@@ -199,7 +194,7 @@ export class ClusterMapService {
 
   /** Calls `run` whenever a newer map is known. Returns a function that removes the listener. */
   listen(run: () => void): () => void {
-    return this.#parts.mapCache.listen(run);
+    return this.#parts.known.listen(run);
   }
 
   /**
@@ -326,7 +321,7 @@ export class ClusterMapService {
       this.#parts.log.error({ alarm: true }, WRONG_MAP);
       return `FAILED ${WRONG_MAP}`;
     }
-    this.#parts.mapCache.offer(outcome.value);
+    this.#parts.known.offer(outcome.value);
     return { group, map, keyVersion: outcome.version };
   }
 
@@ -341,7 +336,7 @@ export class ClusterMapService {
     });
     if (outcome.status === "ok") {
       this.#stored = homeOf(map) === group ? { group, map, keyVersion: outcome.version } : null;
-      this.#parts.mapCache.offer(value);
+      this.#parts.known.offer(value);
       const { version, drained, replacement, ranges } = map;
       const moving = ranges.find(({ stage }) => stage !== "held");
       this.#parts.log.info({ version, drained, replacement, moving, home: group }, "the cluster map was changed");

@@ -1,8 +1,7 @@
 /** A node: one replica for each of its groups, a router, and the services that change the cluster map. */
 export { SystemClock } from "./system-clock.js";
-export { ClusterLayout, type Layout, type LayoutGroup, type LayoutNode, type SlotRange } from "../map/layout.js";
+export { KnownMap, type GroupInUse } from "../map/known-map.js";
 export { Relay } from "../mesh/relay.js";
-export { ClusterMapCache } from "../map/cluster-map-cache.js";
 export { LeavingNodes } from "../mesh/leaving-nodes.js";
 export { NodeError, type NodeErrorCode } from "../replica/common/node-error.js";
 export { type GroupsOptions, type Machine, type OpenedGroups, openGroups } from "./open-groups.js";

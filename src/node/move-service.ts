@@ -15,9 +15,9 @@ import {
   type ProgressQuery,
   type Reports,
 } from "../replica/moves/agreement.js";
-import { groupOf, type MapGroup, type SlotInterval, type SlotMap, type SlotRange } from "../map/slot-map.js";
-import { beginCopy, cancelCopy, close, complete, moveHome, reopen, take } from "../map/slot-map-changes.js";
-import { mapHolders } from "../map/cluster-map.js";
+import { groupOf, type MapGroup, type SlotInterval, type ClusterMap, type SlotRange } from "../map/cluster-map.js";
+import { beginCopy, cancelCopy, close, complete, moveHome, reopen, take } from "../map/map-changes.js";
+import { mapHolders } from "../map/stored-map.js";
 import type { Log } from "./log.js";
 import { MovePace } from "./move-pace.js";
 import { nextHomes, nextStep, type PlanStep, sizeOf } from "../map/move-plan.js";
@@ -71,8 +71,8 @@ export type AskProgress = (
 
 /** The cluster map of a ClusterMapService. */
 export interface WritableMap {
-  readonly map: SlotMap;
-  change(edit: (map: SlotMap) => SlotMap | string, done: (result: SlotMap | Error) => void): void;
+  readonly map: ClusterMap;
+  change(edit: (map: ClusterMap) => ClusterMap | string, done: (result: ClusterMap | Error) => void): void;
   listen(run: () => void): () => void;
 }
 
@@ -210,7 +210,7 @@ export class MoveService {
    * The group that can take the cluster map over now (M13). All groups are asked, because every replica must support a
    * move of the map. A replica whose group has too low a protocol level reports that it is not ready.
    */
-  *#readyHome(map: SlotMap, homes: readonly MapGroup[]): Task<MapGroup | undefined> {
+  *#readyHome(map: ClusterMap, homes: readonly MapGroup[]): Task<MapGroup | undefined> {
     const numbers = map.groups.map(({ number }) => number);
     const reports = yield* this.#ask(map, numbers, { first: 0, last: 0 });
     const obstacle = ({ number }: MapGroup, isNew: boolean): string | null =>
@@ -219,17 +219,17 @@ export class MoveService {
     return this.#waitsFor === "" ? homes.find((group) => obstacle(group, true) === null) : undefined;
   }
 
-  #isFirst(map: SlotMap): boolean {
+  #isFirst(map: ClusterMap): boolean {
     const { nodeId, isReachable } = this.#parts;
     return mapHolders(map).find((id) => id === nodeId || isReachable(id)) === nodeId;
   }
 
   /** Writes the next version of the map. Nothing is written if another node changed the map meanwhile. */
-  *#write(seen: SlotMap, next: SlotMap | string): Task<number> {
+  *#write(seen: ClusterMap, next: ClusterMap | string): Task<number> {
     if (typeof next === "string") throw new Error(next);
     const beganMs = this.#nowMs();
-    const edit = (newest: SlotMap): SlotMap => (newest.version === seen.version ? next : newest);
-    const result = yield* waitFor<SlotMap | Error>((done) => this.#parts.map.change(edit, done));
+    const edit = (newest: ClusterMap): ClusterMap => (newest.version === seen.version ? next : newest);
+    const result = yield* waitFor<ClusterMap | Error>((done) => this.#parts.map.change(edit, done));
     if (result instanceof Error) throw result;
     const nowMs = this.#nowMs();
     this.#pace.onStep(nowMs - beganMs, nowMs);
@@ -237,7 +237,7 @@ export class MoveService {
   }
 
   /** For each group, the reports of all its members in their order. */
-  *#ask(map: SlotMap, groups: readonly number[], { first, last }: SlotInterval, attempt?: Attempt): Task<Reports[]> {
+  *#ask(map: ClusterMap, groups: readonly number[], { first, last }: SlotInterval, attempt?: Attempt): Task<Reports[]> {
     const { nodeId, isReachable, askProgress } = this.#parts;
     const membersOf = (group: number): readonly string[] => groupOf(map, group)?.members ?? [];
     const { mayFreeze = false, token = 0, isCopying = true } = attempt ?? {};
@@ -254,7 +254,7 @@ export class MoveService {
   }
 
   /** The map in which the next slots are copied. Null if the replicas are not ready. */
-  *#withCopy(map: SlotMap, { slots, to }: Extract<PlanStep, { kind: "copy" }>): Task<SlotMap | string | null> {
+  *#withCopy(map: ClusterMap, { slots, to }: Extract<PlanStep, { kind: "copy" }>): Task<ClusterMap | string | null> {
     const most = { first: slots.first, last: Math.min(slots.last, slots.first + this.#mostSlots - 1) };
     const from = map.ranges.find(({ first, last }) => first <= slots.first && last >= slots.first)?.group ?? -1;
     const [old = [], fresh = []] = yield* this.#ask(map, [from, to], most);
@@ -269,7 +269,7 @@ export class MoveService {
    * The map in which the range has moved. If possible, the same version begins the next copy, because each version
    * costs all nodes some time.
    */
-  *#withMoved(map: SlotMap, range: SlotRange): Task<SlotMap | string> {
+  *#withMoved(map: ClusterMap, range: SlotRange): Task<ClusterMap | string> {
     const next = complete(map, range);
     if (typeof next === "string") return next;
     const step = nextStep(next);
@@ -281,7 +281,7 @@ export class MoveService {
    * Why slots cannot move now, or null. All members of a new group must have been in contact once (M2). Later, a
    * majority of each group is enough, so that slots can leave a machine that is gone.
    */
-  #obstacle(map: SlotMap, group: number, reports: Reports, isNew: boolean): string | null {
+  #obstacle(map: ClusterMap, group: number, reports: Reports, isNew: boolean): string | null {
     const members = groupOf(map, group)?.members ?? [];
     const hasSlots = map.ranges.some((range) => range.group === group);
     const missing = members.filter((_, replica) => reports[replica] === null);
@@ -292,7 +292,7 @@ export class MoveService {
     return null;
   }
 
-  *#advance(map: SlotMap, range: SlotRange): Task<number> {
+  *#advance(map: ClusterMap, range: SlotRange): Task<number> {
     const attempt = this.#attemptFor(range);
     const askedMs = this.#nowMs();
     const elapsedMs = askedMs - attempt.sinceMs;
@@ -325,7 +325,7 @@ export class MoveService {
   }
 
   *#wait(
-    map: SlotMap,
+    map: ClusterMap,
     range: SlotRange,
     attempt: Attempt,
     { mayFreeze }: Extract<MoveStep, { kind: "wait" }>,
@@ -344,7 +344,7 @@ export class MoveService {
   }
 
   /** The map in which only the first half of the range is copied. The next ranges are limited to the same size. */
-  #halved(map: SlotMap, { first, last }: SlotInterval): SlotMap | string {
+  #halved(map: ClusterMap, { first, last }: SlotInterval): ClusterMap | string {
     const middle = (first + last) >> 1;
     this.#mostSlots = middle - first + 1;
     return cancelCopy(map, { first: middle + 1, last });

@@ -18,7 +18,7 @@ import { Once } from "../base/once.js";
 import { mergeFindings, noFindings, type PassFindings } from "../replica/repair/findings.js";
 import { statisticsOfSpare } from "../replica/stats/spare-statistics.js";
 import { mergeStatistics } from "../replica/stats/statistics.js";
-import type { ClusterLayout } from "../map/layout.js";
+import type { KnownMap } from "../map/known-map.js";
 import { LocalRead } from "../router/local-read.js";
 import { LocalWrites } from "../router/local-writes.js";
 import type { Reachability } from "../mesh/reachability.js";
@@ -54,7 +54,7 @@ export interface GroupedParts extends ValueOptions {
   readonly nodeId: string;
   /** The whole store, which contains the namespaces of all groups. */
   readonly store: Store;
-  readonly layout: ClusterLayout;
+  readonly layout: KnownMap;
   readonly reachability: Reachability;
   readonly clock: Clock;
   readonly time: ClusterTime;
@@ -417,7 +417,7 @@ export class Node implements KeyService {
     const { store, layout } = this.#parts;
     const serving = this.#all().find((replica) => replica.isServing);
     if (serving === undefined) return 0n;
-    const nameOf = layout.groups.some(({ isAdded }) => isAdded === true) ? this.#nameHere : keyInNamespace;
+    const nameOf = layout.hasAddedGroups ? this.#nameHere : keyInNamespace;
     const keysInMemory = keysOfAll(this.#replicas.all.map(([group, replica]) => this.#keysInMemory(group, replica)));
     const source = { store, wallMs: serving.facts.wallMs, keysInMemory, nameOf, prefix, namespaces: ALL_PREFIXES };
     return scanLiveKeys(source, cursor, limit, visit);

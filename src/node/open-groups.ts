@@ -10,9 +10,8 @@ import { assert } from "../base/assert.js";
 import type { Clock } from "../base/clock.js";
 import { SLOTS } from "../base/hash-slot.js";
 import { Random } from "../base/random.js";
-import { type ClusterMap, decodeMap, layoutOf, layoutOfMap, type Placement, withAddresses } from "../map/index.js";
-import { BOOTSTRAP_GROUP, fixedSlotMap } from "../map/slot-map.js";
-import { slotMapText } from "../map/slot-map-text.js";
+import type { Placement } from "../map/index.js";
+import { BOOTSTRAP_GROUP, fixedMap, type MapNode } from "../map/cluster-map.js";
 import type { TcpLimits } from "../net/options.js";
 import type { DialledAddress, Sockets } from "../net/sockets.js";
 import { PeerPort } from "../net/peer-port.js";
@@ -25,12 +24,11 @@ import { NodeError } from "../replica/common/node-error.js";
 import { type ReplicaOptions, SinkRelay } from "../replica/open-replica.js";
 import { isAlone } from "../replica/peers/identity.js";
 import { readIdentity } from "../replica/peers/read-identity.js";
-import { ClusterMapCache } from "../map/cluster-map-cache.js";
+import { KnownMap } from "../map/known-map.js";
 import { Contacts } from "../mesh/contacts.js";
 import { ClusterMapService } from "./cluster-map-service.js";
 import type { Log } from "./log.js";
 import { Node, type ValueOptions } from "./node.js";
-import { ClusterLayout, type LayoutNode } from "../map/layout.js";
 import { MoveChannel } from "../replica/moves/move-channel.js";
 import { NodeNotes, NOTES_NAMESPACE } from "./node-notes.js";
 import { Reachability } from "../mesh/reachability.js";
@@ -52,7 +50,7 @@ export interface GroupsOptions
   extends ValueOptions,
     Pick<ReplicaOptions, "clusterId" | "nodeId" | "requestMs" | "cutOffMs" | "events" | "repair" | "collection"> {
   /** The nodes of the configuration, this one included. */
-  readonly nodes: readonly LayoutNode[];
+  readonly nodes: readonly MapNode[];
   readonly placement: Placement;
   /** For a node without a group: the nodes that it asks for the cluster map. */
   readonly join: readonly DialledAddress[];
@@ -63,11 +61,11 @@ export interface GroupsOptions
 export interface OpenedGroups {
   readonly node: Node;
   readonly map: ClusterMapService;
-  readonly layout: ClusterLayout;
+  readonly layout: KnownMap;
   readonly relay: Relay;
   readonly store: Store;
   /** Connected nodes that are in no group. */
-  readonly spares: () => readonly LayoutNode[];
+  readonly spares: () => readonly MapNode[];
   readonly limits: StoreLimits;
   /** May be called repeatedly. */
   close(done: () => void): void;
@@ -85,6 +83,12 @@ const SAVE_AGAIN_TICKS = 1000;
 
 /** `opened` is called once, when all replicas listen and the node may serve clients. */
 export function openGroups(options: GroupsOptions, machine: Machine, opened: OnGroups): void {
+  const { nodes, nodeId, placement } = options;
+  const self = nodes.find(({ id }) => id === nodeId);
+  assert(self !== undefined, "a node is in its own configuration");
+  const map = new KnownMap(nodes, placement);
+  const relay = new Relay(map.nodeIds, nodeId, map.connections);
+  map.onChange(() => relay.follow(map.nodeIds, map.connections));
   const shared = new SharedStore((run) => machine.clock.defer(run));
   machine.openStore(shared, (store) => {
     if (store instanceof Error) {
@@ -93,45 +97,25 @@ export function openGroups(options: GroupsOptions, machine: Machine, opened: OnG
     }
     shared.attach(store);
     const notes = new NodeNotes(shared);
-    const parts = { ...options, ...machine, ...newMesh(options), shared, store, notes };
-    keepPlacement(notes, options.placement.digest, (problem) => {
+    const parts = { ...options, ...machine, self, map, relay, shared, store, notes };
+    keepPlacement(notes, placement.digest, (problem) => {
       if (problem !== null) {
         notes.close(() => opened(problem));
         return;
       }
-      notes.read(MAP_NOTE, (map) => {
-        if (map !== null) parts.map.offer(map);
-        if (map !== null || options.join.length === 0) start(parts, opened);
+      notes.read(MAP_NOTE, (note) => {
+        if (note !== null) map.offer(note);
+        if (note !== null || options.join.length === 0) start(parts, opened);
         else offerOwnCluster(parts, () => start(parts, opened));
       });
     });
   });
 }
 
-function newMesh({ nodes, nodeId, placement }: GroupsOptions): Pick<Parts, "self" | "map" | "layout" | "relay"> {
-  const self = nodes.find(({ id }) => id === nodeId);
-  assert(self !== undefined, "a node is in its own configuration");
-  const readMap = (bytes: Uint8Array): ClusterMap | null => {
-    const read = decodeMap(bytes);
-    return read === null ? null : withAddresses(read, nodes);
-  };
-  const map = new ClusterMapCache(readMap);
-  const layout = new ClusterLayout(layoutOf(nodes, placement));
-  const relay = new Relay(layout.nodeIds, nodeId, layout.connections);
-  layout.onChange(() => relay.follow(layout.nodeIds, layout.connections));
-  // This listener comes before those of the replicas: see `reroute` in router/local-writes.ts.
-  map.listen(() => {
-    const read = readMap(map.bytes);
-    const next = read === null ? null : layoutOfMap(read);
-    if (next !== null) layout.adopt(next);
-  });
-  return { self, map, layout, relay };
-}
-
 /**
  * A cluster of one node can grow only if its configuration has `join` (M13). But a node with `join` normally waits for
- * the map of another cluster. So if the disk shows that this node is a cluster of its own, this function offers the map
- * of that cluster to the cache.
+ * the map of another cluster. So if the disk shows that this node is a cluster of its own, this function adopts the map
+ * of that cluster.
  */
 function offerOwnCluster({ clusterId, nodeId, self, map, shared }: Parts, done: () => void): void {
   const relay = new SinkRelay();
@@ -139,7 +123,7 @@ function offerOwnCluster({ clusterId, nodeId, self, map, shared }: Parts, done: 
   readIdentity(store, relay, ({ record }) => {
     if (isAlone(record, clusterId, nodeId)) {
       const only = { number: BOOTSTRAP_GROUP, space: 0, members: [nodeId], first: 0, last: SLOTS - 1 };
-      map.offer(new TextEncoder().encode(slotMapText({ ...fixedSlotMap([only]), nodes: [self] })));
+      map.adopt({ ...fixedMap([only]), nodes: [self] });
     }
     store.close(done);
   });
@@ -171,9 +155,8 @@ function keepPlacement(notes: NodeNotes, placement: number, done: (problem: Node
 }
 
 interface Parts extends GroupsOptions, Machine {
-  readonly self: LayoutNode;
-  readonly map: ClusterMapCache;
-  readonly layout: ClusterLayout;
+  readonly self: MapNode;
+  readonly map: KnownMap;
   readonly relay: Relay;
   readonly shared: SharedStore;
   readonly store: Store;
@@ -181,17 +164,17 @@ interface Parts extends GroupsOptions, Machine {
 }
 
 function start(parts: Parts, opened: OnGroups): void {
-  const { layout, relay, map, events, nodeId, seed, clock, shared, store, notes, requestMs: requestTicks } = parts;
+  const { relay, map, events, nodeId, seed, clock, shared, store, notes, requestMs: requestTicks } = parts;
   const port = new PeerPort(parts.sockets, clock, parts.linkLimits);
-  const reachability = new Reachability(layout.nodeIds, nodeId, relay.hops);
+  const reachability = new Reachability(map.nodeIds, nodeId, relay.hops);
   const time = new ClusterTime(clock, nodeId, events.onWarning.bind(events));
   const spaces = new Spaces(shared, notes, clock);
   const replicaOf = (group: number): MovingReplica | undefined => set.get(group)?.moves;
   const moves = new MoveChannel({ nodeId, relay, map, clock, replicaOf, firstCall: seed });
   const facts = { ...parts, epoch: EPOCH, reachability };
-  const set = new ReplicaSet({ facts, layout, shared, spaces, port, clock, time, seed, moves });
+  const set = new ReplicaSet({ facts, layout: map, shared, spaces, port, clock, time, seed, moves });
   const random = new Random(seed - 1);
-  const limits = new StoreLimits(layout, Math.min(...store.facts.volumes.map(({ extentBytes }) => extentBytes)));
+  const limits = new StoreLimits(map, Math.min(...store.facts.volumes.map(({ extentBytes }) => extentBytes)));
   const contacts = new Contacts({
     ...{ ...parts, port, random, limits, nonce: random.next32() },
     replicas: set,
@@ -202,7 +185,7 @@ function start(parts: Parts, opened: OnGroups): void {
   });
   reachability.add(contacts);
   const node = new Node({
-    ...{ ...parts, set, reachability, time, limits, requestTicks },
+    ...{ ...parts, layout: map, set, reachability, time, limits, requestTicks },
     firstCall: seed * 2 ** 20,
     onClosed: (done) => {
       moves.close();
@@ -212,14 +195,14 @@ function start(parts: Parts, opened: OnGroups): void {
     },
   });
   const askProgress = moves.askProgress.bind(moves);
-  const service = new ClusterMapService({ ...parts, service: node, mapCache: map, random, askProgress });
+  const service = new ClusterMapService({ ...parts, service: node, known: map, random, askProgress });
   const close = (done: () => void): void => {
     service.close();
     node.close(done);
   };
   const end = (problem: Error): void => close(() => opened(problem));
-  layout.onChange(() => {
-    reachability.follow(layout.nodeIds, relay.hops);
+  map.onChange(() => {
+    reachability.follow(map.nodeIds, relay.hops);
     saveMap(map, notes, clock, () => {
       set.follow((problem) => {
         if (problem !== null) events.onAlarm(problem.message);
@@ -238,12 +221,12 @@ function start(parts: Parts, opened: OnGroups): void {
       }
       set.emptyReleased();
       service.start();
-      opened({ node, map: service, layout, relay, store, limits, spares: () => contacts.spares, close });
+      opened({ node, map: service, layout: map, relay, store, limits, spares: () => contacts.spares, close });
     });
   });
 }
 
-function saveMap(map: ClusterMapCache, notes: NodeNotes, clock: Clock, done: () => void): void {
+function saveMap(map: KnownMap, notes: NodeNotes, clock: Clock, done: () => void): void {
   notes.save(MAP_NOTE, map.bytes, (status) => {
     if (status === "ok") done();
     else if (status === "disk-full") clock.after(SAVE_AGAIN_TICKS, () => saveMap(map, notes, clock, done));

@@ -14,14 +14,14 @@ import { NodeError } from "../replica/common/node-error.js";
 import type { NodeEvents } from "../replica/parts.js";
 import { type OnReplica, type ReplicaOptions, selfOf, SinkRelay, startReplica } from "../replica/open-replica.js";
 import type { Replica } from "../replica/replica.js";
-import type { ClusterLayout, LayoutGroup } from "../map/layout.js";
+import type { KnownMap, GroupInUse } from "../map/known-map.js";
 import type { MoveChannel } from "../replica/moves/move-channel.js";
 import type { Spaces } from "./spaces.js";
 
 export interface ReplicaSetParts {
   /** Equal for all groups. */
   readonly facts: Omit<ReplicaOptions, "nodes" | "group" | "placement">;
-  readonly layout: ClusterLayout;
+  readonly layout: KnownMap;
   readonly shared: SharedStore;
   readonly spaces: Spaces;
   readonly port: PeerPort;
@@ -34,7 +34,7 @@ export interface ReplicaSetParts {
 type OnFollowed = (problem: Error | null) => void;
 
 interface OpenNode {
-  readonly group: LayoutGroup;
+  readonly group: GroupInUse;
   readonly replica: Replica;
 }
 
@@ -153,7 +153,7 @@ export class ReplicaSet {
     });
   }
 
-  #openOne(group: LayoutGroup): void {
+  #openOne(group: GroupInUse): void {
     const { number, space } = group;
     this.#begin(space);
     const fail = (problem: Error): void => {
@@ -185,12 +185,12 @@ export class ReplicaSet {
     });
   }
 
-  #start(group: LayoutGroup, opened: OnReplica): void {
-    const { number, space, isAdded = false } = group;
+  #start(group: GroupInUse, opened: OnReplica): void {
+    const { number, space, isAdded } = group;
     const { facts, layout, shared, port, clock, time, seed } = this.#parts;
     const relay = new SinkRelay();
     const random = new Random(seed + number);
-    const nodes = this.#addressesOf(group);
+    const nodes = layout.addressesOf(group);
     // The first placement does not contain groups that were added later.
     const placement = isAdded ? 0 : layout.placement;
     const moves = this.#parts.moves.partsOf({ group: number, replica: group.replicas.indexOf(facts.nodeId) });
@@ -213,14 +213,6 @@ export class ReplicaSet {
     }
     this.#changeAll();
     return lost.length > 0;
-  }
-
-  #addressesOf({ replicas }: LayoutGroup): PeerAddress[] {
-    const { nodes } = this.#parts.layout;
-    return replicas.flatMap((nodeId, replica) => {
-      const peer = nodes.find(({ id }) => id === nodeId)?.peer;
-      return peer === undefined ? [] : [{ replica, nodeId, host: peer.host, port: peer.port }];
-    });
   }
 
   /** Closes a replica. Its data are deleted only if the group has ended, and not if it continues without this node. */
@@ -268,7 +260,7 @@ export class ReplicaSet {
   }
 
   /** The events of one replica. Their texts name the group, unless the cluster has only one. */
-  #eventsOf({ number, space }: LayoutGroup): NodeEvents {
+  #eventsOf({ number, space }: GroupInUse): NodeEvents {
     const events = this.#events;
     if (space === NO_NAMESPACE) return events;
     const where = `group ${String(number)}: `;

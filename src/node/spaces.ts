@@ -10,7 +10,7 @@ import type { Cursor, Store, StoreStatus } from "../storage/store.js";
 import type { Clock } from "../base/clock.js";
 import { NodeError } from "../replica/common/node-error.js";
 import { SinkRelay } from "../replica/open-replica.js";
-import type { LayoutGroup } from "../map/layout.js";
+import type { GroupInUse } from "../map/known-map.js";
 import type { NodeNotes } from "./node-notes.js";
 
 /** Number of keys that are deleted at a time, and the pause afterwards, so that clients' writes come first. */
@@ -38,7 +38,7 @@ export class Spaces {
   }
 
   /** Calls `done` when the namespace holds the data of this group, or none. */
-  prepare({ number, space, isAdded = false }: LayoutGroup, done: OnDone): void {
+  prepare({ number, space, isAdded }: GroupInUse, done: OnDone): void {
     this.#ownerOf(space, (owner) => {
       if (owner === String(number) || (owner === null && !isAdded)) done(null);
       else if (!isAdded) {
@@ -54,7 +54,7 @@ export class Spaces {
   }
 
   /** Deletes the data of a group that has ended. */
-  release({ space }: LayoutGroup, done: OnDone): void {
+  release({ space }: GroupInUse, done: OnDone): void {
     this.#own(space, NOBODY, (problem) => {
       if (problem === null) this.empty(space, done);
       else done(problem);

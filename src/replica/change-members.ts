@@ -23,7 +23,7 @@ interface FollowerOptions {
 export function followMap({ parts, sessions, isOver, save, leave }: FollowerOptions): void {
   const { map, group, identity } = parts;
   map?.listen(() => {
-    const nodes = map.membersOf(group);
+    const nodes = map.storedAddressesOf(group);
     if (isOver() || nodes === null || map.version <= (identity.members?.version ?? 0)) return;
     const members = { version: map.version, nodes };
     if (JSON.stringify(nodes) === JSON.stringify(identity.members?.nodes)) {

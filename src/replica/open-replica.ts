@@ -2,7 +2,7 @@
 import type { Clock } from "../base/clock.js";
 import type { Key } from "../base/key.js";
 import type { Random } from "../base/random.js";
-import type { ClusterMapCache } from "../map/cluster-map-cache.js";
+import type { KnownMap } from "../map/known-map.js";
 import type { Reachability } from "../mesh/reachability.js";
 import type { Relay } from "../mesh/relay.js";
 import type { PeerAddress } from "../net/options.js";
@@ -54,7 +54,7 @@ export interface ReplicaOptions {
   /** Number of the group within the cluster, from 0, and digest of the placement of slots (Hello). */
   readonly group: number;
   readonly placement: number;
-  /** See LayoutGroup. An added group has a namespace of its own, which was emptied for it. */
+  /** See GroupInUse. An added group has a namespace of its own, which was emptied for it. */
   readonly isAdded?: boolean;
   /** True if an operator has accepted the loss of the group's data, which only this node had. */
   readonly acceptsLoss?: boolean;
@@ -68,7 +68,7 @@ export interface ReplicaOptions {
   /** For a node in several groups. */
   readonly reachability?: Reachability;
   readonly time?: ClusterTime;
-  readonly map?: ClusterMapCache;
+  readonly map?: KnownMap;
   /** Carries messages between nodes for the modules above `node`. */
   readonly relay?: Relay;
   readonly moves?: MoveParts;
@@ -234,7 +234,7 @@ function loadNotes(
  */
 function membersOf({ map, group }: ReplicaOptions, { record }: FoundIdentity): KnownMembers | null {
   const stored = storedMembers(record);
-  const nodes = map?.membersOf(group) ?? null;
+  const nodes = map?.storedAddressesOf(group) ?? null;
   if (map === undefined || nodes === null || map.version < (stored?.version ?? 0)) return stored;
   return { version: map.version, nodes };
 }

@@ -3,7 +3,7 @@
  */
 import type { Clock } from "../base/clock.js";
 import { PROTOCOL_VERSION } from "../base/levels.js";
-import type { ClusterMapCache } from "../map/cluster-map-cache.js";
+import type { KnownMap } from "../map/known-map.js";
 import type { Reachability } from "../mesh/reachability.js";
 import type { Relay } from "../mesh/relay.js";
 import type { Hello, Transport } from "../net/transport.js";
@@ -58,7 +58,7 @@ export interface ReplicaParts {
   /** Null in simulations. A real node has it with any number of groups. */
   readonly reachability: Reachability | null;
   /** Null in simulations. */
-  readonly map: ClusterMapCache | null;
+  readonly map: KnownMap | null;
   readonly relay: Relay | null;
   readonly events: NodeEvents;
 }

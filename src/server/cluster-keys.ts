@@ -13,7 +13,7 @@
 import { setTimeout } from "node:timers/promises";
 import { z } from "zod";
 import { databaseOf, type Key } from "../base/key.js";
-import type { ClusterLayout } from "../node/index.js";
+import type { KnownMap } from "../node/index.js";
 import type { KeyService } from "../replica/service.js";
 import { PLACE_UNIT } from "../storage/store.js";
 import { globMatches } from "./commands/glob.js";
@@ -102,7 +102,7 @@ export interface ClusterKeysHost {
   readonly service: KeyService;
   readonly calls: NodeCalls;
   readonly admission: Admission;
-  readonly layout: ClusterLayout;
+  readonly layout: KnownMap;
   readonly nodeId: string;
   readonly requestMs: number;
   /** The number of hops to a node. */

@@ -9,7 +9,7 @@ import { setTimeout } from "node:timers/promises";
 import { z } from "zod";
 import { slotOfName } from "../base/hash-slot.js";
 import { DATABASES, databaseOf, type Key } from "../base/key.js";
-import type { ClusterLayout } from "../node/index.js";
+import type { KnownMap } from "../node/index.js";
 import { CUT_OFF } from "../replica/loop/requests.js";
 import type { KeyService } from "../replica/service.js";
 import type { Admission } from "./connection/admission.js";
@@ -57,7 +57,7 @@ export interface FlushHost {
   readonly service: KeyService;
   readonly calls: NodeCalls;
   readonly admission: Admission;
-  readonly layout: ClusterLayout;
+  readonly layout: KnownMap;
   readonly nodeId: string;
 }
 
@@ -101,7 +101,7 @@ export class Flush {
     const problem = shares.get(nodeId)?.problem ?? null;
     if (problem !== null) return `${nodeId}: ${problem}`;
     for (;;) {
-      const map = layout.version;
+      const map = layout.routesVersion;
       const reports = await this.#order({ databases, among: null }, this.#reachable());
       const missing = this.#missing(reports, map);
       const isFinal = performance.now() > untilMs || [...reports.values()].some((report) => report.problem !== null);
@@ -137,13 +137,13 @@ export class Flush {
       const problem = reports.get(without ?? "")?.problem ?? "no answer, or not all data yet";
       return `${without ?? "a node"}: ${problem}`;
     }
-    const isSame = layout.version === map && [...reports.values()].every((report) => report.map === map);
+    const isSame = layout.routesVersion === map && [...reports.values()].every((report) => report.map === map);
     return isSame || !layout.hasAddedGroups ? null : "slots were moved meanwhile: repeat the command";
   }
 
   async #remove({ databases, among }: Order): Promise<Report> {
     const { service, admission, layout, nodeId } = this.#host;
-    const { version } = layout;
+    const version = layout.routesVersion;
     const before = this.#completeGroups();
     const owners = among === null ? null : ownersOf(layout, among);
     const isWanted = (key: Key): boolean =>
@@ -152,7 +152,7 @@ export class Flush {
     if (among === null && problem === null) await this.#untilUncounted(databases);
     const after = this.#completeGroups();
     const groups = problem === null ? before.filter((group) => after.includes(group)) : [];
-    return { groups, problem, map: layout.version === version ? version : null };
+    return { groups, problem, map: layout.routesVersion === version ? version : null };
   }
 
   /** Waits until DBSIZE counts no key. The wait is limited, because clients may write new keys meanwhile. */
@@ -180,7 +180,7 @@ export class Flush {
 }
 
 /** For each slot, the node that removes the slot's keys in the first step. */
-function ownersOf(layout: ClusterLayout, among: readonly string[]): (string | undefined)[] {
+function ownersOf(layout: KnownMap, among: readonly string[]): (string | undefined)[] {
   return layout.bySlot.map(({ members }, slot) => {
     const sharing = members.filter((id) => among.includes(id));
     return sharing[slot % Math.max(1, sharing.length)];

@@ -1,7 +1,7 @@
 /** Brings an order that changes the cluster to a node that holds the cluster map. Only such a node can carry it out. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
-import type { ClusterLayout } from "../node/index.js";
+import type { KnownMap } from "../node/index.js";
 import { mapHolders } from "../map/index.js";
 import { type MoveCommand, moveCommandShape, newNodesOf, orderMoves, type OrderParts } from "./move-slots.js";
 import type { NodeCalls } from "./node-calls.js";
@@ -19,7 +19,7 @@ const resultShape = z.union([
 ]);
 type OrderResult = z.infer<typeof resultShape>;
 
-type Parts = OrderParts & { readonly layout: ClusterLayout };
+type Parts = OrderParts & { readonly layout: KnownMap };
 
 function lacksNode(result: OrderResult): boolean {
   return "refusal" in result && result.lacksNode === true;

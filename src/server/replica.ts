@@ -9,8 +9,17 @@ import type { Clock } from "../base/clock.js";
 import { RECORD_HASH_OFFSET } from "../codec/record.js";
 import { largestValueIn, type PeerTlsFiles, type ServerConfig } from "../config/index.js";
 import { TcpSockets } from "../net/tcp-sockets.js";
-import type { ClusterLayout, KeyService, LayoutNode, Machine, NodeEvents, OpenedGroups, Relay } from "../node/index.js";
-import { openGroups, SystemClock } from "../node/index.js";
+import {
+  type KeyService,
+  type KnownMap,
+  type Machine,
+  type NodeEvents,
+  type OpenedGroups,
+  openGroups,
+  type Relay,
+  SystemClock,
+} from "../node/index.js";
+import type { MapNode } from "../map/cluster-map.js";
 import type { ClusterMapService } from "../node/cluster-map-service.js";
 import type { Node } from "../node/node.js";
 import { openNativeStore } from "../storage/native/open-native.js";
@@ -43,9 +52,9 @@ export interface RunningNode {
   readonly service: KeyService & Pick<Node, "executor" | "commits" | "pages">;
   readonly map: ClusterMapService;
   /** The nodes and groups of the cluster, as of the newest map. */
-  readonly layout: ClusterLayout;
+  readonly layout: KnownMap;
   /** Nodes without a group that are connected to this one. */
-  readonly spares: () => readonly LayoutNode[];
+  readonly spares: () => readonly MapNode[];
   /** Messages to the servers of other nodes. */
   readonly relay: Relay;
   readonly facts: NodeFacts;

@@ -2,7 +2,7 @@
 import { empty } from "../base/lists.js";
 import { Random } from "../base/random.js";
 import type { Role, ServerConfig } from "../config/index.js";
-import { ClusterLayout, type LeavingNodes } from "../node/index.js";
+import { KnownMap, type LeavingNodes } from "../node/index.js";
 import type { KeyService, Now } from "../replica/service.js";
 import { Admission } from "./connection/admission.js";
 import type { ClusterKeys } from "./cluster-keys.js";
@@ -19,7 +19,7 @@ import { InputShare } from "./connection/input-share.js";
 import { LatencyEvents } from "./monitoring/latency-events.js";
 import type { ClusterMapService } from "../node/cluster-map-service.js";
 import type { ConfigSource } from "./lone-node.js";
-import { layoutOf, type MapNode } from "../map/index.js";
+import type { MapNode } from "../map/index.js";
 import { scriptMemoryBytes, type ServerLimits } from "./limits.js";
 import { machineLimits } from "./machine-limits.js";
 import type { CertificateReport } from "./monitoring/cluster-report.js";
@@ -94,7 +94,7 @@ export class ServerContext {
   /** Null during recovery: commands that need keys are answered -LOADING. */
   node: AttachedNode | null = null;
   /** The nodes and groups of the cluster. During recovery, they are those of the configuration. */
-  layout: ClusterLayout;
+  layout: KnownMap;
   /** The port in use. The configuration can contain 0. */
   port = 0;
   readonly admission: Admission;
@@ -115,7 +115,7 @@ export class ServerContext {
   constructor(config: ServerConfig, limits: ServerLimits, commands: CommandTable, source: ConfigSource | null = null) {
     this.config = config;
     this.source = source;
-    this.layout = new ClusterLayout(layoutOf(config.nodes, config.placement));
+    this.layout = new KnownMap(config.nodes, config.placement);
     this.limits = limits;
     this.commands = commands;
     this.settings = new Settings(limits, config.parameters);

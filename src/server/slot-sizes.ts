@@ -6,7 +6,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { z } from "zod";
 import type { Key } from "../base/key.js";
-import type { ClusterLayout, OpenedGroups } from "../node/index.js";
+import type { KnownMap, OpenedGroups } from "../node/index.js";
 import type { KeyService } from "../replica/service.js";
 import { SLOTS, slotOfName } from "../map/index.js";
 import type { NodeCalls } from "./node-calls.js";
@@ -35,7 +35,7 @@ export interface SlotSizesParts {
   readonly storeLimits?: OpenedGroups["limits"] | undefined;
   readonly calls: NodeCalls;
   readonly service: KeyService;
-  readonly layout: ClusterLayout;
+  readonly layout: KnownMap;
   readonly nodeId: string;
 }
 

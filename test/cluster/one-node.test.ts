@@ -5,8 +5,8 @@
 import { appendFileSync, mkdirSync, rmSync } from "node:fs";
 import { expect, it } from "vitest";
 import { slotOfKey } from "../../src/base/hash-slot.js";
-import { parseSlotMap } from "../../src/map/slot-map-text.js";
-import { holderOf, rangeOfSlot } from "../../src/map/slot-map.js";
+import { parseMap } from "../../src/map/map-text.js";
+import { holderOf, rangeOfSlot } from "../../src/map/cluster-map.js";
 import { type Cluster, type ClusterNode, LONG, runCommand, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
 import { countDuring, Counters, ioredis, orderWithKills } from "./counters.js";
@@ -87,7 +87,7 @@ it.runIf(LONG)(
       await nameOthers(cluster, "n2", "n3");
       await order(cluster, "add", "n2", "n3");
       await order(cluster, "moves", "pause");
-      const map = parseSlotMap(JSON.stringify(await other.report(["REPLICA", "MAP"])));
+      const map = parseMap(JSON.stringify(await other.report(["REPLICA", "MAP"])));
       const key =
         keys.find((one) => map !== null && holderOf(rangeOfSlot(map, slotOfKey(Buffer.from(one)))) === 0) ?? "";
       await first.kill();

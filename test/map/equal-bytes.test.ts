@@ -3,7 +3,7 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { SLOTS } from "../../src/base/hash-slot.js";
-import { fixedSlotMap, type MoveOrder } from "../../src/map/slot-map.js";
+import { fixedMap, type MoveOrder } from "../../src/map/cluster-map.js";
 import { pinnedByHand, slotsWithEqualBytes } from "../../src/map/equal-bytes.js";
 import { placementOf } from "../../src/map/placement.js";
 
@@ -13,7 +13,7 @@ function ordered(nodes: number) {
   );
   if (typeof placement === "string") throw new Error(placement);
   const order: MoveOrder = { groups: placement.groups.map(({ members }) => members), pinned: [], isPaused: false };
-  return { map: fixedSlotMap(placement.groups), order };
+  return { map: fixedMap(placement.groups), order };
 }
 
 it("gives each group an equal share of the bytes", () => {

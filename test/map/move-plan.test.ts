@@ -2,9 +2,9 @@
 // groups, and few slots move. Method: the plan is followed on maps, with random changes of the order in between.
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { groupOf, holderOf, homeOf, type MapNode, type SlotMap } from "../../src/map/slot-map.js";
-import { beginCopy, close, complete, MAX_GROUPS_OF_NODE, moveHome, take } from "../../src/map/slot-map-changes.js";
-import { parseSlotMap, slotMapText } from "../../src/map/slot-map-text.js";
+import { groupOf, holderOf, homeOf, type MapNode, type ClusterMap } from "../../src/map/cluster-map.js";
+import { beginCopy, close, complete, MAX_GROUPS_OF_NODE, moveHome, take } from "../../src/map/map-changes.js";
+import { parseMap, mapText } from "../../src/map/map-text.js";
 import { firstMap, placementOf } from "../../src/map/index.js";
 import {
   type FirstOrder,
@@ -28,26 +28,26 @@ function nodesFrom(first: number, last: number): MapNode[] {
   return Array.from({ length: last - first + 1 }, (_, i) => nodeOf(first + i));
 }
 
-function begun(count: number): { readonly map: SlotMap; readonly first: FirstOrder } {
+function begun(count: number): { readonly map: ClusterMap; readonly first: FirstOrder } {
   const nodes = nodesFrom(1, count);
   const placement = placementOf(nodes);
   if (typeof placement === "string") throw new Error(placement);
   return { map: firstMap(placement), first: { nodes, placement, lineage: "abc" } };
 }
 
-function changed(map: SlotMap | string): SlotMap {
+function changed(map: ClusterMap | string): ClusterMap {
   if (typeof map === "string") throw new Error(map);
   return map;
 }
 
 interface Followed {
-  readonly map: SlotMap;
+  readonly map: ClusterMap;
   readonly moved: number;
   readonly mostGroups: number;
 }
 
 /** Follows the plan for so many steps, or to its end. Each copy has at most 1,024 slots. */
-function follow(from: SlotMap, steps = Infinity): Followed {
+function follow(from: ClusterMap, steps = Infinity): Followed {
   let [map, moved, mostGroups] = [from, 0, 0];
   for (let i = 0; i < steps; i++) {
     if (i > 2000) throw new Error("the plan has no end");
@@ -71,12 +71,12 @@ function follow(from: SlotMap, steps = Infinity): Followed {
     const groups = map.groups.flatMap(({ members }) => members);
     mostGroups = Math.max(mostGroups, ...orderedNodes(map).map((id) => groups.filter((one) => one === id).length));
   }
-  expect(parseSlotMap(slotMapText(map))).toEqual(map);
+  expect(parseMap(mapText(map))).toEqual(map);
   return { map, moved, mostGroups };
 }
 
 /** Slots by the nodes that hold them. */
-function shares(map: SlotMap): Map<string, number> {
+function shares(map: ClusterMap): Map<string, number> {
   const sizes = new Map<string, number>();
   for (const range of map.ranges) {
     const members = membersKey(groupOf(map, holderOf(range))?.members ?? []);
@@ -85,7 +85,7 @@ function shares(map: SlotMap): Map<string, number> {
   return sizes;
 }
 
-function expectDone(map: SlotMap): void {
+function expectDone(map: ClusterMap): void {
   const groups = map.order?.groups ?? [];
   const sizes = shares(map);
   expect([...sizes.keys()].toSorted()).toEqual(groups.map(membersKey).toSorted());
@@ -184,7 +184,7 @@ describe("the plan", () => {
     const away = changed(moveHome(changed(withAddedNodes(map, first, nodesFrom(7, 9))), 1));
     const back = changed(moveHome(away, 0));
     expect([homeOf(away), homeOf(back)]).toEqual([1, 0]);
-    expect(parseSlotMap(slotMapText(back))).toEqual(back);
+    expect(parseMap(mapText(back))).toEqual(back);
   });
 
   it("reaches every order, however the orders change in between", () => {
@@ -211,7 +211,7 @@ describe("the plan", () => {
   });
 });
 
-function orderedBy(map: SlotMap, first: FirstOrder, kind: string, seed: number): SlotMap | string {
+function orderedBy(map: ClusterMap, first: FirstOrder, kind: string, seed: number): ClusterMap | string {
   const present = orderedNodes(map);
   const at = (i: number): string => present[(seed + i * 7) % present.length] ?? "";
   const free = nodesFrom(1, 15).filter(({ id }) => !present.includes(id));

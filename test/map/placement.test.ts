@@ -2,7 +2,7 @@
 // dead one. Method: the function, over many cluster sizes.
 import { describe, expect, it } from "vitest";
 import { SLOTS } from "../../src/base/hash-slot.js";
-import { groupBySlot, groupsWith, type PlacedNode, type Placement, placementOf } from "../../src/map/placement.js";
+import { groupBySlot, type PlacedNode, type Placement, placementOf } from "../../src/map/placement.js";
 
 /** Nodes n01, n02, ... in the zones a, b and c in turn. */
 function nodesOf(count: number, zoneOf = (i: number): string => "abc"[i % 3] ?? ""): PlacedNode[] {
@@ -31,7 +31,7 @@ describe("a placement", () => {
     expect(placement.groups).toHaveLength((count / 3) * 4);
     for (const { members } of placement.groups) expect(new Set(members.map((id) => zones.get(id))).size).toBe(3);
     for (const { id } of nodes) {
-      const groups = groupsWith(placement, id);
+      const groups = placement.groups.filter(({ members }) => members.includes(id));
       expect(groups).toHaveLength(4);
       expect(new Set(groups.map(({ space }) => space)).size, "spaces of one store").toBe(4);
       const others = new Set(groups.flatMap(({ members }) => members).filter((other) => other !== id));
@@ -61,6 +61,12 @@ describe("a placement", () => {
       /in the zones a, b; .* change the nodes' zones/,
     );
     expect(placementOf(nodesOf(9, (i) => (i < 4 ? "a" : String(i))))).toMatch(/three parts of 3 nodes/);
+  });
+
+  it("has the digests that released programs have stored, and send in their Hello", () => {
+    const digestOf = (count: number): number =>
+      placed(nodesOf(count).map(({ zone }, i) => ({ id: `n${i + 1}`, zone }))).digest;
+    expect([6, 9, 30].map(digestOf)).toEqual([1_704_984_155, 2_206_895, 1_870_071_229]);
   });
 
   it("has another digest if zones, nodes or groups differ", () => {

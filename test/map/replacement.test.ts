@@ -10,11 +10,11 @@ import {
   type MapNode,
   type Placement,
   placementOf,
-  withAddresses,
   withDrained,
   withOwnAddresses,
   withReplacement,
 } from "../../src/map/index.js";
+import { KnownMap } from "../../src/map/known-map.js";
 
 function nodeOf(id: string): MapNode {
   return { id, peer: { host: id, port: 1 }, client: { host: id, port: 2 }, zone: id };
@@ -88,8 +88,10 @@ describe("a replacement", () => {
     const ordered = withReplacement(MAP, CONFIGURED, "n3", nodeOf("n4"));
     if (typeof ordered === "string") throw new Error(ordered);
     const moved = { ...nodeOf("n1"), peer: { host: "new", port: 1 } };
-    expect(withAddresses(ordered, [moved]).nodes).toEqual([moved, nodeOf("n2"), nodeOf("n3"), nodeOf("n4")]);
-    expect(withAddresses(MAP, [moved])).toBe(MAP);
+    const known = new KnownMap([moved]);
+    known.adopt(ordered);
+    expect(known.nodes).toEqual([moved, nodeOf("n2"), nodeOf("n3"), nodeOf("n4")]);
+    expect(known.current).toBe(ordered);
   });
 
   it("has the addresses and ports with which the new node was started last", () => {

@@ -3,7 +3,7 @@
 import { describe, expect, it } from "vitest";
 import { joinPieces } from "../../src/base/cursor.js";
 import { decodeContact } from "../../src/codec/contact.js";
-import { ClusterMapCache } from "../../src/map/cluster-map-cache.js";
+import { KnownMap } from "../../src/map/known-map.js";
 import { MapSender } from "../../src/mesh/map-sender.js";
 import { ProcessSwitch } from "../../src/sim/process-switch.js";
 import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.js";
@@ -20,7 +20,7 @@ function largeMap(): ClusterMap {
 function world() {
   const time = new VirtualTime();
   const clock = new VirtualClock(time, new ProcessSwitch(), { wallOffsetMs: 0 });
-  const map = new ClusterMapCache(decodeMap);
+  const map = new KnownMap();
   const busy = new Set<string>();
   /** The versions that each node has received. */
   const received = new Map<string, number[]>(IDS.map((id) => [id, []]));

@@ -2,9 +2,9 @@
 // clusters whose heartbeats are calls.
 import { describe, expect, it } from "vitest";
 import { hopsBetween } from "../../src/mesh/hops.js";
-import { ClusterLayout } from "../../src/map/layout.js";
+import { KnownMap } from "../../src/map/known-map.js";
 import { Reachability } from "../../src/mesh/reachability.js";
-import { layoutOf, placementOf } from "../../src/map/index.js";
+import { placementOf } from "../../src/map/index.js";
 
 describe("the reachable nodes", () => {
   it.each([6, 12, 30, 51])("are all that run, in a cluster of %d", (count) => {
@@ -46,7 +46,7 @@ describe("the reachable nodes", () => {
     });
     const placement = placementOf(nodes);
     if (typeof placement === "string") throw new Error(placement);
-    const { nodeIds, connections } = new ClusterLayout(layoutOf(nodes, placement));
+    const { nodeIds, connections } = new KnownMap(nodes, placement);
     expect(connections.map((ids) => ids.toSorted())).toEqual([nodeIds]);
     const view = new Reachability(nodeIds, "n100", hopsBetween(nodeIds, connections));
     view.add({ nodeIds, reaches: (peer) => peer !== 299, isCoarse: true });

@@ -1,10 +1,10 @@
 // Goal: a running node opens a replica of a further group, and closes it when the group ends. Another group can then use
 // its namespace. Method: three real nodes with files and sockets in this process; the test gives them the layouts.
 import { expect, it, onTestFinished, vi } from "vitest";
-import type { Layout, LayoutGroup } from "../../src/map/layout.js";
+import type { ClusterMap } from "../../src/map/cluster-map.js";
 import { BatchDelay } from "../../src/replica/loop/batch-delay.js";
-import { NO_NAMESPACE } from "../../src/storage/namespace.js";
 import { SLOTS } from "../../src/map/index.js";
+import { mapOf } from "../support/map.js";
 import { until } from "../support/processes.mjs";
 import { newNodes, type RealNodes } from "./real-nodes.js";
 
@@ -13,18 +13,17 @@ const IDS = ["n1", "n2", "n3"];
 const [HIGH, LOW] = ["foo", "bar"];
 
 /** Group 0 has the lower slots, and `added` the others. */
-function layoutWith(nodes: RealNodes, version: number, added: number): Layout {
-  const all = { members: IDS, replicas: IDS };
-  const groups: LayoutGroup[] = [
-    { number: 0, space: NO_NAMESPACE, ...all },
-    { number: added, space: 2, isAdded: true, ...all },
+function layoutWith(nodes: RealNodes, version: number, added: number): ClusterMap {
+  const groups = [
+    { number: 0, members: IDS },
+    { number: added, space: 2, members: IDS },
   ];
   const middle = SLOTS / 2;
   const ranges = [
     { first: 0, last: middle - 1, group: 0 },
     { first: middle, last: SLOTS - 1, group: added },
   ];
-  return { version, placement: 0, nodes: nodes.get("n1").layout.nodes, groups, ranges, moving: [] };
+  return mapOf(version, nodes.get("n1").layout.nodes, groups, ranges);
 }
 
 async function follow(nodes: RealNodes, version: number, added: number): Promise<void> {

@@ -4,13 +4,13 @@
 import { expect, it } from "vitest";
 import type { Key } from "../../src/base/key.js";
 import { Random } from "../../src/base/random.js";
-import { fixedSlotMap, homeOf, type SlotMap } from "../../src/map/slot-map.js";
-import { moveHome, withGroup } from "../../src/map/slot-map-changes.js";
-import { ClusterMapCache } from "../../src/map/cluster-map-cache.js";
+import { fixedMap, homeOf, type ClusterMap } from "../../src/map/cluster-map.js";
+import { moveHome, withGroup } from "../../src/map/map-changes.js";
+import { KnownMap } from "../../src/map/known-map.js";
 import { mapAfter } from "../../src/node/promises.js";
 import type { ReplySink } from "../../src/values/keys.js";
 import type { Operation } from "../../src/values/operation.js";
-import { decodeMap, encodeMap, withDrained } from "../../src/map/index.js";
+import { encodeMap, withDrained } from "../../src/map/index.js";
 import { ClusterMapService, MapError } from "../../src/node/cluster-map-service.js";
 import { serviceParts } from "../server/harness.js";
 import { NaiveService } from "../server/naive-service.js";
@@ -55,17 +55,17 @@ class Delayed extends NaiveService {
   }
 }
 
-function firstMap(): SlotMap {
+function firstMap(): ClusterMap {
   const [members = [], ...others] = GROUPS;
   const address = { host: "h", port: 1 };
-  let map: SlotMap = {
-    ...fixedSlotMap([{ number: 0, space: 0, members, first: 0, last: 16_383 }]),
+  let map: ClusterMap = {
+    ...fixedMap([{ number: 0, space: 0, members, first: 0, last: 16_383 }]),
     nodes: NODES.map((id) => ({ id, zone: id, peer: address, client: address })),
     placement: 0,
     lineage: "a",
     order: { groups: [members], pinned: [], isPaused: false },
   };
-  for (const group of others) map = withGroup(map, group) as SlotMap; // these groups are valid
+  for (const group of others) map = withGroup(map, group) as ClusterMap; // these groups are valid
   return map;
 }
 
@@ -73,17 +73,17 @@ async function walk(seed: number): Promise<void> {
   const random = new Random(seed);
   const service = new Delayed(random);
   const first = firstMap();
-  const caches = new Map<string, ClusterMapCache>();
+  const caches = new Map<string, KnownMap>();
   const services = new Map<string, ClusterMapService>();
   const versions = new Map<number, string>();
   const start = (nodeId: string, map: Uint8Array): void => {
-    const mapCache = new ClusterMapCache(decodeMap);
-    mapCache.offer(map);
-    caches.set(nodeId, mapCache);
+    const known = new KnownMap();
+    known.offer(map);
+    caches.set(nodeId, known);
     const placement = { groups: [], digest: 0 };
     services.set(
       nodeId,
-      new ClusterMapService({ service, mapCache, nodeId, nodes: [], requestMs: 1, ...serviceParts(), placement }),
+      new ClusterMapService({ service, known, nodeId, nodes: [], requestMs: 1, ...serviceParts(), placement }),
     );
   };
   for (const id of NODES) start(id, encodeMap(first));
@@ -97,12 +97,12 @@ async function walk(seed: number): Promise<void> {
       if (random.chance(0.1))
         start(nodeId, random.chance(0.5) ? encodeMap(first) : (caches.get(nodeId)?.bytes ?? encodeMap(first)));
       const home = random.below(GROUPS.length);
-      const edit = (map: SlotMap): SlotMap | string => {
+      const edit = (map: ClusterMap): ClusterMap | string => {
         if (map.drained.includes(name)) return map;
         const next = withDrained(map, name, true);
         return homeOf(map) === home || random.chance(0.5)
           ? next
-          : { ...(moveHome(next, home) as SlotMap), version: next.version };
+          : { ...(moveHome(next, home) as ClusterMap), version: next.version };
       };
       try {
         const next = await mapAfter((done) => services.get(nodeId)?.change(edit, done));
@@ -123,7 +123,7 @@ async function walk(seed: number): Promise<void> {
     }),
   );
   const last = Math.max(...versions.keys());
-  const newest = JSON.parse(versions.get(last) ?? "") as SlotMap;
+  const newest = JSON.parse(versions.get(last) ?? "") as ClusterMap;
   expect(newest.drained).toEqual(made.toSorted());
   expect(last - first.version).toBe(CHANGES);
 }

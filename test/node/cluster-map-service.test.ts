@@ -2,8 +2,8 @@
 // unknown. Method: the services of several nodes over one service in memory.
 import { describe, expect, it, onTestFinished } from "vitest";
 import { clusterKey, type Key } from "../../src/base/key.js";
-import { decodeMap, type MapNode, placementOf, type Placement } from "../../src/map/index.js";
-import { ClusterMapCache } from "../../src/map/cluster-map-cache.js";
+import { type MapNode, placementOf, type Placement } from "../../src/map/index.js";
+import { KnownMap } from "../../src/map/known-map.js";
 import { mapAfter } from "../../src/node/promises.js";
 import type { ReplySink } from "../../src/values/keys.js";
 import type { Operation } from "../../src/values/operation.js";
@@ -28,14 +28,14 @@ function openNode(
   nodeId: string,
   placed = placement(),
   nodes: readonly MapNode[] = [],
-): { readonly maps: ClusterMapService; readonly mapCache: ClusterMapCache } {
-  const mapCache = new ClusterMapCache(decodeMap);
-  const common = { service, mapCache, nodeId, nodes, requestMs: 1, ...serviceParts() };
+): { readonly maps: ClusterMapService; readonly known: KnownMap } {
+  const known = new KnownMap(nodes, placed);
+  const common = { service, known, nodeId, nodes, requestMs: 1, ...serviceParts() };
   const made = new ClusterMapService({ ...common, placement: placed });
   onTestFinished(() => {
     made.close();
   });
-  return { maps: made, mapCache };
+  return { maps: made, known };
 }
 
 /** Reports the next `unsure` writes as unknown. */
@@ -60,12 +60,12 @@ describe("the cluster-map service", () => {
     const [one, two] = [openNode(service, ONE), openNode(service, TWO)];
     one.maps.start();
     two.maps.start();
-    await expect.poll(() => [one.mapCache.version, two.mapCache.version]).toEqual([1, 1]);
+    await expect.poll(() => [one.known.version, two.known.version]).toEqual([1, 1]);
     expect(one.maps.map).toEqual(two.maps.map);
     await mapAfter((done) => one.maps.drain("n2", true, done));
     const late = openNode(service, ONE);
     late.maps.start();
-    await expect.poll(() => late.mapCache.version).toBe(2);
+    await expect.poll(() => late.known.version).toBe(2);
     expect(late.maps.map.drained).toEqual(["n2"]);
   });
 
@@ -105,10 +105,8 @@ describe("the cluster-map service", () => {
     for (const id of ["n2", "n3", "n4"]) await mapAfter((done) => before.maps.drain(id, true, done));
     const service = new NaiveService(); // an operator gave up the store with the newest map (P31)
     const one = openNode(service, ONE);
-    one.mapCache.offer(before.mapCache.bytes);
-    expect((await mapAfter((done) => one.maps.drain("n5", true, done))).version).toBeGreaterThan(
-      before.mapCache.version,
-    );
+    one.known.offer(before.known.bytes);
+    expect((await mapAfter((done) => one.maps.drain("n5", true, done))).version).toBeGreaterThan(before.known.version);
     expect(one.maps.map.drained).toEqual(["n2", "n3", "n4", "n5"]);
   });
 
@@ -131,9 +129,9 @@ describe("the cluster-map service", () => {
       };
       service.write(clusterKey("map"), operation, { onWrite, onRead: () => undefined }, 0);
     });
-    const { maps: one, mapCache } = openNode(service, ONE);
+    const { maps: one, known } = openNode(service, ONE);
     await expect(mapAfter((done) => one.drain("n2", true, done))).rejects.toThrow("does not fit this configuration");
-    expect([mapCache.version, one.map.version]).toEqual([0, 1]);
+    expect([known.version, one.map.version]).toEqual([0, 1]);
   });
 
   it("completes a replacement when all other nodes can be reached, and not before", async () => {
@@ -142,9 +140,9 @@ describe("the cluster-map service", () => {
     service.isReachable = (nodeId) => !away.has(nodeId);
     const only = placementOf(["n1", "n2", "n3"].map((id) => ({ id, zone: id })));
     if (typeof only === "string") throw new Error(only);
-    const { maps, mapCache } = openNode(service, "n1", only);
+    const { maps, known } = openNode(service, "n1", only);
     maps.start();
-    await expect.poll(() => mapCache.version).toBe(1);
+    await expect.poll(() => known.version).toBe(1);
     const address = { host: "h", port: 1 };
     await mapAfter((done) => maps.replace("n3", { id: "n4", peer: address, client: address, zone: "n4" }, done));
     await expect(
@@ -163,7 +161,7 @@ describe("the cluster-map service", () => {
       ["n1", "n2", "n3"].map((id) => ({ id, peer: { host: id, port }, client: { host: id, port }, zone: id }));
     const first = openNode(service, "n1", only, nodesAt(1));
     first.maps.start();
-    await expect.poll(() => first.mapCache.version).toBe(1);
+    await expect.poll(() => first.known.version).toBe(1);
     await mapAfter((done) => first.maps.replace("n3", { ...nodesAt(1)[2], id: "n4" } as MapNode, done));
     first.maps.close();
     const moved = openNode(service, "n2", only, nodesAt(2));

@@ -3,9 +3,9 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { mapAfter } from "../../src/node/promises.js";
 import type { MemberProgress, ProgressQuery } from "../../src/replica/moves/agreement.js";
-import { type MapNode, overlaps, type SlotMap } from "../../src/map/slot-map.js";
-import { ClusterMapCache } from "../../src/map/cluster-map-cache.js";
-import { decodeMap, mapHolders, placementOf } from "../../src/map/index.js";
+import { type MapNode, overlaps, type ClusterMap } from "../../src/map/cluster-map.js";
+import { KnownMap } from "../../src/map/known-map.js";
+import { mapHolders, placementOf } from "../../src/map/index.js";
 import { ClusterMapService } from "../../src/node/cluster-map-service.js";
 import { withAddedNodes, withPause } from "../../src/map/move-orders.js";
 import { plannedMoves } from "../../src/map/move-plan.js";
@@ -21,7 +21,7 @@ const NODES = [1, 2, 3, 4, 5, 6].map((number): MapNode => {
 class Cluster {
   readonly #service = new NaiveService();
   readonly #maps = new Map<string, ClusterMapService>();
-  readonly #caches: ClusterMapCache[] = [];
+  readonly #caches: KnownMap[] = [];
   readonly movers = new Map<string, MoveService>();
   readonly down = new Set<string>();
   /** What replicas report, beside what follows from the map. */
@@ -37,12 +37,12 @@ class Cluster {
     if (typeof placement === "string") throw new Error(placement);
     // The added nodes coordinate too, because the map can move to them.
     for (const { id: nodeId } of NODES) {
-      const mapCache = new ClusterMapCache(decodeMap);
-      mapCache.listen(() => {
-        for (const other of this.#caches) other.offer(mapCache.bytes);
+      const known = new KnownMap(nodes, placement);
+      known.listen(() => {
+        for (const other of this.#caches) other.offer(known.bytes);
       });
-      this.#caches.push(mapCache);
-      const common = { service: this.#service, mapCache, nodeId, nodes, requestMs: 1, ...serviceParts() };
+      this.#caches.push(known);
+      const common = { service: this.#service, known, nodeId, nodes, requestMs: 1, ...serviceParts() };
       const map = new ClusterMapService({ ...common, placement });
       this.#maps.set(nodeId, map);
       onTestFinished(() => {
@@ -72,7 +72,7 @@ class Cluster {
     });
   }
 
-  get map(): SlotMap {
+  get map(): ClusterMap {
     return this.mapOf("n1").map;
   }
 

@@ -3,9 +3,11 @@
 import { expect, it } from "vitest";
 import { SLOTS } from "../../src/base/hash-slot.js";
 import { Node, type GroupedParts } from "../../src/node/node.js";
-import { ClusterLayout, type Layout } from "../../src/map/layout.js";
+import { KnownMap } from "../../src/map/known-map.js";
+import type { ClusterMap } from "../../src/map/cluster-map.js";
 import { Relay } from "../../src/mesh/relay.js";
 import type { Replica } from "../../src/replica/replica.js";
+import { mapOf } from "../support/map.js";
 
 const OLD = ["n1", "n2", "n3"];
 const NEW = ["n1", "n4", "n5"];
@@ -13,27 +15,24 @@ const OTHERS = ["n2", "n4", "n5"];
 const address = { host: "127.0.0.1", port: 1 };
 
 /** Group 1 holds the slots from `from` on. */
-function layoutWith(version: number, from: number): Layout {
+function layoutWith(version: number, from: number): ClusterMap {
   const ranges = [
     { first: 0, last: from - 1, group: 0 },
     { first: from, last: SLOTS - 1, group: 1 },
   ];
-  return {
+  const nodes = ["n1", "n2", "n3", "n4", "n5"].map((id) => ({ id, zone: id, peer: address, client: address }));
+  const groups = [OLD, NEW, OTHERS].map((members, number) => ({ number, members }));
+  return mapOf(
     version,
-    placement: 0,
-    nodes: ["n1", "n2", "n3", "n4", "n5"].map((id) => ({ id, zone: id, peer: address, client: address })),
-    groups: [
-      { number: 0, space: 0, members: OLD, replicas: OLD },
-      { number: 1, space: 1, isAdded: true, members: NEW, replicas: NEW },
-      { number: 2, space: 2, isAdded: true, members: OTHERS, replicas: OTHERS },
-    ],
-    ranges: ranges.filter(({ first, last }) => first <= last),
-    moving: [],
-  };
+    nodes,
+    groups,
+    ranges.filter(({ first, last }) => first <= last),
+  );
 }
 
 it("counts only when it holds slots", () => {
-  const layout = new ClusterLayout(layoutWith(1, SLOTS));
+  const layout = new KnownMap();
+  layout.adopt(layoutWith(1, SLOTS));
   const replica = (level: number, state: string): Replica =>
     ({ facts: { level, wallMs: 0 }, stats: () => ({ state }) }) as unknown as Replica; // only this is asked
   const all = [

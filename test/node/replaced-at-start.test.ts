@@ -6,12 +6,12 @@ import { PeerPort } from "../../src/net/peer-port.js";
 import { TcpSockets } from "../../src/net/tcp-sockets.js";
 import { TcpTransport } from "../../src/net/tcp-transport.js";
 import { SystemClock } from "../../src/node/system-clock.js";
-import { ClusterMapCache } from "../../src/map/cluster-map-cache.js";
+import { KnownMap } from "../../src/map/known-map.js";
 import { SinkRelay, startReplica } from "../../src/replica/open-replica.js";
 import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
 import { openMemoryStore } from "../../src/sim/store/memory-store.js";
-import { fixedSlotMap } from "../../src/map/slot-map.js";
-import { decodeMap, encodeMap } from "../../src/map/index.js";
+import { fixedMap } from "../../src/map/cluster-map.js";
+import { encodeMap } from "../../src/map/index.js";
 
 const ignore = (): void => undefined;
 const address = { host: "127.0.0.1", port: 1 };
@@ -21,7 +21,7 @@ it("is reported by a replica that is still starting", async () => {
   const disk = new MemoryDisk("0123456789abcdef0123456789abcdef");
   const store = openMemoryStore({ disk, nodeId: "n1", schedule: setImmediate }, relay);
   const nodes = ["n1", "n2", "n3"].map((nodeId, replica) => ({ replica, nodeId, ...address }));
-  const map = new ClusterMapCache(decodeMap);
+  const map = new KnownMap();
   const facts = {
     ...{ clusterId: "c", nodeId: "n1", nodes, epoch: 1, group: 0, placement: 0, requestMs: 100, map },
     events: { onBootstrapped: ignore, onFatal: ignore, onAlarm: ignore, onWarning: ignore, onPeer: ignore },
@@ -36,7 +36,7 @@ it("is reported by a replica that is still starting", async () => {
     startReplica(facts, store, relay, connect, random, new SystemClock(), resolve);
     const groups = [{ number: 0, space: 0, members: ["n4", "n2", "n3"], first: 0, last: 16_383 }];
     const known = ["n1", "n2", "n3", "n4"].map((id) => ({ id, zone: id, peer: address, client: address }));
-    map.offer(encodeMap({ ...fixedSlotMap(groups, 5), nodes: known }));
+    map.offer(encodeMap({ ...fixedMap(groups, 5), nodes: known }));
   });
   expect(problem).toMatchObject({
     code: "foreign",

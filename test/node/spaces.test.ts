@@ -3,7 +3,7 @@
 import { describe, expect, it } from "vitest";
 import { userKey } from "../../src/base/key.js";
 import type { Clock } from "../../src/base/clock.js";
-import type { LayoutGroup } from "../../src/map/layout.js";
+import type { GroupInUse } from "../../src/map/known-map.js";
 import { NodeNotes } from "../../src/node/node-notes.js";
 import { Spaces } from "../../src/node/spaces.js";
 import { SinkRelay } from "../../src/replica/open-replica.js";
@@ -16,7 +16,7 @@ import { HEADER_BYTES } from "../../src/storage/store.js";
 const KEYS = 2500;
 const SPACE = 3;
 
-function group(number: number, isAdded: boolean, space = SPACE): LayoutGroup {
+function group(number: number, isAdded: boolean, space = SPACE): GroupInUse {
   return { number, space, isAdded, members: ["n1"], replicas: ["n1"] };
 }
 
@@ -77,7 +77,7 @@ class Process {
   }
 
   /** The problem, or null when the group may open its replica. */
-  prepare(wanted: LayoutGroup): string | null {
+  prepare(wanted: GroupInUse): string | null {
     let result: string | null | undefined;
     this.spaces.prepare(wanted, (problem) => {
       result = problem?.message ?? null;

@@ -2,7 +2,7 @@
 // replicas on virtual time. A range closes and opens again, and a further write arrives in the turn in which it opens.
 import { expect, it, onTestFinished } from "vitest";
 import { SLOTS } from "../../src/base/hash-slot.js";
-import { beginCopy, close, reopen } from "../../src/map/slot-map-changes.js";
+import { beginCopy, close, reopen } from "../../src/map/map-changes.js";
 import { MovingGroups } from "../verification/moves/groups.js";
 import { KEY, Pipelined } from "../router/pipelined.js";
 import { read, runUntil, textOf } from "./harness.js";

@@ -3,16 +3,15 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { slotOfName } from "../../src/base/hash-slot.js";
 import { userKey } from "../../src/base/key.js";
-import { rangeOfSlot, type SlotMap, type Stage } from "../../src/map/slot-map.js";
-import { beginCopy } from "../../src/map/slot-map-changes.js";
+import { rangeOfSlot, type ClusterMap, type Stage } from "../../src/map/cluster-map.js";
+import { beginCopy } from "../../src/map/map-changes.js";
 import { Node, type GroupedParts } from "../../src/node/node.js";
-import { ClusterLayout, type Layout } from "../../src/map/layout.js";
+import { KnownMap } from "../../src/map/known-map.js";
 import { Reachability } from "../../src/mesh/reachability.js";
 import { Relay } from "../../src/mesh/relay.js";
 import type { SimulatedCluster } from "../verification/group/cluster.js";
 import { ProcessSwitch } from "../../src/sim/process-switch.js";
 import { VirtualClock } from "../../src/sim/virtual-time.js";
-import { layoutOfMap } from "../../src/map/layout-of.js";
 import { MovingGroups } from "../verification/moves/groups.js";
 import { read, runUntil, set, textOf, write } from "../replica/harness.js";
 import { KEY, Pipelined } from "./pipelined.js";
@@ -23,10 +22,8 @@ const NODES = IDS.map((id) => ({ id, zone: id, peer: ADDRESS, client: ADDRESS })
 const RELAY_US = 100;
 const REQUEST_MS = 3000;
 
-function layoutOf(map: SlotMap): Layout {
-  const layout = layoutOfMap({ ...map, nodes: NODES });
-  if (layout === null) throw new Error("the map names its nodes");
-  return layout;
+function withNodes(map: ClusterMap): ClusterMap {
+  return { ...map, nodes: NODES };
 }
 
 function must<T>(value: T | null | undefined): T {
@@ -35,7 +32,7 @@ function must<T>(value: T | null | undefined): T {
 }
 
 /** The node of a machine, with the parts that reads and writes use. */
-function newNode(groups: MovingGroups, machine: number, layout: ClusterLayout, relays: readonly Relay[]): Node {
+function newNode(groups: MovingGroups, machine: number, layout: KnownMap, relays: readonly Relay[]): Node {
   const { time } = groups;
   const [nodeId, relay] = [must(IDS[machine]), must(relays[machine])];
   relay.add({
@@ -63,13 +60,14 @@ function newNode(groups: MovingGroups, machine: number, layout: ClusterLayout, r
  * client uses n1.
  */
 function world(sizes: readonly number[], cacheBytes = 1 << 20) {
-  const onMap = (machine: number, map: SlotMap): void => {
-    layouts[machine]?.adopt(layoutOf(map));
+  const onMap = (machine: number, map: ClusterMap): void => {
+    layouts[machine]?.adopt(withNodes(map));
   };
   const cluster = { cacheBytes, requestMs: REQUEST_MS, leastFlushUs: 100, mostFlushUs: 100 };
   const groups = new MovingGroups({ seed: 1, sizes, ranges: 1, log: () => undefined, cluster, onMap });
   onTestFinished(() => groups.end());
-  const layouts = IDS.map(() => new ClusterLayout(layoutOf(groups.map)));
+  const layouts = IDS.map(() => new KnownMap());
+  for (const layout of layouts) layout.adopt(withNodes(groups.map));
   for (const group of groups.groups) group.startAll();
   for (const group of groups.groups) expect(group.runUntilServing(3000)).toBe(true);
   const old = must(groups.groups[0]);
@@ -84,7 +82,7 @@ function world(sizes: readonly number[], cacheBytes = 1 << 20) {
     setLeaving: (isLeaving: boolean): void => {
       const version = must(layouts[0]).version + 1;
       const map = { ...groups.map, version, ...(isLeaving ? { replacement: { node: "n1", by: "n4" } } : {}) };
-      for (const layout of layouts) layout.adopt(layoutOf(map));
+      for (const layout of layouts) layout.adopt(withNodes(map));
     },
     /** Waits for the outcomes of all writes, and returns them with the value that the group holds. */
     result: (group: SimulatedCluster): readonly (string | null)[] => {

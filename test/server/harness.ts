@@ -3,11 +3,9 @@ import type { ConnectionOptions } from "node:tls";
 import { pino } from "pino";
 import { onTestFinished } from "vitest";
 import { Random } from "../../src/base/random.js";
-import { decodeMap, layoutOf } from "../../src/map/index.js";
 import type { Role, ServerConfig, UserEntry } from "../../src/config/index.js";
 import { hashPassword, parsePasswordHash } from "../../src/config/password.js";
-import { ClusterMapCache } from "../../src/map/cluster-map-cache.js";
-import { ClusterLayout } from "../../src/map/layout.js";
+import { KnownMap } from "../../src/map/known-map.js";
 import { Relay } from "../../src/mesh/relay.js";
 import { SystemClock } from "../../src/node/system-clock.js";
 import { limitsFrom, type ServerLimits } from "../../src/server/limits.js";
@@ -67,7 +65,7 @@ export function openClient(port = 0, options: ConstructorParameters<typeof RespC
 export interface TestServer {
   readonly server: RunningServer;
   readonly service: NaiveService;
-  readonly layout: ClusterLayout;
+  readonly layout: KnownMap;
   connect(tls?: ConnectionOptions): RespClient;
   /** Connected when it is used for the first time. */
   readonly client: RespClient;
@@ -83,11 +81,11 @@ export function naiveReplica(
   service: NaiveService,
   { placement, nodeId, nodes, timeouts: { requestMs } }: ServerConfig,
 ): OpenNode {
-  const mapCache = new ClusterMapCache(decodeMap);
+  const known = new KnownMap(nodes, placement);
   return {
     service,
-    layout: new ClusterLayout(layoutOf(nodes, placement)),
-    map: new ClusterMapService({ service, mapCache, placement, nodeId, nodes, requestMs, ...serviceParts() }),
+    layout: known,
+    map: new ClusterMapService({ service, known, placement, nodeId, nodes, requestMs, ...serviceParts() }),
     relay: new Relay([nodeId], nodeId, [[nodeId]]),
     spares: () => [],
     facts: { ioMode: "memory" },

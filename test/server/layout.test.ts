@@ -1,10 +1,10 @@
 // Goal: a server follows the layout of its cluster while it runs: which nodes exist, and which of them hold a key. Method:
 // sessions against a server over a service in memory, whose layout the test changes as a newer cluster map does.
 import { expect, it } from "vitest";
-import type { Layout, LayoutNode } from "../../src/map/layout.js";
+import type { ClusterMap, MapNode } from "../../src/map/cluster-map.js";
 import { clusterNodeId } from "../../src/server/commands/cluster-view.js";
-import { NO_NAMESPACE } from "../../src/storage/namespace.js";
 import { SLOTS } from "../../src/map/index.js";
+import { mapOf } from "../support/map.js";
 import { until } from "../support/processes.mjs";
 import { RespFailure } from "../support/resp.mjs";
 import { NO_PLACEMENT } from "../../src/map/placement.js";
@@ -12,15 +12,14 @@ import { startTestServer, testConfig, type TestServer } from "./harness.js";
 import { errorLike } from "./sessions.js";
 
 const local = (port: number) => ({ host: "127.0.0.1", port });
-const NODES: readonly LayoutNode[] = ["n1", "n2", "n3", "n4"].map((id, i) => {
+const NODES: readonly MapNode[] = ["n1", "n2", "n3", "n4"].map((id, i) => {
   return { id, zone: id, peer: local(i + 1), client: local(i + 11) };
 });
 const SLOT_OF_A = 15_495;
 
 /** One group of all keys. */
-function layoutWith(version: number, members: readonly string[]): Layout {
-  const groups = [{ number: 0, space: NO_NAMESPACE, members, replicas: members }];
-  return { version, placement: 0, nodes: NODES, groups, ranges: [{ first: 0, last: SLOTS - 1, group: 0 }], moving: [] };
+function layoutWith(version: number, members: readonly string[]): ClusterMap {
+  return mapOf(version, NODES, [{ number: 0, members }], [{ first: 0, last: SLOTS - 1, group: 0 }]);
 }
 
 async function startMember(): Promise<TestServer> {
@@ -73,10 +72,10 @@ it("says that it does not know the groups yet", async () => {
 
 it("serves cluster clients that know earlier than this node that its group has taken slots over", async () => {
   const test = await startMember();
-  const own = { number: 1, space: 0, members: ["n1"], replicas: ["n1"] };
-  const others = { number: 0, space: 1, members: ["n4"], replicas: ["n4"] };
-  const before = { ...layoutWith(2, []), groups: [others, own] };
-  test.layout.adopt({ ...before, moving: [{ first: SLOT_OF_A, last: SLOT_OF_A, to: 1 }] });
+  const groups = [["n4"], ["n1"]].map((members, number) => ({ number, members }));
+  const before = mapOf(2, NODES, groups, [{ first: 0, last: SLOTS - 1, group: 0 }]);
+  const moving = { first: SLOT_OF_A, last: SLOTS - 1, group: 0, stage: "copy", to: 1 } as const;
+  test.layout.adopt(mapOf(2, NODES, groups, [{ first: 0, last: SLOT_OF_A - 1, group: 0 }, moving]));
   test.service.servesAllKeys = false;
   expect(await ask(test, "set", "a", "1")).toBe("OK");
   expect(await ask(test, "set", "b", "1")).toMatch(/^MOVED .*:14$/);
@@ -85,10 +84,14 @@ it("serves cluster clients that know earlier than this node that its group has t
 });
 
 /** All slots move from group 0 with n1 to n3 to group 1 with n4. */
-function movedTo4(version: number): Layout {
+function movedTo4(version: number): ClusterMap {
   const before = layoutWith(version, ["n1", "n2", "n3"]);
-  const added = { number: 1, space: 0, isAdded: true, members: ["n4"], replicas: ["n4"] };
-  return { ...before, groups: [...before.groups, added], ranges: [{ first: 0, last: SLOTS - 1, group: 1 }] };
+  return mapOf(
+    version,
+    NODES,
+    [...before.groups, { number: 1, members: ["n4"] }],
+    [{ first: 0, last: SLOTS - 1, group: 1 }],
+  );
 }
 
 it("completes a transaction whose key has moved after WATCH", async () => {
@@ -120,7 +123,7 @@ it("lists nodes that have just lost their keys, so that clients keep their conne
   const test = await startMember();
   test.layout.adopt(movedTo4(2));
   const { groups, ...after } = movedTo4(3);
-  test.layout.adopt({ ...after, groups: groups.map((group) => ({ ...group, members: ["n4"], replicas: ["n4"] })) });
+  test.layout.adopt({ ...after, groups: groups.map((group) => ({ ...group, members: ["n4"] })) });
   const [range] = JSON.parse(await ask(test, "cluster", "slots")) as [unknown, unknown, [string, number]][];
   const ports = range?.slice(2).map((node) => (node as [string, number])[1]);
   expect(ports?.[0]).toBe(14);

@@ -92,9 +92,7 @@ describe("FLUSHDB and FLUSHALL", () => {
 describe("PUBLISH", () => {
   it("reaches subscribers of all nodes, also of one that is being replaced, and counts them", async () => {
     const { connect } = await startNodes((_service, layout) => {
-      const { nodes, ranges } = layout;
-      const groups = layout.groups.map((group) => ({ ...group, members: ["n1", "n2"] }));
-      layout.adopt({ version: 1, placement: 0, nodes, ranges, groups, moving: [] });
+      layout.adopt({ ...layout.current, version: 2, nodes: layout.nodes, replacement: { node: "n3", by: "n4" } });
     });
     const listeners = [connect(0), connect(1), connect(2)];
     for (const listener of listeners) await listener.ask("SUBSCRIBE", "news");

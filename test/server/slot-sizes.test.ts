@@ -3,14 +3,14 @@
 import { expect, it, onTestFinished } from "vitest";
 import { slotOfName } from "../../src/base/hash-slot.js";
 import { type Key, userKey } from "../../src/base/key.js";
-import { ClusterLayout } from "../../src/map/layout.js";
+import { KnownMap } from "../../src/map/known-map.js";
 import { Relay } from "../../src/mesh/relay.js";
 import { writeKey } from "../../src/node/promises.js";
 import type { KeyService } from "../../src/replica/service.js";
 import { NO_EXPIRY } from "../../src/values/operation.js";
 import { NodeCalls } from "../../src/server/node-calls.js";
 import { SlotSizes } from "../../src/server/slot-sizes.js";
-import { layoutOf, placementOf } from "../../src/map/index.js";
+import { placementOf } from "../../src/map/index.js";
 import { until } from "../support/processes.mjs";
 import { testConfig } from "./harness.js";
 import { freshDisk, memoryOpener } from "./memory-replica.js";
@@ -55,7 +55,7 @@ function pair(isComplete: boolean): SlotSizes {
   });
   const placement = placementOf(nodes.slice(0, 1));
   if (typeof placement === "string") throw new Error(placement);
-  const layout = new ClusterLayout(layoutOf(nodes, { ...placement, groups }));
+  const layout = new KnownMap(nodes, { ...placement, groups });
   const ids = nodes.map(({ id }) => id);
   const relays = ids.map((id) => new Relay(ids, id, [ids]));
   const made = relays.map((relay, at) => {

@@ -1,7 +1,7 @@
 // Three real nodes over stores in memory, connected by real sockets, and closed after each test.
 import { onTestFinished } from "vitest";
 import type { ServerConfig } from "../../src/config/index.js";
-import type { ClusterLayout } from "../../src/node/index.js";
+import type { KnownMap } from "../../src/node/index.js";
 import type { KeyService } from "../../src/replica/service.js";
 import { type RunningServer, startServer } from "../../src/server/server.js";
 import { freePorts, until } from "../support/processes.mjs";
@@ -16,7 +16,7 @@ export interface Nodes {
 }
 
 export async function startNodes(
-  onOpened?: (service: KeyService, layout: ClusterLayout) => void,
+  onOpened?: (service: KeyService, layout: KnownMap) => void,
   change: Partial<ServerConfig> = {},
 ): Promise<Nodes> {
   const ids = ["n1", "n2", "n3"];

@@ -5,9 +5,10 @@ import { Redis } from "ioredis";
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { ServerConfig } from "../../src/config/index.js";
 import type { GroupKeys } from "../../src/replica/group-keys.js";
-import type { Layout } from "../../src/map/layout.js";
+import type { ClusterMap } from "../../src/map/cluster-map.js";
 import { listenOn } from "../../src/server/listener.js";
 import { SLOTS } from "../../src/map/index.js";
+import { mapOf } from "../support/map.js";
 import type { RespClient } from "../support/resp-client.mjs";
 import { freePort } from "../support/processes.mjs";
 import { openClient, startTestServer, testConfig } from "./harness.js";
@@ -21,7 +22,7 @@ async function twoPorts(): Promise<Pick<ServerConfig, "nodes"> & { readonly port
 }
 
 /** As after `plogdb cluster add` in a small cluster: n1 is a member of both groups, and first for a third of the slots. */
-function twoGroups(port: number): Layout {
+function twoGroups(port: number): ClusterMap {
   const nodes = ["n1", "n2", "n3", "n4"].map((id, i) => {
     const client = { host: "127.0.0.1", port: i + 1 };
     return { id, zone: id, peer: client, client, clusterClientPort: id === "n1" ? port : i + 11 };
@@ -30,14 +31,14 @@ function twoGroups(port: number): Layout {
     ["n1", "n2", "n3"],
     ["n1", "n2", "n4"],
   ].map((members, i) => {
-    return { number: i + 1, space: i + 1, isAdded: true, members, replicas: members };
+    return { number: i + 1, members };
   });
   const ranges = groups.map(({ number }, i) => ({
     first: (i * SLOTS) / 2,
     last: ((i + 1) * SLOTS) / 2 - 1,
     group: number,
   }));
-  return { version: 2, placement: 0, home: 1, nodes, groups, ranges, moving: [] };
+  return mapOf(2, nodes, groups, ranges);
 }
 
 describe("CLUSTER SHARDS", () => {
@@ -118,7 +119,7 @@ describe("a second port for clients", () => {
       { first: 0, last: SLOTS - 2, group: 1 },
       { first: SLOTS - 1, last: SLOTS - 1, group: 2 },
     ];
-    layout.adopt({ ...both, groups, ranges });
+    layout.adopt(mapOf(2, both.nodes ?? [], groups, ranges));
     const master = openClient(port);
     const incomplete = errorLike(/^LOADING .* incomplete/);
     restoring(2);

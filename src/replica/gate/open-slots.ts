@@ -2,7 +2,7 @@
 import { SLOTS, slotOfName } from "../../base/hash-slot.js";
 import { hashBytes } from "../../base/hash.js";
 import { isDataKey, type Key } from "../../base/key.js";
-import type { SlotInterval, SlotMap } from "../../map/slot-map.js";
+import type { SlotInterval, ClusterMap } from "../../map/cluster-map.js";
 import { ELSEWHERE, HOLDS, OPEN, type OwnSlots, SlotStates } from "./slot-states.js";
 
 export class OpenSlots {
@@ -26,7 +26,7 @@ export class OpenSlots {
     this.#states = new SlotStates(own);
   }
 
-  update(map: SlotMap | null): void {
+  update(map: ClusterMap | null): void {
     const before = this.openSlots;
     this.#states.update(map);
     this.isHolding = this.#states.has(HOLDS);

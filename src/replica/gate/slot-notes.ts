@@ -4,7 +4,7 @@
  */
 import { SLOTS } from "../../base/hash-slot.js";
 import { type Key, nodeKey } from "../../base/key.js";
-import type { SlotHorizon, SlotInterval, SlotMap } from "../../map/slot-map.js";
+import type { SlotHorizon, SlotInterval, ClusterMap } from "../../map/cluster-map.js";
 import { absentEntry, type Entry } from "../../paxos/entry.js";
 import type { Store } from "../../storage/store.js";
 import { LocalRecords } from "../common/local-records.js";
@@ -65,7 +65,7 @@ export class SlotNotes implements OwnSlots {
     this.#horizons.fill(number, first, last + 1);
   }
 
-  isOutdated({ version }: SlotMap): boolean {
+  isOutdated({ version }: ClusterMap): boolean {
     return version < this.leastVersion;
   }
 

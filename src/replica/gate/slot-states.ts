@@ -3,7 +3,7 @@
  * and frozen. The node holds back every request or message that the state of the key's slot forbids.
  */
 import { SLOTS } from "../../base/hash-slot.js";
-import { holderOf, type SlotInterval, type SlotMap, type SlotRange } from "../../map/slot-map.js";
+import { holderOf, type SlotInterval, type ClusterMap, type SlotRange } from "../../map/cluster-map.js";
 
 /** The replica takes part in the protocol, and serves clients. */
 export const OPEN = 0;
@@ -46,7 +46,7 @@ export class SlotStates {
   }
 
   /** Applies a newer map. `map` is null if no map is known, or only an outdated one. */
-  update(map: SlotMap | null): void {
+  update(map: ClusterMap | null): void {
     if (map === null) {
       this.#states.fill(WAITS);
       return;
@@ -89,6 +89,6 @@ export function needsImport({ stage, wasMoved }: SlotRange): boolean {
 /**
  * True if slots have moved or are about to. If not, each group holds what it has always held, and no slot is checked.
  */
-export function hasMoves({ ranges, groups }: SlotMap): boolean {
+export function hasMoves({ ranges, groups }: ClusterMap): boolean {
   return groups.some(({ isAdded }) => isAdded) || ranges.some(({ stage, wasMoved }) => stage !== "held" || wasMoved);
 }

@@ -7,7 +7,7 @@ import { isDataKey, type Key } from "../../base/key.js";
 import type { Sleeper } from "../../base/timing-wheel.js";
 import { TransientMap } from "../../base/transient-map.js";
 import { HASH_RANGES } from "../../codec/collection.js";
-import type { SlotInterval } from "../../map/slot-map.js";
+import type { SlotInterval } from "../../map/cluster-map.js";
 import type { KeyInstance } from "../../paxos/key-instance.js";
 import type { Input } from "../../paxos/step.js";
 

@@ -4,7 +4,7 @@
  */
 import { slotOfName } from "../../base/hash-slot.js";
 import { isDataKey, type Key } from "../../base/key.js";
-import type { SlotInterval } from "../../map/slot-map.js";
+import type { SlotInterval } from "../../map/cluster-map.js";
 import type { Context } from "../../paxos/context.js";
 import type { Cursor, Store } from "../../storage/store.js";
 import { Pace } from "../common/pace.js";

@@ -4,7 +4,7 @@
  * number of its query.
  */
 import type { Key } from "../../base/key.js";
-import type { SlotHorizon, SlotInterval } from "../../map/slot-map.js";
+import type { SlotHorizon, SlotInterval } from "../../map/cluster-map.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Entry } from "../../paxos/entry.js";
 

@@ -2,7 +2,7 @@
  * The digest of some slots for the next attempt to close them. It is computed in steps while the slots are copied, and
  * is updated with each change from then on. So clients do not wait for a sum over all keys.
  */
-import type { SlotInterval } from "../../map/slot-map.js";
+import type { SlotInterval } from "../../map/cluster-map.js";
 import type { HeldKey } from "./exchange.js";
 import { UNUSABLE_HASH } from "./parts.js";
 import { SlotDigest } from "./slot-digest.js";

@@ -15,7 +15,7 @@ import {
   record,
   varint,
 } from "../../codec/format.js";
-import type { SlotInterval } from "../../map/slot-map.js";
+import type { SlotInterval } from "../../map/cluster-map.js";
 import { decodeEntry, GENESIS } from "../../paxos/entry.js";
 import type { HeldKey, KeyEntry, MoveMessage, PagePlace } from "./exchange.js";
 

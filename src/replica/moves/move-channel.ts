@@ -4,8 +4,8 @@
  */
 import type { Clock } from "../../base/clock.js";
 import { ByteReader, ByteWriter, joinPieces } from "../../base/cursor.js";
-import type { ClusterMapCache } from "../../map/cluster-map-cache.js";
-import { groupOf } from "../../map/slot-map.js";
+import type { KnownMap } from "../../map/known-map.js";
+import { groupOf } from "../../map/cluster-map.js";
 import { Calls } from "../../mesh/calls.js";
 import type { Relay } from "../../mesh/relay.js";
 import type { MemberProgress, ProgressQuery } from "./agreement.js";
@@ -24,7 +24,7 @@ const NEWS_TICKS = 25;
 export interface MoveChannelParts {
   readonly nodeId: string;
   readonly relay: Relay;
-  readonly map: ClusterMapCache;
+  readonly map: KnownMap;
   readonly clock: Clock;
   /** See Calls. */
   readonly firstCall: number;

@@ -12,9 +12,9 @@ import {
   rangeOfSlot,
   type SlotHorizon,
   type SlotInterval,
-  type SlotMap,
+  type ClusterMap,
   type SlotRange,
-} from "../../map/slot-map.js";
+} from "../../map/cluster-map.js";
 import type { OpenSlots } from "../gate/open-slots.js";
 import { type FrozenSlots, hasMoves, needsImport } from "../gate/slot-states.js";
 import type { TurnLoop } from "../loop/turn.js";
@@ -122,7 +122,7 @@ export class RangeMoves implements MovingReplica {
   }
 
   /** The newest map. Null if no slots have moved, or if the replica has already acted on a newer one. */
-  #map(): SlotMap | null {
+  #map(): ClusterMap | null {
     const { map, slotNotes } = this.#host.parts;
     const newest = map?.slots ?? null;
     return newest === null || slotNotes.isOutdated(newest) ? null : newest;
@@ -196,7 +196,7 @@ export class RangeMoves implements MovingReplica {
     this.#source.answerWaiting();
   }
 
-  #rangesOf({ ranges }: SlotMap): string {
+  #rangesOf({ ranges }: ClusterMap): string {
     const { group } = this.#host.parts;
     return `own: ${JSON.stringify(ranges.filter((range) => range.group === group || range.to === group))}`;
   }
@@ -217,7 +217,7 @@ export class RangeMoves implements MovingReplica {
     return group === parts.group && stage === "close" && parts.slotNotes.frozen?.token === token;
   }
 
-  #followCopies(map: SlotMap): void {
+  #followCopies(map: ClusterMap): void {
     const { context } = this.#host.parts;
     const before = this.#copies;
     this.#copies = [];
@@ -255,7 +255,7 @@ export class RangeMoves implements MovingReplica {
    * Replicas that may have the data of the range. The first one is on this node if possible. Otherwise each copying
    * replica begins with a different one.
    */
-  #sourcesOf(map: SlotMap, range: SlotRange): Member[] {
+  #sourcesOf(map: ClusterMap, range: SlotRange): Member[] {
     const { group, context, identity } = this.#host.parts;
     const membersOf = (number: number): Member[] =>
       (groupOf(map, number)?.members ?? []).map((_, replica) => ({ group: number, replica }));
@@ -323,7 +323,7 @@ export class RangeMoves implements MovingReplica {
   }
 
   /** Deletes the keys of slots in which the group has no part any more. */
-  #dropGone({ ranges }: SlotMap): void {
+  #dropGone({ ranges }: ClusterMap): void {
     const { group } = this.#host.parts;
     const before = this.#isOwn;
     this.#isOwn = new Uint8Array(SLOTS);
@@ -434,7 +434,7 @@ export class RangeMoves implements MovingReplica {
    * Writes the record of a freeze in advance, when a range of this group closes. A replica has only one such record. So
    * nothing is written while several ranges close: one record would replace the other.
    */
-  #expectFreeze({ ranges }: SlotMap): void {
+  #expectFreeze({ ranges }: ClusterMap): void {
     const closing = ranges.filter(({ group, stage }) => group === this.#host.parts.group && stage === "close");
     const [range] = closing;
     if (range === undefined || closing.length > 1 || !this.#isWhole() || !this.#open.isOpenIn(range)) return;

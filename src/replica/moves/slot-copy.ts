@@ -8,7 +8,7 @@
  * them. That member may have taken part in later decisions, but it holds everything that the old group has decided.
  */
 import type { Key } from "../../base/key.js";
-import type { SlotHorizon, SlotInterval, SlotRange } from "../../map/slot-map.js";
+import type { SlotHorizon, SlotInterval, SlotRange } from "../../map/cluster-map.js";
 import {
   type EntriesReply,
   FIRST_PAGE,

@@ -1,6 +1,6 @@
 /** Estimates how many keys some slots have, from the counters of the engine. */
 import { DATABASES, databaseNamespace, PAGE_NAMESPACE } from "../../base/key.js";
-import type { SlotInterval } from "../../map/slot-map.js";
+import type { SlotInterval } from "../../map/cluster-map.js";
 import type { Store } from "../../storage/store.js";
 
 const NAMESPACES = [PAGE_NAMESPACE, ...Array.from({ length: DATABASES }, (_, database) => databaseNamespace(database))];

@@ -8,7 +8,7 @@
  */
 import { SLOTS, slotOfName } from "../../base/hash-slot.js";
 import { isDataKey, type Key } from "../../base/key.js";
-import type { SlotInterval } from "../../map/slot-map.js";
+import type { SlotInterval } from "../../map/cluster-map.js";
 import type { Cursor, Store } from "../../storage/store.js";
 import { FIRST_PAGE, type HeldKey, type PagePlace } from "./exchange.js";
 import { KeptDigest } from "./kept-digest.js";

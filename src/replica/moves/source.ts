@@ -3,7 +3,7 @@
  * the group to which the slots move, and replicas of its own group that have not imported the slots yet.
  */
 import type { Key } from "../../base/key.js";
-import { rangeOfSlot, type SlotInterval, type SlotMap } from "../../map/slot-map.js";
+import { rangeOfSlot, type SlotInterval, type ClusterMap } from "../../map/cluster-map.js";
 import { decodeEntry } from "../../paxos/entry.js";
 import type { LoadedKey } from "../../storage/store.js";
 import type { OpenSlots } from "../gate/open-slots.js";
@@ -32,7 +32,7 @@ export interface SourceHost {
   readonly notes: SlotNotes;
   readonly held: HeldKeys;
   readonly reads: ValueReads;
-  readonly map: () => SlotMap | null;
+  readonly map: () => ClusterMap | null;
   /** True if this replica has frozen the slots, and knows what it holds there. */
   readonly isFrozen: (slots: SlotInterval) => boolean;
   /** True if this replica serves, and has a vote for every key of its slots. */

@@ -17,7 +17,7 @@ import {
 import type { AntiEntropyMessage } from "../../codec/anti-entropy.js";
 import type { CollectionMessage } from "../../codec/collection.js";
 import type { BindingMessage, ControlMessage, RelayMessage } from "../../codec/control.js";
-import type { ClusterMapCache } from "../../map/cluster-map-cache.js";
+import type { KnownMap } from "../../map/known-map.js";
 import type { Reachability } from "../../mesh/reachability.js";
 import type { Relay } from "../../mesh/relay.js";
 import type { Hello, Transport } from "../../net/transport.js";
@@ -64,7 +64,7 @@ export interface PeerSessionsHost extends MajorityHost {
   /** Recent time of a write with its flush, in microseconds (P17). 0: unknown, or this node does not vote. */
   flushUs(): number;
   readonly reachability: Reachability | null;
-  readonly map: ClusterMapCache | null;
+  readonly map: KnownMap | null;
   readonly relay: Relay | null;
   /** A peer sent bytes that are not a map. */
   onBadMap(nodeId: string): void;

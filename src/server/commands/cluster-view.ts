@@ -10,7 +10,7 @@
  *   group.
  */
 import { createHash } from "node:crypto";
-import type { LayoutGroup } from "../../node/index.js";
+import type { GroupInUse } from "../../node/index.js";
 import { hasMajority, type PeerView } from "../../replica/stats/peer-view.js";
 import { slotOfKey } from "../../map/index.js";
 import type { ClientFacts } from "../connection/client.js";
@@ -130,7 +130,7 @@ function withLeaving(ranges: SlotRange[], leaving: readonly Member[]): SlotRange
   return [...ranges.slice(0, -1), { ...last, members: [...last.members, ...online] }];
 }
 
-function membersOf(group: LayoutGroup | undefined, all: ReadonlyMap<string, Member>): Member[] {
+function membersOf(group: GroupInUse | undefined, all: ReadonlyMap<string, Member>): Member[] {
   return (group?.members ?? []).flatMap((id) => all.get(id) ?? []);
 }
 
@@ -204,7 +204,7 @@ export interface RoutedClient extends Pick<ClientFacts, "audience" | "watch"> {
 export class Routing {
   readonly #context: ServerContext;
   /** The group of each slot when `#own` was computed. */
-  #bySlot: readonly LayoutGroup[] | null = null;
+  #bySlot: readonly GroupInUse[] | null = null;
   /** For each slot, whether this node serves it. Null: the node serves all slots. */
   #own: boolean[] | null = null;
 

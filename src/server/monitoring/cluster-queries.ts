@@ -4,7 +4,7 @@
  */
 import { z } from "zod";
 import { clientBytes, databaseOf, isUserKey, type Key, rawKey } from "../../base/key.js";
-import type { ClusterLayout } from "../../node/index.js";
+import type { KnownMap } from "../../node/index.js";
 import type { KeyService } from "../../replica/service.js";
 import { slotOfName } from "../../map/index.js";
 import type { CallKind, NodeCalls } from "../node-calls.js";
@@ -39,7 +39,7 @@ export interface QueryHost {
   readonly calls: NodeCalls;
   readonly service: KeyService;
   readonly hotKeys: HotKeys;
-  readonly layout: ClusterLayout;
+  readonly layout: KnownMap;
   readonly nodeId: string;
   readonly report: () => NodeReport;
   readonly load: { readonly samples: readonly LoadSample[] };

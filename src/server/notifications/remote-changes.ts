@@ -9,7 +9,7 @@
 import { z } from "zod";
 import { slotOfName } from "../../base/hash-slot.js";
 import type { Key } from "../../base/key.js";
-import type { ClusterLayout } from "../../node/index.js";
+import type { KnownMap } from "../../node/index.js";
 import type { Executor } from "../../executor/executor.js";
 import type { NodeCalls } from "../node-calls.js";
 import { decodeMessage, encodeMessage, keyShape } from "../node-message.js";
@@ -45,7 +45,7 @@ export interface RemoteChangesHost {
   readonly calls: NodeCalls;
   readonly feed: ChangeFeed;
   readonly executor: Pick<Executor, "onWatched" | "watchedKeys" | "check">;
-  readonly layout: ClusterLayout;
+  readonly layout: KnownMap;
   readonly nodeId: string;
   /** The number of hops to a node. */
   readonly distanceTo: (nodeId: string) => number;

@@ -6,14 +6,14 @@ import { decodeMoveCall, encodeMoveCall, type MoveCall } from "../../../src/repl
 import type { RelayMessage } from "../../../src/codec/control.js";
 import type { MemberProgress } from "../../../src/replica/moves/agreement.js";
 import type { MoveMessage } from "../../../src/replica/moves/exchange.js";
-import { fixedSlotMap } from "../../../src/map/slot-map.js";
-import { withGroup } from "../../../src/map/slot-map-changes.js";
-import { ClusterMapCache } from "../../../src/map/cluster-map-cache.js";
+import { fixedMap } from "../../../src/map/cluster-map.js";
+import { withGroup } from "../../../src/map/map-changes.js";
+import { KnownMap } from "../../../src/map/known-map.js";
 import { MoveChannel } from "../../../src/replica/moves/move-channel.js";
 import { Relay } from "../../../src/mesh/relay.js";
 import { ProcessSwitch } from "../../../src/sim/process-switch.js";
 import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.js";
-import { encodeMap, decodeMap, SLOTS } from "../../../src/map/index.js";
+import { encodeMap, SLOTS } from "../../../src/map/index.js";
 
 const NODES = ["n1", "n2", "n3"];
 const SLOTS_OF_MOVE = { first: 5, last: 9 };
@@ -33,11 +33,11 @@ const PROGRESS: MemberProgress = {
 };
 
 /** Group 0 has n1, and group 1 all three nodes. */
-function cacheWithMap(): ClusterMapCache {
-  const first = fixedSlotMap([{ number: 0, space: 0, members: ["n1"], first: 0, last: SLOTS - 1 }]);
+function cacheWithMap(): KnownMap {
+  const first = fixedMap([{ number: 0, space: 0, members: ["n1"], first: 0, last: SLOTS - 1 }]);
   const map = withGroup(first, NODES);
   if (typeof map === "string") throw new Error(map);
-  const cache = new ClusterMapCache(decodeMap);
+  const cache = new KnownMap();
   cache.offer(encodeMap({ ...map, lineage: "test" }));
   return cache;
 }

@@ -3,7 +3,7 @@
 // same with processes and Redis clients.
 import { expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.js";
-import type { SlotMap } from "../../../src/map/slot-map.js";
+import type { ClusterMap } from "../../../src/map/cluster-map.js";
 import { readKey, writeKey } from "../../../src/node/promises.js";
 import { type FirstOrder, withAddedNodes } from "../../../src/map/move-orders.js";
 import { nextStep } from "../../../src/map/move-plan.js";
@@ -71,9 +71,9 @@ class Numbers {
   }
 }
 
-async function moved(nodes: RealNodes, order: (map: SlotMap) => SlotMap | string): Promise<void> {
+async function moved(nodes: RealNodes, order: (map: ClusterMap) => ClusterMap | string): Promise<void> {
   await mapAfter((done) => nodes.get("n1").map.change(order, done));
-  const isDone = (map: SlotMap): boolean =>
+  const isDone = (map: ClusterMap): boolean =>
     map.order !== undefined && nextStep(map).kind === "none" && map.ranges.every(({ stage }) => stage === "held");
   await until("all slots are in their places", () => isDone(nodes.get("n1").map.map), MOVED_WITHIN_MS);
 }

@@ -3,7 +3,7 @@
 import { describe, expect, it } from "vitest";
 import { type Key, userKey } from "../../../src/base/key.js";
 import type { HeldKey, Member, MoveMessage } from "../../../src/replica/moves/exchange.js";
-import type { SlotHorizon, SlotRange } from "../../../src/map/slot-map.js";
+import type { SlotHorizon, SlotRange } from "../../../src/map/cluster-map.js";
 import { type CopyHost, SlotCopy } from "../../../src/replica/moves/slot-copy.js";
 import { SlotDigest } from "../../../src/replica/moves/slot-digest.js";
 import { type Entry, makeEntry } from "../../../src/paxos/entry.js";

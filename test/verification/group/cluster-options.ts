@@ -1,6 +1,6 @@
 /** Parameters of a simulated cluster, and the callbacks that observe it. */
 import type { CollectionOptions, RepairOptions } from "../../../src/replica/common/options.js";
-import type { ClusterMapCache } from "../../../src/map/cluster-map-cache.js";
+import type { KnownMap } from "../../../src/map/known-map.js";
 import type { Relay } from "../../../src/mesh/relay.js";
 import type { MoveParts } from "../../../src/replica/moves/parts.js";
 import type { NodeError } from "../../../src/replica/common/node-error.js";
@@ -34,7 +34,7 @@ export interface ClusterParameters extends Hardware {
   /** Returns the relay, which carries messages of the modules above the node (mesh/relay.ts); default: none. */
   readonly relayOf?: (replica: ReplicaId) => Relay;
   /** Returns the cluster map of a machine's process. Called whenever such a process starts; default: none. */
-  readonly mapOf?: (machine: ReplicaId) => ClusterMapCache;
+  readonly mapOf?: (machine: ReplicaId) => KnownMap;
   /** A shared virtual time, which lets several simulated clusters run together, each as one group of nodes. */
   readonly time?: VirtualTime;
   /** Number of the group that the replicas form, 0 by default. `isAdded`: see NodeFacts. */

@@ -15,19 +15,19 @@ import {
 } from "../../../src/replica/moves/agreement.js";
 import type { Member, MoveMessage } from "../../../src/replica/moves/exchange.js";
 import {
-  fixedSlotMap,
+  fixedMap,
   heldRange,
   holderOf,
   rangeOfSlot,
-  type SlotMap,
+  type ClusterMap,
   type SlotRange,
-} from "../../../src/map/slot-map.js";
-import { beginCopy, close, complete, reopen, take, withGroup } from "../../../src/map/slot-map-changes.js";
-import { ClusterMapCache } from "../../../src/map/cluster-map-cache.js";
+} from "../../../src/map/cluster-map.js";
+import { beginCopy, close, complete, reopen, take, withGroup } from "../../../src/map/map-changes.js";
+import { KnownMap } from "../../../src/map/known-map.js";
 import type { Replica } from "../../../src/replica/replica.js";
 import { type ClusterOptions, nameOf, QUIET, SimulatedCluster } from "../group/cluster.js";
 import { VirtualTime } from "../../../src/sim/virtual-time.js";
-import { decodeMap, encodeMap } from "../../../src/map/index.js";
+import { encodeMap } from "../../../src/map/index.js";
 
 const SLOTS = 16_384;
 /** A range that stays closed for longer is opened again. */
@@ -45,7 +45,7 @@ export interface GroupsOptions {
   readonly log: (text: string) => void;
   readonly cluster?: Partial<ClusterOptions>;
   /** Called when a process gets a newer map, before its replica acts on it. */
-  readonly onMap?: (machine: number, map: SlotMap) => void;
+  readonly onMap?: (machine: number, map: ClusterMap) => void;
 }
 
 /** The places where a mutant changes what a coordinator does. */
@@ -69,7 +69,7 @@ export class MovingGroups {
   readonly random: Random;
   readonly #options: GroupsOptions;
   /** By group and machine: the map that the process knows, and the maps that it stored, the newest one last. */
-  readonly #caches: ClusterMapCache[][];
+  readonly #caches: KnownMap[][];
   readonly #stored: Uint8Array[][][];
   /** Machines that get no map from outside of their group, as "group/machine". */
   readonly uninformed = new Set<string>();
@@ -78,8 +78,8 @@ export class MovingGroups {
   /** Chance that such a message takes up to 20 ms. */
   slowChance = 0.02;
   /** The newest version of the map: the value of one key, which is decided elsewhere in this simulation. */
-  map: SlotMap;
-  #before: SlotMap;
+  map: ClusterMap;
+  #before: ClusterMap;
 
   constructor(options: GroupsOptions) {
     this.#options = options;
@@ -87,8 +87,8 @@ export class MovingGroups {
     const { sizes } = options;
     const membersOf = (size = 0): string[] => Array.from({ length: size }, (_, machine) => nameOf(machine));
     const members = membersOf(sizes[0]);
-    let map: SlotMap = {
-      ...fixedSlotMap([{ number: 0, space: 0, members, first: 0, last: SLOTS - 1 }]),
+    let map: ClusterMap = {
+      ...fixedMap([{ number: 0, space: 0, members, first: 0, last: SLOTS - 1 }]),
       lineage: "00000000000000aa",
     };
     for (const size of sizes.slice(1)) map = changed(withGroup(map, membersOf(size)));
@@ -118,8 +118,8 @@ export class MovingGroups {
   }
 
   /** A process begins with the last map that its node stored, or with the one before. */
-  #newCache(group: number, machine: number): ClusterMapCache {
-    const cache = new ClusterMapCache(decodeMap);
+  #newCache(group: number, machine: number): KnownMap {
+    const cache = new KnownMap();
     const stored = this.#stored[group]?.[machine] ?? [];
     cache.offer(stored.at(this.random.chance(0.3) ? -2 : -1) ?? encodeMap(this.map));
     cache.listen(() => {
@@ -176,7 +176,7 @@ export class MovingGroups {
   }
 
   /** Writes the map if `seen` is still the newest one (M1). */
-  write(seen: SlotMap, next: SlotMap | string): boolean {
+  write(seen: ClusterMap, next: ClusterMap | string): boolean {
     if (typeof next === "string" || (seen.version !== this.map.version && !coordination.writesBlindly)) return false;
     this.#before = this.map;
     this.map = { ...next, version: this.map.version + 1 };
@@ -238,14 +238,14 @@ export class MovingGroups {
     return { token, agreement: new MoveAgreement(), sinceUs: this.time.nowUs, mayFreeze: false };
   }
 
-  #after(map: SlotMap, range: SlotRange, step: MoveStep, { token }: Attempt): SlotMap | string {
+  #after(map: ClusterMap, range: SlotRange, step: MoveStep, { token }: Attempt): ClusterMap | string {
     if (step.kind === "close") return close(map, range, token);
     if (step.kind === "take") return take(map, range, { digest: step.digest, horizon: step.horizon });
     return step.kind === "complete" ? complete(map, range) : "nothing to write";
   }
 
   /** The next part of the slots that is not in the last group yet. */
-  #nextRange(map: SlotMap): SlotRange | null {
+  #nextRange(map: ClusterMap): SlotRange | null {
     const moving = map.ranges.filter(({ stage }) => stage !== "held");
     if (moving.length > 0) return moving[this.random.below(moving.length)] ?? null;
     const size = SLOTS / this.#options.ranges;
@@ -323,7 +323,7 @@ export class MovingGroups {
   }
 }
 
-export function changed(map: SlotMap | string): SlotMap {
+export function changed(map: ClusterMap | string): ClusterMap {
   if (typeof map === "string") throw new Error(map);
   return map;
 }

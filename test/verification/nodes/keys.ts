@@ -3,7 +3,7 @@
  * pipeline does, and they prefer keys whose slots are moving. Two independent checkers judge the answers.
  */
 import { slotOfName } from "../../../src/base/hash-slot.js";
-import { rangeOfSlot } from "../../../src/map/slot-map.js";
+import { rangeOfSlot } from "../../../src/map/cluster-map.js";
 import { wallMsAt } from "../../../src/sim/virtual-time.js";
 import { oneOf } from "../draw.js";
 import { featuresOf } from "../model/operations.js";

@@ -5,13 +5,12 @@
  */
 import { userKey } from "../../../src/base/key.js";
 import { Random } from "../../../src/base/random.js";
-import { fixedSlotMap } from "../../../src/map/slot-map.js";
-import { ClusterMapCache } from "../../../src/map/cluster-map-cache.js";
+import { fixedMap } from "../../../src/map/cluster-map.js";
+import { KnownMap } from "../../../src/map/known-map.js";
 import { type ClusterTamper, nameOf, QUIET, SimulatedCluster } from "../group/cluster.js";
 import {
   type ClusterMap,
   completeReplacement,
-  decodeMap,
   encodeMap,
   type MapNode,
   withReplacement,
@@ -54,7 +53,7 @@ export class ReplacementWalk {
   readonly log: string[] = [];
   readonly #random: Random;
   readonly #history: HistoryOperation[] = [];
-  readonly #caches: ClusterMapCache[] = [];
+  readonly #caches: KnownMap[] = [];
   readonly #isTraced: boolean;
   #map: ClusterMap;
   #values = 0;
@@ -65,7 +64,7 @@ export class ReplacementWalk {
     this.#random = new Random(seed * 7_368_787 + 11);
     this.#isTraced = trace;
     const members = Array.from({ length: REPLICAS }, (_, machine) => nameOf(machine));
-    this.#map = fixedSlotMap([{ number: 0, space: 0, members, first: 0, last: 16_383 }]);
+    this.#map = fixedMap([{ number: 0, space: 0, members, first: 0, last: 16_383 }]);
     this.cluster = new SimulatedCluster({
       ...QUIET,
       seed,
@@ -78,8 +77,8 @@ export class ReplacementWalk {
   }
 
   /** A machine that joined later gets the newest map when it starts. The first ones know only their configuration. */
-  #newCache(machine: number): ClusterMapCache {
-    const cache = new ClusterMapCache(decodeMap);
+  #newCache(machine: number): KnownMap {
+    const cache = new KnownMap();
     if (machine >= REPLICAS) cache.offer(encodeMap(this.#map));
     this.#caches[machine] = cache;
     return cache;

@@ -8,10 +8,10 @@
  *   move the map refuse this, because they would write the next version into the wrong group (M13).
  */
 import { SLOTS } from "../base/hash-slot.js";
-import { isAlike, MAX_GROUPS_OF_NODE } from "./slot-map-changes.js";
+import { isAlike, MAX_GROUPS_OF_NODE } from "./map-changes.js";
 import {
   BOOTSTRAP_GROUP,
-  fixedSlotMap,
+  fixedMap,
   heldRange,
   homeOf,
   type MapAddress,
@@ -23,14 +23,14 @@ import {
   type RangeContent,
   type Replacement,
   type SlotInterval,
-  type SlotMap,
+  type ClusterMap,
   type SlotRange,
   type Stage,
-} from "./slot-map.js";
+} from "./cluster-map.js";
 
 const STAGES: readonly Stage[] = ["held", "copy", "close", "take"];
 
-export function slotMapText(map: SlotMap): string {
+export function mapText(map: ClusterMap): string {
   const { version, nextGroup, home, groups, ranges, drained, nodes, placement, lineage, replacement, order } = map;
   const others = { drained, nodes, placement, replacement };
   const fixed = fixedGroups(map);
@@ -40,7 +40,7 @@ export function slotMapText(map: SlotMap): string {
 }
 
 /** The groups with their slots. Null if any slots have ever moved, or are about to move. */
-export function fixedGroups({ nextGroup, groups, ranges, order }: SlotMap): PlacedGroup[] | null {
+export function fixedGroups({ nextGroup, groups, ranges, order }: ClusterMap): PlacedGroup[] | null {
   if (nextGroup !== groups.length || ranges.length !== groups.length || order !== undefined) return null;
   const fixed: PlacedGroup[] = [];
   for (const [i, { number, isAdded, space, members, past }] of groups.entries()) {
@@ -65,7 +65,7 @@ function shortRange({ first, group, stage, to, wasMoved, token, content }: SlotR
 }
 
 /** Null if the text is no valid map. */
-export function parseSlotMap(text: string): SlotMap | null {
+export function parseMap(text: string): ClusterMap | null {
   let read: unknown;
   try {
     read = JSON.parse(text);
@@ -84,7 +84,7 @@ export function parseSlotMap(text: string): SlotMap | null {
   const others = withoutUndefined({ home, nodes, placement, lineage, replacement, order });
   if (nextGroup === undefined) {
     const fixed = parseAll(read["groups"], parsePlacedGroup);
-    return fixed === null ? null : validated({ ...fixedSlotMap(fixed, version, drained), ...others });
+    return fixed === null ? null : validated({ ...fixedMap(fixed, version, drained), ...others });
   }
   const groups = parseAll(read["groups"], parseGroup);
   const starts = parseAll(read["ranges"], parseRange);
@@ -196,7 +196,7 @@ function parsePinned(fields: Fields): PinnedSlots | null {
 }
 
 /** The map if its parts fit together, else null. */
-function validated(map: SlotMap): SlotMap | null {
+function validated(map: ClusterMap): ClusterMap | null {
   const { nextGroup, groups, ranges } = map;
   const isInOrder = groups.every(({ number }, i) => number < nextGroup && number > (groups[i - 1]?.number ?? -1));
   // The groups of a node have different namespaces.

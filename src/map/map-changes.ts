@@ -13,10 +13,10 @@ import {
   type RangeContent,
   overlaps,
   type SlotInterval,
-  type SlotMap,
+  type ClusterMap,
   type SlotRange,
   type Stage,
-} from "./slot-map.js";
+} from "./cluster-map.js";
 
 /**
  * A node is in at most this many groups. Its store has a namespace for each group, and one more for the node's own
@@ -25,7 +25,7 @@ import {
 export const MAX_GROUPS_OF_NODE = 15;
 
 /** Adds a group without slots. Its members bootstrap it before a range moves to it (M2). */
-export function withGroup(map: SlotMap, members: readonly string[]): SlotMap | string {
+export function withGroup(map: ClusterMap, members: readonly string[]): ClusterMap | string {
   const isOdd = members.length % 2 === 1;
   if (!isOdd || new Set(members).size !== members.length) return "a group has an odd number of different nodes";
   const taken = new Set(map.groups.filter((group) => sharesMember(group, members)).map(({ space }) => space));
@@ -42,7 +42,7 @@ function sharesMember(group: MapGroup, members: readonly string[]): boolean {
 }
 
 /** The group `to` begins to copy the slots (M3). Their holder continues to serve. */
-export function beginCopy(map: SlotMap, slots: SlotInterval, to: number): SlotMap | string {
+export function beginCopy(map: ClusterMap, slots: SlotInterval, to: number): ClusterMap | string {
   const target = groupOf(map, to);
   if (target === undefined) return `there is no group ${String(to)}`;
   if (!target.isAdded) return `group ${String(to)} was not added, so it receives no slots`;
@@ -54,7 +54,7 @@ export function beginCopy(map: SlotMap, slots: SlotInterval, to: number): SlotMa
 }
 
 /** Ends a copy without any other effect (M3). */
-export function cancelCopy(map: SlotMap, slots: SlotInterval): SlotMap | string {
+export function cancelCopy(map: ClusterMap, slots: SlotInterval): ClusterMap | string {
   return changeRanges(map, slots, ["copy", "close"], (range) => heldRange(range, range.group, range.wasMoved));
 }
 
@@ -62,17 +62,17 @@ export function cancelCopy(map: SlotMap, slots: SlotInterval): SlotMap | string 
  * The old group begins no new writes, so that none is in progress when the new group takes over. `token`: a number that
  * differs for each attempt.
  */
-export function close(map: SlotMap, slots: SlotInterval, token: number): SlotMap | string {
+export function close(map: ClusterMap, slots: SlotInterval, token: number): ClusterMap | string {
   return changeRanges(map, slots, ["copy"], (range) => ({ ...range, stage: "close", token }));
 }
 
 /** The old group begins new writes again. */
-export function reopen(map: SlotMap, slots: SlotInterval): SlotMap | string {
+export function reopen(map: ClusterMap, slots: SlotInterval): ClusterMap | string {
   return changeRanges(map, slots, ["close"], ({ token: _, ...range }) => ({ ...range, stage: "copy" }));
 }
 
 /** The new group takes the slots over. From here on a move only goes forward (M7). */
-export function take(map: SlotMap, slots: SlotInterval, content: RangeContent): SlotMap | string {
+export function take(map: ClusterMap, slots: SlotInterval, content: RangeContent): ClusterMap | string {
   return changeRanges(map, slots, ["close"], (range) => ({ ...range, stage: "take", content }));
 }
 
@@ -80,7 +80,7 @@ export function take(map: SlotMap, slots: SlotInterval, content: RangeContent): 
  * The new group holds the slots, and the old one drops them. An old group that has no slots left ends, unless it keeps
  * the map (M9).
  */
-export function complete(map: SlotMap, slots: SlotInterval): SlotMap | string {
+export function complete(map: ClusterMap, slots: SlotInterval): ClusterMap | string {
   const left: SlotRange[] = [];
   const next = changeRanges(map, slots, ["take"], (range) => {
     left.push(range);
@@ -99,7 +99,7 @@ export function complete(map: SlotMap, slots: SlotInterval): SlotMap | string {
 }
 
 /** The group `to` keeps the map from now on. This version is the last one that is written in the old group (M13). */
-export function moveHome(map: SlotMap, to: number): SlotMap | string {
+export function moveHome(map: ClusterMap, to: number): ClusterMap | string {
   if (groupOf(map, to) === undefined) return `there is no group ${String(to)}`;
   if (homeOf(map) === to) return `group ${String(to)} keeps the cluster map`;
   return { ...map, version: map.version + 1, home: to === BOOTSTRAP_GROUP ? undefined : to };
@@ -107,11 +107,11 @@ export function moveHome(map: SlotMap, to: number): SlotMap | string {
 
 /** Changes the part of each range that lies in `slots`. All these ranges must be in one of the `stages`. */
 function changeRanges(
-  map: SlotMap,
+  map: ClusterMap,
   slots: SlotInterval,
   stages: readonly Stage[],
   change: (range: SlotRange) => SlotRange | string,
-): SlotMap | string {
+): ClusterMap | string {
   const { first, last } = slots;
   if (!Number.isInteger(first) || !Number.isInteger(last) || first < 0 || first > last || last >= SLOTS) {
     return "slots are numbered from 0 to 16383";

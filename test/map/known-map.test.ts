@@ -1,12 +1,12 @@
 // Goal: the cache keeps the newest map, and ignores bytes that are not a map.
 import { describe, expect, it } from "vitest";
-import type { SlotMap } from "../../src/map/slot-map.js";
-import { ClusterMapCache } from "../../src/map/cluster-map-cache.js";
-import { decodeMap, encodeMap, firstMap, placementOf } from "../../src/map/index.js";
+import type { ClusterMap } from "../../src/map/cluster-map.js";
+import { KnownMap } from "../../src/map/known-map.js";
+import { encodeMap, firstMap, placementOf } from "../../src/map/index.js";
 
 const NODES = ["n1", "n2", "n3"].map((id) => ({ id, zone: id }));
 
-function mapWith(version: number, changes: Partial<SlotMap> = {}): Uint8Array {
+function mapWith(version: number, changes: Partial<ClusterMap> = {}): Uint8Array {
   const placement = placementOf(NODES);
   if (typeof placement === "string") throw new Error(placement);
   return encodeMap({ ...firstMap(placement), version, ...changes });
@@ -14,7 +14,7 @@ function mapWith(version: number, changes: Partial<SlotMap> = {}): Uint8Array {
 
 describe("the cluster-map cache", () => {
   it("keeps the newest map", () => {
-    const map = new ClusterMapCache(decodeMap);
+    const map = new KnownMap();
     expect([map.version, map.isDrained("n2")]).toEqual([0, false]);
     const second = mapWith(2, { drained: ["n2"] });
     expect(map.offer(second)).toBe(true);
@@ -28,7 +28,7 @@ describe("the cluster-map cache", () => {
   });
 
   it("refuses bytes that are not a map", () => {
-    const map = new ClusterMapCache(decodeMap);
+    const map = new KnownMap();
     map.offer(mapWith(2, { drained: ["n2"] }));
     expect(map.offer(Uint8Array.of(0))).toBe(false);
     expect([map.version, map.isDrained("n2")]).toEqual([2, true]);
