@@ -1,7 +1,7 @@
 /**
  * The cluster map: the nodes, their groups, and the group of each range of slots. Ranges can move between groups (M1,
  * M2). This file defines its contents and look-ups. A map is never changed: map-changes.ts makes the next version,
- * map-text.ts stores it, and topology/ decides what changes.
+ * map-text.ts stores it, and move-plan.ts decides what changes.
  */
 import { assert } from "../base/assert.js";
 import { SLOTS } from "../base/hash-slot.js";
@@ -131,7 +131,7 @@ export interface ClusterMap {
   readonly order?: MoveOrder | undefined;
 }
 
-/** A group of a cluster whose slots were never moved, as topology/ places it. */
+/** A group of a cluster whose slots were never moved, as placement.ts places it. */
 export interface PlacedGroup extends SlotInterval {
   readonly number: number;
   readonly space: number;

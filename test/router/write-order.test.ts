@@ -46,13 +46,13 @@ function newNode(groups: MovingGroups, machine: number, layout: KnownMap, relays
   const reachability = new Reachability(IDS, nodeId, relay.hops);
   for (const replica of replicas.values()) reachability.add(replica);
   const parts = {
-    ...{ nodeId, layout, relay, reachability, requestTicks: REQUEST_MS, firstCall: 0 },
+    ...{ nodeId, layout, relay, reachability, requestTicks: REQUEST_MS, firstCall: 0, pageSeed: new Uint8Array(12) },
     store: { beginIteration: () => ({ done: true }), iterateDue: () => undefined },
     clock: new VirtualClock(time, new ProcessSwitch(), { wallOffsetMs: 0 }),
     set: { get: (group: number) => replicas.get(group), all: [...replicas], close: (done: () => void) => done() },
     onClosed: (done: () => void) => done(),
   };
-  return new Node(parts as unknown as GroupedParts); // a real ReplicaSet needs sockets and files
+  return new Node(parts as unknown as GroupedParts); // the test writes each version of the map itself
 }
 
 /**
