@@ -106,7 +106,8 @@ function rankOf({ health, isSlow, isDrained, port, peerPort }: Member): number {
 }
 
 /** The ranges of all groups, ascending and without gaps. */
-export function slotRanges({ layout, ...context }: ClusterFacts, all = members({ layout, ...context })): SlotRange[] {
+export function slotRanges(context: ClusterFacts, all = members(context)): SlotRange[] {
+  const { layout } = context;
   const listed = layout.ranges.map(({ first, last, group }) => ({
     first,
     last,

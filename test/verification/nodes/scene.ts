@@ -47,7 +47,13 @@ export class NodesScene extends SimulatedNodes {
 
   /** The status of the write. */
   set(id: string, key: Key, value: string): string {
-    return this.#ask(id, key, { kind: "set", value: bytes(value), expiryMs: 0, condition: { kind: "none" }, returnOld: false });
+    return this.#ask(id, key, {
+      kind: "set",
+      value: bytes(value),
+      expiryMs: 0,
+      condition: { kind: "none" },
+      returnOld: false,
+    });
   }
 
   #ask(id: string, key: Key, operation: Operation | null): string {
