@@ -27,7 +27,6 @@ import { LoadHistory } from "./monitoring/load-history.js";
 import { Rates } from "./monitoring/rates.js";
 import { ReplyWriter } from "./resp/reply-writer.js";
 import type { Executor } from "../executor/executor.js";
-import { CommandRunner } from "./calls/command-runner.js";
 import { type ScriptHost, ScriptThread } from "./scripts/script-thread.js";
 import { Settings } from "./settings.js";
 import type { SlotSizes } from "./slot-sizes.js";
@@ -100,7 +99,6 @@ export class ServerContext {
   readonly admission: Admission;
   readonly feed: ChangeFeed;
   readonly scripts: ScriptThread;
-  readonly runner = new CommandRunner(() => this.limits);
   readonly inputShare = new InputShare(() => this.nowUs());
   /** Bytes of commands queued for EXEC. */
   queuedBytes = 0;

@@ -10,14 +10,7 @@ import type { Client } from "../connection/client.js";
 import type { ServerLimits } from "../limits.js";
 import { ReplyWriter, replyTooLarge } from "../resp/reply-writer.js";
 import type { Arguments } from "../resp/stored-arguments.js";
-
-/** Encoded, with one character per byte. Errors stay apart, because they are counted. */
-export type CommandReply = string | { readonly error: string };
-
-/** A blocking command has found nothing. */
-export interface Blocked {
-  readonly note: string;
-}
+import type { Blocked, CommandReply } from "./program.js";
 
 export interface RunOptions {
   readonly resp3: boolean;

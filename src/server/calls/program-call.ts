@@ -8,10 +8,20 @@ import { sendToMonitors } from "../commands/diagnostics.js";
 import type { Part, ProgramPlan } from "../commands/plan.js";
 import type { ScriptTrace } from "../scripts/protocol.js";
 import type { ServerContext } from "../server-context.js";
+import { CommandRunner } from "./command-runner.js";
 import { type PortablePart, type Program, type ProgramResult, runProgram } from "./program.js";
 
 /** Below the usual bound of admission, so that one call on many keys does not make all other clients wait. */
 const MAX_OPERATIONS = 128;
+
+const RUNNERS = new WeakMap<ServerContext, CommandRunner>();
+
+/** A runner has a buffer, which all calls of a server share. */
+function runnerOf(context: ServerContext): CommandRunner {
+  let runner = RUNNERS.get(context);
+  if (runner === undefined) RUNNERS.set(context, (runner = new CommandRunner(() => context.limits)));
+  return runner;
+}
 
 export interface CallOptions {
   readonly resp3: boolean;
@@ -65,7 +75,8 @@ export class ProgramCall implements Call<ProgramResult>, Program<Part> {
   }
 
   run(keyspace: Keyspace): ProgramResult {
-    const { runner, limits } = this.#context;
+    const { limits } = this.#context;
+    const runner = runnerOf(this.#context);
     const result = runProgram(this, keyspace, limits.maxOutputBytes, (part) => {
       assert(!("script" in part), "scripts run in their thread");
       return "plan" in part ? runner.run(part.plan, keyspace, this) : part;

@@ -7,8 +7,8 @@ import type { Blocking, KeyPlan, Part, ProgramPlan, ServerState } from "../comma
 import { refusal } from "../commands/replies.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
 import { type Arguments, StoredArguments } from "../resp/stored-arguments.js";
-import { type CommandReply, keysOf } from "./command-runner.js";
-import type { ProgramResult } from "./program.js";
+import { keysOf } from "./command-runner.js";
+import type { CommandReply, ProgramResult } from "./program.js";
 
 const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
 const NONE: readonly never[] = [];

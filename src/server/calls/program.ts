@@ -7,7 +7,14 @@ import type { Keyspace } from "../../values/keyspace.js";
 import { PAGE_MISS } from "../../values/structures/tree.js";
 import { replyTooLarge } from "../resp/reply-writer.js";
 import type { ScriptCall, ScriptTrace } from "../scripts/protocol.js";
-import type { Blocked, CommandReply } from "./command-runner.js";
+
+/** Encoded, with one character per byte. Errors stay apart, because they are counted. */
+export type CommandReply = string | { readonly error: string };
+
+/** A blocking command has found nothing. */
+export interface Blocked {
+  readonly note: string;
+}
 
 export interface Program<Part> {
   readonly parts: readonly Part[];

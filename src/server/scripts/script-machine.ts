@@ -1,6 +1,6 @@
 /** Runs one script on the keys of a run, and turns its result into a reply. */
 import type { Keyspace } from "../../values/keyspace.js";
-import type { CommandReply } from "../calls/command-runner.js";
+import type { CommandReply } from "../calls/program.js";
 import { CallStopped } from "../calls/program-plan.js";
 import { ReplyWriter } from "../resp/reply-writer.js";
 import { LuaBroken } from "./lua/runtime.js";
