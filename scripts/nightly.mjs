@@ -33,6 +33,7 @@ const STEPS = [
   ["native, sanitizers", "test:sanitize", "--workloads", scaled(100)],
   ["fuzz, engine", "fuzz", "--seconds", scaled(3600)],
   ["fuzz, bytes", "fuzz:bytes", "--seconds", scaled(720), "--seed", today],
+  ["space of structures", "bench:structure-soak", "--seconds", String(Math.max(60, 3600 * scale)), "--kib", "1024"],
   ["walks", "walks", "--walks", scaled(500_000)],
 ];
 
