@@ -4,6 +4,7 @@ import { FEATURES } from "../model/operations.js";
 import { KeyWorkload } from "./keys.js";
 import { LOGS } from "./logs.js";
 import type { Profile } from "./profile.js";
+import { STRUCTURES } from "./structures/profile.js";
 
 const workload: Profile["workload"] = (world) => new KeyWorkload(world);
 
@@ -44,4 +45,4 @@ const REPLACEMENT: Profile = {
   mustOccur: ["replace"],
 };
 
-export const NODE_PROFILES: readonly Profile[] = [NODES, MOVES, REPLACEMENT, LOGS];
+export const NODE_PROFILES: readonly Profile[] = [NODES, MOVES, REPLACEMENT, LOGS, STRUCTURES];

@@ -1,0 +1,120 @@
+/** The life of pages on simulated nodes, with the usual sizes and times. */
+import { afterEach, describe, expect, it } from "vitest";
+import { type Key, userKey } from "../../src/base/key.js";
+import type { CallOutcome } from "../../src/executor/call.js";
+import type { LoadedPage } from "../../src/executor/pages/pages.js";
+import type { Node } from "../../src/node/node.js";
+import type { Keyspace } from "../../src/values/keyspace.js";
+import type { Operation } from "../../src/values/operation.js";
+import { List } from "../../src/values/structures/list.js";
+import { type NodesOptions, SimulatedNodes } from "../../src/sim/nodes.js";
+import { storedPages } from "../verification/nodes/structures/audit.js";
+
+const KEY = userKey("list");
+const ELEMENT = "e".repeat(1000);
+let cluster: SimulatedNodes;
+
+afterEach(() => cluster.end());
+
+const until = (holds: () => boolean, withinMs = 2000) => expect(cluster.runUntil(holds, withinMs)).toBe(true);
+const nodeOf = (id = "n1") => cluster.host(id).process?.opened?.node as Node;
+const pageCount = () => Math.max(...cluster.hosts.map((host) => storedPages(host).length));
+
+function start(options: Partial<NodesOptions> = {}): void {
+  cluster = new SimulatedNodes({ seed: 1, nodes: 3, ...options });
+  until(() => cluster.hosts.every((host) => cluster.isWhole(host) && nodeOf(host.id).executor.isEnabled), 10_000);
+}
+
+function resultOf<T>(begin: (done: (result: T) => void) => unknown): T {
+  const results: T[] = [];
+  begin((result) => results.push(result));
+  until(() => results.length > 0, 10_000);
+  return results[0] as T;
+}
+
+function call<T>(use: (list: List) => T, id = "n1"): CallOutcome<T> {
+  const run = (keyspace: Keyspace) => use(new List(keyspace.tree(KEY, "list")));
+  return resultOf((done) => nodeOf(id).executor.submit({ keys: [KEY], access: "write", run }, done));
+}
+
+const push = (count: number) => call((list) => {
+  for (let n = 0; n < count; n++) list.push("right", ELEMENT);
+});
+const readAll = (id: string) => call((list) => list.range(0, list.size).length, id);
+const write = (key: Key, operation: Operation) => resultOf((done) => nodeOf("n2").write(key, operation, { onWrite: (_, { status }) => done(status), onRead: done }, 0));
+
+describe("pages", () => {
+  it("are in no list, count or notification", () => {
+    start();
+    const node = nodeOf();
+    const seen = new Set<Key>();
+    const see = (key: Key) => void seen.add(key);
+    node.listen(see);
+    // The lists also cover keys that are only in memory, so they are read while the pages are written.
+    for (let us = 0; us < 5000; us += 100) {
+      cluster.time.after(us, () => {
+        node.scanKeys(0n, 1000, see);
+        node.groupKeys(0)?.list(0n, 1000, see);
+      });
+    }
+    push(200);
+    expect(node.stats().pages).toBeGreaterThan(20);
+    expect([...seen]).toEqual([KEY]);
+    expect([node.countKeys(), node.countBySlot(0).reduce((a, b) => a + b)]).toEqual([1, 1]);
+  });
+
+  it("are loaded from the local replica without a majority, up to a number of bytes", () => {
+    start();
+    push(400);
+    const names = storedPages(cluster.host("n1"));
+    for (const id of ["n2", "n3"]) cluster.kill(cluster.host(id), "silent");
+    const load = (maxBytes: number) => resultOf<readonly LoadedPage[]>((done) => nodeOf().pages.load(names, done, maxBytes));
+    expect(load(Infinity).filter((page) => page instanceof Uint8Array).length).toBe(names.length);
+    expect(load(10_000).length).toBeLessThan(names.length / 2);
+  });
+
+  it.each<[string, () => Operation]>([
+    ["DEL", () => ({ kind: "delete" })],
+    ["SET", () => ({ kind: "set", value: Uint8Array.of(1), expiryMs: 0, condition: { kind: "none" }, returnOld: false })],
+    ["expiry", () => ({ kind: "expire", expiryMs: nodeOf().now().wallMs + 100 })],
+  ])("are freed after %s without the sweep, and then forgotten", (_, operation) => {
+    start({ tuning: { collection: { passSeconds: 4 } } });
+    push(200);
+    const written = pageCount();
+    expect(write(KEY, operation())).toBe("ok");
+    until(() => pageCount() === 0, 3000);
+    until(() => nodeOf().stats().forgottenKeys >= written, 20_000);
+    expect(nodeOf().stats().pageSweeps).toBe(0);
+  });
+
+  it("stay for the readers of a replaced root", () => {
+    start();
+    push(200);
+    const written = pageCount();
+    call((list) => list.trim(0, 1));
+    expect(cluster.runUntil(() => pageCount() < written, 4000)).toBe(false);
+    until(() => pageCount() === 0);
+  });
+
+  it.each([0, 100])("of a node that died before its commit are freed by a fence, which keeps %i elements", (count) => {
+    start({ tuning: { pages: { sweepPauseMs: 600, fenceAfterMs: 3000, freeDelayMs: 0 } } });
+    push(count);
+    const before = pageCount();
+    nodeOf().commits.commit = (_branches, _age, _deadline, done) => done({ status: "unknown", message: "" });
+    push(100);
+    cluster.kill(cluster.host("n1"));
+    expect(cluster.runUntil(() => pageCount() <= before, 3000)).toBe(false);
+    until(() => pageCount() === before, 10_000);
+    expect(readAll("n2")).toEqual({ status: "ok", result: count });
+  });
+
+  it("that are lost give an error, and the rest can be deleted", () => {
+    start();
+    push(50);
+    write(storedPages(cluster.host("n1"))[0] as Key, { kind: "delete" });
+    cluster.runUntil(() => false, 200);
+    expect(readAll("n2")).toMatchObject({ status: "not-applied", code: "CORRUPT" });
+    write(KEY, { kind: "delete" });
+    until(() => pageCount() === 0);
+  });
+});

@@ -1,0 +1,31 @@
+/** Structures on tiny pages, which are freed without delay, while nodes fail and slots move. */
+import { oneOf } from "../../draw.js";
+import type { Profile } from "../profile.js";
+import { STRUCTURE_MUTANTS } from "./mutants.js";
+import { StructureWorkload } from "./workload.js";
+
+export const STRUCTURES: Profile = {
+  name: "structures",
+  plan: (random) => ({
+    ...oneOf(random, [
+      { nodes: 3, changes: [], thinkMs: 20 },
+      { nodes: 6, changes: [], thinkMs: 40 },
+      { nodes: 3, changes: ["grow"] },
+      { nodes: 3, changes: ["replace"], thinkMs: 100 },
+      { nodes: 6, changes: ["shrink"] },
+    ] as const),
+    tuning: {
+      pages: {
+        sizes: { rootBytes: 100, pageBytes: oneOf(random, [128, 256]), maxChildren: 4 },
+        cacheBytes: oneOf(random, [0, 0, 10_000]),
+        freeDelayMs: 0,
+        sweepPauseMs: oneOf(random, [120, 600]),
+        sweepStepMs: 5,
+        fenceAfterMs: 0,
+      },
+    },
+  }),
+  workload: (world) => new StructureWorkload(world),
+  mustOccur: ["pop", "move", "trim", "hand-off", "grow", "shrink", "pages: freed", "pages: swept", "pages: fences"],
+  mutants: STRUCTURE_MUTANTS,
+};
