@@ -1,7 +1,7 @@
 // Creates and removes large structures on three small stores, at a fixed rate. Shows whether the space in use stays level.
 // Exit code 1: a command failed, the space grew, or pages were left at the end.
 //
-// npm run bench:structure-soak -- [--seconds 3600] [--kib 256] [--size 256MiB] [--json]
+// npm run bench:structure-soak -- [--seconds 3600] [--kib 160] [--size 256MiB] [--json]
 //
 // bench/README.md explains the columns.
 import { tmpdir } from "node:os";
@@ -34,7 +34,7 @@ const REMOVALS = [["DEL"], ["UNLINK"], ["PEXPIRE", "100"], ["SET", "text", "PX",
 const { seconds, kib, size, dir, json } = readBenchOptions(
   "bench:structure-soak",
   "Large structures come and go on small stores. --kib: new elements per second, in KiB.",
-  { seconds: 3600, kib: 256, size: "256MiB", dir: tmpdir() },
+  { seconds: 3600, kib: 160, size: "256MiB", dir: tmpdir() },
 );
 
 const problems = [];

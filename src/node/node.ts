@@ -99,6 +99,7 @@ export class Node implements KeyService {
       replica.attach({
         onBlocked: (key) => this.commits.unblock(key),
         onLevel: () => this.#level.reach(),
+        pages: this.pages,
         onTreeRemoved: (root) => this.pages.freeTree(root),
       });
       if (this.#level.isReached) replica.raiseLevel();

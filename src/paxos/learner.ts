@@ -10,7 +10,7 @@ import type { Effects } from "./effects.js";
 import { type Entry, isAbsent } from "./entry.js";
 import { type AcceptSnapshot, countsAsLive, type KeyInstance, votingRightsOf } from "./key-instance.js";
 import type { AcceptMessage, ChosenMessage, PrepareMessage, SubmitMessage } from "./message.js";
-import { isDataKey, type Key } from "../base/key.js";
+import { isDataKey, isPageKey, type Key } from "../base/key.js";
 import { ABSENT_HASH, type PLog } from "./plog.js";
 import { isPinning, NO_FIELDS } from "../values/transaction-fields.js";
 
@@ -179,7 +179,8 @@ function advance(instance: KeyInstance, entry: Entry, ballot: Ballot): void {
 /**
  * Takes the accepted entry as chosen. Its record stays as it is, and the engine keeps the entry below until a record
  * says "chosen" (D13 in disk-format.md). When the store is out of space, a tombstone is therefore recorded as chosen at
- * once, which frees the value below it. A proposer whose round has ended informs its peers here (P13).
+ * once, which frees the value below it. The tombstone of a page always is. A proposer whose round has ended
+ * informs its peers here (P13).
  */
 export function advanceByNotice(context: Context, instance: KeyInstance, effects: Effects): void {
   const { plog } = instance;
@@ -187,7 +188,8 @@ export function advanceByNotice(context: Context, instance: KeyInstance, effects
   assert(entry !== null && entry.position === plog.chosen.position + 1, "a commit notice names an accepted entry");
   if (isOwnWithoutRound(context, instance, entry)) sendNotices(context, instance, effects);
   advance(instance, entry, plog.accepted);
-  if (context.diskFull && context.storeWorks && entry.tombstone && entry.transactions === NO_FIELDS) {
+  const freesNow = context.diskFull || isPageKey(instance.key);
+  if (freesNow && context.storeWorks && entry.tombstone && entry.transactions === NO_FIELDS) {
     persistChosen(instance, entry, effects);
     return;
   }

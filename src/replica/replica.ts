@@ -15,6 +15,7 @@ import type { AnyOperation } from "../values/operation.js";
 import { followMap, REPLACED } from "./change-members.js";
 import type { Collection } from "./collection/collection.js";
 import { connectCollection } from "./collection/connect.js";
+import type { PageFigures } from "./common/page-figures.js";
 import { Counters } from "./common/counters.js";
 import { NodeError } from "./common/node-error.js";
 import { connectPulse } from "./connect-pulse.js";
@@ -66,6 +67,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
   /** Callback for the result of the start; null after it was called. */
   #starting: ((error: NodeError | null) => void) | null = null;
   readonly #leaving: Once;
+  #pages: PageFigures | undefined;
   #failure = "";
   #suspension: Refusal | null = null;
   #sampleTick = 0;
@@ -310,7 +312,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
   stats(): NodeStats {
     const [sessions, counters, turns] = [this.#sessions, this.#counters, this.#turns];
     const state = this.isServing && this.#suspension !== null ? "waiting" : this.#state;
-    const parts = { ...this.#parts, state, sessions, counters, turns, expiry: this.#expiry };
+    const parts = { ...this.#parts, state, sessions, counters, turns, expiry: this.#expiry, pages: this.#pages };
     const [antiEntropy, collection, store] = [this.#repair.stats, this.#collection.stats, parts.store.stats()];
     return readStatistics({ ...parts, antiEntropy, collection, store });
   }
@@ -336,9 +338,12 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
   }
 
   /** Connects the replica with the transactions and the pages of its node. */
-  attach(node: Pick<TurnLoop, "onBlocked" | "onTreeRemoved"> & { readonly onLevel: () => void }): void {
+  attach(
+    node: Pick<TurnLoop, "onBlocked" | "onTreeRemoved"> & { readonly pages: PageFigures; readonly onLevel: () => void },
+  ): void {
     this.#turns.onBlocked = node.onBlocked;
     this.#turns.onTreeRemoved = node.onTreeRemoved;
+    this.#pages = node.pages;
     this.#sessions.onClusterLevel = node.onLevel;
     if (this.#parts.identity.level >= NEWEST_LEVEL) node.onLevel();
   }

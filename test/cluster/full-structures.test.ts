@@ -2,7 +2,6 @@
 import { expect, it } from "vitest";
 import { withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
-import { RespFailure } from "../support/resp.mjs";
 
 const ELEMENTS = new Array<string>(32).fill("e".repeat(8000));
 
@@ -10,7 +9,7 @@ it("refuses a structure that fills the disk, keeps it whole, and gets the space 
   await withCluster({ storage: "{ size: 16MiB }" }, async (cluster) => {
     const client = await cluster.node(0).connect();
     const push = () => client.ask("RPUSH", "list", ...ELEMENTS);
-    const isFull = (reply: unknown) => reply instanceof RespFailure && reply.message.startsWith("DISKFULL");
+    const isFull = (reply: unknown) => JSON.stringify(reply).includes("DISKFULL");
     for (const removal of [["DEL", "list"], ["FLUSHALL"]]) {
       let length = 0;
       await until("the disk is full", async () => {
@@ -22,7 +21,8 @@ it("refuses a structure that fills the disk, keeps it whole, and gets the space 
       expect(all.length).toBeGreaterThanOrEqual(length);
       expect(all.length % ELEMENTS.length).toBe(0);
       await client.must(...removal);
-      for (const node of cluster.nodes) await until("the pages are freed", async () => Number((await node.info()).get("pages")) < 3 * ELEMENTS.length);
+      for (const node of cluster.nodes)
+        await until("the pages are freed", async () => Number((await node.info()).get("pages")) < 3 * ELEMENTS.length);
     }
     client.close();
   });

@@ -37,11 +37,13 @@ function call<T>(use: (list: List) => T, id = "n1"): CallOutcome<T> {
   return resultOf((done) => nodeOf(id).executor.submit({ keys: [KEY], access: "write", run }, done));
 }
 
-const push = (count: number) => call((list) => {
-  for (let n = 0; n < count; n++) list.push("right", ELEMENT);
-});
+const push = (count: number) =>
+  call((list) => {
+    for (let n = 0; n < count; n++) list.push("right", ELEMENT);
+  });
 const readAll = (id: string) => call((list) => list.range(0, list.size).length, id);
-const write = (key: Key, operation: Operation) => resultOf((done) => nodeOf("n2").write(key, operation, { onWrite: (_, { status }) => done(status), onRead: done }, 0));
+const write = (key: Key, operation: Operation) =>
+  resultOf((done) => nodeOf("n2").write(key, operation, { onWrite: (_, { status }) => done(status), onRead: done }, 0));
 
 describe("pages", () => {
   it("are in no list, count or notification", () => {
@@ -68,14 +70,18 @@ describe("pages", () => {
     push(400);
     const names = storedPages(cluster.host("n1"));
     for (const id of ["n2", "n3"]) cluster.kill(cluster.host(id), "silent");
-    const load = (maxBytes: number) => resultOf<readonly LoadedPage[]>((done) => nodeOf().pages.load(names, done, maxBytes));
+    const load = (maxBytes: number) =>
+      resultOf<readonly LoadedPage[]>((done) => nodeOf().pages.load(names, done, maxBytes));
     expect(load(Infinity).filter((page) => page instanceof Uint8Array).length).toBe(names.length);
     expect(load(10_000).length).toBeLessThan(names.length / 2);
   });
 
   it.each<[string, () => Operation]>([
     ["DEL", () => ({ kind: "delete" })],
-    ["SET", () => ({ kind: "set", value: Uint8Array.of(1), expiryMs: 0, condition: { kind: "none" }, returnOld: false })],
+    [
+      "SET",
+      () => ({ kind: "set", value: Uint8Array.of(1), expiryMs: 0, condition: { kind: "none" }, returnOld: false }),
+    ],
     ["expiry", () => ({ kind: "expire", expiryMs: nodeOf().now().wallMs + 100 })],
   ])("are freed after %s without the sweep, and then forgotten", (_, operation) => {
     start({ tuning: { collection: { passSeconds: 4 } } });

@@ -4,7 +4,8 @@ import { NO_EXPIRY, type Operation, type RefuseCode, type WriteOutcome } from ".
 import { unlessDamaged } from "../../values/structures/byte-string.js";
 import { decodePage, type NewPage, type Page, PageCache } from "../../values/structures/tree.js";
 import type { Loaded } from "../transactions/commits.js";
-import { PageCounters, type PagesParts } from "./parts.js";
+import { PageCounters } from "../../replica/common/page-figures.js";
+import { lacksSpace, type PagesParts } from "./parts.js";
 
 export interface PageRefusal {
   readonly code: RefuseCode;
@@ -24,6 +25,10 @@ const DELETE: Operation = { kind: "delete" };
 const NOT_STORED: PageRefusal = {
   code: "NOQUORUM",
   message: "a part of the structure could not be stored in time; the command was not applied and never will be",
+};
+const NO_SPACE: PageRefusal = {
+  code: "DISKFULL",
+  message: "the volumes of this node are nearly full; the command was not applied and never will be; delete keys",
 };
 
 export class PageStore {
@@ -118,7 +123,7 @@ export class PageStore {
           done(null);
         } else if (outcome.status === "not-applied") done({ code: outcome.code, message: outcome.message });
         else if (this.#parts.clock.tick() < retryTick) this.#writeOne(page, 0, done);
-        else done(NOT_STORED);
+        else done(lacksSpace(this.#parts.store) ? NO_SPACE : NOT_STORED);
       },
     );
   }

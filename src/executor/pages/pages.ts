@@ -14,24 +14,18 @@ import {
 } from "../../values/structures/tree.js";
 import { Freeing } from "./freeing.js";
 import { type LoadedPage, type PageRefusal, PageStore } from "./page-store.js";
-import type { PageCounters, PagesParts } from "./parts.js";
-import { countPages, Sweep } from "./sweep.js";
+import type { PageFigures } from "../../replica/common/page-figures.js";
+import type { PagesParts } from "./parts.js";
+import { Sweep } from "./sweep.js";
 
 export type { LoadedPage, PageRefusal } from "./page-store.js";
 
-export interface PageStats {
-  readonly counters: Readonly<PageCounters>;
-  /** In this node's store. */
-  readonly stored: number;
-  readonly waitingToBeFreed: number;
-  readonly cacheBytes: number;
-}
-
 /** No callback runs during the call that brought it. */
-export class Pages {
+export class Pages implements PageFigures {
   /** Gets the pages that this node writes, and loses those that it frees. Callers add the pages that they load. */
   readonly cache: PageCache;
   readonly names: PageNames;
+  readonly counters: PageFigures["counters"];
   readonly #parts: PagesParts;
   readonly #store: PageStore;
   readonly #freeing: Freeing;
@@ -44,6 +38,7 @@ export class Pages {
     this.#freeing = new Freeing(parts, this.#store);
     this.#sweep = new Sweep(parts, this.#store, this.#freeing);
     this.cache = this.#store.cache;
+    this.counters = this.#store.counters;
     this.names = new PageNames(parts.seed);
   }
 
@@ -83,14 +78,8 @@ export class Pages {
     this.#freeing.add(garbageOf(root), "now");
   }
 
-  stats(): PageStats {
-    const { counters, cache } = this.#store;
-    return {
-      counters,
-      stored: countPages(this.#parts.store),
-      waitingToBeFreed: this.#freeing.waiting,
-      cacheBytes: cache.bytes,
-    };
+  get waitingToBeFreed(): number {
+    return this.#freeing.waiting;
   }
 
   close(): void {

@@ -1,4 +1,4 @@
-/** What the handling of pages needs of its node, its options and its counters. */
+/** What the handling of pages needs of its node, and its options. */
 import type { Clock } from "../../base/clock.js";
 import type { Key } from "../../base/key.js";
 import type { Store } from "../../storage/store.js";
@@ -43,18 +43,6 @@ export interface PagesParts {
   readonly maxValueBytes: () => number;
   /** True at one of the nodes that hold the page. */
   readonly isOwnShare: (name: Key) => boolean;
-}
-
-/** Since the node's start. */
-export class PageCounters {
-  written = 0;
-  writtenBytes = 0;
-  loaded = 0;
-  freed = 0;
-  /** Unreachable pages that the sweep found. */
-  swept = 0;
-  sweeps = 0;
-  fences = 0;
 }
 
 export function lacksSpace(store: Store): boolean {

@@ -20,7 +20,7 @@ const HURRY = 12;
 /** On a slow disk a pause grows to this many times the duration of its step, and to this many usual pauses. */
 const SLOWDOWN = 10;
 
-export function countPages(store: Store): number {
+function countPages(store: Store): number {
   return store.stats().keysByClass[CLASS_PAGE] ?? 0;
 }
 

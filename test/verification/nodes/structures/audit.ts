@@ -25,17 +25,23 @@ export function reachedPages(node: Node, keys: readonly Key[], done: (reached: R
   };
   read(keys, (roots) => {
     const reached = new Set<Key>();
-    const confirm = (result: Reached): void => read(keys, (now) => done(now.every(({ version }, at) => version === roots[at]?.version) ? result : "unsure"));
+    const confirm = (result: Reached): void =>
+      read(keys, (now) => done(now.every(({ version }, at) => version === roots[at]?.version) ? result : "unsure"));
     const descend = (level: readonly { name: Key }[]): void => {
       if (level.length === 0) return confirm(reached);
       const names = level.map(({ name }) => name);
       for (const name of names) reached.add(name);
       read(names, (pages) => {
-        if (pages.every(({ found }) => found)) descend(pages.flatMap(({ value }) => garbageBelow(decodePage(value).node)));
+        if (pages.every(({ found }) => found))
+          descend(pages.flatMap(({ value }) => garbageBelow(decodePage(value).node)));
         else confirm("missing");
       });
     };
-    descend(roots.flatMap(({ found, kind, value }) => (found && kind !== "string" ? garbageBelow(decodeRoot(value).node) : [])));
+    descend(
+      roots.flatMap(({ found, kind, value }) =>
+        found && kind !== "string" ? garbageBelow(decodeRoot(value).node) : [],
+      ),
+    );
   });
 }
 

@@ -35,7 +35,10 @@ export interface Answer {
 }
 
 export function answerOf(command: Command, own: Sequence, other: Sequence): Answer {
-  return { sizes: command.usesBoth === true ? [own.size(), other.size()] : [own.size()], elements: command.run(own, other) };
+  return {
+    sizes: command.usesBoth === true ? [own.size(), other.size()] : [own.size()],
+    elements: command.run(own, other),
+  };
 }
 
 function take(from: Sequence, count: number): readonly string[] {
@@ -101,7 +104,8 @@ export function realSequence(kind: SequenceKind, keyspace: Keyspace, key: Key): 
   };
   return {
     size: () => (exists() ? open().size : 0),
-    range: (from, to) => (exists() ? open().range(from, to) : []).map((one) => (typeof one === "string" ? one : one[0])),
+    range: (from, to) =>
+      (exists() ? open().range(from, to) : []).map((one) => (typeof one === "string" ? one : one[0])),
     add: (elements) => {
       const structure = open();
       if (structure instanceof SortedSet) structure.needToChange(elements);

@@ -29,7 +29,9 @@ export function handOff(world: World, client: Client, key: Key): void {
   cluster.time.after(random.below(3000), () => {
     const producer = oneOf(random, cluster.members).process;
     const call = { keys: [key], access: "write", run: (keyspace: Keyspace) => listIn(keyspace).add(elements) } as const;
-    producer?.events.enter(() => producer.opened?.node.executor.submit(call, ({ status }) => (isPushed = status === "ok")));
+    producer?.events.enter(() =>
+      producer.opened?.node.executor.submit(call, ({ status }) => (isPushed = status === "ok")),
+    );
   });
   cluster.time.after(PUSH_US, () => {
     if (!isPushed) for (const consumer of consumers) process?.events.enter(() => consumer.cancel());

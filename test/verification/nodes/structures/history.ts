@@ -2,7 +2,15 @@
  * Decides whether the calls on a pair of keys are linearizable, by the search of Wing and Gong (1993) with a memory of
  * visited states. The pair is one object, so calls on both keys must be atomic too.
  */
-import { type Answer, answerOf, arraySequence, type Command, type PairState, type SequenceKind, type Side } from "./commands.js";
+import {
+  type Answer,
+  answerOf,
+  arraySequence,
+  type Command,
+  type PairState,
+  type SequenceKind,
+  type Side,
+} from "./commands.js";
 
 export interface PairCall {
   readonly what: string;
@@ -19,7 +27,9 @@ const MAX_STATES = 300_000;
 
 /** Null if the calls are linearizable. */
 export function historyProblem(kind: SequenceKind, history: readonly PairCall[]): string | null {
-  const calls = history.toSorted((a, b) => a.end - b.end || a.start - b.start).map((call, at) => ({ ...call, bit: 1n << BigInt(at) }));
+  const calls = history
+    .toSorted((a, b) => a.end - b.end || a.start - b.start)
+    .map((call, at) => ({ ...call, bit: 1n << BigInt(at) }));
   const unknown = calls.reduce((bits, { end, bit }) => (end === Infinity ? bits | bit : bits), 0n);
   const visited = new Map<string, bigint[]>();
   // Orders with fewer unknown calls come first. They can do all that those with more can do from the same state.

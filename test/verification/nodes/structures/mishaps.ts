@@ -52,7 +52,8 @@ export class Mishaps {
     commits.load = (keys, how, done) => load(keys, how, (all) => maybeLater(0.05, () => done(all)));
     node.write = (key, operation, sink, tag) => {
       if (!isPageKey(key) || !happens(0.02)) write(key, operation, sink, tag);
-      else if (happens(0.5)) later(() => sink.onWrite(tag, { status: "not-applied", code: "BUSY", message: "overloaded" }));
+      else if (happens(0.5))
+        later(() => sink.onWrite(tag, { status: "not-applied", code: "BUSY", message: "overloaded" }));
       else {
         later(() => sink.onWrite(tag, UNKNOWN));
         later(() => write(key, operation, { onRead: () => undefined, onWrite: () => undefined }, 0));

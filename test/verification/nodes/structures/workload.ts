@@ -3,13 +3,24 @@
  * root may lack a page. In the end the stores must hold exactly the pages that roots reach.
  */
 import { type Key, userKey } from "../../../../src/base/key.js";
-import type { CallOutcome } from "../../../../src/executor/call.js";
+import { type CallOutcome, NeedsUpgrade } from "../../../../src/executor/call.js";
 import type { Keyspace } from "../../../../src/values/keyspace.js";
 import type { Operation, WriteOutcome } from "../../../../src/values/operation.js";
 import { oneOf } from "../../draw.js";
 import type { Client, Workload, World } from "../profile.js";
 import { type Reached, reachedPages, storedPages } from "./audit.js";
-import { type Answer, answerOf, CLEAR, type Command, drawCommand, POP, READ_BOTH, realSequence, type SequenceKind, type Side } from "./commands.js";
+import {
+  type Answer,
+  answerOf,
+  CLEAR,
+  type Command,
+  drawCommand,
+  POP,
+  READ_BOTH,
+  realSequence,
+  type SequenceKind,
+  type Side,
+} from "./commands.js";
 import { handOff } from "./hand-off.js";
 import { historyProblem, type PairCall } from "./history.js";
 import { Mishaps } from "./mishaps.js";
@@ -44,7 +55,11 @@ export class StructureWorkload implements Workload {
     const newKey = (): Key => userKey(`s${++this.#numbers}-${world.random.below(1000)}`);
     this.#world = world;
     this.#mishaps = new Mishaps(world);
-    this.#pairs = (["list", "list", "zset"] as const).map((kind) => ({ kind, keys: [newKey(), newKey()], history: [] }));
+    this.#pairs = (["list", "list", "zset"] as const).map((kind) => ({
+      kind,
+      keys: [newKey(), newKey()],
+      history: [],
+    }));
     this.#keys = this.#pairs.flatMap(({ keys }) => keys);
   }
 
@@ -64,7 +79,14 @@ export class StructureWorkload implements Workload {
     else {
       const count = random.chance(0.2) ? 3 : 1;
       const done = afterAll(count, client.done);
-      for (let at = 0; at < count; at++) this.#submit(client, pair, side, drawCommand(random, () => `element ${++this.#numbers}`), done);
+      for (let at = 0; at < count; at++)
+        this.#submit(
+          client,
+          pair,
+          side,
+          drawCommand(random, () => `element ${++this.#numbers}`),
+          done,
+        );
     }
   }
 
@@ -77,21 +99,29 @@ export class StructureWorkload implements Workload {
   #submit(client: Client, pair: Pair, side: Side, command: Command, done: Client["done"], timeoutMs = 0): void {
     const world = this.#world;
     const [own, other] = [pair.keys[side], pair.keys[side === 0 ? 1 : 0]];
-    const call = { what: `${command.name} #${++this.#numbers} of ${own} through ${client.nodeId}`, command, side, start: world.nowUs() };
+    const call = {
+      what: `${command.name} #${++this.#numbers} of ${own} through ${client.nodeId}`,
+      command,
+      side,
+      start: world.nowUs(),
+    };
     let last: Answer | null = null;
-    const run = (keyspace: Keyspace): Answer => (last = answerOf(command, realSequence(pair.kind, keyspace, own), realSequence(pair.kind, keyspace, other)));
+    const run = (keyspace: Keyspace): Answer =>
+      (last = answerOf(command, realSequence(pair.kind, keyspace, own), realSequence(pair.kind, keyspace, other)));
     const onUnknown = (): void => {
       if (last !== null && command.access === "write") pair.history.push({ ...call, end: Infinity, answer: last });
     };
     const onOutcome = (outcome: CallOutcome<Answer>): void => {
       world.log(`${call.what} -> ${JSON.stringify(outcome)}`);
-      if (outcome.status === "thrown") throw outcome.error;
+      // A node with a new disk does not know the level of the cluster yet.
+      if (outcome.status === "thrown" && !(outcome.error instanceof NeedsUpgrade)) throw outcome.error;
       if (outcome.status === "unknown") onUnknown();
       else if (outcome.status === "ok") {
         world.count(command.name);
         pair.history.push({ ...call, end: world.nowUs(), answer: outcome.result });
         if (command === POP) for (const element of outcome.result.elements) this.#deliver(element);
-      } else if (outcome.code === "CORRUPT") world.report("pages", `${call.what}: ${outcome.message}`);
+      } else if (outcome.status === "not-applied" && outcome.code === "CORRUPT")
+        world.report("pages", `${call.what}: ${outcome.message}`);
       last = null;
       done(outcome.status === "ok");
     };
@@ -110,7 +140,13 @@ export class StructureWorkload implements Workload {
   #writePlain(client: Client, { keys, history }: Pair, side: Side): void {
     const world = this.#world;
     const operation = oneOf(world.random, PLAIN_WRITES);
-    const call = { what: `plain ${operation.kind} of ${keys[side]}`, command: CLEAR, side, start: world.nowUs(), answer: null };
+    const call = {
+      what: `plain ${operation.kind} of ${keys[side]}`,
+      command: CLEAR,
+      side,
+      start: world.nowUs(),
+      answer: null,
+    };
     const onWrite = (_tag: number, { status }: WriteOutcome): void => {
       world.log(`${call.what} -> ${status}`);
       if (status !== "not-applied") history.push({ ...call, end: status === "unknown" ? Infinity : world.nowUs() });
@@ -123,17 +159,22 @@ export class StructureWorkload implements Workload {
   /** As WATCH: two reads may return the same stamp only if nothing changed between them (C1). */
   #watch(client: Client, { keys, history }: Pair, side: Side): void {
     const world = this.#world;
-    const [key, begun] = [keys[side], world.nowUs()];
-    client.node.executor.submit({ keys: [key], access: "read", run: (keyspace) => keyspace.stampOf(key) }, (outcome) => {
-      if (outcome.status === "ok") {
-        const name = `stamp ${outcome.result} of ${key}`;
-        const since = this.#stampsSeen.get(name) ?? world.nowUs();
-        this.#stampsSeen.set(name, since);
-        const change = history.find((call) => call.side === side && call.command.name === "add" && call.start > since && call.end < begun);
-        if (change !== undefined) world.report("stamps", `${name} is seen before and after ${change.what}`);
-      }
-      client.done(outcome.status === "ok");
-    });
+    const [key, begun, hasStamps] = [keys[side], world.nowUs(), client.node.executor.isEnabled];
+    client.node.executor.submit(
+      { keys: [key], access: "read", run: (keyspace) => keyspace.stampOf(key) },
+      (outcome) => {
+        if (outcome.status === "ok" && hasStamps) {
+          const name = `stamp ${outcome.result} of ${key}`;
+          const since = this.#stampsSeen.get(name) ?? world.nowUs();
+          this.#stampsSeen.set(name, since);
+          const change = history.find(
+            (call) => call.side === side && call.command.name === "add" && call.start > since && call.end < begun,
+          );
+          if (change !== undefined) world.report("stamps", `${name} is seen before and after ${change.what}`);
+        }
+        client.done(outcome.status === "ok");
+      },
+    );
   }
 
   #audit({ node }: Pick<Client, "node">, keys: readonly Key[], done: (reached: Reached) => void): void {
@@ -165,8 +206,9 @@ export class StructureWorkload implements Workload {
       if (problem !== null) world.report("linearizability", problem);
     }
     for (const { process } of world.cluster.members) {
-      const counters = process?.opened?.node.pages.stats().counters;
-      for (const name of ["written", "freed", "swept", "fences"] as const) world.count(`pages: ${name}`, counters?.[name] ?? 0);
+      const counters = process?.opened?.node.pages.counters;
+      for (const name of ["written", "freed", "swept", "fences"] as const)
+        world.count(`pages: ${name}`, counters?.[name] ?? 0);
     }
   }
 }
