@@ -5,6 +5,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import type { Key } from "../base/key.js";
 import { BackupError } from "./backup-error.js";
 import { BucketTable } from "./bucket-table.js";
 import { adoptFile, flushDirectory, verifyFile, writeWhole } from "./files.js";
@@ -18,6 +19,7 @@ import {
   sha256Of,
   TABLE,
 } from "./manifest.js";
+import { countSaved } from "./saved-keys.js";
 
 /**
  * Added to a file number in the new table of buckets, to show that the number refers to a file of the earlier backup.
@@ -71,7 +73,15 @@ function readTable(path: string, { table }: Manifest): Uint8Array {
 }
 
 /** The fields of the manifest that the caller of `finishBackup` supplies. */
-export type OwnFacts = Omit<Manifest, "format" | "since" | "keys" | "table" | "files" | "generation" | "groups">;
+export type OwnFacts = Omit<
+  Manifest,
+  "format" | "since" | "keys" | "table" | "files" | "generation" | "groups" | "corrections"
+>;
+
+export interface CorrectionsFile {
+  readonly file: BackupFile;
+  readonly has: (key: Key) => boolean;
+}
 
 /** Completes the backup. `files`: the newly written data files, in the order of their numbers in `table`. */
 export async function finishBackup(
@@ -80,6 +90,7 @@ export async function finishBackup(
   files: readonly BackupFile[],
   earlier: OpenedBackup | null,
   facts: OwnFacts,
+  corrections: CorrectionsFile | null,
 ): Promise<Manifest> {
   const all: BackupFile[] = [];
   const numbers = new Map<number, number>();
@@ -96,10 +107,11 @@ export async function finishBackup(
     numbers.set(i + 1 + EARLIER, all.push(file));
   }
   for (const [at, file] of table.files.entries()) if (file !== 0) table.files[at] = numbers.get(file) ?? 0;
-  for (const { name, bytes } of all) {
+  for (const { name, bytes } of all.concat(corrections?.file ?? [])) {
     if (statSync(join(directory, name), { throwIfNoEntry: false })?.size === bytes) continue;
     throw new BackupError("data", `${join(directory, name)} was removed or changed meanwhile: back up again`);
   }
+  const replaced = corrections === null ? 0 : await countSaved(directory, table, all, corrections.has);
   const encoded = table.encode();
   await writeWhole(directory, TABLE, encoded);
   await flushDirectory(directory);
@@ -108,9 +120,10 @@ export async function finishBackup(
     since: earlier?.manifest.id ?? null,
     generation: (earlier?.manifest.generation ?? 0) + 1,
     groups: table.groups,
-    keys: table.countItems(),
+    keys: table.countItems() - replaced + (corrections?.file.items ?? 0),
     table: { bytes: encoded.length, sha256: sha256Of(encoded) },
     files: all,
+    corrections: corrections?.file,
   };
   await writeWhole(directory, MANIFEST, encodeManifest(manifest));
   await flushDirectory(directory);

@@ -13,7 +13,7 @@ import { type BackupFile, damaged, MANIFEST } from "./manifest.js";
 
 const OWNER_ONLY = 0o600;
 const PARTIAL = ".partial";
-const OWN_FILE = /^(\d{4,}-\d{6,}\.data|buckets\.gz|manifest\.json)(\.partial)?$/;
+const OWN_FILE = /^(\d{4,}-\d{6,}\.data|[\da-f-]{36}\.spool|buckets\.gz|manifest\.json)(\.partial)?$/;
 const CHUNK_BYTES = 1 << 20;
 
 /**
@@ -160,7 +160,7 @@ export async function verifyFile(
 }
 
 /** The content in pieces. Each is valid until the next one is requested. Throws a BackupError if the file is missing. */
-export async function* chunksOf(directory: string, name: string): AsyncGenerator<Buffer> {
+export async function* chunksOf(directory: string, name: string, from = 0): AsyncGenerator<Buffer> {
   const path = join(directory, name);
   let handle: FileHandle;
   try {
@@ -171,8 +171,9 @@ export async function* chunksOf(directory: string, name: string): AsyncGenerator
   }
   try {
     const buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES);
-    for (;;) {
-      const { bytesRead } = await handle.read(buffer, 0, CHUNK_BYTES);
+    for (let at = from; ; ) {
+      const { bytesRead } = await handle.read(buffer, 0, CHUNK_BYTES, at);
+      at += bytesRead;
       if (bytesRead === 0) return;
       yield buffer.subarray(0, bytesRead);
     }

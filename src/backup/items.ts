@@ -15,9 +15,10 @@ export async function* itemsOf<Item>(
   directory: string,
   name: string,
   parse: (bytes: Uint8Array) => Item | null,
+  from = 0,
 ): AsyncGenerator<readonly Item[]> {
   let rest: Buffer = Buffer.alloc(0);
-  for await (const chunk of chunksOf(directory, name)) {
+  for await (const chunk of chunksOf(directory, name, from)) {
     const bytes = Buffer.concat([rest, chunk]); // a copy: the chunk is reused
     const items: Item[] = [];
     let at = 0;

@@ -11,7 +11,9 @@ import { BackupError } from "./backup-error.js";
 export const MANIFEST = "manifest.json";
 export const TABLE = "buckets.gz";
 /** Increased with each change that an older release would misread. */
-const FORMAT = 1;
+export const FORMAT = 2;
+/** The backups of stores have not changed since then. */
+const STORE_FORMAT = 1;
 const MAX_GROUPS = 4096;
 
 const whole = z.int().nonnegative();
@@ -22,7 +24,7 @@ const fileName = z.string().regex(/^\d{4,}-\d{6,}\.data$/);
 const file = z.object({ name: fileName, group: whole, items: whole, bytes: whole, sha256 });
 
 const manifest = z.object({
-  format: z.literal(FORMAT),
+  format: whole.min(1).max(FORMAT),
   /** cluster: keys with versions and deadlines; store: the records of openStore. */
   kind: z.enum(["cluster", "store"]),
   id: z.string().regex(/^[0-9a-f]{32}$/),
@@ -45,6 +47,8 @@ const manifest = z.object({
   generation: whole.min(1),
   table: z.object({ bytes: whole, sha256 }),
   files: z.array(file),
+  /** Keys that take the place of those in `files`. Its `items` do not count absent keys. */
+  corrections: file.optional(),
 });
 
 export type BackupFile = z.infer<typeof file>;
@@ -55,7 +59,7 @@ export function sha256Of(bytes: Uint8Array): string {
 }
 
 export function encodeManifest(content: Omit<Manifest, "format">): string {
-  const backup: Manifest = { format: FORMAT, ...content };
+  const backup: Manifest = { format: content.kind === "store" ? STORE_FORMAT : FORMAT, ...content };
   return `${JSON.stringify({ sha256: sha256Of(Buffer.from(JSON.stringify(backup))), backup }, null, 1)}\n`;
 }
 

@@ -5,7 +5,7 @@
  * covers a range of buckets. If a step fails, the worker can discard what the step has written.
  */
 import { BucketTable, NO_FILE, UNKNOWN_DIGEST } from "./bucket-table.js";
-import { finishBackup, openBackup, type OpenedBackup, type OwnFacts } from "./directory.js";
+import { type CorrectionsFile, finishBackup, openBackup, type OpenedBackup, type OwnFacts } from "./directory.js";
 import type { DirectoryClaim } from "./directory-claim.js";
 import { DataFile, prepareDirectory } from "./files.js";
 import type { BackupFile, Manifest } from "./manifest.js";
@@ -28,6 +28,7 @@ export class BackupWriter {
   readonly #table: BucketTable;
   readonly #files: BackupFile[] = [];
   readonly #open = new Set<DataFile>();
+  #corrections: CorrectionsFile | null = null;
   #largest = 0;
   items = 0;
   bytes = 0;
@@ -105,6 +106,15 @@ export class BackupWriter {
     return true;
   }
 
+  /** Closes the newest file as that of the corrections, which belongs to no bucket. `has` knows its keys. */
+  async finishCorrections(written: ItemFile, has: CorrectionsFile["has"]): Promise<void> {
+    this.bytes += written.keep().bytes;
+    await this.finishFile(written, true);
+    const file = this.#files.pop();
+    if (file?.name !== written.data.name) throw new Error("the corrections are written last");
+    this.#corrections = { file, has };
+  }
+
   /** Removes unfinished files, which remain if the backup has failed, and releases the directory. */
   async close(): Promise<void> {
     try {
@@ -119,7 +129,14 @@ export class BackupWriter {
   async finish(facts: Omit<OwnFacts, "largestValue">): Promise<Manifest> {
     this.#claim.check();
     const largestValue = Math.max(this.#largest, this.earlier?.manifest.largestValue ?? 0);
-    return await finishBackup(this.directory, this.#table, this.#files, this.earlier, { ...facts, largestValue });
+    return await finishBackup(
+      this.directory,
+      this.#table,
+      this.#files,
+      this.earlier,
+      { ...facts, largestValue },
+      this.#corrections,
+    );
   }
 }
 
@@ -150,6 +167,11 @@ export class ItemFile {
   add(bucket: number, item: Uint8Array, valueBytes: number): void {
     this.items.set(bucket, (this.items.get(bucket) ?? 0) + 1);
     this.largest = Math.max(this.largest, valueBytes);
+    this.addUncounted(item);
+  }
+
+  /** For an absent key, and for the parts of a structure before the last. */
+  addUncounted(item: Uint8Array): void {
     this.#waiting.push(item);
     this.waitingBytes += item.length;
   }

@@ -10,6 +10,7 @@ import type { Context } from "../paxos/context.js";
 import type { Entry } from "../paxos/entry.js";
 import { resultAt } from "../storage/loaded-key.js";
 import { DIGEST_BUCKETS, type LoadedKey, type Store } from "../storage/store.js";
+import type { PinnedKeys } from "./loop/pinned-keys.js";
 import type { OpenSlots } from "./gate/open-slots.js";
 import type { HashRanges } from "./gate/ranges.js";
 import { rangeOfBucket } from "./gate/survey.js";
@@ -57,6 +58,7 @@ interface Parts {
   readonly ranges: HashRanges;
   readonly slots: OpenSlots;
   readonly keysInMemory: KeysInMemory;
+  readonly pinned: PinnedKeys;
 }
 
 export class GroupKeys {
@@ -69,6 +71,11 @@ export class GroupKeys {
     this.#parts = parts;
     this.#store = parts.store;
     this.#stats = stats;
+  }
+
+  /** The same object as long as the replica runs. */
+  get pinned(): Pick<PinnedKeys, "list" | "watch"> {
+    return this.#parts.pinned;
   }
 
   /** True if the replica has lost no vote, so that every write that it acknowledged is in its index (P31). */

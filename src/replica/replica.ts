@@ -301,7 +301,10 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
 
   groupKeys(group: number): GroupKeys | null {
     return this.isServing && group === this.#parts.group
-      ? new GroupKeys({ ...this.#parts, slots: this.#turns.slots, keysInMemory: this.keysInMemory }, () => this.stats())
+      ? new GroupKeys(
+          { ...this.#parts, slots: this.#turns.slots, keysInMemory: this.keysInMemory, pinned: this.#turns.pinned },
+          () => this.stats(),
+        )
       : null;
   }
 

@@ -56,7 +56,10 @@ export function scriptMemoryBytes({ maxValueBytes }: ServerLimits): number {
   return 64 * MIB + 8 * maxValueBytes;
 }
 
-export function limitsFrom(config: ServerConfig): ServerLimits {
+export function limitsFrom(config: {
+  readonly storage: Pick<ServerConfig["storage"], "maxValueBytes">;
+  readonly limits: ServerConfig["limits"];
+}): ServerLimits {
   const { maxValueBytes } = config.storage;
   const { maxClients, maxPending, maxOutputBytes } = config.limits;
   return {

@@ -26,14 +26,14 @@ import type { CertificateReport } from "./monitoring/cluster-report.js";
 import { LoadHistory } from "./monitoring/load-history.js";
 import { Rates } from "./monitoring/rates.js";
 import { ReplyWriter } from "./resp/reply-writer.js";
-import type { Executor } from "../executor/executor.js";
+import type { ReachedParts } from "../executor/reach.js";
 import { type ScriptHost, ScriptThread } from "./scripts/script-thread.js";
 import { Settings } from "./settings.js";
 import type { SlotSizes } from "./slot-sizes.js";
 import { SlowLog } from "./monitoring/slow-log.js";
 import { REDIS_VERSION } from "./version.js";
 import { Users } from "./users.js";
-import type { BackupCalls } from "./backup-calls.js";
+import type { BackupCalls } from "./backup/calls.js";
 import type { Orders } from "./orders.js";
 
 export interface Flushable {
@@ -42,9 +42,8 @@ export interface Flushable {
 }
 
 /** An open node, with the parts of a server that need it. */
-export interface AttachedNode {
+export interface AttachedNode extends ReachedParts {
   readonly service: KeyService;
-  readonly executor: Executor;
   readonly map: ClusterMapService;
   /** Running nodes without keys, which can replace others. */
   readonly spares: () => readonly MapNode[];

@@ -32,7 +32,7 @@ import { CommandEvents } from "./notifications/command-events.js";
 import { RemoteChanges } from "./notifications/remote-changes.js";
 import { Publisher } from "./notifications/publisher.js";
 import { whyNeeded } from "./replace-machine.js";
-import { BackupCalls } from "./backup-calls.js";
+import { BackupCalls } from "./backup/calls.js";
 import { Orders } from "./orders.js";
 
 /** The parts of a replica that a server uses. */
@@ -40,7 +40,7 @@ export type OpenNode = Pick<
   RunningNode,
   "layout" | "spares" | "map" | "relay" | "facts" | "failed" | "renewCertificates" | "close"
 > & {
-  readonly service: KeyService & Pick<AttachedNode, "executor">;
+  readonly service: KeyService & Pick<AttachedNode, "executor" | "commits" | "pages">;
   readonly maxValueBytes?: number;
   readonly storeLimits?: RunningNode["storeLimits"];
 };
@@ -208,6 +208,7 @@ function connectServers(context: ServerContext, open: OpenNode, calls: NodeCalls
   const { relay, service, layout, map, spares, storeLimits } = open;
   const { config, source, admission, hotKeys, load } = context;
   const { nodeId } = config;
+  const { executor, commits, pages } = service;
   const parts = { service, calls, admission, layout, nodeId };
   const findHolders = (): readonly string[] => layout.ranges.flatMap(({ group }) => layout.membersOf(group));
   const distanceTo = relay.distanceTo.bind(relay);
@@ -217,14 +218,14 @@ function connectServers(context: ServerContext, open: OpenNode, calls: NodeCalls
   map.whyNeeded = (node, done) => void whyNeeded({ map, queries }, node).then(done);
   return {
     ...{ service, map, spares, queries, slotSizes },
-    executor: service.executor,
+    ...{ executor, commits, pages },
     leaving: new LeavingNodes({ layout, findHolders, nowMs: () => performance.now() }),
     // A machine that was replaced can still have subscribers.
     publisher: new Publisher(context.feed, calls, () => layout.nodeIds.filter((id) => id !== nodeId)),
     flush: new Flush(parts),
     clusterKeys: new ClusterKeys({ ...parts, requestMs: config.timeouts.requestMs, distanceTo }),
     orders: new Orders({ config, source, layout, map, spares, queries, slotSizes }, calls),
-    backups: new BackupCalls({ ...parts, mapVersion: () => map.map.version }),
+    backups: new BackupCalls({ ...parts, commits, pages, mapVersion: () => map.map.version }),
   };
 }
 

@@ -5,7 +5,6 @@ import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { backupCluster } from "../../src/cli/backup/cluster-backup.js";
-import { restoreCluster, type RestoreOptions } from "../../src/cli/backup/cluster-restore.js";
 import { GroupReader } from "../../src/backup/cluster/group-reader.js";
 import { Nodes } from "../../src/cli/backup/nodes.js";
 import { RetryLimit } from "../../src/backup/cluster/retry-limit.js";
@@ -14,6 +13,7 @@ import { DIGEST_BUCKETS } from "../../src/storage/store.js";
 import { RunningCommand } from "../cli/command.js";
 import { until } from "../support/processes.mjs";
 import { bulk } from "../server/sessions.js";
+import { backup, restore } from "./commands.js";
 import { Printed, TestCluster } from "./nodes.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 
@@ -21,20 +21,6 @@ const FAR_MS = 4_102_444_800_000;
 
 function pairs(count: number, value: string): [key: string, value: string][] {
   return Array.from({ length: count }, (_, i) => [`k${i}`, value]);
-}
-
-async function backup(cluster: TestCluster, to: string, since?: string): Promise<Readonly<Record<string, unknown>>> {
-  const printed = new Printed();
-  const options = { config: cluster.config, to, rate: 0, ...(since === undefined ? {} : { since }) };
-  expect(await backupCluster(options, printed)).toBe(0);
-  return printed.events.at(-1) ?? {};
-}
-
-async function restore(cluster: TestCluster, from: string, options: Partial<RestoreOptions> = {}) {
-  const printed = new Printed();
-  const all: RestoreOptions = { config: cluster.config, from, policy: "missing", prefix: "", rate: 0, ...options };
-  const code = await restoreCluster(all, printed);
-  return { code, ...printed.events.at(-1) };
 }
 
 describe("a backup of three nodes", () => {

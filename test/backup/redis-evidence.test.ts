@@ -8,8 +8,9 @@ import { importFromRedis } from "../../src/cli/redis/redis-import.js";
 import { freePort, ServerProcess, until } from "../support/processes.mjs";
 import { hasRedis } from "../support/redis-server.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
+import { contentsOf } from "./contents.js";
 import { Printed, TestCluster } from "./nodes.js";
-import { RELEASES, run, startRedis, startReplica, stringsOf, untilInfo } from "./redis-servers.js";
+import { RELEASES, run, startRedis, startReplica, untilInfo } from "./redis-servers.js";
 
 /** Starts an import that follows changes. Returns what ends it, with the exit code or the text of the error. */
 async function follow(
@@ -47,7 +48,7 @@ describe.each(RELEASES)("an import from a replica of $name", ({ program }) => {
     );
     expect(await stop()).toBe(0);
     expect(printed.events.at(-1)).toMatchObject({ event: "switched", flushes: 0 });
-    expect(await stringsOf(cluster.connect(0))).toEqual(await stringsOf(master.client));
+    expect(await contentsOf(cluster.connect(0))).toEqual(await contentsOf(master.client));
   });
 });
 
@@ -59,7 +60,7 @@ describe.runIf(hasRedis)("an import", () => {
     const stop = await follow(cluster, address);
     await run(client, `set before 1; ${command}; set after 1`);
     expect(await stop()).toBe(0);
-    expect(await stringsOf(cluster.connect(0))).toEqual({ ...(await stringsOf(client)), "0 own": ["1", -1] });
+    expect(await contentsOf(cluster.connect(0))).toEqual({ ...(await contentsOf(client)), "0 own": ["1", -1] });
   });
 
   it("is no replica for WAIT, and its verification finds changes that the server did not report", async () => {

@@ -1,4 +1,4 @@
-// Goal: an import finds in RDB files and append-only files the strings that the server had, or fails. Method: real servers
+// Goal: an import finds in RDB files and append-only files the keys that the server had, or fails. Method: real servers
 // write the files for random commands; damaged files are made from good ones. PLOGDB_SEED chooses other commands.
 import { appendFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,8 +10,9 @@ import { KeySet } from "../../src/cli/redis/key-set.js";
 import { SourceFiles } from "../../src/cli/redis/source-files.js";
 import { encodeCommand } from "../support/resp.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
+import { contentsOf } from "./contents.js";
 import { Printed, TestCluster } from "./nodes.js";
-import { RELEASES, run, startRedis, stringsOf, untilInfo } from "./redis-servers.js";
+import { RELEASES, run, startRedis, untilInfo, valueOfItem } from "./redis-servers.js";
 
 const SEED = Number(process.env.PLOGDB_SEED ?? 1);
 const SNAPSHOT = readFileSync(new URL("redis-7.0.rdb", import.meta.url));
@@ -28,7 +29,14 @@ const COMMANDS =
   rename|renamenx K K; move K D; copy K K replace|; copy K K db D replace|; select D; swapdb D D; setbit K I 0|1;
   bitop and|or|xor|diff|diff1|andor|one K K K K; bitop not K K; rpush|sadd K I; lpop|spop K; rpoplpush K K;
   bitfield K overflow wrap|sat|fail set|incrby u4|i5|u63|i64 I|#1 N get u8 0 overflow sat incrby u7|i7 I N; sort K store K;
-  sunionstore K K; hset K f v; hdel K f; zadd K 1 a; zunionstore K 1 K; xadd K * a b; arset K 0 a`.split(/;\s+/);
+  sunionstore K K; hset K f v; hdel K f; zadd K 1 a; zunionstore K 1 K; xadd K * a b; arset K 0 a;
+  lpush|rpush l I I I; linsert l before I N; lrem l -1 I; ltrim l 1 I; lset l I N; lmpop 1 l left count 2; blmove l K left left 0.001;
+  sort l by k* get k* store K; hincrby|hincrbyfloat h I N; hgetdel h fields 1 I; hsetex h fnx|fxx| fields 1 I N; sadd s I I I;
+  smove s K I; spop s 2; zadd z gt|incr| N I; zpopmin z; zrangestore K z 0 I; geoadd z I I I; pfadd p N; pfcount p;
+  pfmerge q p; copy l|h|s|z|x K replace; xadd x maxlen ~|= I * a N; xadd x * a N; xgroup create x gD 0 mkstream; xtrim x maxlen I;
+  hgetex h ex T fields 1 I; hgetex h persist fields 1 I; hexpire|hpexpire h 0|T nx|gt| fields 2 I I; hsetex h px T fields 1 I N`.split(
+    /;\s+/,
+  );
 
 function randomCommand(random: Random): string[] {
   const pick = (all: readonly string[]): string => all[random.below(all.length)] ?? "";
@@ -45,17 +53,17 @@ function randomCommand(random: Random): string[] {
     .filter((word) => word !== "");
 }
 
-async function read(path: string): Promise<{ strings: Record<string, unknown>; left: Record<string, string> }> {
+async function read(path: string): Promise<{ keys: Record<string, unknown>; left: Record<string, string> }> {
   const source = new SourceFiles(path, 1 << 20);
-  const [strings, left]: [Record<string, unknown>, Record<string, string>] = [{}, {}];
+  const [keys, left]: [Record<string, unknown>, Record<string, string>] = [{}, {}];
   try {
     await source.load(() => Promise.resolve());
     for (const item of source.items()) {
       const deadline = item.expiryMs === 0 ? -1 : item.expiryMs;
       if ("why" in item) left[item.key] = item.why;
-      else strings[`${item.database} ${item.key}`] = [Buffer.from(item.value).toString("latin1"), deadline];
+      else keys[`${item.database} ${item.key}`] = [await valueOfItem(item), deadline];
     }
-    return { strings, left };
+    return { keys, left };
   } finally {
     source.close();
   }
@@ -71,7 +79,7 @@ function fileOf(...parts: readonly Uint8Array[]): string {
 }
 
 describe.each(RELEASES)("the files of $name", ({ program }) => {
-  it.runIf(program)(`give the server's strings after random commands (PLOGDB_SEED=${SEED})`, async () => {
+  it.runIf(program)(`give the server's keys after random commands (PLOGDB_SEED=${SEED})`, async () => {
     const [dir, random] = [temporaryDirectory(), new Random(SEED)];
     const redis = await startRedis(
       ["--appendonly", "yes", "--appendfsync", "no", "--appendfilename", "a log.aof"],
@@ -86,7 +94,7 @@ describe.each(RELEASES)("the files of $name", ({ program }) => {
       const dump = await client.must("DUMP", "k0");
       if (typeof dump === "string")
         await client.must("RESTORE", "k1", round % 2 === 0 ? "0" : "9000000", dump, "REPLACE");
-      expect((await read(join(dir, "appendonlydir"))).strings, `round ${round}`).toEqual(await stringsOf(client));
+      expect((await read(join(dir, "appendonlydir"))).keys, `round ${round}`).toEqual(await contentsOf(client));
       if (round % 8 !== 0) continue;
       await run(
         client,
@@ -103,13 +111,18 @@ describe.each(RELEASES)("the files of $name", ({ program }) => {
       client,
       `set first 1; hset hash a 1 b 2; hexpire hash 1000 fields 1 a; hset hash2 a ${"x".repeat(99)} b 2;
       hexpire hash2 1000 fields 1 a; xadd stream 1-1 a 1; xadd stream 2-1 a 1; xgroup create stream g 0;
-      xreadgroup group g c streams stream >; xnack stream g fail ids 1 1-1; xadd stream idmp producer id * a 1;
+      xreadgroup group g c streams stream >; xautoclaim stream g d 0 2; xgroup setid stream g $ entriesread 2;
+      xadd stream idmp producer id * a 1;
       arset array 70000 a 1 3.5 a-long-string; arinsert array2 a b; vadd module values 2 1 2 e; geoadd zset 1 1 a; set last 2; save`,
     );
-    const others = ((await client.must("KEYS", "*")) as string[]).filter((key) => !["first", "last"].includes(key));
+    const others = ((await client.must("KEYS", "*")) as string[]).filter((key) => /^(array|module)/.test(key));
     const left = Object.fromEntries(others.map((key) => [key, key.replace(/\d/, "")]));
-    const strings = await stringsOf(client);
-    for (const name of ["dump.rdb", "appendonlydir"]) expect(await read(join(dir, name))).toEqual({ strings, left });
+    const keys = await contentsOf(client);
+    for (const name of ["dump.rdb", "appendonlydir"]) expect(await read(join(dir, name))).toEqual({ keys, left });
+    if (typeof (await client.ask("XNACK", "stream", "g", "FAIL", "IDS", "1", "1-1")) !== "number") return;
+    await client.must("SAVE");
+    expect((await read(join(dir, "appendonlydir"))).left["stream"]).toContain("import the file of a SAVE");
+    expect(JSON.stringify((await read(join(dir, "dump.rdb"))).keys["0 stream"])).toContain('["1-1","",0,1]');
   });
 });
 
@@ -121,8 +134,8 @@ describe("an append-only file", () => {
     await cluster.ask(0, "SET", "own", "1");
     expect(await importFromFile({ config: cluster.config, from, isOnce: false, isVerified: true }, printed)).toBe(1);
     expect(printed.events.filter(({ event }) => event !== "progress")).toMatchObject([
-      { event: "replayed", commands: 7, applied: 5, skipped: { list: 1, HyperLogLog: 1 } },
-      { event: "copied", keys: 6, left: { list: 2, HyperLogLog: 1, "value above storage.maxValue": 1 } },
+      { event: "replayed", commands: 7, applied: 7 },
+      { event: "copied", keys: 18, left: { "value above storage.maxValue": 1 } },
       { event: "shortened", count: 1 },
       { event: "verified", different: 0, missing: 0, additional: 1 },
     ]);
@@ -142,7 +155,8 @@ describe("an append-only file", () => {
     ["set a 1 later", "SET has an unknown option"],
     ["mset a 1 b", "MSET lacks an argument"],
     ["multi; set a 1", "transaction is cut off"],
-    ["rpush a 1; expire a 99; set a 1 keepttl", "deadline of a key of another type"],
+    ["rpush text 1", "RPUSH fails (WRONGTYPE"],
+    ["arset a 0 1; expire a 99; set a 1 keepttl", "deadline of a key of another type"],
   ])("with %s is refused", async (log, message) => {
     await expect(read(fileOf(SNAPSHOT, logOf(log)))).rejects.toThrow(message);
   });
@@ -159,7 +173,7 @@ describe("an append-only file", () => {
     writeFileSync(join(dir, "a.manifest"), "file a.1.base.rdb seq 1 type b\nfile a.1.incr.aof seq 1 type i\n");
     writeFileSync(join(dir, "a.1.base.rdb"), SNAPSHOT);
     writeFileSync(join(dir, "a.1.incr.aof"), logOf("flushall; set a 1"));
-    expect((await read(join(dir, "a.manifest"))).strings).toEqual({ "0 a": ["1", -1] });
+    expect((await read(join(dir, "a.manifest"))).keys).toEqual({ "0 a": ["1", -1] });
     for (const part of ["a.1.base.rdb", "a.1.incr.aof"])
       await expect(read(join(dir, part))).rejects.toThrow("only one part");
     rmSync(join(dir, "a.1.incr.aof"));

@@ -1,9 +1,13 @@
 // Real servers for tests of import and export: the installed Redis, and the releases that variables name.
 import { onTestFinished } from "vitest";
+import { userKey } from "../../src/base/key.js";
+import type { FileItem } from "../../src/cli/redis/rdb/file.js";
+import { LocalCommands } from "../support/local-commands.js";
 import { freePort, until } from "../support/processes.mjs";
 import { hasRedis, RedisServer } from "../support/redis-server.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
+import { valueOf, withoutCache } from "./contents.js";
 
 const PROGRAMS = {
   "the installed Redis": hasRedis ? "redis-server" : undefined,
@@ -39,15 +43,15 @@ export async function run(client: RespClient, commands: string): Promise<void> {
   for (const command of commands.split(";")) await client.ask(...command.trim().split(" "));
 }
 
-/** The strings of the first databases: value and deadline (-1 = none), by "database key". */
-export async function stringsOf(client: RespClient): Promise<Record<string, unknown>> {
-  const strings: Record<string, unknown> = {};
-  for (const database of ["3", "2", "1", "0"]) {
-    await client.must("SELECT", database);
-    for (const key of (await client.must("KEYS", "*")) as string[]) {
-      if ((await client.must("TYPE", key)) !== "string") continue;
-      strings[`${database} ${key}`] = [await client.must("GET", key), await client.must("PEXPIRETIME", key)];
-    }
-  }
-  return strings;
+/** What clients would see of a key that an import has read. */
+export async function valueOfItem(item: FileItem | null): Promise<unknown> {
+  if (item === null || "why" in item) return undefined;
+  if (item.kind === "string") return withoutCache(Buffer.from(item.value).toString("latin1"));
+  const [local, { tree }] = [new LocalCommands(), item.load()];
+  local.call((keyspace) => {
+    const copy = keyspace.create(userKey("k"), item.kind);
+    copy.meta = tree.meta;
+    for (const [key, value] of tree.range(0, tree.size)) copy.add(key, value);
+  });
+  return valueOf({ must: async (...words) => local.run(...words) }, "k");
 }

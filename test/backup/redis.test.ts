@@ -1,4 +1,4 @@
-// Goal: import and export carry all strings with deadlines and databases, say what they leave out, and lose no change of a
+// Goal: import and export carry all keys with deadlines and databases, say what they leave out, and lose no change of a
 // server that is written meanwhile. Method: a file that Redis 7.0 wrote, and a real redis-server where one is installed.
 import { execFileSync } from "node:child_process";
 import { readFileSync, statSync, writeFileSync } from "node:fs";
@@ -19,15 +19,14 @@ const FILE = fileURLToPath(new URL("redis-7.0.rdb", import.meta.url));
 const FAR_MS = 4_102_444_800_000;
 
 describe("an RDB file", () => {
-  it("is imported with deadlines and databases, and its other types are counted", async () => {
+  it("is imported with deadlines and databases", async () => {
     const cluster = await TestCluster.start(1);
     const printed = new Printed();
     const options = { config: cluster.config, from: FILE, isOnce: false, isVerified: true };
     expect(await importFromFile(options, printed)).toBe(0);
-    const left = { hash: 3, list: 1, set: 3, stream: 1, zset: 2 };
     expect(printed.events).toEqual([
-      { event: "copied", keys: 7, left },
-      { event: "verified", compared: 7, different: 0, missing: 0, additional: 0 },
+      { event: "copied", keys: 17, left: {} },
+      { event: "verified", compared: 17, different: 0, missing: 0, additional: 0 },
     ]);
     expect(await cluster.ask(0, "MGET", "text", "number", "negative")).toEqual(["value", "12345", "-70000"].map(bulk));
     expect(await cluster.ask(0, "GET", "packed")).toEqual(bulk("abcdefgh".repeat(500)));
@@ -91,7 +90,7 @@ describe.runIf(hasRedis)("a running Redis server", () => {
     expect(printed.events.at(-1)).toMatchObject({ event: "verified", different: 0, missing: 0, additional: 0 });
     const switched = printed.events.find(({ event }) => event === "switched");
     expect(switched).toMatchObject({ left: { "value above storage.maxValue": 1 }, flushes: 1 });
-    expect(await cluster.ask(0, "EXISTS", "k200", "k1000", "h")).toBe(0);
+    expect(await cluster.ask(0, "EXISTS", "k200", "k1000", "h")).toBe(3);
     await client.ask("SELECT", "0");
     expect(await cluster.ask(0, "GET", "k1200")).toEqual(await client.ask("GET", "k1200"));
   });

@@ -30,7 +30,7 @@ export interface NaiveSettings {
 export function naiveExecutor(
   keys: Pick<TransactionHost, "read" | "write" | "isEnabled">,
   { requestTicks, maxValueBytes }: NaiveSettings = { requestTicks: 3000, maxValueBytes: MAX_VALUE_BYTES },
-): { executor: Executor; commits: Transactions; storedPages: Map<Key, Uint8Array> } {
+): { executor: Executor; commits: Transactions; pages: PageStore; storedPages: Map<Key, Uint8Array> } {
   const common = { clock, requestTicks, wallMs: () => Date.now() };
   const host = { ...keys, ...common, name: "naive.", isClosing: () => false, retryTimeoutTicks: () => 10 };
   const commits = new Transactions({ ...host, maxEntryBytes: () => maxValueBytes }, (done) => done([]));
@@ -50,5 +50,5 @@ export function naiveExecutor(
     discard: drop,
   };
   const parts = { commits, pages, random: new Random(1), maxValueBytes: () => maxValueBytes, holds: () => true };
-  return { executor: new Executor({ ...common, ...parts }), commits, storedPages };
+  return { executor: new Executor({ ...common, ...parts }), commits, pages, storedPages };
 }

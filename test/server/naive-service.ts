@@ -11,6 +11,7 @@ import type { ChangeListener, ReplySink } from "../../src/values/keys.js";
 import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../../src/replica/service.js";
 import { NO_BALLOT, ordinaryBallot } from "../../src/paxos/ballot.js";
 import type { Executor } from "../../src/executor/executor.js";
+import type { PageStore } from "../../src/executor/loads.js";
 import { CompletedRead } from "../../src/executor/transactions/reads.js";
 import type { Transactions } from "../../src/executor/transactions/transactions.js";
 import { STRUCTURE } from "../../src/replica/loop/change-details.js";
@@ -64,6 +65,7 @@ export class NaiveService implements KeyService {
   /** False: the cluster has a node of an older release. */
   hasTransactions = true;
   readonly executor: Executor;
+  readonly pages: PageStore;
   readonly commits: Transactions;
   readonly storedPages: Map<Key, Uint8Array>;
   /** Writes that wait for the end of an intent. */
@@ -71,7 +73,7 @@ export class NaiveService implements KeyService {
 
   constructor(seed = 1, settings?: NaiveSettings) {
     this.#random = new Random(seed);
-    const { executor, commits, storedPages } = naiveExecutor(
+    const { executor, commits, pages, storedPages } = naiveExecutor(
       {
         isEnabled: () => this.hasTransactions,
         read: (key, _how, done) => this.#read(key, done),
@@ -83,6 +85,7 @@ export class NaiveService implements KeyService {
       settings,
     );
     this.executor = executor;
+    this.pages = pages;
     this.commits = commits;
     this.storedPages = storedPages;
   }

@@ -2,12 +2,12 @@
 import { resolve } from "node:path";
 import { BackupError } from "../../backup/backup-error.js";
 import { type BackupSource, ClusterBackup } from "../../backup/cluster/cluster-backup.js";
-import { type MemberLink, NotNow, Refused } from "../../backup/cluster/members.js";
+import { MemberLink, NotNow } from "../../backup/cluster/members.js";
 import { Pace } from "../../backup/cluster/pace.js";
-import { NotServed } from "../../backup/cluster/retry-limit.js";
+import { NotServed, Outpaced } from "../../backup/cluster/retry-limit.js";
 import { PlogError } from "../../base/plog-error.js";
 import { parseSize } from "../../config/index.js";
-import type { BackupAnswer, BackupRequest } from "../../server/backup-calls.js";
+import type { BackupAnswer, BackupRequest } from "../../backup/cluster/calls.js";
 import type { ServerContext } from "../../server/server-context.js";
 import { type ClusterMap, placedGroups } from "../../map/index.js";
 import { digestOf, holdingGroups, placesOf } from "../../map/places.js";
@@ -62,6 +62,7 @@ function rateOf(rate: unknown): number {
 
 function converted(error: unknown): unknown {
   if (error instanceof NotServed) return new PlogError("NOQUORUM", error.problem);
+  if (error instanceof Outpaced) return new PlogError("BUSY", error.message);
   if (error instanceof BackupError)
     return new PlogError(error.code === "data" ? "DAMAGED" : "INVALID", error.message, undefined, error);
   return error instanceof Error && "syscall" in error ? new PlogError("IO", error.message, undefined, error) : error;
@@ -74,14 +75,15 @@ function sourceOf(server: ServerContext, signal: AbortSignal): BackupSource {
     throw new PlogError("LOADING", "this node holds no keys: make the backup at a node that does");
   }
   const places = restingPlaces(map.map);
-  const links = new Map<string, PeerLink>();
+  const links = new Map<string, MemberLink>();
   const paces = new Map<string, Pace>();
   /** The newest cluster map by which a member has answered. */
   let mapVersion = 0;
-  const ask = async (id: string, request: BackupRequest): Promise<BackupAnswer | null> => {
+  const ask = async (id: string, request: BackupRequest): Promise<BackupAnswer> => {
     signal.throwIfAborted();
     const answer = (await server.node?.backups.ask(id, request)) ?? null;
-    mapVersion = Math.max(mapVersion, answer?.mapVersion ?? 0);
+    if (answer === null) throw new NotNow("is not reached, or runs an older release");
+    mapVersion = Math.max(mapVersion, answer.mapVersion);
     return answer;
   };
   return {
@@ -90,7 +92,7 @@ function sourceOf(server: ServerContext, signal: AbortSignal): BackupSource {
     placement: { digest: digestOf(map.map, config.placement) },
     link: (id) => {
       const known = links.get(id);
-      const link = known === undefined || known.isLost ? new PeerLink((request) => ask(id, request)) : known;
+      const link = known === undefined || known.isLost ? new MemberLink((request) => ask(id, request)) : known;
       links.set(id, link);
       return Promise.resolve(link);
     },
@@ -113,34 +115,4 @@ function restingPlaces(map: ClusterMap): string {
 
 function movingError(): PlogError {
   return new PlogError("BUSY", "keys are moving to other nodes: make the backup when status() shows no moves");
-}
-
-class PeerLink implements MemberLink {
-  readonly #send: (request: BackupRequest) => Promise<BackupAnswer | null>;
-  #process: string | undefined;
-  isLost = false;
-
-  constructor(send: (request: BackupRequest) => Promise<BackupAnswer | null>) {
-    this.#send = send;
-  }
-
-  readonly digests: MemberLink["digests"] = async (buckets) => {
-    const { isComplete, bytes } = await this.#ask({ ...buckets, page: null });
-    return isComplete ? bytes : null;
-  };
-
-  readonly page: MemberLink["page"] = async (buckets, cursor, isCurrent) => {
-    const { next, count, damaged, bytes } = await this.#ask({ ...buckets, page: { cursor, isCurrent } });
-    return { next, count, damaged, items: bytes };
-  };
-
-  async #ask(request: BackupRequest): Promise<BackupAnswer> {
-    const answer = await this.#send(request);
-    if (answer === null) throw new NotNow("is not reached, or runs an older release");
-    this.#process ??= answer.process;
-    this.isLost ||= answer.process !== this.#process;
-    if (this.isLost) throw new NotNow("has restarted");
-    if (answer.problem !== undefined) throw new Refused(answer.problem);
-    return answer;
-  }
 }

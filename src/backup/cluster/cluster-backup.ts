@@ -4,17 +4,27 @@
  */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { readKeyValue } from "../../codec/key-value.js";
+import { ByteWriter } from "../../base/cursor.js";
+import { isStringItem, isStructure, type KeyValue, readKeyValue, writeKeyValue } from "../../codec/key-value.js";
 import type { Manifest } from "../manifest.js";
+import { Spool } from "../spool.js";
+import { isLastPart, partsOf } from "../structure-parts.js";
 import { BackupWriter, type ItemFile } from "../writer.js";
 import { type BucketRange, bucketRanges, StepSize } from "./bucket-ranges.js";
+import type { AskGroup } from "./calls.js";
+import { Corrections } from "./corrections.js";
 import { GroupReader, type GroupRead, type ItemSink } from "./group-reader.js";
-import { type MemberGroup, type Members, NotNow } from "./members.js";
+import { ReportsLost } from "./intent-reports.js";
+import { KeyCopies } from "./key-copies.js";
+import { askerOf, type MemberGroup, type Members, NotNow, unexpected } from "./members.js";
 import { Rate } from "./rate.js";
+import { NotServed } from "./retry-limit.js";
 import { shareWork } from "./share-work.js";
 
 const STEP_BYTES = 8 << 20;
 const RETRY_MS = 500;
+const FLUSH_BYTES = 256 << 10;
+const MOST_COPIES = 3;
 
 export interface BackupSource extends Members {
   readonly clusterId: string;
@@ -38,7 +48,8 @@ interface Options {
 }
 
 export class ClusterBackup {
-  readonly writer: BackupWriter;
+  /** Replaced if the backup begins again. */
+  writer: BackupWriter;
   readonly #nodes: BackupSource;
   readonly #options: Options;
   readonly #rate: Rate;
@@ -53,19 +64,37 @@ export class ClusterBackup {
 
   /** Claims the directory until `run` ends. Throws a BackupError. */
   static async create(nodes: BackupSource, options: Options): Promise<ClusterBackup> {
-    const isComparable = ({ kind, placement }: Manifest): boolean =>
-      kind === "cluster" && placement === nodes.placement.digest;
-    const writer = await BackupWriter.create(options.to, nodes.groups.length, options.since ?? null, isComparable);
-    return new ClusterBackup(nodes, writer, options);
+    return new ClusterBackup(nodes, await createWriter(nodes, options), options);
   }
 
   async run(): Promise<Manifest> {
+    for (let copies = 1; ; copies++) {
+      try {
+        return await this.#copy();
+      } catch (error) {
+        if (!(error instanceof ReportsLost)) throw error;
+        const problem = "a majority of a group has restarted during the backup";
+        if (copies === MOST_COPIES) throw new NotServed(`${problem}, ${copies} times`);
+        this.#options.onProblem(`${problem}, so it begins again`);
+        this.writer = await createWriter(this.#nodes, this.#options);
+      }
+    }
+  }
+
+  async #copy(): Promise<Manifest> {
     const startedAt = new Date().toISOString();
     const { groups, clusterId, placement } = this.#nodes;
-    const { workers } = this.#options;
-    const read = this.#readRange.bind(this);
+    const { workers, to } = this.#options;
+    const corrections = new Corrections(this.#nodes, groups, to);
+    const read = async (): Promise<void> => {
+      await corrections.begin();
+      await shareWork(bucketRanges(groups.length, workers), workers, this.#readRange.bind(this));
+      await corrections.settle();
+    };
+    this.#unreadable = 0;
     try {
-      await this.#nodes.whileSlotsStay(() => shareWork(bucketRanges(groups.length, workers), workers, read));
+      await this.#nodes.whileSlotsStay(() => read().finally(() => corrections.release()));
+      if (corrections.size > 0) await this.#saveCorrections(corrections);
       return await this.writer.finish({
         kind: "cluster",
         id: randomBytes(16).toString("hex"),
@@ -73,13 +102,21 @@ export class ClusterBackup {
         placement: placement.digest,
         startedAt,
         finishedAt: new Date().toISOString(),
-        unreadable: this.#unreadable,
+        unreadable: this.#unreadable + corrections.damaged.size,
         storageId: "",
         watermark: 0,
       });
     } finally {
+      corrections.close();
       await this.writer.close();
     }
+  }
+
+  async #saveCorrections(corrections: Corrections): Promise<void> {
+    const file = await this.writer.newFile(0);
+    for (const [item, copies] of corrections.items()) await this.#save(file, item, copies);
+    await this.#flush(file);
+    await this.writer.finishCorrections(file, (key) => corrections.has(key));
   }
 
   async #readRange(
@@ -91,6 +128,7 @@ export class ClusterBackup {
     if (group === undefined) throw new Error("ranges belong to groups");
     const writer = this.writer;
     const reader = new GroupReader(this.#nodes, group, String(worker));
+    const ask = askerOf(this.#nodes, group, String(worker), worker);
     const isKnown = writer.isKnown.bind(writer, groupNumber);
     let file = await writer.newFile(groupNumber);
     let turn = worker;
@@ -100,7 +138,7 @@ export class ClusterBackup {
       const until = Math.min(end, from + step.buckets);
       let read: GroupRead;
       try {
-        read = await reader.read(from, until, turn, isKnown, this.#sinkOf(file));
+        read = await reader.read(from, until, turn, isKnown, this.#sinkOf(file, ask));
         // The nodes repair damaged records from each other, so another attempt can find them.
         if (read.damaged > 0 && ++damagedTurns < group.members.length * 2) {
           reader.retries.onSuccess(); // the nodes answer, and these attempts have a limit of their own
@@ -127,15 +165,59 @@ export class ClusterBackup {
     }
   }
 
-  #sinkOf(file: ItemFile): ItemSink {
-    return {
-      add: (bucket, item) => {
-        const valueBytes = item.length > file.largest ? (readKeyValue(item)?.value.length ?? 0) : 0;
-        file.add(bucket, item, valueBytes);
+  #sinkOf(file: ItemFile, ask: AskGroup): ItemSink {
+    const structures: Uint8Array[] = [];
+    const sink = {
+      damaged: 0,
+      add: (bucket: number, item: Uint8Array): void => {
+        if (!isStringItem(item)) structures.push(item);
+        else file.add(bucket, item, item.length > file.largest ? (readKeyValue(item)?.value.length ?? 0) : 0);
       },
-      flush: async () => {
-        await this.#rate.took(await file.flush(), this.#options.signal);
+      flush: async (): Promise<void> => {
+        for (const item of structures.splice(0)) if (!(await this.#saveStructure(file, item, ask))) sink.damaged++;
+        await this.#flush(file);
       },
     };
+    return sink;
   }
+
+  /** False: the structure is damaged. */
+  async #saveStructure(file: ItemFile, bytes: Uint8Array, ask: AskGroup): Promise<boolean> {
+    const listed = readKeyValue(bytes);
+    if (listed === null) throw unexpected();
+    const spool = new Spool(this.#options.to);
+    try {
+      const copies = new KeyCopies(ask, spool);
+      const item = await copies.complete(listed);
+      if (item !== null && item.kind !== "absent") await this.#save(file, item, copies);
+      return item !== null;
+    } finally {
+      spool.close();
+    }
+  }
+
+  async #save(file: ItemFile, item: KeyValue, copies: KeyCopies): Promise<void> {
+    let largest = isStructure(item) ? 0 : item.value.length;
+    const onValue = (bytes: number): void => {
+      largest = Math.max(largest, bytes);
+    };
+    for (const value of isStructure(item) ? partsOf(copies.treeOf(item.value), onValue) : [item.value]) {
+      const out = new ByteWriter();
+      writeKeyValue(out, { ...item, value });
+      if (item.kind === "string" || isLastPart(value)) file.add(item.bucket, out.view(), largest);
+      else file.addUncounted(out.view());
+      if (file.waitingBytes >= FLUSH_BYTES) await this.#flush(file);
+    }
+  }
+
+  async #flush(file: ItemFile): Promise<void> {
+    this.#options.signal?.throwIfAborted();
+    await this.#rate.took(await file.flush(), this.#options.signal);
+  }
+}
+
+function createWriter(nodes: BackupSource, { to, since }: Options): Promise<BackupWriter> {
+  const isComparable = ({ kind, placement }: Manifest): boolean =>
+    kind === "cluster" && placement === nodes.placement.digest;
+  return BackupWriter.create(to, nodes.groups.length, since ?? null, isComparable);
 }

@@ -54,6 +54,8 @@ interface Comparison extends Agreement<Member> {
 
 /** The receiver of items, which come in no order. */
 export interface ItemSink {
+  /** Number of items in which the sink itself has found damage. */
+  readonly damaged?: number;
   add(bucket: number, item: Uint8Array): void;
   /** Passes on the items that were added since the last call. Resolves when more items may be added. */
   flush(): Promise<void>;
@@ -98,6 +100,7 @@ export class GroupReader {
     for (const one of majority) {
       damaged += await this.#exportRuns(one, first, withoutGaps(isOpen, OPEN_GAP), open, false);
     }
+    damaged += sink.damaged ?? 0;
     const after = isRead.includes(true) ? await this.#digestsAfter(source, first, end) : digests;
     // The repair of a damaged key does not change the digest. So after damage no digest is returned, which makes the
     // next backup read these buckets again.

@@ -2,7 +2,13 @@
  * What a reader of all keys needs from the nodes. The command line reaches them at their Redis ports. A node inside a
  * program reaches them over its connections to its peers.
  */
+import { setTimeout as sleep } from "node:timers/promises";
+import { FORMAT } from "../manifest.js";
+import type { AskGroup, BackupAnswer, BackupRequest } from "./calls.js";
 import type { Pace } from "./pace.js";
+import { RetryLimit } from "./retry-limit.js";
+
+const RETRY_MS = 100;
 
 /** Reading did not succeed now, and can succeed later. */
 export class NotNow extends Error {
@@ -33,11 +39,36 @@ export interface Page {
 }
 
 /** Leads to one process of a member, and fails after its restart. Calls reject with NotNow. */
-export interface MemberLink {
+export class MemberLink {
+  readonly #send: (request: BackupRequest) => Promise<BackupAnswer>;
+  #process: string | undefined;
+  isLost = false;
+
+  constructor(send: (request: BackupRequest) => Promise<BackupAnswer>) {
+    this.#send = send;
+  }
+
   /** Eight bytes for each bucket. Null: the node has lost state, so a key that it does not list may still exist. */
-  digests(buckets: Buckets): Promise<Uint8Array | null>;
+  async digests(buckets: Buckets): Promise<Uint8Array | null> {
+    const { isComplete, bytes } = await this.ask({ call: "buckets", format: FORMAT, ...buckets, page: null });
+    return isComplete ? bytes : null;
+  }
+
   /** `isCurrent`: the member's own values are new enough. Otherwise it makes a strong read of each key. */
-  page(buckets: Buckets, cursor: string, isCurrent: boolean): Promise<Page>;
+  async page(buckets: Buckets, cursor: string, isCurrent: boolean): Promise<Page> {
+    const page = { cursor, isCurrent };
+    const { next, count, damaged, bytes } = await this.ask({ call: "buckets", format: FORMAT, ...buckets, page });
+    return { next, count, damaged, items: bytes };
+  }
+
+  async ask(request: BackupRequest): Promise<BackupAnswer> {
+    const answer = await this.#send(request);
+    this.#process ??= answer.process;
+    this.isLost ||= answer.process !== this.#process;
+    if (this.isLost) throw new NotNow("has restarted");
+    if (answer.problem !== undefined) throw new Refused(answer.problem);
+    return answer;
+  }
 }
 
 export interface Members {
@@ -45,6 +76,25 @@ export interface Members {
   link(id: string, purpose: string): Promise<MemberLink>;
   /** All workers that read pages from the node share its Pace. */
   pace(id: string): Pace;
+}
+
+/** Stays with a member until it fails. `first` chooses the first member. Its calls throw NotServed. */
+export function askerOf(nodes: Members, { members }: MemberGroup, purpose: string, first = 0): AskGroup {
+  let turn = first;
+  return async (request) => {
+    const retries = new RetryLimit();
+    retries.onSuccess(); // the backup is under way
+    for (let own = turn; ; turn = ++own) {
+      const id = members[own % members.length] ?? "";
+      try {
+        return await (await nodes.link(id, purpose)).ask(request);
+      } catch (error) {
+        if (!(error instanceof NotNow)) throw error;
+        retries.onFailure(`${id}: ${error.message}`);
+        await sleep(RETRY_MS);
+      }
+    }
+  };
 }
 
 export function unexpected(): Error {

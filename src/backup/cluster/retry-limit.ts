@@ -19,6 +19,16 @@ export class NotServed extends Error {
   }
 }
 
+/** The cluster works, but its clients write too much. */
+export class Outpaced extends Error {
+  override readonly name = "Outpaced";
+  readonly code = "FAILED";
+
+  constructor(what: string) {
+    super(`${what} faster than the changes can be read: try again while less is written`);
+  }
+}
+
 export class RetryLimit {
   #limitMs = AT_START_MS;
   /** Time of the first failure since the last success. */

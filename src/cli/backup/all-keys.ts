@@ -4,20 +4,20 @@
  * is complete, so a key that was deleted between two attempts is not passed on.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { itemBytes, type KeyValue, readKeyValue } from "../../codec/key-value.js";
+import { type KeyValue, readKeyValues } from "../../codec/key-value.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
 import { type BucketRange, bucketRanges, workerCount, StepSize } from "../../backup/cluster/bucket-ranges.js";
 import { GroupReader } from "../../backup/cluster/group-reader.js";
 import type { Nodes } from "./nodes.js";
 import { shareWork } from "../../backup/cluster/share-work.js";
-import { NotNow } from "../../backup/cluster/members.js";
+import { NotNow, unexpected } from "../../backup/cluster/members.js";
 
 /** Intended size of a step. Each worker keeps all keys and values of one step in memory. */
 const STEP_BYTES = 2 << 20;
 const RETRY_MS = 500;
 
 export interface KeyTaker {
-  /** Gets each key once. Resolves when the worker may bring more. Several workers call it at the same time. */
+  /** Gets each key once, a structure with its root. Resolves when the worker may bring more. Several workers call it at the same time. */
   take(items: readonly KeyValue[]): Promise<void>;
   /** Reports the share of all buckets that has been read so far, from 0 to 1. */
   onShare(share: number): void;
@@ -115,13 +115,7 @@ async function readStep(
 }
 
 export function itemsOfPage(page: Buffer): readonly KeyValue[] {
-  const items: KeyValue[] = [];
-  for (let at = 0; at < page.length; ) {
-    const size = itemBytes(page, at) ?? page.length;
-    const item = readKeyValue(page.subarray(at, at + size));
-    if (item === null) throw new Error("the node sent an item of an unknown form: use the release that runs there");
-    items.push(item);
-    at += size;
-  }
+  const items = readKeyValues(page);
+  if (items === null) throw unexpected();
   return items;
 }

@@ -2,17 +2,19 @@
  * `plogdb restore`: writes the keys of a backup into a running cluster of any size. The backup is checked completely
  * before anything changes. Repeating the command continues an interrupted restore: keys that are there are only compared.
  */
-import { type KeyValue, readKeyValue } from "../../codec/key-value.js";
+import { databaseKey, type Key } from "../../base/key.js";
+import { isStructure } from "../../codec/key-value.js";
 import { openBackup, type OpenedBackup } from "../../backup/directory.js";
 import { verifyFile } from "../../backup/files.js";
-import { itemsOf } from "../../backup/items.js";
+import { type SavedKey, savedKeys } from "../../backup/saved-keys.js";
+import { digestOfParts, partsOf } from "../../backup/structure-parts.js";
 import type { BackupFile } from "../../backup/manifest.js";
 import type { AdminOptions } from "../admin/access.js";
 import { CommandError, EXIT, type ExitCode } from "../exit.js";
 import { counted, type Output } from "../output.js";
 import { readAllKeys } from "./all-keys.js";
-import { KeyClient } from "./key-client.js";
-import { compareKey, isExpired, type Policy, writeKey } from "./key-writer.js";
+import { KeyClient, KeyRefused } from "./key-client.js";
+import { compareKey, isExpired, type Item, type Policy, writeKey } from "./key-writer.js";
 import { Nodes } from "./nodes.js";
 import { Progress } from "./progress.js";
 import { Rate } from "../../backup/cluster/rate.js";
@@ -27,8 +29,6 @@ const KEYS_AT_ONCE = 1000;
  * backup, verification reads only the keys of the backup.
  */
 const MOST_OTHERS = 4;
-/** Approximate size of an item without its key and value. */
-const LEAST_ITEM_BYTES = 10;
 
 export interface RestoreOptions extends AdminOptions {
   readonly from: string;
@@ -58,7 +58,15 @@ export async function restoreCluster(options: RestoreOptions, output: Output): P
 }
 
 /** Handles one key that passed the filters. */
-type Step = (item: KeyValue) => Promise<void>;
+type Step = (item: Item) => Promise<void>;
+
+function itemOf(saved: SavedKey): Item {
+  if (!isStructure(saved)) return { ...saved, kind: "string" };
+  return {
+    ...saved,
+    equals: async (tree) => (await digestOfParts(partsOf(tree))) === (await digestOfParts(saved.parts())),
+  };
+}
 
 class ClusterRestore {
   readonly #nodes: Nodes;
@@ -67,6 +75,9 @@ class ClusterRestore {
   readonly #output: Output;
   readonly #client: KeyClient;
   readonly #rate: Rate;
+  /** With that of the corrections as the last one. */
+  readonly #files: readonly BackupFile[];
+  readonly #corrected = new Set<Key>();
   readonly #allBytes: number;
   readonly #prefix: string;
   readonly #progress: Progress;
@@ -88,7 +99,8 @@ class ClusterRestore {
     this.#output = output;
     this.#rate = new Rate(options.rate);
     this.#prefix = Buffer.from(options.prefix).toString("latin1");
-    this.#allBytes = backup.manifest.files.reduce((sum, { bytes }) => sum + bytes, 0);
+    this.#files = backup.manifest.files.concat(backup.manifest.corrections ?? []);
+    this.#allBytes = this.#files.reduce((sum, { bytes }) => sum + bytes, 0);
     this.#progress = new Progress(output);
     this.#client = new KeyClient(nodes, this.#progress.onProblem);
   }
@@ -96,12 +108,16 @@ class ClusterRestore {
   async run(): Promise<ExitCode> {
     const startedMs = performance.now();
     await this.#phase("check", async () => {
-      for (const file of this.#backup.manifest.files) {
+      for (const file of this.#files) {
         await verifyFile(this.#options.from, file, (bytes) => {
           this.#done.bytes += bytes;
         });
       }
     });
+    const { corrections } = this.#backup.manifest;
+    for await (const saved of corrections === undefined ? [] : savedKeys(this.#options.from, corrections.name)) {
+      for (const { database, key } of saved) this.#corrected.add(databaseKey(database, key));
+    }
     const before = await this.#nodes.countKeys();
     this.#isEmpty = before.keys === 0 && before.nodes === this.#nodes.entries.length;
     await this.#phase("restore", () => this.#each((item) => this.#write(item)));
@@ -114,7 +130,7 @@ class ClusterRestore {
   }
 
   /**
-   * Compares the cluster with the backup: first by a sum of hashes for each slot, then key by key in the slots whose
+   * Compares the cluster with the backup: first by a sum of the strings' hashes for each slot, then key by key in the slots whose
    * sums differ. If `#mustReadAll` is false, no sums are computed, and all keys of the backup are compared one by one.
    */
   async #verify(keys: number): Promise<void> {
@@ -123,7 +139,7 @@ class ClusterRestore {
       await this.#phase("verify", () =>
         readAllKeys(this.#nodes, {
           take: (items) => {
-            for (const item of items) found.add(item);
+            for (const item of items) if (item.kind === "string") found.add(item);
             this.#done.keys += items.length;
             return Promise.resolve();
           },
@@ -135,7 +151,8 @@ class ClusterRestore {
         }),
       );
     }
-    const isEqual = (item: KeyValue): boolean => found !== null && this.#sums.isEqual(found, item);
+    const isEqual = (item: Item): boolean =>
+      item.kind === "string" && found !== null && this.#sums.isEqual(found, item);
     await this.#phase("compare", () =>
       this.#each(async (item) => {
         const comparison = isEqual(item) ? "equal" : await compareKey(this.#client, item);
@@ -197,24 +214,26 @@ class ClusterRestore {
 
   /** Calls `step` for every key of the backup that passes the filters. */
   async #each(step: Step): Promise<void> {
-    const files = [...this.#backup.manifest.files.entries()];
+    const files = [...this.#files.entries()];
     await shareWork(files, WORKERS, ([at, file]) => this.#eachOf(file, at + 1, step));
   }
 
   async #eachOf(file: BackupFile, number: number, step: Step): Promise<void> {
     const { name, group } = file;
-    const { table } = this.#backup;
-    const isValid = ({ bucket, key }: KeyValue): boolean => {
-      return table.files[table.at(group, bucket)] === number && key.startsWith(this.#prefix);
+    const { table, manifest } = this.#backup;
+    const isValid = ({ bucket, database, key, kind }: SavedKey): boolean => {
+      if (!key.startsWith(this.#prefix)) return false;
+      if (file === manifest.corrections) return kind !== "absent";
+      return table.files[table.at(group, bucket)] === number && !this.#corrected.has(databaseKey(database, key));
     };
-    for await (const items of itemsOf(this.#options.from, name, readKeyValue)) {
+    for await (const items of savedKeys(this.#options.from, name)) {
       for (let at = 0; at < items.length; at += KEYS_AT_ONCE) {
         const some = items.slice(at, at + KEYS_AT_ONCE);
         const valid = some.filter(isValid);
         const present = valid.filter((item) => !isExpired(item));
         this.#expired += valid.length - present.length;
-        await Promise.all(present.map(step));
-        const bytes = some.reduce((sum, { key, value }) => sum + LEAST_ITEM_BYTES + key.length + value.length, 0);
+        await Promise.all(present.map(itemOf).map(step));
+        const bytes = some.reduce((sum, item) => sum + item.bytes, 0);
         this.#done.keys += valid.length;
         this.#done.bytes += bytes;
         await this.#rate.took(bytes);
@@ -223,10 +242,18 @@ class ClusterRestore {
   }
 
   /** Without --replace, keys that exist stay as they are, and are compared at the end. */
-  async #write(item: KeyValue): Promise<void> {
+  async #write(item: Item): Promise<void> {
     const { policy } = this.#options;
-    this.#sums.add(item);
+    if (item.kind === "string") this.#sums.add(item);
     if (policy === "replace" && !this.#isEmpty && (await compareKey(this.#client, item)) === "equal") return;
-    if (await writeKey(this.#client, item, policy)) this.#written++;
+    try {
+      if (await writeKey(this.#client, item, policy)) this.#written++;
+    } catch (error) {
+      if (!(error instanceof KeyRefused)) throw error;
+      throw new CommandError(
+        EXIT.failed,
+        `the key ${JSON.stringify(item.key.slice(0, 60))} was not restored: ${error.message}`,
+      );
+    }
   }
 }

@@ -3,12 +3,14 @@
  * fails. So a command can take effect twice, and callers send only commands for which that is harmless.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import type { BackupAnswer, BackupRequest } from "../../backup/cluster/calls.js";
+import type { KeyValue } from "../../codec/key-value.js";
 import { slotOfName } from "../../base/hash-slot.js";
 import { databaseKey } from "../../base/key.js";
 import { type Group, groupBySlot } from "../../map/index.js";
 import { CommandError, EXIT } from "../exit.js";
 import type { Connection } from "../connection.js";
-import { type Nodes, transientProblem } from "./nodes.js";
+import { askNode, type Nodes, transientProblem } from "./nodes.js";
 import { type Reply, ReplyError } from "../reply-parser.js";
 import { NotServed, RetryLimit } from "../../backup/cluster/retry-limit.js";
 
@@ -27,6 +29,12 @@ const LEAST_ACTIVE = 16;
 const OVERLOAD: ReadonlySet<string> = new Set(["BUSY", "UNKNOWN"]);
 /** A node that has failed is used again after this time, or if all members of the group have failed. */
 const AVOID_MS = 2000;
+const FEW_TASKS = 16;
+
+/** Keeps a series of requests at one node, as long as that node works. */
+interface Route {
+  node: string | null;
+}
 
 /** The cluster works, and refuses this one key or value. */
 export class KeyRefused extends CommandError {}
@@ -55,6 +63,8 @@ export class KeyClient {
    * themselves.
    */
   #firstWaiting = 0;
+  /** The last task of each queue of `amongFew`. */
+  readonly #tasks: Promise<unknown>[] = [];
 
   /** `onProblem` gets the reason while commands are repeated, and "" when they succeed again. */
   constructor(nodes: Nodes, onProblem: (problem: string) => void) {
@@ -63,21 +73,48 @@ export class KeyClient {
     this.#onProblem = onProblem;
   }
 
-  /** `key` and all other strings have one character per byte (Latin-1). Throws a CommandError or NotServed. */
-  async call(database: number, key: string, name: string, ...rest: readonly (string | Uint8Array)[]): Promise<Reply> {
+  /**
+   * `key` and all other strings have one character per byte (Latin-1). WRONGTYPE is returned as a reply. Throws a
+   * CommandError or NotServed.
+   */
+  call(database: number, key: string, name: string, ...rest: readonly (string | Uint8Array)[]): Promise<Reply> {
+    return this.#send(database, key, (connection) => connection.call(name, key, ...rest).catch(acceptWrongType));
+  }
+
+  /** Like `call`, for a request that concerns the key or its pages. */
+  ask(
+    about: Pick<KeyValue, "database" | "key">,
+    request: BackupRequest,
+    bytes?: Uint8Array,
+    route?: Route,
+  ): Promise<BackupAnswer> {
+    return this.#send(about.database, about.key, (connection) => askNode(connection, request, bytes), route);
+  }
+
+  /** Runs a task that needs much memory, when few such tasks run. */
+  amongFew<T>(task: () => Promise<T>): Promise<T> {
+    const before = this.#tasks.length < FEW_TASKS ? undefined : this.#tasks.shift();
+    const result = Promise.resolve(before).then(task, task);
+    this.#tasks.push(result);
+    return result;
+  }
+
+  async #send<T>(database: number, key: string, run: (to: Connection) => Promise<T>, route?: Route): Promise<T> {
     const slot = slotOfName(databaseKey(database, key));
     const limit = (this.#limits[this.#groups[slot]?.number ?? 0] ??= new RetryLimit());
     for (;;) {
       while (this.#active >= this.#mostActive) {
         await new Promise<void>((resolve) => this.#waiting.push(resolve));
       }
-      const node = this.#nodeFor(slot);
+      const kept = route?.node ?? null;
+      const node = kept === null || this.#hasFailed(kept) ? this.#nodeFor(slot) : kept;
+      if (route !== undefined) route.node = node;
       this.#active++;
       let mustPause = true;
       try {
         if (this.#failure !== null) throw this.#failure;
         const connection = this.#connected(node, database) ?? (await this.#connect(node, database));
-        const reply = await connection.call(name, key, ...rest);
+        const reply = await run(connection);
         limit.onSuccess();
         this.#onReply();
         return reply;
@@ -164,4 +201,9 @@ export class KeyClient {
     this.#connections.set(node, ofNode);
     return connection;
   }
+}
+
+function acceptWrongType(error: unknown): ReplyError {
+  if (error instanceof ReplyError && error.code === "WRONGTYPE") return error;
+  throw error;
 }

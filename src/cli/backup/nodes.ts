@@ -2,6 +2,14 @@
  * Connections to the nodes of a cluster, made when they are needed. After a failed attempt to connect, further attempts
  * to that node fail at once for a moment, so that the callers do not each wait for the same failure.
  */
+import {
+  answerShape,
+  type BackupAnswer,
+  type BackupRequest,
+  decodeCall,
+  encodeCall,
+  type RequestOf,
+} from "../../backup/cluster/calls.js";
 import { formatAddress, hasClientPort, loadConfig, type NodeEntry } from "../../config/index.js";
 import type { Group, Placement } from "../../map/index.js";
 import { type AdminOptions, accessOf } from "../admin/access.js";
@@ -11,10 +19,12 @@ import { type Access, dial, loginOf } from "../node-client.js";
 import { Connection, ConnectionLost, ConnectionPool } from "../connection.js";
 import { Pace } from "../../backup/cluster/pace.js";
 import { listOf, ReplyError } from "../reply-parser.js";
-import { type Buckets, type MemberLink, NotNow, Refused, unexpected } from "../../backup/cluster/members.js";
+import { MemberLink, NotNow, Refused, unexpected } from "../../backup/cluster/members.js";
 import { placesOf } from "../../map/places.js";
 
 const AVOIDED_MS = 1000;
+/** Every node accepts arguments of this size. */
+const PIECE_BYTES = 64 << 10;
 
 /** Codes of transient refusals. Any other error of a node ends the command. */
 const TRANSIENT = new Set(["BUSY", "CORRUPT", "FAILED", "LOADING", "NOQUORUM", "UNKNOWN", "ELSEWHERE"]);
@@ -23,11 +33,8 @@ const TRANSIENT = new Set(["BUSY", "CORRUPT", "FAILED", "LOADING", "NOQUORUM", "
 export function transientProblem(error: unknown): string {
   if (error instanceof ConnectionLost) return error.message;
   if (error instanceof ReplyError && TRANSIENT.has(error.code)) return error.message;
-  if (error instanceof ReplyError && /unknown subcommand/i.test(error.message)) {
-    throw new CommandError(
-      EXIT.failed,
-      "a node runs an older release, which knows no backups: upgrade all nodes first",
-    );
+  if (isUnknownCommand(error)) {
+    throw new CommandError(EXIT.failed, "a node runs an older release, which cannot do this: upgrade all nodes first");
   }
   throw error instanceof ReplyError ? new CommandError(EXIT.failed, error.message) : error;
 }
@@ -37,22 +44,52 @@ function rethrow(error: unknown): never {
   throw error instanceof ReplyError ? new Refused(problem) : new NotNow(problem);
 }
 
+function isUnknownCommand(error: unknown): boolean {
+  return error instanceof ReplyError && /unknown subcommand/i.test(error.message);
+}
+
+/** Rejects like `Connection.call`, also if the answer has a problem. */
+export async function askNode(
+  connection: Connection,
+  request: BackupRequest,
+  bytes?: Uint8Array,
+): Promise<BackupAnswer> {
+  const all = encodeCall(request, bytes);
+  const length = Math.ceil(all.length / PIECE_BYTES);
+  const pieces = Array.from({ length }, (_, at) => all.subarray(at * PIECE_BYTES, (at + 1) * PIECE_BYTES));
+  const reply = await connection.call("REPLICA", "BACKUP", ...pieces);
+  const answer = Buffer.isBuffer(reply) ? decodeCall(answerShape, reply) : null;
+  if (answer === null) throw unexpected();
+  if (answer.problem !== undefined) throw new ReplyError(answer.problem);
+  return answer;
+}
+
+/** For a node that knows only backup format 1. */
+async function askOlderNode(
+  connection: Connection,
+  { group, first, end, page }: RequestOf<"buckets">,
+): Promise<BackupAnswer> {
+  const place = [group, first, end].map(String);
+  const words = page === null ? ["DIGESTS", ...place] : ["EXPORT", ...place, page.cursor];
+  if (page?.isCurrent === true) words.push("CURRENT");
+  const reply = listOf(await connection.call("REPLICA", ...words));
+  const [[lead, count, damaged], bytes] = [reply, reply.at(-1)];
+  const { data } = answerShape.safeParse(
+    page === null ? { isComplete: lead === 1 } : { next: String(lead), count, damaged },
+  );
+  if (data === undefined || !Buffer.isBuffer(bytes)) throw unexpected();
+  return { ...data, bytes };
+}
+
 function linkOver(connection: Connection): MemberLink {
-  const ask = async (name: string, { group, first, end }: Buckets, ...rest: readonly string[]) =>
-    listOf(await connection.call("REPLICA", name, ...[group, first, end].map(String), ...rest).catch(rethrow));
-  return {
-    digests: async (buckets) => {
-      const [isComplete, bytes] = await ask("DIGESTS", buckets);
-      if (!Buffer.isBuffer(bytes)) throw unexpected();
-      return isComplete === 1 ? bytes : null;
-    },
-    page: async (buckets, cursor, isCurrent) => {
-      const [next, count, damaged, items] = await ask("EXPORT", buckets, cursor, ...(isCurrent ? ["CURRENT"] : []));
-      if (!Buffer.isBuffer(next) || !Buffer.isBuffer(items)) throw unexpected();
-      if (typeof count !== "number" || typeof damaged !== "number") throw unexpected();
-      return { next: next.toString("latin1"), count, damaged, items };
-    },
-  };
+  return new MemberLink(async (request) => {
+    try {
+      return await askNode(connection, request);
+    } catch (error) {
+      if (request.call !== "buckets" || !isUnknownCommand(error)) rethrow(error);
+      return await askOlderNode(connection, request).catch(rethrow);
+    }
+  });
 }
 
 export class Nodes {

@@ -12,7 +12,7 @@ export class SlotSums {
   readonly #sums = new BigUint64Array(SLOTS);
   readonly #out = new ByteWriter();
 
-  add({ database, key, expiryMs, value }: KeyValue): void {
+  add({ database, key, expiryMs, value }: Pick<KeyValue, "database" | "key" | "expiryMs" | "value">): void {
     const name = databaseKey(database, key);
     const out = this.#out;
     out.reset();

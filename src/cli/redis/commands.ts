@@ -17,7 +17,7 @@ interface ExportFlags extends ClusterFlags, RedisFlags {
 export function addRedis(program: Command): void {
   withRedisOptions(program.command("import <source>"))
     .description(
-      "copy all strings of a Redis or Valkey server (redis://HOST:PORT), an RDB file, or an append-only file or directory into a running cluster; overwrites keys",
+      "copy all keys of a Redis or Valkey server (redis://HOST:PORT), an RDB file, or an append-only file or directory into a running cluster; overwrites keys",
     )
     .option("--once", "copy everything once, and do not follow changes")
     .option("--verify", "compare both sides completely at the end")

@@ -1,5 +1,5 @@
 /**
- * Compares all strings of Redis servers with all keys of the cluster, in both directions. Both sides may change
+ * Compares all keys of Redis servers with all keys of the cluster, in both directions. Both sides may change
  * meanwhile: keys that change or differ are noted, and compared again after all writers have stopped.
  */
 import { DATABASES } from "../../base/key.js";
@@ -12,6 +12,7 @@ import { type Difference, Differences } from "./differences.js";
 import { whyNoPlace } from "./import-target.js";
 import { keyOfName, nameOfKey } from "./key-name.js";
 import type { RedisServers } from "./redis-servers.js";
+import { itemOf } from "./source-key.js";
 
 /** Most noted keys. If more keys change while clients still write, the comparison in progress is abandoned. */
 const MOST_NOTED = 100_000;
@@ -143,9 +144,14 @@ export class SideComparison {
   }
 
   async #compareItem(item: KeyValue): Promise<void> {
+    if (item.kind !== "string") {
+      if ((await this.#differenceOf(nameOfKey(item.database, item.key))) !== null) this.note(item.database, item.key);
+      return;
+    }
     const there = await this.#servers.find(item.database, item.key);
     const isEqual =
       there.kind === "value" &&
+      there.item.kind === "string" &&
       isSameExpiry(there.item.expiryMs, item.expiryMs, this.#servers.deadlineMs) &&
       Buffer.compare(there.item.value, item.value) === 0;
     if (!isEqual) this.note(item.database, item.key);
@@ -161,7 +167,7 @@ export class SideComparison {
     if (whyNoPlace({ database, key }) !== null) return null;
     const there = await this.#servers.find(database, key);
     if (there.kind === "value") {
-      const comparison = await compareKey(this.#client, there.item, this.#servers.deadlineMs);
+      const comparison = await compareKey(this.#client, itemOf(there.item), this.#servers.deadlineMs);
       return comparison === "equal" ? null : comparison === "absent" ? "missing" : "different";
     }
     const expiryMs = Number(await this.#client.call(database, key, "PEXPIRETIME"));

@@ -10,7 +10,7 @@ import { flushDirectory } from "../../backup/files.js";
 import { ByteWriter } from "../../base/cursor.js";
 import { type KeyValue, writeKeyValue } from "../../codec/key-value.js";
 import { itemsOfPage } from "../backup/all-keys.js";
-import { CLOCK_MS, isExpired, isSameExpiry } from "../backup/key-writer.js";
+import { CLOCK_MS, isExpired, isSameExpiry, type WholeKey } from "../backup/key-writer.js";
 import type { Progress } from "../backup/progress.js";
 import type { Word } from "../connection.js";
 import { CommandError, EXIT, type ExitCode } from "../exit.js";
@@ -19,15 +19,23 @@ import { ReplyError } from "../reply-parser.js";
 import { exitNow, type StopSignal, watchStopSignals } from "../stop-signal.js";
 import { nameOf, type RedisAddress } from "./address.js";
 import { RedisServers } from "./redis-servers.js";
+import { digestOfStructure, structureCommands } from "./key-commands.js";
+import type { RedisKind, SourceKey } from "./source-key.js";
 import { Tally } from "./tally.js";
 
 const DIGEST_BYTES = 12;
+const COMMANDS_AT_ONCE = 64;
+/** The keys of a page are read back together. */
+const PAGE_BYTES = 2048;
+const FLUSH_BYTES = 1 << 20;
 /** Errors that concern the whole server, so that further keys would fail too. */
 const FATAL: ReadonlySet<string> = new Set(["READONLY", "LOADING", "MISCONF", "NOREPLICAS", "CLUSTERDOWN", "BUSY"]);
 
+export type ExportedKey = WholeKey & { readonly kind: RedisKind | "string" };
+
 export interface ExportTarget {
-  /** Resolves when more may come. */
-  write(items: readonly KeyValue[]): Promise<void>;
+  /** Resolves when the keys are no longer needed. Calls can overlap. */
+  write(items: readonly ExportedKey[]): Promise<void>;
   /** Called after the last write. */
   finish(progress: Progress): Promise<void>;
   /** Says what the target has kept. */
@@ -35,8 +43,14 @@ export interface ExportTarget {
   close(): Promise<void>;
 }
 
-function commandOf({ key, value, expiryMs }: KeyValue): readonly Word[] {
-  return ["SET", key, value, ...(expiryMs === 0 ? [] : ["PXAT", String(expiryMs)])];
+function* commandsOf(item: ExportedKey): Generator<readonly Word[]> {
+  const { key, expiryMs } = item;
+  if (item.kind === "string") yield ["SET", key, item.value, ...(expiryMs === 0 ? [] : ["PXAT", String(expiryMs)])];
+  else {
+    yield ["DEL", key];
+    yield* structureCommands(key, item.kind, item.tree, "insertion");
+    if (expiryMs !== 0) yield ["PEXPIREAT", key, String(expiryMs)];
+  }
 }
 
 /** A server can acknowledge a key and evict it a moment later, so all keys are read back at the end. */
@@ -79,19 +93,34 @@ export class ServerTarget implements ExportTarget {
     return evicted;
   }
 
-  async write(items: readonly KeyValue[]): Promise<void> {
+  async write(items: readonly ExportedKey[]): Promise<void> {
     const page = new ByteWriter();
     const written = items.map(async (item) => {
       try {
-        await this.#servers.call(item.database, item.key, commandOf(item));
-        writeKeyValue(page, { ...item, value: digestOf(item.value) });
+        await this.#send(item);
+        writeKeyValue(page, { ...item, bucket: 0, version: 0, value: digestOf(item) });
       } catch (error) {
         if (!(error instanceof ReplyError) || FATAL.has(error.code)) throw error;
         this.#lost.add(`refused: ${error.message}`, item);
+        // No part of a structure stays behind, if the server allows that.
+        if (item.kind !== "string")
+          await this.#servers.call(item.database, item.key, ["DEL", item.key]).catch(() => null);
       }
     });
     await Promise.all(written);
-    this.#written.push(Buffer.from(page.copy()));
+    const small = (this.#written.at(-1)?.length ?? PAGE_BYTES) < PAGE_BYTES ? this.#written.splice(-1) : [];
+    this.#written.push(Buffer.concat([...small, page.view()]));
+  }
+
+  /** In a Redis Cluster, one command at a time: redirections could change their order. */
+  async #send(item: ExportedKey): Promise<void> {
+    const sent: Promise<unknown>[] = [];
+    for (const command of commandsOf(item)) {
+      sent.push(this.#servers.call(item.database, item.key, command));
+      if (this.#servers.isCluster || command[0] === "DEL" || sent.length === COMMANDS_AT_ONCE)
+        await Promise.all(sent.splice(0));
+    }
+    await Promise.all(sent);
   }
 
   async finish(progress: Progress): Promise<void> {
@@ -110,10 +139,13 @@ export class ServerTarget implements ExportTarget {
     const found = await this.#servers.find(item.database, item.key);
     const isKept =
       found.kind === "value" &&
+      found.item.kind === item.kind &&
       isSameExpiry(found.item.expiryMs, item.expiryMs, this.#servers.deadlineMs) &&
-      Buffer.compare(digestOf(found.item.value), item.value) === 0;
+      Buffer.compare(digestOf(found.item), item.value) === 0;
     if (isKept) this.#kept++;
     else if (found.kind === "refused") this.#lost.add(found.why, item);
+    else if (found.kind === "value" && "load" in found.item && found.item.load().isTooLarge)
+      this.#lost.add("written, but too large to read back", item);
     else if (found.kind !== "absent") this.#lost.add("changed at the server", item);
     else if (isExpired(item, CLOCK_MS)) this.#expired++;
     else this.#lost.add("evicted or deleted at the server", item);
@@ -138,7 +170,11 @@ export class ServerTarget implements ExportTarget {
   }
 }
 
-function digestOf(value: Uint8Array): Uint8Array {
+function digestOf(item: ExportedKey | SourceKey): Uint8Array {
+  if (item.kind !== "string") {
+    return digestOfStructure(item.kind, "tree" in item ? item.tree : item.load().tree).subarray(0, DIGEST_BYTES);
+  }
+  const { value } = item;
   return value.length < DIGEST_BYTES ? value : createHash("sha256").update(value).digest().subarray(0, DIGEST_BYTES);
 }
 
@@ -148,6 +184,8 @@ export class FileTarget implements ExportTarget {
   readonly #partial: string;
   readonly #file: FileHandle;
   readonly #stop: StopSignal;
+  readonly #unwritten = new ByteWriter();
+  #lastWrite = Promise.resolve();
   #selected = 0;
 
   private constructor(path: string, partial: string, file: FileHandle, stop: StopSignal) {
@@ -174,17 +212,28 @@ export class FileTarget implements ExportTarget {
     }
   }
 
-  async write(items: readonly KeyValue[]): Promise<void> {
-    const commands: Buffer[] = [];
+  /** One at a time, because each selects its database. */
+  write(items: readonly ExportedKey[]): Promise<void> {
+    this.#lastWrite = this.#lastWrite.then(() => this.#append(items));
+    return this.#lastWrite;
+  }
+
+  async #append(items: readonly ExportedKey[]): Promise<void> {
+    const out = this.#unwritten;
     for (const item of items.toSorted((a, b) => a.database - b.database)) {
-      if (item.database !== this.#selected) commands.push(encode(["SELECT", String(item.database)]));
+      if (item.database !== this.#selected) out.bytes(encode(["SELECT", String(item.database)]));
       this.#selected = item.database;
-      commands.push(encode(commandOf(item)));
+      for (const command of commandsOf(item)) {
+        out.bytes(encode(command));
+        if (out.length < FLUSH_BYTES) continue;
+        await this.#file.appendFile(out.view());
+        out.reset();
+      }
     }
-    await this.#file.appendFile(Buffer.concat(commands));
   }
 
   async finish(): Promise<void> {
+    await this.#file.appendFile(this.#unwritten.view());
     await this.#file.sync();
     refuseExisting(this.#path);
     await rename(this.#partial, this.#path);

@@ -1,9 +1,8 @@
 /**
- * `plogdb import FILE`: copies the strings of an RDB file or of an append-only file. The whole source is checked before
+ * `plogdb import FILE`: copies the keys of an RDB file or of an append-only file. The whole source is checked before
  * anything changes.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { KeyValue } from "../../codec/key-value.js";
 import { readAllKeys } from "../backup/all-keys.js";
 import { KeyClient } from "../backup/key-client.js";
 import { compareKey, isExpired } from "../backup/key-writer.js";
@@ -14,6 +13,8 @@ import { counted, type Output } from "../output.js";
 import { Differences } from "./differences.js";
 import { type ImportOptions, ImportTarget, TOO_LARGE, whyNoPlace } from "./import-target.js";
 import { SourceFiles } from "./source-files.js";
+import { itemOf, sizeOf, type SourceKey, STRUCTURE_TOO_LARGE } from "./source-key.js";
+import { NEWER_STREAM } from "./aof/structure-commands.js";
 import { Tally } from "./tally.js";
 
 const GROUP_KEYS = 1000;
@@ -54,7 +55,7 @@ class FileImport {
     this.#target = new ImportTarget(this.#client);
   }
 
-  /** False: the cluster has refused keys. */
+  /** False: the cluster lacks keys that it could hold. */
   async copy(): Promise<boolean> {
     const [source, target, output] = [this.#source, this.#target, this.#output];
     const done = () => ({ share: source.share, keys: 0, bytes: 0 });
@@ -72,7 +73,7 @@ class FileImport {
     left.print(output, "left out");
     source.skippedParts.report(output, "skipped", "part");
     target.report(output);
-    return target.refused.total === 0;
+    return target.refused.total === 0 && !(STRUCTURE_TOO_LARGE in left.counts || NEWER_STREAM in left.counts);
   }
 
   /** Compares in both directions. True: both sides are equal. */
@@ -81,7 +82,7 @@ class FileImport {
     let compared = 0;
     await this.#each("verify", async (item) => {
       compared++;
-      const comparison = await compareKey(this.#client, item);
+      const comparison = await compareKey(this.#client, itemOf(item));
       if (comparison !== "equal") found.add(comparison === "absent" ? "missing" : "different", item);
     });
     const done = { share: 0, keys: 0, bytes: 0 };
@@ -104,25 +105,25 @@ class FileImport {
   }
 
   /** Null: the key is copied. */
-  #whyLeft(item: KeyValue): string | null {
-    if (item.value.length > this.#nodes.maxValueBytes) return TOO_LARGE;
+  #whyLeft(item: SourceKey): string | null {
+    if (item.kind === "string" && item.value.length > this.#nodes.maxValueBytes) return TOO_LARGE;
     return whyNoPlace(item) ?? (isExpired(item) ? "expired" : null);
   }
 
   /** Calls `step` for all keys that can be copied, many at a time. Returns the others. */
-  async #each(what: string, step: (item: KeyValue) => Promise<void>): Promise<Tally> {
+  async #each(what: string, step: (item: SourceKey) => Promise<void>): Promise<Tally> {
     const left = new Tally();
     const done = { keys: 0, bytes: 0 };
     const shown = () => ({ ...done, share: this.#source.share });
     await this.#progress.during(what, shown, async () => {
-      const group: KeyValue[] = [];
+      const group: SourceKey[] = [];
       let bytes = 0;
       for (const item of this.#source.items()) {
         const why = "why" in item ? item.why : this.#whyLeft(item);
         if (why !== null) left.add(why, item);
-        else if ("value" in item) {
+        else if ("kind" in item) {
           group.push(item);
-          bytes += item.value.length;
+          bytes += sizeOf(item);
         }
         if (++done.keys % GROUP_KEYS !== 0 && bytes < GROUP_BYTES) continue;
         await Promise.all(group.splice(0).map(step));

@@ -1,12 +1,14 @@
 /** The cluster as the target of an import: which keys it can hold, and what has become of the keys written to it. */
+import { UNFINISHED } from "../../backup/cluster/calls.js";
 import { DATABASES } from "../../base/key.js";
-import type { KeyValue } from "../../codec/key-value.js";
 import type { AdminOptions } from "../admin/access.js";
 import { type KeyClient, KeyRefused } from "../backup/key-client.js";
 import { writeKey } from "../backup/key-writer.js";
+import { EXIT } from "../exit.js";
 import type { Output } from "../output.js";
 import type { RedisFlags } from "./address.js";
 import { KeySet } from "./key-set.js";
+import { itemOf, sizeOf, type SourceKey, STRUCTURE_TOO_LARGE, type StructureKey } from "./source-key.js";
 import { type KeyPlace, Tally } from "./tally.js";
 
 export interface ImportOptions extends AdminOptions, RedisFlags {
@@ -20,6 +22,8 @@ export interface ImportOptions extends AdminOptions, RedisFlags {
 const MAX_KEY_BYTES = 16 * 1024;
 /** Redis counts deadlines in 64 bits, and a cluster in 53. */
 const LAST_EXPIRY_MS = Number.MAX_SAFE_INTEGER;
+/** Larger structures are built one at a time. */
+const LARGE_BYTES = 64 << 10;
 
 export const TOO_LARGE = "value above storage.maxValue";
 
@@ -37,6 +41,9 @@ export function expiryTimeOf(ms: number): number {
 export class ImportTarget {
   readonly #client: KeyClient;
   readonly #shortened = new Tally();
+  readonly #simplified = new Tally();
+  readonly #simplifiedKeys = new KeySet();
+  #lastLarge: Promise<void> = Promise.resolve();
   /** Keys that should have been copied, and were refused by one of the two sides. They make the import fail. */
   readonly refused = new Tally();
   /** The keys that this import has written. All others belong to someone else. */
@@ -48,18 +55,33 @@ export class ImportTarget {
     this.#client = client;
   }
 
-  async write(item: KeyValue): Promise<void> {
+  async write(item: SourceKey): Promise<void> {
     try {
-      await writeKey(this.#client, item, "replace");
+      if (item.kind === "string") await writeKey(this.#client, item, "replace");
+      else {
+        const write = (): Promise<void> => this.#writeStructure(item);
+        await (item.bytes < LARGE_BYTES ? write() : (this.#lastLarge = this.#lastLarge.then(write, write)));
+      }
     } catch (error) {
       if (!(error instanceof KeyRefused)) throw error;
       this.refused.add(error.message, item);
+      if (item.kind !== "string") await this.#client.call(item.database, item.key, "DELIFEQ", UNFINISHED);
       return;
     }
     if (item.expiryMs === LAST_EXPIRY_MS) this.#shortened.add("to the latest possible, in the year 287396", item);
     this.written.add(item.database, item.key);
     this.keys++;
-    this.bytes += item.value.length;
+    this.bytes += sizeOf(item);
+  }
+
+  async #writeStructure(item: StructureKey): Promise<void> {
+    const structure = item.load();
+    if (structure.isTooLarge) throw new KeyRefused(EXIT.failed, STRUCTURE_TOO_LARGE);
+    await writeKey(this.#client, itemOf({ ...item, load: () => structure }), "replace");
+    const losses = structure.fieldExpiries.size > 0 ? ["single fields no longer expire"] : [...structure.losses];
+    if (losses.length === 0 || this.#simplifiedKeys.has(item.database, item.key)) return;
+    this.#simplifiedKeys.add(item.database, item.key);
+    this.#simplified.add(losses.join("; "), item);
   }
 
   async remove(place: KeyPlace): Promise<void> {
@@ -68,6 +90,7 @@ export class ImportTarget {
 
   report(output: Output): void {
     this.#shortened.report(output, "shortened", "deadline");
+    this.#simplified.report(output, "simplified");
     this.refused.report(output, "refused");
   }
 }

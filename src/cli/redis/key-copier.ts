@@ -5,6 +5,7 @@
 import type { ImportTarget } from "./import-target.js";
 import { keyOfName, nameOfKey } from "./key-name.js";
 import type { RedisServers } from "./redis-servers.js";
+import { sizeOf } from "./source-key.js";
 import { Tally } from "./tally.js";
 
 /** Keys in progress at once, fewer while their values are large. */
@@ -119,13 +120,13 @@ export class KeyCopier {
     const place = keyOfName(name);
     const found = await this.#source.find(place.database, place.key);
     if (found.kind === "value") {
-      this.#largest = Math.max(found.item.value.length, Math.floor(this.#largest * 0.99));
+      this.#largest = Math.max(sizeOf(found.item), Math.floor(this.#largest * 0.99));
       await this.#target.write(found.item);
     } else if (found.kind === "refused") this.#target.refused.add(found.why, place);
     else if (found.kind === "left" && reason === "first") this.left.add(found.why, place);
     else {
       if (found.kind === "left") this.leftChanges.add(found.why, place);
-      await this.#target.remove(place); // a string that has become a list must not stay behind as a string
+      await this.#target.remove(place); // an older value must not stay behind
     }
   }
 }

@@ -1,17 +1,20 @@
 /** Reads keys of a Redis server with their deadlines, and says why one cannot be copied. */
-import type { KeyValue } from "../../codec/key-value.js";
 import { type Connection, ConnectionPool, type Word } from "../connection.js";
 import { listOf, type Reply, ReplyError } from "../reply-parser.js";
 import { CommandError, EXIT } from "../exit.js";
 import { connectRedis, nameOf, type RedisAddress } from "./address.js";
 import { expiryTimeOf, TOO_LARGE, whyNoPlace } from "./import-target.js";
+import { itemOfDump } from "./rdb/file.js";
+import type { SourceKey } from "./source-key.js";
 import { type ServerState, stateOf } from "./server-state.js";
 
 const SCAN_COUNT = "1000";
+/** Replies of TYPE for which DUMP is worth reading. The key can have changed since its GET. */
+const COPIED_TYPES: ReadonlySet<string> = new Set(["hash", "list", "set", "zset", "stream", "string", "none"]);
 
 /** What the server has under a name. left: a cluster cannot hold the key. refused: the user may not read it. */
 export type Found =
-  | { readonly kind: "value"; readonly item: KeyValue }
+  | { readonly kind: "value"; readonly item: SourceKey }
   | { readonly kind: "absent" }
   | { readonly kind: "left" | "refused"; readonly why: string };
 
@@ -101,14 +104,33 @@ export class RedisKeys {
     try {
       const [value, expiryMs] = await Promise.all([ask("GET"), this.#deadline(ask)]);
       if (!Buffer.isBuffer(value) || expiryMs === null) return { kind: "absent" };
-      if (value.length > this.#maxValueBytes) return { kind: "left", why: TOO_LARGE };
-      return { kind: "value", item: { bucket: 0, database, key, version: 0, expiryMs, value } };
+      return this.#found({ database, key, kind: "string", expiryMs, value });
     } catch (error) {
       if (!(error instanceof ReplyError)) throw error;
       if (/^NOPERM .* to access /.test(error.message)) return { kind: "refused", why: "the user may not read the key" };
       if (error.code !== "WRONGTYPE") throw error;
-      return { kind: "left", why: String(await ask("TYPE")) };
+      const type = String(await ask("TYPE"));
+      return COPIED_TYPES.has(type) ? this.#dump(database, key, ask) : { kind: "left", why: type };
     }
+  }
+
+  /** DUMP returns a whole structure as it was at one moment. */
+  async #dump(database: number, key: string, ask: (name: string) => Promise<Reply>): Promise<Found> {
+    try {
+      const [dump, expiryMs] = await Promise.all([ask("DUMP"), this.#deadline(ask)]);
+      if (!Buffer.isBuffer(dump) || expiryMs === null) return { kind: "absent" };
+      const item = itemOfDump({ database, key, expiryMs }, dump);
+      if (item === null) return { kind: "refused", why: `DUMP has the unknown encoding ${dump[0] ?? ""}` };
+      return "why" in item ? { kind: "left", why: item.why } : this.#found(item);
+    } catch (error) {
+      if (!(error instanceof ReplyError) || !["ERR", "NOPERM"].includes(error.code)) throw error;
+      return { kind: "refused", why: "the server does not allow DUMP" };
+    }
+  }
+
+  #found(item: SourceKey): Found {
+    const isTooLarge = item.kind === "string" && item.value.length > this.#maxValueBytes;
+    return isTooLarge ? { kind: "left", why: TOO_LARGE } : { kind: "value", item };
   }
 
   /** 0 = none. Null: the key is gone. */

@@ -5,14 +5,16 @@
  */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { getHeapStatistics } from "node:v8";
+import { Hash } from "../../values/structures/hash.js";
 import { CommandError, EXIT } from "../exit.js";
 import { BadCommand, commandsOf, type LoggedCommand } from "./aof/command-reader.js";
-import { Keyspace } from "./aof/keyspace.js";
+import { ReplayedKeys } from "./aof/keyspace.js";
 import { filesOfSource } from "./aof/manifest.js";
 import { possibleKeys, replay } from "./aof/replay.js";
 import { KeySet } from "./key-set.js";
 import { type ByteSource, RdbBytes } from "./rdb/bytes.js";
 import { beginsWithSnapshot, type FileItem, itemsOfRdb } from "./rdb/file.js";
+import { STRUCTURE_TOO_LARGE } from "./source-key.js";
 import { Tally } from "./tally.js";
 
 /** The share of the JavaScript heap that the touched keys may fill. */
@@ -29,9 +31,12 @@ interface OpenFile extends ByteSource {
 export class SourceFiles {
   readonly #path: string;
   readonly #files: readonly OpenFile[];
-  readonly #space: Keyspace;
+  readonly #space: ReplayedKeys;
   /** The names that commands use, all as keys of database 0, because commands move keys between databases. */
   readonly #touched = new KeySet();
+  #touchesAll = false;
+  /** Fields that expire later are part of every pass over the keys. */
+  readonly #openedMs = Date.now();
   #reader: RdbBytes | null = null;
   /** Contents of the snapshot that are no keys. */
   readonly skippedParts = new Tally();
@@ -42,7 +47,7 @@ export class SourceFiles {
   constructor(path: string, maxValueBytes: number) {
     this.#path = path;
     this.#files = filesOfSource(path).map(openFile);
-    this.#space = new Keyspace(maxValueBytes);
+    this.#space = new ReplayedKeys(maxValueBytes);
   }
 
   close(): void {
@@ -76,10 +81,14 @@ export class SourceFiles {
     if (this.#files.every(({ commandsAt, size }) => commandsAt === size)) return;
     if (this.#files[0]?.commandsAt !== 0) {
       await each(this.#commands(), (command) => {
-        for (const key of possibleKeys(command)) this.#touched.add(0, key.toString("latin1"));
+        const keys = possibleKeys(command);
+        this.#touchesAll ||= keys === null;
+        for (const key of keys ?? []) this.#touched.add(0, key.toString("latin1"));
       });
       await each(this.#snapshot(), (item) => {
-        if (this.#touched.has(0, item.key)) this.#space.load(item);
+        if (!this.#touchesAll && !this.#touched.has(0, item.key)) return;
+        this.#space.load(item);
+        if ("load" in item) this.#checkMemory();
       });
     }
     await each(this.#commands(), (command) => this.#replay(command));
@@ -87,11 +96,24 @@ export class SourceFiles {
 
   /** Every key once. Call `load` first. */
   *items(): Generator<FileItem> {
-    for (const item of this.#snapshot()) {
+    for (const item of this.#touchesAll ? [] : this.#snapshot()) {
       const database = this.#space.placeOfSnapshot(item.database);
-      if (database !== null && !this.#touched.has(0, item.key)) yield { ...item, database };
+      if (database !== null && !this.#touched.has(0, item.key)) yield this.#present({ ...item, database });
     }
-    yield* this.#space.items();
+    for (const item of this.#space.items()) yield this.#present(item);
+  }
+
+  /** Removes the fields that have expired. */
+  #present(item: FileItem): FileItem {
+    if (!("load" in item)) return item;
+    const structure = item.load();
+    if (structure.isTooLarge) return { ...item, why: STRUCTURE_TOO_LARGE };
+    for (const [field, expiryMs] of structure.fieldExpiries) {
+      if (expiryMs > this.#openedMs) continue;
+      structure.fieldExpiries.delete(field);
+      new Hash(structure.tree).delete(field);
+    }
+    return structure.exists ? item : { ...item, why: "expired" };
   }
 
   *#snapshot(skipped?: Tally): Generator<FileItem> {

@@ -18,7 +18,6 @@ import type { Message, StateReplyMessage } from "../../paxos/message.js";
 import { type Input, step } from "../../paxos/step.js";
 import type { LoadedKey, Store } from "../../storage/store.js";
 import type { ChangeListener } from "../../values/keys.js";
-import { isPinning } from "../../values/transaction-fields.js";
 import type { ClusterTime } from "../common/cluster-time.js";
 import type { Counters } from "../common/counters.js";
 import { Gate } from "../gate/gate.js";
@@ -36,6 +35,7 @@ import type { EventLoopStall } from "./event-loop-stall.js";
 import { HeldMessages } from "./held-messages.js";
 import { type OpenInstance, InstanceTable, isForCurrentInstance } from "./instance-table.js";
 import { type KeysInMemory, keysInMemory } from "./keys-in-memory.js";
+import { PinnedKeys } from "./pinned-keys.js";
 import { removeMessagesFrom, Loader } from "./loader.js";
 import { Pauses } from "./pauses.js";
 import { RecordWriter } from "./record-writer.js";
@@ -109,8 +109,7 @@ export class TurnLoop {
   onBlocked: (key: Key) => void = () => undefined;
   /** A tombstone or a string has replaced this root. Only the leader that the new entry names reports it (C19). */
   onTreeRemoved: (root: Uint8Array) => void = () => undefined;
-  /** Called in each step of a key whose chosen or accepted entry is pinned, before any vote leaves (C28). */
-  onPinned: ((key: Key) => void) | null = null;
+  readonly pinned: PinnedKeys;
   /** Callbacks for the end of the next turn: answers that must not come during the call of the client. */
   #atTurnEnd: (() => void)[] = [];
 
@@ -139,6 +138,7 @@ export class TurnLoop {
       context,
       sendElsewhere: (one) => this.pauses.refuse([one.input], "elsewhere"),
     });
+    this.pinned = new PinnedKeys(instances, host.store);
     this.keysInMemory = keysInMemory(instances, host);
     this.pauses = new Pauses({ instances, loader, wheel, reply: this.#reply.bind(this), turns: this });
   }
@@ -416,9 +416,9 @@ export class TurnLoop {
     const effects = this.#effects;
     effects.clear();
     const { chosen } = open.instance.plog;
-    this.#reportPinned(open.instance);
+    this.pinned.report(open.instance);
     step(context, open.instance, input, effects);
-    this.#reportPinned(open.instance);
+    this.pinned.report(open.instance);
     if (open.instance.plog.chosen.version !== chosen.version) this.#reportChange(open.instance, chosen);
     if (effects.restored) this.#host.counters.restored++;
     if (open.touchedTurn !== context.turn) {
@@ -443,12 +443,6 @@ export class TurnLoop {
     if (effects.isBlocked) this.onBlocked(open.instance.key);
     if (effects.alarm !== null) this.#host.onAlarm(open.instance.key, effects.alarm);
     this.#records.submitIfLarge();
-  }
-
-  #reportPinned({ key, plog }: KeyInstance): void {
-    if (this.onPinned === null) return;
-    const { chosen, acceptedEntry } = plog;
-    if (isPinning(chosen.transactions) || isPinning((acceptedEntry ?? chosen).transactions)) this.onPinned(key);
   }
 
   /** Reports an expired value that was deleted without a tombstone, because its hash range was collected. */

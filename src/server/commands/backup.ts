@@ -1,14 +1,13 @@
 /**
- * REPLICA DIGESTS and REPLICA EXPORT, with which `plogdb backup` reads a group of nodes (backup/cluster). If a majority has
- * equal digests for a bucket, each of these nodes has all keys of the bucket, and its values are at least as new as
- * they were at the comparison. With the option CURRENT, REPLICA EXPORT returns the values that the node has. Without
- * the option, it makes a strong read of each key.
+ * REPLICA BACKUP carries the requests of `plogdb backup`, `restore`, `import` and `export` (backup/cluster/calls.ts).
+ * Their releases with backup format 1 send REPLICA DIGESTS and REPLICA EXPORT instead.
  */
+import { decodeCall, requestShape } from "../../backup/cluster/calls.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import { cursorAt, digitsAt, NOT_INTEGER, SYNTAX_ERROR } from "./arguments.js";
 import { type Entry as CommandEntry, VARYING } from "./command-entry.js";
-import { itemsOf } from "../backup-items.js";
+import { itemsOf, OLDER_BACKUP } from "../backup/items.js";
 import { type ErrorPlan, error, type Handler, reply } from "./plan.js";
 import { writeData } from "./reply-data.js";
 import { readRefused } from "./replies.js";
@@ -59,13 +58,29 @@ const exportKeys: Handler = (args, _client, server) => {
     keeping: "values",
     render: (out, many) => {
       if (readRefused(out, many)) return;
-      const { count, bytes } = itemsOf(keys, many.reads, wallMs);
-      writeData(out, [String(page.next), count, page.damaged, bytes]);
+      const { count, bytes, hasStructures } = itemsOf(keys, many.reads, wallMs);
+      if (hasStructures) out.error(OLDER_BACKUP);
+      else writeData(out, [String(page.next), count, page.damaged, bytes]);
     },
   };
 };
 
+/** The request comes in pieces, because it can be longer than an argument. */
+const backup: Handler = (args) => {
+  const pieces = Array.from({ length: args.argc - 2 }, (_, at) => args.bytes(at + 2));
+  const request = decodeCall(requestShape, Buffer.concat(pieces));
+  if (request === null) return SYNTAX_ERROR;
+  return {
+    kind: "ask",
+    begin: (answer, { backups }) => {
+      void backups.serve(request, request.bytes).then((bytes) => answer(bytes.toString("latin1")));
+    },
+    render: (out, answer) => writeData(out, Buffer.from(answer, "latin1")),
+  };
+};
+
 export const BACKUP_ENTRIES: readonly CommandEntry[] = [
+  ["replica|backup", -3, "0.1.0", "Serves a request of a backup, restore, import or export.", backup, VARYING],
   ["replica|digests", 5, "0.1.0", "Returns the digests of a group's hash buckets, for backups.", digests, VARYING],
   ["replica|export", -6, "0.1.0", "Returns keys of a group with their values, for backups.", exportKeys, VARYING],
 ];

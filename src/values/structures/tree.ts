@@ -41,7 +41,7 @@ export { PageNames } from "./page-names.js";
 export { decodePage, type Garbage, type NewPage, type Page, PAGE_MISS, type PageSource } from "./page.js";
 export { type TreeLimits, treeLimits } from "./tree-split.js";
 
-const MAX_META_BYTES = 128;
+export const MAX_META_BYTES = 128;
 /** A field or member of 64 KiB, and what a type puts before it. */
 const MAX_KEY_BYTES = 65_536 + 64;
 /** An upper bound for the numbers and names in a page that has one element or three children. */

@@ -1,14 +1,14 @@
 /** The effects of SETBIT, BITFIELD and BITOP. Bit 0 is the highest bit of the first byte. */
 import { BadCommand, integerOf, type LoggedCommand } from "./command-reader.js";
-import { type Keyspace, valueOf } from "./keyspace.js";
+import { type ReplayedKeys, valueOf } from "./keyspace.js";
 
-export function setBit(space: Keyspace, command: LoggedCommand): void {
+export function setBit(space: ReplayedKeys, command: LoggedCommand): void {
   const offset = command.index(2);
   const value = space.grown(command.key(1), Math.floor(offset / 8) + 1);
   if (value !== null) writeBits(value, offset, 1, command.integer(3));
 }
 
-export function bitField(space: Keyspace, command: LoggedCommand): void {
+export function bitField(space: ReplayedKeys, command: LoggedCommand): void {
   let overflow = "wrap";
   for (let at = 2; at < command.words.length; ) {
     const verb = command.option(at);
@@ -20,7 +20,7 @@ export function bitField(space: Keyspace, command: LoggedCommand): void {
 }
 
 /** The words from `at` on are SET or INCRBY, the type, the offset and a number. */
-function changeField(space: Keyspace, command: LoggedCommand, at: number, overflow: string): void {
+function changeField(space: ReplayedKeys, command: LoggedCommand, at: number, overflow: string): void {
   const [, sign, digits] = /^([iu])(\d\d?)$/.exec(command.option(at + 1)) ?? [];
   const [bits, isSigned, place] = [Number(digits), sign === "i", command.option(at + 2)];
   const offset = place.startsWith("#") ? Number(integerOf(place.slice(1))) * bits : command.index(at + 2);
@@ -74,7 +74,7 @@ function exactlyOnce(bytes: readonly number[]): number {
   return seen & ~repeated;
 }
 
-export function bitOperation(space: Keyspace, command: LoggedCommand): void {
+export function bitOperation(space: ReplayedKeys, command: LoggedCommand): void {
   const [operation, key] = [OPERATIONS.get(command.option(1)), command.key(2)];
   if (operation === undefined) throw new BadCommand("has an unknown operation");
   const sources = command.words.slice(3).map((word) => space.string(word.toString("latin1")));

@@ -26,6 +26,10 @@ export class LoggedCommand {
     return word;
   }
 
+  without(first: number, count: number): LoggedCommand {
+    return new LoggedCommand(this.words.toSpliced(first, count));
+  }
+
   key(at: number): string {
     return this.bytes(at).toString("latin1");
   }

@@ -4,6 +4,8 @@
  */
 import { TOO_LARGE } from "../import-target.js";
 import type { FileItem } from "../rdb/file.js";
+import { sourceKeyOf, type SourceStructure, STRUCTURE_TOO_LARGE } from "../source-key.js";
+import { BadCommand } from "./command-reader.js";
 
 export interface StringEntry {
   readonly kind: "string";
@@ -15,10 +17,14 @@ export interface StringEntry {
 }
 
 /**
- * opaque: a string that is left out. collection: a value of another type. Its elements are not tracked, so it may have
- * disappeared with its last element. The log has only commands that succeeded, so a later command shows whether it has.
+ * opaque: a key that exists, and is left out. collection: a value of a type that a cluster lacks. Its elements are not
+ * tracked, so it may have disappeared with its last element. The log has only commands that succeeded, so a later command
+ * shows whether it has.
  */
-export type Entry = StringEntry | { readonly kind: "opaque" | "collection"; readonly why: string; expiryMs: number };
+export type Entry =
+  | StringEntry
+  | { readonly kind: "structure"; readonly structure: SourceStructure; expiryMs: number }
+  | { readonly kind: "opaque" | "collection"; readonly why: string; expiryMs: number };
 
 interface Database {
   /** The database of the snapshot whose untouched keys are here; null = none. */
@@ -30,7 +36,7 @@ export function valueOf({ buffer, length }: StringEntry): Buffer {
   return buffer.subarray(0, length);
 }
 
-export class Keyspace {
+export class ReplayedKeys {
   readonly #maxValueBytes: number;
   readonly #databases = new Map<number, Database>();
   #isSnapshotFlushed = false;
@@ -53,8 +59,15 @@ export class Keyspace {
     return this.#database(database).keys;
   }
 
-  /** Undefined: the key is absent, or no string. */
-  string(key: string, database = this.selected): Entry | undefined {
+  /** Throws BadCommand for a structure. */
+  string(key: string): Exclude<Entry, { kind: "structure" }> | undefined {
+    const entry = this.existing(key);
+    if (entry?.kind === "structure") throw new BadCommand(`is not possible on a ${entry.structure.kind}`);
+    return entry;
+  }
+
+  /** Undefined: the key is absent, or may be. */
+  existing(key: string, database = this.selected): Entry | undefined {
     const entry = this.keys(database).get(key);
     return entry?.kind === "collection" ? undefined : entry;
   }
@@ -103,16 +116,22 @@ export class Keyspace {
   }
 
   load(item: FileItem): void {
-    if ("why" in item)
-      this.keys(item.database).set(item.key, { kind: "collection", why: item.why, expiryMs: item.expiryMs });
-    else this.set(item.key, item.value, item.expiryMs, item.database);
+    const { database, key, expiryMs } = item;
+    if ("why" in item) this.keys(database).set(key, { kind: "collection", why: item.why, expiryMs });
+    else if (item.kind === "string") this.set(key, item.value, expiryMs, database);
+    else {
+      const structure = item.load();
+      const tooLarge = { kind: "opaque", why: STRUCTURE_TOO_LARGE, expiryMs } as const;
+      this.keys(database).set(key, structure.isTooLarge ? tooLarge : { kind: "structure", structure, expiryMs });
+    }
   }
 
   *items(): Generator<FileItem> {
     for (const [database, { keys }] of this.#databases) {
       for (const [key, entry] of keys) {
-        if (entry.kind !== "string") yield { database, key, why: entry.why, expiryMs: entry.expiryMs };
-        else yield { bucket: 0, database, key, version: 0, expiryMs: entry.expiryMs, value: valueOf(entry) };
+        const place = { database, key, expiryMs: entry.expiryMs };
+        if ("why" in entry) yield { ...place, why: entry.why };
+        else yield sourceKeyOf(place, entry.kind === "string" ? valueOf(entry) : entry.structure);
       }
     }
   }

@@ -1,19 +1,19 @@
 /**
  * The effect of each command that Redis and Valkey write into append-only files. Commands on strings and on whole keys
- * are applied. Of a command on another type, only the type of its key is noted. Any other command is an error, because
- * it could have changed strings.
+ * are applied here, those on structures in structure-commands.ts. Of a command on a type that a cluster lacks, only the
+ * type of its key is noted. Any other command is an error, because it could have changed any key.
  */
 import { addLongDoubles, formatLongDouble, parseLongDouble } from "../../../values/long-double.js";
-import { expiryTimeOf } from "../import-target.js";
-import { valueOfDump } from "../rdb/file.js";
+import { itemOfDump } from "../rdb/file.js";
 import { bitField, bitOperation, setBit } from "./bit-commands.js";
 import { BadCommand, integerOf, type LoggedCommand } from "./command-reader.js";
-import { type Entry, type Keyspace, valueOf } from "./keyspace.js";
+import { allowsExpiry, TIMES, timeOf } from "./expiry.js";
+import { type Entry, type ReplayedKeys, valueOf } from "./keyspace.js";
+import { isStructureCommand, replayOnStructure, usesOnlyFirstKey } from "./structure-commands.js";
 
-type Effect = (space: Keyspace, command: LoggedCommand) => unknown;
+type Effect = (space: ReplayedKeys, command: LoggedCommand) => unknown;
 type Options = ReadonlyMap<string, number>;
 
-const TIMES = ["ex", "px", "exat", "pxat"];
 const NO_OPTIONS: Options = new Map();
 const only = (option: string, at = 0): Options => new Map([[option, at]]);
 
@@ -68,42 +68,23 @@ const EFFECTS = byName<Effect>({
   },
   rename: (space, command) => move(space, command.key(1), space.selected, command.key(2)),
   renamenx: (space, command) => {
-    if (space.string(command.key(2)) === undefined) move(space, command.key(1), space.selected, command.key(2));
+    if (space.existing(command.key(2)) === undefined) move(space, command.key(1), space.selected, command.key(2));
   },
   move: (space, command) => {
     const [key, database, options] = [command.key(1), command.index(2), command.options(3, ["replace"])];
-    if (options.has("replace") || space.string(key, database) === undefined) move(space, key, database, key);
+    if (options.has("replace") || space.existing(key, database) === undefined) move(space, key, database, key);
   },
   copy,
   "restore restore-asking": restore,
 });
 
-/** Commands that can create a key of another type: the type, and the index of the key. */
-const CREATORS = byName<readonly [type: string, at: number | "after store"]>({
-  "lpush rpush": ["list", 1],
-  "lmove rpoplpush": ["list", 2],
-  sort: ["list", "after store"],
-  "sadd sdiffstore sinterstore sunionstore": ["set", 1],
-  smove: ["set", 2],
-  "zadd zincrby zdiffstore zinterstore zunionstore zrangestore geoadd geosearchstore": ["zset", 1],
-  "georadius georadiusbymember": ["zset", "after store"],
-  "hset hmset hsetnx hsetex hincrby hincrbyfloat": ["hash", 1],
-  xadd: ["stream", 1],
-  xgroup: ["stream", 2],
-  "arset armset arinsert arring": ["array", 1],
-  "vadd json.set json.mset json.merge": ["module", 1],
-});
+/** Commands that can create their first key with a type that a cluster lacks. */
+const CREATORS = byName({ "arset armset arinsert arring": "array", "vadd json.set json.mset json.merge": "module" });
 
-/** Commands that change no string and create no key, with what they concern. */
+/** Commands that create no key and change none that is copied, with what they concern. */
 const OTHERS = byName({
-  "linsert lmpop lpop lpushx lrem lset ltrim rpop rpushx": "list",
-  "spop srem": "set",
-  "zmpop zpopmax zpopmin zrem zremrangebylex zremrangebyrank zremrangebyscore": "zset",
-  "hdel hexpire hexpireat hgetdel hgetex hpersist hpexpire hpexpireat": "hash",
-  "xack xackdel xautoclaim xcfgset xclaim xdel xdelex xidmprecord xnack xreadgroup xsetid xtrim": "stream",
   "ardel ardelrange arseek": "array",
   "vrem vsetattr": "module",
-  pfcount: "HyperLogLog",
   "function script": "functions and scripts",
   "ping publish spublish": "messages",
 });
@@ -112,26 +93,19 @@ const OTHERS = byName({
 const MODULE_COMMAND = /^(json|bf|cf|cms|topk|tdigest|ts|ft)\./;
 
 /** Returns null if the command was applied, and otherwise what it concerns. Throws BadCommand. */
-export function replay(space: Keyspace, command: LoggedCommand): string | null {
-  const { name, words } = command;
+export function replay(space: ReplayedKeys, command: LoggedCommand): string | null {
+  const { name } = command;
   const effect = EFFECTS.get(name);
   if (effect !== undefined) {
     effect(space, command);
     return null;
   }
-  if (name === "pfadd" || name === "pfmerge") {
-    const expiryMs = space.string(command.key(1))?.expiryMs ?? 0;
-    space.keys().set(command.key(1), { kind: "opaque", why: "HyperLogLog", expiryMs });
-    return "HyperLogLog";
-  }
-  const creator = CREATORS.get(name);
-  if (creator !== undefined) {
-    const [type, place] = creator;
-    const isTarget = (_: Buffer, at: number): boolean => at > 2 && /^store(dist)?$/.test(command.option(at - 1));
-    const key = command.key(place === "after store" ? words.findLastIndex(isTarget) : place);
-    const mayReplace = place === "after store" || name.endsWith("store");
-    if (!mayReplace && space.string(key) !== undefined) throw new BadCommand("is not possible on a string");
-    const expiryMs = mayReplace ? 0 : (space.keys().get(key)?.expiryMs ?? 0);
+  if (isStructureCommand(name)) return replayOnStructure(space, command);
+  const type = CREATORS.get(name);
+  if (type !== undefined) {
+    const key = command.key(1);
+    if (space.string(key) !== undefined) throw new BadCommand("is not possible on a string");
+    const expiryMs = space.keys().get(key)?.expiryMs ?? 0;
     space.keys().set(key, { kind: "collection", why: type, expiryMs });
     return type;
   }
@@ -140,10 +114,11 @@ export function replay(space: Keyspace, command: LoggedCommand): string | null {
   return concern;
 }
 
-/** The words that `replay` may use as keys. */
-export function possibleKeys({ name, words }: LoggedCommand): readonly Buffer[] {
+/** The words that `replay` may use as keys. Null: it may read any key. */
+export function possibleKeys({ name, words }: LoggedCommand): readonly Buffer[] | null {
+  if (name === "sort" && words.some((word) => word.includes("*"))) return null;
   if (OTHERS.has(name)) return [];
-  return words.slice(1, name === "set" || name === "append" || CREATORS.get(name)?.[1] === 1 ? 2 : words.length);
+  return words.slice(1, name === "set" || name === "append" || usesOnlyFirstKey(name) ? 2 : words.length);
 }
 
 /** The indexes of a key and of its value. */
@@ -153,7 +128,7 @@ function pairs(first: number, end: number): readonly Pair[] {
   return Array.from({ length: Math.ceil((end - first) / 2) }, (_, i) => [first + 2 * i, first + 2 * i + 1]);
 }
 
-function setAll(space: Keyspace, command: LoggedCommand, all: readonly Pair[], options: Options): void {
+function setAll(space: ReplayedKeys, command: LoggedCommand, all: readonly Pair[], options: Options): void {
   if (!all.every(([at]) => conditionHolds(space, command, command.key(at), options))) return;
   const time = [...options].find(([name]) => TIMES.includes(name));
   for (const [keyAt, valueAt] of all) {
@@ -167,7 +142,7 @@ function setAll(space: Keyspace, command: LoggedCommand, all: readonly Pair[], o
 }
 
 /** A condition that cannot be evaluated here has held, because a server logs only commands with an effect. */
-function conditionHolds(space: Keyspace, command: LoggedCommand, key: string, options: Options): boolean {
+function conditionHolds(space: ReplayedKeys, command: LoggedCommand, key: string, options: Options): boolean {
   const entry = space.keys().get(key);
   if (entry === undefined) return !options.has("xx") && !options.has("ifeq");
   if (options.has("nx")) return entry.kind === "collection";
@@ -177,30 +152,20 @@ function conditionHolds(space: Keyspace, command: LoggedCommand, key: string, op
   );
 }
 
-/** `form`: one of TIMES. A relative time counts from now, as when Redis loads the file. */
-function timeOf(form: string, amount: bigint): number {
-  return expiryTimeOf(Number(amount) * (form.startsWith("ex") ? 1000 : 1) + (form.endsWith("at") ? 0 : Date.now()));
-}
-
 function expireBy(form: string): Effect {
   return (space, command) => {
     const [entry, ms] = [space.keys().get(command.key(1)), timeOf(form, command.integer(2))];
     const options = command.options(3, ["nx", "xx", "gt", "lt"]);
     if (entry === undefined) return;
-    const old = entry.expiryMs === 0 ? Number.POSITIVE_INFINITY : entry.expiryMs;
-    const isRefused =
-      options.has(entry.expiryMs === 0 ? "xx" : "nx") ||
-      (options.has("gt") && ms <= old) ||
-      (options.has("lt") && ms >= old);
-    if (!isRefused || entry.kind === "collection") entry.expiryMs = ms;
+    if (allowsExpiry(options, entry.expiryMs, ms) || entry.kind === "collection") entry.expiryMs = ms;
   };
 }
 
-function overwrite(space: Keyspace, key: string, offset: number, part: Buffer): void {
+function overwrite(space: ReplayedKeys, key: string, offset: number, part: Buffer): void {
   space.grown(key, offset + part.length)?.set(part, offset);
 }
 
-function changeNumber(space: Keyspace, key: string, change: (text: string) => string): void {
+function changeNumber(space: ReplayedKeys, key: string, change: (text: string) => string): void {
   const entry = space.string(key);
   if (entry === undefined) space.set(key, Buffer.from(change("0")), 0);
   else if (entry.kind === "string")
@@ -214,32 +179,31 @@ function floatSum(one: string, other: string): string {
   return formatLongDouble(sum);
 }
 
-function move(space: Keyspace, from: string, database: number, to: string): void {
+function move(space: ReplayedKeys, from: string, database: number, to: string): void {
   const entry = sourceOf(space, from);
   space.keys().delete(from);
   space.keys(database).set(to, entry);
 }
 
 /** The key that RENAME, MOVE or COPY reads. It existed, so a key that is unknown here was created by a module. */
-function sourceOf(space: Keyspace, key: string): Entry {
+function sourceOf(space: ReplayedKeys, key: string): Entry {
   return space.keys().get(key) ?? { kind: "collection", why: "unknown type", expiryMs: 0 };
 }
 
-function copy(space: Keyspace, command: LoggedCommand): void {
+function copy(space: ReplayedKeys, command: LoggedCommand): void {
   const options = command.options(3, ["replace"], ["db"]);
   const [entry, to, at] = [sourceOf(space, command.key(1)), command.key(2), options.get("db")];
   const database = at === undefined ? space.selected : command.index(at);
-  if (!options.has("replace") && space.string(to, database) !== undefined) return;
+  if (!options.has("replace") && space.existing(to, database) !== undefined) return;
   if (entry.kind === "string") space.set(to, valueOf(entry), entry.expiryMs, database);
-  else space.keys(database).set(to, { ...entry });
+  else space.keys(database).set(to, "why" in entry ? { ...entry } : { ...entry, structure: entry.structure.copy() });
 }
 
-function restore(space: Keyspace, command: LoggedCommand): void {
+function restore(space: ReplayedKeys, command: LoggedCommand): void {
   const options = command.options(4, ["replace", "absttl"], ["idletime", "freq"]);
-  const [key, time, value] = [command.key(1), command.integer(2), valueOfDump(command.bytes(3))];
-  if (value === null) throw new BadCommand("has a value of an unknown type");
-  if (!options.has("replace") && space.string(key) !== undefined) return;
+  const [key, time] = [command.key(1), command.integer(2)];
   const expiryMs = time === 0n ? 0 : timeOf(options.has("absttl") ? "pxat" : "px", time);
-  if (typeof value === "string") space.keys().set(key, { kind: "collection", why: value, expiryMs });
-  else space.set(key, value, expiryMs);
+  const item = itemOfDump({ database: space.selected, key, expiryMs }, command.bytes(3));
+  if (item === null) throw new BadCommand("has a value of an unknown type");
+  if (options.has("replace") || space.existing(key) === undefined) space.load(item);
 }

@@ -154,6 +154,37 @@ export class RdbBytes {
     return length;
   }
 
+  /** A length with all its 64 bits. */
+  uint64(): bigint {
+    const length = this.length();
+    return Number.isSafeInteger(length) ? BigInt(length) : this.#buffer.readBigUInt64BE(this.#at - 8);
+  }
+
+  skipLengths(count: number): void {
+    for (let left = count; left > 0; left--) this.length();
+  }
+
+  /** Reads a count, and calls `read` that often. */
+  each(read: () => void): void {
+    for (let left = this.length(); left > 0; left--) read();
+  }
+
+  timeMs(): number {
+    return Number(this.take(8).readBigInt64LE());
+  }
+
+  /** A string with one character per byte. */
+  text(): string {
+    return this.string().toString("latin1");
+  }
+
+  /** The elements in a string. `read` is a function of packed.ts. */
+  packed(read: (bytes: Buffer) => string[] | null): string[] {
+    const elements = read(this.string());
+    if (elements === null) throw this.damaged("a collection is damaged");
+    return elements;
+  }
+
   string(): Buffer {
     const length = this.#lengthOrEncoding();
     if (length >= 0) return this.take(length);

@@ -1,16 +1,16 @@
 /**
- * Reads the strings of an RDB file, with their databases and deadlines. Values of other types are skipped and counted.
+ * Reads the keys of an RDB file, with their databases and deadlines. Types that a cluster lacks are skipped and counted.
  * Unknown types end the reading, because nothing says how long they are.
  */
-import type { KeyValue } from "../../../codec/key-value.js";
 import { CommandError } from "../../exit.js";
 import { expiryTimeOf } from "../import-target.js";
 import { type ByteSource, RdbBytes, sourceOfBytes } from "./bytes.js";
-import { type Dialect, OTHER_TYPES, skipLengths, skipModule, skipModuleParts } from "./types.js";
+import { type Dialect, TYPES, readStructure, skipModule, skipModuleParts } from "./types.js";
+import { type SourceKey, sourceKeyOf } from "../source-key.js";
 import { type KeyPlace, Tally } from "../tally.js";
 
-/** A string, or a key that is left out. `why` is usually the name of its type. */
-export type FileItem = KeyValue | (KeyPlace & { readonly why: string; readonly expiryMs: number });
+/** A key, or the name of one that is left out. `why` is usually the name of its type. */
+export type FileItem = SourceKey | (KeyPlace & { readonly why: string; readonly expiryMs: number });
 
 const MAGIC_BYTES = 9;
 const STRING = 0;
@@ -47,18 +47,19 @@ export function* itemsOfRdb(bytes: RdbBytes, skipped = new Tally()): Generator<F
   let [database, expiryMs] = [0, 0];
   for (let type = bytes.u8(); type !== END; type = bytes.u8()) {
     if (type === SELECT) database = bytes.length();
-    else if (type === EXPIRY_MS) expiryMs = expiryTimeOf(Number(bytes.take(8).readBigInt64LE()));
+    else if (type === EXPIRY_MS) expiryMs = expiryTimeOf(bytes.timeMs());
     else if (type === EXPIRY_SECONDS) expiryMs = expiryTimeOf(bytes.take(4).readInt32LE() * 1000);
     else if (!skipNote(bytes, type, dialect, skipped)) {
-      const other = OTHER_TYPES[dialect][type];
+      const other = TYPES[dialect][type];
       if (type !== STRING && other === undefined) {
         throw bytes.damaged(`type ${type} is unknown (import from the running server instead)`);
       }
-      const key = bytes.string().toString("latin1");
-      if (other === undefined) yield { bucket: 0, database, key, version: 0, expiryMs, value: bytes.string() };
+      const place = { database, key: bytes.text(), expiryMs };
+      if (other === undefined) yield sourceKeyOf(place, bytes.string());
+      else if ("kind" in other) yield sourceKeyOf(place, readStructure(bytes, other));
       else {
-        other[1](bytes);
-        yield { database, key, why: other[0], expiryMs };
+        other.skip(bytes);
+        yield { ...place, why: other.why };
       }
       expiryMs = 0;
     }
@@ -80,8 +81,8 @@ function skipNote(bytes: RdbBytes, type: number, dialect: Dialect, skipped: Tall
     skipped.add("library of functions");
   } else if (type === FREQUENCY) bytes.skip(1);
   else if (type === IDLE) bytes.length();
-  else if (type === RESIZE) skipLengths(bytes, 2);
-  else if (type === SLOT_INFO) skipLengths(bytes, 3);
+  else if (type === RESIZE) bytes.skipLengths(2);
+  else if (type === SLOT_INFO) bytes.skipLengths(3);
   else if (type === MODULE_AUX) {
     skipModule(bytes);
     skipped.add("data of a module");
@@ -95,13 +96,15 @@ function skipNote(bytes: RdbBytes, type: number, dialect: Dialect, skipped: Tall
   return true;
 }
 
-/** The string in a result of DUMP, or the name of its other type. Null: the type is unknown. */
-export function valueOfDump(dump: Buffer): Buffer | string | null {
-  const bytes = new RdbBytes(sourceOfBytes("the value of RESTORE", dump));
-  const type = bytes.u8();
-  if (type === STRING) return bytes.string();
+/** The key with the value in a result of DUMP. Null: the type is unknown. */
+export function itemOfDump(place: KeyPlace & { readonly expiryMs: number }, dump: Buffer): FileItem | null {
+  const open = (): RdbBytes => new RdbBytes(sourceOfBytes("a value of DUMP", dump), 1);
+  if (dump[0] === STRING) return sourceKeyOf(place, open().string());
   // A dump ends with a version of two bytes and a checksum of eight.
-  return OTHER_TYPES[dialectOf(dump.at(-10) ?? 0)][type]?.[0] ?? null;
+  const type = TYPES[dialectOf(dump.at(-10) ?? 0)][dump[0] ?? -1];
+  if (type === undefined) return null;
+  if ("why" in type) return { ...place, why: type.why };
+  return { ...place, kind: type.kind, bytes: dump.length, load: () => readStructure(open(), type) };
 }
 
 /** The selected database of the stream that follows a snapshot, from the snapshot's first bytes. Null: they name none. */

@@ -1,69 +1,135 @@
-/** The types of values in RDB files other than strings: their names, and how to find the end of a value. */
+/** The types of values in RDB files other than strings: how to read them, or at least to find their end. */
+import { Hash } from "../../../values/structures/hash.js";
+import { List } from "../../../values/structures/list.js";
+import { MemberSet } from "../../../values/structures/set.js";
+import { SortedSet } from "../../../values/structures/sorted-set.js";
+import { type RedisKind, SourceStructure } from "../source-key.js";
 import type { RdbBytes } from "./bytes.js";
+import { readIntset, readListpack, readZiplist, readZipmap } from "./packed.js";
+import { readStream } from "./stream.js";
 
 /** Redis and Valkey give the numbers from 22 on different meanings. */
 export type Dialect = "redis" | "valkey";
 
-type Skip = (bytes: RdbBytes) => void;
+type Read = (bytes: RdbBytes, into: SourceStructure) => void;
+export interface StructureType {
+  readonly kind: RedisKind;
+  readonly read: Read;
+}
+/** A cluster has no such type. */
+interface OtherType {
+  readonly why: string;
+  readonly skip: (bytes: RdbBytes) => void;
+}
 
-const oneString: Skip = (bytes) => bytes.skipString();
+/** A member or field; its score or value; the deadline of a field, if above 0. */
+type Element = readonly (string | number)[];
 
-/** Returns a Skip for a sequence: it reads the number of elements, then calls `skip` for each element. */
-function each(skip: Skip): Skip {
-  return (bytes) => {
-    for (let left = bytes.length(); left > 0; left--) skip(bytes);
+const PLAIN_NODE = 1;
+const PACKED_NODE = 2;
+
+function add(bytes: RdbBytes, into: SourceStructure, [first = "", second = "", expiry = 0]: Element): void {
+  const [{ kind, tree }, name] = [into, String(first)];
+  if (!into.admits(name.length + (kind === "hash" ? String(second).length : 0))) return;
+  const { size } = tree;
+  if (kind === "list") new List(tree).push("right", name);
+  else if (kind === "set") new MemberSet(tree).add(name);
+  else if (kind === "hash") new Hash(tree).add(name, String(second));
+  else {
+    const score = typeof second === "number" ? second : Number(second.replace(/inf$/, "Infinity"));
+    if (Number.isNaN(score)) throw bytes.damaged("a score is not a number");
+    new SortedSet(tree).set(name, score);
+  }
+  if (tree.size === size) throw bytes.damaged("a member or field occurs twice");
+  if (Number(expiry) > 0) into.fieldExpiries.set(name, Number(expiry));
+}
+
+/** A count, and then each element. */
+function counted(read: (bytes: RdbBytes) => Element): Read {
+  return (bytes, into) => bytes.each(() => add(bytes, into, read(bytes)));
+}
+
+/** One string, with `width` words for each element. */
+function packed(read: (bytes: Buffer) => string[] | null, width = 1): Read {
+  return (bytes, into) => {
+    const words = bytes.packed(read);
+    if (words.length % width !== 0) throw bytes.damaged("a collection ends within an element");
+    for (let at = 0; at < words.length; at += width) add(bytes, into, words.slice(at, at + width));
   };
 }
 
-const pair: Skip = (bytes) => {
-  bytes.skipString();
-  bytes.skipString();
-};
-
-type OtherType = readonly [name: string, skip: Skip];
-
-/** By type number. */
-const COMMON: Readonly<Record<number, OtherType>> = {
-  1: ["list", each(oneString)],
-  2: ["set", each(oneString)],
-  3: ["zset", each(skipTextScore)],
-  4: ["hash", each(pair)],
-  5: ["zset", each(skipScore)],
-  7: ["module", skipModule],
-  9: ["hash", oneString],
-  10: ["list", oneString],
-  11: ["set", oneString],
-  12: ["zset", oneString],
-  13: ["hash", oneString],
-  14: ["list", each(oneString)],
-  15: ["stream", streamOf(1)],
-  16: ["hash", oneString],
-  17: ["zset", oneString],
-  18: ["list", each(skipNode)],
-  19: ["stream", streamOf(2)],
-  20: ["set", oneString],
-  21: ["stream", streamOf(3)],
-};
-
-export const OTHER_TYPES: Readonly<Record<Dialect, Readonly<Record<number, OtherType>>>> = {
-  redis: {
-    ...COMMON,
-    24: ["hash", skipHashWithExpiries],
-    25: ["hash", skipPackedHashWithExpiries],
-    26: ["stream", streamOf(4)],
-    27: ["stream", streamOf(5)],
-    28: ["array", skipArray],
-  },
-  valkey: { ...COMMON, 22: ["hash", each(skipFieldWithExpiry)] },
-};
-
-export function skipLengths(bytes: RdbBytes, count: number): void {
-  for (let left = count; left > 0; left--) bytes.length();
+function streamOf(format: number): StructureType {
+  return { kind: "stream", read: (bytes, into) => readStream(bytes, into, format) };
 }
 
-function skipFieldWithExpiry(bytes: RdbBytes): void {
-  pair(bytes);
-  bytes.skip(8);
+type Types = Readonly<Record<number, StructureType | OtherType>>;
+
+/** By type number. */
+const COMMON: Types = {
+  1: { kind: "list", read: counted((bytes) => [bytes.text()]) },
+  2: { kind: "set", read: counted((bytes) => [bytes.text()]) },
+  3: { kind: "zset", read: counted((bytes) => [bytes.text(), textScore(bytes)]) },
+  4: { kind: "hash", read: counted((bytes) => [bytes.text(), bytes.text()]) },
+  5: { kind: "zset", read: counted((bytes) => [bytes.text(), bytes.take(8).readDoubleLE()]) },
+  7: { why: "module", skip: skipModule },
+  9: { kind: "hash", read: packed(readZipmap, 2) },
+  10: { kind: "list", read: packed(readZiplist) },
+  11: { kind: "set", read: packed(readIntset) },
+  12: { kind: "zset", read: packed(readZiplist, 2) },
+  13: { kind: "hash", read: packed(readZiplist, 2) },
+  14: { kind: "list", read: (bytes, into) => bytes.each(() => packed(readZiplist)(bytes, into)) },
+  15: streamOf(1),
+  16: { kind: "hash", read: packed(readListpack, 2) },
+  17: { kind: "zset", read: packed(readListpack, 2) },
+  18: { kind: "list", read: (bytes, into) => bytes.each(() => readListNode(bytes, into)) },
+  19: streamOf(2),
+  20: { kind: "set", read: packed(readListpack) },
+  21: streamOf(3),
+};
+
+export const TYPES: Readonly<Record<Dialect, Types>> = {
+  redis: {
+    ...COMMON,
+    22: { kind: "hash", read: (bytes, into) => readExpiringHash(bytes, into, 1) },
+    23: { kind: "hash", read: packed(readListpack, 3) },
+    24: { kind: "hash", read: (bytes, into) => readExpiringHash(bytes, into, bytes.timeMs()) },
+    25: { kind: "hash", read: readPackedExpiringHash },
+    26: streamOf(4),
+    27: streamOf(5),
+    28: { why: "array", skip: skipArray },
+  },
+  valkey: { ...COMMON, 22: { kind: "hash", read: counted((bytes) => [bytes.text(), bytes.text(), bytes.timeMs()]) } },
+};
+
+export function readStructure(bytes: RdbBytes, { kind, read }: StructureType): SourceStructure {
+  const structure = new SourceStructure(kind);
+  read(bytes, structure);
+  return structure;
+}
+
+function textScore(bytes: RdbBytes): string | number {
+  const length = bytes.u8();
+  return [Number.NaN, Infinity, -Infinity][length - 253] ?? bytes.take(length).toString("latin1");
+}
+
+function readListNode(bytes: RdbBytes, into: SourceStructure): void {
+  const form = bytes.length();
+  if (form === PLAIN_NODE) add(bytes, into, [bytes.text()]);
+  else if (form === PACKED_NODE) packed(readListpack)(bytes, into);
+  else throw bytes.damaged("a node of a list has an unknown form");
+}
+
+/** Each field begins with its deadline: 0 for none, 1 for `earliestMs`, and so on. */
+function readExpiringHash(bytes: RdbBytes, into: SourceStructure, earliestMs: number): void {
+  bytes.each(() => {
+    const offset = bytes.length();
+    add(bytes, into, [bytes.text(), bytes.text(), offset === 0 ? 0 : earliestMs + offset - 1]);
+  });
+}
+
+function readPackedExpiringHash(bytes: RdbBytes, into: SourceStructure): void {
+  bytes.timeMs(); // the earliest deadline
+  packed(readListpack, 3)(bytes, into);
 }
 
 /** The number of elements, the index of the last insertion if there is one, and each element with its index and form. */
@@ -80,36 +146,6 @@ function skipArray(bytes: RdbBytes): void {
   }
 }
 
-function skipTextScore(bytes: RdbBytes): void {
-  bytes.skipString();
-  const length = bytes.u8();
-  if (length < 253) bytes.skip(length); // 253 to 255 stand for not-a-number and the infinities
-}
-
-function skipScore(bytes: RdbBytes): void {
-  bytes.skipString();
-  bytes.skip(8);
-}
-
-/** A node of a list: its kind and its content. */
-function skipNode(bytes: RdbBytes): void {
-  bytes.length();
-  bytes.skipString();
-}
-
-function skipHashWithExpiries(bytes: RdbBytes): void {
-  bytes.skip(8);
-  each((one) => {
-    one.length();
-    pair(one);
-  })(bytes);
-}
-
-function skipPackedHashWithExpiries(bytes: RdbBytes): void {
-  bytes.skip(8);
-  bytes.skipString();
-}
-
 export function skipModule(bytes: RdbBytes): void {
   bytes.length();
   skipModuleParts(bytes);
@@ -123,42 +159,4 @@ export function skipModuleParts(bytes: RdbBytes): void {
     else if (kind === 5) bytes.skipString();
     else throw bytes.damaged("a module's value has an unknown form");
   }
-}
-
-const streamIds = each((id) => id.skip(16));
-
-/** What a stream remembers to recognize repeated XADDs: two limits, the ids of each producer, and two counters. */
-function skipProducers(bytes: RdbBytes): void {
-  skipLengths(bytes, 2);
-  each((producer) => {
-    producer.skipString();
-    each((entry) => {
-      entry.skipString();
-      skipLengths(entry, 2);
-    })(producer);
-  })(bytes);
-  skipLengths(bytes, 2);
-}
-
-/** Each format of streams has more fields than the format before it. */
-function streamOf(format: 1 | 2 | 3 | 4 | 5): Skip {
-  return (bytes) => {
-    each(pair)(bytes);
-    skipLengths(bytes, format === 1 ? 3 : 8);
-    each((group) => {
-      group.skipString();
-      skipLengths(group, format === 1 ? 2 : 3);
-      each((pending) => {
-        pending.skip(24);
-        pending.length();
-      })(group);
-      each((consumer) => {
-        consumer.skipString();
-        consumer.skip(format >= 3 ? 16 : 8);
-        streamIds(consumer);
-      })(group);
-      if (format >= 5) streamIds(group); // entries that XNACK has released
-    })(bytes);
-    if (format >= 4) skipProducers(bytes);
-  };
 }

@@ -1,0 +1,105 @@
+/**
+ * What backups and restores ask of a node, and what it answers. Each message is a line of JSON, followed by bytes. The
+ * command line sends requests with REPLICA BACKUP, and a node sends them to its peers.
+ */
+import { z } from "zod";
+import { isPageKey, isUserKey, type Key, rawKey } from "../../base/key.js";
+import { DIGEST_BUCKETS } from "../../storage/store.js";
+import { KINDS } from "../../values/content.js";
+
+/** Most keys or pages of one request. */
+export const MOST_NAMES = 256;
+/** The longest time for which a backup delays transactions (C28). */
+export const PAUSE_MS = 1000;
+/** The value of a key that was absent, while a large structure is written to it. */
+export const UNFINISHED = "plogdb: the restore or import of this key is not finished";
+const NEWLINE = 0x0a;
+
+const whole = z.int().min(0);
+const bucket = whole.max(DIGEST_BUCKETS);
+const cursor = z.string().refine((text) => /^\d{1,20}$/.test(text) && BigInt(text) < 2n ** 64n);
+const keyOf = (test: (key: Key) => boolean) =>
+  z.custom<Key>((key) => typeof key === "string" && !/[\u0100-\uffff]/.test(key) && test(rawKey(key)));
+const namesOf = (test: (key: Key) => boolean) =>
+  z
+    .array(keyOf(test))
+    .max(MOST_NAMES)
+    .refine((keys) => new Set(keys).size === keys.length);
+const session = z.string().max(64);
+
+const buckets = z
+  .object({
+    /** Releases with format 1 know no other call, and send neither `call` nor `format`. */
+    call: z.literal("buckets").default("buckets"),
+    format: whole.default(1),
+    group: z.int(),
+    first: bucket,
+    end: bucket,
+    /** Null asks for the digests. */
+    page: z.object({ cursor, isCurrent: z.boolean() }).nullable(),
+  })
+  .refine(({ first, end }) => first < end);
+
+export const requestShape = z.union([
+  z.discriminatedUnion("call", [
+    // Strong reads. The answer has an item for each of the first keys, with the stamp as its version.
+    z.object({ call: z.literal("read"), keys: namesOf(isUserKey) }),
+    // The answer has the first of these pages, each with its length. A freed page is empty.
+    z.object({ call: z.literal("pages"), keys: namesOf(isPageKey) }),
+    // Round 0 begins a session. Each further round has the keys with intents since the round before, from `from` on.
+    z.object({ call: z.literal("intents"), group: z.int(), session, round: whole, from: whole }),
+    z.object({ call: z.literal("pause"), ms: whole.max(PAUSE_MS) }),
+    z.object({ call: z.literal("end"), session }),
+    // The bytes are a part of a structure (structure-parts.ts). Parts count from 0.
+    z.object({
+      call: z.literal("write"),
+      session,
+      part: whole,
+      key: keyOf(isUserKey),
+      kind: z.enum(KINDS).exclude(["string"]),
+      expiryMs: whole,
+      replaces: z.boolean(),
+    }),
+  ]),
+  buckets,
+]);
+export type BackupRequest = z.infer<typeof requestShape>;
+export type RequestOf<Call> = Extract<BackupRequest, { call: Call }>;
+
+export const answerShape = z.object({
+  /** Differs after each start of the member. */
+  process: z.string().default(""),
+  mapVersion: z.int().default(0),
+  /** The newest format of backups that the member knows. */
+  format: whole.default(1),
+  /** Begins with an error code. */
+  problem: z.string().optional(),
+  isComplete: z.boolean().default(false),
+  next: cursor.default("0"),
+  count: z.int().default(0),
+  damaged: z.int().default(0),
+  keys: z.array(keyOf(isUserKey)).default([]),
+  /** lost: the session must begin again. exists: the key has a value, which stays. */
+  status: z.enum(["ok", "lost", "exists"]).default("ok"),
+});
+export type BackupAnswer = z.infer<typeof answerShape> & { readonly bytes: Buffer };
+/** An answer without the fields that have their defaults. */
+export type ShortAnswer = z.input<typeof answerShape> & { readonly bytes?: Uint8Array };
+
+/** Sends a request to a member of one group, and to others while that fails. */
+export type AskGroup = (request: BackupRequest) => Promise<BackupAnswer>;
+
+export function encodeCall(head: object, bytes: Uint8Array = new Uint8Array(0)): Buffer {
+  return Buffer.concat([Buffer.from(`${JSON.stringify(head)}\n`), bytes]);
+}
+
+/** Null: the message does not have this shape. */
+export function decodeCall<Head>(shape: z.ZodType<Head>, message: Uint8Array): (Head & { bytes: Buffer }) | null {
+  const all = Buffer.from(message.buffer, message.byteOffset, message.length);
+  const headBytes = all.indexOf(NEWLINE) + 1;
+  try {
+    return { ...shape.parse(JSON.parse(all.toString("utf8", 0, headBytes))), bytes: all.subarray(headBytes) };
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,122 @@
+/**
+ * Copies of single keys of a running cluster, with all their pages. One root is a snapshot of its structure (C17). If
+ * writers have freed one of its pages, the copy continues with the newer root, and reads only the pages that it lacks.
+ */
+import { ByteReader } from "../../base/cursor.js";
+import { databaseKey, type Key } from "../../base/key.js";
+import { isStructure, type KeyValue, readKeyValues } from "../../codec/key-value.js";
+import { garbageBelow } from "../../values/structures/page.js";
+import { decodePage, garbageOf, type Page, Tree } from "../../values/structures/tree.js";
+import type { Spool, Spooled } from "../spool.js";
+import { type AskGroup, MOST_NAMES } from "./calls.js";
+import { unexpected } from "./members.js";
+import { Outpaced } from "./retry-limit.js";
+
+const MOST_ROOTS = 50;
+const FIRST_NAMES = 16;
+/** Trees are read in order, so a few decoded pages are enough. */
+const CACHED_PAGES = 64;
+
+interface HeldPage {
+  readonly bytes: Spooled;
+  /** Emptied when all pages below this one are held. */
+  children: readonly Key[];
+}
+
+/** Strong reads of keys of one group, in their order. The version of each item is the key's stamp. */
+export async function* readKeys(ask: AskGroup, keys: readonly Key[]): AsyncGenerator<KeyValue> {
+  for await (const [, item] of inBatches(ask, "read", keys, readKeyValues)) yield item;
+}
+
+export async function readKey(ask: AskGroup, key: Key): Promise<KeyValue> {
+  for await (const item of readKeys(ask, [key])) return item;
+  throw unexpected();
+}
+
+/** A node answers for as many keys as fit into a message. The next request has twice that number. */
+async function* inBatches<T>(
+  ask: AskGroup,
+  call: "read" | "pages",
+  all: readonly Key[],
+  parse: (bytes: Uint8Array) => readonly T[] | null,
+): AsyncGenerator<readonly [Key, T]> {
+  for (let [at, count] = [0, FIRST_NAMES]; at < all.length; ) {
+    const found = parse((await ask({ call, keys: all.slice(at, at + count) })).bytes);
+    if (found === null || found.length === 0) throw unexpected();
+    for (const one of found) {
+      const key = all[at++];
+      if (key === undefined) throw unexpected();
+      yield [key, one];
+    }
+    count = Math.min(MOST_NAMES, 2 * found.length);
+  }
+}
+
+function blobsOf(bytes: Uint8Array): readonly Uint8Array[] | null {
+  const reader = new ByteReader(bytes);
+  const blobs: Uint8Array[] = [];
+  while (reader.remaining > 0 && !reader.failed) blobs.push(reader.blob());
+  return reader.failed ? null : blobs;
+}
+
+function childrenOf(page: Uint8Array): readonly Key[] {
+  return garbageBelow(decodePage(page).node).map(({ name }) => name);
+}
+
+export class KeyCopies {
+  readonly #ask: AskGroup;
+  readonly #spool: Spool;
+  readonly #pages = new Map<Key, HeldPage>();
+
+  constructor(ask: AskGroup, spool: Spool) {
+    this.#ask = ask;
+    this.#spool = spool;
+  }
+
+  /**
+   * Returns the item or a newer state of its key, which can be of any kind. All its pages are held then. Null: the
+   * structure is damaged.
+   */
+  async complete(first: KeyValue): Promise<KeyValue | null> {
+    let item = first;
+    for (let roots = 1; isStructure(item) && !(await this.#fetch(item.value)); roots++) {
+      const newer = await readKey(this.#ask, databaseKey(item.database, item.key));
+      if (newer.version === item.version) return null;
+      if (roots === MOST_ROOTS) throw new Outpaced(`the key ${JSON.stringify(item.key.slice(0, 60))} changes`);
+      item = { ...newer, bucket: first.bucket };
+    }
+    return item;
+  }
+
+  /** `root`: the value of a structure that `complete` has returned. */
+  treeOf(root: Uint8Array): Tree {
+    const decoded = new Map<Key, Page>();
+    const get = (name: Key): Page | undefined => {
+      const held = this.#pages.get(name);
+      if (held === undefined) return undefined;
+      const page = decoded.get(name) ?? decodePage(this.#spool.get(held.bytes));
+      if (decoded.size === CACHED_PAGES) decoded.clear();
+      decoded.set(name, page);
+      return page;
+    };
+    return Tree.open(root, { get });
+  }
+
+  /** False: some pages were freed. */
+  async #fetch(root: Uint8Array): Promise<boolean> {
+    const visited: HeldPage[][] = [];
+    let isWhole = true;
+    for (let level = garbageOf(root).map(({ name }) => name); level.length > 0; ) {
+      const lacking = level.filter((name) => !this.#pages.has(name));
+      for await (const [name, bytes] of inBatches(this.#ask, "pages", lacking, blobsOf)) {
+        if (bytes.length === 0) isWhole = false;
+        else this.#pages.set(name, { bytes: this.#spool.put(bytes), children: childrenOf(bytes) });
+      }
+      const held = level.flatMap((name) => this.#pages.get(name) ?? []);
+      visited.push(held);
+      level = held.flatMap(({ children }) => children);
+    }
+    if (isWhole) for (const page of visited.flat()) page.children = [];
+    return isWhole;
+  }
+}

@@ -1,0 +1,66 @@
+/** The keys in the backup of a cluster. A structure comes as one key, whose parts are read when they are needed. */
+import { join } from "node:path";
+import { databaseKey, type Key } from "../base/key.js";
+import { isStructure, type KeyValue, readKeyValue } from "../codec/key-value.js";
+import type { BucketTable } from "./bucket-table.js";
+import { itemsOf } from "./items.js";
+import { type BackupFile, damaged } from "./manifest.js";
+import { isLastPart, type Parts } from "./structure-parts.js";
+
+export interface SavedKey extends KeyValue {
+  /** Its size in the file. */
+  readonly bytes: number;
+  /** Of a structure. */
+  readonly parts: () => Parts;
+}
+
+/** All keys of a data file, also outdated ones, in groups of about a megabyte. Throws a BackupError. */
+export async function* savedKeys(directory: string, name: string): AsyncGenerator<readonly SavedKey[]> {
+  let [begin, end] = [0, 0];
+  for await (const items of itemsOf(directory, name, (bytes) => bytes)) {
+    const keys: SavedKey[] = [];
+    for (const bytes of items) {
+      const item = readKeyValue(bytes);
+      if (item === null) throw damaged(join(directory, name));
+      const [from, isFirst] = [begin, begin === end];
+      end += bytes.length;
+      if (isStructure(item) && !isLastPart(item.value)) continue;
+      keys.push({
+        ...item,
+        bytes: end - begin,
+        parts: () => (isFirst ? [item.value] : partsAt(directory, name, from)),
+      });
+      begin = end;
+    }
+    yield keys;
+  }
+  if (begin !== end) throw damaged(join(directory, name));
+}
+
+async function* partsAt(directory: string, name: string, from: number): AsyncGenerator<Uint8Array> {
+  for await (const items of itemsOf(directory, name, readKeyValue, from)) {
+    for (const { value } of items) {
+      yield value;
+      if (isLastPart(value)) return;
+    }
+  }
+  throw damaged(join(directory, name));
+}
+
+/** Counts the keys of the table's buckets for which `test` holds. */
+export async function countSaved(
+  directory: string,
+  table: BucketTable,
+  files: readonly BackupFile[],
+  test: (key: Key) => boolean,
+): Promise<number> {
+  let count = 0;
+  for (const [at, { name, group }] of files.entries()) {
+    for await (const keys of savedKeys(directory, name)) {
+      for (const { bucket, database, key } of keys) {
+        if (table.files[table.at(group, bucket)] === at + 1 && test(databaseKey(database, key))) count++;
+      }
+    }
+  }
+  return count;
+}

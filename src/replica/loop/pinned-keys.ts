@@ -1,0 +1,47 @@
+/** The keys whose chosen or accepted entry has an intent or a transaction record, for backups (C28). */
+import type { Key } from "../../base/key.js";
+import { isPinned, PINNED_SECOND } from "../../codec/record.js";
+import type { KeyInstance } from "../../paxos/key-instance.js";
+import type { Store } from "../../storage/store.js";
+import { isPinning } from "../../values/transaction-fields.js";
+import type { InstanceTable } from "./instance-table.js";
+
+const HEADERS_PER_STEP = 4096;
+
+export class PinnedKeys {
+  readonly #instances: InstanceTable;
+  readonly #store: Store;
+  readonly #listeners = new Set<(key: Key) => void>();
+
+  constructor(instances: InstanceTable, store: Store) {
+    this.#instances = instances;
+    this.#store = store;
+  }
+
+  /** Also those whose records are still on their way to the disk. */
+  list(): Set<Key> {
+    const keys = new Set<Key>();
+    for (const { instance } of this.#instances.values()) if (hasPin(instance)) keys.add(instance.key);
+    for (const cursor = this.#store.beginIteration(); !cursor.done; ) {
+      this.#store.iterateDue(cursor, HEADERS_PER_STEP, PINNED_SECOND, (key, _position, header) => {
+        if (isPinned(header)) keys.add(key);
+      });
+    }
+    return keys;
+  }
+
+  /** Calls the listener in each step of a pinned key, before any vote leaves. Returns what ends that. */
+  watch(listener: (key: Key) => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** Call it before and after each step. */
+  report(instance: KeyInstance): void {
+    if (this.#listeners.size > 0 && hasPin(instance)) for (const listener of this.#listeners) listener(instance.key);
+  }
+}
+
+function hasPin({ plog: { chosen, acceptedEntry } }: KeyInstance): boolean {
+  return isPinning(chosen.transactions) || isPinning((acceptedEntry ?? chosen).transactions);
+}

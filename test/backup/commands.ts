@@ -1,0 +1,23 @@
+// `plogdb backup` and `plogdb restore` in this process. Both return their last event.
+import { expect } from "vitest";
+import { backupCluster } from "../../src/cli/backup/cluster-backup.js";
+import { restoreCluster, type RestoreOptions } from "../../src/cli/backup/cluster-restore.js";
+import { Printed, type TestCluster } from "./nodes.js";
+
+export async function backup(
+  cluster: TestCluster,
+  to: string,
+  since?: string,
+): Promise<Readonly<Record<string, unknown>>> {
+  const printed = new Printed();
+  const options = { config: cluster.config, to, rate: 0, ...(since === undefined ? {} : { since }) };
+  expect(await backupCluster(options, printed)).toBe(0);
+  return printed.events.at(-1) ?? {};
+}
+
+export async function restore(cluster: TestCluster, from: string, options: Partial<RestoreOptions> = {}) {
+  const printed = new Printed();
+  const all: RestoreOptions = { config: cluster.config, from, policy: "missing", prefix: "", rate: 0, ...options };
+  const code = await restoreCluster(all, printed);
+  return { code, ...printed.events.at(-1) };
+}
