@@ -59,6 +59,16 @@ export async function getPlog(key, database) {
 }
 
 /**
+ * @param {Uint8Array} key
+ * @param {number} database
+ * @param {number} from
+ * @returns {Promise<import("../server/monitoring/cluster-report.js").ContentsReport>}
+ */
+export async function getContents(key, database, from) {
+  return await (await request(`v1/contents/${percentEncoded(key)}?database=${database}&from=${from}`)).json();
+}
+
+/**
  * @param {string} match
  * @param {number} database
  * @param {string} cursor
@@ -76,7 +86,7 @@ export function bytesOf({ value, encoding }) {
 
 /** Every byte that is no letter or digit is encoded, so dots and slashes stay a part of the name.
  * @param {Uint8Array} key */
-export function percentEncoded(key) {
+function percentEncoded(key) {
   let text = "";
   for (const byte of key) {
     const character = String.fromCharCode(byte);

@@ -1,12 +1,12 @@
-/** One key: its state on every replica, and on request the beginning of its value. */
-import { getPlog, percentEncoded, request, RequestError } from "./api.js";
+/** One key: its state on every replica, and on request its value. */
+import { getPlog, RequestError } from "./api.js";
 import { element, find } from "./dom.js";
-import { bytes, count, shortName, visible } from "./format.js";
+import { count, shortName } from "./format.js";
+import { showContents } from "./key-contents.js";
 import { LiveTable } from "./live-table.js";
 
 /** @typedef {import("../server/monitoring/cluster-report.js").PlogReport} PlogReport */
 
-const SHOWN_BYTES = 1024;
 const COLUMNS = [
   { title: "Node" },
   { title: "State" },
@@ -93,14 +93,10 @@ export class KeyView {
         `The key does not exist${newest === 0 ? "" : ": it was deleted, has expired or was never set"}.`,
         "warn",
       );
-    const value = element("div", {});
+    const value = element("div", { class: "contents", tabindex: "-1" });
     const button = element("button", { type: "button" }, "Show the value");
-    button.addEventListener("click", () => void showValue(key, value));
-    // The HTTP port serves the keys of database 0.
-    return [
-      ...saying(`The key exists, with version ${count(read.version)}.`),
-      ...(database === 0 ? [button, value] : []),
-    ];
+    button.addEventListener("click", () => void showContents(key, database, value));
+    return [...saying(`The key exists, with version ${count(read.version)}.`), button, value];
   }
 }
 
@@ -115,37 +111,4 @@ function stateOf({ answered, votes, chosenIndex, leader, acceptedBallot }, newes
     leader ?? "–",
     acceptedBallot ?? "none",
   ];
-}
-
-/** @param {Uint8Array} key @param {HTMLElement} place */
-async function showValue(key, place) {
-  try {
-    const headers = { range: `bytes=0-${SHOWN_BYTES - 1}` };
-    const response = await request(`v1/keys/${percentEncoded(key)}`, { headers });
-    const part = new Uint8Array(await response.arrayBuffer());
-    const size = Number(response.headers.get("content-range")?.split("/")[1] ?? part.length);
-    const version = response.headers.get("etag")?.replaceAll('"', "") ?? "?";
-    const expires = response.headers.get("expires");
-    const facts = [`Version ${version}`, bytes(size), expires === null ? "never expires" : `expires ${expires}`];
-    if (size > part.length) facts.push(`the first ${bytes(part.length)} are shown`);
-    place.replaceChildren(
-      element("p", { class: "quiet" }, facts.join(", ")),
-      element("pre", { tabindex: "0" }, textOf(part)),
-    );
-  } catch (error) {
-    if (!(error instanceof RequestError)) throw error;
-    const text = error.status === 404 ? "The key was deleted or has expired" : error.message;
-    place.replaceChildren(element("p", { class: error.status === 404 ? "quiet" : "bad" }, `${text}.`));
-  }
-}
-
-/** Text where the bytes are text, else hexadecimal digits. @param {Uint8Array} part */
-function textOf(part) {
-  try {
-    // A character may be cut at the end.
-    const text = new TextDecoder("utf-8", { fatal: true }).decode(part, { stream: true });
-    return text.split("\n").map(visible).join("\n");
-  } catch {
-    return [...part].map((byte) => byte.toString(16).padStart(2, "0")).join(" ");
-  }
 }

@@ -18,6 +18,8 @@ import {
   nodeRows,
   REPAIR_COLUMNS,
   repairRows,
+  TRANSACTION_COLUMNS,
+  transactionRows,
   zonesText,
 } from "./node-tables.js";
 import { summaryOf } from "./summary.js";
@@ -39,11 +41,13 @@ find("#charts", HTMLElement).append(throughput.root, latencies.root);
 const nodes = new LiveTable("Nodes", NODE_COLUMNS, (id) => void toggleDrained(id));
 const disks = new LiveTable("Disks", DISK_COLUMNS);
 const repair = new LiveTable("Repair and verification", REPAIR_COLUMNS);
+const transactions = new LiveTable("Transactions", TRANSACTION_COLUMNS);
 const [nodeMessage, repairMessage] = [statusLine(), statusLine()];
 find("#nodes", HTMLElement).append(nodes.root, nodes.legend, nodeMessage);
 find("#disks", HTMLElement).append(disks.root, disks.legend);
 const verify = element("button", { type: "button", hidden: "" }, "Compare all replicas now");
 find("#repair", HTMLElement).append(repair.root, repair.legend, verify, repairMessage);
+find("#transactions", HTMLElement).append(transactions.root, transactions.legend);
 const keyList = new KeyList((key, database) => void keyView.show(key, database));
 const keyView = new KeyView((pattern, database) => void keyList.search(pattern, database));
 const hotKeys = new HotKeys((key, database) => void keyView.show(key, database));
@@ -108,6 +112,7 @@ function show(cluster) {
   nodes.update(nodeRows(cluster, loads.nodes));
   disks.update(diskRows(cluster));
   repair.update(repairRows(cluster));
+  transactions.update(transactionRows(cluster));
   verify.hidden = cluster.user.role !== "admin";
 }
 

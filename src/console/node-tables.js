@@ -1,4 +1,4 @@
-/** The rows of the tables about nodes: voting and load, disks, repair. */
+/** The rows of the tables about nodes: voting and load, disks, repair, transactions. */
 import { bytes, count, duration, latency, plural, rate } from "./format.js";
 
 /** @typedef {import("../server/monitoring/cluster-report.js").ClusterReport} ClusterReport */
@@ -10,6 +10,7 @@ import { bytes, count, duration, latency, plural, rate } from "./format.js";
 /** @typedef {import("./load.js").Load} Load */
 
 const SLOW_FLUSH_US = 100_000;
+const OLD_INTENT_MS = 5000;
 
 /** By zone, then in the order of the cluster's list. @param {readonly NodeEntry[]} nodes */
 export function byZone(nodes) {
@@ -174,4 +175,32 @@ export function zonesText({ nodes }) {
     return `zone ${zone}: ${count(all.filter(({ report }) => report !== null).length)} of ${count(all.length)} answer`;
   });
   return texts.join(" · ");
+}
+
+/** @type {readonly Column[]} */
+export const TRANSACTION_COLUMNS = [
+  { title: "Node" },
+  { title: "Commits", help: "of transactions, scripts and structures, since the start of the node", number: true },
+  { title: "Conflicts", help: "attempts that ran again, because another writer came first", number: true },
+  { title: "Intents", help: "keys with a change whose transaction has not ended. Their writers wait", number: true },
+  { title: "Oldest intent", number: true },
+];
+
+/** @param {ClusterReport} cluster @returns {readonly Row[]} */
+export function transactionRows({ nodes }) {
+  return reported(nodes).map(([id, { transactions }]) => {
+    if (transactions === undefined) return { id, cells: [id, "–", "–", "–", "–"] };
+    const { commits, conflicts, intents, oldestIntentMs } = transactions;
+    const text = intents === 0 ? "–" : duration(oldestIntentMs);
+    return {
+      id,
+      cells: [
+        id,
+        count(commits),
+        count(conflicts),
+        count(intents),
+        oldestIntentMs < OLD_INTENT_MS ? text : { text, tone: "warn" },
+      ],
+    };
+  });
 }

@@ -1,8 +1,8 @@
 /**
  * Access control for the routes that expose the clients' data or the state of the cluster.
  *
- * Web pages in a browser on this machine can reach the port, too. So GET changes nothing, and there is no POST. Before
- * a page can send other methods, the browser asks the server (CORS). Without TLS, a request is refused unless its Host
+ * Web pages in a browser on this machine can reach the port, too. So GET changes nothing, and POST takes only JSON. Before
+ * a page can send that or other methods, the browser asks the server (CORS). Without TLS, a request is refused unless its Host
  * field is localhost or an IP address. Otherwise a page could point its own name to this machine (DNS rebinding) and
  * read responses. With TLS, the page's name does not match the certificate.
  */

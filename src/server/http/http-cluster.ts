@@ -10,19 +10,27 @@ import { mapAfter, readKey } from "../../node/promises.js";
 import { SLOTS } from "../../map/index.js";
 import { MapError } from "../../node/cluster-map-service.js";
 import { members, slotsServed } from "../commands/cluster-view.js";
-import type { ClusterReport, HotKeysReport, PlogReport, ScanReport } from "../monitoring/cluster-report.js";
+import type {
+  ClusterReport,
+  ContentsReport,
+  HotKeysReport,
+  PlogReport,
+  ScanReport,
+} from "../monitoring/cluster-report.js";
 import type { ClusterQueries } from "../monitoring/cluster-queries.js";
 import { problemsOfCluster } from "../monitoring/problems.js";
 import type { ServerContext } from "../server-context.js";
 import type { User } from "../users.js";
 import { checkHost, checkRole, userOf } from "./access.js";
-import { badRequest, HttpError } from "./http-error.js";
+import { absent, badRequest, HttpError } from "./http-error.js";
 import { encodeValue } from "./json-value.js";
-import { recovering } from "./key-operations.js";
+import { contentsOf } from "./key-contents.js";
+import { KeyOperations, recovering } from "./key-operations.js";
 import { keyOf, type RequestTarget } from "./request-target.js";
 import { send, sendError, sendJson } from "./responses.js";
 
 const PLOG_PATH = "/v1/plog/";
+const CONTENTS_PATH = "/v1/contents/";
 const DRAINED_PATH = "/v1/cluster/drained/";
 /** Index entries that one request of /v1/scan examines. */
 const SCAN_COUNT = 1000;
@@ -47,6 +55,7 @@ const ROUTES: readonly Route[] = [
   { path: "/v1/cluster", methods: { GET: "read", HEAD: "read" }, run: clusterReport },
   { path: "/v1/hotkeys", methods: { GET: "admin", HEAD: "admin" }, run: hotKeysReport },
   { path: "/v1/scan", methods: { GET: "read", HEAD: "read" }, run: scanReport },
+  { path: CONTENTS_PATH, methods: { GET: "read", HEAD: "read" }, run: contentsReport },
   { path: PLOG_PATH, methods: { GET: "read", HEAD: "read" }, run: plogReport },
   { path: "/v1/cluster/verification", methods: { PUT: "admin" }, run: verify },
   { path: DRAINED_PATH, methods: { PUT: "admin", DELETE: "admin" }, run: drain },
@@ -157,6 +166,19 @@ async function plogReport({ context: { limits, service }, queries, target }: Cal
   const read =
     outcome.status === "ok" ? { exists: outcome.found, version: outcome.version } : { refusal: outcome.message };
   return { ...report, read };
+}
+
+async function contentsReport({ context, target }: Call): Promise<ContentsReport> {
+  const key = keyOf(target, context.limits.maxKeyBytes, CONTENTS_PATH, databaseIn(target));
+  const from = target.query.get("from") ?? "0";
+  if (!/^\d{1,14}$/.test(from)) throw badRequest("?from takes the number of rows to skip");
+  const contents = await new KeyOperations(context).call({
+    keys: [key],
+    access: "read",
+    run: (keyspace) => contentsOf(keyspace, key, Number(from)),
+  });
+  if (contents === null) throw absent();
+  return contents;
 }
 
 async function verify({ queries }: Call): Promise<object> {

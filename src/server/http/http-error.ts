@@ -38,3 +38,11 @@ export function badRequest(message: string): HttpError {
 export function valueTooLarge({ maxValueBytes }: { readonly maxValueBytes: number }): HttpError {
   return new HttpError(413, "ERR", `a value has at most ${maxValueBytes} bytes`);
 }
+
+export function wrongType(type = "structure"): HttpError {
+  return new HttpError(409, "WRONGTYPE", `the key holds a ${type}, not a string; /v1/contents/NAME shows it`);
+}
+
+export function absent(): HttpError {
+  return new HttpError(404, "ABSENT", "there is no such key");
+}

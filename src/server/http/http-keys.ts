@@ -11,7 +11,7 @@ import { type Condition, NO_EXPIRY, type Operation } from "../../values/operatio
 import type { ServerContext } from "../server-context.js";
 import { checkHost, checkRole, userOf } from "./access.js";
 import { parseRange } from "./byte-range.js";
-import { badRequest, HttpError, refused, valueTooLarge } from "./http-error.js";
+import { absent, badRequest, HttpError, refused, valueTooLarge, wrongType } from "./http-error.js";
 import { encodeValue, JSON_TYPE } from "./json-value.js";
 import { KeyOperations, type ReadResult, recovering } from "./key-operations.js";
 import {
@@ -83,6 +83,7 @@ export class HttpKeys {
       (await this.#waitForChange(key, target, preconditions, response)) ?? (await this.#operations.read(key));
     // An absent key is 404 whatever the preconditions are (RFC 9110 section 13.2.1).
     if (!found.found) throw absent();
+    if (found.kind !== "string") throw wrongType(found.kind);
     this.#beginSending(found.value.length, response);
     const { version, expiryMs } = found;
     response.setHeader("etag", `"${version}"`);
@@ -210,10 +211,6 @@ export class HttpKeys {
     }
     throw new HttpError(503, "BUSY", "other clients change the key continuously; try again later");
   }
-}
-
-function absent(): HttpError {
-  return new HttpError(404, "ABSENT", "there is no such key");
 }
 
 /** `version`: 0 = the key is absent. */

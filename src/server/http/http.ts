@@ -16,6 +16,7 @@ import { clusterRoute, respondCluster } from "./http-cluster.js";
 import { HttpConnections } from "./http-connections.js";
 import { HttpError } from "./http-error.js";
 import { HttpKeys } from "./http-keys.js";
+import { respondTransaction, TRANSACTION_PATH } from "./http-transaction.js";
 import { KEYS_PATH, type RequestTarget, targetOf } from "./request-target.js";
 import { infoText } from "../monitoring/info.js";
 import { AUTHENTICATE, sendError } from "./responses.js";
@@ -46,6 +47,8 @@ const PATHS = [
   "/v1/hotkeys",
   "/v1/scan",
   "/v1/plog/NAME",
+  "/v1/contents/NAME",
+  TRANSACTION_PATH,
   "/v1/keys/NAME",
 ];
 
@@ -163,6 +166,10 @@ export class HttpListener {
     }
     if (target.path.startsWith(KEYS_PATH)) {
       void this.#keys.respond(target, request, response);
+      return;
+    }
+    if (target.path === TRANSACTION_PATH) {
+      void respondTransaction(this.#context, target, request, response);
       return;
     }
     const route = clusterRoute(target.path);

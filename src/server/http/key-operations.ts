@@ -3,13 +3,16 @@
  * Redis port.
  */
 import type { Key } from "../../base/key.js";
+import { type Call, type CallOutcome, NeedsUpgrade } from "../../executor/call.js";
+import { LimitError, WrongKind } from "../../values/errors.js";
+import { DamagedStructure } from "../../values/structures/tree.js";
 import { readKey, writeKey } from "../../node/promises.js";
 import type { Keys } from "../../values/keys.js";
 import { type Operation, type ReadOutcome, valueBytes, type WriteOutcome } from "../../values/operation.js";
 import { runAdmitted } from "../connection/run-admitted.js";
 import type { Histogram } from "../monitoring/histogram.js";
 import type { ServerContext } from "../server-context.js";
-import { HttpError, refused } from "./http-error.js";
+import { HttpError, refused, wrongType } from "./http-error.js";
 
 /** The result of a read. `found` is false for an absent key. */
 export type ReadResult = Extract<ReadOutcome, { status: "ok" }>;
@@ -26,7 +29,7 @@ export class KeyOperations {
   /** Rejects with an HttpError if the node cannot answer. */
   async read(key: Key): Promise<ReadResult> {
     const { counters, readLatency } = this.#context;
-    const outcome = await this.#run(key, 0, readLatency, (service) => readKey(service, key));
+    const outcome = await this.#run([key], 0, readLatency, (service) => readKey(service, key));
     if (outcome.status === "refused") throw refused(outcome);
     if (outcome.found) counters.readHits++;
     else counters.readMisses++;
@@ -37,23 +40,48 @@ export class KeyOperations {
   async write(key: Key, operation: Operation): Promise<WriteResult> {
     const bytes = valueBytes(operation);
     const { writeLatency } = this.#context;
-    const outcome = await this.#run(key, bytes, writeLatency, (service) => writeKey(service, key, operation));
+    const outcome = await this.#run([key], bytes, writeLatency, (service) => writeKey(service, key, operation));
     if (outcome.status === "unknown") throw new HttpError(504, "UNKNOWN", outcome.message, "unknown");
     if (outcome.status === "not-applied") throw refused(outcome);
     return outcome;
+  }
+
+  /** Runs a call at the executor. Rejects with an HttpError. */
+  async call<Result>(call: Call<Result>): Promise<Result> {
+    const { node, readLatency, writeLatency } = this.#context;
+    const submit = () => new Promise<CallOutcome<Result>>((resolve) => node?.executor.submit(call, resolve));
+    const outcome = await this.#run(
+      call.keys,
+      call.bytes ?? 0,
+      call.access === "read" ? readLatency : writeLatency,
+      submit,
+    );
+    if (outcome.status === "ok") return outcome.result;
+    if (outcome.status === "unknown") throw new HttpError(504, "UNKNOWN", outcome.message, "unknown");
+    if (outcome.status === "not-applied") throw refused(outcome);
+    const { error } = outcome;
+    if (error instanceof LimitError) throw new HttpError(413, "ERR", error.message);
+    if (error instanceof NeedsUpgrade) throw refused({ code: "LOADING", message: error.message });
+    if (error instanceof DamagedStructure) throw refused({ code: "CORRUPT", message: error.message });
+    throw error instanceof WrongKind ? wrongType() : error;
   }
 
   /**
    * Runs an operation with `bytes` of values after waiting for its turn. Rejects with an HttpError during recovery, and
    * if the wait takes too long.
    */
-  async #run<T>(key: Key, bytes: number, latency: Histogram, run: (service: Keys) => Promise<T>): Promise<T> {
+  async #run<T>(
+    keys: readonly Key[],
+    bytes: number,
+    latency: Histogram,
+    run: (service: Keys) => Promise<T>,
+  ): Promise<T> {
     const { service, admission, counters, hotKeys } = this.#context;
     if (service === null) throw recovering();
     const sinceUs = this.#context.nowUs();
     admission.adapt(sinceUs);
     const outcome = await runAdmitted(admission, bytes, () => {
-      hotKeys.note(key);
+      for (const key of keys) hotKeys.note(key);
       return run(service);
     });
     if (outcome === null) {

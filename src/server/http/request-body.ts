@@ -1,8 +1,8 @@
-/** Receives the body of a PUT within the server's memory limits. */
+/** Receives the body of a request within the server's memory limits. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { finished } from "node:stream";
 import type { ServerContext } from "../server-context.js";
-import { HttpError, valueTooLarge } from "./http-error.js";
+import { badRequest, HttpError, valueTooLarge } from "./http-error.js";
 import { isJson, JsonValueReader, MAX_STRUCTURE_CHARACTERS } from "./json-value.js";
 
 /** The client closed the connection or sent invalid HTTP before its request was complete. No response is needed. */
@@ -23,7 +23,47 @@ export async function readValue(
   const json = isJson(headers["content-type"]) ? new JsonValueReader(limits.maxValueBytes) : null;
   // JSON can use six characters per byte of a value.
   const maxBytes = json === null ? limits.maxValueBytes : 6 * limits.maxValueBytes + MAX_STRUCTURE_CHARACTERS;
-  if (Number(headers["content-length"] ?? 0) > maxBytes) throw valueTooLarge(limits);
+  const parts: Buffer[] = [];
+  const take = (part: Buffer): void => {
+    if (json === null) parts.push(part);
+    else json.add(part);
+  };
+  await readBody(context, request, response, { maxBytes, tooLarge: () => valueTooLarge(limits), take });
+  return json?.end() ?? Buffer.concat(parts);
+}
+
+/** Like `readValue`, for any JSON. */
+export async function readJson(
+  context: ServerContext,
+  request: IncomingMessage,
+  response: ServerResponse,
+  maxBytes: number,
+): Promise<unknown> {
+  const parts: Buffer[] = [];
+  const tooLarge = (): HttpError => new HttpError(413, "ERR", `the body has at most ${maxBytes} bytes`);
+  await readBody(context, request, response, { maxBytes, tooLarge, take: (part) => parts.push(part) });
+  try {
+    return JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(Buffer.concat(parts)));
+  } catch {
+    throw badRequest("the body is not JSON");
+  }
+}
+
+interface BodyReader {
+  readonly maxBytes: number;
+  readonly tooLarge: () => HttpError;
+  readonly take: (part: Buffer) => void;
+}
+
+async function readBody(
+  context: ServerContext,
+  request: IncomingMessage,
+  response: ServerResponse,
+  { maxBytes, tooLarge, take }: BodyReader,
+): Promise<void> {
+  const { limits } = context;
+  const { headers } = request;
+  if (Number(headers["content-length"] ?? 0) > maxBytes) throw tooLarge();
   if (!/^(?:\s*chunked\s*)?$/i.test(headers["transfer-encoding"] ?? "")) {
     // Node decodes only the chunked coding. With any other coding, the body would stay encoded (RFC 9112 section 6.1).
     throw new HttpError(501, "ERR", "the only transfer coding is chunked; send the value without another one");
@@ -31,24 +71,21 @@ export async function readValue(
   // A client that sent Expect waits for "100 Continue" before it sends the body. So it never sends the body of a
   // request that was refused for its header (RFC 9110 section 10.1.1).
   if (headers.expect !== undefined && request.httpVersion !== "1.0") response.writeContinue();
-  const parts: Buffer[] = [];
   let bytes = 0;
   try {
     await receive(request, limits.httpPauseMs, (part) => {
       bytes += part.length;
       context.partialBytes += part.length;
-      if (bytes > maxBytes) throw valueTooLarge(limits);
+      if (bytes > maxBytes) throw tooLarge();
       if (context.partialBytes > limits.maxPartialBytes) {
         const text = `the node receives more than its limit of ${limits.maxPartialBytes} bytes at once; try again later`;
         throw new HttpError(503, "BUSY", text);
       }
-      if (json === null) parts.push(part);
-      else json.add(part);
+      take(part);
     });
   } finally {
     context.partialBytes -= bytes;
   }
-  return json?.end() ?? Buffer.concat(parts);
 }
 
 /** Rejects if `take` throws. The connection stays open then, because it carries the response. */

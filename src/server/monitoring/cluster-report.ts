@@ -228,3 +228,18 @@ export interface PlogReport {
     readonly acceptedBallot: string | null;
   }[];
 }
+
+/** GET /v1/contents/NAME. */
+export interface ContentsReport {
+  readonly type: "string" | "hash" | "list" | "set" | "zset" | "stream" | "log";
+  readonly version: number;
+  readonly expiresAtMs: number | null;
+  /** The number of all rows, and that of a full page. */
+  readonly size: number;
+  readonly pageRows: number;
+  /** `length` and `bytes` give the whole size of a row or cell that is cut. */
+  readonly rows: readonly {
+    readonly cells: readonly (EncodedName & { readonly bytes: number })[];
+    readonly length: number;
+  }[];
+}

@@ -119,6 +119,28 @@ describe.skipIf(!hasChromium)(`the console in a browser${NO_CHROMIUM}`, () => {
     expect(page.complaints).toEqual([]);
   });
 
+  it("shows each type page by page, with markup as text", async () => {
+    const { servers, connect } = await startNodes();
+    const page = await browser.openPage();
+    await page.open(`http://127.0.0.1:${servers[0]?.http?.port}/`);
+    await page.shows("n3", "#transactions");
+    const client = connect(0);
+    const press = (name: string) =>
+      page.value(`[...document.querySelectorAll('#key button')].find((one) => one.textContent === '${name}').click()`);
+    const commands = ["HSET hash f", "SADD set", "ZADD zset 1", "XADD stream * f", `RPUSH list${" a".repeat(25)}`];
+    for (const [name = "", key = "", ...rest] of commands.map((command) => command.split(" "))) {
+      await client.must(name, key, ...rest, `<b>${key}</b>`);
+      await page.value(`document.querySelector('[name=key]').value = '${key}'`);
+      await press("Look up");
+      await page.shows(key, "#key-result h3");
+      await press("Show the value");
+      if (key === "list") await page.shows("a list with 26 elements", "#key-result").then(() => press("Next"));
+      await page.shows(`<b>${key}</b>`, "#key-result");
+    }
+    await page.shows("26 to 26", "#key-result");
+    expect(page.complaints).toEqual([]);
+  });
+
   it("is used by keyboard, and shows names and values with markup as text", async () => {
     const { servers, connect } = await startNodes();
     const name = "<img src=x onerror=alert(1)>";

@@ -1,0 +1,98 @@
+/** The value of a key: the beginning of a string, or the elements of a structure, page by page. */
+import { bytesOf, getContents, RequestError } from "./api.js";
+import { element } from "./dom.js";
+import { bytes, count, plural, visible } from "./format.js";
+
+/** @typedef {import("../server/monitoring/cluster-report.js").ContentsReport} Contents */
+/** @typedef {Contents["rows"][number]} Row */
+
+const TYPES = {
+  hash: { name: "hash", one: "field", many: "fields", columns: ["Field", "Value"] },
+  list: { name: "list", one: "element", many: "elements", columns: ["Index", "Element"] },
+  set: { name: "set", one: "member", many: "members", columns: ["Member"] },
+  zset: { name: "sorted set", one: "member", many: "members", columns: ["Member", "Score"] },
+  stream: { name: "stream", one: "entry", many: "entries", columns: ["Id", "Fields"] },
+  log: { name: "log", one: "entry", many: "entries", columns: ["Index", "Entry"] },
+};
+
+/** @param {Uint8Array} key @param {number} database @param {HTMLElement} place */
+export async function showContents(key, database, place, from = 0) {
+  const turn = (/** @type {number} */ to) => void showContents(key, database, place, to).then(() => place.focus());
+  try {
+    place.replaceChildren(...viewOf(await getContents(key, database, from), from, turn));
+  } catch (error) {
+    if (!(error instanceof RequestError)) throw error;
+    const text = error.status === 404 ? "The key was deleted or has expired" : error.message;
+    place.replaceChildren(element("p", { class: error.status === 404 ? "quiet" : "bad" }, `${text}.`));
+  }
+}
+
+/** @param {Contents} contents @param {number} from @param {(from: number) => void} turn */
+function viewOf(contents, from, turn) {
+  const { type, version, expiresAtMs, size, rows } = contents;
+  const date = new Date(expiresAtMs ?? 0);
+  const when = Number.isNaN(date.getTime()) ? "in the far future" : date.toUTCString();
+  const facts = (/** @type {string} */ what) =>
+    element(
+      "p",
+      { class: "quiet" },
+      `Version ${version}, ${what}, ${expiresAtMs === null ? "never expires" : `expires ${when}`}`,
+    );
+  if (type === "string") {
+    const cell = rows[0]?.cells[0];
+    if (cell === undefined) return [facts("now a string")];
+    return [facts(bytes(cell.bytes)), element("pre", { tabindex: "0" }, textOf(cell))];
+  }
+  const { name, one, many, columns } = TYPES[type];
+  const head = element("tr", {}, ...columns.map((title) => element("th", { scope: "col" }, title)));
+  const body = rows.map((row) => {
+    const cells = type === "stream" ? entryOf(row) : row.cells.map(textOf);
+    return element("tr", {}, ...cells.map((cell) => element("td", {}, cell)));
+  });
+  const table = element(
+    "table",
+    { "aria-label": `The ${many}` },
+    element("thead", {}, head),
+    element("tbody", {}, ...body),
+  );
+  const pager = size > rows.length ? [pagerOf(contents, from, turn)] : [];
+  return [facts(`a ${name} with ${plural(size, one, many)}`), ...pager, table];
+}
+
+/** @param {Contents} contents @param {number} from @param {(from: number) => void} turn */
+function pagerOf({ size, pageRows, rows }, from, turn) {
+  const last = Math.floor((size - 1) / pageRows) * pageRows;
+  const places = { First: 0, Previous: from - pageRows, Next: from + pageRows, Last: last };
+  const buttons = Object.entries(places).map(([name, to]) => {
+    const button = element("button", { type: "button" }, name);
+    button.disabled = to === from || to < 0 || to > last;
+    button.addEventListener("click", () => turn(to));
+    return button;
+  });
+  const shown = rows.length === 0 ? "past the end" : `${count(from + 1)} to ${count(from + rows.length)}`;
+  return element("p", { class: "pager" }, ...buttons, shown);
+}
+
+/** The id of a stream's entry, and its fields. @param {Row} row */
+function entryOf({ cells, length }) {
+  const [id = null, ...texts] = cells.map(textOf);
+  const fields = element("dl", {}, ...texts.map((text, at) => element(at % 2 === 0 ? "dt" : "dd", {}, text)));
+  const more = length > cells.length ? `and ${plural((length - cells.length) / 2, "more field", "more fields")}` : null;
+  return [id, element("div", {}, fields, more)];
+}
+
+/** Text where the bytes are text, else hexadecimal digits. @param {Row["cells"][number]} cell */
+function textOf(cell) {
+  const part = bytesOf(cell);
+  const isCut = cell.bytes > part.length;
+  const notes = isCut ? [`the first ${bytes(part.length)} of ${bytes(cell.bytes)}`] : [];
+  let text;
+  try {
+    text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(part, { stream: isCut });
+  } catch {
+    text = [...part].map((byte) => byte.toString(16).padStart(2, "0")).join(" ");
+    notes.push("hexadecimal");
+  }
+  const note = notes.length === 0 ? null : element("span", { class: "quiet" }, ` (${notes.join(", ")})`);
+  return element("span", {}, element("bdi", {}, text.split("\n").map(visible).join("\n")), note);
+}

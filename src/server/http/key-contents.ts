@@ -1,0 +1,71 @@
+/** A page of the contents of a key of any type, as rows of texts. Long texts are cut. */
+import type { Key } from "../../base/key.js";
+import type { Kind } from "../../values/content.js";
+import type { Keyspace } from "../../values/keyspace.js";
+import { Hash } from "../../values/structures/hash.js";
+import { List } from "../../values/structures/list.js";
+import { Log } from "../../values/structures/log.js";
+import { MemberSet } from "../../values/structures/set.js";
+import { SortedSet } from "../../values/structures/sorted-set.js";
+import { idText } from "../../values/structures/stream-id.js";
+import { Stream } from "../../values/structures/stream.js";
+import type { ContentsReport } from "../monitoring/cluster-report.js";
+import { encodeValue } from "./json-value.js";
+
+const PAGE_ROWS = 25;
+const SHOWN_BYTES = 1024;
+/** The id of a stream's entry, and 32 fields with their values. */
+const SHOWN_CELLS = 65;
+
+type Row = readonly (string | Uint8Array)[];
+
+/** Null: the key is absent. */
+export function contentsOf(keyspace: Keyspace, key: Key, from: number): ContentsReport | null {
+  const type = keyspace.kindOf(key);
+  if (type === null) return null;
+  const [size, rows] = rowsOf(keyspace, key, type, from);
+  return {
+    type,
+    version: keyspace.stampOf(key),
+    expiresAtMs: keyspace.expiryOf(key) || null,
+    size,
+    pageRows: PAGE_ROWS,
+    rows: rows.map((row) => ({ cells: row.slice(0, SHOWN_CELLS).map(cellOf), length: row.length })),
+  };
+}
+
+function rowsOf(keyspace: Keyspace, key: Key, kind: Kind, from: number): readonly [size: number, rows: readonly Row[]] {
+  if (kind === "string") return [1, [[keyspace.string(key) ?? ""]].slice(from)];
+  const [tree, to] = [keyspace.tree(key, kind), from + PAGE_ROWS];
+  const numbered = (first: number, all: readonly string[]): Row[] => all.map((one, at) => [String(first + at), one]);
+  switch (kind) {
+    case "hash":
+      return [
+        tree.size,
+        tree.size <= PAGE_ROWS ? new Hash(tree).entries().slice(from) : new Hash(tree).range(from, to),
+      ];
+    case "set":
+      return [tree.size, new MemberSet(tree).range(from, to).map((member) => [member])];
+    case "list":
+      return [tree.size, numbered(from, new List(tree).range(from, to))];
+    case "zset": {
+      const sorted = new SortedSet(tree);
+      return [sorted.size, sorted.range(from, to).map(([member, score]) => [member, String(score)])];
+    }
+    case "stream": {
+      const stream = new Stream(tree);
+      return [stream.length, stream.slice(from, to).map(({ id, fields }) => [idText(id), ...fields])];
+    }
+    case "log": {
+      const log = new Log(tree);
+      const { first, last } = log.head;
+      return [last - first + 1, numbered(first + from, log.read(first + from, PAGE_ROWS, Infinity) ?? [])];
+    }
+  }
+}
+
+function cellOf(text: string | Uint8Array): ContentsReport["rows"][number]["cells"][number] {
+  const shown =
+    typeof text === "string" ? Buffer.from(text.slice(0, SHOWN_BYTES), "latin1") : text.subarray(0, SHOWN_BYTES);
+  return { ...encodeValue(shown), bytes: text.length };
+}
