@@ -9,6 +9,12 @@ export { type Bytes, MAX_KEY_BYTES, openNode, PlogNode, type SetOptions, type Ve
 export { loadConfig } from "./api/config.js";
 export type { KeyList, KeysOptions } from "./api/node/keys.js";
 export type { MemberStatus, NodeStatus, Problem } from "./api/node/status.js";
+export type { NodeHash } from "./api/node/structures/hash.js";
+export type { NodeList } from "./api/node/structures/list.js";
+export type { NodeSet } from "./api/node/structures/set.js";
+export type { NodeSortedSet, ScoredMember } from "./api/node/structures/sorted-set.js";
+export type { NodeTransaction, NodeTransactionOptions } from "./api/node/transaction.js";
+export type { Kind } from "./values/content.js";
 export type { KeyState, Watch, WatchOptions } from "./api/node/watch.js";
 export type { NodeBackupOptions, NodeBackupResult } from "./api/node/backup.js";
 export type { MoveOptions } from "./api/node/members.js";

@@ -1,6 +1,9 @@
 /** Converts outcomes of the node to PlogErrors. The codes of the consensus core are also codes of the API. */
 import { unreachable } from "../base/assert.js";
-import { PlogError } from "../base/plog-error.js";
+import { PlogError, type WriteDoubt } from "../base/plog-error.js";
+import { type CallFailure, NeedsUpgrade } from "../executor/call.js";
+import { LimitError, WrongKind } from "../values/errors.js";
+import { DamagedStructure } from "../values/structures/tree.js";
 import type { FailReason, ReadOutcome, WriteOutcome } from "../values/operation.js";
 import { OpenError } from "../server/index.js";
 
@@ -15,17 +18,44 @@ export function readError(outcome: Extract<ReadOutcome, { status: "refused" }>):
   return new PlogError(outcome.code, outcome.message);
 }
 
+export function callError(failure: CallFailure, access: "read" | "write"): unknown {
+  if (failure.status === "thrown") return thrownError(failure.error, access === "write" ? "not-applied" : undefined);
+  return access === "read" && failure.status !== "unknown"
+    ? new PlogError(failure.code, failure.message)
+    : writeError(failure);
+}
+
+/** Converts what a call of the executor has thrown. Other errors are returned unchanged. */
+export function thrownError(error: unknown, doubt: WriteDoubt | undefined): unknown {
+  if (error instanceof WrongKind) return wrongTypeError(doubt);
+  if (error instanceof LimitError) return new PlogError("TOO_LARGE", error.message, doubt);
+  if (error instanceof DamagedStructure) return new PlogError("CORRUPT", error.message, doubt);
+  return error instanceof NeedsUpgrade ? new PlogError("LOADING", error.message, doubt) : error;
+}
+
+export function wrongTypeError(doubt: WriteDoubt | undefined): PlogError {
+  return new PlogError("WRONG_TYPE", "the key holds another type of value; type(key) names it", doubt);
+}
+
+export function notIntegerError(): PlogError {
+  return new PlogError("NOT_INTEGER", "the value is not a 64-bit integer", "not-applied");
+}
+
+export function overflowError(): PlogError {
+  return new PlogError("OVERFLOW", "the result would not fit into 64 bits", "not-applied");
+}
+
 /** Null if the operation's own condition did not hold, which is a result and not an error. */
 export function failureError(reason: FailReason): PlogError | null {
   switch (reason) {
     case "not-integer":
-      return new PlogError("NOT_INTEGER", "the value is not a 64-bit integer", "not-applied");
+      return notIntegerError();
     case "overflow":
-      return new PlogError("OVERFLOW", "the result would not fit into 64 bits", "not-applied");
+      return overflowError();
     case "too-large":
       return new PlogError("TOO_LARGE", "the value would exceed its limit", "not-applied");
     case "wrong-kind":
-      return new PlogError("INVALID", "the key holds a structure, not a string", "not-applied");
+      return wrongTypeError("not-applied");
     case "not-float":
     case "not-finite":
       return new PlogError("INVALID", "the value or the sum is not a finite number", "not-applied");

@@ -6,21 +6,21 @@
  */
 import { setMaxListeners } from "node:events";
 import { pino } from "pino";
-import { type Key, userKey } from "../base/key.js";
-import { type OptionNames, warnOfUnknownOptions } from "../config/known-options.js";
+import type { Key } from "../base/key.js";
 import { PlogError } from "../base/plog-error.js";
 import type { ReplicaService } from "../replica/service.js";
 import type { NodeStats, PLogView } from "../node/index.js";
 import { readKey, writeKey } from "../node/promises.js";
 import {
   type Condition,
-  KEEP_EXPIRY,
   NO_EXPIRY,
   type Operation,
   type ReadOutcome,
   valueBytes,
   type WriteOutcome,
 } from "../values/operation.js";
+import type { Reach } from "../executor/reach.js";
+import type { Kind } from "../values/content.js";
 import type { Admission } from "../server/connection/admission.js";
 import { runAdmitted } from "../server/connection/run-admitted.js";
 import { type OpenError } from "../server/index.js";
@@ -30,13 +30,20 @@ import { ChangeFeed } from "../server/notifications/change-feed.js";
 import { REAL_TIMERS, type Timers } from "../server/notifications/key-waits.js";
 import { ReplyWriter } from "../server/resp/reply-writer.js";
 import type { ServerContext } from "../server/server-context.js";
-import { type Bytes, bytesOf } from "./bytes.js";
-import { asPlogError, closedError, failureError, readError, writeError } from "./errors.js";
+import type { Bytes } from "./bytes.js";
+import { asPlogError, closedError, failureError, readError, writeError, wrongTypeError } from "./errors.js";
 import { warnOfSurplusOptions } from "./no-options.js";
 import { type NodeOptions, settingsOf } from "./options.js";
 import {
   checkOptions,
+  deltaOf,
+  expiryOf,
   flagOf,
+  invalid,
+  keyOf,
+  type SetOptions,
+  setOptionsOf,
+  valueOf,
   isOptions,
   limitOf,
   MAX_KEY_BYTES,
@@ -49,9 +56,17 @@ import { backUp, type NodeBackupOptions, type NodeBackupResult } from "./node/ba
 import { type KeyList, keyList, type KeysOptions, pagesOfCluster, pagesOfReplicas } from "./node/keys.js";
 import { awaitOrder, giveOrder, type MoveOptions } from "./node/members.js";
 import { type NodeStatus, statusOfCluster, statusOfReplica } from "./node/status.js";
+import { ExecutorCalls } from "./node/calls.js";
+import type { RunOnKey } from "./node/structures/common.js";
+import { NodeHash } from "./node/structures/hash.js";
+import { NodeList } from "./node/structures/list.js";
+import { NodeSet } from "./node/structures/set.js";
+import { NodeSortedSet } from "./node/structures/sorted-set.js";
+import { transact } from "./node/transact.js";
+import type { NodeTransaction, NodeTransactionOptions } from "./node/transaction.js";
 import { abortedBy, type Watch, type WatchHost, watchKey, type WatchOptions, watchPrefix } from "./node/watch.js";
 
-export { type Bytes, MAX_KEY_BYTES };
+export { type Bytes, MAX_KEY_BYTES, type SetOptions };
 
 export interface Versioned {
   readonly value: Uint8Array;
@@ -61,21 +76,9 @@ export interface Versioned {
   readonly expiresAtMs: number | undefined;
 }
 
-export interface SetOptions {
-  /** Sets the value only if the key is absent, or only if it is present. */
-  readonly when?: "absent" | "present";
-  /**
-   * Expiry time in ms since 1970, counted from the cluster's time: `node.now() + 60_000`. "keep" leaves the key's
-   * expiry time unchanged. Default: never.
-   */
-  readonly expiresAtMs?: number | "keep";
-}
-
-const CONDITIONS: readonly string[] = ["none", "absent", "present"];
-const SET_NAMES: OptionNames<SetOptions> = { when: true, expiresAtMs: true };
-
 /** Most unanswered calls of one node. Further calls are rejected with BUSY. */
 const MAX_PENDING = 16_384;
+const TRANSACTION_MS = 10_000;
 
 type WriteAnswer = Extract<WriteOutcome, { status: "ok" | "failed" }>;
 
@@ -88,6 +91,8 @@ interface ServingNode {
   readonly server?: ServerContext;
   /** In simulations: all nodes of the cluster. */
   readonly replicas?: readonly ReplicaService[];
+  /** Default: the executor of `server`. */
+  readonly reach?: Reach;
   /** Default: real time. */
   readonly timers?: Timers;
   close(): Promise<void>;
@@ -107,6 +112,8 @@ export class PlogNode {
   #onIdle: (() => void) | null = null;
   #feed: ChangeFeed | null;
   readonly #timers: Timers;
+  readonly #calls: ExecutorCalls;
+  readonly #onKey: RunOnKey = (key, access, step) => this.#calls.onKey(key, access, step);
   /** Ends the calls that have no time limit. */
   readonly #closed = new AbortController();
   #failure: PlogError | null = null;
@@ -120,6 +127,16 @@ export class PlogNode {
     this.#admission = admission;
     this.#feed = replica.server?.feed ?? null;
     this.#timers = replica.timers ?? REAL_TIMERS;
+    const parts = replica.server?.node ?? null;
+    this.#calls = new ExecutorCalls({
+      reach: replica.reach ?? ((begin, done) => (parts === null ? done("down") : begin(parts, done))),
+      timers: this.#timers,
+      maxValueBytes: this.#maxValueBytes,
+      admit: async (access, run) => {
+        this.#admit(access === "write" ? "not-applied" : undefined);
+        return this.#count(run());
+      },
+    });
     setMaxListeners(0, this.#closed.signal);
     void this.failed.then((failure) => {
       this.#failure = failure;
@@ -139,7 +156,7 @@ export class PlogNode {
   }
 
   /**
-   * The newest value. Null: the key is absent.
+   * The newest value. Null: the key is absent. Rejects with WRONG_TYPE if the key holds no string.
    *
    * @example
    * ```js
@@ -187,10 +204,8 @@ export class PlogNode {
    * ```
    */
   async set(key: Bytes, value: Bytes, options: SetOptions = {}): Promise<number | null> {
-    warnOfUnknownOptions("set", options, SET_NAMES);
-    const condition: Condition = { kind: options.when ?? "none" };
-    if (!CONDITIONS.includes(condition.kind)) throw invalid('the option when is "absent" or "present"');
-    return this.#set(key, value, condition, expiryOf(options.expiresAtMs));
+    const { condition, expiryMs } = setOptionsOf(options);
+    return this.#set(key, value, condition, expiryMs);
   }
 
   /**
@@ -209,7 +224,7 @@ export class PlogNode {
   }
 
   async #set(key: Bytes, value: Bytes, condition: Condition, expiryMs: number): Promise<number | null> {
-    const bytes = this.#valueOf(value);
+    const bytes = valueOf(value, this.#maxValueBytes());
     const outcome = await this.#write(key, { kind: "set", value: bytes, expiryMs, condition, returnOld: false });
     return outcome.status === "ok" ? outcome.version : null;
   }
@@ -236,8 +251,7 @@ export class PlogNode {
    * ```
    */
   async increment(key: Bytes, by: bigint | number = 1n): Promise<bigint> {
-    if (typeof by === "number" && !Number.isSafeInteger(by)) throw invalid("an increment is a whole number");
-    const { result } = await this.#write(key, { kind: "add", delta: BigInt(by).toString() });
+    const { result } = await this.#write(key, { kind: "add", delta: String(deltaOf(by)) });
     return BigInt(typeof result === "string" ? result : 0);
   }
 
@@ -251,7 +265,11 @@ export class PlogNode {
    */
   async append(key: Bytes, value: Bytes): Promise<number> {
     const maxBytes = this.#maxValueBytes();
-    const { result } = await this.#write(key, { kind: "append", value: this.#valueOf(value), maxBytes });
+    const { result } = await this.#write(key, {
+      kind: "append",
+      value: valueOf(value, this.#maxValueBytes()),
+      maxBytes,
+    });
     return Number(result);
   }
 
@@ -282,6 +300,95 @@ export class PlogNode {
   async expire(key: Bytes, atMs: number | null): Promise<boolean> {
     const operation: Operation = atMs === null ? { kind: "persist" } : { kind: "expire", expiryMs: expiryOf(atMs) };
     return (await this.#write(key, operation)).status === "ok";
+  }
+
+  /**
+   * The type of a key's value. Null: the key is absent.
+   *
+   * @example
+   * ```js
+   * await node.type("nothing"); // => null
+   * ```
+   */
+  async type(key: Bytes): Promise<Kind | null> {
+    const inner = keyOf(key);
+    return this.#onKey(inner, "read", (keyspace) => keyspace.kindOf(inner));
+  }
+
+  /**
+   * The hash of a key. Its calls reject with WRONG_TYPE if the key has another type.
+   *
+   * @example
+   * ```js
+   * await node.hash("user:1").set("name", "ann");
+   * ```
+   */
+  hash(key: Bytes): NodeHash {
+    return new NodeHash(this.#onKey, keyOf(key));
+  }
+
+  /**
+   * The list of a key. Its calls reject with WRONG_TYPE if the key has another type.
+   *
+   * @example
+   * ```js
+   * await node.list("jobs").push("resize 7");
+   * ```
+   */
+  list(key: Bytes): NodeList {
+    return new NodeList(this.#onKey, keyOf(key));
+  }
+
+  /**
+   * The set of a key. Its calls reject with WRONG_TYPE if the key has another type.
+   *
+   * @example
+   * ```js
+   * await node.memberSet("tags").add("red");
+   * ```
+   */
+  memberSet(key: Bytes): NodeSet {
+    return new NodeSet(this.#onKey, keyOf(key));
+  }
+
+  /**
+   * The sorted set of a key. Its calls reject with WRONG_TYPE if the key has another type.
+   *
+   * @example
+   * ```js
+   * await node.sortedSet("scores").set("ann", 12);
+   * ```
+   */
+  sortedSet(key: Bytes): NodeSortedSet {
+    return new NodeSortedSet(this.#onKey, keyOf(key));
+  }
+
+  /**
+   * Runs `body`, and applies all its writes or none. It takes effect at one moment, at which everything that it has read
+   * is current. If another writer comes in between, `body` runs again, so it must have no other effects.
+   *
+   * A run can see values that never existed together. The result or error of such a run is dropped. Any other error of
+   * `body` rejects the call, and nothing is written.
+   *
+   * @example
+   * ```js
+   * await node.set("ann", "100");
+   * await node.transaction(async (tx) => {
+   *   if ((await tx.increment("ann", -30)) < 0n) throw new Error("not enough money");
+   *   await tx.increment("bob", 30);
+   * });
+   * ```
+   */
+  async transaction<Result>(
+    body: (tx: NodeTransaction) => Promise<Result> | Result,
+    options: NodeTransactionOptions = {},
+  ): Promise<Result> {
+    checkOptions("transaction", options, { timeoutMs: true });
+    const { timeoutMs = TRANSACTION_MS } = options;
+    if (typeof body !== "function") throw new TypeError("a transaction is a function: async (tx) => ...");
+    if (typeof timeoutMs !== "number" || !(timeoutMs >= 0)) throw new RangeError("`timeoutMs` is a number from 0");
+    this.#admit("not-applied");
+    return transact(this.#calls, body, timeoutMs);
   }
 
   /**
@@ -355,7 +462,7 @@ export class PlogNode {
    */
   watch(key: Bytes, options?: Pick<WatchOptions, "signal">): Watch;
   /**
-   * Yields the state of each key of the cluster that changes after this call. It can skip states, and yield one twice.
+   * Yields the state of each string of the cluster that changes after this call. It can skip states, or yield one twice.
    * The states of a key never go back in time. Different keys have no order.
    *
    * Changes can be missed while nodes or connections fail, and while keys move. The watch rejects with NOQUORUM if the
@@ -420,7 +527,8 @@ export class PlogNode {
   /**
    * Writes all keys of the cluster into a new or empty directory, for `plogdb restore`. Clients continue meanwhile. The
    * backup contains every write that was acknowledged before the call. It is no snapshot: it may contain any of the
-   * later ones. It needs a majority of each group, and rejects with BUSY if keys move to other nodes.
+   * later ones, but of a transaction all or nothing.
+   * It needs a majority of each group, and rejects with BUSY if keys move to other nodes.
    *
    * @example
    * ```js
@@ -607,14 +715,6 @@ export class PlogNode {
     if (this.#closing !== null) throw new PlogError("FAILED", "the node was closed", outcome);
     if (this.#pending >= MAX_PENDING) throw new PlogError("BUSY", "too many requests are under way", outcome);
   }
-
-  /** Returns a copy of the value, because the caller may overwrite its own buffer. */
-  #valueOf(value: Bytes): Uint8Array {
-    const bytes = bytesOf(value, "value");
-    if (bytes.length <= this.#maxValueBytes()) return Buffer.from(bytes);
-    const text = `a value has at most ${this.#maxValueBytes()} bytes, not ${bytes.length}`;
-    throw new PlogError("TOO_LARGE", text, "not-applied");
-  }
 }
 
 warnOfSurplusOptions(PlogNode.prototype, {
@@ -628,6 +728,12 @@ warnOfSurplusOptions(PlogNode.prototype, {
   append: 2,
   now: 0,
   expire: 2,
+  transaction: 2,
+  type: 1,
+  hash: 1,
+  list: 1,
+  memberSet: 1,
+  sortedSet: 1,
   waitForChange: 2,
   keys: 1,
   watch: 2,
@@ -648,29 +754,10 @@ function whyUninformed({ service, server }: ServingNode): PlogError | null {
   return holdsKeys ? null : new PlogError("LOADING", "the node serves no keys, so it learns of no changes");
 }
 
-function keyOf(key: Bytes): Key {
-  const bytes = bytesOf(key, "key");
-  if (bytes.length > MAX_KEY_BYTES) {
-    const text = `a key has at most ${MAX_KEY_BYTES} bytes, not ${bytes.length}`;
-    throw new PlogError("TOO_LARGE", text, "not-applied");
-  }
-  return userKey(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1"));
-}
-
 /** Copies the value, because the entry's bytes may still be needed for messages to peers. */
-function versionedOf({ value, version, expiryMs }: ReadAnswer): Versioned {
+function versionedOf({ kind, value, version, expiryMs }: ReadAnswer): Versioned {
+  if (kind !== "string") throw wrongTypeError(undefined);
   return { value: new Uint8Array(value), version, expiresAtMs: expiryMs === NO_EXPIRY ? undefined : expiryMs };
-}
-
-function expiryOf(atMs: number | "keep" | undefined): number {
-  if (atMs === undefined) return NO_EXPIRY;
-  if (atMs === "keep") return KEEP_EXPIRY;
-  if (!Number.isSafeInteger(atMs)) throw invalid("a time is a whole number of milliseconds since 1970");
-  return Math.max(1, atMs);
-}
-
-function invalid(message: string): PlogError {
-  return new PlogError("INVALID", message, "not-applied");
 }
 
 /**

@@ -23,6 +23,12 @@ export { PlogError, type PlogErrorCode, type WriteDoubt } from "../base/plog-err
 export type { Bytes, PlogNode, SetOptions, Versioned } from "./node.js";
 export type { KeyList, KeysOptions } from "./node/keys.js";
 export type { MemberStatus, NodeStatus, Problem } from "./node/status.js";
+export type { NodeHash } from "./node/structures/hash.js";
+export type { NodeList } from "./node/structures/list.js";
+export type { NodeSet } from "./node/structures/set.js";
+export type { NodeSortedSet, ScoredMember } from "./node/structures/sorted-set.js";
+export type { NodeTransaction, NodeTransactionOptions } from "./node/transaction.js";
+export type { Kind } from "../values/content.js";
 export type { KeyState, Watch, WatchOptions } from "./node/watch.js";
 export { WEATHER_KINDS, type WeatherKind };
 
@@ -336,7 +342,15 @@ warnOfSurplusOptions(Simulation.prototype, {
 const MAX_MS = 365 * 86_400_000;
 
 function runningOf(service: LastingService, replicas: readonly LastingService[], timers: Timers) {
-  return { service, replicas, timers, failed: new Promise<never>(() => undefined), close: () => Promise.resolve() };
+  const reach = service.reach.bind(service);
+  return {
+    service,
+    replicas,
+    timers,
+    reach,
+    failed: new Promise<never>(() => undefined),
+    close: () => Promise.resolve(),
+  };
 }
 
 /**

@@ -39,6 +39,8 @@ export type PlogErrorCode =
   | "NOT_INTEGER"
   /** increment: the result would not fit into 64 bits. */
   | "OVERFLOW"
+  /** The key holds another type of value than the call works on. */
+  | "WRONG_TYPE"
   /** A key or a value exceeds its limit. */
   | "TOO_LARGE"
   /** The cluster cannot change its members as ordered. The message says what it needs. */

@@ -1,8 +1,67 @@
 /** Checks arguments of a node's calls. Callers in JavaScript pass anything. */
+import { type Key, userKey } from "../../base/key.js";
+import { PlogError } from "../../base/plog-error.js";
 import { type OptionNames, warnOfUnknownOptions } from "../../config/known-options.js";
 import { parseName } from "../../config/units.js";
+import { type Condition, KEEP_EXPIRY, NO_EXPIRY } from "../../values/operation.js";
+import { type Bytes, bytesOf } from "../bytes.js";
 
 export const MAX_KEY_BYTES = 16 * 1024;
+
+export interface SetOptions {
+  /** Sets the value only if the key is absent, or only if it is present. */
+  readonly when?: "absent" | "present";
+  /**
+   * Expiry time in ms since 1970, counted from the cluster's time: `node.now() + 60_000`. "keep" leaves the key's
+   * expiry time unchanged. Default: never.
+   */
+  readonly expiresAtMs?: number | "keep";
+}
+
+const CONDITIONS: readonly string[] = ["none", "absent", "present"];
+const SET_NAMES: OptionNames<SetOptions> = { when: true, expiresAtMs: true };
+
+export function keyOf(key: Bytes): Key {
+  const bytes = bytesOf(key, "key");
+  if (bytes.length > MAX_KEY_BYTES) {
+    const text = `a key has at most ${MAX_KEY_BYTES} bytes, not ${bytes.length}`;
+    throw new PlogError("TOO_LARGE", text, "not-applied");
+  }
+  return userKey(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1"));
+}
+
+export function expiryOf(atMs: number | "keep" | undefined): number {
+  if (atMs === undefined) return NO_EXPIRY;
+  return atMs === "keep" ? KEEP_EXPIRY : timeOf(atMs);
+}
+
+export function timeOf(atMs: number): number {
+  if (!Number.isSafeInteger(atMs)) throw invalid("a time is a whole number of milliseconds since 1970");
+  return Math.max(1, atMs);
+}
+
+export function invalid(message: string): PlogError {
+  return new PlogError("INVALID", message, "not-applied");
+}
+
+export function setOptionsOf(options: SetOptions): { readonly condition: Condition; readonly expiryMs: number } {
+  warnOfUnknownOptions("set", options, SET_NAMES);
+  const condition: Condition = { kind: options.when ?? "none" };
+  if (!CONDITIONS.includes(condition.kind)) throw invalid('the option when is "absent" or "present"');
+  return { condition, expiryMs: expiryOf(options.expiresAtMs) };
+}
+
+/** Returns a copy of the value, because the caller may overwrite its own buffer. */
+export function valueOf(value: Bytes, maxBytes: number): Uint8Array {
+  const bytes = bytesOf(value, "value");
+  if (bytes.length <= maxBytes) return Buffer.from(bytes);
+  throw new PlogError("TOO_LARGE", `a value has at most ${maxBytes} bytes, not ${bytes.length}`, "not-applied");
+}
+
+export function deltaOf(by: bigint | number): bigint {
+  if (typeof by === "number" && !Number.isSafeInteger(by)) throw invalid("an increment is a whole number");
+  return BigInt(by);
+}
 
 export function isOptions(given: unknown): boolean {
   return Object.prototype.toString.call(given) === "[object Object]";

@@ -132,8 +132,14 @@ export function watchPrefix(host: WatchHost, prefix: string, signal: AbortSignal
   const ended = abortedBy(host.closed, signal);
   const changed = new ChangedKeys(host, userKey(prefix), ended);
   const next = async (): Promise<KeyState> => {
-    const key = await changed.take();
-    return stateOf(key, await host.read(key));
+    for (;;) {
+      const key = await changed.take();
+      try {
+        return stateOf(key, await host.read(key));
+      } catch (error) {
+        if (!(error instanceof PlogError) || error.code !== "WRONG_TYPE") throw error;
+      }
+    }
   };
   forgotten.register(next, changed);
   return watchOf(ended, next);

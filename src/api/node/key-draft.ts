@@ -1,0 +1,136 @@
+/**
+ * One key during one run of a transaction's function: its state at the first use, and the changes on top of it. Nothing
+ * leaves the node before the commit, which repeats the changes if the key still has that state.
+ */
+import { assert } from "../../base/assert.js";
+import type { Key } from "../../base/key.js";
+import { PlogError } from "../../base/plog-error.js";
+import { MAX_CALL_BYTES, tooManyBytes } from "../../executor/limits.js";
+import type { LoadedPage } from "../../executor/pages/pages.js";
+import type { Loaded } from "../../executor/transactions/commits.js";
+import { Workspace } from "../../executor/workspace.js";
+import type { KeyState } from "../../values/content.js";
+import type { Keyspace } from "../../values/keyspace.js";
+import { decodePage, type Page, PAGE_MISS } from "../../values/structures/tree.js";
+import { thrownError } from "../errors.js";
+import type { ExecutorCalls } from "./calls.js";
+
+export type KeyStep<Result = unknown> = (keyspace: Keyspace) => Result;
+
+/** What all keys of a run share. */
+export interface RunState {
+  readonly calls: ExecutorCalls;
+  loadedBytes: number;
+  /** A load has failed. The run cannot commit, even if its function catches the error. */
+  failure: unknown;
+}
+
+export class KeyDraft {
+  readonly key: Key;
+  /** Null until it is loaded. */
+  base: KeyState | null = null;
+  isChanged = false;
+  readonly #run: RunState;
+  readonly #pages = new Map<Key, Page>();
+  #workspace: Workspace | null = null;
+  /** They lead from the base to the present value, and do not depend on the time. */
+  #changes: KeyStep[] = [];
+  #expiryMs = 0;
+  #last: Promise<unknown> = Promise.resolve();
+
+  constructor(key: Key, run: RunState) {
+    this.key = key;
+    this.#run = run;
+  }
+
+  /** Steps run in the order of their calls. */
+  step<Result>(step: KeyStep<Result>): Promise<Result> {
+    const run = (): Promise<Result> => this.#step(step);
+    const result = this.#last.then(run, run);
+    this.#last = result;
+    return result;
+  }
+
+  repeatOn(keyspace: Keyspace): void {
+    for (const change of this.#changes) {
+      change(keyspace);
+      keyspace.endCommand();
+    }
+    if (this.isChanged) keyspace.setExpiry(this.key, this.#expiryMs);
+  }
+
+  async #step<Result>(step: KeyStep<Result>): Promise<Result> {
+    this.base ??= await this.#loadKey().catch(this.#fail);
+    for (;;) {
+      const workspace = (this.#workspace ??= this.#open(this.base));
+      workspace.endCall();
+      const expiryMs = workspace.expiryOf(this.key);
+      try {
+        const result = step(workspace);
+        if (workspace.endCall().isChange) this.#note(step, workspace, expiryMs);
+        return result;
+      } catch (error) {
+        if (workspace.endCall().isChange) this.#workspace = null; // undoes half a step
+        if (error !== PAGE_MISS) throw thrownError(error, "not-applied");
+      }
+      await this.#loadPages([...workspace.missedPages.keys()]).catch(this.#fail);
+      workspace.missedPages.clear();
+    }
+  }
+
+  /** Its clock stands at 0, so nothing expires before the commit. */
+  #open(base: KeyState): Workspace {
+    const [states, maxValueBytes] = [new Map([[this.key, base]]), this.#run.calls.host.maxValueBytes()];
+    const input = { states, nowMs: 0, maxValueBytes, seed: 0, stopsAtMiss: false, recordsEvents: false };
+    const workspace = new Workspace(input, { pages: this.#pages });
+    this.repeatOn(workspace);
+    return workspace;
+  }
+
+  #note(step: KeyStep, workspace: Workspace, expiryBeforeMs: number): void {
+    const { key } = this;
+    const kind = workspace.kindOf(key);
+    this.isChanged = true;
+    this.#expiryMs = workspace.expiryOf(key);
+    if (kind === null || kind === "string") {
+      const value = workspace.string(key);
+      this.#changes = [
+        value === null ? (keyspace) => keyspace.delete(key) : (keyspace) => keyspace.setString(key, value),
+      ];
+    } else if (this.#expiryMs === expiryBeforeMs) this.#changes.push(step);
+  }
+
+  async #loadKey(): Promise<KeyState> {
+    const [loaded] = await this.#run.calls.ask<readonly Loaded[]>(({ commits }, done) =>
+      commits.load([this.key], "strong", done),
+    );
+    assert(loaded !== undefined, "each key has an answer");
+    if (loaded.status === "refused") throw new PlogError(loaded.code, loaded.message, "not-applied");
+    this.#count(loaded.content?.value.length ?? 0);
+    return loaded;
+  }
+
+  async #loadPages(names: readonly Key[]): Promise<void> {
+    const found = await this.#run.calls.ask<readonly LoadedPage[]>(({ pages }, done) =>
+      pages.load(names, done, MAX_CALL_BYTES),
+    );
+    for (const [at, name] of names.entries()) {
+      const page = found[at] ?? null;
+      // If the key has changed since it was loaded, the transaction runs again and this error does not count (C17).
+      if (page === null) throw new PlogError("CORRUPT", "a part of the structure is lost", "not-applied");
+      if ("code" in page) throw new PlogError(page.code, page.message, "not-applied");
+      this.#count(page.length);
+      this.#pages.set(name, decodePage(page));
+    }
+  }
+
+  #count(bytes: number): void {
+    this.#run.loadedBytes += bytes;
+    if (this.#run.loadedBytes > MAX_CALL_BYTES) throw tooManyBytes();
+  }
+
+  readonly #fail = (error: unknown): never => {
+    this.#run.failure ??= thrownError(error, "not-applied");
+    throw this.#run.failure;
+  };
+}

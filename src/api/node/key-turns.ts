@@ -1,0 +1,47 @@
+/**
+ * Lets the transactions of one node take turns on contested keys. A claim (C4) keeps only other nodes away. A transaction
+ * queues for all its keys at once, so no two wait for each other. Safety does not depend on turns.
+ */
+import type { Key } from "../../base/key.js";
+import type { Timers } from "../../server/notifications/key-waits.js";
+
+/** A turn ends after this time, because its transaction may itself wait for a call that is queued behind it. */
+const TURN_MS = 1000;
+
+export class KeyTurns {
+  readonly #timers: Timers;
+  /** For each reserved key: what happens when its last turn ends. */
+  readonly #followers = new Map<Key, (() => void)[]>();
+
+  constructor(timers: Timers) {
+    this.#timers = timers;
+  }
+
+  isReserved(key: Key): boolean {
+    return this.#followers.has(key);
+  }
+
+  /** Calls `run` when the present turns on the key have ended. The calls keep their order. */
+  after<T>(key: Key, run: () => Promise<T>): Promise<T> {
+    const followers = this.#followers.get(key);
+    return followers === undefined ? run() : new Promise((resolve) => followers.push(() => resolve(run())));
+  }
+
+  async during<T>(keys: readonly Key[], run: () => Promise<T>): Promise<T> {
+    const followers: (() => void)[] = [];
+    const earlier = keys.map((key) => this.after(key, () => Promise.resolve()));
+    for (const key of keys) this.#followers.set(key, followers);
+    await Promise.all(earlier);
+    const end = (): void => {
+      for (const key of keys) if (this.#followers.get(key) === followers) this.#followers.delete(key);
+      for (const follow of followers.splice(0)) follow();
+    };
+    const timer = this.#timers.after(TURN_MS, end);
+    try {
+      return await run();
+    } finally {
+      timer.cancel();
+      end();
+    }
+  }
+}

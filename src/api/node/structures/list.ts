@@ -1,0 +1,117 @@
+/** The calls of the library on a list. */
+import type { Key } from "../../../base/key.js";
+import { type End, List } from "../../../values/structures/list.js";
+import type { Bytes } from "../../bytes.js";
+import { warnOfSurplusOptions } from "../../no-options.js";
+import { bufferOf, spanOf, textsOf, type RunOnKey, type Use } from "./common.js";
+
+/** A sequence of elements under one key. The key exists while it has an element. */
+export class NodeList {
+  readonly #use: Use<List>;
+
+  /** @internal */
+  constructor(run: RunOnKey, key: Key) {
+    this.#use = (access, use) => run(key, access, (keyspace) => use(new List(keyspace.tree(key, "list"))));
+  }
+
+  /**
+   * The number of elements.
+   *
+   * @example
+   * ```js
+   * await node.list("jobs").size(); // => 0
+   * ```
+   */
+  size(): Promise<number> {
+    return this.#use("read", ({ size }) => size);
+  }
+
+  /**
+   * Appends one element or several, and returns the new size.
+   *
+   * @example
+   * ```js
+   * await node.list("jobs").push(["a", "b"]); // => 2
+   * ```
+   */
+  async push(elements: Bytes | readonly Bytes[]): Promise<number> {
+    return this.#push("right", textsOf(elements));
+  }
+
+  /**
+   * Puts elements at the beginning, in their order, and returns the new size.
+   *
+   * @example
+   * ```js
+   * await node.list("jobs").unshift("urgent"); // => 1
+   * ```
+   */
+  async unshift(elements: Bytes | readonly Bytes[]): Promise<number> {
+    return this.#push("left", textsOf(elements).toReversed());
+  }
+
+  /**
+   * Removes and returns the last element. Null: the list is empty.
+   *
+   * @example
+   * ```js
+   * await node.list("jobs").pop(); // => null
+   * ```
+   */
+  pop(): Promise<Uint8Array | null> {
+    return this.#pop("right");
+  }
+
+  /**
+   * Removes and returns the first element. Null: the list is empty.
+   *
+   * @example
+   * ```js
+   * await node.list("jobs").push(["a", "b"]);
+   * Buffer.from(await node.list("jobs").shift()).toString(); // => "a"
+   * ```
+   */
+  shift(): Promise<Uint8Array | null> {
+    return this.#pop("left");
+  }
+
+  /**
+   * The elements from `start` to before `end`. Negative indexes count from the end, as in an array.
+   *
+   * @example
+   * ```js
+   * const newest = await node.list("jobs").slice(-10);
+   * ```
+   */
+  async slice(start?: number, end?: number): Promise<Uint8Array[]> {
+    const span = spanOf(start, end);
+    return (await this.#use("read", (list) => list.range(...span(list.size)))).map(bufferOf);
+  }
+
+  /**
+   * Keeps only the elements that `slice` would return.
+   *
+   * @example
+   * ```js
+   * await node.list("jobs").trim(-1000);
+   * ```
+   */
+  async trim(start: number, end?: number): Promise<void> {
+    const span = spanOf(start, end);
+    await this.#use("write", (list) => list.trim(...span(list.size)));
+  }
+
+  #push(end: End, elements: readonly string[]): Promise<number> {
+    return this.#use("write", (list) => {
+      for (const element of elements) list.push(end, element);
+      return list.size;
+    });
+  }
+
+  async #pop(end: End): Promise<Uint8Array | null> {
+    const [element] = await this.#use("write", (list) => list.pop(end, 1));
+    return element === undefined ? null : bufferOf(element);
+  }
+}
+
+warnOfSurplusOptions(NodeList.prototype, { size: 0, push: 1, unshift: 1, pop: 0, shift: 0, slice: 2, trim: 2 });

@@ -1,0 +1,94 @@
+/** The calls of the library on a set. */
+import type { Key } from "../../../base/key.js";
+import { MemberSet } from "../../../values/structures/set.js";
+import type { Bytes } from "../../bytes.js";
+import { warnOfSurplusOptions } from "../../no-options.js";
+import { bufferOf, countEach, scanned, textOf, textsOf, type RunOnKey, type Use } from "./common.js";
+
+/** Members without an order, under one key. The key exists while it has a member. */
+export class NodeSet {
+  readonly #use: Use<MemberSet>;
+
+  /** @internal */
+  constructor(run: RunOnKey, key: Key) {
+    this.#use = (access, use) => run(key, access, (keyspace) => use(new MemberSet(keyspace.tree(key, "set"))));
+  }
+
+  /**
+   * The number of members.
+   *
+   * @example
+   * ```js
+   * await node.memberSet("tags").size(); // => 0
+   * ```
+   */
+  size(): Promise<number> {
+    return this.#use("read", ({ size }) => size);
+  }
+
+  /**
+   * Adds one member or several, and returns how many are new.
+   *
+   * @example
+   * ```js
+   * await node.memberSet("tags").add(["red", "green", "red"]); // => 2
+   * ```
+   */
+  async add(members: Bytes | readonly Bytes[]): Promise<number> {
+    const names = textsOf(members);
+    return this.#use("write", (set) => countEach(set, names, (name) => set.add(name)));
+  }
+
+  /**
+   * Removes one member or several, and returns how many existed.
+   *
+   * @example
+   * ```js
+   * await node.memberSet("tags").delete("red"); // => 0
+   * ```
+   */
+  async delete(members: Bytes | readonly Bytes[]): Promise<number> {
+    const names = textsOf(members);
+    return this.#use("write", (set) => countEach(set, names, (name) => set.delete(name)));
+  }
+
+  /**
+   * Whether this is a member.
+   *
+   * @example
+   * ```js
+   * await node.memberSet("tags").has("red"); // => false
+   * ```
+   */
+  async has(member: Bytes): Promise<boolean> {
+    const name = textOf(member);
+    return this.#use("read", (set) => set.has(name));
+  }
+
+  /**
+   * All members, as they were at one moment.
+   *
+   * @example
+   * ```js
+   * await node.memberSet("tags").members(); // => []
+   * ```
+   */
+  async members(): Promise<Uint8Array[]> {
+    return (await this.#use("read", (set) => set.members())).map(bufferOf);
+  }
+
+  /**
+   * The members of a set of any size.
+   * It reads in steps, and is no snapshot: what exists all the time comes exactly once.
+   *
+   * @example
+   * ```js
+   * for await (const member of node.memberSet("tags").scan()) console.log(member);
+   * ```
+   */
+  async *scan(): AsyncGenerator<Uint8Array> {
+    for await (const member of scanned(this.#use)) yield bufferOf(member);
+  }
+}
+
+warnOfSurplusOptions(NodeSet.prototype, { size: 0, add: 1, delete: 1, has: 1, members: 0, scan: 0 });

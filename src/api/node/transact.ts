@@ -1,0 +1,139 @@
+/**
+ * Runs the function of a transaction until a run is confirmed: all keys that it used still have their stamps (C9). After
+ * a loss, the transaction reserves the contested keys at this node and claims them at the others (C11).
+ */
+import type { Key } from "../../base/key.js";
+import { PlogError } from "../../base/plog-error.js";
+import { MAX_CALL_KEYS, tooManyKeys } from "../../executor/limits.js";
+import type { Keyspace } from "../../values/keyspace.js";
+import { thrownError } from "../errors.js";
+import type { ExecutorCalls } from "./calls.js";
+import { KeyDraft, type KeyStep, type RunState } from "./key-draft.js";
+import { NodeTransaction } from "./transaction.js";
+
+const LEAST_CLAIM_MS = 20;
+const MOST_CLAIM_MS = 250;
+/** A claim gives up when its age reaches the time limit of a request. */
+const MOST_AGE_MS = 1000;
+
+type Body<Result> = (transaction: NodeTransaction) => Promise<Result> | Result;
+type Ending<Result> = { readonly result: Result } | { readonly lost: readonly Key[] };
+
+export async function transact<Result>(calls: ExecutorCalls, body: Body<Result>, timeoutMs: number): Promise<Result> {
+  const { timers } = calls.host;
+  const beganMs = timers.nowMs();
+  const contested = new Set<Key>();
+  let claimMs = LEAST_CLAIM_MS;
+  const attempt = async (): Promise<Ending<Result>> => {
+    const sinceMs = timers.nowMs();
+    const ending = await new Run(calls, contested).end(body);
+    claimMs = Math.min(MOST_CLAIM_MS, 2 * Math.max(claimMs, Math.ceil(timers.nowMs() - sinceMs)));
+    return ending;
+  };
+  const attemptWithClaims = async (keys: readonly Key[]): Promise<Ending<Result>> => {
+    const ageMs = Math.floor(timers.nowMs() - beganMs);
+    if (ageMs > timeoutMs) {
+      throw new PlogError(
+        "BUSY",
+        `other writers have changed the keys of the transaction for ${timeoutMs} ms`,
+        "not-applied",
+      );
+    }
+    await calls.ask(({ executor }, done) => {
+      // Behind the writes that this node has begun already.
+      if (keys.some((key) => executor.isBusy(key))) executor.submit({ keys, access: "write", run: () => null }, done);
+      else done({});
+    });
+    await calls.ask(({ commits }, done) => commits.claim(keys, Math.min(ageMs, MOST_AGE_MS), claimMs, done));
+    return attempt();
+  };
+  for (let ending = await attempt(); ; ) {
+    if ("result" in ending) return ending.result;
+    if (contested.size + ending.lost.length > MAX_CALL_KEYS) contested.clear();
+    for (const key of ending.lost) contested.add(key);
+    const keys = [...contested];
+    ending = await calls.turns.during(keys, () => attemptWithClaims(keys));
+  }
+}
+
+class Run implements RunState {
+  readonly calls: ExecutorCalls;
+  loadedBytes = 0;
+  failure: unknown = null;
+  readonly #reserved: ReadonlySet<Key>;
+  /** The reserved keys whose claims no commit has ended. */
+  readonly #claimed: Set<Key>;
+  readonly #drafts = new Map<Key, KeyDraft>();
+  readonly #pending = new Set<Promise<unknown>>();
+  #isOver = false;
+
+  constructor(calls: ExecutorCalls, reserved: ReadonlySet<Key>) {
+    this.calls = calls;
+    this.#reserved = reserved;
+    this.#claimed = new Set(reserved);
+  }
+
+  async end<Result>(body: Body<Result>): Promise<Ending<Result>> {
+    const [settled] = await Promise.allSettled([this.#run(body)]);
+    this.#isOver = true;
+    try {
+      const lost = await this.#confirm(settled.status === "fulfilled" && this.failure === null);
+      if (lost.length > 0) return { lost };
+      if (this.failure === null && settled.status === "fulfilled") return { result: settled.value };
+      const error: unknown = this.failure ?? (settled.status === "rejected" ? settled.reason : null);
+      throw error;
+    } finally {
+      this.#release();
+    }
+  }
+
+  async #run<Result>(body: Body<Result>): Promise<Result> {
+    const { maxValueBytes } = this.calls.host;
+    const result = await body(new NodeTransaction((key, _access, step) => this.#step(key, step), maxValueBytes));
+    // Calls that the function has not awaited belong to the transaction too.
+    while (this.#pending.size > 0) await Promise.all(this.#pending);
+    return result;
+  }
+
+  #step<Result>(key: Key, step: KeyStep<Result>): Promise<Result> {
+    if (this.#isOver) throw new PlogError("INVALID", "the transaction has ended", "not-applied");
+    if (this.#drafts.size === MAX_CALL_KEYS && !this.#drafts.has(key)) throw thrownError(tooManyKeys(), "not-applied");
+    const draft = this.#drafts.get(key) ?? new KeyDraft(key, this);
+    this.#drafts.set(key, draft);
+    const result: Promise<Result> = draft.step(step).finally(() => this.#pending.delete(result));
+    this.#pending.add(result);
+    return result;
+  }
+
+  /** Returns the keys that have changed. If there are none, the run is confirmed, and with `commits` also applied. */
+  async #confirm(commits: boolean): Promise<readonly Key[]> {
+    const stamps = [...this.#drafts.values()].flatMap(({ key, base }) =>
+      base === null ? [] : { key, stamp: base.stamp },
+    );
+    const changed = commits ? [...this.#drafts.values()].filter(({ isChanged }) => isChanged) : [];
+    if (stamps.length <= 1 && changed.length === 0 && this.failure === null) return []; // one strong read
+    const taken = changed
+      .map(({ key }) => key)
+      .filter((key) => !this.#reserved.has(key) && this.calls.turns.isReserved(key));
+    if (taken.length > 0) return taken;
+    const run = (keyspace: Keyspace): readonly Key[] => {
+      const outdated = stamps.filter(({ key, stamp }) => !keyspace.isUnchanged(key, stamp));
+      if (outdated.length === 0) for (const draft of changed) draft.repeatOn(keyspace);
+      return outdated.map(({ key }) => key);
+    };
+    const keys = stamps.map(({ key }) => key);
+    const lost = await this.calls.run({ keys, access: changed.length > 0 ? "write" : "read", run });
+    if (lost.length === 0 && changed.length > 0) for (const key of keys) this.#claimed.delete(key);
+    // After a second loss it reserves all its keys, because it could otherwise lose once on each of them.
+    return lost.length > 0 && this.#reserved.size > 0 ? keys : lost;
+  }
+
+  #release(): void {
+    if (this.#claimed.size === 0) return;
+    const released = this.calls.ask(({ commits }, done) => {
+      commits.release([...this.#claimed]);
+      done({});
+    });
+    released.catch(() => undefined); // claims also end by themselves
+  }
+}
