@@ -32,7 +32,7 @@ const ORDERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["loop"],
     ["parts.ts"],
     ["repair"],
-    ["expiry", "collection", "moves", "pages"],
+    ["expiry", "collection", "moves"],
     ["stats"],
     ["*"],
   ],

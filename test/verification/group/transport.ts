@@ -1,5 +1,5 @@
 /**
- * The Transport of one simulated process. Its callbacks go through the gate of the process. The two ends of a
+ * The Transport of one simulated process. Its callbacks go through the switch of the process. The two ends of a
  * connection can disagree about whether it is open.
  */
 import { joinPieces, type Pieces } from "../../../src/base/cursor.js";
