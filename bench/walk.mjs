@@ -7,6 +7,8 @@
 import { tmpdir } from "node:os";
 import { HASH_RANGES } from "../dist/codec/collection.js";
 import { newHashRange } from "../dist/replica/gate/hash-range.js";
+import { OpenSlots } from "../dist/replica/gate/open-slots.js";
+import { SlotNotes } from "../dist/replica/gate/slot-notes.js";
 import { deadRanges, isDead, newestOf, survey, visitRange } from "../dist/replica/gate/survey.js";
 import { chosenRecord, closeStore, openFilledStore } from "./lib/filled-store.mjs";
 import { withHome } from "./lib/home.mjs";
@@ -31,14 +33,16 @@ function cpuMs(run) {
 
 function measure(store) {
   const ranges = Array.from({ length: HASH_RANGES }, (_, number) => newHashRange(number));
-  const options = { seed: 7, cutoff: 0, newestOf };
+  const slots = new OpenSlots(new SlotNotes(store, 0));
+  const options = { slots, seed: 7, cutoff: 0, newestOf };
   let dead = 0;
   const look = cpuMs(() => {
-    for (let at = 0; at < HASH_RANGES; at += RANGES_PER_LOOK) deadRanges(store, at, at + RANGES_PER_LOOK, 0);
+    for (let at = 0; at < HASH_RANGES; at += RANGES_PER_LOOK) deadRanges(store, slots, at, at + RANGES_PER_LOOK, 0);
   });
   const surveys = ranges.map((range) => cpuMs(() => survey(store, CONTEXT, range, options)));
   const deletions = cpuMs(() => {
-    for (const { number } of ranges) visitRange(store, number, (_key, _at, header) => (dead += isDead(header, 0)));
+    for (const { number } of ranges)
+      visitRange(store, slots, number, (_key, _at, header) => (dead += isDead(header, 0)));
   });
   const total = look + deletions + surveys.reduce((sum, ms) => sum + ms, 0);
   const sorted = surveys.toSorted((a, b) => a - b);
