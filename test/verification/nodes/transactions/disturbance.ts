@@ -1,0 +1,74 @@
+/**
+ * Disturbs the single steps of transactions, which random faults of machines rarely hit. A step is delayed, loses its
+ * answer, arrives again much later, or is the last thing that its node does.
+ */
+import type { Key } from "../../../../src/base/key.js";
+import type { Node } from "../../../../src/node/node.js";
+import { IGNORE_REPLIES, type ReplySink } from "../../../../src/values/keys.js";
+import { type AnyOperation, isTransactional } from "../../../../src/values/operation.js";
+import { oneOf } from "../../draw.js";
+import type { Client, World } from "../profile.js";
+
+const DELAYS_MS = [2, 10, 10, 100, 100, 300];
+const REPLAYS_MS = [5, 100, 3000];
+const CRASH_CHANCE = 0.001;
+
+export class Disturbance {
+  /** Of each kind of disturbance, for one step. */
+  chance: number;
+  /** Steps that will arrive again. */
+  replays = 0;
+  readonly nodes = new Set<Node>();
+  readonly #world: World;
+
+  constructor(world: World) {
+    this.#world = world;
+    this.chance = oneOf(world.random, [0.002, 0.02, 0.05]);
+  }
+
+  attach({ node, nodeId }: Client): void {
+    if (this.nodes.has(node)) return;
+    this.nodes.add(node);
+    const world = this.#world;
+    const { random, cluster } = world;
+    const { process } = cluster.host(nodeId);
+    const perhapsLater = (chance: number, run: () => void): void => {
+      if (!random.chance(chance)) run();
+      else cluster.time.after(1 + random.below(1000 * oneOf(random, DELAYS_MS)), () => process?.events.enter(run));
+    };
+    const { reads } = node.commits;
+    const [write, complete] = [node.write.bind(node), reads.complete.bind(reads)];
+    reads.complete = (key, found, done) => {
+      const hasIntent = found.status === "ok" && found.transactions.intents.length > 0;
+      perhapsLater(hasIntent ? 4 * this.chance : 0, () => complete(key, found, done));
+    };
+    node.write = (key, operation, sink, tag) => {
+      if (!isTransactional(operation)) return write(key, operation, sink, tag);
+      const chance = this.chance * (operation.kind === "commit" || operation.kind === "abort" ? 4 : 1);
+      const isLost = random.chance(chance / 2);
+      const onWrite: ReplySink["onWrite"] = (_tag, outcome) => {
+        world.log(`${nodeId}: ${operation.kind} ${key} ${idOf(operation)} -> ${JSON.stringify(outcome)}`);
+        if (outcome.status === "ok" && random.chance(this.chance)) this.#replay(key, operation);
+        if (random.chance(CRASH_CHANCE)) world.crash(nodeId);
+        if (!isLost) sink.onWrite(tag, outcome);
+      };
+      if (isLost) perhapsLater(1, () => sink.onWrite(tag, { status: "unknown", message: "the answer was lost" }));
+      perhapsLater(isLost ? 0.5 : chance, () => write(key, operation, { ...IGNORE_REPLIES, onWrite }, 0));
+    };
+  }
+
+  #replay(key: Key, operation: AnyOperation): void {
+    const { random, cluster } = this.#world;
+    this.replays++;
+    cluster.time.after(random.below(1000 * oneOf(random, REPLAYS_MS)), () => {
+      const { process } = oneOf(random, cluster.members);
+      this.replays--;
+      this.#world.count("late steps");
+      process?.events.enter(() => process.opened?.node.write(key, operation, IGNORE_REPLIES, 0));
+    });
+  }
+}
+
+function idOf(operation: AnyOperation): string {
+  return "transaction" in operation ? operation.transaction.id : "id" in operation ? operation.id : "";
+}

@@ -1,0 +1,96 @@
+/** Each mutant breaks one rule of docs/transactions.md in the real code. */
+import type { Key } from "../../../../src/base/key.js";
+import type { Loaded } from "../../../../src/executor/transactions/commits.js";
+import { Coordinator, stateAfter } from "../../../../src/executor/transactions/coordinator.js";
+import { IntentReads } from "../../../../src/executor/transactions/reads.js";
+import { Resolver } from "../../../../src/executor/transactions/resolver.js";
+import { Sweep } from "../../../../src/executor/transactions/sweep.js";
+import { Transactions } from "../../../../src/executor/transactions/transactions.js";
+import { Draft } from "../../../../src/values/draft.js";
+import type { AnyOperation } from "../../../../src/values/operation.js";
+import { intendedOf, type Verdict } from "../../../../src/values/transaction-fields.js";
+import { replaced } from "../../swarm/mutants/replaced.js";
+import type { NodesMutant } from "../profile.js";
+
+type Apply = NodesMutant["apply"];
+type Method<T, Name extends keyof T> = Extract<T[Name], (...all: never[]) => unknown>;
+
+/** `body` runs in place of the method. It gets the bound method, the arguments and the object. */
+function around<T extends object, Name extends keyof T>(
+  { prototype }: { prototype: T },
+  name: Name,
+  body: (original: Method<T, Name>, all: Parameters<Method<T, Name>>, self: T) => ReturnType<Method<T, Name>>,
+): Apply {
+  const make = (original: T[Name]): T[Name] =>
+    function (this: T, ...all: Parameters<Method<T, Name>>) {
+      return body((original as () => unknown).bind(this) as Method<T, Name>, all, this);
+    } as T[Name];
+  return () => replaced(prototype, name, make);
+}
+
+/** Changes an operation of this kind, or the key, just before the evaluation. */
+function before<Kind extends AnyOperation["kind"]>(
+  kind: Kind,
+  change: (operation: Extract<AnyOperation, { kind: Kind }>, draft: Draft) => AnyOperation,
+): Apply {
+  return around(Draft, "apply", (apply, [operation], draft) =>
+    apply(operation.kind === kind ? change(operation as Extract<AnyOperation, { kind: Kind }>, draft) : operation),
+  );
+}
+
+function without(fields: Partial<Draft["fields"]>): (operation: AnyOperation, draft: Draft) => AnyOperation {
+  return (operation, draft) => {
+    draft.fields = { ...draft.fields, ...fields };
+    return operation;
+  };
+}
+
+function abortMistakes(real: Verdict, taken: Verdict): Apply {
+  return around(Resolver, "abort", (abort, [transaction, done]) => abort(transaction, (verdict) => done(verdict === real ? taken : verdict)));
+}
+
+const lastLoaded = new WeakMap<Transactions, Map<Key, Loaded | undefined>>();
+
+const BY_NAME: Record<string, readonly [rule: string, apply: Apply]> = {
+  "read-keys-without-intent": ["T1", around(Coordinator, "place", (place, [attempt, branch, done]) => branch.next === "unchanged" ? done() : place(attempt, branch, done))],
+  "place-ignores-stamp": ["T2", before("place", (operation, { live }) => ({ ...operation, stamp: live.version }))],
+  "place-over-intent": ["T2", before("place", without({ intents: [] }))],
+  "replace-over-intent": ["T2", before("replace", without({ intents: [] }))],
+  "reply-before-decision": ["T3", around(Coordinator, "decide", (decide, [attempt]) => {
+    decide({ ...attempt, done: () => undefined });
+    attempt.done({ status: "ok", states: attempt.branches.map((branch) => stateAfter(branch)) });
+  })],
+  "commit-without-record": ["T3", before("commit", (operation) => ({ ...operation, keys: new Uint8Array(0) }))],
+  "over-proves-abort": ["T4", abortMistakes("over", "aborted")],
+  "secondary-keys-first": ["T5", around(Coordinator, "decide", (decide, [attempt], coordinator) => coordinator.finish({ ...attempt, done: () => decide(attempt) }, 0))],
+  "record-dropped-early": ["T5", around(Resolver, "resolveAll", (resolveAll, [id, keys, verdict, done]) => {
+    resolveAll(id, keys, verdict, () => undefined);
+    done(true);
+  })],
+  "resolve-ends-any-intent": ["T5", before("resolve", (operation, { fields }) => ({ ...operation, id: fields.intents[0]?.transaction.id ?? "" }))],
+  "rollback-without-abort": ["T6", around(Resolver, "abort", (_abort, [, done]) => done("aborted"))],
+  "late-abort-rolls-back": ["T6", abortMistakes("committed", "aborted")],
+  "commit-ignores-barrier": ["T7", before("commit", without({ barrier: null }))],
+  "barrier-dropped-early": ["T7", around(Draft, "apply", (apply, [operation], draft) => apply(operation.kind === "commit" ? operation : without({ barrier: null })(operation, draft)))],
+  "read-ignores-intent": ["T9", around(IntentReads, "complete", (_complete, [, found, done]) => done(found))],
+  "read-returns-intent": ["T9", around(IntentReads, "complete", (complete, [key, found, done]) => {
+    const next = found.status === "ok" ? intendedOf(found.transactions) : null;
+    if (found.status !== "ok" || next === null || next === "unchanged") complete(key, found, done);
+    else done({ ...found, ...next, found: true });
+  })],
+  "read-not-repeated": ["T9", around(Resolver, "query", (query, [transaction, done]) => query(transaction, (verdict) => done(verdict === "over" ? "aborted" : verdict)))],
+  "keys-read-once": ["T12", around(Transactions, "load", (load, [keys, how, done], self) => {
+    const last = lastLoaded.get(self) ?? new Map<Key, Loaded | undefined>();
+    load(keys, "strong", (all) => {
+      lastLoaded.set(self, new Map(how === "past" ? keys.map((key, at) => [key, all[at]]) : []));
+      const isSecond = how === "strong" && keys.length > 1 && keys.every((key) => last.has(key));
+      done(isSecond ? keys.flatMap((key) => last.get(key) ?? []) : all);
+    });
+  })],
+  "no-sweep": ["T15", around(Sweep, "visit", (_visit, [, done]) => done(0))],
+};
+
+export const TRANSACTION_MUTANTS: readonly NodesMutant[] = Object.entries(BY_NAME).map(([name, [rule, apply]]) => ({
+  ...{ name, rule, apply },
+  plan: { nodes: 3, changes: [], faults: [], thinkMs: 5, clients: 6 },
+}));

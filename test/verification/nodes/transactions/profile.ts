@@ -1,0 +1,22 @@
+/** The profile "transactions" of `npm run sim`. Seeds without a change of the cluster are short, and have busier clients. */
+import { oneOf } from "../../draw.js";
+import type { Profile } from "../profile.js";
+import { TRANSACTION_MUTANTS } from "./mutants.js";
+import { TransactionWorkload } from "./workload.js";
+
+export const TRANSACTIONS: Profile = {
+  name: "transactions",
+  plan: (random) =>
+    oneOf(random, [
+      { nodes: 3, changes: [], thinkMs: 5 },
+      { nodes: 3, changes: [], thinkMs: 60, faultyMs: 6000 },
+      { nodes: 5, changes: [], thinkMs: 10 },
+      { nodes: 6, changes: [], thinkMs: 10 },
+      { nodes: 3, changes: ["grow"], thinkMs: 80 },
+      { nodes: 6, changes: ["shrink"], thinkMs: 80 },
+      { nodes: 3, changes: ["replace"], thinkMs: 30 },
+    ] as const),
+  workload: (world) => new TransactionWorkload(world),
+  mustOccur: ["several keys changed", "unknown", "conflicts", "claims", "aborts", "resolved", "readsMet", "late steps", "forgotten keys read", "grow"],
+  mutants: TRANSACTION_MUTANTS,
+};

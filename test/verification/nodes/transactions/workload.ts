@@ -1,0 +1,155 @@
+/**
+ * Clients that read, write, delete and expire a few keys: several at once through the executor, and single ones beside
+ * it. The history must be strictly serializable, and in the end no key may be pinned.
+ */
+import { userKey } from "../../../../src/base/key.js";
+import { isPinned } from "../../../../src/codec/record.js";
+import { wallMsAt } from "../../../../src/sim/virtual-time.js";
+import { IGNORE_REPLIES, type ReplySink } from "../../../../src/values/keys.js";
+import type { Keyspace } from "../../../../src/values/keyspace.js";
+import { type Operation, resultBytes } from "../../../../src/values/operation.js";
+import { oneOf } from "../../draw.js";
+import type { SimulatedNodes } from "../cluster.js";
+import type { Client, Workload, World } from "../profile.js";
+import { Disturbance } from "./disturbance.js";
+import { described, type HistoryCall, judgeSerializability } from "./serializability.js";
+
+type Effect = Omit<HistoryCall, "start" | "end">;
+type Action = "read" | "write" | "delete";
+type Ending = "ok" | "not-applied" | "unknown";
+
+const NOTHING: Effect = { reads: new Map(), writes: new Map() };
+/** The clocks of a run differ from the true time by less than this. */
+const SKEW_MS = 60;
+
+function textOf(bytes: Uint8Array | null): string | null {
+  return bytes === null ? null : Buffer.from(bytes).toString();
+}
+
+/** The keys with an intent or a transaction record in the store of any running member. */
+export function pinnedKeys({ members }: SimulatedNodes): string[] {
+  const pinned: string[] = [];
+  for (const { id, process } of members) {
+    process?.opened?.store.forEachKey((key, _position, header) => {
+      if (isPinned(header)) pinned.push(`${JSON.stringify(key)} at ${id}`);
+    });
+  }
+  return pinned;
+}
+
+export class TransactionWorkload implements Workload {
+  readonly #world: World;
+  readonly #names: readonly string[];
+  readonly #disturbance: Disturbance;
+  readonly #history: HistoryCall[] = [];
+  #values = 0;
+  #polls = 0;
+
+  constructor(world: World) {
+    const { random } = world;
+    this.#world = world;
+    this.#names = Array.from({ length: oneOf(random, [3, 5, 12]) }, (_, at) => `k${at}.${random.below(100)}`);
+    this.#disturbance = new Disturbance(world);
+  }
+
+  next(client: Client): void {
+    const { random } = this.#world;
+    this.#disturbance.attach(client);
+    const name = (): string => oneOf(random, this.#names);
+    const several = (actions: readonly Action[]): Map<string, Action> =>
+      new Map(Array.from({ length: 1 + random.below(4) }, () => [name(), oneOf(random, actions)]));
+    const roll = random.below(100);
+    if (roll < 45) this.#transact(client, several(["read", "read", "write", "write", "write", "delete"]));
+    else if (roll < 60) this.#transact(client, several(["read"]));
+    else if (roll < 85) this.#get(client, name());
+    else this.#swap(client, name());
+  }
+
+  finish(client: Client): void {
+    this.#disturbance.chance = 0;
+    this.#transact(client, new Map(this.#names.map((name) => [name, "read"])));
+  }
+
+  /** Returns the function that ends the call. `effect` tells what the call has done if it was applied. */
+  #begin(client: Client, effect: () => Effect): (ending: Ending) => void {
+    const world = this.#world;
+    const start = world.nowUs();
+    const end = (ending: Ending): void => {
+      const call = { ...effect(), start, end: ending === "ok" ? world.nowUs() : Infinity };
+      world.log(`${client.nodeId}: ${ending}: ${described(call)}`);
+      world.count(ending === "ok" && call.writes.size > 1 ? "several keys changed" : ending);
+      if (ending !== "not-applied") this.#history.push(call);
+      client.done(ending === "ok");
+    };
+    client.onLost(() => end("unknown"));
+    return end;
+  }
+
+  /** Each run writes new values. So a run that has lost must leave no trace, and only the last one counts. */
+  #transact(client: Client, actions: ReadonlyMap<string, Action>): void {
+    const world = this.#world;
+    const lifeMs = world.random.chance(0.25) ? oneOf(world.random, [1, 10, 30, 100]) : 0;
+    let effect = NOTHING;
+    const run = (keyspace: Keyspace): void => {
+      const [reads, writes] = [new Map<string, string | null>(), new Map<string, string | null>()];
+      for (const [name, action] of actions) {
+        const key = userKey(name);
+        reads.set(name, textOf(keyspace.string(key)));
+        if (action === "delete" && keyspace.delete(key)) writes.set(name, null);
+        if (action !== "write") continue;
+        writes.set(name, `v${++this.#values}`);
+        keyspace.setString(key, Buffer.from(`v${this.#values}`));
+        keyspace.setExpiry(key, lifeMs === 0 ? 0 : keyspace.nowMs + lifeMs);
+      }
+      const expiry = (keyspace.nowMs + lifeMs - SKEW_MS - wallMsAt(0)) * 1000;
+      effect = { reads, writes, ...(lifeMs === 0 ? {} : { expiry }) };
+    };
+    const end = this.#begin(client, () => effect);
+    const access = [...actions.values()].every((action) => action === "read") ? "read" : "write";
+    client.node.executor.submit({ keys: [...actions.keys()].map(userKey), access, run }, (outcome) => {
+      if (outcome.status === "thrown") world.count("thrown");
+      end(outcome.status === "thrown" ? "not-applied" : outcome.status);
+    });
+  }
+
+  #get(client: Client, name: string): void {
+    const reads = new Map<string, string | null>();
+    const end = this.#begin(client, () => ({ ...NOTHING, reads }));
+    const onRead: ReplySink["onRead"] = (_tag, outcome) => {
+      if (outcome.status === "ok") reads.set(name, textOf(outcome.found ? outcome.value : null));
+      if (outcome.status === "ok" && !outcome.found && outcome.stamp === 128 * outcome.position && outcome.stamp > 0) this.#world.count("forgotten keys read");
+      end(outcome.status === "ok" ? "ok" : "not-applied");
+    };
+    client.node.read(userKey(name), { ...IGNORE_REPLIES, onRead }, 0);
+  }
+
+  /** A plain write or deletion that returns the old value. */
+  #swap(client: Client, name: string): void {
+    const value = this.#world.random.chance(0.25) ? null : `v${++this.#values}`;
+    const common = { condition: { kind: "none" }, returnOld: true } as const;
+    const operation: Operation = value === null ? { kind: "remove", ...common } : { kind: "set", value: Buffer.from(value), expiryMs: 0, ...common };
+    const reads = new Map<string, string | null>();
+    const end = this.#begin(client, () => ({ reads, writes: new Map([[name, value]]) }));
+    const onWrite: ReplySink["onWrite"] = (_tag, outcome) => {
+      if ("result" in outcome) reads.set(name, textOf(resultBytes(outcome.result)));
+      end(outcome.status === "failed" ? "ok" : outcome.status);
+    };
+    client.node.write(userKey(name), operation, { ...IGNORE_REPLIES, onWrite }, 0);
+  }
+
+  #left: readonly string[] = ["any key"];
+
+  waitsFor(): string | null {
+    if (this.#disturbance.replays > 0) return "late steps have not arrived";
+    if (++this.#polls % 20 === 0) this.#left = pinnedKeys(this.#world.cluster);
+    return this.#left.length === 0 ? null : `still pinned: ${this.#left.join(", ")}`;
+  }
+
+  check(): void {
+    for (const { commits } of this.#disturbance.nodes) {
+      for (const name of ["conflicts", "claims", "aborts", "resolved", "readsMet"] as const) this.#world.count(name, commits.figures[name]);
+    }
+    const judgement = judgeSerializability(this.#history);
+    if (judgement.verdict !== "ok") this.#world.report("serializability", `${judgement.verdict}: ${judgement.text}`);
+  }
+}
