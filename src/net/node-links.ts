@@ -31,6 +31,8 @@ export interface NodeLinksSink {
 }
 
 export interface NodeLinksOptions {
+  /** Nodes that support only lower protocol versions are refused, so they cannot join the cluster (P35). */
+  readonly leastVersion?: () => number;
   readonly clusterId: string;
   readonly nodeId: string;
   /** Differs between starts. */
@@ -45,6 +47,8 @@ interface Target {
   timer: TimerHandle | null;
   failures: number;
 }
+
+const TOO_OLD = "the node runs an older release than the cluster; upgrade it";
 
 export class NodeLinks implements GroupTransport {
   readonly group = NO_GROUP;
@@ -76,7 +80,10 @@ export class NodeLinks implements GroupTransport {
 
   start(listening: (error: Error | null) => void): void {
     this.#heart = every(this.#port.clock, this.#port.limits.keepaliveMs, () => {
-      for (const link of this.#links) link.beat();
+      for (const link of this.#links) {
+        if (link.greeting !== null && this.#isTooOld(link.greeting.hello)) link.cut(TOO_OLD);
+        else link.beat();
+      }
     });
     this.#port.join(this, (error) => {
       if (!this.#isClosed) listening(error);
@@ -150,7 +157,11 @@ export class NodeLinks implements GroupTransport {
       return `cluster id ${JSON.stringify(hello.clusterId.slice(0, 64))}, expected ${JSON.stringify(clusterId)}`;
     if (hello.group !== NO_GROUP) return `group ${hello.group} has no replica here`;
     if (hello.nodeId === nodeId) return `this node is ${nodeId} too; each node needs its own id`;
-    return link.wire.judge(hello);
+    return this.#isTooOld(hello) ? TOO_OLD : link.wire.judge(hello);
+  }
+
+  #isTooOld({ protocolVersion }: Hello): boolean {
+    return protocolVersion < (this.#options.leastVersion?.() ?? 0);
   }
 
   adopt(link: Link): void {

@@ -97,6 +97,7 @@ export class Node implements KeyService {
     this.executor = this.#newExecutor();
     parts.set.onOpened = (replica) => {
       replica.attach({
+        transactions: this.commits.figures,
         onBlocked: (key) => this.commits.unblock(key),
         onLevel: () => this.#level.reach(),
         pages: this.pages,

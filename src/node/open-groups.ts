@@ -36,6 +36,7 @@ import { Relay } from "../mesh/relay.js";
 import { ReplicaSet } from "./replica-set.js";
 import { Spaces } from "./spaces.js";
 import { StoreLimits } from "../mesh/store-limits.js";
+import { TRANSACTIONS_LEVEL } from "../base/levels.js";
 
 /** Everything that a node takes from the world outside. */
 export interface Machine {
@@ -179,6 +180,7 @@ function start(parts: Parts, opened: OnGroups): void {
     ...{ ...parts, port, random, limits, nonce: random.next32() },
     replicas: set,
     storageId: store.facts.storageId,
+    leastVersion: (): number => (node.commits.isEnabled ? TRANSACTIONS_LEVEL : 0),
     hasData: () => hasGroupData(store),
     onPeer: events.onPeer.bind(events),
     onAlarm: events.onAlarm.bind(events),

@@ -21,7 +21,7 @@ import type { Folded, KeyInstance, PendingOperation } from "./key-instance.js";
 import { mayUseFastBallot } from "./leader.js";
 import { hasSpaceToAccept, hasSpaceToPromise, isSmallOfCluster } from "./learner.js";
 import { addsData, valueBytes, type WriteOutcome } from "../values/operation.js";
-import { endOverdue, finish, refusal, testWaiting, UNKNOWN_TIME } from "./outcome.js";
+import { endOverdue, finish, refusal, testWaiting } from "./outcome.js";
 import { leaderOf } from "./plog.js";
 import {
   askAll,
@@ -257,9 +257,7 @@ function confirmFailures(context: Context, instance: KeyInstance, folded: readon
   const chosenPosition = instance.plog.chosen.position;
   const unconfirmed: PendingOperation[] = [];
   for (const { pending, outcome } of folded) {
-    if (pending.forwardedTo !== -1)
-      finish(context, instance, pending, UNKNOWN_TIME, effects); // its forwarding target may still apply it
-    else if (pending.lastProposed > chosenPosition)
+    if (pending.lastProposed > chosenPosition)
       instance.recoverPosition = chosenPosition + 1; // its own proposal is undecided
     else if (pending.confirmedAt === chosenPosition) finish(context, instance, pending, outcome, effects);
     else unconfirmed.push(pending);

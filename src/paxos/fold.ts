@@ -52,6 +52,8 @@ export function buildFold(context: Context, instance: KeyInstance): Fold {
         result: result.result,
       };
     }
+    // The target of its Forward could still apply it. Only an entry that lists the failure prevents that (P16).
+    changed ||= pending.forwardedTo !== -1;
     folded.push({ pending, outcome });
     requests.push({
       id: pending.request,

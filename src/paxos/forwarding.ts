@@ -102,16 +102,21 @@ function isForwardable(context: Context, instance: KeyInstance, pending: Pending
 }
 
 export function forward(context: Context, instance: KeyInstance, to: ReplicaId, effects: Effects): void {
-  const isOwn = (pending: PendingOperation): boolean => isForwardable(context, instance, pending);
+  forwardThose(context, instance, (pending) => isForwardable(context, instance, pending), to, effects);
+}
+
+type Filter = (pending: PendingOperation) => boolean;
+
+function forwardThose(context: Context, instance: KeyInstance, isOwn: Filter, to: ReplicaId, effects: Effects): void {
   const own = instance.operations.filter(isOwn);
   // The operations leave together or not at all, so that they stay in order.
   if (own.length === 0 || own.some(({ proposeHere }) => proposeHere)) return;
   const handsOver = own.some((pending) => pending.handsOver) && own.every((pending) => isOnlyHere(instance, pending));
+  instance.operations = instance.operations.filter((pending) => !isOwn(pending));
   for (const pending of own) {
     pending.handsOver = handsOver;
     sendForward(context, instance, pending, to, effects);
   }
-  instance.operations = instance.operations.filter((pending) => !isOwn(pending));
   instance.forwarded = [...own, ...instance.forwarded];
   if (own.some(keepsOrder)) instance.forwardedAt = handsOver ? -1 : instance.plog.chosen.position;
 }
@@ -191,7 +196,13 @@ function awaitsReply({ forwardedTo }: PendingOperation): boolean {
  * leader first, then the next peer after each refusal. After a refusal from each of them it pauses.
  */
 export function forwardToVoter(context: Context, instance: KeyInstance, effects: Effects): void {
-  const own = instance.operations.filter(({ origin }) => origin === context.self);
+  const { self } = context;
+  passToVoter(context, instance, (one) => one.origin === self && keepsOrder(one), effects);
+  passToVoter(context, instance, (one) => one.origin === self && !keepsOrder(one) && !awaitsReply(one), effects);
+}
+
+function passToVoter(context: Context, instance: KeyInstance, isOwn: Filter, effects: Effects): void {
+  const own = instance.operations.filter(isOwn);
   // An operation whose Forward got no answer may still be applied, so it cannot be forwarded again. It waits for the
   // answer until its deadline, unless it holds up later writes for too long.
   const unanswered = own.filter(awaitsReply);
@@ -205,7 +216,7 @@ export function forwardToVoter(context: Context, instance: KeyInstance, effects:
   for (const pending of unanswered) finish(context, instance, pending, UNKNOWN_TIME, effects);
   instance.operations = instance.operations.filter(({ done }) => !done);
   for (const pending of own) pending.proposeHere = false;
-  forward(context, instance, to, effects);
+  forwardThose(context, instance, isOwn, to, effects);
 }
 
 /** True if the operation can still end as NOT APPLIED, but would end as UNKNOWN after a further Forward. */
@@ -220,7 +231,9 @@ function awaitsRefusal(context: Context, pending: PendingOperation): boolean {
  */
 export function takeBackForwards(context: Context, instance: KeyInstance, effects: Effects): void {
   const isAwaited = (pending: PendingOperation): boolean =>
-    awaitsReply(pending) && context.tick < pending.forwardUntilTick && !isSuspected(context, pending.forwardedTo);
+    awaitsReply(pending) &&
+    context.tick < pending.forwardUntilTick &&
+    (!isSuspected(context, pending.forwardedTo) || isHandedDecision(pending));
   // Writes that keep an order come back together, and the others one by one.
   const first = instance.forwarded.find(awaitsInOrder);
   const areOrderedAwaited = first !== undefined && isAwaited(first);
@@ -236,6 +249,11 @@ export function takeBackForwards(context: Context, instance: KeyInstance, effect
   // Look the operations up again in the chosen entry's list of requests. While they were forwarded, the result
   // "unknown" of that look-up did not end them (P14).
   instance.testedPosition = -1;
+}
+
+/** Such a write outlasts a suspicion, which is often wrong under load. A whole batch of calls would end as UNKNOWN. */
+function isHandedDecision({ handsOver, operation: { kind } }: PendingOperation): boolean {
+  return handsOver && (kind === "replace" || kind === "commit");
 }
 
 function awaitsInOrder(pending: PendingOperation): boolean {

@@ -40,6 +40,7 @@ import type { PassFindings } from "./repair/findings.js";
 import { Repair } from "./repair/repair.js";
 import type { GroupStats, NodeAdmin, NodeStats, Now, PLogView, ReplicaService } from "./service.js";
 import { readStatistics } from "./stats/statistics.js";
+import type { TransactionFigures } from "./common/transaction-figures.js";
 
 /** Interval for reading the flush time from the store, and for judging the clocks. */
 const SAMPLE_TICKS = 128;
@@ -72,6 +73,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
   #suspension: Refusal | null = null;
   #sampleTick = 0;
   #flushUs = 0;
+  #transactions: TransactionFigures | undefined;
 
   constructor(parts: ReplicaParts, channel: MoveParts | null) {
     this.#parts = parts;
@@ -317,7 +319,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     const state = this.isServing && this.#suspension !== null ? "waiting" : this.#state;
     const parts = { ...this.#parts, state, sessions, counters, turns, expiry: this.#expiry, pages: this.#pages };
     const [antiEntropy, collection, store] = [this.#repair.stats, this.#collection.stats, parts.store.stats()];
-    return readStatistics({ ...parts, antiEntropy, collection, store });
+    return readStatistics({ ...parts, transactions: this.#transactions, antiEntropy, collection, store });
   }
 
   get nodeIds(): readonly string[] {
@@ -342,11 +344,16 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
 
   /** Connects the replica with the transactions and the pages of its node. */
   attach(
-    node: Pick<TurnLoop, "onBlocked" | "onTreeRemoved"> & { readonly pages: PageFigures; readonly onLevel: () => void },
+    node: Pick<TurnLoop, "onBlocked" | "onTreeRemoved"> & {
+      readonly pages: PageFigures;
+      readonly transactions: TransactionFigures;
+      readonly onLevel: () => void;
+    },
   ): void {
     this.#turns.onBlocked = node.onBlocked;
     this.#turns.onTreeRemoved = node.onTreeRemoved;
     this.#pages = node.pages;
+    this.#transactions = node.transactions;
     this.#sessions.onClusterLevel = node.onLevel;
     if (this.#parts.identity.level >= NEWEST_LEVEL) node.onLevel();
   }

@@ -1,7 +1,6 @@
 /**
  * The state of a key while operations are folded into its next entry (P15). Operations on the value go to evaluate.ts.
- * Those of transactions are evaluated here: each is a conditional change of one key, and does no harm if it arrives late
- * or twice.
+ * Those of transactions are evaluated here: each is a conditional change of one key, and may arrive arbitrarily late.
  */
 import { unreachable } from "../base/assert.js";
 import type { Content } from "./content.js";

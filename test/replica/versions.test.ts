@@ -19,7 +19,7 @@ describe("the level of a group", () => {
     cluster.kill(2);
     cluster.start(2);
     cluster.run(2000);
-    expect(levelsOf(cluster)).toEqual(Array(3).fill(NEWEST_GROUP_LEVEL));
+    for (const level of levelsOf(cluster)) expect(level).toBeGreaterThanOrEqual(NEWEST_GROUP_LEVEL);
     cluster.end();
   });
 

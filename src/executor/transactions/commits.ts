@@ -22,7 +22,7 @@ export type Loaded =
 export type CommitOutcome =
   /** One state per branch. It may be the base of the next commit at once. A changed key has the next stamp. */
   | { readonly status: "ok"; readonly states: readonly KeyState[] }
-  /** Certainly not applied. `keys` had other stamps; if there are none, another node aborted the transaction. */
+  /** Certainly not applied. `keys` had other stamps, or other writers were at work there. Load them by `claim`. */
   | { readonly status: "lost"; readonly keys: readonly Key[] }
   /** The commit is past a limit. Nothing was sent. */
   | { readonly status: "too-large"; readonly message: string }
@@ -42,7 +42,7 @@ export interface Commits {
   claim(keys: readonly Key[], ageMs: number, durationMs: number, done: (all: readonly Loaded[]) => void): void;
   /** Ends claims. A commit that succeeds ends those on all its branches by itself. */
   release(keys: readonly Key[]): void;
-  /** One attempt. The first branch has the primary key. `ageMs`: the time since the oldest call arrived (T13). */
+  /** One attempt, which changes at least one key. `ageMs`: the time since the oldest call arrived (T13). */
   commit(
     branches: readonly Branch[],
     ageMs: number,

@@ -61,6 +61,8 @@ export class Coordinator {
   readonly #resolver: Resolver;
   /** By primary key: the records whose transactions have no intent left. */
   #finished = new Map<Key, string[]>();
+  /** For each committed transaction whose intents are being resolved: the callbacks that wait for that. */
+  readonly finishing = new Set<(() => void)[]>();
   #isDropDue = false;
   #last = 0;
 
@@ -138,7 +140,8 @@ export class Coordinator {
     const follow = (verdict: Verdict): void => {
       if (verdict === "committed") this.finish(attempt, keys.length);
       else if (verdict === "aborted") this.rollBack(attempt, { status: "lost", keys: [primary.key] });
-      else attempt.done(UNKNOWN); // "over" does not show whether another node has finished the transaction
+      else if (verdict === "over") this.#explainOver(attempt);
+      else attempt.done(UNKNOWN);
     };
     const onOutcome = (outcome: WriteOutcome): void => {
       if (outcome.status === "ok") attempt.positions.set(primary.key, outcome.position);
@@ -156,6 +159,21 @@ export class Coordinator {
     );
   }
 
+  /** Another node may have finished the transaction and dropped its record. Then all changed keys have new stamps (T4). */
+  #explainOver(attempt: Attempt): void {
+    const { branches, primary, done } = attempt;
+    const witness = branches.find((branch) => branch !== primary && isChange(branch));
+    if (witness === undefined) {
+      done(UNKNOWN);
+      return;
+    }
+    this.#host.read(witness.key, "strong", (found) => {
+      if (found.status === "ok" && found.stamp === witness.base.stamp)
+        this.rollBack(attempt, { status: "lost", keys: [primary.key] });
+      else done(UNKNOWN);
+    });
+  }
+
   /** The transaction can never commit, because its decision was not sent or has failed. */
   rollBack({ transaction: { id }, placed, done }: Attempt, outcome: CommitOutcome): void {
     this.#resolver.remember(id, "aborted");
@@ -166,7 +184,11 @@ export class Coordinator {
   /** The writes that end the intents leave before the reply. So the node's next transaction follows them directly. */
   finish({ transaction: { id, primary }, branches, placed, positions, done }: Attempt, recordBytes: number): void {
     this.#resolver.remember(id, "committed");
+    const waiting: (() => void)[] = [];
+    this.finishing.add(waiting);
     this.#resolver.resolveAll(id, placed, "committed", (areEnded) => {
+      this.finishing.delete(waiting);
+      for (const run of waiting) run();
       if (!areEnded || recordBytes === 0) return;
       if (recordBytes < SPARE_BYTES / 2) this.#dropLater(primary, id);
       else this.#drop(primary, [id]);

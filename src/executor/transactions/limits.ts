@@ -1,10 +1,9 @@
 /** The limits of one transaction, and the choice of its primary key (T1). */
 import type { Content } from "../../values/content.js";
 import type { Branch } from "./commits.js";
+import { MAX_CALL_BYTES, MAX_CALL_KEYS } from "../limits.js";
 
-export const MAX_KEYS = 16_384;
 const MAX_NAME_BYTES = 1 << 20;
-const MAX_NEW_BYTES = 64 << 20;
 /** Upper bound for the length in front of a name in a transaction record. */
 const LENGTH_BYTES = 3;
 
@@ -34,10 +33,10 @@ export function sumOf(branches: readonly Branch[], bytesOf: (branch: Branch) => 
  * it is the key whose intent would not fit, else the first changed key that has space for the record.
  */
 export function choosePrimary(branches: readonly Branch[], maxEntryBytes: number): Change | string {
-  if (branches.length > MAX_KEYS) return `a transaction has at most ${MAX_KEYS} keys`;
+  if (branches.length > MAX_CALL_KEYS) return `a transaction has at most ${MAX_CALL_KEYS} keys`;
   if (sumOf(branches, ({ key }) => key.length - 1) > MAX_NAME_BYTES)
     return "the keys of a transaction have at most 1 MiB";
-  if (sumOf(branches, newBytesOf) > MAX_NEW_BYTES) return "a transaction writes at most 64 MiB";
+  if (sumOf(branches, newBytesOf) > MAX_CALL_BYTES) return "a transaction writes at most 64 MiB";
   const changes = branches.filter(isChange);
   const longestName = changes.reduce((most, { key }) => Math.max(most, key.length), 0);
   const large = changes.filter((change) => intentBytesOf(change) + longestName > maxEntryBytes);

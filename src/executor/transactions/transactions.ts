@@ -11,6 +11,7 @@ import { type Change, choosePrimary, isChange } from "./limits.js";
 import { IntentReads } from "./reads.js";
 import { Resolver } from "./resolver.js";
 import { type ListPinned, Sweep } from "./sweep.js";
+import { assert } from "../../base/assert.js";
 
 const MAX_DELAY_MS = 1000;
 
@@ -83,6 +84,22 @@ export class Transactions implements Commits {
     if (this.isEnabled) this.#claims.release(keys, this.#host.name);
   }
 
+  /** True if no transaction that this node has acknowledged is still resolving its intents. */
+  get isSettled(): boolean {
+    return this.#coordinator.finishing.size === 0;
+  }
+
+  /** Waits until that holds for the transactions acknowledged so far. `done` is called at once if it holds now. */
+  whenSettled(done: () => void): void {
+    const { finishing } = this.#coordinator;
+    let left = finishing.size;
+    const end = (): void => {
+      if (--left === 0) done();
+    };
+    if (left === 0) done();
+    else for (const waiting of finishing) waiting.push(end);
+  }
+
   /** See Claims. */
   unblock(key: Key): void {
     this.#claims.unblock(key);
@@ -98,10 +115,7 @@ export class Transactions implements Commits {
       this.figures[FIGURE_OF[outcome.status]]++;
       onOutcome(outcome);
     };
-    if (!branches.some(isChange)) {
-      this.confirm(branches, done);
-      return;
-    }
+    assert(branches.some(isChange), "a commit changes a key");
     const { clock } = this.#host;
     const writer = this.#writerOf(ageMs);
     const primary = choosePrimary(branches, this.#host.maxEntryBytes());
@@ -117,22 +131,6 @@ export class Transactions implements Commits {
     const isDelayed = host.clock.tick() < Math.min(this.#delayedUntilTick, arrivedTick + MAX_DELAY_MS);
     if (isDelayed && !host.isClosing()) pause(host, arrivedTick, () => this.#begin(request, arrivedTick));
     else this.#coordinator.begin(request);
-  }
-
-  /** If no stamp has changed, all states were valid together when this second read began (T12). */
-  confirm(branches: readonly Branch[], done: OnCommit): void {
-    const keys = branches.map(({ key }) => key);
-    this.load(keys, "strong", (all) => {
-      const refused = all.find((loaded) => loaded.status === "refused");
-      const states = all.filter((loaded) => loaded.status === "ok");
-      const lost = keys.filter((_key, at) => states[at]?.stamp !== branches[at]?.base.stamp);
-      if (refused !== undefined) done({ ...refused, status: "not-applied" });
-      else if (lost.length > 0) done({ status: "lost", keys: lost });
-      else {
-        this.release(keys);
-        done({ status: "ok", states });
-      }
-    });
   }
 
   #replace(change: Change, writer: Writer, done: OnCommit): void {

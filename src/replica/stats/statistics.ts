@@ -17,6 +17,7 @@ import type { PeerSessions } from "../peers/peer-sessions.js";
 import type { AntiEntropyStats } from "../repair/anti-entropy.js";
 import { mergeFindings } from "../repair/findings.js";
 import { mergePeers, type PeerContext, type ViewedSessions, viewPeers } from "./peer-view.js";
+import type { TransactionFigures } from "../common/transaction-figures.js";
 
 /** The parts of a replica that know its statistics. */
 export interface Sources {
@@ -33,6 +34,8 @@ export interface Sources {
   readonly collection: CollectionStats;
   readonly expiry: { readonly waiting: number };
   readonly store: StoreStats;
+  /** Of the whole node. */
+  readonly transactions?: TransactionFigures | undefined;
 }
 
 /** Undecided positions with a key instance, by the levels of P27. */
@@ -252,6 +255,39 @@ const STATISTICS = {
   ),
   bytesAllocated: gauge("Bytes that the volumes occupy.", (r) => r.store.space.allocatedBytes, same, "allocated_bytes"),
   bytesLimit: gauge("Bytes up to which the volumes may grow.", (r) => r.store.space.limitBytes, same, "limit_bytes"),
+  intents: gauge(
+    "Keys of this node with the intent of an unfinished transaction.",
+    (r) => r.transactions?.intents ?? 0,
+    same,
+  ),
+  transactionRecords: gauge(
+    "Other keys of this node with the record of an unfinished transaction.",
+    (r) => r.transactions?.records ?? 0,
+    same,
+  ),
+  oldestIntentMs: gauge(
+    "Seconds for which this node has failed to end an intent.",
+    (r) => r.transactions?.oldestIntentMs ?? 0,
+    same,
+    "oldest_intent_seconds",
+    1e-3,
+  ),
+  commits: counter("Attempts of the executor that were committed.", (r) => r.transactions?.committed ?? 0, same),
+  commitConflicts: counter("Attempts that lost to another writer.", (r) => r.transactions?.conflicts ?? 0, same),
+  commitsRefused: counter("Attempts that were refused, and so not applied.", (r) => r.transactions?.refused ?? 0, same),
+  commitsUnknown: counter("Attempts with an unknown outcome.", (r) => r.transactions?.unknown ?? 0, same),
+  claims: counter("Claims that this node has put on contested keys.", (r) => r.transactions?.claims ?? 0, same),
+  transactionsAborted: counter(
+    "Undecided transactions that this node has aborted.",
+    (r) => r.transactions?.aborts ?? 0,
+    same,
+  ),
+  intentsResolved: counter(
+    "Intents that this node has ended in place of their coordinators.",
+    (r) => r.transactions?.resolved ?? 0,
+    same,
+  ),
+  intentReads: counter("Reads that met a write intent.", (r) => r.transactions?.readsMet ?? 0, same),
 };
 
 type Rows = typeof STATISTICS;

@@ -81,6 +81,8 @@ export interface NodeCondition {
     readonly secondsToFull?: number | null;
   };
   readonly clockAheadMs: number;
+  /** Older releases do not report it. */
+  readonly transactions?: Readonly<Record<"intents" | "oldestIntentMs" | "commits" | "conflicts", number>>;
   readonly peers: readonly { readonly node: string; readonly state: string; readonly detail: string }[];
   // Older releases report none of the following fields.
   readonly groups?: readonly GroupReport[];

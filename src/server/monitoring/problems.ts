@@ -24,6 +24,8 @@ const MEMORY_SHARE = 0.85;
 const NOTED_CLOCK_MS = 1000;
 /** Fewer dead keys take too little space to matter. */
 const NOTED_DEAD_KEYS = 1000;
+/** The intents of a dead node end within seconds. */
+const NOTED_INTENT_MS = 30_000;
 
 export const RENEW = "Renew it and send SIGHUP to the node: see docs/operations.md#encrypt-connections.";
 const MAKE_SPACE = "Delete keys, or enlarge the store or its file system: see docs/operations.md#manage-disk-space.";
@@ -62,6 +64,16 @@ export const RULES: readonly Rule[] = [
     severity: "critical",
     remedy: MAKE_SPACE,
     find: ({ node, space }) => (space?.level === "full" ? `${node} is full and refuses writes.` : null),
+  },
+  {
+    kind: "old-intent",
+    severity: "critical",
+    remedy:
+      "Bring back the group that has no majority, or make space in a full store: see docs/transactions.md#failures.",
+    find: ({ node, transactions }) =>
+      (transactions?.oldestIntentMs ?? 0) >= NOTED_INTENT_MS
+        ? `An unfinished transaction blocks keys of ${node}.`
+        : null,
   },
   {
     kind: "certificate-invalid",

@@ -95,6 +95,12 @@ function statusOfData(service: ReplicaService, map: ClusterMapService | null): N
     },
     cutOff: stats.isCutOff,
     clockAheadMs: stats.clockAheadMs,
+    transactions: {
+      intents: stats.intents,
+      oldestIntentMs: stats.oldestIntentMs,
+      commits: stats.commits,
+      conflicts: stats.commitConflicts,
+    },
     peers: stats.peers.map(({ nodeId: node, state, detail }) => ({ node, state, detail })),
   };
 }

@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import type { BindingMessage } from "../../../src/codec/control.js";
 import type { Hello } from "../../../src/net/transport.js";
-import { NEWEST_LEVEL } from "../../../src/base/levels.js";
+import { NEWEST_GROUP_LEVEL, NEWEST_LEVEL } from "../../../src/base/levels.js";
 import { type Binding, judgeBinding, judgeHello } from "../../../src/replica/peers/binding-rules.js";
 import {
   encodeIdentity,
@@ -160,10 +160,10 @@ describe("the next identity", () => {
     expect(stored).toMatchObject({ format: 3, clusterId: "c (upgraded: start a newer plogdb)" });
   });
 
-  it("has the newest level at once in a group of one, whatever wrote it", () => {
+  it("has the newest level of groups at once in a group of one, whatever wrote it", () => {
     const alone = { ...FACTS, nodeIds: ["n1"] };
-    expect(firstIdentity(alone).level).toBe(NEWEST_LEVEL);
-    expect(nextIdentity(alone, encodeIdentity(identity({ nodeIds: ["n1"], level: 7 }))).level).toBe(NEWEST_LEVEL);
+    expect(firstIdentity(alone).level).toBe(NEWEST_GROUP_LEVEL);
+    expect(nextIdentity(alone, encodeIdentity(identity({ nodeIds: ["n1"], level: 7 }))).level).toBe(NEWEST_GROUP_LEVEL);
   });
 
   it.each([{ format: 5 }, { level: NEWEST_LEVEL + 1 }])("of a newer release is refused as such: %j", (change) => {

@@ -5,6 +5,7 @@ import { KeyWorkload } from "./keys.js";
 import { LOGS } from "./logs.js";
 import type { Profile } from "./profile.js";
 import { STRUCTURES } from "./structures/profile.js";
+import { TRANSACTIONS } from "./transactions/profile.js";
 
 const workload: Profile["workload"] = (world) => new KeyWorkload(world);
 
@@ -45,4 +46,4 @@ const REPLACEMENT: Profile = {
   mustOccur: ["replace"],
 };
 
-export const NODE_PROFILES: readonly Profile[] = [NODES, MOVES, REPLACEMENT, LOGS, STRUCTURES];
+export const NODE_PROFILES: readonly Profile[] = [NODES, MOVES, REPLACEMENT, LOGS, STRUCTURES, TRANSACTIONS];

@@ -130,6 +130,7 @@ proctype resolver(byte t) {
       isRefused[t] = isRefused[t] || verdict == ABORTED;
       assert(!(isRefused[t] && isApplied[t]) && (verdict != COMMITTED || isApplied[t]))
     };
+    assert(!(verdict == OVER && writes[t] && stamp[SECONDARY(t)] == baseSecondary[t] && isApplied[t]));
 #ifndef RECORD_DROPPED_FIRST
     atomic { resolve(verdict == COMMITTED) };
 #endif

@@ -46,47 +46,84 @@ function without(fields: Partial<Draft["fields"]>): (operation: AnyOperation, dr
 }
 
 function abortMistakes(real: Verdict, taken: Verdict): Apply {
-  return around(Resolver, "abort", (abort, [transaction, done]) => abort(transaction, (verdict) => done(verdict === real ? taken : verdict)));
+  return around(Resolver, "abort", (abort, [transaction, done]) =>
+    abort(transaction, (verdict) => done(verdict === real ? taken : verdict)),
+  );
 }
 
 const lastLoaded = new WeakMap<Transactions, Map<Key, Loaded | undefined>>();
 
 const BY_NAME: Record<string, readonly [rule: string, apply: Apply]> = {
-  "read-keys-without-intent": ["T1", around(Coordinator, "place", (place, [attempt, branch, done]) => branch.next === "unchanged" ? done() : place(attempt, branch, done))],
+  "read-keys-without-intent": [
+    "T1",
+    around(Coordinator, "place", (place, [attempt, branch, done]) =>
+      branch.next === "unchanged" ? done() : place(attempt, branch, done),
+    ),
+  ],
   "place-ignores-stamp": ["T2", before("place", (operation, { live }) => ({ ...operation, stamp: live.version }))],
   "place-over-intent": ["T2", before("place", without({ intents: [] }))],
   "replace-over-intent": ["T2", before("replace", without({ intents: [] }))],
-  "reply-before-decision": ["T3", around(Coordinator, "decide", (decide, [attempt]) => {
-    decide({ ...attempt, done: () => undefined });
-    attempt.done({ status: "ok", states: attempt.branches.map((branch) => stateAfter(branch)) });
-  })],
+  "reply-before-decision": [
+    "T3",
+    around(Coordinator, "decide", (decide, [attempt]) => {
+      decide({ ...attempt, done: () => undefined });
+      attempt.done({ status: "ok", states: attempt.branches.map((branch) => stateAfter(branch)) });
+    }),
+  ],
   "commit-without-record": ["T3", before("commit", (operation) => ({ ...operation, keys: new Uint8Array(0) }))],
   "over-proves-abort": ["T4", abortMistakes("over", "aborted")],
-  "secondary-keys-first": ["T5", around(Coordinator, "decide", (decide, [attempt], coordinator) => coordinator.finish({ ...attempt, done: () => decide(attempt) }, 0))],
-  "record-dropped-early": ["T5", around(Resolver, "resolveAll", (resolveAll, [id, keys, verdict, done]) => {
-    resolveAll(id, keys, verdict, () => undefined);
-    done(true);
-  })],
-  "resolve-ends-any-intent": ["T5", before("resolve", (operation, { fields }) => ({ ...operation, id: fields.intents[0]?.transaction.id ?? "" }))],
+  "secondary-keys-first": [
+    "T5",
+    around(Coordinator, "decide", (decide, [attempt], coordinator) =>
+      coordinator.finish({ ...attempt, done: () => decide(attempt) }, 0),
+    ),
+  ],
+  "record-dropped-early": [
+    "T5",
+    around(Resolver, "resolveAll", (resolveAll, [id, keys, verdict, done]) => {
+      resolveAll(id, keys, verdict, () => undefined);
+      done(true);
+    }),
+  ],
+  "resolve-ends-any-intent": [
+    "T5",
+    before("resolve", (operation, { fields }) => ({ ...operation, id: fields.intents[0]?.transaction.id ?? "" })),
+  ],
   "rollback-without-abort": ["T6", around(Resolver, "abort", (_abort, [, done]) => done("aborted"))],
   "late-abort-rolls-back": ["T6", abortMistakes("committed", "aborted")],
   "commit-ignores-barrier": ["T7", before("commit", without({ barrier: null }))],
-  "barrier-dropped-early": ["T7", around(Draft, "apply", (apply, [operation], draft) => apply(operation.kind === "commit" ? operation : without({ barrier: null })(operation, draft)))],
+  "barrier-dropped-early": [
+    "T7",
+    around(Draft, "apply", (apply, [operation], draft) =>
+      apply(operation.kind === "commit" ? operation : without({ barrier: null })(operation, draft)),
+    ),
+  ],
   "read-ignores-intent": ["T9", around(IntentReads, "complete", (_complete, [, found, done]) => done(found))],
-  "read-returns-intent": ["T9", around(IntentReads, "complete", (complete, [key, found, done]) => {
-    const next = found.status === "ok" ? intendedOf(found.transactions) : null;
-    if (found.status !== "ok" || next === null || next === "unchanged") complete(key, found, done);
-    else done({ ...found, ...next, found: true });
-  })],
-  "read-not-repeated": ["T9", around(Resolver, "query", (query, [transaction, done]) => query(transaction, (verdict) => done(verdict === "over" ? "aborted" : verdict)))],
-  "keys-read-once": ["T12", around(Transactions, "load", (load, [keys, how, done], self) => {
-    const last = lastLoaded.get(self) ?? new Map<Key, Loaded | undefined>();
-    load(keys, "strong", (all) => {
-      lastLoaded.set(self, new Map(how === "past" ? keys.map((key, at) => [key, all[at]]) : []));
-      const isSecond = how === "strong" && keys.length > 1 && keys.every((key) => last.has(key));
-      done(isSecond ? keys.flatMap((key) => last.get(key) ?? []) : all);
-    });
-  })],
+  "read-returns-intent": [
+    "T9",
+    around(IntentReads, "complete", (complete, [key, found, done]) => {
+      const next = found.status === "ok" ? intendedOf(found.transactions) : null;
+      if (found.status !== "ok" || next === null || next === "unchanged") complete(key, found, done);
+      else done({ ...found, ...next, found: true });
+    }),
+  ],
+  "read-not-repeated": [
+    "T9",
+    around(Resolver, "query", (query, [transaction, done]) =>
+      query(transaction, (verdict) => done(verdict === "over" ? "aborted" : verdict)),
+    ),
+  ],
+  "keys-read-once": [
+    "T12",
+    around(Transactions, "load", (load, [keys, how, done], self) => {
+      const last = lastLoaded.get(self) ?? new Map<Key, Loaded | undefined>();
+      load(keys, "strong", (all) => {
+        lastLoaded.set(self, new Map(how === "past" ? keys.map((key, at) => [key, all[at]]) : []));
+        const isSecond = how === "strong" && keys.length > 1 && keys.every((key) => last.has(key));
+        done(isSecond ? keys.flatMap((key) => last.get(key) ?? []) : all);
+      });
+    }),
+  ],
   "no-sweep": ["T15", around(Sweep, "visit", (_visit, [, done]) => done(0))],
 };
 

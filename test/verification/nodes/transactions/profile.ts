@@ -17,6 +17,17 @@ export const TRANSACTIONS: Profile = {
       { nodes: 3, changes: ["replace"], thinkMs: 30 },
     ] as const),
   workload: (world) => new TransactionWorkload(world),
-  mustOccur: ["several keys changed", "unknown", "conflicts", "claims", "aborts", "resolved", "readsMet", "late steps", "forgotten keys read", "grow"],
+  mustOccur: [
+    "several keys changed",
+    "unknown",
+    "conflicts",
+    "claims",
+    "aborts",
+    "resolved",
+    "readsMet",
+    "late steps",
+    "forgotten keys read",
+    "grow",
+  ],
   mutants: TRANSACTION_MUTANTS,
 };

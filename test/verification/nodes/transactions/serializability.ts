@@ -55,7 +55,8 @@ function applied(call: HistoryCall, state: Values, expiries: ReadonlyMap<string 
 export function judgeSerializability(history: readonly HistoryCall[], mostStates = 300_000): Judgement {
   const calls = narrowed(history).sort((a, b) => a.start - b.start);
   const expiries = new Map<string | null, number>();
-  for (const { writes, expiry } of calls) if (expiry !== undefined) for (const value of writes.values()) expiries.set(value, expiry);
+  for (const { writes, expiry } of calls)
+    if (expiry !== undefined) for (const value of writes.values()) expiries.set(value, expiry);
   const endOf = (at: number): number => calls[at]?.end ?? Infinity;
   const empty = new Map(calls.flatMap(({ writes }) => [...writes.keys()].map((key) => [key, null] as const)));
   const stack: Point[] = [{ open: [], next: 0, state: empty }];

@@ -9,7 +9,7 @@ import { IGNORE_REPLIES, type ReplySink } from "../../../../src/values/keys.js";
 import type { Keyspace } from "../../../../src/values/keyspace.js";
 import { type Operation, resultBytes } from "../../../../src/values/operation.js";
 import { oneOf } from "../../draw.js";
-import type { SimulatedNodes } from "../cluster.js";
+import type { SimulatedNodes } from "../../../../src/sim/nodes.js";
 import type { Client, Workload, World } from "../profile.js";
 import { Disturbance } from "./disturbance.js";
 import { described, type HistoryCall, judgeSerializability } from "./serializability.js";
@@ -117,7 +117,8 @@ export class TransactionWorkload implements Workload {
     const end = this.#begin(client, () => ({ ...NOTHING, reads }));
     const onRead: ReplySink["onRead"] = (_tag, outcome) => {
       if (outcome.status === "ok") reads.set(name, textOf(outcome.found ? outcome.value : null));
-      if (outcome.status === "ok" && !outcome.found && outcome.stamp === 128 * outcome.position && outcome.stamp > 0) this.#world.count("forgotten keys read");
+      if (outcome.status === "ok" && !outcome.found && outcome.stamp === 128 * outcome.position && outcome.stamp > 0)
+        this.#world.count("forgotten keys read");
       end(outcome.status === "ok" ? "ok" : "not-applied");
     };
     client.node.read(userKey(name), { ...IGNORE_REPLIES, onRead }, 0);
@@ -127,7 +128,10 @@ export class TransactionWorkload implements Workload {
   #swap(client: Client, name: string): void {
     const value = this.#world.random.chance(0.25) ? null : `v${++this.#values}`;
     const common = { condition: { kind: "none" }, returnOld: true } as const;
-    const operation: Operation = value === null ? { kind: "remove", ...common } : { kind: "set", value: Buffer.from(value), expiryMs: 0, ...common };
+    const operation: Operation =
+      value === null
+        ? { kind: "remove", ...common }
+        : { kind: "set", value: Buffer.from(value), expiryMs: 0, ...common };
     const reads = new Map<string, string | null>();
     const end = this.#begin(client, () => ({ reads, writes: new Map([[name, value]]) }));
     const onWrite: ReplySink["onWrite"] = (_tag, outcome) => {
@@ -147,7 +151,8 @@ export class TransactionWorkload implements Workload {
 
   check(): void {
     for (const { commits } of this.#disturbance.nodes) {
-      for (const name of ["conflicts", "claims", "aborts", "resolved", "readsMet"] as const) this.#world.count(name, commits.figures[name]);
+      for (const name of ["conflicts", "claims", "aborts", "resolved", "readsMet"] as const)
+        this.#world.count(name, commits.figures[name]);
     }
     const judgement = judgeSerializability(this.#history);
     if (judgement.verdict !== "ok") this.#world.report("serializability", `${judgement.verdict}: ${judgement.text}`);

@@ -1,0 +1,38 @@
+/** Goal: a node reaches the newest level only when all nodes support it at the same time (P35). */
+import { expect, it } from "vitest";
+import { NEWEST_LEVEL } from "../../src/base/levels.js";
+import { ClusterLevel } from "../../src/node/cluster-level.js";
+import { ProcessSwitch } from "../../src/sim/process-switch.js";
+import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.js";
+
+const SUPPORTS = { type: "supports", number: NEWEST_LEVEL } as const;
+
+function newLevel(others: readonly string[] | null) {
+  const time = new VirtualTime();
+  const clock = new VirtualClock(time, new ProcessSwitch(), { wallOffsetMs: 0 });
+  const level = new ClusterLevel({
+    clock,
+    relay: { send: () => [] },
+    others: () => others,
+    onReached: () => undefined,
+  });
+  return { level, wait: () => time.runUntil(time.nowUs + 1e6) };
+}
+
+it("waits for a node that has stopped to report, because it may have gone back", () => {
+  const { level, wait } = newLevel(["n2", "n3"]);
+  level.receive("n2", SUPPORTS);
+  wait();
+  level.receive("n3", SUPPORTS);
+  expect(level.isReached).toBe(false);
+  level.receive("n2", SUPPORTS);
+  expect(level.isReached).toBe(true);
+});
+
+it("lets a spare reach the level only from another node", () => {
+  const { level, wait } = newLevel(null);
+  wait();
+  expect(level.isReached).toBe(false);
+  level.receive("n1", { ...SUPPORTS, type: "has-level" });
+  expect(level.isReached).toBe(true);
+});
