@@ -1,4 +1,4 @@
-// `npm run check`: the gate, everything that must hold before a change is kept. A failed step shows its output above the
+// `npm run check`: everything that must hold before a change is kept. A failed step shows its output above the
 // table. `npm run lint` and `npm run format` are single steps of it.
 // @ts-check
 import { readdirSync } from "node:fs";

@@ -134,7 +134,7 @@ export function canBuildNative() {
   return [...compiler.slice(0, 1), "make", "cmake"].every(hasCommand);
 }
 
-/** Compiles test/verification, with the sources that it verifies, into build/verification. The gate checks their types. */
+/** Compiles test/verification, with the sources that it verifies, into build/verification. `npm run check` checks their types. */
 export function buildVerification() {
   const [node = "", ...tsc] = tool("typescript-native/bin/tsc");
   const built = spawnSync(node, [...tsc, "-p", "tsconfig.verification.json"], { cwd: root, stdio: ["ignore", 2, 2] });
