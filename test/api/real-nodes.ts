@@ -1,11 +1,10 @@
-// Clusters of `openNode` and `openServer` in this process, on real stores and sockets. They close when the test ends.
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+// Nodes of `openNode`, and servers beside them, in this process, on real stores and sockets. They close when the test ends.
 import { expect, onTestFinished } from "vitest";
-import { type KeyList, loadConfig, type NodeOptions, openNode, openServer, type PlogNode } from "../../src/index.js";
+import { type KeyList, type NodeOptions, openNode, type PlogNode } from "../../src/index.js";
 import { freePorts } from "../support/processes.mjs";
-import { RespClient } from "../support/resp-client.mjs";
+import type { RespClient } from "../support/resp-client.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
+import { TestCluster } from "../support/test-cluster.js";
 
 export const PATIENT = { timeout: 60_000 };
 export const STORAGE = { size: "64MiB", durability: "none" } as const;
@@ -40,26 +39,10 @@ export async function openSpare(node: string, peers: readonly string[], options:
 }
 
 export async function openServers(count: number, settings: object = {}) {
-  const directory = temporaryDirectory();
-  const free = await addresses(2 * count);
-  const peers = free.slice(0, count);
-  const nodes = Object.fromEntries(peers.map((peer, at) => [`n${at + 1}`, { peer, client: free[count + at] }]));
-  const servers = await Promise.all(
-    Object.entries(nodes).map(async ([node, { peer, client }]) => {
-      const file = join(directory, `${node}.yaml`);
-      const own = { node, data: [node], listen: client, peer };
-      writeFileSync(file, JSON.stringify({ cluster: "test", ...own, nodes, storage: STORAGE, ...settings }));
-      const server = await openServer(loadConfig(file, {}, {}));
-      onTestFinished(() => server.close());
-      return server;
-    }),
-  );
-  const clients = servers.map((server) => new RespClient(server.client.port));
-  for (const client of clients) {
-    onTestFinished(() => client.close());
-    await expect.poll(() => client.ask("GET", "-"), PATIENT).toBeNull();
-  }
-  return { servers, peers, directory, config: join(directory, "n1.yaml"), clients, client: clients[0] as RespClient };
+  const options = { store: "files", settings: { storage: STORAGE, ...settings } } as const;
+  const { servers, peers, directory, config, connect } = await TestCluster.start(count, options);
+  const clients = servers.map((_, node) => connect(node));
+  return { servers, peers, directory, config, clients, client: clients[0] as RespClient };
 }
 
 /** Returns the keys, sorted. Each value equals its key. */

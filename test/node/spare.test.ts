@@ -27,7 +27,7 @@ it("becomes a member of a group while it runs, and stays one after a restart", a
   // It votes for each key when it has asked all others for it.
   await nodes.restored("n4");
   // All of them at once: n4 is needed for a majority, and no other node reports the group to it.
-  await nodes.stopAll();
+  await nodes.stop("n1", "n2", "n3", "n4");
   await nodes.start("n4", "n1");
   await nodes.serving("n4", "n1");
   expect([await nodes.read("n4", "a"), await nodes.read("n1", "b")]).toEqual(["2", "3"]);

@@ -1,13 +1,11 @@
 // A real node over a store in memory, with its HTTP and its Redis port, and ways to send requests to the former.
 import { connect } from "node:net";
-import { onTestFinished } from "vitest";
 import type { ServerConfig } from "../../../src/config/index.js";
-import { limitsFrom, type ServerLimits } from "../../../src/server/limits.js";
-import { type RunningServer, startServer } from "../../../src/server/server.js";
-import { freePort } from "../../support/processes.mjs";
+import { type ServerLimits } from "../../../src/server/limits.js";
+import { type RunningServer } from "../../../src/server/server.js";
 import type { RespClient } from "../../support/resp-client.mjs";
-import { openClient, silent, testConfig } from "../harness.js";
-import { freshDisk, memoryOpener } from "../memory-replica.js";
+import { TestCluster } from "../../support/test-cluster.js";
+import { testConfig } from "../harness.js";
 
 export interface HttpNode {
   /** URL of a key without its name. */
@@ -23,12 +21,10 @@ export async function startHttpNode(
   change: Partial<ServerConfig> = {},
   limits: Partial<ServerLimits> = {},
 ): Promise<HttpNode> {
-  const plain = testConfig();
-  const peer = { host: "127.0.0.1", port: await freePort() };
-  const config = { ...plain, peer, nodes: plain.nodes.map((node) => ({ ...node, peer })), ...change };
-  const server = await startServer(config, silent, memoryOpener(freshDisk(1)), { ...limitsFrom(config), ...limits });
-  onTestFinished(() => server.close());
-  const connect = (): RespClient => openClient(server.client.port);
+  const { storage, limits: usual } = testConfig();
+  const cluster = await TestCluster.plan(1, { change: { storage, limits: usual, ...change }, limits });
+  const server = await cluster.open(0);
+  const connect = (): RespClient => cluster.connect(0);
   let first: RespClient | undefined;
   const port = server.http?.port ?? 0;
   return {
