@@ -1,19 +1,23 @@
 // Goal: a cluster is upgraded node by node under load, and each node can go back until the last one runs the new release.
 // First attempts fail only at the node that restarts, no acknowledged write is lost, and the history of all clients is
-// linearizable. Deleted keys are forgotten when the last node was replaced, and not before (F18). Method: real processes
-// of the released program (released/, written by write-volumes.mjs) and of this one. PLOGDB_LONG=1 takes every node
-// forwards and back.
+// linearizable. What the older release lacks begins when the last node was replaced, and not before: transactions,
+// structures, and forgetting deleted keys (F18, P35). Method: real processes of the released program (released/, written by
+// write-volumes.mjs) and of this one. PLOGDB_LONG=1 runs each release in both sizes, and takes every node forwards and back.
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
+import { slotOfKey } from "../../src/base/hash-slot.js";
 import { NEWEST_LEVEL } from "../../src/base/levels.js";
+import { Bank } from "../cluster/bank.js";
+import { order } from "../cluster/orders.js";
 import { listed, lost, SlotLoad } from "../cluster/slot-load.js";
 import { nowUs, Workload } from "../cluster/workload.js";
 import { COMMAND } from "../support/built.mjs";
-import { type Cluster, type ClusterNode, LONG, withCluster } from "../support/cluster.mjs";
+import { Cluster, type ClusterNode, LONG, SEED, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
+import { startSpare } from "../support/spare.mjs";
 import { checkHistory, describeFailures, MAX_CONFIGURATIONS } from "../verification/swarm/linearizability.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 
@@ -26,32 +30,27 @@ const releases = readdirSync(RELEASED)
 
 type Step = readonly [node: number, to: "new" | "old"];
 
-/** One node goes back on the way. All three run the new release only after the last step. */
-const SHORT: readonly Step[] = [
-  [0, "new"],
-  [1, "new"],
-  [0, "old"],
-  [0, "new"],
-  [2, "new"],
-];
-/** Each node goes forwards, back, and forwards again. */
-const COMPLETE: readonly Step[] = [
-  [0, "new"],
-  [1, "new"],
-  [0, "old"],
-  [2, "new"],
-  [1, "old"],
-  [0, "new"],
-  [2, "old"],
-  [1, "new"],
-  [2, "new"],
-];
-/** This release forgets no keys, and refuses the data once all nodes were upgraded. */
+/** Nodes go forwards, back, and forwards again. All run the new release only after the last step. */
+function stepsFor(count: number): Step[] {
+  const last = count - 1;
+  const forwards = Array.from({ length: count }, (_, node): Step => [node, "new"]);
+  const again = (node: number): Step[] => [
+    [node, "old"],
+    [node, "new"],
+  ];
+  if (!LONG) return [...forwards.slice(0, last), ...again(0), [last, "new"]];
+  const others = forwards.slice(0, last);
+  return [[last, "new"], [last, "old"], ...others, ...others.flatMap(([node]) => again(node)), [last, "new"]];
+}
+
+const STORAGE = "{ size: 64MiB, durability: flush }";
+const PATIENT = "timeouts: { requestMs: 20000 }";
+/** This release forgets no keys, moves no slots, and serves only the keys of its own groups. */
 const FIRST_RELEASE = "bf82c18";
 const CALLERS = 6;
 /** Acknowledged writes before and after each restart. */
-const WRITES = 50;
-/** Each node looks for dead keys all the time. The older release does not know the option. */
+const WRITES = LONG ? 200 : 25;
+/** Each node looks for dead keys all the time. The first release does not know the option. */
 const COLLECTION = "collection: { passSeconds: 1 }\n";
 const DEAD = Array.from({ length: 50 }, (_, i) => `dead:${i}`);
 
@@ -77,17 +76,12 @@ function useProgram(node: ClusterNode, command: string): void {
 async function replace(cluster: Cluster, index: number, command: string, bySlot: readonly (readonly number[])[]) {
   const node = cluster.node(index);
   const load = new SlotLoad(cluster, bySlot, index, CALLERS);
-  load.start();
-  const untilMore = async (): Promise<void> => {
-    const goal = load.acknowledged.size + WRITES;
-    await until("clients write", () => load.acknowledged.size >= goal);
-  };
-  await untilMore();
+  await load.start().further(WRITES);
   expect(await node.process?.end("SIGTERM"), node.describe()).toBe(0);
   useProgram(node, command);
   await node.start();
   await until("the node votes", async () => (await node.info()).get("mode") === "voter");
-  await untilMore();
+  await load.further(WRITES);
   await load.stop();
   expect(load.failures.filter((failure) => failure.node !== index)).toEqual([]);
   return load.acknowledged;
@@ -132,44 +126,105 @@ async function expectDeadKeysForgotten(cluster: Cluster): Promise<void> {
   }
 }
 
-describe.each(releases)("a cluster of %s", (name) => {
-  it("is upgraded node by node, forwards and back, under load", { tags: "slow" }, async () => {
-    const old = unpackProgram(name);
-    await withCluster({ command: old, storage: "{ size: 64MiB, durability: flush }" }, async (cluster) => {
-      const bySlot = await listed(cluster, 0);
-      const workload = new Workload(cluster, { clients: 4, counters: 4, registers: 12, seed: 1 });
-      workload.start();
-      await deleteKeys(cluster);
-      const acknowledged = new Map<string, string>();
-      const steps = LONG ? COMPLETE : SHORT;
-      let forgettingFrom = name === FIRST_RELEASE ? Infinity : 0;
-      for (const [step, [index, to]] of steps.entries()) {
-        if (step === steps.length - 1) forgettingFrom = Math.min(forgettingFrom, nowUs()); // no version may jump before the last step (F18)
-        const writes = await replace(cluster, index, to === "new" ? COMMAND : old, bySlot);
-        for (const [key, value] of writes) acknowledged.set(key, value);
-        if (name === FIRST_RELEASE && cluster.nodes.some((node) => node.command === old))
-          await expectDeadKeysKept(cluster);
+/** An older node is in the cluster: the new node refuses what that one could not read, and still runs the released forms. */
+async function expectOneKeyOnly(node: ClusterNode): Promise<void> {
+  const client = await node.connect();
+  await client.must("MULTI");
+  await client.must("SET", "{early}a", "1");
+  await expect(client.must("SET", "{early}b", "1")).rejects.toThrow("CROSSKEY");
+  await expect(client.must("EXEC")).rejects.toThrow("EXECABORT");
+  client.close();
+  const script = "for _, key in ipairs(KEYS) do redis.call('SET', key, 1) end return #KEYS";
+  await expect(node.ask(["EVAL", script, "2", "{early}a", "{early}b"])).rejects.toThrow("CROSSKEY");
+  await expect(node.ask(["HSET", "{early}a", "field", "1"])).rejects.toThrow("CROSSKEY");
+  expect(await node.ask(["MGET", "{early}a", "{early}b"])).toEqual([null, null]);
+  expect(await node.ask(["EVAL", script, "1", "{early}c"])).toBe(1);
+  expect(await node.ask(["MSET", "{early}c", "2", "{early}d", "2"])).toBe("OK");
+}
+
+/** `oldKey` was written by the older release. The list needs pages. */
+async function expectTransactionsAndStructures(cluster: Cluster, oldKey: string): Promise<void> {
+  const elements = Array.from({ length: 300 }, (_, i) => String(i).padEnd(100));
+  expect(await cluster.node(0).ask(["RPUSH", "list", ...elements])).toBe(elements.length);
+  const script = "return redis.call('HSET', KEYS[2], 'field', redis.call('GETDEL', KEYS[1]))";
+  expect(await cluster.node(1).ask(["EVAL", script, "2", oldKey, "hash"])).toBe(1);
+  for (const node of cluster.nodes) {
+    expect(await node.insist(["LRANGE", "list", "0", "-1"])).toEqual(elements);
+    expect(await node.insist(["HGET", "hash", "field"])).toBe(`value of ${oldKey}`);
+    expect(await node.insist(["GET", oldKey])).toBeNull();
+  }
+  const bank = await Bank.open(cluster);
+  await bank.works(WRITES);
+  await bank.stop();
+  await bank.expectBooks(cluster.node(2));
+}
+
+/** Moves slots to new nodes, which run the program of the first one. Returns the cluster with them. */
+async function grow(cluster: Cluster, zones: readonly string[]): Promise<Cluster> {
+  for (const [i, zone] of zones.entries())
+    await startSpare(cluster, `n${cluster.nodes.length + i + 1}`, zone, STORAGE, PATIENT);
+  await order(cluster, "add", ...cluster.spares.map(({ plan }) => plan.id), "--wait");
+  return new Cluster(cluster.dir, [...cluster.nodes, ...cluster.spares], null);
+}
+
+/** Adds the acknowledged writes to `written`. */
+async function upgrade(cluster: Cluster, name: string, written: Map<string, string>): Promise<void> {
+  const old = cluster.node(0).command;
+  const isOneGroup = cluster.nodes.length === 3;
+  const bySlot = await listed(cluster, 0);
+  const workload = new Workload(cluster, { clients: 6, counters: 4, registers: 12, seed: SEED, pinned: true }).start();
+  if (isOneGroup) await deleteKeys(cluster);
+  const steps = stepsFor(cluster.nodes.length);
+  let forgettingFrom = 0;
+  for (const [step, [index, to]] of steps.entries()) {
+    if (step === steps.length - 1) {
+      const holders = bySlot[slotOfKey(Buffer.from("early"))] ?? [];
+      await expectOneKeyOnly(cluster.node(holders.find((node) => node !== index) ?? 0));
+      if (name === FIRST_RELEASE && isOneGroup) {
+        await expectDeadKeysKept(cluster);
+        forgettingFrom = nowUs(); // no version may jump before the last step (F18)
       }
-      await workload.stop();
-      if (name !== FIRST_RELEASE) await deleteKeys(cluster); // earlier processes have forgotten the first ones
-      await expectDeadKeysForgotten(cluster);
-      await workload.readAll();
-      console.log(`${acknowledged.size} writes; ${workload.summary()}`);
-      expect(describeFailures(checkHistory(workload.history, MAX_CONFIGURATIONS, forgettingFrom))).toBe("");
-      expect(await lost(cluster, bySlot, acknowledged)).toEqual([]);
-      await until("all nodes use the new protocol", async () => {
-        return (await infos(cluster)).every((info) => info.get("protocol_version") === String(NEWEST_LEVEL));
-      });
+    }
+    for (const [key, value] of await replace(cluster, index, to === "new" ? COMMAND : old, bySlot))
+      written.set(key, value);
+  }
+  await until("all nodes use the new protocol", async () =>
+    (await infos(cluster)).every((info) => info.get("protocol_version") === String(NEWEST_LEVEL)),
+  );
+  await workload.further(WRITES);
+  await workload.stop();
+  if (isOneGroup) {
+    if (name !== FIRST_RELEASE) await deleteKeys(cluster); // earlier processes have forgotten the first ones
+    await expectDeadKeysForgotten(cluster);
+  }
+  await workload.readAll();
+  console.log(`seed ${SEED}; ${written.size} writes; ${workload.summary()}`);
+  expect(describeFailures(checkHistory(workload.history, MAX_CONFIGURATIONS, forgettingFrom))).toBe("");
+}
+
+describe.each(releases)("a cluster of %s", { tags: "slow", timeout: 900_000 }, (name) => {
+  const canMove = name !== FIRST_RELEASE;
+
+  // Six nodes have moved slots: before the upgrade if the release can do that, and else after it.
+  it.each(LONG ? [3, 6] : [canMove ? 6 : 3])("with %d nodes is upgraded node by node under load", async (count) => {
+    const old = unpackProgram(name);
+    await withCluster({ nodes: canMove ? 3 : count, command: old, storage: STORAGE, extra: PATIENT }, async (first) => {
+      const before = new SlotLoad(first, await listed(first, 0), -1, CALLERS).start();
+      await before.further(4 * WRITES);
+      await before.stop();
+      const written = before.acknowledged;
+      let cluster = count === 6 && canMove ? await grow(first, ["a", "b", "c"]) : first;
+      await upgrade(cluster, name, written);
+      if (count === 6 && !canMove) cluster = await grow(first, ["a"]);
+      expect(await lost(cluster, await listed(cluster, 0), written)).toEqual([]);
+      await expectTransactionsAndStructures(cluster, [...written.keys()][0] ?? "");
+
       const node = cluster.node(0);
       await node.process?.end("SIGTERM");
       useProgram(node, old);
-      if (name !== FIRST_RELEASE) {
-        await node.start();
-        expect(await lost(cluster, bySlot, acknowledged)).toEqual([]);
-        return;
-      }
       const refused = node.spawn();
-      expect([await refused.exited, refused.stderr]).toEqual([3, expect.stringContaining("start a newer plogdb")]);
+      await until("the older release refuses the data", () => !refused.running);
+      expect([refused.exitCode, refused.stderr]).toEqual([3, expect.stringMatching(/newer (release of )?plogdb/)]);
     });
   });
 });

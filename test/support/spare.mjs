@@ -10,10 +10,10 @@ import { freePorts } from "./processes.mjs";
  * @param {string} id
  * @param {string} zone
  */
-export async function startSpare(cluster, id, zone, storage = "{ size: 256MiB, durability: flush }") {
+export async function startSpare(cluster, id, zone, storage = "{ size: 256MiB, durability: flush }", extra = "") {
   const plan = newPlan(cluster.dir, id, zone, await freePorts(3));
   const known = cluster.nodes.map((node) => `127.0.0.1:${node.plan.peerPort}`);
-  writeFileSync(plan.configFile, configText(plan, [plan], { storage, extra: `join: [${known.join(", ")}]` }));
+  writeFileSync(plan.configFile, configText(plan, [plan], { storage, extra: `join: [${known.join(", ")}]\n${extra}` }));
   const node = new ClusterNode(plan, cluster.dir, [], null);
   node.command = cluster.node(0).command;
   cluster.spares.push(node);
