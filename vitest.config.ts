@@ -31,7 +31,8 @@ export default defineConfig({
     include: ["test/**/*.test.ts"],
     pool: "forks",
     execArgv: ["--import", new URL("./test/support/typescript-threads.mjs", import.meta.url).href],
-    maxWorkers: 2,
+    // Long forms limit times, which a second cluster on the same cores can break.
+    maxWorkers: process.env["PLOGDB_LONG"] === "1" ? 1 : 2,
     // All files of a worker share the loaded modules: loading them took half of the processor time.
     isolate: false,
     experimental: { fsModuleCache: true }, // they stay on disk without their types, under a hash of their text

@@ -9,6 +9,7 @@ import { alsoNamed, npmScript, printer } from "./options.mjs";
 import { hasCommand, root, secondsSince } from "./steps.mjs";
 
 const command = npmScript("model", "Searches the Spin models of the protocol.")
+  .option("--sample", "search only the first scope of each model")
   .option("--large", "also search scopes of some million states")
   .option("--mutants", "search the mutants of the models; each must break an assertion");
 alsoNamed(command, "--canaries", "mutants");
@@ -167,7 +168,10 @@ function search(model, defines) {
 const searches = options.mutants ? MUTANTS : options.large ? { ...SCOPES, ...LARGE } : SCOPES;
 const started = performance.now();
 const results = [];
+const searched = new Set();
 for (const [name, [model, defines]] of Object.entries(searches)) {
+  if (options.sample && searched.has(model)) continue;
+  searched.add(model);
   const result = search(model, [...defines.split(" "), ...(options.mutants ? [name] : [])]);
   results.push({ name, ...result });
   const end = result.errors === 0 ? (result.exhausted ? "exhausted" : "CUT") : `broken: ${result.broken.slice(0, 90)}`;

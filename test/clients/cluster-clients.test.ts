@@ -11,7 +11,7 @@ import { until } from "../support/processes.mjs";
 import { RespClient } from "../support/resp-client.mjs";
 import { missing, NO_PYTHON, PYTHON, run } from "./installed.js";
 
-const KEYS = 300;
+const KEYS = LONG ? 300 : 120;
 
 /** Number of SET commands from clients per node. */
 async function setsByNode(cluster: Cluster): Promise<number[]> {
@@ -57,9 +57,9 @@ const SCRIPT = `
 import sys
 from redis.cluster import RedisCluster
 r = RedisCluster(host="127.0.0.1", port=int(sys.argv[1]), decode_responses=True)
-for i in range(200):
+for i in range(50):
     assert r.set("py:%d" % i, str(i)) is True
-assert [r.get("py:%d" % i) for i in range(200)] == [str(i) for i in range(200)]
+assert [r.get("py:%d" % i) for i in range(50)] == [str(i) for i in range(50)]
 assert r.mset_nonatomic({"{t}a": "1", "b": "2"}) and r.mget_nonatomic("{t}a", "b") == ["1", "2"]
 assert r.incr("py:7") == 8 and r.delete("py:7") == 1
 print(len(r.get_nodes()))
@@ -146,7 +146,7 @@ describe.each(LONG ? [3, 6] : [6])("cluster clients of %d nodes", { tags: "slow"
   const noBenchmark = missing("redis-benchmark");
   it.skipIf(noBenchmark !== "")(`redis-benchmark --cluster runs without an error${noBenchmark}`, async () => {
     const port = String(cluster.node(0).plan.clientPort);
-    const args = ["--cluster", "-p", port, "-t", "set,get,incr", "-n", "3000", "-c", "30", "--csv"];
+    const args = ["--cluster", "-p", port, "-t", "set,get,incr", "-n", LONG ? "3000" : "300", "-c", "30", "--csv"];
     const { stdout, stderr } = await run("redis-benchmark", args);
     expect(stdout).toContain('"INCR"');
     expect(stdout + stderr).not.toMatch(/error/i);

@@ -1,9 +1,9 @@
 // Goal: clients of two nodes see no interruption when the third one dies or freezes. For keys whose leader it was, the
 // first write takes one more round, not a timeout. Method: writing keys through the third node makes it their leader.
-// After it is killed, each key is written through the others, and all latencies go into a histogram. The limits suit a
-// machine that also runs other tests; the histograms show the actual values.
+// After it is killed, each key is written through the others, and all latencies go into a histogram. Only the long
+// form limits these times.
 import { describe, expect, it } from "vitest";
-import { type Cluster, type ClusterNode, withCluster } from "../support/cluster.mjs";
+import { type Cluster, type ClusterNode, LONG, withCluster } from "../support/cluster.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
 import { histogram, quantile } from "./histogram.js";
 import { nowUs } from "./workload.js";
@@ -87,6 +87,7 @@ async function showFailure(cluster: Cluster, what: string, fail: (victim: Cluste
   );
 
   expect(rounds, "two phases, once per key whose leader is down").toBeGreaterThanOrEqual(KEYS * 0.9);
+  if (!LONG) return;
   // On a busy machine every write takes longer, with or without a dead node.
   const boundUs = GAP_BOUND_US + 10 * Math.max(...before);
   expect(Math.max(...steady), "no gap").toBeLessThan(boundUs);
@@ -102,7 +103,7 @@ describe("two nodes of three", { tags: "slow" }, () => {
     });
   });
 
-  it("continue without interruption when the third freezes", async () => {
+  it.runIf(LONG)("continue without interruption when the third freezes", async () => {
     await withCluster({}, async (cluster) => {
       await showFailure(cluster, "then frozen with SIGSTOP", (victim) => {
         victim.process?.child.kill("SIGSTOP");

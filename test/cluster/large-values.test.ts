@@ -11,7 +11,7 @@ const LARGE_KEYS = 4;
 
 describe("large values among small ones", () => {
   it("slow the cluster down only while they are written", { tags: "slow" }, async () => {
-    await withCluster({ storage: "{ size: 4GiB, durability: flush }" }, async (cluster) => {
+    await withCluster({ storage: "{ size: 4GiB, durability: flush }", nodeFlags: ["--opt"] }, async (cluster) => {
       const ports = cluster.nodes.map(({ plan }) => plan.clientPort);
       const common = { protocol: "resp", readShare: 0, warmupMs: 0, ports, measureMs: LONG ? 5000 : 1500 };
       await Promise.all([

@@ -2,13 +2,13 @@
 // elsewhere. Method: real processes. A fourth node joins three others, so all keys are in groups that were added later.
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { type Cluster, type ClusterNode, runCommand, tempDir, withCluster } from "../support/cluster.mjs";
+import { type Cluster, type ClusterNode, LONG, runCommand, tempDir, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
 import { RespFailure } from "../support/resp.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
 import { startSpare } from "../support/spare.mjs";
 
-const KEYS = 1000;
+const KEYS = LONG ? 1000 : 400;
 /** Long, because the test machine can be busy. */
 const MOVED_WITHIN_MS = 300_000;
 
@@ -80,7 +80,7 @@ it("is complete after slots have moved, in full and incrementally", {
     expect([keys, (keysRead ?? KEYS) < KEYS / 2]).toEqual([KEYS, true]);
     await write(cluster.node(1), new Map([["key:1", "a mistake"]]));
     expect(await run(cluster, "restore", "--from", next, "--replace")).toMatchObject({ code: 0 });
-    expect(await run(cluster, "cluster", "rebalance", "--by", "bytes", "--wait")).toMatchObject({ code: 0 });
+    if (LONG) expect(await run(cluster, "cluster", "rebalance", "--by", "bytes", "--wait")).toMatchObject({ code: 0 });
     await expectValues([...cluster.nodes, spare], values);
   });
   await withCluster({ nodes: 1 }, async (cluster) => {

@@ -1,4 +1,4 @@
-// Goal: a cluster grows from three machines to six and shrinks to three again while clients continue. No call of an unmodified
+// Goal: a cluster grows from three machines and shrinks to three again while clients continue. No call of an unmodified
 // client fails, no acknowledged write is lost, and none is applied twice. The same holds when the number of copies changes.
 // Method: real processes, the operator's commands, ioredis and node-redis. The long form
 // has more machines, and kills each process, and then all at once.
@@ -27,9 +27,8 @@ async function withCounting(
 const SLOW = { tags: "slow", timeout: 3 * MOVED_WITHIN_MS };
 
 it("grows and shrinks without a failed call or a lost write", SLOW, async () => {
-  await withCounting(3, ["a", "b", "c"], async (run) => {
-    await run("add", "n4", "n5", "n6");
-    await run("remove", "n4", "n5", "n6");
+  await withCounting(3, LONG ? ["a", "b", "c"] : ["a"], async (run, { spares }) => {
+    for (const action of ["add", "remove"]) await run(action, ...spares.map(({ plan }) => plan.id));
   });
 });
 

@@ -6,8 +6,10 @@ import { describe, expect, it } from "vitest";
 import { runJob } from "../../bench/lib/load-job.mjs";
 import { type Cluster, LONG, withCluster } from "../support/cluster.mjs";
 
-const KEYS = 10_000;
+const KEYS = LONG ? 10_000 : 100;
 const TIMES = 4;
+/** The short form measures no rates. */
+const ASSUMED_PEAK = 5000;
 const LEAST_SHARE = 0.3;
 const MOST_GROWTH_MIB = 400;
 
@@ -26,7 +28,7 @@ function mostResidentMib(cluster: Cluster): number {
 }
 
 describe("a flood of requests", () => {
-  it.runIf(LONG)("is rejected with BUSY above the possible throughput, which is maintained", async () => {
+  it("is rejected with BUSY above the possible throughput, which is maintained", { tags: "slow" }, async () => {
     await withCluster({}, async (cluster) => {
       const common = { ports: cluster.nodes.map(({ plan }) => plan.clientPort), keys: KEYS, valueBytes: 120 };
       const load = { ...common, protocol: "resp", readShare: 0, warmupMs: 2000, measureMs: 3000 };
@@ -38,21 +40,22 @@ describe("a flood of requests", () => {
         return writes / seconds;
       };
       await runJob("load.mjs", { ...common, protocol: "resp", clients: 64, fill: true });
-      const peak = await closed();
+      const peak = LONG ? await closed() : ASSUMED_PEAK;
       const beforeMib = mostResidentMib(cluster);
-      const shape = { connections: 600, burst: 8, patienceMs: 1000, readShare: 0, seconds: 8 };
+      const shape = { connections: 600, burst: 8, patienceMs: 1000, readShare: 0, seconds: LONG ? 8 : 1 };
       const flood = await runJob<Flood>("open-load.mjs", { ...common, ...shape, perSecond: peak * TIMES });
       const mib = mostResidentMib(cluster);
-      const after = await closed();
       console.log(
-        `peak ${peak.toFixed(0)}/s, flood ${JSON.stringify(flood)}, after ${after.toFixed(0)}/s, ` +
+        `peak ${peak.toFixed(0)}/s, flood ${JSON.stringify(flood)}, ` +
           `resident at most ${beforeMib.toFixed(0)} MiB before, ${mib.toFixed(0)} MiB during the flood`,
       );
       expect(flood.unanswered).toBe(0);
       expect(flood.refusedPerSec).toBeGreaterThan(0);
-      expect(flood.goodPerSec / peak).toBeGreaterThan(LEAST_SHARE);
-      expect(after / peak).toBeGreaterThan(LEAST_SHARE);
       expect(mib - beforeMib).toBeLessThan(MOST_GROWTH_MIB);
+      for (const node of cluster.nodes) await node.serving();
+      if (!LONG) return;
+      expect(flood.goodPerSec / peak).toBeGreaterThan(LEAST_SHARE);
+      expect((await closed()) / peak).toBeGreaterThan(LEAST_SHARE);
     });
   });
 });

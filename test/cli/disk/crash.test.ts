@@ -18,6 +18,7 @@ import { addLine, type Plan, type Round } from "../../../src/cli/disk/crash/roun
 import { judgeLog, type Verdict } from "../../../src/cli/disk/crash/verdict.js";
 import { DEFECTS, VolatileDisk } from "../../../src/cli/disk/crash/volatile-disk.js";
 import { loopDevicesWork } from "../../storage/loop-device.js";
+import { LONG } from "../../support/cluster.mjs";
 import { until } from "../../support/processes.mjs";
 import { temporaryDirectory } from "../../support/temporary-directory.js";
 import { RunningCommand, runCommand } from "../command.js";
@@ -127,14 +128,18 @@ describe("bench disk crash", () => {
       expect(readFileSync(junit, "utf8")).toMatch(/failures="1".*<failure message="FAILED/s);
     });
 
-    it.each(DEFECTS)("names the defect %s of a loop device", { tags: "slow" }, async (defect) => {
-      const named =
-        defect === "ignores-flushes" ? /ignores flushes/ : new RegExp(`FAILED in round \\d+: \\d+ ${defect};`);
-      expect(await runCommand([...CRASH, "--defect", defect])).toMatchObject({
-        code: 3,
-        stdout: expect.stringMatching(named),
-      });
-    });
+    it.each(LONG ? DEFECTS : DEFECTS.slice(0, 1))(
+      "names the defect %s of a loop device",
+      { tags: "slow" },
+      async (defect) => {
+        const named =
+          defect === "ignores-flushes" ? /ignores flushes/ : new RegExp(`FAILED in round \\d+: \\d+ ${defect};`);
+        expect(await runCommand([...CRASH, "--defect", defect])).toMatchObject({
+          code: 3,
+          stdout: expect.stringMatching(named),
+        });
+      },
+    );
 
     it.each(["SIGINT", "SIGKILL"] as const)("removes its mounts after %s", async (signal) => {
       const homes = (): string[] => readFileSync("/proc/self/mounts", "utf8").match(/\S*plogdb-power-\w+/g) ?? [];
