@@ -8,7 +8,7 @@ import { refusal } from "../commands/replies.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
 import { type Arguments, StoredArguments } from "../resp/stored-arguments.js";
 import { keysOf } from "./command-runner.js";
-import type { CommandReply, ProgramResult } from "./program.js";
+import { CallStopped, type CommandReply, type ProgramResult } from "./program.js";
 
 const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
 const NONE: readonly never[] = [];
@@ -86,9 +86,6 @@ export function failureText(failure: CallFailure): string {
   if (failure.status === "unknown") return `UNKNOWN ${failure.message}`;
   return failure.status === "thrown" ? thrownText(failure.error) : refusal(failure.code, failure.message);
 }
-
-/** Ends a call without a change. Its message is the whole error reply. */
-export class CallStopped extends Error {}
 
 export function thrownText(error: unknown): string {
   if (error instanceof CallStopped) return error.message;

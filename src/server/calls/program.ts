@@ -41,6 +41,9 @@ export interface ProgramResult {
   readonly replyBytes: number;
 }
 
+/** Ends a call without a change. Its message is the whole error reply. */
+export class CallStopped extends Error {}
+
 export type RunPart<Part> = (part: Part, traces: ScriptTrace[]) => CommandReply | Blocked;
 
 export function runProgram<Part>(

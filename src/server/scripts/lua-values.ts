@@ -1,5 +1,5 @@
 /** Converts between replies and values of Lua, as Redis does. */
-import { CallStopped } from "../calls/program-plan.js";
+import { CallStopped } from "../calls/program.js";
 import { doubleText } from "../resp/double-text.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
 import { toLong, wholeText } from "./lua/c-numbers.js";

@@ -1,7 +1,6 @@
 /** Runs one script on the keys of a run, and turns its result into a reply. */
 import type { Keyspace } from "../../values/keyspace.js";
-import type { CommandReply } from "../calls/program.js";
-import { CallStopped } from "../calls/program-plan.js";
+import { CallStopped, type CommandReply } from "../calls/program.js";
 import { ReplyWriter } from "../resp/reply-writer.js";
 import { LuaBroken } from "./lua/runtime.js";
 import { Sandbox } from "./lua/sandbox.js";

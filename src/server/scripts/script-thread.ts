@@ -9,7 +9,7 @@ import type { RunResult } from "../../executor/run.js";
 import type { Now } from "../../replica/service.js";
 import { LimitError } from "../../values/errors.js";
 import { PAGE_SEED_BYTES } from "../../values/structures/page-names.js";
-import { CallStopped } from "../calls/program-plan.js";
+import { CallStopped } from "../calls/program.js";
 import { ownBytes, type Run, type ScriptLine, type Thrown, type WorkerSettings } from "./protocol.js";
 import { ScriptCache } from "./script-cache.js";
 
