@@ -31,6 +31,8 @@ export interface Session extends TransactionOwner {
   command: Command | null;
   lastCommand: string;
   knowsCluster: boolean;
+  /** See Pipeline. */
+  areChangesStored(): boolean;
 }
 
 /** Commands that only cluster clients send. */
@@ -64,7 +66,7 @@ export class Dispatcher {
     if (refused !== null) return refuse(session, command, refused);
     const { spec } = command;
     if (session.audience === "any" && OF_CLUSTER_CLIENTS.has(spec.name)) session.knowsCluster = true;
-    if (spec.isOrdered && !isSettled) return null;
+    if (spec.isOrdered && !(isSettled && (spec.keys.length > 0 || session.areChangesStored()))) return null;
     const { transaction } = session;
     if (transaction !== null) {
       if (spec.name === "exec") {

@@ -152,6 +152,10 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     return this.#pipeline.isBlocked;
   }
 
+  areChangesStored(): boolean {
+    return this.#pipeline.areChangesStored();
+  }
+
   // ---- changes by commands
 
   unblock(reply: "timeout" | "error"): void {

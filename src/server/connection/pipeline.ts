@@ -96,6 +96,7 @@ export class Pipeline implements ReplySink, Waiter {
   #usingAnyKey = 0;
   /** Unfinished commands outside of that sequence. */
   #unsequenced = 0;
+  #changes: "stored" | "unchecked" | "awaited" = "stored";
   #blocking: { readonly handle: CallHandle; ending: Unblocking } | null = null;
   /** A command whose reply may change the connection. Later commands wait for it. */
   #barrier: PendingReply | null = null;
@@ -122,6 +123,23 @@ export class Pipeline implements ReplySink, Waiter {
   get isFull(): boolean {
     const { maxOutputBytes } = this.#context.limits;
     return this.pendingReplies >= MAX_PENDING || this.pendingReplies * this.#expectedBytes > maxOutputBytes / 2;
+  }
+
+  /**
+   * False while keys of an answered transaction may still have their intents. Lists and counts of keys show the change only
+   * afterwards. The owner is notified then.
+   */
+  areChangesStored(): boolean {
+    const commits = this.#context.node?.commits;
+    if (commits?.isSettled !== false) return true;
+    if (this.#changes === "unchecked") {
+      this.#changes = "awaited";
+      commits.whenSettled(() => {
+        if (this.#changes === "awaited") this.#changes = "stored";
+        this.#owner.onReady();
+      });
+    }
+    return this.#changes === "stored";
   }
 
   get mayBlock(): boolean {
@@ -467,6 +485,7 @@ export class Pipeline implements ReplySink, Waiter {
     }
     pending.program = outcome;
     if (outcome.status === "ok") {
+      if (call.access === "write") this.#changes = "unchecked";
       call.onConfirmed(outcome.result);
       this.#hold(pending, outcome.result.replyBytes);
       const ending = outcome.result.blocked === null ? null : this.#blocking?.ending;
