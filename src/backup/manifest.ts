@@ -25,7 +25,7 @@ const file = z.object({ name: fileName, group: whole, items: whole, bytes: whole
 
 const manifest = z.object({
   format: whole.min(1).max(FORMAT),
-  /** cluster: keys with versions and deadlines; store: the records of openStore. */
+  /** cluster: keys with versions and expiry times; store: the records of openStore. */
   kind: z.enum(["cluster", "store"]),
   id: z.string().regex(/^[0-9a-f]{32}$/),
   /** The backup whose unchanged files this one contains; null for a full one. */

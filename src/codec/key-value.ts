@@ -1,5 +1,5 @@
 /**
- * A client's key with its value, version and deadline as bytes. Nodes send such items to `plogdb backup`, which writes
+ * A client's key with its value, version and expiry time as bytes. Nodes send such items to `plogdb backup`, which writes
  * them to files (docs/backup-format.md). Part of the format of backups: a change needs a new format number.
  *
  *   | bytes    | content                                                 |
@@ -8,7 +8,7 @@
  *   | 2        | digest bucket of the key in its group (D20)             |
  *   | 1        | database, plus 16 times the kind                        |
  *   | 1 to 8   | version                                                 |
- *   | 1 to 8   | deadline in ms since 1970, 0 = none                     |
+ *   | 1 to 8   | expiry time in ms since 1970, 0 = none                  |
  *   | 1 to 8   | length of the key                                       |
  *   |          | the key, then the value up to the end                   |
  *

@@ -119,7 +119,7 @@ export async function openRunningNode(
 }
 
 /**
- * Commands that set deadlines are refused until the clocks of a majority have been compared. If the other nodes run,
+ * Commands that set expiry times are refused until the clocks of a majority have been compared. If the other nodes run,
  * the comparison takes some milliseconds. The node waits for it before it serves, so clients see no such refusal.
  */
 async function awaitClusterTime(service: KeyService): Promise<void> {

@@ -151,7 +151,7 @@ export class ServerContext {
     return this;
   }
 
-  /** The time from which deadlines count. */
+  /** The time from which expiry times count. */
   now(): Now {
     return this.service?.now() ?? { wallMs: Date.now(), refusal: null };
   }

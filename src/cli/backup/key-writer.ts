@@ -17,8 +17,8 @@ import { EXIT } from "../exit.js";
 import { type KeyClient, KeyRefused } from "./key-client.js";
 
 /**
- * What happens to a key that the cluster already has with another value or deadline. With `missing` (write only missing
- * keys), the key is unchanged and the command fails. With `keep`, the key is unchanged. With `replace`, it is
+ * What happens to a key that the cluster already has with another value or expiry time. With `missing` (write only
+ * missing keys), the key is unchanged and the command fails. With `keep`, the key is unchanged. With `replace`, it is
  * overwritten.
  */
 export type Policy = "missing" | "keep" | "replace";
@@ -54,7 +54,7 @@ export function isExpired({ expiryMs }: Pick<KeyValue, "expiryMs">, marginMs = 0
   return expiryMs !== 0 && expiryMs <= Date.now() + marginMs;
 }
 
-/** Compares two deadlines; 0 = none. */
+/** Compares two expiry times; 0 = none. */
 export function isSameExpiry(a: number, b: number, toleranceMs: number): boolean {
   return a === 0 || b === 0 ? a === b : Math.abs(a - b) <= toleranceMs;
 }
@@ -79,7 +79,7 @@ export async function withWholeKey<T>(
   }
 }
 
-/** Deadlines may differ by `toleranceMs`. */
+/** Expiry times may differ by `toleranceMs`. */
 export async function compareKey(client: KeyClient, item: Item, toleranceMs = 0): Promise<Comparison> {
   const comparison = await (item.kind === "string"
     ? compareString(client, item, toleranceMs)

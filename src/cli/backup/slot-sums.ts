@@ -1,6 +1,6 @@
 /**
- * Sums of the hashes of keys with their values and deadlines, one for each hash slot. Two sets of keys with equal sums are
- * equal, so only the keys of slots with different sums need to be compared one by one.
+ * Sums of the hashes of keys with their values and expiry times, one for each hash slot. Two sets of keys with equal
+ * sums are equal, so only the keys of slots with different sums need to be compared one by one.
  */
 import { hashBytes } from "../../base/hash.js";
 import { SLOTS, slotOfName } from "../../base/hash-slot.js";

@@ -20,7 +20,7 @@ export interface ImportOptions extends AdminOptions, RedisFlags {
 }
 
 const MAX_KEY_BYTES = 16 * 1024;
-/** Redis counts deadlines in 64 bits, and a cluster in 53. */
+/** Redis counts expiry times in 64 bits, and a cluster in 53. */
 const LAST_EXPIRY_MS = Number.MAX_SAFE_INTEGER;
 /** Larger structures are built one at a time. */
 const LARGE_BYTES = 64 << 10;
@@ -33,7 +33,7 @@ export function whyNoPlace({ database, key }: KeyPlace): string | null {
   return key.length > MAX_KEY_BYTES ? "key above 16 KiB" : null;
 }
 
-/** The nearest deadline that a cluster can hold. It is never 0, which means no deadline. */
+/** The nearest expiry time that a cluster can hold. It is never 0, which means no expiry time. */
 export function expiryTimeOf(ms: number): number {
   return Math.min(LAST_EXPIRY_MS, Math.max(1, ms));
 }

@@ -1,5 +1,5 @@
 /**
- * `plogdb import redis://...`: copies the keys of a running Redis or Valkey server with their deadlines, and then
+ * `plogdb import redis://...`: copies the keys of a running Redis or Valkey server with their expiry times, and then
  * follows its changes until the application has switched over (docs/import.md). A Redis Cluster is copied from all
  * of its masters at once; masters that join it meanwhile are copied too.
  */

@@ -1,4 +1,4 @@
-/** Reads keys of a Redis server with their deadlines, and says why one cannot be copied. */
+/** Reads keys of a Redis server with their expiry times, and says why one cannot be copied. */
 import { type Connection, ConnectionPool, type Word } from "../connection.js";
 import { listOf, type Reply, ReplyError } from "../reply-parser.js";
 import { CommandError, EXIT } from "../exit.js";
@@ -24,7 +24,7 @@ export class RedisKeys {
   readonly #pool = new ConnectionPool();
   /** By database. */
   readonly #connections: Connection[] = [];
-  /** Before Redis 7 there is no PEXPIRETIME, so deadlines are exact to some milliseconds only. */
+  /** Before Redis 7 there is no PEXPIRETIME, so expiry times are exact to some milliseconds only. */
   #hasExactExpiries = true;
   #identity: string | null = null;
 
@@ -33,7 +33,7 @@ export class RedisKeys {
     this.#maxValueBytes = maxValueBytes;
   }
 
-  /** Largest difference between two reads of the same deadline, in ms. */
+  /** Largest difference between two reads of the same expiry time, in ms. */
   get deadlineMs(): number {
     return this.#hasExactExpiries ? 0 : 1000;
   }

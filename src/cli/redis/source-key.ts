@@ -16,7 +16,7 @@ export const STRUCTURE_TOO_LARGE = `structure above ${Math.floor(MOST_BYTES / 2 
 export class SourceStructure {
   readonly kind: RedisKind;
   readonly tree = Tree.open(null, { get: () => undefined });
-  /** The fields of a hash that expire, with their deadlines. */
+  /** The fields of a hash that expire, with their expiry times. */
   readonly fieldExpiries = new Map<string, number>();
   /** Further state that a cluster does not keep. */
   readonly losses = new Set<string>();

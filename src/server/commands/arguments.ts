@@ -1,5 +1,5 @@
 /**
- * Reads arguments as Redis does: integers are strict and have 64 bits, and relative deadlines become absolute. An
+ * Reads arguments as Redis does: integers are strict and have 64 bits, and relative expiry times become absolute. An
  * invalid argument yields an ErrorPlan, which the handler returns.
  */
 import { DATABASES, databaseKey, type Key } from "../../base/key.js";
@@ -92,16 +92,16 @@ export interface TimeForm {
   readonly from: "now" | "epoch";
 }
 
-/** Redis counts milliseconds in 64 bits with sign; a deadline here is an exact JavaScript number. */
+/** Redis counts milliseconds in 64 bits with sign; an expiry time here is an exact JavaScript number. */
 const LAST_EXPIRY_MS = Number.MAX_SAFE_INTEGER;
 const LAST_SECONDS = MAX_INT64 / 1000n;
 
 const EPOCH: Now = { wallMs: 0, refusal: null };
 
 /**
- * Converts the digits to a deadline in ms since 1970, at least 1. Null: the deadline is 2^53 ms or more, or the time
- * overflows 64 bits, which Redis refuses too. A relative time counts from the time of the cluster, not from the clock
- * of this machine.
+ * Converts the digits to an expiry time in ms since 1970, at least 1. Null: the expiry time is 2^53 ms or more, or the
+ * time overflows 64 bits, which Redis refuses too. A relative time counts from the time of the cluster, not from the
+ * clock of this machine.
  */
 export function expiryTimeOf(
   digits: string,

@@ -27,7 +27,7 @@ export interface ServerFacts {
   readonly users: Pick<Users, "areConfigured" | "has">;
   /** The index of the keys that this node holds; null during recovery. */
   readonly service: (KeyLists & NodeReports) | null;
-  /** The time from which deadlines count. */
+  /** The time from which expiry times count. */
   now(): Now;
 }
 

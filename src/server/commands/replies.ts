@@ -167,7 +167,7 @@ export const renderLength = renderRead((out, { value }) => out.integer(value.len
 
 export const renderType = renderAnyRead((out, { found, kind }) => out.simple(found ? kind : "none"));
 
-/** -2: no such key; -1: no deadline. */
+/** -2: no such key; -1: no expiry time. */
 function renderExpiry(answer: (expiryMs: number, server: ServerState) => number): Renderer<ReadOutcome> {
   return renderAnyRead((out, { found, expiryMs }, server) => {
     if (!found) out.integer(-2);

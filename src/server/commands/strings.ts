@@ -151,7 +151,7 @@ function setWithTime(command: string, form: TimeForm): Handler {
   };
 }
 
-/** VSET key value version: version 0 = the key must not exist. It drops a deadline, as SET does. */
+/** VSET key value version: version 0 = the key must not exist. It drops an expiry time, as SET does. */
 const vset: Handler = (args, client, server) => {
   const refused = refusedValue(args, 2, server);
   if (refused !== null) return refused;

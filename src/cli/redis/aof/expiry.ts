@@ -1,4 +1,4 @@
-/** The deadlines of logged commands. */
+/** The expiry times of logged commands. */
 import { expiryTimeOf } from "../import-target.js";
 
 export const TIMES = ["ex", "px", "exat", "pxat"];

@@ -135,7 +135,7 @@ function setAll(space: ReplayedKeys, command: LoggedCommand, all: readonly Pair[
     const key = command.key(keyAt);
     const old = space.keys().get(key);
     const kept = options.has("keepttl") ? (old?.expiryMs ?? 0) : 0;
-    // The deadline stays only if the collection still had elements, which is not tracked.
+    // The expiry time stays only if the collection still had elements, which is not tracked.
     if (kept !== 0 && old?.kind === "collection") throw new BadCommand("keeps the deadline of a key of another type");
     space.set(key, command.bytes(valueAt), time === undefined ? kept : timeOf(time[0], command.integer(time[1])));
   }

@@ -95,7 +95,7 @@ function fieldsOf(command: LoggedCommand, wordsPerField: number): { words: reado
   return { words: command.words.slice(at + 2, at + 2 + count), rest: command.without(at, count + 2) };
 }
 
-/** A cluster keeps no deadlines of fields. They are followed to leave out the fields that have expired. */
+/** A cluster keeps no expiry times of fields. They are followed to leave out the fields that have expired. */
 function noteFieldExpiries({ fieldExpiries }: SourceStructure, command: LoggedCommand): void {
   const { name } = command;
   const change = (words: readonly Buffer[], step: number, next: (oldMs: number) => number): void => {

@@ -1,6 +1,6 @@
 /**
- * Reads the keys of an RDB file, with their databases and deadlines. Types that a cluster lacks are skipped and counted.
- * Unknown types end the reading, because nothing says how long they are.
+ * Reads the keys of an RDB file, with their databases and expiry times. Types that a cluster lacks are skipped and
+ * counted. Unknown types end the reading, because nothing says how long they are.
  */
 import { CommandError } from "../../exit.js";
 import { expiryTimeOf } from "../import-target.js";

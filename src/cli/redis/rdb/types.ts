@@ -22,7 +22,7 @@ interface OtherType {
   readonly skip: (bytes: RdbBytes) => void;
 }
 
-/** A member or field; its score or value; the deadline of a field, if above 0. */
+/** A member or field; its score or value; the expiry time of a field, if above 0. */
 type Element = readonly (string | number)[];
 
 const PLAIN_NODE = 1;
@@ -119,7 +119,7 @@ function readListNode(bytes: RdbBytes, into: SourceStructure): void {
   else throw bytes.damaged("a node of a list has an unknown form");
 }
 
-/** Each field begins with its deadline: 0 for none, 1 for `earliestMs`, and so on. */
+/** Each field begins with its expiry time: 0 for none, 1 for `earliestMs`, and so on. */
 function readExpiringHash(bytes: RdbBytes, into: SourceStructure, earliestMs: number): void {
   bytes.each(() => {
     const offset = bytes.length();
@@ -128,7 +128,7 @@ function readExpiringHash(bytes: RdbBytes, into: SourceStructure, earliestMs: nu
 }
 
 function readPackedExpiringHash(bytes: RdbBytes, into: SourceStructure): void {
-  bytes.timeMs(); // the earliest deadline
+  bytes.timeMs(); // the earliest expiry time
   packed(readListpack, 3)(bytes, into);
 }
 
