@@ -17,7 +17,7 @@ export class Draft {
   tree: Tree | null = null;
   /** The value does not descend from that of `base`. */
   isReplaced = false;
-  /** A call has seen the stamp, so a change must raise it. */
+  /** A call has seen the stamp. */
   isStampShown = false;
   /** The latest call and command that used the key, and `revision` before that call. */
   call = -1;

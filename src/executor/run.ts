@@ -129,7 +129,6 @@ function seal(draft: Draft, { names, limits }: RunParts, { changes, pages, garba
   draft.dropEmptyTree();
   const { key, kind, tree, expiryMs, base } = draft;
   const old = base?.content ?? null;
-  if (old === null && kind === null && !draft.isStampShown) return;
   let { value } = draft;
   if (tree !== null && tree.changes > 0) {
     const sealed = tree.seal({ owner: key, base: base?.stamp ?? 0, names, limits });

@@ -151,9 +151,6 @@ describe("scripts on one key", () => {
     const { service, client } = await startTestServer();
     expect(await client.ask("EVAL", GET, "1", "n")).toBeNull();
     expect(await client.ask("EVAL", RELEASE, "1", "n", "me")).toBe(0);
-    expect(await client.ask("EVAL", "redis.call('SET', KEYS[1], 1) return redis.call('DEL', KEYS[1])", "1", "n")).toBe(
-      1,
-    );
     expect(service.writes).toBe(0);
     expect(await client.ask("SET", "n", "me", "PX", "100000")).toEqual(OK);
     expect(await client.ask("EVAL", "return redis.call('PTTL', KEYS[1]) > 0", "1", "n")).toBe(1);

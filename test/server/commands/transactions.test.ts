@@ -105,8 +105,8 @@ const SESSIONS: Sessions = {
   ],
   "WATCH notices that an absent key was created and deleted again": [
     ["WATCH a b", OK],
-    ["SET b 1", OK],
-    ["DEL b", 1],
+    ["RPUSH b 1", 1],
+    ["LPOP b", bulk("1")],
     ["MULTI", OK],
     ["SET a 1", QUEUED],
     ["EXEC", NOTHING],
