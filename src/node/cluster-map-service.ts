@@ -62,6 +62,7 @@ export interface ClusterMapServiceParts {
   readonly requestMs: number;
   /** If this function is missing, this node coordinates no moves of slots. */
   readonly askProgress?: AskProgress;
+  readonly slotsPerMove?: number;
   readonly log: Log;
   readonly clock: Clock;
   readonly random: Random;

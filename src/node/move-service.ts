@@ -81,6 +81,8 @@ export interface MoveServiceParts {
   readonly nodeId: string;
   readonly isReachable: (nodeId: string) => boolean;
   readonly askProgress: AskProgress;
+  /** Default: SLOTS_PER_MOVE. */
+  readonly slotsPerMove?: number;
   readonly log: Log;
   readonly clock: Clock;
   readonly random: Random;
@@ -109,13 +111,14 @@ export class MoveService {
   readonly #pace = new MovePace();
   #closePauseMs = FIRST_PAUSE_MS;
   /** Limit for the next range. It is lower after a copy that took too long. */
-  #mostSlots = SLOTS_PER_MOVE;
+  #mostSlots: number;
   #closeAfterMs = 0;
   #closeMs = CLOSE_MS;
   #waitsFor = "";
 
   constructor(parts: MoveServiceParts) {
     this.#parts = parts;
+    this.#mostSlots = parts.slotsPerMove ?? SLOTS_PER_MOVE;
   }
 
   /** Why the next slots do not move yet, for operators. Empty if nothing is in the way, or if another node acts. */
@@ -317,7 +320,7 @@ export class MoveService {
         this.#closeMs = Math.min(MAX_CLOSE_MS, Math.max(CLOSE_MS, elapsedMs * 2));
         return yield* this.#write(map, take(map, range, { digest: step.digest, horizon: step.horizon }));
       case "complete":
-        this.#mostSlots = Math.min(SLOTS_PER_MOVE, this.#mostSlots * 2);
+        this.#mostSlots = Math.min(this.#parts.slotsPerMove ?? SLOTS_PER_MOVE, this.#mostSlots * 2);
         return yield* this.#write(map, yield* this.#withMoved(map, range));
       case "wait":
         return yield* this.#wait(map, range, attempt, step, elapsedMs);

@@ -56,6 +56,7 @@ export interface GroupsOptions
   /** For a node without a group: the nodes that it asks for the cluster map. */
   readonly join: readonly DialledAddress[];
   readonly log: Log;
+  readonly slotsPerMove?: number;
   readonly linkLimits?: Partial<TcpLimits>;
 }
 

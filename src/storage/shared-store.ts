@@ -383,7 +383,7 @@ class NamespacedStore implements Store {
     const end = Math.ceil((first + count) / BUCKETS_PER_BUCKET);
     const own = this.#store.digests(this.#number * NAMESPACE_BUCKETS + from, end - from);
     const result = new BigUint64Array(count);
-    for (const [i, digest] of own.entries()) result[(from + i) * BUCKETS_PER_BUCKET - first] = digest;
+    for (let i = 0; i < own.length; i++) result[(from + i) * BUCKETS_PER_BUCKET - first] = own[i] as bigint;
     return result;
   }
 

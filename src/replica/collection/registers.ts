@@ -62,28 +62,27 @@ const LOOKED_AT = 256;
 /** Counts the registers that this replica holds. A register is never deleted. */
 export class HeldRegisters {
   readonly #store: Store;
-  readonly #missing = new Set<number>(Array.from({ length: HASH_RANGES }, (_, range) => range));
-  #isFirst = true;
+  /** By hash range: 1 = held. */
+  readonly #held = new Uint8Array(HASH_RANGES);
+  #looks = 0;
+  count = 0;
 
   constructor(store: Store) {
     this.#store = store;
-  }
-
-  get count(): number {
-    return HASH_RANGES - this.#missing.size;
   }
 
   /**
    * Updates the count. The first call examines all registers, and each later call up to LOOKED_AT of the missing ones.
    */
   look(): void {
-    let left = this.#isFirst ? HASH_RANGES : LOOKED_AT;
-    this.#isFirst = false;
-    for (const range of this.#missing) {
-      if (left-- === 0) return;
-      this.#missing.delete(range);
-      // A register that is not held becomes the last of the set, so the next look begins with others.
-      if (this.#store.newest(registerKey(range)) === null) this.#missing.add(range);
+    const end = this.#looks + HASH_RANGES;
+    for (let left = this.#looks === 0 ? HASH_RANGES : LOOKED_AT; left > 0 && this.#looks < end; this.#looks++) {
+      const range = this.#looks % HASH_RANGES;
+      if (this.#held[range] === 1) continue;
+      left--;
+      if (this.#store.newest(registerKey(range)) === null) continue;
+      this.#held[range] = 1;
+      this.count++;
     }
   }
 }

@@ -1,5 +1,5 @@
 /** The slots in which this replica takes part. While slots have never moved, `isOn` is false and all are open. */
-import { SLOTS, slotOfName } from "../../base/hash-slot.js";
+import { slotOfName } from "../../base/hash-slot.js";
 import { hashBytes } from "../../base/hash.js";
 import { isDataKey, type Key } from "../../base/key.js";
 import type { SlotInterval, ClusterMap } from "../../map/cluster-map.js";
@@ -37,15 +37,8 @@ export class OpenSlots {
   /** Hash of the slots in which this replica takes part, 0 = slots have never moved. */
   get openSlots(): number {
     if (!this.isOn) return 0;
-    this.#openSlots ??= this.#hashOpenSlots();
+    this.#openSlots ??= hashBytes(this.#states.takingPart());
     return this.#openSlots;
-  }
-
-  /** This method must be quick, because each replica calls it for each version of the map. */
-  #hashOpenSlots(): number {
-    const open = new Uint8Array(SLOTS);
-    for (let slot = 0; slot < SLOTS; slot++) if (this.#isOpenAt(slot)) open[slot] = 1;
-    return hashBytes(open);
   }
 
   #isOpenAt(slot: number): boolean {

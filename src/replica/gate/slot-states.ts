@@ -40,6 +40,13 @@ export class SlotStates {
     return this.#states[slot] ?? ELSEWHERE;
   }
 
+  /** By slot: 1 = OPEN or HOLDS. These two lack bit 1, which is tested for four slots at a time. */
+  takingPart(): Uint8Array {
+    const words = new Int32Array(this.#states.buffer.slice(0));
+    for (let at = 0; at < words.length; at++) words[at] = (~(words[at] ?? 0) >> 1) & 0x01010101;
+    return new Uint8Array(words.buffer);
+  }
+
   /** True if any slot is in this state. */
   has(state: SlotState): boolean {
     return this.#states.includes(state);

@@ -2,12 +2,12 @@
  * What one replica does while slots move between groups (docs/moving-slots.md). It follows the cluster map: it freezes
  * a range that leaves the group, and copies and imports one that comes. While slots have never moved, it does nothing.
  */
-import { SLOTS } from "../../base/hash-slot.js";
 import { MOVES_LEVEL } from "../../base/levels.js";
 import {
   groupOf,
   holderOf,
   intervalsOf,
+  overlaps,
   partsOf,
   rangeOfSlot,
   type SlotHorizon,
@@ -80,8 +80,8 @@ export class RangeMoves implements MovingReplica {
   #copies: SlotCopy[] = [];
   /** Imports whose records are being written, or cannot be written until no hash range is frozen. */
   #imports: { readonly copy: SlotCopy; readonly horizons: readonly SlotHorizon[]; isWritten: boolean }[] = [];
-  /** By slot: 1 = the group has a part in it, by the last map. */
-  #isOwn = new Uint8Array(0);
+  /** The ranges in which the group has a part, by the last map. Null = there was no map. */
+  #own: readonly SlotRange[] | null = null;
   /** The ranges of this group in the last map, as text. Empty = there was no map. */
   #ownRanges = "";
   #numbers = 0;
@@ -105,7 +105,8 @@ export class RangeMoves implements MovingReplica {
     this.reads = new ValueReads(store);
     this.#writer = new ImportWriter({ store, context, ranges, turns, index });
     const schedule = turns.schedule.bind(turns);
-    const isGone = (slot: number): boolean => this.#isOwn[slot] === 0;
+    const isGone = (slot: number): boolean =>
+      this.#own?.every(({ first, last }) => slot < first || slot > last) === true;
     this.#dropper = new Dropper({ store, context, index, isGone, schedule });
     this.#source = new Source({
       ...{ group, open, index, notes, schedule },
@@ -325,13 +326,14 @@ export class RangeMoves implements MovingReplica {
   /** Deletes the keys of slots in which the group has no part any more. */
   #dropGone({ ranges }: ClusterMap): void {
     const { group } = this.#host.parts;
-    const before = this.#isOwn;
-    this.#isOwn = new Uint8Array(SLOTS);
-    for (const range of ranges) {
-      if (range.group === group || range.to === group) this.#isOwn.fill(1, range.first, range.last + 1);
+    const isOwn = (range: SlotRange): boolean => range.group === group || range.to === group;
+    const before = this.#own ?? [];
+    this.#own = ranges.filter(isOwn);
+    this.#open.isEmpty = this.#own.length === 0;
+    for (const old of before) {
+      for (const { first, last } of ranges.filter((range) => !isOwn(range) && overlaps(range, old)))
+        this.#dropper.drop({ first: Math.max(first, old.first), last: Math.min(last, old.last) });
     }
-    this.#open.isEmpty = !this.#isOwn.includes(1);
-    for (const slots of intervalsOf((slot) => before[slot] === 1 && this.#isOwn[slot] === 0)) this.#dropper.drop(slots);
   }
 
   receiveMove(from: Member, message: MoveMessage): void {

@@ -333,10 +333,12 @@ export class SlotIndex {
   /** Drops the lists of these slots, because nobody needs them any more. */
   forget({ first, last }: SlotInterval): void {
     for (let slot = first; slot <= last; slot++) {
-      this.#listed -= this.#slots[slot]?.list.length ?? 0;
+      const keys = this.#slots[slot];
+      if (keys === undefined) continue;
+      this.#listed -= keys.list.length;
       this.#slots[slot] = undefined;
-      this.#known[slot] = NOTHING;
     }
+    this.#known.fill(NOTHING, first, last + 1);
     this.#digest = null;
   }
 
