@@ -10,11 +10,11 @@ const SUITES = [
   "swarm/mutants/mutant-suite.js",
   "swarm/mutants/cluster-mutants.js",
   "swarm/mutants/collection-mutants.js",
-  "moves/mutants.js",
+  "nodes/mutants.js",
 ];
 
 const { only, effort, json } = npmScript("mutants", "Breaks the protocol on purpose, and checks that the tests notice.")
-  .option("--only <name>", "run only this mutant")
+  .option("--only <name>", "run only this mutant; a * at its end stands for any text")
   .option("--effort <n>", "give each n times the seeds and states", positiveNumber, 1)
   .parse()
   .opts();
@@ -27,7 +27,7 @@ for (const module of SUITES) {
   /** @type {{ suite: import("../test/verification/swarm/mutants/mutant-suite.js").MutantSuite }} */
   const { suite } = await fromVerification(module);
   for (const { name, rule } of suite.mutants) {
-    if (only !== undefined && only !== name) continue;
+    if (only !== undefined && only !== name && !(only.endsWith("*") && name.startsWith(only.slice(0, -1)))) continue;
     const started = performance.now();
     const kill = suite.kill(name, effort);
     const seconds = ((performance.now() - started) / 1000).toFixed(1);

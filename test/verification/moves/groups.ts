@@ -1,6 +1,6 @@
 /**
- * Several groups of real replicas on virtual time, whose slots move from each group to the next one, and coordinators that
- * move them. A walk adds clients and faults.
+ * Several groups of real replicas on virtual time, whose slots move from each group to the next one, for scripted tests.
+ * The test decides when each step is written, and which replica learns of it. ../nodes searches moves of whole nodes.
  */
 import { slotOfName } from "../../../src/base/hash-slot.js";
 import { ByteReader, ByteWriter, joinPieces } from "../../../src/base/cursor.js";
@@ -14,14 +14,7 @@ import {
   type ProgressQuery,
 } from "../../../src/replica/moves/agreement.js";
 import type { Member, MoveMessage } from "../../../src/replica/moves/exchange.js";
-import {
-  fixedMap,
-  heldRange,
-  holderOf,
-  rangeOfSlot,
-  type ClusterMap,
-  type SlotRange,
-} from "../../../src/map/cluster-map.js";
+import { fixedMap, holderOf, rangeOfSlot, type ClusterMap, type SlotRange } from "../../../src/map/cluster-map.js";
 import { beginCopy, close, complete, reopen, take, withGroup } from "../../../src/map/map-changes.js";
 import { KnownMap } from "../../../src/map/known-map.js";
 import type { Replica } from "../../../src/replica/replica.js";
@@ -48,14 +41,6 @@ export interface GroupsOptions {
   readonly onMap?: (machine: number, map: ClusterMap) => void;
 }
 
-/** The places where a mutant changes what a coordinator does. */
-export const coordination = {
-  /** The map is written without the condition that its predecessor is the newest one. */
-  writesBlindly: false,
-  /** A range that is being taken over may return to the old group. */
-  revertsTake: false,
-};
-
 interface Attempt {
   readonly token: number;
   readonly agreement: MoveAgreement;
@@ -73,13 +58,10 @@ export class MovingGroups {
   readonly #stored: Uint8Array[][][];
   /** Machines that get no map from outside of their group, as "group/machine". */
   readonly uninformed = new Set<string>();
-  /** Chance that a message between groups is lost. */
-  lossChance = 0;
-  /** Chance that such a message takes up to 20 ms. */
+  /** Chance that a message between groups takes up to 20 ms. */
   slowChance = 0.02;
   /** The newest version of the map: the value of one key, which is decided elsewhere in this simulation. */
   map: ClusterMap;
-  #before: ClusterMap;
 
   constructor(options: GroupsOptions) {
     this.#options = options;
@@ -92,7 +74,7 @@ export class MovingGroups {
       lineage: "00000000000000aa",
     };
     for (const size of sizes.slice(1)) map = changed(withGroup(map, membersOf(size)));
-    this.map = this.#before = map;
+    this.map = map;
     this.#caches = sizes.map(() => []);
     this.#stored = sizes.map((size) => membersOf(size).map(() => [encodeMap(map)]));
     this.groups = sizes.map((size, group) => this.#newGroup(group, size));
@@ -130,26 +112,17 @@ export class MovingGroups {
     return cache;
   }
 
-  /** The disk of this machine is gone, and the map with it. */
-  forgetMaps(group: number, machine: number): void {
-    const first = this.#stored[group]?.[machine];
-    first?.splice(1);
-  }
-
   #send(from: Member, to: Member, message: MoveMessage): void {
     const out = new ByteWriter();
     encodeMove(out, message);
     const bytes = joinPieces(out.pieces());
-    const copies = this.random.chance(this.lossChance) ? 0 : this.random.chance(this.lossChance) ? 2 : 1;
-    for (let copy = 0; copy < copies; copy++) {
-      this.time.after(this.#delayUs(), () => {
-        const read = decodeMove(new ByteReader(bytes));
-        if (read === null) throw new Error(`unreadable: ${message.type}`);
-        this.enter(to, (node) => {
-          node.moves.receiveMove(from, read);
-        });
+    this.time.after(this.#delayUs(), () => {
+      const read = decodeMove(new ByteReader(bytes));
+      if (read === null) throw new Error(`unreadable: ${message.type}`);
+      this.enter(to, (node) => {
+        node.moves.receiveMove(from, read);
       });
-    }
+    });
   }
 
   #delayUs(): number {
@@ -177,18 +150,15 @@ export class MovingGroups {
 
   /** Writes the map if `seen` is still the newest one (M1). */
   write(seen: ClusterMap, next: ClusterMap | string): boolean {
-    if (typeof next === "string" || (seen.version !== this.map.version && !coordination.writesBlindly)) return false;
-    this.#before = this.map;
+    if (typeof next === "string" || seen.version !== this.map.version) return false;
     this.map = { ...next, version: this.map.version + 1 };
     const text = next.ranges.map(({ first, group, stage, to, token }) => `${first}: ${group} ${stage} ${to} ${token}`);
     this.log(`MAP ${next.version}: ${text.join(", ")}`);
     for (const [group, size] of this.#options.sizes.entries()) {
       for (let machine = 0; machine < size; machine++) {
-        if (!this.random.chance(this.lossChance)) {
-          this.time.after(this.#delayUs(), () => {
-            this.inform(group, machine);
-          });
-        }
+        this.time.after(this.#delayUs(), () => {
+          this.inform(group, machine);
+        });
       }
     }
     return true;
@@ -202,8 +172,7 @@ export class MovingGroups {
         this.coordinate(isOver, attempts);
       });
     };
-    // A coordinator that writes blindly may know only the map before.
-    const seen = coordination.writesBlindly && this.random.chance(0.3) ? this.#before : this.map;
+    const seen = this.map;
     const range = this.#nextRange(seen);
     if (range === null) {
       again();
@@ -213,11 +182,6 @@ export class MovingGroups {
       this.write(seen, beginCopy(seen, range, range.group + 1));
       again();
       return;
-    }
-    if (range.stage === "take" && coordination.revertsTake && this.random.chance(0.3)) {
-      const { first, last, group, wasMoved } = range;
-      const ranges = seen.ranges.map((one) => (one === range ? heldRange({ first, last }, group, wasMoved) : one));
-      this.write(seen, { ...seen, ranges });
     }
     const id = range.token ?? -range.first - 1;
     const attempt = attempts.get(id) ?? this.#newAttempt(range);
@@ -297,7 +261,6 @@ export class MovingGroups {
     this.time.after(ANSWER_US, () => {
       end(null);
     });
-    if (this.random.chance(this.lossChance)) return;
     this.time.after(this.#delayUs(), () => {
       this.enter(member, (node) => {
         const answer = node.moves.moveProgress(query);

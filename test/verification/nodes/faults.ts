@@ -24,7 +24,7 @@ export const NODE_FAULTS = [
 ] as const satisfies readonly FaultKind[];
 
 /** A step of a move is followed by a fault as often as this much time is. */
-const STEP_WORTH_MS = 60;
+const STEP_WORTH_MS = 100;
 const AFTER_STEP_US = 4000;
 
 export class Faults {

@@ -26,8 +26,10 @@ export class Operator {
   waitsFor: string | null = null;
   readonly #cluster: SimulatedNodes;
   readonly #random: Random;
+  readonly #isCoarse: boolean;
 
-  constructor(cluster: SimulatedNodes, random: Random) {
+  constructor(cluster: SimulatedNodes, random: Random, isCoarse = false) {
+    this.#isCoarse = isCoarse;
     this.#cluster = cluster;
     this.#random = random;
   }
@@ -56,7 +58,7 @@ export class Operator {
       if (!spares.every(({ id }) => known.some((node) => node.id === id))) return;
       askAtUs = cluster.time.nowUs + REPEAT_US;
       map.change(
-        (newest) => (isConfirmed ? newest : edit(newest)),
+        (newest) => (isConfirmed ? newest : this.#coarse(edit(newest))),
         (result) => {
           if (!(result instanceof Error)) isConfirmed = true;
           else if (!isConfirmed) this.waitsFor = `the order is refused: ${result.message}`;
@@ -75,6 +77,18 @@ export class Operator {
     };
     for (const spare of spares) cluster.start(spare);
     look();
+  }
+
+  /** Keeps only as many of the ordered groups as it takes to give each node a share. */
+  #coarse(map: ClusterMap | string): ClusterMap | string {
+    if (!this.#isCoarse || typeof map === "string" || map.order === undefined) return map;
+    const groups: (readonly string[])[] = [];
+    const gainOf = (members: readonly string[]): number => members.filter((id) => !groups.flat().includes(id)).length;
+    for (const least of [3, 2, 1]) {
+      for (const members of shuffled(this.#random, map.order.groups))
+        if (gainOf(members) >= least) groups.push(members);
+    }
+    return groups.length === map.order.groups.length ? map : { ...map, order: { ...map.order, groups } };
   }
 
   #orderOf(change: Change): Order {

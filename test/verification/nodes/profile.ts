@@ -27,6 +27,8 @@ export interface NodesPlan {
   readonly nodes: number;
   /** Ordered one after the other, while clients work and faults occur. */
   readonly changes: readonly Change[];
+  /** Changes end in two or three groups instead of eight, and slots move in large ranges. Such a run costs a third. */
+  readonly isCoarse: boolean;
   readonly faults: readonly FaultKind[];
   /** Average time between two faults. */
   readonly faultEveryMs: number;
@@ -85,6 +87,8 @@ export interface NodesMutant {
   readonly name: string;
   readonly rule: string;
   readonly plan?: Partial<NodesPlan>;
+  /** Catches the mutant without a search. Returns a violation, or null. */
+  readonly scenario?: () => string | null;
   /** Breaks the rule, usually by `replaced`. Returns the function that restores it. */
   readonly apply: () => () => void;
 }

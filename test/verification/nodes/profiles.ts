@@ -3,7 +3,10 @@ import { oneOf } from "../draw.js";
 import { FEATURES } from "../model/operations.js";
 import { KeyWorkload } from "./keys.js";
 import { LOGS } from "./logs.js";
+import { MOVE_MUTANTS } from "./move-mutants.js";
 import type { Profile } from "./profile.js";
+import { REPLACEMENT_MUTANTS } from "./replacement-mutants.js";
+import { ROUTER_MUTANTS } from "./router-mutants.js";
 import { STRUCTURES } from "./structures/profile.js";
 import { TRANSACTIONS } from "./transactions/profile.js";
 
@@ -14,6 +17,7 @@ const NODES: Profile = {
   name: "nodes",
   workload,
   mustOccur: [...FEATURES, "routed", "effects checked", "grow", "replace", "shrink"],
+  mutants: ROUTER_MUTANTS,
 };
 
 /** One change that moves slots, under many faults. Groups of one and of five nodes occur too. */
@@ -31,6 +35,7 @@ const MOVES: Profile = {
   }),
   workload,
   mustOccur: ["grow", "three-copies", "shrink"],
+  mutants: MOVE_MUTANTS,
 };
 
 /** Machines are replaced in place, and run on (P33). */
@@ -44,6 +49,7 @@ const REPLACEMENT: Profile = {
   }),
   workload,
   mustOccur: ["replace"],
+  mutants: REPLACEMENT_MUTANTS,
 };
 
 export const NODE_PROFILES: readonly Profile[] = [NODES, MOVES, REPLACEMENT, LOGS, STRUCTURES, TRANSACTIONS];

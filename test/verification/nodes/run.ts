@@ -2,6 +2,7 @@
  * Runs one seed of a profile. Clients work while the operator changes the cluster and faults occur. Then the faults end:
  * all changes must complete, all operations end, and all members vote and serve. At last the workload judges its answers.
  */
+import { SLOTS } from "../../../src/base/hash-slot.js";
 import { Random } from "../../../src/base/random.js";
 import { type ClusterMap, mapText } from "../../../src/map/index.js";
 import type { FaultKind } from "../../../src/sim/fault-kinds.js";
@@ -39,11 +40,12 @@ function drawPlan(random: Random, profile: Profile, options: NodesRunOptions): N
   const drawn: NodesPlan = {
     nodes: 3,
     changes: random.chance(0.5) ? ["grow", "replace", "shrink"] : ["replace", "grow", "shrink"],
+    isCoarse: random.chance(0.9),
     faults: NODE_FAULTS.filter((kind) => random.chance(kind === "kill-all" ? 0.2 : 0.5)),
-    faultEveryMs: 300 + random.below(900),
+    faultEveryMs: 150 + random.below(600),
     faultyMs: 2000,
     clients: 3 + random.below(4),
-    thinkMs: 300,
+    thinkMs: 200,
     patienceMs: 30_000,
     tuning: {
       requestMs: 300 + random.below(700),
@@ -86,12 +88,13 @@ class Run implements World {
       ...drawHardware(random, options),
       ...(options.withLog === true ? { renderer: RENDERER } : {}),
       ...this.plan,
+      tuning: { ...(this.plan.isCoarse ? { slotsPerMove: SLOTS / 2 } : {}), ...this.plan.tuning },
       seed,
       watch: this.#watch(),
     });
     this.log(`plan: ${JSON.stringify(this.plan)}`);
     this.#faults = new Faults(this.cluster, this.plan, new Random(random.next32()));
-    this.#operator = new Operator(this.cluster, new Random(random.next32()));
+    this.#operator = new Operator(this.cluster, new Random(random.next32()), this.plan.isCoarse);
     this.#workload = profile.workload(this);
     this.#clients = new Clients(this, this.#workload);
   }

@@ -16,6 +16,7 @@ import { emptyLoadedKey } from "../../../../src/storage/loaded-key.js";
 import type { ClusterTamper, SimulatedCluster } from "../../group/cluster.js";
 import type { FaultKind } from "../../../../src/sim/fault-kinds.js";
 import { MemoryDisk } from "../../../../src/sim/store/memory-disk.js";
+import { UNDECIDED } from "../linearizability.js";
 import { CLOCK_MUTANTS } from "./clock-mutants.js";
 import { LOSS_MUTANTS, loseAcknowledged } from "./loss-mutants.js";
 import { drawPlan, type Plan } from "../plan.js";
@@ -352,8 +353,8 @@ export function huntMutant(
     return by === null ? null : { seeds: 1, by };
   }
   for (let seed = 1; seed <= most; seed++) {
-    const { violations } = runMutant(mutant, seed);
-    if (violations.length > 0) return { seeds: seed, by: violations[0] ?? "" };
+    const by = runMutant(mutant, seed).violations.find((text) => !text.startsWith(UNDECIDED));
+    if (by !== undefined) return { seeds: seed, by };
   }
   return null;
 }

@@ -1,33 +1,28 @@
-/**
- * Mutants of the rules for moving slots (M1 to M13 in docs/moving-slots.md). Each replaces one method of the real code, or one step of the
- * coordinators, during short random walks. One of them must find a violation.
- */
+/** Mutants of the rules for moving slots (M1 to M13 in docs/moving-slots.md). Each replaces methods of the real code. */
+import { type ClusterMap, heldRange } from "../../../src/map/cluster-map.js";
+import { ClusterMapService } from "../../../src/node/cluster-map-service.js";
 import { MoveAgreement } from "../../../src/replica/moves/agreement.js";
 import { SlotStates } from "../../../src/replica/gate/slot-states.js";
 import { HeldKeys } from "../../../src/replica/moves/held-keys.js";
 import { SlotNotes } from "../../../src/replica/gate/slot-notes.js";
-import type { MutantSuite } from "../swarm/mutants/mutant-suite.js";
 import { replaced } from "../swarm/mutants/replaced.js";
-import { coordination } from "./groups.js";
-import { type MoveWalkOptions, walkMoves } from "./walk.js";
+import type { NodesMutant, NodesPlan } from "./profile.js";
 
-interface MoveMutant {
-  readonly name: string;
-  readonly rule: string;
-  /** A seed that catches it. */
-  readonly seed: number;
-  /** Few seeds catch it, so only long runs look for one. */
-  readonly isHard?: boolean;
-  readonly options?: Partial<MoveWalkOptions>;
-  /** Replaces a method. Returns the function that restores it. */
-  readonly apply: () => () => void;
-}
+/** All slots move from one group to a few others, with many clients and faults. */
+const BUSY: Partial<NodesPlan> = {
+  isCoarse: true,
+  nodes: 5,
+  changes: ["three-copies"],
+  clients: 8,
+  thinkMs: 30,
+  faultEveryMs: 60,
+  faultyMs: 0,
+};
 
-function switched(name: "writesBlindly" | "revertsTake"): () => void {
-  coordination[name] = true;
-  return () => {
-    coordination[name] = false;
-  };
+/** The map in which a range that is being taken over is back in its old group. */
+function reverted(map: ClusterMap): ClusterMap {
+  const ranges = map.ranges.map((one) => (one.stage === "take" ? heldRange(one, one.group, one.wasMoved) : one));
+  return { ...map, ranges };
 }
 
 function all(...restore: readonly (() => void)[]): () => void {
@@ -36,11 +31,11 @@ function all(...restore: readonly (() => void)[]): () => void {
   };
 }
 
-export const MOVE_MUTANTS: readonly MoveMutant[] = [
+export const MOVE_MUTANTS: readonly NodesMutant[] = [
   {
     name: "move_frozen_serves",
     rule: "a frozen replica continues to vote and to serve",
-    seed: 6,
+    plan: BUSY,
     apply: () =>
       replaced(
         SlotStates.prototype,
@@ -54,16 +49,13 @@ export const MOVE_MUTANTS: readonly MoveMutant[] = [
   {
     name: "move_old_map",
     rule: "a restarted replica acts on an older map than before",
-    seed: 13,
-    isHard: true,
+    plan: BUSY,
     apply: () => replaced(SlotNotes.prototype, "isOutdated", () => () => false),
   },
   {
     name: "move_one_report",
     rule: "the report of one replica is enough",
-    seed: 27,
-    isHard: true,
-    options: { faults: ["cut"] },
+    plan: BUSY,
     apply: () =>
       all(
         replaced(MoveAgreement.prototype, "agreedState", () => (_before, now) => {
@@ -79,7 +71,7 @@ export const MOVE_MUTANTS: readonly MoveMutant[] = [
   {
     name: "move_undecided_ignored",
     rule: "undecided entries do not count",
-    seed: 9,
+    plan: BUSY,
     apply: () =>
       replaced(
         HeldKeys.prototype,
@@ -93,8 +85,7 @@ export const MOVE_MUTANTS: readonly MoveMutant[] = [
   {
     name: "move_starts_empty",
     rule: "a new replica votes before it has imported the range",
-    seed: 7,
-    isHard: true,
+    plan: BUSY,
     apply: () =>
       all(
         replaced(SlotStates.prototype, "hasImported", () => () => true),
@@ -104,44 +95,32 @@ export const MOVE_MUTANTS: readonly MoveMutant[] = [
   {
     name: "move_reverted",
     rule: "a range that is being taken over returns to the old group",
-    seed: 1,
-    apply: () => switched("revertsTake"),
+    plan: BUSY,
+    apply: () =>
+      replaced(
+        ClusterMapService.prototype,
+        "change",
+        (change) =>
+          function (this: ClusterMapService, edit, done) {
+            const reverts = (map: ClusterMap): boolean =>
+              map.version % 2 === 0 && map.ranges.some(({ stage }) => stage === "take");
+            change.call(this, (map) => (reverts(map) ? reverted(map) : edit(map)), done);
+          },
+      ),
   },
   {
     name: "move_blind_map",
     rule: "a coordinator writes the map over one that it does not know",
-    seed: 5,
-    isHard: true,
-    apply: () => switched("writesBlindly"),
+    plan: BUSY,
+    apply: () =>
+      replaced(
+        ClusterMapService.prototype,
+        "change",
+        (change) =>
+          function (this: ClusterMapService, edit, done) {
+            const known = this.map;
+            change.call(this, () => edit(known), done);
+          },
+      ),
   },
 ];
-
-/** What the walk with this seed finds with the mutant, or null. */
-export function huntMoveMutant({ apply, options }: MoveMutant, seed: number): string | null {
-  const restore = apply();
-  try {
-    return walkMoves({ seed, isShort: true, ...options }).violations[0] ?? null;
-  } catch (error) {
-    return String(error);
-  } finally {
-    restore();
-  }
-}
-
-/** Seeds that are tried for a mutant. */
-const MOST_SEEDS = 200;
-
-export const suite: MutantSuite = {
-  name: "moves",
-  mutants: MOVE_MUTANTS,
-  kill: (name, effort) => {
-    const mutant = MOVE_MUTANTS.find((one) => one.name === name);
-    if (mutant === undefined) throw new Error(`there is no mutant ${name}`);
-    const most = Math.ceil(MOST_SEEDS * effort);
-    for (let seed = mutant.seed, count = 1; count <= most; seed = count++) {
-      const violation = huntMoveMutant(mutant, seed);
-      if (violation !== null) return { count, unit: "seeds", where: `seed ${seed}`, violation };
-    }
-    return null;
-  },
-};
