@@ -9,7 +9,7 @@ import { damaged } from "./manifest.js";
 
 /**
  * Yields the items in groups of about a megabyte. All items of a group share one buffer. `parse` returns null for bytes
- * that are no item. Throws a BackupError.
+ * that are no item. `from` is the offset of the first item. Throws a BackupError.
  */
 export async function* itemsOf<Item>(
   directory: string,

@@ -43,7 +43,8 @@ export class Connection {
   readonly #calls: Call[] = [];
   #first = 0;
   #lost: ConnectionLost | null = null;
-  #heardMs = performance.now();
+  /** Counted in checks, so that a long computation of this process does not count as silence of the other side. */
+  #silentMs = 0;
   readonly #timer: NodeJS.Timeout;
   /** What `#flush` will write: the parts, then the text. */
   #parts: Uint8Array[] = [];
@@ -55,8 +56,8 @@ export class Connection {
     this.#name = name;
     socket.setNoDelay(true);
     this.#timer = setInterval(() => {
-      if (this.pending === 0) this.#heardMs = performance.now();
-      else if (performance.now() - this.#heardMs > SILENCE_MS) this.close(`no reply in ${SILENCE_MS / 1000} s`);
+      this.#silentMs = this.pending === 0 ? 0 : this.#silentMs + CHECK_MS;
+      if (this.#silentMs > SILENCE_MS) this.close(`no reply in ${SILENCE_MS / 1000} s`);
     }, CHECK_MS);
     socket.on("error", (error) => this.close(reasonOf(error)));
     socket.on("close", () => this.close());
@@ -133,7 +134,7 @@ export class Connection {
   }
 
   #receive(chunk: Buffer): void {
-    this.#heardMs = performance.now();
+    this.#silentMs = 0;
     this.#parser.add(chunk);
     try {
       for (let reply = this.#parser.next(); reply !== undefined; reply = this.#parser.next()) {

@@ -32,7 +32,7 @@ export async function valueOf(client: Client, key: string): Promise<unknown> {
   return { stream: pick(info, "last-generated-id", "entries-added", "max-deleted-entry-id", "entries"), groups };
 }
 
-/** Value and deadline (-1 = none) by "database key", for the first databases. Long values become digests. */
+/** Value and expiry time (-1 = none) by "database key", for the first databases. Long values become digests. */
 export async function contentsOf(client: Client): Promise<Record<string, unknown>> {
   const contents: Record<string, unknown> = {};
   for (const database of ["3", "2", "1", "0"]) {

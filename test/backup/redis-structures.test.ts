@@ -43,7 +43,7 @@ describe.each(RELEASES)("the structures of $name", ({ program }) => {
   });
 
   it.runIf(program)(
-    "lose the deadlines of fields with a report, and the fields that have expired",
+    "lose the expiry times of fields with a report, and the fields that have expired",
     async ({ skip }) => {
       const dir = temporaryDirectory();
       const { client } = await startRedis(LOGGED, program, dir);

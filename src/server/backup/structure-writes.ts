@@ -130,7 +130,8 @@ export class StructureWrites {
     const tree = Tree.open(root, { get });
     tree.meta = meta;
     for (const [key, value] of elements) tree.add(key, value);
-    for (; ; missed.clear()) {
+    for (;;) {
+      missed.clear();
       try {
         return tree.seal({ owner, base: base.stamp, names: pages.names, limits: pages.limits });
       } catch (error) {

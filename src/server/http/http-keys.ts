@@ -24,6 +24,7 @@ import {
 import { readValue } from "./request-body.js";
 import { keyOf, type RequestTarget } from "./request-target.js";
 import { send, sendError, sendJson } from "./responses.js";
+import type { UnreadOutput } from "./unread-output.js";
 
 const BYTES_TYPE = "application/octet-stream";
 const METHODS = "GET, HEAD, PUT, DELETE";
@@ -35,16 +36,14 @@ const LAST_DATE_MS = 8.64e15;
  * A write whose preconditions allow several versions is tried at most this often while other clients change the key.
  */
 const MAX_TRIES = 16;
-/** Smaller values fit into the buffer of a socket. */
-const LARGE_VALUE_BYTES = 64 * 1024;
 
 export class HttpKeys {
   readonly #context: ServerContext;
   readonly #operations: KeyOperations;
-  /** Bytes of the large values that clients have not read yet. */
-  #sendingBytes = 0;
+  readonly #unread: UnreadOutput;
 
-  constructor(context: ServerContext) {
+  constructor(context: ServerContext, unread: UnreadOutput) {
+    this.#unread = unread;
     this.#context = context;
     this.#operations = new KeyOperations(context);
   }
@@ -84,7 +83,8 @@ export class HttpKeys {
     // An absent key is 404 whatever the preconditions are (RFC 9110 section 13.2.1).
     if (!found.found) throw absent();
     if (found.kind !== "string") throw wrongType(found.kind);
-    this.#beginSending(found.value.length, response);
+    this.#unread.check(found.value.length);
+    this.#unread.add(found.value.length, response);
     const { version, expiryMs } = found;
     response.setHeader("etag", `"${version}"`);
     if (expiryMs !== NO_EXPIRY && expiryMs <= LAST_DATE_MS) {
@@ -97,26 +97,6 @@ export class HttpKeys {
       const expiresAtMs = expiryMs === NO_EXPIRY ? null : expiryMs;
       sendJson(request, response, 200, { ...encodeValue(found.value), version, expiresAtMs });
     } else sendBytes(request, response, found);
-  }
-
-  /** Bounds the memory that slow readers hold, and the time for which a client may read nothing. Throws an HttpError. */
-  #beginSending(bytes: number, response: ServerResponse): void {
-    const { socket } = response.req;
-    if (bytes < LARGE_VALUE_BYTES || socket.destroyed) return;
-    const { maxHttpOutputBytes, stalledOutputMs } = this.#context.limits;
-    if (this.#sendingBytes + bytes > maxHttpOutputBytes) {
-      const text = `clients have not read the limit of ${maxHttpOutputBytes} bytes of values yet; try again later`;
-      throw new HttpError(503, "BUSY", text);
-    }
-    this.#sendingBytes += bytes;
-    // A response that waits behind another one gets no event when the connection ends.
-    const end = (): void => {
-      this.#sendingBytes -= bytes;
-      socket.off("close", end);
-      response.off("finish", end);
-    };
-    socket.setMaxListeners(0).once("close", end);
-    response.once("finish", end).setTimeout(stalledOutputMs);
   }
 
   /**

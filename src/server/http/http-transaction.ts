@@ -12,7 +12,8 @@ import { encodeValue, isJson, JSON_TYPE } from "./json-value.js";
 import { KeyOperations } from "./key-operations.js";
 import { readJson } from "./request-body.js";
 import type { RequestTarget } from "./request-target.js";
-import { sendError, sendJson } from "./responses.js";
+import { send, sendError } from "./responses.js";
+import type { UnreadOutput } from "./unread-output.js";
 
 export const TRANSACTION_PATH = "/v1/transaction";
 /** Of the body, and of the values in the answer. */
@@ -56,6 +57,7 @@ type Request = z.infer<typeof AS_TEXT>;
 /** Answers every request, or closes its connection. */
 export async function respondTransaction(
   context: ServerContext,
+  unread: UnreadOutput,
   target: RequestTarget,
   request: IncomingMessage,
   response: ServerResponse,
@@ -82,14 +84,16 @@ export async function respondTransaction(
     if (keys.some((key) => key.length - 1 > maxKeyBytes))
       throw new HttpError(413, "ERR", `a key has at most ${maxKeyBytes} bytes`);
     const bytes = steps.reduce((sum, step) => sum + (step.op === "put" ? step.value.length : 0), 0);
+    if (steps.some(({ op }) => op === "get")) unread.check(MAX_BYTES); // after the commit it is too late to refuse
     const answer = await new KeyOperations(context).call({
       keys,
       access,
       bytes,
       run: (keyspace) => run(given, keyspace),
     });
-    response.setTimeout(context.limits.stalledOutputMs);
-    sendJson(request, response, 200, answer);
+    const body = Buffer.from(JSON.stringify(answer));
+    unread.add(body.length, response);
+    send(request, response, 200, JSON_TYPE, body);
   } catch (error) {
     sendError(request, response, error);
   }

@@ -20,6 +20,7 @@ import { respondTransaction, TRANSACTION_PATH } from "./http-transaction.js";
 import { KEYS_PATH, type RequestTarget, targetOf } from "./request-target.js";
 import { infoText } from "../monitoring/info.js";
 import { AUTHENTICATE, sendError } from "./responses.js";
+import { UnreadOutput } from "./unread-output.js";
 import { listenOn } from "../listener.js";
 import { metricsText } from "../monitoring/metrics.js";
 import type { ServerContext } from "../server-context.js";
@@ -63,6 +64,7 @@ export class HttpListener {
   readonly #context: ServerContext;
   readonly #server: Server | TlsServer;
   #secure: TlsServer | null = null;
+  readonly #unread: UnreadOutput;
   readonly #keys: HttpKeys;
   readonly #connections: HttpConnections;
   /** The unfinished responses, by connection. */
@@ -71,7 +73,8 @@ export class HttpListener {
   /** Throws an OpenError. */
   constructor(context: ServerContext, log: Logger) {
     this.#context = context;
-    this.#keys = new HttpKeys(context);
+    this.#unread = new UnreadOutput(context);
+    this.#keys = new HttpKeys(context, this.#unread);
     const respond = (request: IncomingMessage, response: ServerResponse): void => this.#respond(request, response);
     const limits = {
       requestTimeout: REQUEST_TIMEOUT_MS,
@@ -169,7 +172,7 @@ export class HttpListener {
       return;
     }
     if (target.path === TRANSACTION_PATH) {
-      void respondTransaction(this.#context, target, request, response);
+      void respondTransaction(this.#context, this.#unread, target, request, response);
       return;
     }
     const route = clusterRoute(target.path);

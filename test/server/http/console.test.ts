@@ -122,7 +122,7 @@ describe.skipIf(!hasChromium)(`the console in a browser${NO_CHROMIUM}`, () => {
     const { servers, connect } = await startNodes();
     const page = await browser.openPage();
     await page.open(`http://127.0.0.1:${servers[0]?.http?.port}/`);
-    await page.shows("n3", "#transactions");
+    await page.shows("All 3 nodes vote");
     const client = connect(0);
     const press = (name: string) =>
       page.value(`[...document.querySelectorAll('#key button')].find((one) => one.textContent === '${name}').click()`);
@@ -137,6 +137,7 @@ describe.skipIf(!hasChromium)(`the console in a browser${NO_CHROMIUM}`, () => {
       await page.shows(`<b>${key}</b>`, "#key-result");
     }
     await page.shows("26 to 26", "#key-result");
+    await until("the commits are shown", async () => /n1\s+5\s+0\s+0/.test(await page.text("#transactions")));
     expect(page.complaints).toEqual([]);
   });
 
