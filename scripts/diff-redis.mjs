@@ -14,6 +14,8 @@ import { secondsSince } from "./steps.mjs";
 
 const PARALLEL = 16;
 const MAX_PRINTED = 10;
+/** Arguments of one command. */
+const MAX_SHOWN = 30;
 
 const options = npmScript(
   "diff:redis",
@@ -21,6 +23,7 @@ const options = npmScript(
 )
   .option("--commands <n>", "how many commands", wholeNumber(), 10_000)
   .option("--lua", "send only scripts that call Lua's libraries; needs Redis 7.2, which PLOGDB_REDIS_72 can name")
+  .addOption(new Option("--topic <name>", "which commands; all with Redis 7.2, else strings").choices(["all", "strings", "structures"]))
   .option("--seed <s>", "seed of the commands; random unless given", wholeNumber(0))
   .addOption(new Option("--resp <version>", "protocol; both in turn unless given").choices(["2", "3"]))
   .option("--episode <n>", "repeat only this episode of the seed", wholeNumber(0))
@@ -28,11 +31,14 @@ const options = npmScript(
   .opts();
 const { commands: wanted, seed = Math.floor(Math.random() * 1e9), resp, episode: only, json } = options;
 const print = printer(json);
-const episode = options.lua ? libraryEpisode : commandEpisode;
-const program = (options.lua && process.env.PLOGDB_REDIS_72) || "redis-server";
+const program = process.env.PLOGDB_REDIS_72 || "redis-server";
 const version = redisVersion(program);
-if (options.lua && version?.startsWith("7.2.") !== true) {
-  console.error("--lua needs Redis 7.2: set PLOGDB_REDIS_72 to the path of its redis-server");
+// Other versions write scores and Lua's numbers with other digits.
+const isReference = version?.startsWith("7.2.") === true;
+const topic = options.topic ?? (isReference ? "all" : "strings");
+const episode = options.lua ? libraryEpisode : (...which) => commandEpisode(...which, topic);
+if ((options.lua || topic !== "strings") && !isReference) {
+  console.error("Lua's libraries and structures need Redis 7.2: set PLOGDB_REDIS_72 to the path of its redis-server");
   process.exit(3);
 }
 if (version === null) {
@@ -51,7 +57,7 @@ function itemLine(item) {
   if (item.raw !== undefined) return `(bytes) ${shown(item.raw)}`;
   if (item.waitMs !== undefined) return `(wait ${item.waitMs} ms)`;
   if (item.args === undefined) return `(all of ${item.scan ? "SCAN" : "KEYS"} ${item.pattern ?? item.keys ?? ""})`;
-  return `${item.other ? "(other connection) " : ""}${item.args.map(arg).join(" ")}`;
+  return `${item.other ? "(other connection) " : ""}${item.args.slice(0, MAX_SHOWN).map(arg).join(" ")}${item.args.length > MAX_SHOWN ? " ..." : ""}`;
 }
 
 const respOf = (number) => (resp === undefined ? 2 + (number % 2) : Number(resp));
@@ -70,7 +76,7 @@ async function report(number, ports, first) {
   const made = episode(seed, number, respOf(number));
   const { items, difference } = await shrink(made, ports);
   const lines = [
-    `--- episode ${number}, RESP${made.resp}: npm run diff:redis --${options.lua ? " --lua" : ""} --seed ${seed} --resp ${made.resp} --episode ${number}`,
+    `--- episode ${number}, RESP${made.resp}: npm run diff:redis --${options.lua ? " --lua" : ` --topic ${topic}`} --seed ${seed} --resp ${made.resp} --episode ${number}`,
   ];
   if (difference === null) lines.push("  (the difference did not appear again when the episode ran alone)");
   else {
@@ -100,6 +106,7 @@ try {
 console.log(
   JSON.stringify({
     commands,
+    topic: options.lua ? "lua" : topic,
     differences,
     intended: Object.fromEntries(intended),
     seed,

@@ -6,7 +6,8 @@
 import { Random } from "./random.mjs";
 import { rawRequest } from "./raw-requests.mjs";
 import { flushing, publishing } from "./shared-episodes.mjs";
-import { scripting } from "./scripts.mjs";
+import { isScripted, scriptOf, scripting } from "./scripts.mjs";
+import { FAMILIES } from "./structures.mjs";
 
 const INTEGERS = [
   ..."0 1 -1 2 7 10 -10 100 65536 2147483647 -2147483648 4294967296 9007199254740993".split(" "),
@@ -37,6 +38,11 @@ class Episode {
     this.resp = resp;
     this.items = [];
     this.isAlone = false;
+    this.words = ARGUMENTS;
+    this.commands = COMMANDS;
+    /** About how many elements a structure has, and whether they are integers. */
+    this.size = 0;
+    this.isNumeric = false;
     this.keys = ["k0", "k1", "k2", "k3", "\0bin\r\n\xff", "k" + "x".repeat(200)].slice(0, 2 + random.below(5));
   }
 
@@ -93,6 +99,10 @@ class Episode {
     // Redis accepts the largest number of milliseconds as a deadline. `different` covers this case.
     if (random.chance(0.08)) return text(random.pick(unit === 1 ? BAD_TIMES : BAD_TIMES.slice(1)));
     return text((FAR_SECONDS + random.below(4)) * unit + (unit === 1000 ? random.below(1000) : 0));
+  }
+
+  expand(words) {
+    return expand(this, words);
   }
 
   add(...args) {
@@ -174,7 +184,7 @@ const COMMANDS = [
   [1, "GETEX key PERSIST time"],
   [3, "MGET key keys?"],
   [2, "MSET key value pair?"],
-  [1, "MSETNX key value"],
+  [1, "MSETNX key value pair?"],
   [4, "DEL|UNLINK key keys?"],
   [2, "EXISTS key keys?"],
   [2, "STRLEN key"],
@@ -218,7 +228,6 @@ const COMMANDS = [
   [1, "unknown value? value? value?"],
   [2, "EXEC|DISCARD|UNWATCH|RESET"],
 ];
-const TOTAL = COMMANDS.reduce((sum, [weight]) => sum + weight, 0);
 
 /** Commands for which COMMAND INFO must return the same bytes. */
 const DESCRIBED = [
@@ -232,16 +241,18 @@ function expand(e, words) {
   return words.split(" ").flatMap((word) => {
     if (word.endsWith("?") && e.random.chance(0.5)) return [];
     const drawn = e.random.pick(word.replace("?", "").split("|"));
-    if (drawn in ARGUMENTS) return ARGUMENTS[drawn](e);
+    if (drawn in e.words) return e.words[drawn](e);
     return [drawn === drawn.toUpperCase() ? e.word(drawn) : text(drawn)];
   });
 }
 
-function randomCommand(e) {
-  let place = e.random.below(TOTAL);
-  const [, words] = COMMANDS.find(([weight]) => (place -= weight) < 0);
-  return expand(e, words);
+/** Draws from pairs of a weight and a choice. */
+function weighted(random, choices) {
+  let place = random.below(choices.reduce((sum, [weight]) => sum + weight, 0));
+  return choices.find(([weight]) => (place -= weight) < 0)[1];
 }
+
+const randomCommand = (e) => expand(e, weighted(e.random, e.commands));
 
 /** Database 15 belongs to `flushing`. */
 const SELECTED = ["0", "0", "0", "1", "2", "10", "16", "-1", "9223372036854775807", ...NO_INTEGERS];
@@ -250,14 +261,14 @@ const named = (args) => args[0].toString("latin1").toUpperCase();
 
 /**
  * With another number of arguments, these commands could stop a server, close idle connections, or request something
- * that one server lacks.
+ * that one server lacks. Others could block permanently, or make a random change.
  */
-const NOT_CHANGED = new Set(["SHUTDOWN", "CLUSTER", "CONFIG"]);
+const NOT_CHANGED = /^(SHUTDOWN|CLUSTER|CONFIG|B[LRZ].*|SPOP|.RAND.*|GEO(RADIUS|SEARCH).*)$/;
 
 /** A random command, sometimes with too few or too many arguments. */
 function command(e) {
   const args = randomCommand(e);
-  if (NOT_CHANGED.has(named(args))) return args;
+  if (NOT_CHANGED.test(named(args))) return args;
   if (e.random.chance(0.03) && args.length > 1) args.pop();
   else if (e.random.chance(0.02)) args.push(e.value());
   return args;
@@ -273,29 +284,27 @@ function ordinary(e, length) {
  */
 const NOT_QUEUED = new Set(["SELECT", "MULTI", "EXEC", "DISCARD", "WATCH", "UNWATCH", "RESET", "SHUTDOWN", "HELLO"]);
 
-function queued(e, key) {
+function queued(e) {
   for (;;) {
-    // No argument is added, because it could be a second key. Then the servers would have different states.
-    const args = randomCommand(e).map((arg) => (Buffer.isBuffer(arg) ? arg : key));
-    if (args.length > 1 && e.random.chance(0.03)) args.pop();
+    const args = command(e);
     if (!NOT_QUEUED.has(named(args))) return args;
   }
 }
 
-/** WATCH, MULTI and EXEC on one key, sometimes with a change from another connection. */
+/** WATCH, MULTI and EXEC, sometimes with a change from another connection. */
 function transactions(e, length) {
   const { random } = e;
   while (e.items.length < length) {
     const key = e.key();
     const watched = random.chance(0.6);
-    if (watched) e.add(e.word("WATCH"), key, ...(random.chance(0.2) ? [key] : []));
+    if (watched) e.add(e.word("WATCH"), key, ...(random.chance(0.2) ? [e.key()] : []));
     if (random.chance(0.3)) e.add(e.word("GET"), key);
     if (watched && random.chance(0.4))
       e.items.push({ other: true, args: [text(random.pick(["INCR", "DEL", "GET"])), key] });
     if (random.chance(0.1)) e.add(e.word("UNWATCH"));
     e.add(e.word("MULTI"));
     const count = random.below(6);
-    for (let i = 0; i < count; i++) e.add(...queued(e, key));
+    for (let i = 0; i < count; i++) e.add(...queued(e));
     if (watched && random.chance(0.2)) e.items.push({ other: true, args: [text("SET"), key, e.value()] });
     if (random.chance(0.1)) e.add(e.word(random.pick(["MULTI", "WATCH"])), ...(random.chance(0.5) ? [key] : []));
     e.add(e.word(random.chance(0.85) ? "EXEC" : "DISCARD"));
@@ -362,17 +371,7 @@ function silent(e, length) {
 /** Known differences, followed by commands that bring both servers into the same state. */
 function different(e) {
   const { random } = e;
-  const [first, second] = [{ key: "k0" }, { key: "k1" }];
-  e.add(text("SET"), first, text("v"), text(random.pick(["PXAT", "PX"])), text("9007199254740993"));
-  e.clean();
-  e.add(text("MULTI"));
-  e.add(text("SET"), first, text("1"));
-  e.add(text("SET"), second, text("2"));
-  e.add(text(random.pick(["EXEC", "DISCARD"])));
-  e.clean();
-  e.add(text("WATCH"), first, second);
-  e.add(text("UNWATCH"));
-  e.add(text("MSETNX"), first, text("1"), second, text("2"));
+  e.add(text("SET"), e.key(), text("v"), text(random.pick(["PXAT", "PX"])), text("9007199254740993"));
   e.clean();
   e.add(text(random.pick(["COMMAND", "CLIENT", "CONFIG", "SLOWLOG", "LATENCY"])), text("HELP"));
   e.add(text("INFO"), ...random.pick([[], [text("server")], [text("all")]]));
@@ -385,6 +384,24 @@ function different(e) {
 /** Invalid or almost valid requests, each on its own connection. */
 function malformed(e, length) {
   while (e.items.length < length) e.items.push({ raw: rawRequest(e.random) });
+}
+
+/** A root holds about 100 members of a sorted set, or 300 elements of another type. */
+const SIZES = [3, 3, 8, 8, 8, 30, 30, 170, 450, 1500];
+
+/** Commands of one family of data types: alone, in transactions and in scripts. */
+function structures(e, length) {
+  const { random } = e;
+  const { words, commands, start, end } = random.pick(FAMILIES);
+  Object.assign(e, { words: { ...ARGUMENTS, ...words }, commands, size: random.pick(SIZES), isNumeric: random.chance(0.3) });
+  for (const line of start) e.add(...e.expand(line));
+  while (e.items.length < length) {
+    const some = Array.from({ length: 1 + random.below(5) }, () => command(e));
+    const form = random.below(8);
+    if (form === 0) e.add(...scriptOf(random, some.filter(isScripted)));
+    else for (const args of form === 1 ? [[text("MULTI")], ...some, [text("EXEC")]] : some) e.add(...args);
+  }
+  for (const line of end) e.add(...e.expand(line));
 }
 
 const KINDS = [
@@ -400,12 +417,12 @@ const KINDS = [
   [15, (e) => scripting(e, 60, () => randomCommand(e))],
 ];
 
+const STRUCTURES = [150, (e) => structures(e, 100)];
+const TOPICS = { strings: KINDS, structures: [STRUCTURES], all: [...KINDS, STRUCTURES] };
+
 /** Returns episode `number` of a seed. */
-export function episode(seed, number, resp) {
-  const random = Random.ofEpisode(seed, number);
-  const e = new Episode(random, resp);
-  let place = random.below(KINDS.reduce((sum, [weight]) => sum + weight, 0));
-  const kind = KINDS.find(([weight]) => (place -= weight) < 0);
-  kind[1](e);
+export function episode(seed, number, resp, topic = "strings") {
+  const e = new Episode(Random.ofEpisode(seed, number), resp);
+  weighted(e.random, TOPICS[topic])(e);
   return { number, resp, items: e.items, isAlone: e.isAlone };
 }

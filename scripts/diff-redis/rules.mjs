@@ -1,6 +1,6 @@
 // The accepted differences from the replies of Redis, with their reasons. docs/commands.md lists them. A rule without
 // `allows` never applies: the generator avoids that case, because the servers' states would differ afterwards.
-import { decodeReply, plainValue } from "../../test/support/resp.mjs";
+import { decodeReply, plainValue, replyEnd } from "../../test/support/resp.mjs";
 
 const CLOCK_MS = 10_000;
 
@@ -26,6 +26,37 @@ const withoutLimits = (bytes) =>
     .toString("latin1")
     .replaceAll(/storage\.maxValue is \d+ bytes/g, "proto-max-bulk-len")
     .replace(/ \([^()]*the limit is [^()]*\)/, "");
+
+/** The elements of an encoded array, set or map. Null: the reply is something else. */
+export function elementsOf(bytes) {
+  if (!"*~%".includes(String.fromCharCode(bytes[0]))) return null;
+  const elements = [];
+  for (let at = bytes.indexOf("\r\n") + 2; at < bytes.length; at += elements.at(-1).length) {
+    elements.push(bytes.subarray(at, replyEnd(bytes, at)));
+  }
+  return elements;
+}
+
+const UNORDERED = "HGETALL HKEYS HVALS HSCAN SMEMBERS SINTER SUNION SDIFF SPOP SSCAN ZSCAN".split(" ");
+const OF_PAIRS = ["HGETALL", "HSCAN", "ZSCAN"];
+const RANDOM = ["HRANDFIELD", "SRANDMEMBER", "ZRANDMEMBER"];
+
+/** True if the command has several right replies. */
+export const isVarying = (name) => UNORDERED.includes(name) || RANDOM.includes(name);
+
+/** The reply with its elements, or its pairs, in sorted order. */
+function inOrder(name, bytes) {
+  const [cursor, list] = name.endsWith("SCAN") ? elementsOf(bytes) : ["", bytes];
+  const texts = (elementsOf(list) ?? [list]).map((element) => element.toString("latin1"));
+  const items = OF_PAIRS.includes(name) ? texts.flatMap((one, at) => (at % 2 === 0 ? one + texts[at + 1] : [])) : texts;
+  return `${cursor} ${list[0]} ${items.sort().join("")}`;
+}
+
+/** The types and lengths of a reply. */
+const shapeOf = (bytes) => `${bytes[0]}(${elementsOf(bytes)?.map(shapeOf).join() ?? valueOf(bytes) === null})`;
+
+const alike = (reply, normal) => bothFine(reply) && normal(reply.ours) === normal(reply.theirs);
+const withoutSignOfZero = (bytes) => bytes.toString("latin1").replaceAll("$2\r\n-0\r", "$1\r\n0\r").replaceAll(",-0\r", ",0\r");
 
 export const RULES = [
   {
@@ -75,14 +106,6 @@ export const RULES = [
     allows: bothFine,
   },
   {
-    name: "crosskey",
-    commands: "MULTI, WATCH, MSETNX, EVAL",
-    reason:
-      "Only one key's log can change atomically, so a transaction, its WATCH, MSETNX and a script concern one key.",
-    applies: () => true,
-    allows: (reply) => oursSays("CROSSKEY")(reply) || (reply.name === "EXEC" && oursSays("EXECABORT")(reply)),
-  },
-  {
     name: "scripts",
     commands: "EVAL and its forms",
     reason:
@@ -128,6 +151,55 @@ export const RULES = [
     allows: null,
   },
   {
+    name: "order-of-elements",
+    commands: UNORDERED.join(", "),
+    reason: "Where Redis promises no order, large structures and cursors follow another hash function.",
+    applies: names(...UNORDERED),
+    allows: (reply) => alike(reply, (bytes) => inOrder(reply.name, bytes)),
+  },
+  {
+    name: "random",
+    commands: RANDOM.join(", "),
+    reason: "The choice is random; the comparison checks the types and the number of elements.",
+    applies: names(...RANDOM),
+    allows: (reply) => alike(reply, shapeOf),
+  },
+  {
+    name: "negative-zero",
+    commands: "sorted sets",
+    reason: "A score of -0 is stored as 0. Redis does so only in small sets.",
+    applies: (reply) => /^(B?Z|EVAL)/.test(reply.name),
+    allows: (reply) => alike(reply, withoutSignOfZero),
+  },
+  {
+    name: "places",
+    commands: "GEOSEARCH, GEORADIUS and their forms",
+    reason: "Unsorted results, and the choice of ANY, follow the scores. A score of STOREDIST can differ in its last digits.",
+    applies: () => true,
+    allows: null,
+  },
+  {
+    name: "sketch-bytes",
+    commands: "PFADD, PFCOUNT, PFMERGE",
+    reason: "Counts are equal, and each server reads the other's values. But no count is cached in the value, and a sparse value can be a few bytes shorter.",
+    applies: () => true,
+    allows: null,
+  },
+  {
+    name: "collation",
+    commands: "SORT with ALPHA",
+    reason: "Texts are compared by their bytes, whatever the locale is.",
+    applies: () => true,
+    allows: null,
+  },
+  {
+    name: "objects",
+    commands: "OBJECT, MEMORY USAGE",
+    reason: "ENCODING names what Redis would use for a new value with this content. IDLETIME is always 0 and REFCOUNT 1. MEMORY USAGE estimates the stored bytes of one replica, from at most 1,024 samples.",
+    applies: () => true,
+    allows: null,
+  },
+  {
     name: "learned-later",
     commands: "SCAN, KEYS, DBSIZE",
     reason:
@@ -168,13 +240,6 @@ export const RULES = [
     reason: "A bulk string must end with CRLF. Redis accepts any two bytes, and can then misread the next command.",
     applies: () => true,
     allows: oursSays("ERR Protocol error: expected CRLF after a bulk string"),
-  },
-  {
-    name: "mset",
-    commands: "MSET, DEL, UNLINK",
-    reason: "Not atomic across keys: other clients can see some keys changed and others not yet.",
-    applies: () => true,
-    allows: null,
   },
   {
     name: "guarded-keys",

@@ -1,8 +1,8 @@
 // Runs an episode on both servers at once, compares the replies, and shortens episodes with a difference. Each run adds
 // its own prefix to the keys, so that it does not see those of other runs.
-import { explain, valueOf } from "./rules.mjs";
+import { elementsOf, explain, valueOf } from "./rules.mjs";
 import { RespClient } from "../../test/support/resp-client.mjs";
-import { encodeCommand, replyEnd } from "../../test/support/resp.mjs";
+import { encodeCommand } from "../../test/support/resp.mjs";
 
 const REPLY_MS = 20_000;
 /** Time limit for a reply to an incomplete request. If the servers differ then, both get REPLY_MS. */
@@ -102,19 +102,6 @@ class Side {
     this.main.close();
     this.other?.close();
   }
-}
-
-/** The elements of an encoded array. */
-function elementsOf(bytes) {
-  if (bytes[0] !== 0x2a) return null;
-  const elements = [];
-  let at = bytes.indexOf("\r\n") + 2;
-  while (at < bytes.length) {
-    const end = replyEnd(bytes, at);
-    elements.push(bytes.subarray(at, end));
-    at = end;
-  }
-  return elements;
 }
 
 /** Compares pairs of replies. Replies to EXEC are compared by element. */

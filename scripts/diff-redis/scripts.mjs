@@ -1,11 +1,12 @@
-// Generates small random scripts. They call commands on one key, or return values of Lua. Equal replies show that both
+// Generates small random scripts. They call commands on keys, or return values of Lua. Equal replies show that both
 // servers convert values, errors and numbers alike.
+import { isVarying } from "./rules.mjs";
 
 const text = (value) => Buffer.from(String(value), "latin1");
 
-/** Commands that scripts do not call: their reply depends on the time, or they can concern several keys. */
+/** Commands that scripts do not call: their reply depends on the time, or they concern no keys. */
 const NOT_SCRIPTED = new Set([
-  ..."TTL PTTL EXPIRETIME PEXPIRETIME TIME MGET MSET MSETNX DEL UNLINK EXISTS SELECT CLIENT AUTH HELLO".split(" "),
+  ..."TTL PTTL EXPIRETIME PEXPIRETIME TIME SELECT CLIENT AUTH HELLO".split(" "),
   ..."COMMAND CONFIG PUBLISH SLOWLOG LATENCY SHUTDOWN READONLY READWRITE ASKING CLUSTER RESET".split(" "),
 ]);
 
@@ -64,23 +65,29 @@ function word(random, arg, words) {
   return `ARGV[${words.length}]`;
 }
 
-/** A script that calls commands on KEYS[1] and returns their replies. `makeCommand` returns a random command. */
-function calling(random, makeCommand) {
-  const words = [];
+/** Lua allows about 250 arguments in the text of a call. */
+const MAX_ARGUMENTS = 100;
+
+export function isScripted(args) {
+  const name = args[0].toString("latin1").toUpperCase();
+  return !NOT_SCRIPTED.has(name) && !isVarying(name) && args.length <= MAX_ARGUMENTS;
+}
+
+/** An EVAL that calls the commands and returns their replies. Some of its keys are not declared. */
+export function scriptOf(random, commands) {
+  const [keys, words] = [[], []];
+  const key = (arg) => (random.chance(0.8) ? `KEYS[${keys.push(arg)}]` : `ARGV[${words.push(arg)}]`);
   const lines = ["local r = {}"];
-  const count = 1 + random.below(4);
-  while (lines.length <= count) {
-    const args = makeCommand();
-    const keys = args.filter((arg) => !Buffer.isBuffer(arg));
-    if (keys.length > 1 || NOT_SCRIPTED.has(args[0].toString("latin1").toUpperCase())) continue;
-    const shown = args.map((arg) => (Buffer.isBuffer(arg) ? word(random, arg, words) : "KEYS[1]"));
+  for (const args of commands) {
+    const shown = args.map((arg) => (Buffer.isBuffer(arg) ? word(random, arg, words) : key(arg)));
     const call = `redis.${random.chance(0.7) ? "pcall" : "call"}(${shown.join(", ")})`;
     lines.push(
       random.chance(0.1) ? `redis.setresp(${2 + random.below(2)}) r[#r + 1] = ${call}` : `r[#r + 1] = ${call}`,
     );
   }
   lines.push(random.chance(0.8) ? "return r" : "return r[#r]");
-  return { script: lines.join(random.chance(0.5) ? "\n" : " "), words };
+  const script = lines.join(random.chance(0.5) ? "\n" : " ");
+  return [text(random.chance(0.1) ? "EVAL_RO" : "EVAL"), text(script), text(keys.length), ...keys, ...words];
 }
 
 /** Adds scripts to the episode. A GET after each one compares the resulting value. */
@@ -89,14 +96,14 @@ export function scripting(e, length, makeCommand) {
   while (e.items.length < length) {
     const key = e.key();
     const kind = random.below(10);
-    const { script, words } =
-      kind < 6
-        ? calling(random, makeCommand)
-        : { script: kind < 9 ? `return ${random.pick(VALUES)}` : random.pick(WRONG), words: [e.value(), e.value()] };
-    const name = random.chance(0.1) ? "EVAL_RO" : "EVAL";
-    const count = random.chance(0.03) ? random.pick(["-1", "x", "99", ""]) : "1";
-    if (random.chance(0.1)) e.add(text("SCRIPT"), text("LOAD"), text(script));
-    e.add(e.word(name), text(script), text(count), key, ...words);
+    if (kind < 6) e.add(...scriptOf(random, Array.from({ length: 1 + kind }, makeCommand).filter(isScripted)));
+    else {
+      const script = kind < 9 ? `return ${random.pick(VALUES)}` : random.pick(WRONG);
+      const name = random.chance(0.1) ? "EVAL_RO" : "EVAL";
+      const count = random.chance(0.06) ? random.pick(["-1", "x", "99", ""]) : "1";
+      if (random.chance(0.2)) e.add(text("SCRIPT"), text("LOAD"), text(script));
+      e.add(e.word(name), text(script), text(count), key, e.value(), e.value());
+    }
     e.add(text("GET"), key);
   }
   e.add(text("EVALSHA"), text("f".repeat(40)), text("0"));

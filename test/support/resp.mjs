@@ -193,6 +193,8 @@ class ReplyReader {
         return { map: Array.from({ length: count }, () => /** @type {const} */ ([this.read(), this.read()])) };
       case "_":
         return null;
+      case ",":
+        return Number(rest.replace("inf", "Infinity"));
       case "#":
         return rest === "t";
       default:
