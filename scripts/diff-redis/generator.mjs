@@ -234,6 +234,7 @@ const DESCRIBED = [
   ..."get setnx setex psetex getset getdel mget mset msetnx del unlink exists strlen append getrange".split(" "),
   ..."setrange incr decr incrby decrby incrbyfloat expire pexpire expireat pexpireat expiretime ttl pttl".split(" "),
   ..."persist type publish dbsize time ping echo select multi exec discard watch unwatch reset quit".split(" "),
+  ..."hset hgetall lmove lmpop sunionstore zadd zunionstore bitop georadius lcs pfmerge".split(" "),
   ..."hello auth nope GET".split(" "),
 ];
 
@@ -330,12 +331,12 @@ function scanning(e, length) {
   while (e.items.length < length) {
     for (let i = 0; i < 10; i++) {
       const key = { key: `k${random.below(30)}` };
-      if (random.chance(0.7)) e.add(text("SET"), key, text("v"));
+      if (random.chance(0.7)) e.add(text(random.pick(["SET", "SET", "SADD"])), key, text("v"));
       else e.add(text("DEL"), key);
     }
     const words = [];
     if (random.chance(0.5)) words.push(e.word("COUNT"), text(random.pick(["1", "3", "1000"])));
-    if (random.chance(0.2)) words.push(e.word("TYPE"), text(random.pick(["string", "hash", "STRING"])));
+    if (random.chance(0.2)) words.push(e.word("TYPE"), text(random.pick(["string", "set", "hash", "STRING"])));
     e.items.push({ scan: words, pattern: random.pick(PATTERNS) });
     e.items.push({ keys: random.pick(PATTERNS) });
     e.add(e.word("SCAN"), text(random.pick(["abc", "18446744073709551616", "1.5"])));

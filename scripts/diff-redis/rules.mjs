@@ -48,7 +48,8 @@ export const isVarying = (name) => UNORDERED.includes(name) || RANDOM.includes(n
 function inOrder(name, bytes) {
   const [cursor, list] = name.endsWith("SCAN") ? elementsOf(bytes) : ["", bytes];
   const texts = (elementsOf(list) ?? [list]).map((element) => element.toString("latin1"));
-  const items = OF_PAIRS.includes(name) ? texts.flatMap((one, at) => (at % 2 === 0 ? one + texts[at + 1] : [])) : texts;
+  const value = (one) => (name === "ZSCAN" ? Number(one.split("\r\n")[1].replace("inf", "Infinity")) : one);
+  const items = OF_PAIRS.includes(name) ? texts.flatMap((one, at) => (at % 2 === 0 ? one + value(texts[at + 1]) : [])) : texts;
   return `${cursor} ${list[0]} ${items.sort().join("")}`;
 }
 
@@ -123,7 +124,7 @@ export const RULES = [
   },
   {
     name: "not-queued",
-    commands: "SCAN, KEYS, FLUSHDB, FLUSHALL, PLOG, MONITOR, EVAL between MULTI and EXEC",
+    commands: "SCAN, KEYS, RANDOMKEY, FLUSHDB, FLUSHALL, PLOG, MONITOR, EVAL between MULTI and EXEC",
     reason: "They concern many keys, other nodes or other clients, so they cannot be a step of a change of one key.",
     applies: names("SCAN", "KEYS"),
     allows: oursSays("ERR Command not allowed inside a transaction"),
@@ -153,7 +154,7 @@ export const RULES = [
   {
     name: "order-of-elements",
     commands: UNORDERED.join(", "),
-    reason: "Where Redis promises no order, large structures and cursors follow another hash function.",
+    reason: "Where Redis promises no order, large structures and cursors follow another hash function. ZSCAN writes scores as ZSCORE does; Redis writes 17 digits in large sets.",
     applies: names(...UNORDERED),
     allows: (reply) => alike(reply, (bytes) => inOrder(reply.name, bytes)),
   },

@@ -10,7 +10,7 @@ export function redisVersion(program) {
   return result.status === 0 ? (/v=(\S+)/.exec(result.stdout)?.[1] ?? "?") : null;
 }
 
-async function startRedis(program, directory) {
+export async function startRedis(program, directory) {
   const port = await freePort();
   const options = ["--save", "", "--appendonly", "no", "--bind", "127.0.0.1", "--dir", directory];
   const server = new ServerProcess(program, ["--port", String(port), ...options], directory);

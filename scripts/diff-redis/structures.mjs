@@ -76,7 +76,8 @@ const LISTS = {
     [5, "LPOP|RPOP list count?"],
     [1, "LLEN list"],
     [2, "LINDEX list index"],
-    [2, "LSET list index name"],
+    // Redis 7.2 cuts this index to 32 bits.
+    [2, "LSET list few|100|-200|abc name"],
     [4, "LRANGE|LRANGE|LRANGE|LTRIM list index index"],
     [4, "LINSERT list BEFORE|AFTER|BEFORE|AFTER|BLA name name"],
     [3, "LREM list few|abc|few name"],

@@ -15,6 +15,7 @@ import { z } from "zod";
 import { databaseOf, type Key } from "../base/key.js";
 import type { KnownMap } from "../node/index.js";
 import type { KeyService } from "../replica/service.js";
+import { NO_NAMESPACE } from "../storage/namespace.js";
 import { PLACE_UNIT } from "../storage/store.js";
 import { globMatches } from "./commands/glob.js";
 import type { Admission } from "./connection/admission.js";
@@ -63,13 +64,15 @@ const orderShape = z.object({
   group: countShape,
   databases: z.array(countShape).readonly(),
   /** Null: the member only counts the keys. */
-  list: z.object({ pattern: z.string().nullable(), place: placeShape, count: countShape }).nullable(),
+  list: z.object({ pattern: z.string().nullable(), place: placeShape, count: countShape, type: z.string().nullish() }).nullable(),
 });
 type Order = z.infer<typeof orderShape>;
 
 const listedShape = z.object({
   keys: z.array(keyShape).readonly(),
   examined: countShape,
+  /** Missing from an earlier release, which ignores `type` and holds only strings. */
+  knowsTypes: z.boolean().optional(),
   /** Null: the group has no further keys. */
   next: placeShape.nullable(),
 });
@@ -86,6 +89,8 @@ interface PlacedGroup {
 export interface WantedKeys {
   readonly database: number;
   readonly pattern: string | null;
+  /** The kind of value. Default: any. */
+  readonly type?: string | null;
   /** Index entries to examine. */
   readonly count: number;
   /** With it, a majority of each group lists its keys, so that no acknowledged write is missed. Default: one member. */
@@ -147,13 +152,22 @@ export class ClusterKeys {
     return cursor < 2n * HIGH && isKnown;
   }
 
+  /** A random place in a random group. */
+  randomCursor(): bigint {
+    const groups = this.#groups();
+    const group = groups[Math.floor(Math.random() * groups.length)];
+    if (group === undefined) return 0n;
+    const places = this.#host.layout.group(group.number)?.space === NO_NAMESPACE ? TOPS * HIGH : HIGH;
+    return packPlace((places >> 32n) * BigInt(Math.floor(Math.random() * 2 ** 32))) + BigInt(group.place);
+  }
+
   /** True if the page before this cursor has listed its groups completely. */
   isBetweenGroups(cursor: bigint): boolean {
     return cursor < PLACE_UNIT;
   }
 
   /** `cursor`: 0n, or `next` of the page before. Resolves with the text of an error if a group does not answer. */
-  async page(cursor: bigint, { database, pattern, count, union }: WantedKeys): Promise<KeyPage | string> {
+  async page(cursor: bigint, { database, pattern, type, count, union }: WantedKeys): Promise<KeyPage | string> {
     const keys: Key[] = [];
     const first = Number(cursor % PLACE_UNIT);
     const groups = this.#groups().filter(({ place }) => place >= first);
@@ -161,12 +175,12 @@ export class ClusterKeys {
     let left = count;
     for (const [at, { number, place }] of groups.entries()) {
       if (left <= 0 || at === GROUPS_PER_PAGE) return { keys, next: BigInt(place) };
-      const list = { pattern, place: String(within), count: left };
+      const list = { pattern, type, place: String(within), count: left };
       const needed = union === undefined ? 1 : majorityOf(this.#host.layout.membersOf(number).length);
       const pages = await this.#ask({ group: number, databases: [database], list }, listedShape, needed);
       if (typeof pages === "string") return pages;
       const listed = union?.join(pages) ?? pages[0];
-      keys.push(...listed.keys);
+      if (pages[0].knowsTypes === true || (type ?? "string") === "string") keys.push(...listed.keys);
       if (listed.next !== null) return { keys, next: packPlace(BigInt(listed.next)) + BigInt(place) };
       left -= listed.examined;
       within = 0n;
@@ -249,8 +263,8 @@ export class ClusterKeys {
     };
     const prefix = databases.length === 1 ? prefixOfPattern(databases[0] ?? 0, pattern) : "";
     const { examined, next } = held.list(BigInt(list.place), list.count, visit, prefix);
-    const existing = await selectExisting(service, admission, found);
-    return "problem" in existing ? existing : { ...existing, examined, next: next === null ? null : String(next) };
+    const existing = await selectExisting(service, admission, found, list.type);
+    return "problem" in existing ? existing : { ...existing, examined, knowsTypes: true, next: next === null ? null : String(next) };
   }
 }
 

@@ -12,14 +12,16 @@ export type Existing = { readonly keys: readonly Key[] } | { readonly problem: s
 /** The number of concurrent reads. Each brings the whole value into memory. */
 const WINDOW = 16;
 
+/** With a `type`, only the keys that hold this kind of value. */
 export async function selectExisting(
   service: Keys,
   admission: Admission | null,
   keys: readonly Key[],
+  type: string | null = null,
 ): Promise<Existing> {
   const exists: boolean[] = [];
-  const problem = await readEach(service, admission, keys, (at, { found }) => {
-    exists[at] = found;
+  const problem = await readEach(service, admission, keys, (at, { found, kind }) => {
+    exists[at] = found && (type === null || type === kind);
   });
   return problem === null ? { keys: keys.filter((_key, at) => exists[at]) } : { problem };
 }

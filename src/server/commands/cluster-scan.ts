@@ -1,7 +1,8 @@
 /**
  * SCAN, KEYS and DBSIZE over the keys of all nodes (server/cluster-keys.ts), for clients that know a single address in a
- * cluster of several groups.
+ * cluster of several groups. RANDOMKEY covers all nodes for every client.
  */
+import { setImmediate } from "node:timers/promises";
 import { clientBytes, DATABASES, type Key } from "../../base/key.js";
 import type { ClusterKeys, KeyPage, WantedKeys } from "../cluster-keys.js";
 import type { ClientFacts } from "../connection/client.js";
@@ -63,6 +64,37 @@ export function sizeOfCluster(database: number): Plan {
   return ask<number>(
     (keys) => keys.count([database]),
     (out, count) => out.integer(count),
+  );
+}
+
+/** RANDOMKEY examines pages of growing size. Most index entries can be deleted keys, or keys of other databases. */
+const RANDOM_PAGES = { first: 4, largest: 1000, beforeCounting: 20, most: 1000 };
+
+/** Some keys behind a random place, or else the first ones. */
+async function keysAtRandom(keys: ClusterKeys, database: number): Promise<readonly Key[] | string> {
+  const { first, largest, beforeCounting, most } = RANDOM_PAGES;
+  let cursor = keys.randomCursor();
+  let isFromStart = false;
+  for (let pages = 0; pages < most; pages++) {
+    isFromStart ||= cursor === 0n;
+    const page = await keys.page(cursor, { database, pattern: null, count: Math.min(largest, first * 2 ** pages) });
+    if (typeof page === "string") return page;
+    if (page.keys.length > 0 || (isFromStart && page.next === 0n)) return page.keys;
+    if (pages === beforeCounting && (await keys.count([database])) === 0) return [];
+    cursor = page.next;
+    await setImmediate();
+  }
+  return `ERR no key of this database is among ${most * largest} examined ones; use SCAN`;
+}
+
+export function randomKey(database: number): Plan {
+  return ask<readonly Key[]>(
+    (keys) => keysAtRandom(keys, database),
+    (out, found) => {
+      const key = found[Math.floor(Math.random() * found.length)];
+      if (key === undefined) out.null();
+      else out.latin1(clientBytes(key));
+    },
   );
 }
 

@@ -13,14 +13,13 @@ import type { ReplyWriter } from "../resp/reply-writer.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import type { ServerContext } from "../server-context.js";
 import { cursorAt, digitsAt, NOT_INTEGER, SYNTAX_ERROR } from "./arguments.js";
-import { coversCluster, findInCluster, scanCluster, sizeOfCluster, writeKeys } from "./cluster-scan.js";
+import { coversCluster, findInCluster, randomKey, scanCluster, sizeOfCluster, writeKeys } from "./cluster-scan.js";
 import { listedSlots } from "./cluster-view.js";
 import { DANGEROUS, entries, flags, ORDERED, tips } from "./command-entry.js";
 import { globMatches } from "./glob.js";
 import { refusalOfList } from "./incomplete-lists.js";
 import type { ManyKeys } from "./many-keys.js";
 import { type ErrorPlan, error, type Handler, reply, type ServerFacts } from "./plan.js";
-import { writeData } from "./reply-data.js";
 import { readRefused } from "./replies.js";
 import { prefixOfPattern } from "../key-prefix.js";
 
@@ -94,9 +93,6 @@ interface ScanOptions {
   type: string | null;
 }
 
-/** All values are strings, so there is no key of another type. */
-const NO_KEYS = reply((out) => writeData(out, ["0", []]));
-
 const scan: Handler = (args, client, server) => {
   const cursor = cursorAt(args, 1);
   if (typeof cursor !== "bigint") return cursor;
@@ -104,15 +100,14 @@ const scan: Handler = (args, client, server) => {
   if ("kind" in options) return options;
   const { pattern, count, type } = options;
   if (coversCluster(client, server)) {
-    if (type !== null && type !== "string") return NO_KEYS;
-    return scanCluster(cursor, { database: client.database, pattern, count: Math.min(count, MAX_COUNT) });
+    return scanCluster(cursor, { database: client.database, pattern, type, count: Math.min(count, MAX_COUNT) });
   }
   const refusal = refusalOfOwnList(server);
   if (refusal !== null) return refusal;
   const keys: Key[] = [];
   const isListed = listedKeys(server, client);
   const visit = (key: Key): void => {
-    if ((type === null || type === "string") && isListed(key) && matches(key, pattern)) keys.push(key);
+    if (isListed(key) && matches(key, pattern)) keys.push(key);
   };
   const prefix = prefixOfPattern(client.database, pattern);
   const next = server.service?.scanKeys(cursor, Math.min(count, MAX_COUNT), visit, prefix);
@@ -124,7 +119,7 @@ const scan: Handler = (args, client, server) => {
       if (readRefused(out, many)) return;
       out.array(2);
       out.text(String(next ?? 0n));
-      writeFound(out, many);
+      writeFound(out, many, type);
     },
   };
 };
@@ -149,10 +144,10 @@ function matches(key: Key, pattern: string | null): boolean {
   return pattern === null || pattern === "*" || globMatches(pattern, clientBytes(key));
 }
 
-function writeFound(out: ReplyWriter, many: ManyKeys): void {
+function writeFound(out: ReplyWriter, many: ManyKeys, type: string | null = null): void {
   const found = many.keys.filter((_key, at) => {
     const read = many.reads[at];
-    return read?.status === "ok" && read.found;
+    return read?.status === "ok" && read.found && (type === null || type === read.kind);
   });
   writeKeys(out, found);
 }
@@ -202,6 +197,9 @@ const keys: Handler = (args, client, server) => {
   };
 };
 
+const randomkey: Handler = (_args, { database }) => randomKey(database);
+
+const ANY_SHARD = { ...tips("request_policy:all_shards", "response_policy:special", "nondeterministic_output"), ...ORDERED };
 const EACH_SHARD = tips("request_policy:all_shards", "nondeterministic_output_order");
 const SUM_OF_SHARDS = tips("request_policy:all_shards", "response_policy:agg_sum");
 const OF_SHARDS = { ...DANGEROUS, ...EACH_SHARD, ...ORDERED };
@@ -211,6 +209,7 @@ const COUNTED = { categories: ["@keyspace"], ...SUM_OF_SHARDS, ...ORDERED };
 export const SCAN_COMMANDS = [
   ...entries("generic", flags("readonly", "no_multi"), [
     ["keys", 2, "1.0.0", "Returns the keys that match a pattern; refused at a node with many keys.", keys, OF_SHARDS],
+    ["randomkey", 1, "1.0.0", "Returns a random key of the database.", randomkey, ANY_SHARD],
     ["scan", -2, "2.8.0", "Iterates over the keys of the database.", scan, SCANNED],
   ]),
   ...entries("server", flags("readonly", "fast"), [

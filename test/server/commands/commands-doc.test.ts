@@ -27,7 +27,7 @@ const PROMISED: readonly (readonly [topic: string, names: string])[] = [
   ["Server", "INFO CONFIG|GET CONFIG|SET DBSIZE FLUSHDB FLUSHALL TIME SHUTDOWN SLOWLOG LATENCY HOTKEYS MONITOR"],
   ["Values", "GET SET SETNX SETEX PSETEX GETSET GETDEL GETEX MGET MSET STRLEN APPEND GETRANGE SETRANGE LCS"],
   ["Numbers", "INCR INCRBY DECR DECRBY INCRBYFLOAT"],
-  ["Keys", "DEL UNLINK EXISTS TYPE SCAN KEYS"],
+  ["Keys", "DEL UNLINK EXISTS TYPE SCAN KEYS RANDOMKEY"],
   ["Hashes", namesOf("hash")],
   ["Lists", namesOf("list")],
   ["Sets", namesOf("set")],

@@ -12,7 +12,7 @@ import { scanning } from "./scanning.js";
 import { writeItem, writeItems } from "./shapes.js";
 import * as is from "./traits.js";
 import { command, NOT_A_FLOAT, refuse } from "./words.js";
-import { checkBytes, checkElements } from "./work-limits.js";
+import { checkElements } from "./work-limits.js";
 
 function setting(answer: (out: ReplyWriter, added: number) => void): Handler {
   return command((words) => {
@@ -88,7 +88,6 @@ const hmget = command((words) =>
     const fields = words.texts(2);
     hash.need(fields);
     const values = fields.map((field) => hash.get(field));
-    checkBytes(values, "HMGET with fewer fields");
     writeItems(out, values);
   }),
 );

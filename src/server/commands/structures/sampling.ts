@@ -5,7 +5,7 @@ import type { Handler } from "../plan.js";
 import type { DataType } from "./data-types.js";
 import { type Pair, writeItem, writePairs } from "./shapes.js";
 import { command, refuse } from "./words.js";
-import { checkBytes, checkElements } from "./work-limits.js";
+import { checkElements } from "./work-limits.js";
 
 export const SMALLER_COUNT = "a smaller count";
 /** One descent costs about as much as reading this many elements in sequence. */
@@ -46,10 +46,6 @@ export function randomPairs(type: DataType<Ranked<Pair>>, option: string): Handl
     if (withValues && Math.abs(count ?? 0) >= 2 ** 62) refuse("ERR value is out of range");
     return type.plan(words, (all, out, _notify, keyspace) => {
       const pairs = sample(all, count ?? 1, keyspace);
-      checkBytes(
-        pairs.map(([name, value]) => (withValues && typeof value === "string" ? name + value : name)),
-        SMALLER_COUNT,
-      );
       if (count === null) writeItem(out, pairs[0]?.[0]);
       else writePairs(out, pairs, withValues);
     });

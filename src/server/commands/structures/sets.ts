@@ -3,12 +3,12 @@ import type { MemberSet } from "../../../values/structures/set.js";
 import { entries, VARYING } from "../command-entry.js";
 import type { Handler } from "../plan.js";
 import { SET } from "./data-types.js";
-import { sample, SMALLER_COUNT } from "./sampling.js";
+import { sample } from "./sampling.js";
 import { scanning } from "./scanning.js";
 import { writeIntegers, writeItem, writeItems, writeSet } from "./shapes.js";
 import * as is from "./traits.js";
 import { command, NOT_POSITIVE, refuse, run, SYNTAX } from "./words.js";
-import { checkBytes, checkElements } from "./work-limits.js";
+import { checkElements } from "./work-limits.js";
 
 function changing(change: "add" | "delete", event: string): Handler {
   return command((words) =>
@@ -74,7 +74,6 @@ const srandmember = command((words) => {
   const count = words.length === 3 ? words.negatable(2) : 1;
   return SET.plan(words, (set, out, _notify, keyspace) => {
     const members = count >= set.size ? membersOf(set) : sample(set, count, keyspace);
-    checkBytes(members, SMALLER_COUNT);
     if (words.length === 3) writeItems(out, members);
     else writeItem(out, members[0]);
   });
