@@ -193,12 +193,19 @@ describe.each(LONG ? [3, 6] : [6])("cluster clients of %d nodes", { tags: "slow"
         expect(((await client.must("KEYS", "one:*")) as string[]).toSorted()).toEqual(names.toSorted());
         expect(await client.must("KEYS", "one:7")).toEqual(["one:7"]);
         expect(await client.must("SCAN", "0", "TYPE", "hash")).toEqual([expect.any(String), []]);
+        expect(names).toContain(await client.must("RANDOMKEY"));
         await client.must("SELECT", "3");
+        expect(await client.must("RANDOMKEY")).toBeNull();
         expect(await client.must("DBSIZE")).toBe(0);
         client.close();
       }
       expect(await scanned(10)).toEqual(names.toSorted());
       expect(await scanned(1000)).toEqual(names.toSorted());
+      await first.must("HSET", "a hash", "field", "1");
+      await until("SCAN finds the hash alone", async () => {
+        return JSON.stringify(await first.must("SCAN", "0", "COUNT", "1000", "TYPE", "hash")).includes('["a hash"]');
+      });
+      await first.must("DEL", "a hash");
       for (const name of names.slice(0, 20)) expect(await first.must("PLOG", name)).toHaveLength(3);
       first.close();
     });

@@ -68,6 +68,11 @@ describe("on structures of several hundred pages", () => {
     expect(local.run("SCARD", "few")).toBe(3);
   });
 
+  it("a huge result is not stored", () => {
+    expect(ask(`SORT list BY none${" GET #".repeat(20)} STORE few`)).toMatch(/^-ERR .*more than 262144 elements; use/);
+    expect(local.run("SCARD", "few")).toBe(3);
+  });
+
   it("a bitmap cannot grow beyond the largest value", () => {
     expect(ask("SETBIT text 4294967295 1")).toContain("storage.maxValue");
   });

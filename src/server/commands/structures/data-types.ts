@@ -10,6 +10,7 @@ import type { Tree } from "../../../values/structures/tree.js";
 import type { ReplyWriter } from "../../resp/reply-writer.js";
 import type { Plan } from "../plan.js";
 import { run, type Words } from "./words.js";
+import { checkChanges } from "./work-limits.js";
 
 export type Notify = (event: string) => void;
 
@@ -51,6 +52,7 @@ export class DataType<Structure> {
     items: readonly Item[],
     add: (to: Structure, item: Item) => void,
   ): number {
+    checkChanges(items.length, "SADD, ZADD or RPUSH with parts of the result");
     if (items.length === 0) keyspace.delete(key);
     else {
       const structure = new this.#view(keyspace.create(key, this.kind));

@@ -5,11 +5,10 @@ import { countedKeys, entries, flags } from "../command-entry.js";
 import type { Handler, Plan } from "../plan.js";
 import { LIST, type Notify } from "./data-types.js";
 import { blockingPop, fromFirst, multiplePop, type Popping, popPlan, timeoutMsAt } from "./popping.js";
-import { SMALLER_COUNT } from "./sampling.js";
 import { writeIntegers, writeItem, writeItems } from "./shapes.js";
 import * as is from "./traits.js";
 import { command, NOT_POSITIVE, refuse, spanOf, type Words } from "./words.js";
-import { checkElements } from "./work-limits.js";
+import { checkElements, SMALLER_COUNT } from "./work-limits.js";
 
 const ENDS: readonly End[] = ["left", "right"];
 const PUSH_EVENTS = { left: "lpush", right: "rpush" };

@@ -5,9 +5,8 @@ import type { Handler } from "../plan.js";
 import type { DataType } from "./data-types.js";
 import { type Pair, writeItem, writePairs } from "./shapes.js";
 import { command, refuse } from "./words.js";
-import { checkElements } from "./work-limits.js";
+import { checkElements, SMALLER_COUNT } from "./work-limits.js";
 
-export const SMALLER_COUNT = "a smaller count";
 /** One descent costs about as much as reading this many elements in sequence. */
 const DESCENT_COST = 16;
 

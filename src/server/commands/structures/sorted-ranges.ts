@@ -12,7 +12,7 @@ import { writePairs } from "./shapes.js";
 import { storeScored } from "./sorted-sets.js";
 import * as is from "./traits.js";
 import { command, refuse, run, type Span, spanOf, SYNTAX, type Words } from "./words.js";
-import { checkElements } from "./work-limits.js";
+import { checkChanges, checkElements } from "./work-limits.js";
 
 type By = "rank" | "score" | "lex";
 /** `including` is the side on which the range ends if it includes the bound. */
@@ -124,7 +124,7 @@ function removing(by: By): Handler {
       if (from < to) notify(`zremrangeby${by}`);
       if (to - from === set.size) keyspace.delete(words.key(1));
       else {
-        checkElements(to - from, "ZREMRANGEBYRANK with shorter ranges");
+        checkChanges(to - from, "ZREMRANGEBYRANK with shorter ranges");
         set.deleteRange(from, to);
       }
       out.integer(to - from);

@@ -9,12 +9,12 @@ import { countedKeys, entries, flags } from "../command-entry.js";
 import type { Handler, Plan } from "../plan.js";
 import { type Notify, ZSET } from "./data-types.js";
 import { blockingPop, multiplePop, type Popping } from "./popping.js";
-import { randomPairs, SMALLER_COUNT } from "./sampling.js";
+import { randomPairs } from "./sampling.js";
 import { scanning } from "./scanning.js";
 import { writeItem, writeItems, writePairs } from "./shapes.js";
 import * as is from "./traits.js";
 import { command, NOT_POSITIVE, refuse, SYNTAX, type Words } from "./words.js";
-import { checkElements } from "./work-limits.js";
+import { checkChanges, SMALLER_COUNT } from "./work-limits.js";
 
 export function storeScored(keyspace: Keyspace, key: Key, event: string, members: readonly Scored[]): number {
   return ZSET.store(keyspace, key, event, members, (set, [member, score]) => set.set(member, score));
@@ -125,7 +125,7 @@ type End = "min" | "max";
 
 function pop(set: SortedSet, end: End, most: number, notify: Notify): Scored[] {
   const count = Math.min(most, set.size);
-  checkElements(count, SMALLER_COUNT);
+  checkChanges(count, SMALLER_COUNT);
   if (count > 0) notify(`zpop${end}`);
   return end === "min" ? set.deleteRange(0, count) : set.deleteRange(set.size - count, set.size).reverse();
 }

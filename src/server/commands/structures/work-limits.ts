@@ -6,17 +6,27 @@ import { LimitError } from "../../../values/errors.js";
 
 /** Elements that a command returns, sorts or combines. */
 const MAX_ELEMENTS = 2 ** 20;
+/** Elements that it stores, or removes one by one. Each takes several times as long as a read. */
+const MAX_CHANGES = 2 ** 18;
 const MAX_MIB = 64;
 
+export const SMALLER_COUNT = "a smaller count";
+
+function tooMuch(work: string, instead: string): LimitError {
+  return new LimitError(`the command would ${work}; use ${instead}`);
+}
+
 export function checkElements(count: number, instead: string): void {
-  if (count > MAX_ELEMENTS)
-    throw new LimitError(`the command would process more than ${MAX_ELEMENTS} elements; use ${instead}`);
+  if (count > MAX_ELEMENTS) throw tooMuch(`process more than ${MAX_ELEMENTS} elements`, instead);
+}
+
+export function checkChanges(count: number, instead: string): void {
+  if (count > MAX_CHANGES) throw tooMuch(`store or remove more than ${MAX_CHANGES} elements`, instead);
 }
 
 /** For commands that can use the same stored bytes many times. The executor limits only the bytes that they load. */
 export function checkBytes(parts: readonly ({ readonly length: number } | undefined)[], instead: string): void {
   let bytes = 0;
   for (const part of parts) bytes += part?.length ?? 0;
-  if (bytes > MAX_MIB * 2 ** 20)
-    throw new LimitError(`the command would process more than ${MAX_MIB} MiB; use ${instead}`);
+  if (bytes > MAX_MIB * 2 ** 20) throw tooMuch(`process more than ${MAX_MIB} MiB`, instead);
 }
