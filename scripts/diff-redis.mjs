@@ -23,7 +23,13 @@ const options = npmScript(
 )
   .option("--commands <n>", "how many commands", wholeNumber(), 10_000)
   .option("--lua", "send only scripts that call Lua's libraries; needs Redis 7.2, which PLOGDB_REDIS_72 can name")
-  .addOption(new Option("--topic <name>", "which commands; all with Redis 7.2, else strings").choices(["all", "strings", "structures"]))
+  .addOption(
+    new Option("--topic <name>", "which commands; all with Redis 7.2, else strings").choices([
+      "all",
+      "strings",
+      "structures",
+    ]),
+  )
   .option("--seed <s>", "seed of the commands; random unless given", wholeNumber(0))
   .addOption(new Option("--resp <version>", "protocol; both in turn unless given").choices(["2", "3"]))
   .option("--episode <n>", "repeat only this episode of the seed", wholeNumber(0))

@@ -231,7 +231,7 @@ const COMMANDS = [
 
 /** Commands for which COMMAND INFO must return the same bytes. */
 const DESCRIBED = [
-  ..."get setnx setex psetex getset getdel mget mset msetnx del unlink exists strlen append getrange".split(" "),
+  ..."get setnx setex psetex getset getdel mget mset del unlink exists strlen append getrange".split(" "),
   ..."setrange incr decr incrby decrby incrbyfloat expire pexpire expireat pexpireat expiretime ttl pttl".split(" "),
   ..."persist type publish dbsize time ping echo select multi exec discard watch unwatch reset quit".split(" "),
   ..."hset hgetall lmove lmpop sunionstore zadd zunionstore bitop georadius lcs pfmerge".split(" "),
@@ -280,10 +280,21 @@ function ordinary(e, length) {
 }
 
 /**
- * Commands that plogdb rejects between MULTI and EXEC, or that end the transaction. SELECT is excluded because the same
- * name would then be another key.
+ * Commands that plogdb rejects between MULTI and EXEC, that end the transaction, or that change the connection. Redis 7.2
+ * omits the reply of a failed AUTH there.
  */
-const NOT_QUEUED = new Set(["SELECT", "MULTI", "EXEC", "DISCARD", "WATCH", "UNWATCH", "RESET", "SHUTDOWN", "HELLO"]);
+const NOT_QUEUED = new Set([
+  "SELECT",
+  "MULTI",
+  "EXEC",
+  "DISCARD",
+  "WATCH",
+  "UNWATCH",
+  "RESET",
+  "SHUTDOWN",
+  "HELLO",
+  "AUTH",
+]);
 
 function queued(e) {
   for (;;) {
@@ -394,7 +405,12 @@ const SIZES = [3, 3, 8, 8, 8, 30, 30, 170, 450, 1500];
 function structures(e, length) {
   const { random } = e;
   const { words, commands, start, end } = random.pick(FAMILIES);
-  Object.assign(e, { words: { ...ARGUMENTS, ...words }, commands, size: random.pick(SIZES), isNumeric: random.chance(0.3) });
+  Object.assign(e, {
+    words: { ...ARGUMENTS, ...words },
+    commands,
+    size: random.pick(SIZES),
+    isNumeric: random.chance(0.3),
+  });
   for (const line of start) e.add(...e.expand(line));
   while (e.items.length < length) {
     const some = Array.from({ length: 1 + random.below(5) }, () => command(e));

@@ -49,7 +49,9 @@ function inOrder(name, bytes) {
   const [cursor, list] = name.endsWith("SCAN") ? elementsOf(bytes) : ["", bytes];
   const texts = (elementsOf(list) ?? [list]).map((element) => element.toString("latin1"));
   const value = (one) => (name === "ZSCAN" ? Number(one.split("\r\n")[1].replace("inf", "Infinity")) : one);
-  const items = OF_PAIRS.includes(name) ? texts.flatMap((one, at) => (at % 2 === 0 ? one + value(texts[at + 1]) : [])) : texts;
+  const items = OF_PAIRS.includes(name)
+    ? texts.flatMap((one, at) => (at % 2 === 0 ? one + value(texts[at + 1]) : []))
+    : texts;
   return `${cursor} ${list[0]} ${items.sort().join("")}`;
 }
 
@@ -57,7 +59,8 @@ function inOrder(name, bytes) {
 const shapeOf = (bytes) => `${bytes[0]}(${elementsOf(bytes)?.map(shapeOf).join() ?? valueOf(bytes) === null})`;
 
 const alike = (reply, normal) => bothFine(reply) && normal(reply.ours) === normal(reply.theirs);
-const withoutSignOfZero = (bytes) => bytes.toString("latin1").replaceAll("$2\r\n-0\r", "$1\r\n0\r").replaceAll(",-0\r", ",0\r");
+const withoutSignOfZero = (bytes) =>
+  bytes.toString("latin1").replaceAll("$2\r\n-0\r", "$1\r\n0\r").replaceAll(",-0\r", ",0\r");
 
 export const RULES = [
   {
@@ -110,7 +113,7 @@ export const RULES = [
     name: "scripts",
     commands: "EVAL and its forms",
     reason:
-      "Scripts call commands on values, numbers, keys and deadlines, and PING, ECHO and TIME. They cannot call PUBLISH. Replies are nested at most 100 deep. A script is stopped after one second of processor time.",
+      "Scripts call the commands on keys, and PING, ECHO, TIME, SELECT, PUBLISH and SPUBLISH. The last two return 0 there. Scripts cannot list keys. Replies are nested at most 100 deep. A script is stopped after one second of processor time.",
     applies: () => true,
     allows: null,
   },
@@ -124,8 +127,8 @@ export const RULES = [
   },
   {
     name: "not-queued",
-    commands: "SCAN, KEYS, RANDOMKEY, FLUSHDB, FLUSHALL, PLOG, MONITOR, EVAL between MULTI and EXEC",
-    reason: "They concern many keys, other nodes or other clients, so they cannot be a step of a change of one key.",
+    commands: "SCAN, KEYS, RANDOMKEY, FLUSHDB, FLUSHALL, PLOG, MONITOR between MULTI and EXEC",
+    reason: "They concern all keys, other nodes or other clients, so they cannot be a part of one atomic change.",
     applies: names("SCAN", "KEYS"),
     allows: oursSays("ERR Command not allowed inside a transaction"),
   },
@@ -154,7 +157,8 @@ export const RULES = [
   {
     name: "order-of-elements",
     commands: UNORDERED.join(", "),
-    reason: "Where Redis promises no order, large structures and cursors follow another hash function. ZSCAN writes scores as ZSCORE does; Redis writes 17 digits in large sets.",
+    reason:
+      "Where Redis promises no order, large structures and cursors follow another hash function. ZSCAN writes scores as ZSCORE does; Redis writes 17 digits in large sets.",
     applies: names(...UNORDERED),
     allows: (reply) => alike(reply, (bytes) => inOrder(reply.name, bytes)),
   },
@@ -175,14 +179,16 @@ export const RULES = [
   {
     name: "places",
     commands: "GEOSEARCH, GEORADIUS and their forms",
-    reason: "Unsorted results, and the choice of ANY, follow the scores. A score of STOREDIST can differ in its last digits.",
+    reason:
+      "Unsorted results, and the choice of ANY, follow the scores. A score of STOREDIST can differ in its last digits.",
     applies: () => true,
     allows: null,
   },
   {
     name: "sketch-bytes",
     commands: "PFADD, PFCOUNT, PFMERGE",
-    reason: "Counts are equal, and each server reads the other's values. But no count is cached in the value, and a sparse value can be a few bytes shorter.",
+    reason:
+      "Counts are equal, and each server reads the other's values. But no count is cached in the value, and a sparse value can be a few bytes shorter.",
     applies: () => true,
     allows: null,
   },
@@ -196,7 +202,8 @@ export const RULES = [
   {
     name: "objects",
     commands: "OBJECT, MEMORY USAGE",
-    reason: "ENCODING names what Redis would use for a new value with this content. IDLETIME is always 0 and REFCOUNT 1. MEMORY USAGE estimates the stored bytes of one replica, from at most 1,024 samples.",
+    reason:
+      "ENCODING names what Redis would use for a new value with this content. IDLETIME is always 0 and REFCOUNT 1. MEMORY USAGE estimates the stored bytes of one replica, from at most 1,024 samples.",
     applies: () => true,
     allows: null,
   },
@@ -219,8 +226,7 @@ export const RULES = [
   {
     name: "watch-state",
     commands: "WATCH",
-    reason:
-      "A watched key was absent, and was created and deleted again. plogdb then runs EXEC, and Redis counts that as a change.",
+    reason: "Rarely, EXEC replies null although a watched, absent key has not changed.",
     applies: () => true,
     allows: null,
   },
@@ -228,7 +234,7 @@ export const RULES = [
     name: "limits",
     commands: "all",
     reason:
-      "A key has at most 16 KiB, a value or a transaction storage.maxValue (at most 15.8 MiB), and a command 131,072 arguments. Redis allows 512 MiB and 2^31 arguments. Each refusal names its limit, and comes as soon as the length has arrived.",
+      "A key has at most 16 KiB, a value storage.maxValue (at most 15.8 MiB), and a command 131,072 arguments. Redis allows 512 MiB and 2^31 arguments. Each refusal names its limit, and comes as soon as the length has arrived.",
     applies: () => true,
     allows: (reply) =>
       oursSays("ERR key is too long")(reply) ||

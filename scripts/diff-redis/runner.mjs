@@ -15,6 +15,8 @@ const LEARNING_TRIES = 40;
 const LEARNING_MS = 50;
 /** Replies of an overloaded node. The episode is then repeated. */
 const UNDECIDED = /^-(UNKNOWN|NOQUORUM|BUSY|LOADING) /;
+/** Redis can give this reply to a valid SORT after another client has sent a number that is out of range. */
+const DISTURBED = "scores can't be converted into double";
 const TRIES = 4;
 const FAR_MS = 2n ** 53n - 1n - 10n ** 13n;
 let runs = 0;
@@ -133,7 +135,7 @@ class Judge {
 
   #compare(item, args, mine, other) {
     if (mine.equals(other) || this.difference !== null) return;
-    if (UNDECIDED.test(mine.toString("latin1"))) this.undecided = true;
+    if (UNDECIDED.test(mine.toString("latin1")) || other.includes(DISTURBED)) this.undecided = true;
     const rule = explain({ name: nameOf(args), argc: args.length, ours: mine, theirs: other, farTime: isFar(args) });
     if (rule !== null) this.count(rule.name);
     else this.difference = { item, args, ours: mine, theirs: other };
@@ -193,6 +195,10 @@ async function runUntilDecided(episode, ports, intended) {
   }
 }
 
+/** Redis 7.2 omits the reply to a wrong password while earlier replies are not yet sent. */
+const joinsBatch = ({ args, other }) =>
+  args !== undefined && other !== true && !["AUTH", "HELLO"].includes(nameOf(args));
+
 async function runOnce({ items, resp }, ports, intended) {
   const prefix = Buffer.from(`e${runs++}:`);
   const sides = [new Side(ports.ours, prefix), new Side(ports.redis, prefix)];
@@ -223,9 +229,8 @@ async function runOnce({ items, resp }, ports, intended) {
         judge.judge(item, sent, mine, theirs);
         at++;
       } else {
-        const batch = [];
-        while (at < items.length && batch.length < BATCH && items[at].args !== undefined && items[at].other !== true)
-          batch.push(items[at++]);
+        const batch = [items[at++]];
+        while (at < items.length && batch.length < BATCH && joinsBatch(items[at])) batch.push(items[at++]);
         for (const side of sides) side.send(batch);
         for (const one of batch) {
           if (one.silent === true) continue;

@@ -169,11 +169,12 @@ const EQUAL_SCORES = {
 
 const SORTING = {
   words: {
+    score: (e) => [text(e.random.chance(0.03) ? "abc" : plainScore(e))],
     number: (e) => [text(e.random.below(Math.min(e.size, 40)))],
     manyNumbers: (e) => times(e.size, () => e.expand("number")),
     named: (e) => [{ key: `w${e.random.below(8)}` }],
-    pattern: (e) => [{ key: e.random.pick(["w*", "w*", "w*->f", "w*->", "w"]) }],
-    get: (e) => e.expand("GET pattern|pattern|#"),
+    pattern: (e) => [{ key: e.random.pick(["w*", "w*", "w*->f", "w*->"]) }],
+    get: (e) => e.expand("GET pattern|pattern|#|none"),
     store: (e) => e.expand("STORE list2"),
   },
   start: ["SET wrong v", "RPUSH list0 manyNumbers", "SADD set0 manyNumbers"],
@@ -184,6 +185,8 @@ const SORTING = {
     [1, "RPUSH list1 score"],
     [6, "SORT|SORT|SORT_RO list|set|zset ALPHA? ASC|DESC? limit? get? store?"],
     [6, "SORT list|set|zset BY pattern DESC? limit? get? get? store?"],
+    [2, "SORT list|zset BY none DESC? limit? get? store?"],
+    [1, "SORT set BY none DESC? limit? store"],
     [2, "LRANGE list2 0 -1"],
   ],
   end: [],
@@ -194,7 +197,14 @@ const BITMAPS = {
     bit: (e) => (e.random.chance(0.05) ? e.expand("-1|abc|4294967296") : [text(e.random.below(8 * e.size))]),
     type: (e) => [text(e.random.pick([..."iu"]) + e.random.pick([e.random.below(66), 8, 63, 64]))],
     // Redis's own check of the range overflows if it sets a number near -2^63.
-    access: (e) => e.expand(e.random.pick(["GET type bit|#1", "SET type bit|#2 few|300|-300|9223372036854775807", "INCRBY type bit|0 integer"])),
+    access: (e) =>
+      e.expand(
+        e.random.pick([
+          "GET type bit|#1",
+          "SET type bit|#2 few|300|-300|9223372036854775807",
+          "INCRBY type bit|0 integer",
+        ]),
+      ),
     overflow: (e) => e.expand("OVERFLOW WRAP|SAT|FAIL|SAT|FAIL|BLA"),
     letters: (e) => [text(times(e.random.below(30), () => e.random.pick([..."ab\0\xff\xff"])).join(""))],
     least: (e) => e.expand("MINMATCHLEN count"),
@@ -216,7 +226,10 @@ const BITMAPS = {
 };
 
 const HYPERLOGLOGS = {
-  words: { manyNew: (e) => times(e.size, () => text(e.random.next())), thousands: (e) => times(2500, () => text(e.random.next())) },
+  words: {
+    manyNew: (e) => times(e.size, () => text(e.random.next())),
+    thousands: (e) => times(2500, () => text(e.random.next())),
+  },
   start: ["RPUSH|SET wrong v"],
   commands: [
     [4, "PFADD bytes name? value?"],
@@ -231,7 +244,11 @@ const HYPERLOGLOGS = {
 const PLACES = {
   words: {
     point(e) {
-      const [longitude, latitude] = e.random.pick([[13, 52], [179, -40], [-179, -40]]);
+      const [longitude, latitude] = e.random.pick([
+        [13, 52],
+        [179, -40],
+        [-179, -40],
+      ]);
       return [around(e, longitude, 0.99), around(e, latitude, 1)];
     },
     nowhere: (e) => e.expand("181|abc|-inf 0|86"),

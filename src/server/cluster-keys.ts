@@ -64,7 +64,9 @@ const orderShape = z.object({
   group: countShape,
   databases: z.array(countShape).readonly(),
   /** Null: the member only counts the keys. */
-  list: z.object({ pattern: z.string().nullable(), place: placeShape, count: countShape, type: z.string().nullish() }).nullable(),
+  list: z
+    .object({ pattern: z.string().nullable(), place: placeShape, count: countShape, type: z.string().nullish() })
+    .nullable(),
 });
 type Order = z.infer<typeof orderShape>;
 
@@ -264,7 +266,9 @@ export class ClusterKeys {
     const prefix = databases.length === 1 ? prefixOfPattern(databases[0] ?? 0, pattern) : "";
     const { examined, next } = held.list(BigInt(list.place), list.count, visit, prefix);
     const existing = await selectExisting(service, admission, found, list.type);
-    return "problem" in existing ? existing : { ...existing, examined, knowsTypes: true, next: next === null ? null : String(next) };
+    return "problem" in existing
+      ? existing
+      : { ...existing, examined, knowsTypes: true, next: next === null ? null : String(next) };
   }
 }
 

@@ -36,6 +36,7 @@ export function mayWrite({ plan, command }: Planned): boolean {
 
 /** A script is ordered by its key only if it has one key, and has not been seen to use others (C5). */
 export function mayUseAnyKey({ plan }: Planned, { scripts }: ProgramHost): boolean {
+  if (plan.kind === "call") return plan.usesAnyKey === true;
   return plan.kind === "script" && !(plan.keys.length === 1 && scripts.cache.keepsToItsKeys(plan.call.sha));
 }
 

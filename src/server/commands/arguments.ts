@@ -5,6 +5,7 @@
 import { DATABASES, databaseKey, type Key } from "../../base/key.js";
 import { DATABASES_VERSION } from "../../base/levels.js";
 import type { Now } from "../../replica/service.js";
+import { isInt64 } from "../../values/int64.js";
 import type { ClientFacts } from "../connection/client.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import { type ErrorPlan, error, LOADING, type ServerFacts } from "./plan.js";
@@ -14,9 +15,6 @@ const BEYOND_INT = error("ERR value is out of range, value must between -2147483
 export const SYNTAX_ERROR = error("ERR syntax error");
 export const BAD_NAME = error("ERR Client names cannot contain spaces, newlines or special characters.");
 
-/** Canonical decimal integers only: no plus sign, no leading zeros, no spaces. */
-const INTEGER = /^(?:0|-?[1-9][0-9]{0,18})$/;
-const MIN_INT64 = -(2n ** 63n);
 const MAX_INT64 = 2n ** 63n - 1n;
 /** Up to this many characters an integer is within 64 bits and exact as a JavaScript number. */
 const SAFE_DIGITS = 15;
@@ -67,10 +65,7 @@ export function refusedValue(args: Arguments, index: number, { limits }: ServerF
 export function digitsAt(args: Arguments, index: number): string | null {
   if (args.bytesOf(index) > MAX_INTEGER_BYTES) return null;
   const text = args.latin1(index);
-  if (!INTEGER.test(text)) return null;
-  if (text.length <= SAFE_DIGITS) return text;
-  const value = BigInt(text);
-  return value < MIN_INT64 || value > MAX_INT64 ? null : text;
+  return isInt64(text) ? text : null;
 }
 
 /** A version of a key, 0 = absent. Null: the argument is not a version. */

@@ -145,6 +145,8 @@ export interface CallPlan {
   /** A blocking command returns a text instead of replying. It then waits, and its later runs get the text as `note`. */
   readonly run: (keyspace: Keyspace, out: ReplyWriter, note: string | null) => unknown;
   readonly blocking: Blocking | null;
+  /** The run may read other keys than `keys`, so it keeps its place among all commands of its connection. */
+  readonly usesAnyKey?: boolean;
 }
 
 export interface Blocking {

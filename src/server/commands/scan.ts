@@ -199,7 +199,10 @@ const keys: Handler = (args, client, server) => {
 
 const randomkey: Handler = (_args, { database }) => randomKey(database);
 
-const ANY_SHARD = { ...tips("request_policy:all_shards", "response_policy:special", "nondeterministic_output"), ...ORDERED };
+const ANY_SHARD = {
+  ...tips("request_policy:all_shards", "response_policy:special", "nondeterministic_output"),
+  ...ORDERED,
+};
 const EACH_SHARD = tips("request_policy:all_shards", "nondeterministic_output_order");
 const SUM_OF_SHARDS = tips("request_policy:all_shards", "response_policy:agg_sum");
 const OF_SHARDS = { ...DANGEROUS, ...EACH_SHARD, ...ORDERED };

@@ -245,10 +245,7 @@ const ALL_OVERWRITTEN = {
   ...keysAt(1, -1, 2, "OW update"),
   ...tips("request_policy:multi_shard", "response_policy:all_succeeded"),
 };
-const ALL_INSERTED = {
-  ...keysAt(1, -1, 2, "OW insert"),
-  ...tips("request_policy:multi_shard", "response_policy:agg_min"),
-};
+const ALL_INSERTED = keysAt(1, -1, 2, "OW insert");
 
 const psetex = setWithTime("psetex", TIME_FORMS.px);
 const setex = setWithTime("setex", TIME_FORMS.ex);

@@ -16,7 +16,8 @@ describe("on structures of several hundred pages", () => {
   const ask = (line: string): string => local.raw(line.split(" "));
 
   beforeAll(() => {
-    const fill = (start: string, words: (at: number) => string): string => ask(`${start} ${numbers(SIZE).map(words).join(" ")}`);
+    const fill = (start: string, words: (at: number) => string): string =>
+      ask(`${start} ${numbers(SIZE).map(words).join(" ")}`);
     fill("RPUSH list", (at) => `m${at}`);
     fill("SADD set", (at) => `m${at}`);
     fill("HSET hash", (at) => `m${at} v`);
@@ -28,7 +29,13 @@ describe("on structures of several hundred pages", () => {
   });
 
   it.each([
-    ...["LPOS list m20", "LPOS list none MAXLEN 50", "LREM list -1 m19990", "LINSERT list AFTER m9 x", "LINDEX list 9000"],
+    ...[
+      "LPOS list m20",
+      "LPOS list none MAXLEN 50",
+      "LREM list -1 m19990",
+      "LINSERT list AFTER m9 x",
+      "LINDEX list 9000",
+    ],
     ...["LTRIM list 0 -3000", "SORT list BY none LIMIT 9000 5", "HSCAN hash 500000000000", "HRANDFIELD hash -3"],
     ...["SINTER set few", "SDIFF few set", "SINTERCARD 2 set set LIMIT 5", "SRANDMEMBER set 3", "SPOP set"],
     ...["ZRANGE zset 0 inf BYSCORE LIMIT 15000 5", "ZCOUNT zset 5 19000", "ZLEXCOUNT names [m1 [m8", "ZPOPMIN zset"],
@@ -89,7 +96,8 @@ describe("random members", () => {
     const draws = numbers(6000 / Math.abs(count)).map(() => local.run("SRANDMEMBER", "set", count) as string[]);
     expect(draws.every((draw) => new Set(draw).size === Math.abs(count))).toBe(count > 0);
     const all = draws.flat().map(Number);
-    for (const member of numbers(30)) expect(Math.abs(all.filter((one) => one === member).length - 200)).toBeLessThan(60);
+    for (const member of numbers(30))
+      expect(Math.abs(all.filter((one) => one === member).length - 200)).toBeLessThan(60);
   });
 
   it("are popped once each", () => {
@@ -136,7 +144,14 @@ describe("with random numbers (seed 1)", () => {
       const shape = random.chance(0.5) ? { radius: metres } : { width: 3 * metres, height: metres };
       const ranges = coverOf(centre, shape);
       return numbers(30)
-        .map((at) => scoreOf(place(centre.longitude + within(Math.min(180, (at * metres) / 2e5)), centre.latitude + within(metres / 1e5))))
+        .map((at) =>
+          scoreOf(
+            place(
+              centre.longitude + within(Math.min(180, (at * metres) / 2e5)),
+              centre.latitude + within(metres / 1e5),
+            ),
+          ),
+        )
         .filter((score) => contains(centre, shape, pointOf(score)))
         .map((score) => ranges.filter(([low, high]) => low <= score && score < high).length);
     });

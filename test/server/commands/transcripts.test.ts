@@ -19,7 +19,10 @@ type Server = (words: readonly string[]) => Promise<{ reply: string; events: rea
 
 function shown(reply: string): string {
   const escaped = (byte: string): string => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`;
-  return reply.replaceAll("\r\n", " ").trimEnd().replaceAll(/[^ -~]/g, escaped);
+  return reply
+    .replaceAll("\r\n", " ")
+    .trimEnd()
+    .replaceAll(/[^ -~]/g, escaped);
 }
 
 async function replay(transcript: string, resp2: Server, resp3: Server): Promise<string> {
@@ -73,7 +76,9 @@ describe.each(readdirSync(FOLDER))("%s", (name) => {
   it.skipIf(program === "")("is what Redis answers", async () => {
     const { port, server } = await startRedis(program, tmpdir());
     onTestFinished(async () => void (await server.end("SIGKILL")));
-    await expect(await replay(transcript, await redis(2, port), await redis(3, port))).toMatchFileSnapshot(FOLDER + name);
+    await expect(await replay(transcript, await redis(2, port), await redis(3, port))).toMatchFileSnapshot(
+      FOLDER + name,
+    );
   });
 
   it.each([

@@ -22,7 +22,12 @@ function stored(fill: (tree: Tree) => void): string[] {
 
 describe("the stored form never changes", () => {
   it("of the hash of a name, which has the published values of HalfSipHash", () => {
-    expect(["", "\x00", "\x00\x01\x02", "\x00\x01\x02\x03"].map(hashOf)).toEqual(["218d1f59b9", "be552412f8", "ce0f1a45f7", "d5e78a175b"]);
+    expect(["", "\x00", "\x00\x01\x02", "\x00\x01\x02\x03"].map(hashOf)).toEqual([
+      "218d1f59b9",
+      "be552412f8",
+      "ce0f1a45f7",
+      "d5e78a175b",
+    ]);
     expect(hashOf("a longer name")).toBe("2d542186af");
   });
 
@@ -46,7 +51,12 @@ describe("the stored form never changes", () => {
       list.push("left", "a");
       list.insert(1, "b");
     });
-    expect(elements).toEqual(["0fffffffffffff10000000000001", "0fffffffffffff:61", "0fffffffffffff80:62", "10000000000000:63"]);
+    expect(elements).toEqual([
+      "0fffffffffffff10000000000001",
+      "0fffffffffffff:61",
+      "0fffffffffffff80:62",
+      "10000000000000:63",
+    ]);
   });
 
   it("of a sorted set", () => {
@@ -54,7 +64,13 @@ describe("the stored form never changes", () => {
       new SortedSet(tree).set("a", -2);
       new SortedSet(tree).set("", 1.5);
     });
-    expect(elements).toEqual(["", "00218d1f59b9:bff8000000000000", "009af19ddebc61:3fffffffffffffff", "013fffffffffffffff61:", "01bff8000000000000:"]);
+    expect(elements).toEqual([
+      "",
+      "00218d1f59b9:bff8000000000000",
+      "009af19ddebc61:3fffffffffffffff",
+      "013fffffffffffffff61:",
+      "01bff8000000000000:",
+    ]);
   });
 });
 

@@ -132,7 +132,7 @@ function sorting(access: "read" | "write"): Handler {
     const key = words.key(1);
     const given = optionsOf(words, access);
     const { target, gets } = given;
-    return run(target === null ? [key] : [key, target], (keyspace, out) => {
+    const plan = run(target === null ? [key] : [key, target], (keyspace, out) => {
       const all = elementsAt(keyspace, key);
       const options = keyspace.kindOf(key) === "set" ? forSet(given, cluster === null) : given;
       const lookUp = lookUpIn(keyspace, words.database, limits.maxKeyBytes);
@@ -147,6 +147,7 @@ function sorting(access: "read" | "write"): Handler {
           LIST.store(keyspace, target, "sortstore", values, (list, value) => list.push("right", value ?? "")),
         );
     });
+    return { ...plan, usesAnyKey: given.by !== null || gets.length > 0 };
   });
 }
 

@@ -9,7 +9,7 @@ import type { Keyspace } from "../../../values/keyspace.js";
 import type { ReplyWriter } from "../../resp/reply-writer.js";
 import type { Arguments } from "../../resp/stored-arguments.js";
 import { NOT_INTEGER, SYNTAX_ERROR } from "../arguments.js";
-import { call, error, type Handler, type Plan, type ServerFacts } from "../plan.js";
+import { call, type CallPlan, error, type Handler, type Plan, type ServerFacts } from "../plan.js";
 import { parseDouble } from "./doubles.js";
 
 export const SYNTAX = SYNTAX_ERROR.text;
@@ -40,7 +40,7 @@ export function command(plan: (words: Words, server: ServerFacts) => Plan): Hand
 }
 
 /** A call that may `refuse`. */
-export function run(keys: readonly Key[], body: (keyspace: Keyspace, out: ReplyWriter) => void): Plan {
+export function run(keys: readonly Key[], body: (keyspace: Keyspace, out: ReplyWriter) => void): CallPlan {
   return call(keys, (keyspace, out) => {
     try {
       body(keyspace, out);
