@@ -10,6 +10,7 @@ const OPTIONS = {
   jobs: ["--jobs <n>", "processes", wholeNumber()],
   images: ["--images <n>", "how many crash images", wholeNumber()],
   workloads: ["--workloads <n>", "random workloads of each test", wholeNumber()],
+  sample: ["--sample <n>", "run only every nth of the slow tests; the seed says which", wholeNumber()],
   arm64: ["--arm64", "test the engine for arm64, in QEMU"],
   all: ["--all", "test every byte and every call, not a sample"],
   workload: ["--workload <n>", "repeat this workload", wholeNumber(0)],
@@ -20,7 +21,7 @@ const OPTIONS = {
   target: ["--target <name>", "fuzz only this target"],
   run: ["--run <n>", "repeat this run of the target", wholeNumber(0)],
 };
-const TEST_OPTIONS = ["seed", "jobs", "images", "workloads", "all"];
+const TEST_OPTIONS = ["seed", "jobs", "images", "workloads", "sample", "all"];
 const CRASH_OPTIONS = ["seed", "jobs", "images", "workload", "image", "journal", "mutants"];
 const MEMORY_ERRORS = "address,undefined";
 

@@ -10,6 +10,8 @@ import { serveJob } from "./load-job.mjs";
 import { quantile } from "./table.mjs";
 
 const STAGGER_MS = 1;
+/** Requests without an answer this long after the end count as unanswered. */
+const LAST_ANSWER_MS = 60_000;
 const MINUS = 0x2d;
 
 function quantileOf(values, q) {
@@ -97,7 +99,10 @@ async function run({ ports, connections: count, keys, valueBytes, readShare, per
   const measuredSeconds = (performance.now() - startMs) / 1000;
   const [goodInTime, refusedInTime] = [good.length, refused.length];
   process.send({ event: "measured" });
-  await new Promise((resolve) => setTimeout(resolve, 2 * patienceMs + 4000));
+  const giveUpMs = performance.now() + LAST_ANSWER_MS;
+  while (connections.some(({ waiting }) => waiting > 0) && performance.now() < giveUpMs) {
+    await new Promise((resolve) => setTimeout(resolve, 20));
+  }
   for (const connection of connections) {
     result.unanswered += connection.waiting;
     connection.close();

@@ -10,7 +10,7 @@ namespace plogdb::test {
 using CaseFunction = void (*)();
 
 struct Registration {
-  Registration(const char* claim, CaseFunction function);
+  Registration(const char* claim, CaseFunction function, bool slow);
 };
 
 // Records a failure of the running case.
@@ -27,11 +27,13 @@ const Settings& settings();
 
 }  // namespace plogdb::test
 
-#define CASE(claim) PLOGDB_TEST_CASE(claim, __COUNTER__)
-#define PLOGDB_TEST_CASE(claim, number) PLOGDB_TEST_CASE2(claim, number)
-#define PLOGDB_TEST_CASE2(claim, number)                                               \
-  static void Case##number();                                                          \
-  static const ::plogdb::test::Registration registration##number(claim, Case##number); \
+#define CASE(claim) PLOGDB_TEST_CASE(claim, false, __COUNTER__)
+// Takes more than five seconds under sanitizers. With --sample N, only every Nth of these runs.
+#define SLOW_CASE(claim) PLOGDB_TEST_CASE(claim, true, __COUNTER__)
+#define PLOGDB_TEST_CASE(claim, slow, number) PLOGDB_TEST_CASE2(claim, slow, number)
+#define PLOGDB_TEST_CASE2(claim, slow, number)                                               \
+  static void Case##number();                                                                \
+  static const ::plogdb::test::Registration registration##number(claim, Case##number, slow); \
   static void Case##number()
 #define CHECK(...)                                                                        \
   do {                                                                                    \

@@ -1,5 +1,5 @@
 // Runs all cases, or those whose names contain the given words. Usage: run [--seed N] [--workloads N] [--images N]
-// [--all] [--jobs J] [words]. Each job is a process that takes the next case until none is left.
+// [--all] [--sample N] [--jobs J] [words]. Each job is a process that takes the next case until none is left.
 #include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -22,6 +22,7 @@ namespace {
 struct Case {
   const char* claim;
   CaseFunction function;
+  bool slow;
 };
 
 std::vector<Case>& Cases() {
@@ -36,7 +37,9 @@ int g_failures = 0;
 
 }  // namespace
 
-Registration::Registration(const char* claim, CaseFunction function) { Cases().push_back({claim, function}); }
+Registration::Registration(const char* claim, CaseFunction function, bool slow) {
+  Cases().push_back({claim, function, slow});
+}
 
 void Failed(const char* file, int line, const std::string& what) {
   if (++g_failures <= 10) std::fprintf(stderr, "    %s:%d: %s\n", file, line, what.c_str());
@@ -71,6 +74,14 @@ static void RunSome(const std::string& words, JobProgress* progress, int job) {
   }
 }
 
+// The seed decides which of the slow cases remain.
+static void SampleSlowCases(uint64_t every) {
+  uint64_t count = g_settings.seed;
+  const size_t left_out = std::erase_if(Cases(), [&](const Case& test) { return test.slow && count++ % every != 0; });
+  std::printf("%zu slow cases are left out\n", left_out);
+  std::fflush(stdout);
+}
+
 static int RunAll(const std::string& words, int jobs) {
   void* const shared = mmap(nullptr, sizeof(JobProgress), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   if (shared == MAP_FAILED) return 1;
@@ -103,12 +114,14 @@ int main(int count, char** arguments) {
   plogdb::test::Settings& settings = plogdb::test::g_settings;
   std::string words;
   uint64_t jobs = 1;
+  uint64_t sample = 1;
   for (int i = 1; i < count; ++i) {
     const std::string word = arguments[i];
     uint64_t* const number = word == "--seed"        ? &settings.seed
                              : word == "--workloads" ? &settings.workloads
                              : word == "--images"    ? &settings.images
                              : word == "--jobs"      ? &jobs
+                             : word == "--sample"    ? &sample
                                                      : nullptr;
     if (number != nullptr && i + 1 < count) {
       *number = std::strtoull(arguments[++i], nullptr, 10);
@@ -118,5 +131,6 @@ int main(int count, char** arguments) {
       words = word;
     }
   }
+  if (sample > 1) plogdb::test::SampleSlowCases(sample);
   return plogdb::test::RunAll(words, static_cast<int>(jobs));
 }

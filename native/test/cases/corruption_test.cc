@@ -24,7 +24,7 @@ void ForSome(uint64_t count, uint64_t step, const std::function<void(uint64_t)>&
   for (uint64_t i = settings().seed % step; i < count; i += step) run(i);
 }
 
-CASE("damage: every opening reports the key of every flipped byte") {
+SLOW_CASE("damage: every opening reports the key of every flipped byte") {
   const ExtentSize small(kSmallExtent);
   const Subject subject = MakeSubject(1, settings().seed);
   LossCounts verdict;

@@ -26,7 +26,7 @@ CASE("power loss: at every flush, all acknowledged records survive and no older 
   if (workloads > kSequences + 8) CHECK(sum.extents_freed > 0);
 }
 
-CASE("power loss: deleted names stay deleted while merge removes their tombstones (D13)") {
+SLOW_CASE("power loss: deleted names stay deleted while merge removes their tombstones (D13)") {
   CrashOutcome sum;
   for (uint64_t seed = 0; seed < 2; ++seed) {
     sum.Add(ExploreLoad(Load::kUsedOnce, false, settings().seed + seed, {.images_per_epoch = 3}));
@@ -37,7 +37,7 @@ CASE("power loss: deleted names stay deleted while merge removes their tombstone
   CHECK(sum.extents_freed > 0 && sum.records_copied > 0);
 }
 
-CASE("power loss: copies that fill the last block of a run replace their originals only when durable (D10, D11)") {
+SLOW_CASE("power loss: copies that fill the last block of a run replace their originals only when durable (D10, D11)") {
   for (const bool composes_ahead : {false, true}) {
     const CrashOutcome one =
         ExploreFilling(composes_ahead, settings().seed + (composes_ahead ? 1 : 0), {.images_per_epoch = 2});

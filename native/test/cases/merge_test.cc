@@ -51,7 +51,8 @@ CASE("merge moves rarely written keys and reclaims the obsolete records around t
 }
 
 // This uses the smallest extents. The benchmark measures 80 % with extents of normal size.
-CASE("uniform overwrites at 70 % of the usable space never fail, and cost less than 4 records per put (D10, D11)") {
+SLOW_CASE(
+    "uniform overwrites at 70 % of the usable space never fail, and cost less than 4 records per put (D10, D11)") {
   Opened<UncachedFixture> fixture(1, uint64_t{64} << 20);
   const uint64_t keys = FillTo(&fixture, 70, 400);
   SimRandom random(settings().seed);
@@ -237,7 +238,7 @@ Overwriting OverwriteSteadily(Fixture* fixture, size_t value_bytes, uint64_t bat
 }
 
 // A store that is often low on space slows down its node: merge must start early enough.
-CASE("a steadily overwritten store is rarely low on space, because merge starts early enough (D11, D12)") {
+SLOW_CASE("a steadily overwritten store is rarely low on space, because merge starts early enough (D11, D12)") {
   Fixture fixture(1, uint64_t{64} << 20);
   const Overwriting seen = OverwriteSteadily(&fixture, 2'000, 1);
   CHECK(seen.low_on_space * 50 < seen.steps);
@@ -257,14 +258,14 @@ Overwriting OverwriteOnSeekingDisk(uint64_t volume_bytes, size_t value_bytes, ui
   return seen;
 }
 
-CASE("on a disk with long seeks, merge reads small chunks (D11)") {
+SLOW_CASE("on a disk with long seeks, merge reads small chunks (D11)") {
   const Overwriting seen = OverwriteOnSeekingDisk(uint64_t{128} << 20, 2'000, 8);
   CHECK(seen.most_read <= 2 * (384 << 10));  // the end of one extent and the beginning of the next
   CHECK(seen.low_on_space * 50 < seen.steps);
 }
 
 // With one small chunk per run, merge would fall behind callers who write more than that.
-CASE("on a disk with long seeks, merge keeps pace with large runs (D11, D12)") {
+SLOW_CASE("on a disk with long seeks, merge keeps pace with large runs (D11, D12)") {
   const Overwriting seen = OverwriteOnSeekingDisk(uint64_t{256} << 20, 20'000, 24);
   CHECK(seen.low_on_space * 50 < seen.steps);
 }
@@ -323,7 +324,7 @@ CASE("a store low on space reclaims superseded records even without writes (D5, 
 }
 
 // Writes like a replica: each record retains the one below, until a header update declares that one superseded.
-CASE("overwritten keys with superseded records need the space of one record each (D5, D10, D12)") {
+SLOW_CASE("overwritten keys with superseded records need the space of one record each (D5, D10, D12)") {
   for (const size_t bytes : {2'000, 30'000}) {
     Opened<UncachedFixture> fixture(1, uint64_t{512} << 20);
     const uint64_t batch = 60'000 / bytes;  // fills the blocks of a run almost completely
@@ -383,7 +384,7 @@ void CheckOnlyFifthBroken(Fixture* fixture) {
   CHECK(!fixture->Load(KeyOf(5)).corrupt && fixture->Stats().corrupt_keys == 0);
 }
 
-CASE("merge leaves a damaged record in place, reports it once, and moves all others (D10, D16)") {
+SLOW_CASE("merge leaves a damaged record in place, reports it once, and moves all others (D10, D16)") {
   Fixture fixture;
   // A bit in the middle of the value.
   MergeAround(&fixture, [](SimDisk* disk, uint64_t block) { disk->FlipBits(block * kBlockBytes + 900, 1); });
@@ -397,7 +398,7 @@ CASE("merge leaves a damaged record in place, reports it once, and moves all oth
   CheckOnlyFifthBroken(&fixture);
 }
 
-CASE("merge leaves only the records of an unreadable block in place (D10, D16)") {
+SLOW_CASE("merge leaves only the records of an unreadable block in place (D10, D16)") {
   Fixture fixture;
   MergeAround(&fixture, [](SimDisk* disk, uint64_t block) { disk->MakeUnreadable(block); });
   CheckOnlyFifthBroken(&fixture);

@@ -144,7 +144,7 @@ uint64_t PutUntil(Fixture* fixture, LastRun last) {
 
 // An opening rewrites the newest run and appends its own. A single wrong read must not end up on the disk, or appear as
 // the end of the data.
-CASE("a single wrong read during an opening loses nothing (D3, D16)") {
+SLOW_CASE("a single wrong read during an opening loses nothing (D3, D16)") {
   for (const LastRun last_run : {LastRun::kAnywhere, LastRun::kOpensNewExtent, LastRun::kOpensOldExtent}) {
     uint64_t struck = 0;
     for (uint64_t nth = 1;; ++nth) {
@@ -206,7 +206,7 @@ CASE("the watermark never exceeds what the next opening finds (D18)") {
 }
 
 // Each opening writes one block. When all are used, the store can no longer write, but must still read.
-CASE("a completely full store can be opened any number of times and refuses writes (D12)") {
+SLOW_CASE("a completely full store can be opened any number of times and refuses writes (D12)") {
   Opened<UncachedFixture> fixture;
   uint64_t keys = 0;
   for (StatusCode status = StatusCode::kOk; status == StatusCode::kOk;) {

@@ -177,7 +177,7 @@ std::string DamageSummary(uint64_t step, uint64_t* places, uint64_t* refused) {
   return why;
 }
 
-CASE("summaries: with torn, flipped, missing or misplaced ones, an opening finds the same as a scan") {
+SLOW_CASE("summaries: with torn, flipped, missing or misplaced ones, an opening finds the same as a scan") {
   uint64_t places = 0;
   uint64_t refused = 0;
   CHECK_NO_VIOLATION("", DamageSummary(487, &places, &refused));
@@ -350,7 +350,7 @@ CASE("summaries: the trailer reveals a lost first write, although the extent loo
   CHECK(fixture.report.unknown_losses + fixture.report.corrupt_keys > 0);
 }
 
-CASE("summaries: the smallest records can fill a store completely within the reserved space (D12)") {
+SLOW_CASE("summaries: the smallest records can fill a store completely within the reserved space (D12)") {
   Opened<PausedFixture> fixture;
   SimRandom random(settings().seed);
   StatusCode status = StatusCode::kOk;

@@ -45,7 +45,7 @@ void SetReadable(SimDisk* disk, uint32_t extent, bool readable) {
   }
 }
 
-CASE("a deleted value never returns when an unreadable extent becomes readable again (D13)") {
+SLOW_CASE("a deleted value never returns when an unreadable extent becomes readable again (D13)") {
   Opened<UncachedFixture> base(1, kVolumeBytes);
   WriteHistory(&base);
   base.Close();
