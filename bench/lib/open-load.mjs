@@ -110,6 +110,7 @@ async function run({ ports, connections: count, keys, valueBytes, readShare, per
   return {
     ...result,
     seconds: measuredSeconds,
+    refused: refused.length,
     goodPerSec: Math.round(goodInTime / measuredSeconds),
     refusedPerSec: Math.round(refusedInTime / measuredSeconds),
     goodP50Us: quantileOf(good, 0.5),

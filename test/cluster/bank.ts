@@ -2,7 +2,7 @@
 // receipts that exist determine every balance, whatever the clients were told.
 import { expect } from "vitest";
 import { Random } from "../../src/base/random.js";
-import { type Cluster, type ClusterNode, SEED } from "../support/cluster.mjs";
+import { type Cluster, type ClusterNode, LONG, SEED } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
 import type { Answer } from "../support/reply.js";
 import type { RespClient } from "../support/resp-client.mjs";
@@ -61,13 +61,15 @@ async function numbersAt(node: ClusterNode, keys: readonly string[]): Promise<nu
 export class Bank extends Load {
   /** Reads of all accounts that were answered. Each had the right sum. */
   audits = 0;
+  protected override backgroundRate = 4;
+  #failedAudits = 0;
   readonly #transfers: Transfer[] = [];
   readonly #waysUsed = new Set<unknown>();
   readonly #random = new Random(SEED);
 
   static async open(cluster: Cluster): Promise<Bank> {
     await cluster.node(0).insist(["MSETNX", ...ACCOUNTS.flatMap((account) => [account, `${OPENING_BALANCE}`])]);
-    return new Bank(cluster, 2 * cluster.nodes.length).start();
+    return new Bank(cluster, (LONG ? 2 : 1) * cluster.nodes.length).start();
   }
 
   protected async send(id: number): Promise<Sent> {
@@ -118,7 +120,7 @@ export class Bank extends Load {
 
   summary(): string {
     const count = (wanted: Fate): number => this.#transfers.filter(({ fate }) => fate === wanted).length;
-    return `seed ${SEED}: ${count("replied")} transfers, ${count("unknown")} unknown, ${count("not-applied")} not applied, ${this.audits} audits`;
+    return `seed ${SEED}: ${count("replied")} transfers, ${count("unknown")} unknown, ${count("not-applied")} not applied, ${this.audits} audits, ${this.#failedAudits} failed`;
   }
 
   #newTransfer(): Transfer {
@@ -138,7 +140,10 @@ export class Bank extends Load {
 
   async #audit(client: RespClient): Promise<boolean> {
     const balances = listOf(await client.call(["MGET", ...ACCOUNTS], REPLY_MS));
-    if (balances === null) return false;
+    if (balances === null) {
+      this.#failedAudits++;
+      return false;
+    }
     const sum = balances.reduce<number>((all, balance) => all + Number(balance), 0);
     expect(sum, "the sum of all accounts").toBe(ACCOUNTS.length * OPENING_BALANCE);
     this.audits++;

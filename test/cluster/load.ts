@@ -13,8 +13,6 @@ const HANGS_MS = 240_000;
 export const REPLY_MS = 60_000;
 /** Pause of a client after a failure. */
 const RETRY_MS = 10;
-/** Requests per second of all clients while a short test waits for something else, such as a move or a start. */
-const BACKGROUND_RATE = 50;
 
 /** A successful request, with its times on the clock of performance.now(). `node` is -1 if a client library chose it. */
 export interface Success {
@@ -44,6 +42,8 @@ export function listOf(answer: Answer): readonly unknown[] | null {
 export abstract class Load {
   readonly successes: Success[] = [];
   protected readonly cluster: Cluster;
+  /** Requests per second of all clients while a short test waits for something else, such as a move or a start. */
+  protected backgroundRate = 30;
   readonly #count: number;
   readonly #connections = new Map<string, RespClient>();
   #clients: Promise<void>[] = [];
@@ -120,7 +120,8 @@ export abstract class Load {
         const sent = await this.send(client);
         if (sent === null) await pause(RETRY_MS);
         else this.successes.push({ ...sent, sentMs, atMs: performance.now() });
-        if (!LONG && this.#waiters === 0) await pause((1000 * this.#count) / BACKGROUND_RATE);
+        const nextMs = LONG ? 0 : performance.now() + (1000 * this.#count) / this.backgroundRate;
+        await until("the rest ends", () => this.#waiters > 0 || !this.#isRunning || performance.now() >= nextMs);
       }
     } catch (error) {
       this.#failure ??= error instanceof Error ? error : new Error(String(error));

@@ -16,7 +16,7 @@ const MOST_GROWTH_MIB = 400;
 interface Flood {
   readonly offered: number;
   readonly goodPerSec: number;
-  readonly refusedPerSec: number;
+  readonly refused: number;
   readonly refusedP50Us: number;
   readonly late: number;
   readonly errors: Readonly<Record<string, number>>;
@@ -50,7 +50,7 @@ describe("a flood of requests", () => {
           `resident at most ${beforeMib.toFixed(0)} MiB before, ${mib.toFixed(0)} MiB during the flood`,
       );
       expect(flood.unanswered).toBe(0);
-      expect(flood.refusedPerSec).toBeGreaterThan(0);
+      expect(flood.refused).toBeGreaterThan(0);
       expect(mib - beforeMib).toBeLessThan(MOST_GROWTH_MIB);
       for (const node of cluster.nodes) await node.serving();
       if (!LONG) return;

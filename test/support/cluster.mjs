@@ -14,7 +14,7 @@ import { RespFailure } from "./resp.mjs";
 export const LONG = process.env["PLOGDB_LONG"] === "1";
 /** Seed of the clients' random choices. Long tests take another one in each run, and print it. */
 export const SEED = Number(process.env["PLOGDB_SEED"] ?? (LONG ? Math.floor(Math.random() * 1e6) : 1));
-/** In a short test, V8's optimizing compiler costs more than it gains: a quarter of the processor time. */
+/** In a short test, V8's optimizing compiler costs more than it gains. */
 const SHORT_FLAGS = process.env["VITEST"] !== undefined && !LONG ? ["--no-opt"] : [];
 const START_TIMEOUT_MS = 100_000;
 const RETRY_MS = 50;
