@@ -27,6 +27,8 @@ const STEPS = [
   ["mutants", "mutants", "--effort", "10"],
   ["model", "model", "--large"],
   ["model mutants", "model", "--mutants"],
+  ["beside Redis", "diff:redis", "--commands", scaled(200_000), "--seed", today],
+  ["Lua beside Redis", "diff:redis", "--lua", "--commands", scaled(100_000), "--seed", today],
   ["crash images", "nightly:crash"],
   ["damage", "nightly:damage"],
   ["crashes of writers", "bench:disk", "crash", "--rounds", scaled(100), "--seed", today],
@@ -47,7 +49,7 @@ mkdirSync(logs, { recursive: true });
  * @returns {Promise<{ result: string, seconds: number, lastLine: string }>}
  */
 function run(step, script, options) {
-  const log = createWriteStream(join(logs, `${step.replaceAll(/[^a-z]+/g, "-")}.log`));
+  const log = createWriteStream(join(logs, `${step.toLowerCase().replaceAll(/[^a-z]+/g, "-")}.log`));
   const started = performance.now();
   let end = "";
   return new Promise((resolve) => {
