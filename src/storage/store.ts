@@ -254,7 +254,7 @@ export interface StoreStats {
 export type KeyVisitor = (key: Key, position: number, header: Uint8Array) => void;
 
 /**
- * Cursor positions are multiples of this, and those of unfinished iterations are multiples of 16 times this. They are
+ * Cursor positions are multiples of this, and those of unfinished iterations are multiples of 2^27. They are
  * unrelated to the positions of records.
  */
 export const PLACE_UNIT = 64n;

@@ -170,7 +170,7 @@ describe.each(LONG ? [3, 6] : [6])("cluster clients of %d nodes", { tags: "slow"
           string[],
         ];
         client.close();
-        expect(BigInt(next)).toBeLessThan(2n ** 63n);
+        expect(BigInt(next)).toBeLessThan(2n ** 53n);
         expect(found.length).toBeLessThan(count * 3);
         keys.push(...found);
         cursor = next;

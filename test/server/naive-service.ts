@@ -206,9 +206,9 @@ export class NaiveService implements KeyService {
   scanKeys(cursor: bigint, limit: number, visit: (key: Key) => void): bigint {
     // As in the index of a store, deleted keys stay and count towards the limit.
     const all = [...this.#values];
-    const from = Number(cursor);
+    const from = Number(cursor >> 26n);
     for (const [key, { exists }] of all.slice(from, from + limit)) if (exists) visit(key);
-    return from + limit < all.length ? BigInt(from + limit) : 0n;
+    return from + limit < all.length ? BigInt(from + limit) << 26n : 0n;
   }
 
   /** Has only what SCAN of a single node needs. */

@@ -8,6 +8,7 @@ import type { ClusterKeys, KeyPage, WantedKeys } from "../cluster-keys.js";
 import type { ClientFacts } from "../connection/client.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
 import { type AskPlan, error, LOADING, type Plan, type ServerFacts } from "./plan.js";
+import { cursorText } from "./scan-cursor.js";
 
 export const ALL_DATABASES = Array.from({ length: DATABASES }, (_, database) => database);
 
@@ -49,12 +50,12 @@ export function writeKeys(out: ReplyWriter, keys: readonly Key[]): void {
   for (const key of keys) out.bulk(Buffer.from(clientBytes(key), "latin1"));
 }
 
-export function scanCluster(cursor: bigint, wanted: WantedKeys): Plan {
+export function scanCluster(cursor: bigint, wanted: WantedKeys, server: ServerFacts): Plan {
   return ask<KeyPage>(
     async (keys) => (keys.isCursor(cursor) ? keys.page(cursor, wanted) : "ERR invalid cursor"),
     (out, { keys, next }) => {
       out.array(2);
-      out.text(String(next));
+      out.text(cursorText(next, server));
       writeKeys(out, keys);
     },
   );

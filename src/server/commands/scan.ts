@@ -21,6 +21,7 @@ import { refusalOfList } from "./incomplete-lists.js";
 import type { ManyKeys } from "./many-keys.js";
 import { type ErrorPlan, error, type Handler, reply, type ServerFacts } from "./plan.js";
 import { readRefused } from "./replies.js";
+import { cursorText, longCursor } from "./scan-cursor.js";
 import { prefixOfPattern } from "../key-prefix.js";
 
 const USUAL_COUNT = 10;
@@ -94,13 +95,14 @@ interface ScanOptions {
 }
 
 const scan: Handler = (args, client, server) => {
-  const cursor = cursorAt(args, 1);
-  if (typeof cursor !== "bigint") return cursor;
+  const given = cursorAt(args, 1);
+  if (typeof given !== "bigint") return given;
+  const cursor = longCursor(given);
   const options = scanOptions(args);
   if ("kind" in options) return options;
   const { pattern, count, type } = options;
   if (coversCluster(client, server)) {
-    return scanCluster(cursor, { database: client.database, pattern, type, count: Math.min(count, MAX_COUNT) });
+    return scanCluster(cursor, { database: client.database, pattern, type, count: Math.min(count, MAX_COUNT) }, server);
   }
   const refusal = refusalOfOwnList(server);
   if (refusal !== null) return refusal;
@@ -118,7 +120,7 @@ const scan: Handler = (args, client, server) => {
     render: (out, many) => {
       if (readRefused(out, many)) return;
       out.array(2);
-      out.text(String(next ?? 0n));
+      out.text(cursorText(next ?? 0n, server));
       writeFound(out, many, type);
     },
   };

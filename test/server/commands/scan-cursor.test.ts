@@ -1,16 +1,17 @@
-// Clients keep the cursor of SCAN in a signed 64-bit number. Method: the native engine, whose positions use all 64
-// bits.
+// Clients keep the cursor of SCAN in a signed 64-bit number, or in a double. Method: the native engine, whose positions
+// use all 64 bits.
 import { expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.js";
 import { CLASS_LIVE } from "../../../src/codec/record.js";
 import { type ScanSource, scanLiveKeys } from "../../../src/replica/key-scan.js";
+import { longCursor, shortCursor } from "../../../src/server/commands/scan-cursor.js";
 import { EXPIRY_AT, EXPIRY_FORMAT, HEADER_BYTES, HEADER_FORMAT_AT } from "../../../src/storage/store.js";
 import { closed } from "../../storage/contract-tools.js";
 import { openStore } from "../../storage/native-place.js";
 import { Recorder } from "../../storage/recorder.js";
 import { temporaryDirectory } from "../../support/temporary-directory.js";
 
-it("stays below 2^63 and finds every key once", async () => {
+it("stays below 2^63, has a short form below 2^53, and finds every key once", async () => {
   const folder = temporaryDirectory();
   const sink = new Recorder();
   const store = await openStore({ volumes: [folder], sizeBytes: 16 << 20, nodeId: "n1" }, sink);
@@ -26,6 +27,8 @@ it("stays below 2^63 and finds every key once", async () => {
     do {
       cursor = scanLiveKeys(at(0), cursor, 7, (key) => found.push(key));
       expect(cursor).toBeLessThan(2n ** 63n);
+      expect(shortCursor(cursor)).toBeLessThan(2n ** 53n);
+      expect([longCursor(shortCursor(cursor)), longCursor(cursor)]).toEqual([cursor, cursor]);
     } while (cursor !== 0n);
     expect(found.sort()).toEqual([...keys].sort());
     const view = new DataView(header.buffer);
