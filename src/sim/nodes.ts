@@ -199,8 +199,8 @@ export class SimulatedNodes {
     });
   }
 
-  /** A server finds this out from the reports of the other servers. */
-  whyNeeded(id: string): string | null {
+  /** Names a member other than `id` that is not whole. A server finds this out from the reports of the others. */
+  whyNeeded(id?: string): string | null {
     const other = this.members.find((host) => host.id !== id && !this.isWhole(host));
     return other === undefined ? null : `${other.id} does not vote for every key`;
   }

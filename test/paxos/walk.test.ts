@@ -6,6 +6,7 @@
  */
 import { expect, it, describe } from "vitest";
 import { alwaysHandsOver } from "../verification/model/mutant-hooks.js";
+import { FEATURES } from "../verification/model/operations.js";
 import { FRESH_TICKS, REST_TICKS, runWalk } from "../verification/model/walk.js";
 
 const only = process.env["PLOGDB_WALK_SEED"];
@@ -39,16 +40,19 @@ describe("random walks", () => {
       () => {
         let answered = 0;
         let unknown = 0;
+        const missing = new Set(replicas === 3 && walks >= 200 ? FEATURES : []);
         for (let seed = 1; seed <= walks * share; seed++) {
           const result = runWalk({ seed, replicas });
           if (result.violation !== null) expect.fail(explain(seed, replicas, TRACE_LINES));
           expect(result.freshTicks).toBeLessThanOrEqual(FRESH_TICKS);
           expect(result.restTicks).toBeLessThanOrEqual(REST_TICKS);
+          for (const name of result.succeeded) missing.delete(name);
           answered += result.counts["write ok"] ?? 0;
           unknown += result.counts["write unknown"] ?? 0;
         }
         // Without successful writes, the walks would test nothing.
         expect(answered).toBeGreaterThan(unknown * 2);
+        expect([...missing], "kinds that never succeeded").toEqual([]);
       },
       120_000 + walks * 20,
     );

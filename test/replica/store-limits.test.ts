@@ -44,3 +44,10 @@ describe("a node that receives many large writes of one key at once", () => {
     expect(read(cluster, 2, KEY)).toMatchObject({ status: "ok", position: 8 });
   });
 });
+
+it("takes a value of almost a quarter of an extent (D1)", () => {
+  const cluster = started(1, { medium: MEDIA.native, capacityBytes: 16 << 20 });
+  const value = "v".repeat((cluster.store(0)?.facts.volumes[0]?.extentBytes ?? 0) / 4 - 500);
+  expect(write(cluster, 0, KEY, set(value)).status).toBe("ok");
+  expect(textOf(read(cluster, 1, KEY))).toHaveLength(value.length);
+});

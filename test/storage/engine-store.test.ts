@@ -273,6 +273,21 @@ describe("a fault of the disk", () => {
     },
   );
 
+  it("flush-error: a record that the next opening finds survives a later power failure (D8)", () => {
+    for (let seed = 1; seed <= 10; seed++) {
+      const machine = new Machine();
+      let store = machine.open();
+      machine.disk.arm({ kind: "flush-error", in: 1, seed });
+      expect(put(machine, store, "a", 1, 9000)).toBe("failed");
+      store.crash();
+      store = machine.open();
+      expect(readValue(machine, store, "a", 1, 1)).toBe("1");
+      store.crash();
+      machine.disk.losePower(seed);
+      expect(readValue(machine, machine.open(), "a", 1, 2)).toBe("1");
+    }
+  });
+
   it.each(["lost-write", "lying-flush"] as const)(
     "%s: the next opening reports the key as damaged, never as absent (D16, D17)",
     (kind) => {

@@ -14,8 +14,6 @@ import type { VirtualTime } from "../../../src/sim/virtual-time.js";
 export interface ClusterParameters extends Hardware {
   readonly seed: number;
   readonly replicas: number;
-  /** Number of spare machines, which can replace the machine of a replica. They do not run at first. Default: none. */
-  readonly spares?: number;
   readonly requestMs: number;
   /** Replicas whose wall clocks may show any time; default: none. The other clocks differ by `wallSkewMs` at most. */
   readonly wrongClocks?: readonly ReplicaId[];

@@ -110,7 +110,7 @@ export class SimulatedCluster {
     this.clocks = new WallClocks(this.time, options);
     const hooks = { trace: this.trace, hits: this.hits, tamper: options.tamper?.frames ?? null };
     const networkRandom = new Random(options.seed ^ NETWORK_STREAM);
-    const machines = options.replicas + (options.spares ?? 0);
+    const machines = options.replicas;
     this.network = new SimulatedNetwork(this.time, networkRandom, machines, options.network, hooks);
     this.#medium = options.medium ?? memoryMedium();
     this.disks = Array.from({ length: machines }, (_, machine) => this.#newDisk(machine, 0));

@@ -10,7 +10,7 @@ import type { Operation } from "../../../src/values/operation.js";
 import type { Input } from "../../../src/paxos/step.js";
 import { oneOf } from "../draw.js";
 import { checkHistory, describeFailures } from "../swarm/linearizability.js";
-import { drawWrite } from "./operations.js";
+import { drawWrite, featuresOf } from "./operations.js";
 import { Oracle, Violation } from "./oracle.js";
 import { renderInput, renderOperation, renderRead, renderRecord, renderWrite, renderMessage } from "./render.js";
 import { bytes } from "./value-model.js";
@@ -35,6 +35,8 @@ export interface WalkResult {
   readonly violation: string | null;
   readonly trace: readonly string[];
   readonly counts: Readonly<Record<string, number>>;
+  /** Kinds and conditions of the operations that succeeded. */
+  readonly succeeded: readonly string[];
   readonly steps: number;
   /** After the faults: ticks until new operations were answered, and then until all key instances were idle. */
   readonly freshTicks: number;
@@ -421,6 +423,9 @@ export function runWalk(options: WalkOptions): WalkResult {
     violation,
     trace: walk.lines,
     counts: walk.oracle.counts,
+    succeeded: [...walk.oracle.operations.values()].flatMap((one) =>
+      one.status === "ok" ? featuresOf(one.operation) : [],
+    ),
     steps: walk.cluster.steps,
     freshTicks: walk.freshTicks,
     restTicks: walk.restTicks,

@@ -6,6 +6,7 @@ import { SlotStates } from "../../../src/replica/gate/slot-states.js";
 import { HeldKeys } from "../../../src/replica/moves/held-keys.js";
 import { SlotNotes } from "../../../src/replica/gate/slot-notes.js";
 import { replaced } from "../swarm/mutants/replaced.js";
+import { lateCoordinator, restartWithOldMap } from "./move-scenarios.js";
 import type { NodesMutant, NodesPlan } from "./profile.js";
 
 /** All slots move from one group to a few others, with many clients and faults. */
@@ -49,7 +50,7 @@ export const MOVE_MUTANTS: readonly NodesMutant[] = [
   {
     name: "move_old_map",
     rule: "a restarted replica acts on an older map than before",
-    plan: BUSY,
+    scenario: restartWithOldMap,
     apply: () => replaced(SlotNotes.prototype, "isOutdated", () => () => false),
   },
   {
@@ -111,7 +112,7 @@ export const MOVE_MUTANTS: readonly NodesMutant[] = [
   {
     name: "move_blind_map",
     rule: "a coordinator writes the map over one that it does not know",
-    plan: BUSY,
+    scenario: lateCoordinator,
     apply: () =>
       replaced(
         ClusterMapService.prototype,

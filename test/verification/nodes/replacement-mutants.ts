@@ -16,7 +16,8 @@ function readAfterLoss(): string | null {
   const order = scene.operator.replacementOf(scene.host("n3"));
   scene.isolate("n3");
   scene.operator.give(order, () => undefined);
-  scene.until("n4 votes", () => scene.members.includes(scene.host("n4")) && scene.whyNeeded("") === null);
+  scene.until("n4 is a member", () => scene.members.includes(scene.host("n4")));
+  scene.untilWhole();
   scene.kill(scene.host("n2"));
   scene.set("n1", key, "v");
   scene.kill(scene.host("n4"));
@@ -29,7 +30,7 @@ function readAfterLoss(): string | null {
   const early = scene.get("n1", key);
   if (early !== "refused") return `while n4 is away, n1 reads: ${early}`;
   scene.startAll();
-  scene.until("all vote", () => scene.whyNeeded("") === null);
+  scene.untilWhole();
   const late = scene.get("n1", key);
   return late === "v" ? null : `in the end, n1 reads: ${late}`;
 }

@@ -1,8 +1,35 @@
 /** Mutants of the router, which carries operations to the nodes that hold their keys. */
+import { userKey } from "../../../src/base/key.js";
 import { KeyHost } from "../../../src/router/key-host.js";
 import { RemoteKeys } from "../../../src/router/remote-keys.js";
+import { IGNORE_REPLIES } from "../../../src/values/keys.js";
+import { bytes } from "../model/value-model.js";
 import { replaced } from "../swarm/mutants/replaced.js";
 import type { NodesMutant } from "./profile.js";
+import { NodesScene } from "./scene.js";
+
+/** n1 is to be replaced, so it sends a write to n2. The order is withdrawn while that write is on its way (P15). */
+function writeAfterReturn(): string | null {
+  const scene = new NodesScene(3);
+  const key = userKey("k");
+  const replaceBy = (id: string): void => {
+    scene.host("n3").process?.opened?.map.replace("n1", scene.host(id).self, () => undefined);
+    scene.run(300);
+  };
+  const append = (value: string): void => {
+    scene.node("n1").write(key, { kind: "append", value: bytes(value), maxBytes: 2 }, IGNORE_REPLIES, 0);
+    scene.run(200);
+  };
+  replaceBy(scene.add().id);
+  const endCut = scene.network.cut(["n1"], ["n2"]);
+  append("a");
+  replaceBy("n1");
+  append("b");
+  endCut();
+  scene.run(500);
+  const value = scene.get("n3", key);
+  return value === "ab" ? null : `"a" and then "b" were appended, and the value is "${value}"`;
+}
 
 export const ROUTER_MUTANTS: readonly NodesMutant[] = [
   {
@@ -30,7 +57,7 @@ export const ROUTER_MUTANTS: readonly NodesMutant[] = [
   {
     name: "router_overtakes",
     rule: "a write goes to the node's own replica while earlier ones still travel",
-    plan: { nodes: 5, changes: ["three-copies"], faults: ["clog"], faultEveryMs: 60, clients: 20, thinkMs: 30 },
+    scenario: writeAfterReturn,
     apply: () => replaced(RemoteKeys.prototype, "hasCallsOn", () => () => false),
   },
 ];

@@ -178,7 +178,7 @@ class Run implements World {
     this.#await(() => (clients.succeeded < LEAST_SUCCESSES ? `only ${clients.succeeded} operations succeeded` : null));
     clients.stop();
     this.#await(() => (clients.openAt.length > 0 ? `operations at ${clients.openAt.join()} never end` : null));
-    this.#await(() => cluster.whyNeeded(""));
+    this.#await(() => cluster.whyNeeded());
     if (workload.finish !== undefined) this.#finish(workload.finish.bind(workload));
     this.#await(() => workload.waitsFor?.() ?? null);
     if (this.#violations.length === 0) workload.check();

@@ -33,6 +33,11 @@ export class NodesScene extends SimulatedNodes {
     if (!holds()) throw new Error(`the scene has waited in vain until ${what}`);
   }
 
+  /** Runs until all members vote for every key. */
+  untilWhole(): void {
+    if (!this.runUntil(() => this.whyNeeded() === null, PATIENCE_MS)) throw new Error(`${this.whyNeeded()}`);
+  }
+
   /** Cuts these nodes off from all others that exist. */
   isolate(...ids: string[]): void {
     const others = this.hosts.map(({ id }) => id).filter((id) => !ids.includes(id));

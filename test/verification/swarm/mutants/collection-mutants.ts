@@ -10,6 +10,7 @@ import { HorizonRestore } from "../../../../src/replica/collection/restore.js";
 import { Registers } from "../../../../src/replica/collection/registers.js";
 import { AntiEntropy, type AntiEntropyStats } from "../../../../src/replica/repair/anti-entropy.js";
 import { GENESIS } from "../../../../src/paxos/entry.js";
+import { UNDECIDED } from "../linearizability.js";
 import {
   collectMissedKey,
   collectUnknownWrite,
@@ -235,7 +236,7 @@ export function huntCollectionMutant(mutant: CollectionMutant, seeds: number): {
       if (by !== null) return { seed: step, by };
     }
     for (let seed = 1; seed <= seeds; seed++) {
-      const [violation] = runPlan(drawPlan(seed, mutant.plan)).violations;
+      const violation = runPlan(drawPlan(seed, mutant.plan)).violations.find((text) => !text.startsWith(UNDECIDED));
       if (violation !== undefined) return { seed, by: violation };
     }
     return null;
