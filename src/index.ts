@@ -7,6 +7,8 @@
 export { type OpenErrorCode, PlogError, type PlogErrorCode, type WriteDoubt } from "./base/plog-error.js";
 export { type Bytes, MAX_KEY_BYTES, openNode, PlogNode, type SetOptions, type Versioned } from "./api/node.js";
 export { loadConfig } from "./api/config.js";
+export type { Logs } from "./api/logs/logs.js";
+export type * from "./api/logs/types.js";
 export type { KeyList, KeysOptions } from "./api/node/keys.js";
 export type { MemberStatus, NodeStatus, Problem } from "./api/node/status.js";
 export type { NodeHash } from "./api/node/structures/hash.js";

@@ -32,6 +32,7 @@ import { ReplyWriter } from "../server/resp/reply-writer.js";
 import type { ServerContext } from "../server/server-context.js";
 import type { Bytes } from "./bytes.js";
 import { asPlogError, closedError, failureError, readError, writeError, wrongTypeError } from "./errors.js";
+import { Logs } from "./logs/logs.js";
 import { warnOfSurplusOptions } from "./no-options.js";
 import { type NodeOptions, settingsOf } from "./options.js";
 import {
@@ -53,7 +54,7 @@ import {
   signalOf,
 } from "./node/arguments.js";
 import { backUp, type NodeBackupOptions, type NodeBackupResult } from "./node/backup.js";
-import { type KeyList, keyList, type KeysOptions, pagesOfCluster, pagesOfReplicas } from "./node/keys.js";
+import { type KeyList, keyList, type KeysOptions, type Pages, pagesOfCluster, pagesOfReplicas } from "./node/keys.js";
 import { awaitOrder, giveOrder, type MoveOptions } from "./node/members.js";
 import { type NodeStatus, statusOfCluster, statusOfReplica } from "./node/status.js";
 import { ExecutorCalls } from "./node/calls.js";
@@ -102,6 +103,8 @@ type ReadAnswer = Extract<ReadOutcome, { readonly status: "ok" }>;
 
 /** A node of a cluster in this process. {@link openNode} opens one. */
 export class PlogNode {
+  /** A replicated log for each entity, and state machines on them. */
+  readonly logs: Logs;
   readonly #service: ReplicaService;
   readonly #replica: ServingNode;
   readonly #maxValueBytes: () => number;
@@ -136,6 +139,14 @@ export class PlogNode {
         this.#admit(access === "write" ? "not-applied" : undefined);
         return this.#count(run());
       },
+    });
+    this.logs = new Logs({
+      submit: this.#calls.submit,
+      timers: this.#timers,
+      closed: this.#closed.signal,
+      maxValueBytes: this.#maxValueBytes,
+      changes: () => this.#changes(),
+      pages: (prefix) => this.#pages(prefix),
     });
     setMaxListeners(0, this.#closed.signal);
     void this.failed.then((failure) => {
@@ -441,12 +452,15 @@ export class PlogNode {
    */
   keys(options: KeysOptions = {}): KeyList {
     checkOptions("keys", options, { prefix: true, limit: true });
-    const prefix = prefixOf(options.prefix);
+    const checkOpen = (): void => this.#closed.signal.throwIfAborted();
+    return keyList(this.#pages(prefixOf(options.prefix)), limitOf(options.limit), checkOpen);
+  }
+
+  #pages(prefix: string): Pages {
     const { server, service, replicas = [service] } = this.#replica;
     const pages =
       server === undefined ? pagesOfReplicas(service, replicas, this.#timers, prefix) : pagesOfCluster(server, prefix);
-    const checkOpen = (): void => this.#closed.signal.throwIfAborted();
-    return keyList((cursor) => this.#runLong(undefined, () => pages(cursor)), limitOf(options.limit), checkOpen);
+    return (cursor) => this.#runLong(undefined, () => pages(cursor));
   }
 
   /**

@@ -21,6 +21,8 @@ import type { Timers } from "../server/notifications/key-waits.js";
 
 export { PlogError, type PlogErrorCode, type WriteDoubt } from "../base/plog-error.js";
 export type { Bytes, PlogNode, SetOptions, Versioned } from "./node.js";
+export type { Logs } from "./logs/logs.js";
+export type * from "./logs/types.js";
 export type { KeyList, KeysOptions } from "./node/keys.js";
 export type { MemberStatus, NodeStatus, Problem } from "./node/status.js";
 export type { NodeHash } from "./node/structures/hash.js";

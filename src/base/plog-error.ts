@@ -12,7 +12,7 @@ export type OpenErrorCode =
   | "CONFIG"
   /** Another process uses the data. */
   | "LOCKED"
-  /** The data belong to another cluster, another node or another version, or they are no data of plogdb. */
+  /** The data belong to another cluster, node, version or log, or they are no data of plogdb. */
   | "FOREIGN"
   /** The data are damaged, and only an operator can decide what to do. */
   | "DAMAGED"
@@ -41,6 +41,8 @@ export type PlogErrorCode =
   | "OVERFLOW"
   /** The key holds another type of value than the call works on. */
   | "WRONG_TYPE"
+  /** A checkpoint has removed these entries of a log. */
+  | "TRIMMED"
   /** A key or a value exceeds its limit. */
   | "TOO_LARGE"
   /** The cluster cannot change its members as ordered. The message says what it needs. */

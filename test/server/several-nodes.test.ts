@@ -169,6 +169,8 @@ describe("PUBSUB", () => {
     expect(await client.must("PUBLISH", "own2", "plain")).toBe(4);
     expect(await client.must("SPUBLISH", "own2", "sharded")).toBe(1);
     expect(await listener.next()).toEqual(["smessage", "own2", "sharded"]);
+    await client.must("EVAL", "redis.call('SPUBLISH', 'own2', 'scripted')", "0");
+    expect(await listener.next()).toEqual(["smessage", "own2", "scripted"]);
     expect(await listener.must("SUNSUBSCRIBE")).toEqual(["sunsubscribe", "own2", 0]);
     expect(await client.must("SPUBLISH", "own2", "unheard")).toBe(0);
   });

@@ -7,7 +7,6 @@
  */
 import type { TimerHandle } from "../../base/clock.js";
 import type { Key } from "../../base/key.js";
-import { WrongKind } from "../../values/errors.js";
 import type { CallFailure, CallOutcome } from "../call.js";
 import { Delivery, type DeliveryParts, type Progress } from "./delivery.js";
 import { type Done, ok } from "./log-calls.js";
@@ -146,7 +145,7 @@ export class Follower {
     this.#visits.delete(key);
     if (outcome.status !== "ok") {
       if (isFromCluster(outcome)) this.#parts.clock.after(RETRY_MS, () => this.hint(key));
-      if (outcome.status !== "thrown" || !(outcome.error instanceof WrongKind)) this.#parts.onFailure(key, outcome);
+      this.#parts.onFailure(key, outcome);
       for (const { done } of readers) done(outcome);
       return;
     }

@@ -1,0 +1,38 @@
+/** Checks the arguments of `node.logs`, and converts them to the byte strings of the modules below. */
+import { clientBytes, type Key, userKey } from "../../base/key.js";
+import { PlogError } from "../../base/plog-error.js";
+import { type Bytes, bytesOf } from "../bytes.js";
+import { MAX_KEY_BYTES } from "../node/arguments.js";
+
+/** Indexes and ids have 48 bits. */
+const MAX_NUMBER = 2 ** 48 - 1;
+const MAX_SNAPSHOT_BYTES = 256 << 20;
+
+export function wholeOf(name: string, given: unknown, least: number, most = MAX_NUMBER): number {
+  if (typeof given !== "number") throw new TypeError(`\`${name}\` is a number, not ${typeof given}`);
+  if (Number.isInteger(given) && given >= least && given <= most) return given;
+  throw new RangeError(`\`${name}\` is a whole number from ${least} to ${most}, not ${given}`);
+}
+
+export function byteStringOf(name: string, given: Bytes, maxBytes: number): string {
+  const { buffer, byteOffset, length } = bytesOf(given, "value");
+  if (length <= maxBytes) return Buffer.from(buffer, byteOffset, length).toString("latin1");
+  throw new PlogError("TOO_LARGE", `\`${name}\` has at most ${maxBytes} bytes, not ${length}`, "not-applied");
+}
+
+export function snapshotOf(given: Bytes): string {
+  return byteStringOf("snapshot", given, MAX_SNAPSHOT_BYTES);
+}
+
+export function bufferOf(byteString: string): Buffer {
+  return Buffer.from(byteString, "latin1");
+}
+
+export function keyOf(entity: unknown, name = "entity"): Key {
+  if (typeof entity !== "string" || !entity.isWellFormed()) throw new TypeError(`\`${name}\` is well-formed text`);
+  return userKey(byteStringOf(name, entity, MAX_KEY_BYTES));
+}
+
+export function entityOf(key: Key): string {
+  return bufferOf(clientBytes(key)).toString();
+}

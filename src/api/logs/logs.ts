@@ -1,0 +1,176 @@
+/** `node.logs`: a replicated log for each entity, with promises. docs/log.md is the manual. */
+import { PlogError } from "../../base/plog-error.js";
+import { type Checkpointed, LogCalls, type LogPage, type Snapshot } from "../../executor/logs/log-calls.js";
+import type { Appended } from "../../values/structures/log.js";
+import type { Bytes } from "../bytes.js";
+import { warnOfSurplusOptions } from "../no-options.js";
+import { checkOptions, signalOf } from "../node/arguments.js";
+import { bufferOf, byteStringOf, keyOf, snapshotOf, wholeOf } from "./arguments.js";
+import { follow } from "./follow.js";
+import { type LogHost, resultOf } from "./host.js";
+import { startMachine } from "./state-machine.js";
+import type { AppendOptions, CheckpointOptions, FollowOptions, LogEntry, LogEvent, LogInfo, ReadLogOptions, StateMachine, StateMachineOptions } from "./types.js";
+
+const MAX_REQUEST_ID_BYTES = 256;
+/** Of one call of the executor, so that a long read does not hold up the node. */
+const MAX_PAGE_ENTRIES = 4096;
+
+/** The logs of a cluster. The name of an entity is the key of its log, so `node.delete` removes a log. */
+export class Logs {
+  readonly #host: LogHost;
+  readonly #calls: LogCalls;
+
+  /** @internal */
+  constructor(host: LogHost) {
+    this.#host = host;
+    this.#calls = new LogCalls(host.submit);
+  }
+
+  /**
+   * Appends an entry, and returns its index. The first one is 1. Null: it would not get `expectedIndex`.
+   *
+   * @example
+   * ```js
+   * await node.logs.append("account:ann", "+10", { requestId: "payment-7" }); // => 1
+   * await node.logs.append("account:ann", "+10", { requestId: "payment-7" }); // => 1
+   * await node.logs.append("account:ann", "-10", { expectedIndex: 1 }); // => null
+   * ```
+   */
+  async append(entity: string, entry: Bytes, options: AppendOptions = {}): Promise<number | null> {
+    checkOptions("append", options, { expectedIndex: true, requestId: true, after: true });
+    const { expectedIndex, requestId, after } = options;
+    if (requestId !== undefined && (typeof requestId !== "string" || requestId === "")) throw new TypeError("`requestId` is a text that is not empty");
+    const append = {
+      entry: byteStringOf("entry", entry, this.#host.maxValueBytes()),
+      expectedIndex: expectedIndex === undefined ? undefined : wholeOf("expectedIndex", expectedIndex, 1),
+      requestId: requestId === undefined ? undefined : byteStringOf("requestId", requestId, MAX_REQUEST_ID_BYTES),
+      after: after === undefined ? undefined : wholeOf("after", after, 0),
+    };
+    const result = await resultOf<Appended>("write", (done) => this.#calls.append(keyOf(entity), append, done));
+    if (result !== "forgotten") return result === "conflict" ? null : result;
+    const text = "the log no longer knows whether an earlier try has succeeded; this one has appended nothing";
+    throw new PlogError("UNKNOWN", text, "unknown");
+  }
+
+  /**
+   * Entries without gaps. Fewer than `limit` mean that the log ends there. Rejects with TRIMMED if one is gone.
+   *
+   * @example
+   * ```js
+   * for (const word of ["a", "b", "c"]) await node.logs.append("words", word);
+   * const entries = await node.logs.read("words", { from: 2 });
+   * entries.map(({ index, value }) => `${index} ${Buffer.from(value)}`); // => ["2 b", "3 c"]
+   * ```
+   */
+  async read(entity: string, options: ReadLogOptions = {}): Promise<LogEntry[]> {
+    checkOptions("read", options, { from: true, limit: true });
+    let index = wholeOf("from", options.from ?? 1, 1);
+    const end = index + wholeOf("limit", options.limit ?? 1000, 0);
+    const all: LogEntry[] = [];
+    for (let wantedId: number | undefined; ; ) {
+      const { entries, logId, first, last } = await this.#page(entity, index, Math.min(end - index, MAX_PAGE_ENTRIES));
+      wantedId ??= logId;
+      if (logId !== wantedId) throw new PlogError("FOREIGN", "the log was deleted while it was read");
+      if (entries === null) throw new PlogError("TRIMMED", `the entries below ${first} are trimmed; begin with the snapshot`);
+      for (const entry of entries) all.push({ index: index++, value: bufferOf(entry) });
+      if (index > last || index === end) return all;
+    }
+  }
+
+  /**
+   * Null: the log does not exist.
+   *
+   * @example
+   * ```js
+   * await node.logs.append("words", "a");
+   * (await node.logs.info("words")).last; // => 1
+   * ```
+   */
+  async info(entity: string): Promise<LogInfo | null> {
+    const { logId, first, last, checkpoint } = await this.#page(entity, 1, 0);
+    return last === 0 ? null : { logId, first, last, checkpoint };
+  }
+
+  /**
+   * Stores the application's state after the entry at `index`, and trims the entries up to there. False: the log has
+   * this checkpoint or a later one. Rejects with FOREIGN if the log has not reached `index`.
+   *
+   * @example
+   * ```js
+   * for (const amount of ["+10", "-3"]) await node.logs.append("account:ann", amount);
+   * await node.logs.checkpoint("account:ann", 2, "7"); // => true
+   * (await node.logs.info("account:ann")).first; // => 3
+   * ```
+   */
+  async checkpoint(entity: string, index: number, snapshot: Bytes, options: CheckpointOptions = {}): Promise<boolean> {
+    checkOptions("checkpoint", options, { keep: true, logId: true });
+    const [keep, logId] = [wholeOf("keep", options.keep ?? 0, 0), wholeOf("logId", options.logId ?? 0, 0)];
+    const state = { logId, index: wholeOf("index", index, 1), bytes: snapshotOf(snapshot) };
+    const result = await resultOf<Checkpointed>("write", (done) => this.#calls.checkpoint(keyOf(entity), state, keep, done));
+    if (result !== "foreign") return result === "stored";
+    throw new PlogError("FOREIGN", `the log has no entry ${index}, or has another id`, "not-applied");
+  }
+
+  /**
+   * The snapshot of the latest checkpoint, or null.
+   *
+   * @example
+   * ```js
+   * await node.logs.checkpoint("account:ann", await node.logs.append("account:ann", "+10"), "10");
+   * await node.logs.snapshot("account:ann"); // => { index: 1, value: Buffer.from("10") }
+   * ```
+   */
+  async snapshot(entity: string): Promise<LogEntry | null> {
+    const found = await resultOf<Snapshot | null>("read", (done) => this.#calls.loadSnapshot(keyOf(entity), done));
+    return found === null ? null : { index: found.index, value: bufferOf(found.bytes) };
+  }
+
+  /**
+   * Yields the entries of one log, or of all logs under a prefix, and waits for more. Each log is in order and has no
+   * gaps: its snapshot stands for trimmed entries. The loop outlasts failures of nodes, and ends when its node is closed.
+   *
+   * @example
+   * ```js
+   * await node.logs.append("account:ann", "+10");
+   * for await (const { kind, entity, index } of node.logs.follow({ prefix: "account:" })) {
+   *   [kind, entity, index]; // => ["entry", "account:ann", 1]
+   *   break;
+   * }
+   * ```
+   */
+  follow(target: string | { readonly prefix: string }, options: FollowOptions = {}): AsyncIterableIterator<LogEvent> {
+    checkOptions("follow", options, { from: true, signal: true });
+    const checked = { from: options.from, signal: signalOf(options.signal) };
+    if (typeof target === "string") return follow(this.#host, target, "one", checked);
+    checkOptions("follow", target, { prefix: true });
+    return follow(this.#host, target.prefix, "all", checked);
+  }
+
+  /**
+   * Feeds all logs under a prefix into the application's database: each entry once, and in order.
+   *
+   * @example
+   * ```js
+   * const accounts = new Map();
+   * const machine = node.logs.stateMachine({
+   *   prefix: "account:",
+   *   appliedIndex: (entity) => accounts.get(entity)?.index ?? 0,
+   *   apply(entity, index, entry) {
+   *     accounts.set(entity, { index, sum: (accounts.get(entity)?.sum ?? 0) + Number(Buffer.from(entry)) });
+   *   },
+   * });
+   * await node.logs.append("account:ann", "10");
+   * await machine.sync("account:ann");
+   * accounts.get("account:ann").sum; // => 10
+   * ```
+   */
+  stateMachine(options: StateMachineOptions): StateMachine {
+    return startMachine(this.#host, options, "all");
+  }
+
+  #page(entity: string, from: number, count: number): Promise<LogPage> {
+    return resultOf("read", (done) => this.#calls.read(keyOf(entity), from, count, done));
+  }
+}
+
+warnOfSurplusOptions(Logs.prototype, { append: 3, read: 2, info: 1, checkpoint: 4, snapshot: 1, follow: 2, stateMachine: 1 });

@@ -1,0 +1,155 @@
+/** Connects an application, whose functions return promises, and a node with a Follower, which uses callbacks. */
+import { isUtf8 } from "node:buffer";
+import { clientBytes, type Key } from "../../base/key.js";
+import { PlogError } from "../../base/plog-error.js";
+import type { OptionNames } from "../../config/known-options.js";
+import type { CallFailure } from "../../executor/call.js";
+import type { Database } from "../../executor/logs/delivery.js";
+import { Follower, type FollowerParts } from "../../executor/logs/follower.js";
+import { type Done, LogCalls, type LogPosition, ok } from "../../executor/logs/log-calls.js";
+import { WrongKind } from "../../values/errors.js";
+import { callError } from "../errors.js";
+import { checkOptions } from "../node/arguments.js";
+import type { Pages } from "../node/keys.js";
+import { abortedBy } from "../node/watch.js";
+import { bufferOf, entityOf, keyOf, snapshotOf, wholeOf } from "./arguments.js";
+import { type LogHost, resultOf } from "./host.js";
+import type { AppliedIndex, StateMachine, StateMachineOptions } from "./types.js";
+
+const NAMES: OptionNames<StateMachineOptions> = { prefix: true, appliedIndex: true, apply: true, snapshot: true, restore: true, onError: true, checkpointEvery: true, entriesPerSecond: true, logsPerSecond: true, rescanMs: true };
+
+const DAY_MS = 86_400_000;
+
+/** With "one", `options.prefix` is the whole name of the only log. */
+export function startMachine(host: LogHost, options: StateMachineOptions, logs: "one" | "all"): StateMachine {
+  checkOptions("stateMachine", options, NAMES);
+  checkFunctions(options);
+  const prefix = keyOf(options.prefix, "prefix");
+  const pace = {
+    checkpointEvery: wholeOf("checkpointEvery", options.checkpointEvery ?? 10_000, 1),
+    entriesPerSecond: wholeOf("entriesPerSecond", options.entriesPerSecond ?? 100_000, 1),
+    logsPerSecond: wholeOf("logsPerSecond", options.logsPerSecond ?? 1000, 1),
+    rescanMs: wholeOf("rescanMs", options.rescanMs ?? 5000, 1, DAY_MS),
+  };
+  host.closed.throwIfAborted();
+  const ended = abortedBy(host.closed);
+  const isFollowed = (key: Key): boolean => (logs === "one" ? key === prefix : key.startsWith(prefix) && isUtf8(bufferOf(key)));
+  const application = new Application(options, ended.signal);
+  const { timers } = host;
+  const follower = new Follower({
+    ...pace,
+    calls: new LogCalls(host.submit),
+    database: application.database(),
+    clock: { tick: () => timers.nowMs(), after: (ms, run) => timers.after(ms, run) },
+    list: logs === "one" ? (_, done) => done({ keys: [prefix], next: 0n }) : listing(host, prefix, isFollowed),
+    onFailure: (key, failure) => {
+const isNoLog = failure.status === "thrown" && failure.error instanceof WrongKind;
+if (logs === "one" || !isNoLog) application.report(key, failure); },
+  });
+  const stopHints = host.changes().follow((key) => {
+    if (isFollowed(key)) follower.hint(key);
+  });
+  ended.signal.addEventListener("abort", () => {
+    stopHints();
+    follower.close();
+  });
+  return {
+    sync: async (entity) => {
+      const key = keyOf(entity);
+      if (!isFollowed(key)) throw new RangeError("`entity` begins with the prefix of the state machine");
+      return resultOf<number>("read", (done) => follower.sync(key, done));
+    },
+    close: () => {
+      ended.abort();
+      return application.idle();
+    },
+  };
+}
+
+function checkFunctions(options: StateMachineOptions): void {
+  const required = ["appliedIndex", "apply", ...(options.snapshot === undefined ? [] : ["restore"])];
+  for (const name of ["appliedIndex", "apply", "snapshot", "restore", "onError"] as const) {
+    const isNeeded = options[name] !== undefined || required.includes(name);
+    if (isNeeded && typeof options[name] !== "function") throw new TypeError(`\`${name}\` is a function`);
+  }
+}
+
+/** After a failure, a new listing continues at the same cursor. The next scan finds the logs that this misses. */
+function listing(host: LogHost, prefix: Key, isFollowed: (key: Key) => boolean): FollowerParts["list"] {
+  let pages: Pages | null = null;
+  return (cursor, done) => {
+    if (pages === null || cursor === 0n) pages = host.pages(clientBytes(prefix));
+    pages(cursor).then(
+      ({ keys, next }) => done({ keys: keys.filter(isFollowed), next }),
+      () => {
+        pages = null;
+        done(null);
+      },
+    );
+  };
+}
+
+/** Calls the application's functions: never within a turn of the node, and never after the end. */
+class Application {
+  readonly #options: StateMachineOptions;
+  readonly #ended: AbortSignal;
+  readonly #running = new Set<Promise<unknown>>();
+
+  constructor(options: StateMachineOptions, ended: AbortSignal) {
+    this.#options = options;
+    this.#ended = ended;
+  }
+
+  database(): Database {
+    const options = this.#options;
+    const { snapshot } = options;
+    return {
+      position: (key, done) => this.#run(done, async () => positionOf(await options.appliedIndex(entityOf(key)))),
+      apply: (key, first, entries, done) => this.#run(done, () => this.#apply(entityOf(key), first, entries)),
+      restore: (key, { index, bytes, logId }, done) =>
+        this.#run(done, async () => {
+          if (options.restore === undefined) throw new PlogError("TRIMMED", "the next entry is trimmed, and the state machine has no `restore`");
+          await options.restore(entityOf(key), index, bufferOf(bytes), logId);
+        }),
+      snapshot: snapshot && ((key, done) => this.#run(done, async () => snapshotOf(await snapshot.call(options, entityOf(key))))),
+    };
+  }
+
+  report(key: Key, failure: CallFailure): void {
+    if (this.#ended.aborted || failure.status === "unknown") return;
+    const [error, entity] = [callError(failure, "read"), entityOf(key)];
+    if (error instanceof PlogError && error.retryable) return;
+    if (this.#options.onError !== undefined) queueMicrotask(() => this.#options.onError?.(error, entity));
+    else process.emitWarning(`the state machine has failed on the log ${JSON.stringify(entity)}: ${String(error)}`);
+  }
+
+  async idle(): Promise<void> {
+    await Promise.allSettled(this.#running);
+  }
+
+  async #apply(entity: string, { index, logId }: LogPosition, entries: readonly string[]): Promise<void> {
+    for (const [at, entry] of entries.entries()) {
+      this.#ended.throwIfAborted();
+      const result = this.#options.apply(entity, index + at, bufferOf(entry), logId);
+      if (result !== undefined) await Promise.resolve(result);
+    }
+  }
+
+  #run<Result>(done: Done<Result>, work: () => Promise<Result>): void {
+    const running = Promise.resolve().then(() => {
+      this.#ended.throwIfAborted();
+      return work();
+    });
+    const end: Done<Result> = (outcome) => {
+      this.#running.delete(running);
+      done(outcome);
+    };
+    this.#running.add(running);
+    running.then((result) => end(ok(result)), (error: unknown) => end({ status: "thrown", error }));
+  }
+}
+
+function positionOf(applied: AppliedIndex): LogPosition {
+  const { index, logId } = typeof applied === "object" && applied !== null ? applied : { index: applied, logId: 0 };
+  return { index: wholeOf("appliedIndex()", index, 0), logId: wholeOf("logId", logId, 0) };
+}
