@@ -16,7 +16,7 @@ import { fillSystem } from "./lib/load-job.mjs";
 import { startPlogdb } from "./lib/plogdb-system.mjs";
 import { RespConnection } from "./lib/resp-connection.mjs";
 import { readBenchOptions } from "./lib/options.mjs";
-import { medianRow, quantile } from "./lib/table.mjs";
+import { longestGap, medianRow, quantile } from "./lib/table.mjs";
 
 const KEYS = 10_000;
 const VALUE = "v".repeat(120);
@@ -129,16 +129,6 @@ function worstSecondP99(attempts, fromMs) {
 
 function longestWait(attempts) {
   return Math.round(attempts.reduce((worst, one) => Math.max(worst, (one.servedMs ?? one.endMs) - one.startMs), 0));
-}
-
-function longestGap(times, fromMs, toMs) {
-  let last = fromMs;
-  let longest = 0;
-  for (const time of [...times.filter((one) => one > fromMs && one < toMs).sort((a, b) => a - b), toMs]) {
-    longest = Math.max(longest, time - last);
-    last = time;
-  }
-  return Math.round(longest);
 }
 
 async function once(name, system, victim) {

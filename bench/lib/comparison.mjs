@@ -3,7 +3,8 @@
 // A point has:
 // - `name`, and `peers`: the other systems that run it, from "other" (the build of --against), "redis" and "etcd";
 // - `requests`: each client sends them by turns. A request is a list of commands, whose words may contain `anyOf`;
-// - optionally `clients`, `isRead`, and `prepare()`, which yields commands that run once before the point.
+// - optionally `clients`, `isRead`, and `prepare()`, which yields commands that run once before the point;
+// - instead of `requests`, `load(system, job, options)`, which stands for `measureLoad`.
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import { namesFrom } from "../../scripts/options.mjs";
@@ -58,24 +59,26 @@ async function prepare(system, point) {
   client.close();
 }
 
-async function measure(system, point, { clients, seconds }) {
-  const load = await measureLoad(system, {
+async function measure(system, point, options) {
+  const { clients, seconds } = options;
+  const job = {
     ...(point.isRead && system.protocol === "resp-wait" ? { protocol: "resp" } : {}),
     requests: point.requests,
     clients: point.clients ?? clients,
     warmupMs: Math.min(2000, seconds * 500),
     measureMs: seconds * 1000,
-  });
+  };
+  const load = await (point.load?.(system, job, options) ?? measureLoad(system, job));
   const perRequest = (amount) => Math.round(amount / load.writes);
   return {
     point: point.name,
     peer: system.name,
     opsPerSec: Math.round(load.writes / load.seconds),
     cpuUsPerOp: perRequest(load.cpuSeconds * 1e6),
-    bytesPerOp: perRequest(load.counters.diskBytes),
-    p50Us: load.p50Us,
-    p99Us: load.p99Us,
-    fairness: Number(load.fairness.toFixed(2)),
+    bytesPerOp: perRequest(load.counters?.diskBytes),
+    p50Us: load.p50Us ?? Number.NaN,
+    p99Us: load.p99Us ?? Number.NaN,
+    fairness: Number(load.fairness?.toFixed(2)),
     errors: load.errors,
   };
 }
@@ -94,7 +97,7 @@ async function measureAll(home, points, options) {
   for (let run = 0; run < options.runs; run++) {
     for (const { point, system, runs } of pairs) {
       if (run === 0) await prepare(system, point);
-      runs.push(await measure(system, point, options));
+      runs.push(await measure(system, point, { ...options, home }));
       console.error(`${point.name}, ${system.name}: ${runs[run].opsPerSec} per second`);
     }
   }

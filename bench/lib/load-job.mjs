@@ -59,12 +59,12 @@ export function fillSystem({ protocol, ports, ca }, keys, valueBytes) {
  * @param {any} system
  * @param {object} job
  */
-export async function measureLoad(system, job) {
+export async function measureLoad(system, job, file = "load.mjs") {
   /** @type {{ cpu: number, counters: Promise<Record<string, number>> }[]} */
   const samples = [];
   const { protocol, ports, ca } = system;
   /** @type {object} */
-  const load = await runJob("load.mjs", { protocol, ports, ca, ...job }, () => {
+  const load = await runJob(file, { protocol, ports, ca, ...job }, () => {
     let cpu = 0;
     for (const server of system.processes) cpu += server.cpuSeconds();
     samples.push({ cpu, counters: system.counters() });

@@ -21,6 +21,17 @@ export function quantile(sorted, q) {
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * q))] ?? 0;
 }
 
+/** The longest part of an interval that contains none of the times. */
+export function longestGap(times, fromMs, toMs) {
+  let last = fromMs;
+  let longest = 0;
+  for (const time of [...times.filter((one) => one > fromMs && one < toMs).sort((a, b) => a - b), toMs]) {
+    longest = Math.max(longest, time - last);
+    last = time;
+  }
+  return Math.round(longest);
+}
+
 export function printTable(rows) {
   const widths = rows[0].map((_, column) => Math.max(...rows.map((row) => String(row[column] ?? "").length)));
   for (const row of rows) {
