@@ -14,12 +14,22 @@ const CONCURRENCY = 50;
 function appendInLibrary({ home, size, clients, seconds, warmUp }) {
   return withLibraryNodes(home, size, async (nodes) => {
     const callersAt = (at) => Math.max(1, Math.floor((clients + at) / nodes.length));
-    const run = (time) => Promise.all(nodes.map((ask, at) => ask("append", { callers: callersAt(at), seconds: time, logs: KEYS, value: VALUE })));
+    const run = (time) =>
+      Promise.all(
+        nodes.map((ask, at) => ask("append", { callers: callersAt(at), seconds: time, logs: KEYS, value: VALUE })),
+      );
     await run(warmUp);
     const loads = await run(seconds);
     const sum = (name) => loads.reduce((total, load) => total + load[name], 0);
     const most = (name) => Math.max(...loads.map((load) => load[name]));
-    return { writes: sum("writes"), errors: sum("errors"), cpuSeconds: sum("cpuSeconds"), seconds: most("seconds"), p50Us: most("p50Us"), p99Us: most("p99Us") };
+    return {
+      writes: sum("writes"),
+      errors: sum("errors"),
+      cpuSeconds: sum("cpuSeconds"),
+      seconds: most("seconds"),
+      p50Us: most("p50Us"),
+      p99Us: most("p99Us"),
+    };
   });
 }
 

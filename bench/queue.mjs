@@ -17,11 +17,20 @@ const PRODUCERS = 24;
 const PATIENCE_MS = 120_000;
 const RECONNECT_MS = 100;
 /** The jobs of a worker whose server is dead return to the queue within seconds, however often that happens. */
-const WORKER = { concurrency: 16, lockDuration: 5000, stalledInterval: 2000, maxStalledCount: 100, runRetryDelay: RECONNECT_MS };
+const WORKER = {
+  concurrency: 16,
+  lockDuration: 5000,
+  stalledInterval: 2000,
+  maxStalledCount: 100,
+  runRetryDelay: RECONNECT_MS,
+};
 
 async function startNodes(home) {
   const { ports, kill, restart, statusOf } = await startPlogdb(home, { size: "512MiB" });
-  const isWhole = async () => (await Promise.all(ports.map((_, at) => statusOf(at)))).every((status) => status?.state === "serving" && status.mode === "voter");
+  const isWhole = async () =>
+    (await Promise.all(ports.map((_, at) => statusOf(at)))).every(
+      (status) => status?.state === "serving" && status.mode === "voter",
+    );
   return { connections: ports.map((port) => ({ host: "127.0.0.1", port })), kill, restart, isWhole };
 }
 
@@ -48,7 +57,9 @@ class Clients {
     const all = connections.map((one) => ({ ...one, retryStrategy: () => RECONNECT_MS }));
     const failingFast = { enableOfflineQueue: false, maxRetriesPerRequest: 0 };
     this.#queues = all.map((one) => new Queue("jobs", { connection: { ...one, ...failingFast } }));
-    this.#workers = all.map((connection) => new Worker("jobs", async ({ data }) => ++this.runs[data.number], { ...WORKER, connection }));
+    this.#workers = all.map(
+      (connection) => new Worker("jobs", async ({ data }) => ++this.runs[data.number], { ...WORKER, connection }),
+    );
     for (const worker of this.#workers) worker.on("completed", () => this.completedAtMs.push(performance.now()));
     // Lost connections are the subject of the run.
     for (const one of [...this.#queues, ...this.#workers]) one.on("error", () => undefined);
@@ -90,7 +101,11 @@ class Clients {
   /** Waits until no job is left, and returns the number of completed ones. */
   async drain() {
     const [queue] = this.#queues;
-    await until("the queue is empty", async () => (await queue.getJobCountByTypes("waiting", "active").catch(() => 1)) === 0, PATIENCE_MS);
+    await until(
+      "the queue is empty",
+      async () => (await queue.getJobCountByTypes("waiting", "active").catch(() => 1)) === 0,
+      PATIENCE_MS,
+    );
     return queue.getCompletedCount();
   }
 
@@ -106,7 +121,11 @@ async function measure(system) {
   for (let round = 0; round < KILLS; round++) {
     const [from, to] = [round, round + 1].map((part) => Math.round((options.jobs * part) / KILLS));
     const outage = async () => {
-      await until("a quarter of the round's jobs is added", () => clients.addedAtMs.length >= from + (to - from) / 4, PATIENCE_MS);
+      await until(
+        "a quarter of the round's jobs is added",
+        () => clients.addedAtMs.length >= from + (to - from) / 4,
+        PATIENCE_MS,
+      );
       const atMs = performance.now();
       await system.kill(round);
       await sleep(options.downSeconds * 1000);
@@ -116,6 +135,9 @@ async function measure(system) {
     await until("all servers are back", system.isWhole, PATIENCE_MS);
     const [killedAtMs] = await Promise.all([outage(), clients.produce(from, to)]);
     rounds.push([killedAtMs, clients.addedAtMs.at(-1)]);
+    console.error(
+      `after kill ${round + 1}: ${to} jobs added, ${clients.completedAtMs.length} completed, at ${Math.round(process.uptime())} s`,
+    );
   }
   await until("all servers are back", system.isWhole, PATIENCE_MS);
   const completed = await clients.drain();
@@ -138,6 +160,7 @@ if (options.systems.includes("redis") && !hasRedis) {
 const rows = [];
 for (const system of options.systems) {
   rows.push({ system, ...(await withHome(options.dir, async (home) => measure(await SYSTEMS[system](home)))) });
+  console.error(JSON.stringify(rows.at(-1)));
 }
 if (!options.json) printTable([Object.keys(rows[0]), ...rows.map(Object.values)]);
 console.log(JSON.stringify({ rows }));

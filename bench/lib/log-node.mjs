@@ -13,7 +13,10 @@ const TASKS = {
   async append({ callers, seconds, logs, value }) {
     let errors = 0;
     const load = await closedLoop(callers, seconds, (done) => {
-      node.logs.append(`many:${Math.floor(Math.random() * logs)}`, value).catch(() => errors++).then(done);
+      node.logs
+        .append(`many:${Math.floor(Math.random() * logs)}`, value)
+        .catch(() => errors++)
+        .then(done);
     });
     return { writes: load.count - errors, errors, ...load.latencies.summary() };
   },
@@ -35,7 +38,14 @@ const TASKS = {
         applied.set(entity, index);
         if (++writes === total) resolve();
       };
-      machine = node.logs.stateMachine({ prefix, appliedIndex: (entity) => applied.get(entity) ?? 0, apply, onError, entriesPerSecond: 1e9, logsPerSecond: 1e9 });
+      machine = node.logs.stateMachine({
+        prefix,
+        appliedIndex: (entity) => applied.get(entity) ?? 0,
+        apply,
+        onError,
+        entriesPerSecond: 1e9,
+        logsPerSecond: 1e9,
+      });
     });
     await machine.close();
     return { writes, errors: 0 };

@@ -17,7 +17,10 @@ export async function startSentinels(home) {
     const dir = join(home, String(port));
     mkdirSync(dir, { recursive: true });
     const role = port === primary ? [] : ["--replicaof", `${HOST} ${primary}`];
-    servers.set(port, await RedisServer.start(port, dir, ["--bind", HOST, "--appendonly", "yes", "--appendfsync", "always", ...role]));
+    servers.set(
+      port,
+      await RedisServer.start(port, dir, ["--bind", HOST, "--appendonly", "yes", "--appendfsync", "always", ...role]),
+    );
   };
   for (const port of [first, second]) await start(port, first);
   await until("Redis has a replica", () => hasReplica(first));
@@ -36,7 +39,8 @@ export async function startSentinels(home) {
       await until("the Sentinels have chosen another primary", async () => (await primary()) !== killed);
       await start(killed, await primary());
     },
-    isWhole: async () => (await hasReplica(await primary())) && (await Promise.all(sentinels.map(canFailOver))).every(Boolean),
+    isWhole: async () =>
+      (await hasReplica(await primary())) && (await Promise.all(sentinels.map(canFailOver))).every(Boolean),
   };
 }
 
@@ -65,6 +69,11 @@ async function startSentinel(home, port, primary) {
   writeFileSync(file, `${lines.join("\n")}\n`);
   const sentinel = new ServerProcess("redis-server", [file, "--sentinel"], home);
   let client = null;
-  await until("a Sentinel serves", async () => (client = await RespClient.connect(port)) !== null, undefined, () => sentinel.stdout);
+  await until(
+    "a Sentinel serves",
+    async () => (client = await RespClient.connect(port)) !== null,
+    undefined,
+    () => sentinel.stdout,
+  );
   return client;
 }

@@ -87,9 +87,14 @@ async function compare() {
   for (const [account, amounts] of booked) {
     const [first, ...others] = await Promise.all(replicas.map((one) => retry(() => one.ask("statement", account))));
     assert.deepEqual(others, [first, first]);
-    assert.deepEqual(first.bookings.map(({ amount }) => amount), amounts);
+    assert.deepEqual(
+      first.bookings.map(({ amount }) => amount),
+      amounts,
+    );
     const log = await retry(() => replicas[0].ask("info", account));
-    console.log(`  ${account}: ${amounts.length} bookings and balance ${first.balance} in all three; the log begins at ${log.first}`);
+    console.log(
+      `  ${account}: ${amounts.length} bookings and balance ${first.balance} in all three; the log begins at ${log.first}`,
+    );
   }
 }
 

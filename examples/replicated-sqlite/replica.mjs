@@ -9,7 +9,13 @@ process.on("disconnect", () => process.exit());
 const { name, nodes, directory } = JSON.parse(process.argv[2]);
 mkdirSync(directory, { recursive: true });
 const ledger = openLedger(join(directory, "ledger.db"));
-const node = await openNode({ cluster: "ledger", node: name, nodes, data: join(directory, "plogdb"), storage: { size: "64MiB" } });
+const node = await openNode({
+  cluster: "ledger",
+  node: name,
+  nodes,
+  data: join(directory, "plogdb"),
+  storage: { size: "64MiB" },
+});
 const machine = node.logs.stateMachine({ prefix: "account:", ...ledger, checkpointEvery: 20 });
 
 const requests = {

@@ -7,11 +7,14 @@ import { openCluster, PATIENT } from "./real-nodes.js";
 
 const text = (bytes: Uint8Array) => Buffer.from(bytes).toString();
 const numbers = (count: number) => Array.from({ length: count }, (_, at) => String(at + 1));
-const fill = (node: PlogNode, entity: string, count: number) => Promise.all(numbers(count).map((entry) => node.logs.append(entity, entry)));
+const fill = (node: PlogNode, entity: string, count: number) =>
+  Promise.all(numbers(count).map((entry) => node.logs.append(entity, entry)));
 const codeOf = (call: Promise<unknown>) => call.catch((error: unknown) => (error as PlogError).code);
 
 function scenario(name: string, run: (one: PlogNode, other: PlogNode, sim: Simulation) => Promise<void>): void {
-  it(name, () => simulate({ faults: [], limitMs: 120_000 }, (sim) => run(sim.nodes[0] as PlogNode, sim.nodes[1] as PlogNode, sim)));
+  it(name, () =>
+    simulate({ faults: [], limitMs: 120_000 }, (sim) => run(sim.nodes[0] as PlogNode, sim.nodes[1] as PlogNode, sim)),
+  );
 }
 
 /** Keeps all entries of each entity. */
@@ -143,7 +146,10 @@ describe("a state machine", () => {
     const forgetful = node.logs.stateMachine({ ...options, apply: () => undefined });
     expect(await codeOf(forgetful.sync("a"))).toBe("INVALID");
     await forgetful.close();
-    const machine = node.logs.stateMachine({ ...options, apply: (_, index, _entry, logId) => (position = { index, logId }) });
+    const machine = node.logs.stateMachine({
+      ...options,
+      apply: (_, index, _entry, logId) => (position = { index, logId }),
+    });
     await machine.sync("a");
     await node.delete("a");
     await fill(node, "a", 2);
@@ -153,7 +159,10 @@ describe("a state machine", () => {
   scenario("closes after the entry that is being applied", async (node, _other, sim) => {
     await fill(node, "log:a", 5);
     const { of, options } = database();
-    const machine = node.logs.stateMachine({ ...options, apply: (...args) => sim.sleep(1000).then(() => options.apply(...args)) });
+    const machine = node.logs.stateMachine({
+      ...options,
+      apply: (...args) => sim.sleep(1000).then(() => options.apply(...args)),
+    });
     await sim.sleep(1500);
     await machine.close();
     expect(of("log:a")).toEqual(numbers(2));
@@ -167,7 +176,8 @@ describe("a state machine", () => {
     const [early, late] = [database(), database()];
     const machine = first.logs.stateMachine({ ...early.options, checkpointEvery: 10 });
     await Promise.all(entities.map((entity) => fill(last, entity, 30)));
-    for (const entity of entities) await expect.poll(async () => (await last.logs.info(entity))?.first, PATIENT).toBeGreaterThan(1);
+    for (const entity of entities)
+      await expect.poll(async () => (await last.logs.info(entity))?.first, PATIENT).toBeGreaterThan(1);
     await machine.close();
     last.logs.stateMachine(late.options);
     await expect.poll(() => entities.map(late.of), PATIENT).toEqual(entities.map(() => numbers(30)));

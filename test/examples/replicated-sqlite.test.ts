@@ -14,7 +14,10 @@ const DEMO = fileURLToPath(new URL("../../examples/replicated-sqlite/demo.mjs", 
 it("the SQLite example ends with three equal databases, and has trimmed its logs", async ({ signal }) => {
   const [port] = await freePorts(3);
   const env = { ...process.env, TMPDIR: temporaryDirectory() };
-  const { stdout } = await promisify(execFile)(process.execPath, [DEMO, "--port", String(port), "--keep"], { env, signal });
+  const { stdout } = await promisify(execFile)(process.execPath, [DEMO, "--port", String(port), "--keep"], {
+    env,
+    signal,
+  });
   const home = /The files are in (.*)/.exec(stdout)?.[1] ?? "";
   const [first, ...others] = ["n1", "n2", "n3"].map((node) => {
     const db = new Database(join(home, node, "ledger.db"));

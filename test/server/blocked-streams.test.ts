@@ -31,7 +31,9 @@ it("XREAD keeps the meaning of $ while it waits", async () => {
 
 it("waiting consumers change nothing until one of them gets an entry", async () => {
   const { client, run, block } = await startWithGroup();
-  const consumers = await Promise.all([1, 2].map((node) => block(node, `XREADGROUP GROUP g c${node} BLOCK 0 STREAMS s >`)));
+  const consumers = await Promise.all(
+    [1, 2].map((node) => block(node, `XREADGROUP GROUP g c${node} BLOCK 0 STREAMS s >`)),
+  );
   const before = await run("XINFO STREAM s FULL");
   for (let wakes = 0; wakes < 20; wakes++) await run(wakes % 2 === 0 ? "XGROUP CREATE s h 0" : "XGROUP DESTROY s h");
   expect(await run("XINFO STREAM s FULL")).toEqual(before);

@@ -12,7 +12,12 @@ const RECHECK_MS = 1000;
 type Offer = { readonly event: LogEvent; readonly onTaken: () => void } | { readonly error: unknown };
 
 /** Nothing runs before the loop asks for its first event. */
-export async function* follow(host: LogHost, prefix: string, logs: "one" | "all", { from = 1, signal }: FollowOptions): AsyncGenerator<LogEvent, undefined> {
+export async function* follow(
+  host: LogHost,
+  prefix: string,
+  logs: "one" | "all",
+  { from = 1, signal }: FollowOptions,
+): AsyncGenerator<LogEvent, undefined> {
   const positions = new Map<string, LogPosition>();
   /** At most one for each step of the follower. */
   const offers: Offer[] = [];
@@ -21,13 +26,16 @@ export async function* follow(host: LogHost, prefix: string, logs: "one" | "all"
     offers.push(one);
     wake();
   };
-  const offering = (kind: LogEvent["kind"]): StateMachineOptions["apply"] => (entity, index, value, logId) => {
-    positions.set(entity, { index, logId });
-    return new Promise<void>((onTaken) => offer({ event: { kind, entity, index, value }, onTaken }));
-  };
+  const offering =
+    (kind: LogEvent["kind"]): StateMachineOptions["apply"] =>
+    (entity, index, value, logId) => {
+      positions.set(entity, { index, logId });
+      return new Promise<void>((onTaken) => offer({ event: { kind, entity, index, value }, onTaken }));
+    };
   const options: StateMachineOptions = {
     prefix,
-    appliedIndex: async (entity) => positions.get(entity) ?? wholeOf("from", typeof from === "function" ? await from(entity) : from, 1) - 1,
+    appliedIndex: async (entity) =>
+      positions.get(entity) ?? wholeOf("from", typeof from === "function" ? await from(entity) : from, 1) - 1,
     apply: offering("entry"),
     restore: offering("snapshot"),
     onError: (error) => {

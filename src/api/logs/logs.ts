@@ -9,7 +9,17 @@ import { bufferOf, byteStringOf, keyOf, snapshotOf, wholeOf } from "./arguments.
 import { follow } from "./follow.js";
 import { type LogHost, resultOf } from "./host.js";
 import { startMachine } from "./state-machine.js";
-import type { AppendOptions, CheckpointOptions, FollowOptions, LogEntry, LogEvent, LogInfo, ReadLogOptions, StateMachine, StateMachineOptions } from "./types.js";
+import type {
+  AppendOptions,
+  CheckpointOptions,
+  FollowOptions,
+  LogEntry,
+  LogEvent,
+  LogInfo,
+  ReadLogOptions,
+  StateMachine,
+  StateMachineOptions,
+} from "./types.js";
 
 const MAX_REQUEST_ID_BYTES = 256;
 /** Of one call of the executor, so that a long read does not hold up the node. */
@@ -39,7 +49,8 @@ export class Logs {
   async append(entity: string, entry: Bytes, options: AppendOptions = {}): Promise<number | null> {
     checkOptions("append", options, { expectedIndex: true, requestId: true, after: true });
     const { expectedIndex, requestId, after } = options;
-    if (requestId !== undefined && (typeof requestId !== "string" || requestId === "")) throw new TypeError("`requestId` is a text that is not empty");
+    if (requestId !== undefined && (typeof requestId !== "string" || requestId === ""))
+      throw new TypeError("`requestId` is a text that is not empty");
     const append = {
       entry: byteStringOf("entry", entry, this.#host.maxValueBytes()),
       expectedIndex: expectedIndex === undefined ? undefined : wholeOf("expectedIndex", expectedIndex, 1),
@@ -71,7 +82,8 @@ export class Logs {
       const { entries, logId, first, last } = await this.#page(entity, index, Math.min(end - index, MAX_PAGE_ENTRIES));
       wantedId ??= logId;
       if (logId !== wantedId) throw new PlogError("FOREIGN", "the log was deleted while it was read");
-      if (entries === null) throw new PlogError("TRIMMED", `the entries below ${first} are trimmed; begin with the snapshot`);
+      if (entries === null)
+        throw new PlogError("TRIMMED", `the entries below ${first} are trimmed; begin with the snapshot`);
       for (const entry of entries) all.push({ index: index++, value: bufferOf(entry) });
       if (index > last || index === end) return all;
     }
@@ -106,7 +118,9 @@ export class Logs {
     checkOptions("checkpoint", options, { keep: true, logId: true });
     const [keep, logId] = [wholeOf("keep", options.keep ?? 0, 0), wholeOf("logId", options.logId ?? 0, 0)];
     const state = { logId, index: wholeOf("index", index, 1), bytes: snapshotOf(snapshot) };
-    const result = await resultOf<Checkpointed>("write", (done) => this.#calls.checkpoint(keyOf(entity), state, keep, done));
+    const result = await resultOf<Checkpointed>("write", (done) =>
+      this.#calls.checkpoint(keyOf(entity), state, keep, done),
+    );
     if (result !== "foreign") return result === "stored";
     throw new PlogError("FOREIGN", `the log has no entry ${index}, or has another id`, "not-applied");
   }
@@ -173,4 +187,12 @@ export class Logs {
   }
 }
 
-warnOfSurplusOptions(Logs.prototype, { append: 3, read: 2, info: 1, checkpoint: 4, snapshot: 1, follow: 2, stateMachine: 1 });
+warnOfSurplusOptions(Logs.prototype, {
+  append: 3,
+  read: 2,
+  info: 1,
+  checkpoint: 4,
+  snapshot: 1,
+  follow: 2,
+  stateMachine: 1,
+});

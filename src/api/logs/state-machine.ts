@@ -16,7 +16,18 @@ import { bufferOf, entityOf, keyOf, snapshotOf, wholeOf } from "./arguments.js";
 import { type LogHost, resultOf } from "./host.js";
 import type { AppliedIndex, StateMachine, StateMachineOptions } from "./types.js";
 
-const NAMES: OptionNames<StateMachineOptions> = { prefix: true, appliedIndex: true, apply: true, snapshot: true, restore: true, onError: true, checkpointEvery: true, entriesPerSecond: true, logsPerSecond: true, rescanMs: true };
+const NAMES: OptionNames<StateMachineOptions> = {
+  prefix: true,
+  appliedIndex: true,
+  apply: true,
+  snapshot: true,
+  restore: true,
+  onError: true,
+  checkpointEvery: true,
+  entriesPerSecond: true,
+  logsPerSecond: true,
+  rescanMs: true,
+};
 
 const DAY_MS = 86_400_000;
 
@@ -33,7 +44,8 @@ export function startMachine(host: LogHost, options: StateMachineOptions, logs: 
   };
   host.closed.throwIfAborted();
   const ended = abortedBy(host.closed);
-  const isFollowed = (key: Key): boolean => (logs === "one" ? key === prefix : key.startsWith(prefix) && isUtf8(bufferOf(key)));
+  const isFollowed = (key: Key): boolean =>
+    logs === "one" ? key === prefix : key.startsWith(prefix) && isUtf8(bufferOf(key));
   const application = new Application(options, ended.signal);
   const { timers } = host;
   const follower = new Follower({
@@ -43,8 +55,9 @@ export function startMachine(host: LogHost, options: StateMachineOptions, logs: 
     clock: { tick: () => timers.nowMs(), after: (ms, run) => timers.after(ms, run) },
     list: logs === "one" ? (_, done) => done({ keys: [prefix], next: 0n }) : listing(host, prefix, isFollowed),
     onFailure: (key, failure) => {
-const isNoLog = failure.status === "thrown" && failure.error instanceof WrongKind;
-if (logs === "one" || !isNoLog) application.report(key, failure); },
+      const isNoLog = failure.status === "thrown" && failure.error instanceof WrongKind;
+      if (logs === "one" || !isNoLog) application.report(key, failure);
+    },
   });
   const stopHints = host.changes().follow((key) => {
     if (isFollowed(key)) follower.hint(key);
@@ -108,10 +121,13 @@ class Application {
       apply: (key, first, entries, done) => this.#run(done, () => this.#apply(entityOf(key), first, entries)),
       restore: (key, { index, bytes, logId }, done) =>
         this.#run(done, async () => {
-          if (options.restore === undefined) throw new PlogError("TRIMMED", "the next entry is trimmed, and the state machine has no `restore`");
+          if (options.restore === undefined)
+            throw new PlogError("TRIMMED", "the next entry is trimmed, and the state machine has no `restore`");
           await options.restore(entityOf(key), index, bufferOf(bytes), logId);
         }),
-      snapshot: snapshot && ((key, done) => this.#run(done, async () => snapshotOf(await snapshot.call(options, entityOf(key))))),
+      snapshot:
+        snapshot &&
+        ((key, done) => this.#run(done, async () => snapshotOf(await snapshot.call(options, entityOf(key))))),
     };
   }
 
@@ -145,7 +161,10 @@ class Application {
       done(outcome);
     };
     this.#running.add(running);
-    running.then((result) => end(ok(result)), (error: unknown) => end({ status: "thrown", error }));
+    running.then(
+      (result) => end(ok(result)),
+      (error: unknown) => end({ status: "thrown", error }),
+    );
   }
 }
 

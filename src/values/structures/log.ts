@@ -1,6 +1,6 @@
 /**
  * The log of an entity: entries with the indexes 1, 2, 3 and so on, and the application's latest snapshot. Invariant:
- * the snapshot covers every trimmed entry. Decision 0017 has the reasons.
+ * the snapshot covers every trimmed entry. Decision 0015 has the reasons.
  *
  * The stored format is permanent. Each number has 6 bytes, big-endian.
  *

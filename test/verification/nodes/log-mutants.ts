@@ -1,4 +1,4 @@
-/** The rules of logs and followers (decision 0017), each broken on purpose. */
+/** The rules of logs and followers (decision 0015), each broken on purpose. */
 import { Delivery } from "../../../src/executor/logs/delivery.js";
 import { Follower } from "../../../src/executor/logs/follower.js";
 import { LogCalls, ok } from "../../../src/executor/logs/log-calls.js";
