@@ -98,7 +98,8 @@ const BY_NAME: Record<string, readonly [rule: string, apply: Apply]> = {
       apply(operation.kind === "commit" ? operation : without({ barrier: null })(operation, draft)),
     ),
   ],
-  "read-ignores-intent": ["T9", around(IntentReads, "complete", (_complete, [, found, done]) => done(found))],
+  "write-over-intent": ["T8", around(Draft, "blocksWrites", () => false)],
+"read-ignores-intent": ["T9", around(IntentReads, "complete", (_complete, [, found, done]) => done(found))],
   "read-returns-intent": [
     "T9",
     around(IntentReads, "complete", (complete, [key, found, done]) => {
