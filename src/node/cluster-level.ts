@@ -11,8 +11,10 @@ import type { Relay } from "../mesh/relay.js";
 export interface ClusterLevelParts {
   readonly clock: Clock;
   readonly relay: Pick<Relay, "send">;
-  /** The other nodes that have replicas. Null while this node has none, and so knows no cluster. */
-  readonly others: () => readonly string[] | null;
+  /** The other nodes that have replicas. */
+  readonly others: () => readonly string[];
+  /** The replicas of this node. Without any, it may not know the whole cluster. */
+  readonly replicas: () => readonly { readonly isServing: boolean; readonly knownLevel: number }[];
   /** Called once. */
   readonly onReached: () => void;
 }
@@ -20,12 +22,15 @@ export interface ClusterLevelParts {
 const REPORT_TICKS = 200;
 /** A report counts for this long, because its sender may go back to the older release. */
 const VALID_TICKS = 500;
+/** A node that has served during this many reports would have heard of the level, if the cluster had it. */
+const REPORTS_UNTIL_BELOW = 5;
 
 export class ClusterLevel {
   readonly #parts: ClusterLevelParts;
   readonly #reportedTicks = new Map<string, number>();
   #timer: TimerHandle;
   #isReached = false;
+  #reportsWhileServing = 0;
 
   constructor(parts: ClusterLevelParts) {
     this.#parts = parts;
@@ -36,20 +41,33 @@ export class ClusterLevel {
     return this.#isReached;
   }
 
+  /** True if the cluster is being upgraded. A node on a new disk at first knows neither this nor the opposite. */
+  get isBelow(): boolean {
+    if (this.#isReached) return false;
+    const hasOlderPeer = this.#parts.replicas().some(({ knownLevel }) => knownLevel < NEWEST_LEVEL);
+    return hasOlderPeer || this.#reportsWhileServing >= REPORTS_UNTIL_BELOW;
+  }
+
+  /** A replica was opened below the level. One that serves at once has its disk from before the upgrade. */
+  onOpened({ isServing }: { readonly isServing: boolean }): void {
+    if (isServing) this.#reportsWhileServing = REPORTS_UNTIL_BELOW;
+    this.#ask();
+  }
+
   /** Called with any proof that some node has reached the level. */
   reach(): void {
     if (this.#isReached) return;
     this.#isReached = true;
     this.close();
     this.#parts.onReached();
-    this.#send("has-level", this.#parts.others() ?? []);
+    this.#send("has-level", this.#parts.others());
   }
 
   /** Reaches the level if all other nodes have just reported that they support it. */
-  judge(): void {
+  #judge(): void {
     const sinceTick = this.#parts.clock.tick() - VALID_TICKS;
     const supports = (nodeId: string): boolean => (this.#reportedTicks.get(nodeId) ?? -Infinity) >= sinceTick;
-    if (this.#parts.others()?.every(supports) === true) this.reach();
+    if (this.#parts.replicas().length > 0 && this.#parts.others().every(supports)) this.reach();
   }
 
   receive(from: string, { type, number }: LevelCall): void {
@@ -58,15 +76,20 @@ export class ClusterLevel {
     else if (this.#isReached) this.#send("has-level", [from]);
     else {
       this.#reportedTicks.set(from, this.#parts.clock.tick());
-      this.judge();
+      this.#judge();
     }
   }
 
   readonly #report = (): void => {
     this.#timer = this.#parts.clock.after(REPORT_TICKS, this.#report);
-    this.#send("supports", this.#parts.others() ?? []);
-    this.judge();
+    if (this.#parts.replicas().some(({ isServing }) => isServing)) this.#reportsWhileServing++;
+    this.#ask();
   };
+
+  #ask(): void {
+    this.#send("supports", this.#parts.others());
+    this.#judge();
+  }
 
   /** Older releases pass messages of this channel on, and drop those that they do not know. */
   #send(type: LevelCall["type"], to: readonly string[]): void {

@@ -104,7 +104,7 @@ export class Node implements KeyService {
         onTreeRemoved: (root) => this.pages.freeTree(root),
       });
       if (this.#level.isReached) replica.raiseLevel();
-      else this.#level.judge();
+      else this.#level.onOpened(replica);
       replica.listen(this.#onChange);
     };
     const judge = (): void => {
@@ -135,8 +135,8 @@ export class Node implements KeyService {
     return new ClusterLevel({
       clock,
       relay,
-      others: () =>
-        this.#replicas.size === 0 ? null : layout.nodeIds.filter((id) => id !== nodeId && layout.hasReplica(id)),
+      replicas: () => this.#all(),
+      others: () => layout.nodeIds.filter((id) => id !== nodeId && layout.hasReplica(id)),
       onReached: () => {
         for (const replica of this.#all()) replica.raiseLevel();
       },
@@ -186,7 +186,7 @@ export class Node implements KeyService {
     const { layout, nodeId } = this.#parts;
     return openTransactions({
       ...this.#parts,
-      isEnabled: () => this.#level.isReached,
+      level: this.#level,
       isClosing: () => this.#isClosing,
       rankOf: (key) => this.#reachableHolders(key).indexOf(nodeId),
       readEntry: (key, how, sink) => {

@@ -181,7 +181,7 @@ function start(parts: Parts, opened: OnGroups): void {
     ...{ ...parts, port, random, limits, nonce: random.next32() },
     replicas: set,
     storageId: store.facts.storageId,
-    leastVersion: (): number => (node.commits.isEnabled ? TRANSACTIONS_LEVEL : 0),
+    leastVersion: (): number => (node.hasNewestLevel ? TRANSACTIONS_LEVEL : 0),
     hasData: () => hasGroupData(store),
     onPeer: events.onPeer.bind(events),
     onAlarm: events.onAlarm.bind(events),

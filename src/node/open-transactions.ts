@@ -12,8 +12,10 @@ import type { Store } from "../storage/store.js";
 import { IGNORE_REPLIES, type ReplySink } from "../values/keys.js";
 import type { AnyOperation } from "../values/operation.js";
 import type { ReplicaSet } from "./replica-set.js";
+import type { ClusterLevel } from "./cluster-level.js";
+import type { Refusal } from "../replica/loop/requests.js";
 
-export interface TransactionParts extends Pick<TransactionHost, "isEnabled" | "isClosing" | "requestTicks"> {
+export interface TransactionParts extends Pick<TransactionHost, "isClosing" | "requestTicks"> {
   readonly nodeId: string;
   /** Differs between starts. */
   readonly firstCall: number;
@@ -22,6 +24,7 @@ export interface TransactionParts extends Pick<TransactionHost, "isEnabled" | "i
   readonly store: Store;
   readonly limits: Pick<StoreLimits, "leastExtentBytes">;
   readonly set: ReplicaSet;
+  readonly level: ClusterLevel;
   /** See PinnedKey. Negative if this node is no member of the key's group. */
   readonly rankOf: (key: Key) => number;
   readonly readEntry: (key: Key, how: "past" | "strong", sink: ReplySink) => void;
@@ -29,6 +32,7 @@ export interface TransactionParts extends Pick<TransactionHost, "isEnabled" | "i
 }
 
 const CLOSING = { code: "FAILED", message: "the node is closing" } as const;
+const NO_LEVEL = { code: "LOADING", message: "this node has not joined its cluster yet; nothing was changed" } as const;
 const LEAST_RETRY_TICKS = 10;
 const HEADERS_PER_STEP = 4096;
 /** No store takes more, however large its extents are. */
@@ -37,10 +41,12 @@ const LARGEST_ENTRY_BYTES = 16 << 20;
 const RESERVED_BYTES = 64 << 10;
 
 export function openTransactions(parts: TransactionParts): Transactions {
-  const { nodeId, firstCall, clock, time, limits, set, requestTicks, isEnabled, isClosing } = parts;
+  const { nodeId, firstCall, clock, time, limits, set, requestTicks, level, isClosing } = parts;
+  const refusalNow = (): Refusal | null => (isClosing() ? CLOSING : level.isReached || level.isBelow ? null : NO_LEVEL);
   const { onRead, onWrite } = IGNORE_REPLIES;
   const host: TransactionHost = {
-    ...{ clock, requestTicks, isEnabled, isClosing },
+    ...{ clock, requestTicks, isClosing },
+    isEnabled: () => !level.isBelow,
     name: `${nodeId} ${firstCall.toString(36)}${Math.round(clock.wallMs()).toString(36)} `,
     wallMs: () => time.earliestMs(),
     retryTimeoutTicks: () => Math.max(LEAST_RETRY_TICKS, ...set.all.map(([, { facts }]) => facts.retryTimeoutTicks)),
@@ -49,11 +55,13 @@ export function openTransactions(parts: TransactionParts): Transactions {
       return Math.max(entryBytes - RESERVED_BYTES, entryBytes / 2);
     },
     read: (key, how, done) => {
-      if (isClosing()) clock.defer(() => done({ status: "refused", ...CLOSING }));
+      const refusal = refusalNow();
+      if (refusal !== null) clock.defer(() => done({ status: "refused", ...refusal }));
       else parts.readEntry(key, how, { onWrite, onRead: (_tag, outcome) => done(outcome) });
     },
     write: (key, operation, done) => {
-      if (isClosing()) clock.defer(() => done({ status: "not-applied", ...CLOSING }));
+      const refusal = refusalNow();
+      if (refusal !== null) clock.defer(() => done({ status: "not-applied", ...refusal }));
       else parts.write(key, operation, { onWrite: (_tag, outcome) => done(outcome), onRead });
     },
   };

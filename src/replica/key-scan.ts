@@ -3,7 +3,7 @@
  * newest record is live, or its chosen entry in memory. A key whose expiry time has passed is left out.
  */
 import { databaseNamespace, isUserKey, type Key } from "../base/key.js";
-import { CLASS_LIVE, mayBeLive } from "../codec/record.js";
+import { CLASS_LIVE, hasIntent, mayBeLive, PINNED_SECOND } from "../codec/record.js";
 import type { Store } from "../storage/store.js";
 import { type KeysInMemory, stillOnPage } from "./loop/keys-in-memory.js";
 
@@ -43,7 +43,16 @@ export function indexedKeys(store: Store, prefixes: readonly string[], limit: nu
     if (keys === null) return null;
     found.push(keys);
   }
-  return found.flat();
+  // The index lacks a key that a transaction intends to delete, but that transaction may be aborted (T11).
+  const doubtful: Key[] = [];
+  const cursor = store.beginIteration();
+  while (!cursor.done) {
+    store.iterateDue(cursor, LEAST_INDEXED, PINNED_SECOND, (key, _position, header) => {
+      if (hasIntent(header) && header[0] !== CLASS_LIVE && prefixes.some((prefix) => key.startsWith(prefix)))
+        doubtful.push(key);
+    });
+  }
+  return found.flat().concat(doubtful);
 }
 
 export interface ScanSource {

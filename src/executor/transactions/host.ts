@@ -10,7 +10,7 @@ export interface TransactionHost {
   /** Names this process among all that ever run in the cluster. No such name begins with another one. */
   readonly name: string;
   readonly requestTicks: number;
-  /** True if all nodes have the level of transactions (P35). */
+  /** False during an upgrade. A node that does not know its level yet refuses every read and write (P35). */
   isEnabled(): boolean;
   /** After that, every read and write is refused. */
   isClosing(): boolean;

@@ -58,6 +58,16 @@ describe("a transaction", () => {
     expect(scene.node(1).countKeys()).toBe(0);
   });
 
+  it("hides no key from a list while it is undecided (T11)", () => {
+    const scene = new Scene({ medium: engineMedium({ extentBytes: 1 << 20 }), capacityBytes: 16 << 20 });
+    scene.change(1, OLD);
+    scene.stopBefore("commit", 1, { a: null, b: null });
+    scene.run(50);
+    const listed: string[] = [];
+    scene.node(2).scanKeys(0n, 1000, (key) => listed.push(key), "u");
+    expect(listed.sort()).toEqual(["ua", "ub"]);
+  });
+
   it("has resolved its intents when it is settled", () => {
     const scene = new Scene();
     const { commits } = scene.node(1);

@@ -11,6 +11,7 @@ import type { AnyOperation } from "../../../../src/values/operation.js";
 import { intendedOf, type Verdict } from "../../../../src/values/transaction-fields.js";
 import { replaced } from "../../swarm/mutants/replaced.js";
 import type { NodesMutant } from "../profile.js";
+import { createdAndDeleted, slowRead } from "./scenarios.js";
 
 type Apply = NodesMutant["apply"];
 type Method<T, Name extends keyof T> = Extract<T[Name], (...all: never[]) => unknown>;
@@ -53,7 +54,14 @@ function abortMistakes(real: Verdict, taken: Verdict): Apply {
 
 const lastLoaded = new WeakMap<Transactions, Map<Key, Loaded | undefined>>();
 
-const BY_NAME: Record<string, readonly [rule: string, apply: Apply]> = {
+const BY_NAME: Record<string, readonly [rule: string, apply: Apply, scenario?: () => string | null]> = {
+  "absent-key-has-stamp-zero": [
+    "C1",
+    around(IntentReads, "complete", (complete, [key, found, done]) =>
+      complete(key, found.status === "ok" ? { ...found, stamp: found.version } : found, done),
+    ),
+    createdAndDeleted,
+  ],
   "read-keys-without-intent": [
     "T1",
     around(Coordinator, "place", (place, [attempt, branch, done]) =>
@@ -99,7 +107,7 @@ const BY_NAME: Record<string, readonly [rule: string, apply: Apply]> = {
     ),
   ],
   "write-over-intent": ["T8", around(Draft, "blocksWrites", () => false)],
-"read-ignores-intent": ["T9", around(IntentReads, "complete", (_complete, [, found, done]) => done(found))],
+  "read-ignores-intent": ["T9", around(IntentReads, "complete", (_complete, [, found, done]) => done(found))],
   "read-returns-intent": [
     "T9",
     around(IntentReads, "complete", (complete, [key, found, done]) => {
@@ -113,6 +121,7 @@ const BY_NAME: Record<string, readonly [rule: string, apply: Apply]> = {
     around(Resolver, "query", (query, [transaction, done]) =>
       query(transaction, (verdict) => done(verdict === "over" ? "aborted" : verdict)),
     ),
+    slowRead,
   ],
   "keys-read-once": [
     "T12",
@@ -128,7 +137,10 @@ const BY_NAME: Record<string, readonly [rule: string, apply: Apply]> = {
   "no-sweep": ["T15", around(Sweep, "visit", (_visit, [, done]) => done(0))],
 };
 
-export const TRANSACTION_MUTANTS: readonly NodesMutant[] = Object.entries(BY_NAME).map(([name, [rule, apply]]) => ({
-  ...{ name, rule, apply },
-  plan: { nodes: 3, changes: [], faults: [], thinkMs: 5, clients: 6 },
-}));
+export const TRANSACTION_MUTANTS: readonly NodesMutant[] = Object.entries(BY_NAME).map(
+  ([name, [rule, apply, scenario]]) => ({
+    ...{ name, rule, apply },
+    ...(scenario === undefined ? {} : { scenario }),
+    plan: { nodes: 3, changes: [], faults: [], thinkMs: 5, clients: 6 },
+  }),
+);

@@ -13,6 +13,7 @@ import type { SimulatedNodes } from "../../../../src/sim/nodes.js";
 import type { Client, Workload, World } from "../profile.js";
 import { Disturbance } from "./disturbance.js";
 import { described, type HistoryCall, judgeSerializability } from "./serializability.js";
+import { UNDECIDED } from "../../swarm/linearizability.js";
 
 type Effect = Omit<HistoryCall, "start" | "end">;
 type Action = "read" | "write" | "delete";
@@ -44,6 +45,8 @@ export class TransactionWorkload implements Workload {
   readonly #history: HistoryCall[] = [];
   #values = 0;
   #polls = 0;
+  /** The pinned keys at the last look. */
+  #left: readonly string[] = ["any key"];
 
   constructor(world: World) {
     const { random } = world;
@@ -107,7 +110,7 @@ export class TransactionWorkload implements Workload {
     const end = this.#begin(client, () => effect);
     const access = [...actions.values()].every((action) => action === "read") ? "read" : "write";
     client.node.executor.submit({ keys: [...actions.keys()].map(userKey), access, run }, (outcome) => {
-      if (outcome.status === "thrown") world.count("thrown");
+      if (outcome.status === "thrown") world.report("answers", `${client.nodeId}: ${String(outcome.error)}`);
       end(outcome.status === "thrown" ? "not-applied" : outcome.status);
     });
   }
@@ -141,8 +144,6 @@ export class TransactionWorkload implements Workload {
     client.node.write(userKey(name), operation, { ...IGNORE_REPLIES, onWrite }, 0);
   }
 
-  #left: readonly string[] = ["any key"];
-
   waitsFor(): string | null {
     if (this.#disturbance.replays > 0) return "late steps have not arrived";
     if (++this.#polls % 20 === 0) this.#left = pinnedKeys(this.#world.cluster);
@@ -155,6 +156,7 @@ export class TransactionWorkload implements Workload {
         this.#world.count(name, commits.figures[name]);
     }
     const judgement = judgeSerializability(this.#history);
-    if (judgement.verdict !== "ok") this.#world.report("serializability", `${judgement.verdict}: ${judgement.text}`);
+    if (judgement.verdict !== "ok")
+      this.#world.report(judgement.verdict === "wrong" ? "serializability" : UNDECIDED, judgement.text);
   }
 }
