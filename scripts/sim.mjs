@@ -221,7 +221,7 @@ async function main() {
     forgotten,
     virtualSeconds: Math.round(virtualMs / 1000),
     cpuSeconds: Math.round(cpuUs / 1e6),
-    traceHash: all.at(-1)?.traceHash,
+    traceHash: all.map(({ traceHash }) => traceHash).join("") || undefined,
     ...commit(),
     ...(failed.length > 0 ? { failedSeeds: failed } : {}),
     ...(missed.length > 0 ? { missed } : {}),

@@ -19,6 +19,8 @@ it("does not count a late completion for a newer instance of the key", () => {
   cluster.run(3000);
   const [late, ...later] = spy.mock.calls;
   assert(late !== undefined && later.length > 0, "later batches have overtaken the first one");
+  cluster.read(2, key, () => undefined); // opens a new instance, which has written nothing
+  cluster.run(0.02);
   replica.onDurable(...late);
   expect(textOf(read(cluster, 2, key))).toBe("3");
   expect(codesOf(cluster)).toEqual([]);

@@ -18,7 +18,9 @@ const HARD_TO_CATCH = ["cluster_never_catches_up", "cluster_read_ignores_accepte
 
 function violationsOf(seed: number, engine: "native" | "memory"): readonly string[] {
   const { violations } = runPlan(drawPlan(seed, { engine }));
-  return violations.length === 0 ? [] : [`npm run sim -- --seeds 1 --seed ${seed} --engine ${engine}`, ...violations];
+  return violations.length === 0
+    ? []
+    : [`npm run sim -- --seeds 1 --seed ${seed} --profile swarm --engine ${engine}`, ...violations];
 }
 
 describe("the swarm", () => {
