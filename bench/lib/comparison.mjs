@@ -34,7 +34,7 @@ export function comparisonOptions(points, peers) {
     against: "",
     clients: 64,
     seconds: 2,
-    "warm-up": 10,
+    "warm-up": 8,
     runs: 1,
     size: "1GiB",
     dir: tmpdir(),
@@ -94,6 +94,9 @@ async function measureAll(home, points, options) {
       .filter(({ name }) => name === "plogdb" || point.peers.includes(name))
       .map((system) => ({ point, system, runs: [] })),
   );
+  // Transactions and structures use code that SET does not.
+  const first = pairs.find(({ point }) => !point.peers.includes("other") && point.prepare === undefined);
+  if (first !== undefined) await measure(first.system, first.point, { ...options, seconds: options.warmUp });
   for (let run = 0; run < options.runs; run++) {
     for (const { point, system, runs } of pairs) {
       if (run === 0) await prepare(system, point);

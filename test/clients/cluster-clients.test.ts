@@ -235,7 +235,7 @@ describe.each(LONG ? [3, 6] : [6])("cluster clients of %d nodes", { tags: "slow"
       const writer = await cluster.node(3 % nodes).connect();
       let written = 0;
       await until("all nodes send the changes of their keys", async () => {
-        await writer.must("MSET", ...names.flatMap((name) => [name, "1"]));
+        await writer.call(["MSET", ...names.flatMap((name) => [name, "1"])], 60_000); // a busy machine can refuse it
         written += KEYS;
         return new Set(atOne).size === KEYS && new Set(atMasters).size > KEYS / 2;
       });

@@ -269,7 +269,9 @@ export class Cluster {
     });
     for (const plan of plans) writeFileSync(plan.configFile, configText(plan, plans, options));
     const ca = options.tls === true ? makeCertificates(dir, plans) : null;
-    const nodes = plans.map((plan) => new ClusterNode(plan, dir, options.nodeFlags ?? [], ca));
+    // Nodes in several groups work enough to gain from the compiler.
+    const flags = options.nodeFlags ?? (count > 3 ? ["--opt"] : []);
+    const nodes = plans.map((plan) => new ClusterNode(plan, dir, flags, ca));
     for (const node of nodes) node.command = options.command ?? COMMAND;
     return new Cluster(dir, nodes, ca);
   }

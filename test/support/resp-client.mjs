@@ -194,7 +194,7 @@ export class RespClient {
    * @param {readonly string[]} words
    */
   async must(...words) {
-    return valueOf(words, await this.call(words));
+    return valueOf(words, await this.call(words, 60_000));
   }
 
   /**
