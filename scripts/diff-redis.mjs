@@ -28,6 +28,7 @@ const options = npmScript(
       "all",
       "strings",
       "structures",
+      "streams",
     ]),
   )
   .option("--seed <s>", "seed of the commands; random unless given", wholeNumber(0))

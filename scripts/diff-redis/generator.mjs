@@ -7,6 +7,7 @@ import { Random } from "./random.mjs";
 import { rawRequest } from "./raw-requests.mjs";
 import { flushing, publishing } from "./shared-episodes.mjs";
 import { isScripted, scriptOf, scripting } from "./scripts.mjs";
+import { streamCommands } from "./streams.mjs";
 import { FAMILIES } from "./structures.mjs";
 
 const INTEGERS = [
@@ -421,6 +422,20 @@ function structures(e, length) {
   for (const line of end) e.add(...e.expand(line));
 }
 
+/** Commands whose replies contain times run alone, because a rule must recognize them. */
+function streams(e, length) {
+  const { random } = e;
+  const next = streamCommands(random, () => (random.chance(0.8) ? { key: e.keys[0] } : e.key()));
+  if (random.chance(0.3)) e.add(text("SET"), { key: e.keys[1] }, text("string"));
+  while (e.items.length < length) {
+    const words = next();
+    const args = words.map((word) => (typeof word === "object" ? word : text(word)));
+    const form = ["XINFO", "XPENDING"].includes(words[0]) ? -1 : random.below(12);
+    if (form === 0) e.add(...scriptOf(random, [args].filter(isScripted)));
+    else for (const one of form === 1 ? [[text("MULTI")], args, [text("EXEC")]] : [args]) e.add(...one);
+  }
+}
+
 const KINDS = [
   [60, (e) => ordinary(e, 60 + e.random.below(80))],
   [20, (e) => transactions(e, 80)],
@@ -435,7 +450,8 @@ const KINDS = [
 ];
 
 const STRUCTURES = [150, (e) => structures(e, 100)];
-const TOPICS = { strings: KINDS, structures: [STRUCTURES], all: [...KINDS, STRUCTURES] };
+const STREAMS = [20, (e) => streams(e, 150)];
+const TOPICS = { strings: KINDS, structures: [STRUCTURES], streams: [STREAMS], all: [...KINDS, STRUCTURES] };
 
 /** Returns episode `number` of a seed. */
 export function episode(seed, number, resp, topic = "strings") {

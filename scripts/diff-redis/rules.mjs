@@ -1,6 +1,7 @@
 // The accepted differences from the replies of Redis, with their reasons. docs/commands.md lists them. A rule without
 // `allows` never applies: the generator avoids that case, because the servers' states would differ afterwards.
 import { decodeReply, plainValue, replyEnd } from "../../test/support/resp.mjs";
+import { differOnlyInTimes } from "./streams.mjs";
 
 const CLOCK_MS = 10_000;
 
@@ -229,6 +230,14 @@ export const RULES = [
     reason: "Rarely, EXEC replies null although a watched, absent key has not changed.",
     applies: () => true,
     allows: null,
+  },
+  {
+    name: "streams",
+    commands: "XINFO, XPENDING, XADD, XTRIM",
+    reason:
+      "Times follow the clock of the node. The size of the radix tree is 0. `~` trims blocks of 100 entries, whatever their size.",
+    applies: ({ name }) => /^X(INFO|PENDING)/i.test(name),
+    allows: ({ ours, theirs }) => differOnlyInTimes(ours.toString("latin1"), theirs.toString("latin1")),
   },
   {
     name: "limits",
