@@ -1,5 +1,6 @@
 // Goal: a node inside a program lists, watches, reports, backs up and joins as a server does. Method: real nodes in this
 // process, and simulated ones for faults.
+import { deepStrictEqual } from "node:assert";
 import { getEventListeners } from "node:events";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -229,6 +230,28 @@ it("lists, watches and backs up several groups, also without one node", SLOW, as
   const restored = await open({ node: "n1", nodes: { n1: peers[0] ?? "" }, data: join(directory, "n1") });
   expect(await sorted(restored.keys())).toEqual([...keys, ...others]);
   expect(await restored.getWithVersion("a0")).toMatchObject({ value: new TextEncoder().encode("new"), expiresAtMs });
+});
+
+it("backs up a log with its snapshot and request ids, while transactions run", async () => {
+  const [{ first, last }, from] = [await openCluster(3), join(temporaryDirectory(), "backup")];
+  for (const id of "abcde") await first.logs.append("log", id.repeat(100_000), { requestId: id });
+  await first.logs.checkpoint("log", 1, "state");
+  const transfer = () => last.transaction((tx) => Promise.all([tx.increment("x", -1), tx.increment("y")]));
+  await transfer();
+  let isOver = false;
+  const backup = first.backup(from).finally(() => (isOver = true));
+  while (!isOver) await transfer();
+  expect(await backup).toMatchObject({ keys: 3, unreadable: 0 });
+
+  const { config, servers, peers, directory } = await openServers(1);
+  expect(await restoreCluster({ config, from, policy: "missing", prefix: "", rate: 0 }, new Printed())).toBe(0);
+  await servers[0]?.close();
+  const restored = await open({ node: "n1", nodes: { n1: peers[0] ?? "" }, data: join(directory, "n1") });
+  const stateAt = ({ logs }: PlogNode) =>
+    Promise.all([logs.info("log"), logs.snapshot("log"), logs.read("log", { from: 2 })]);
+  deepStrictEqual(await stateAt(restored), await stateAt(first));
+  expect(await restored.logs.append("log", "again", { requestId: "b" })).toBe(2);
+  expect((await restored.increment("x", 0)) + (await restored.increment("y", 0))).toBe(0n);
 });
 
 it("gives keys to a node that joins a cluster without servers", SLOW, async () => {

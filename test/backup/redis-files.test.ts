@@ -15,6 +15,7 @@ import { Printed, TestCluster } from "./nodes.js";
 import { RELEASES, run, startRedis, untilInfo, valueOfItem } from "./redis-servers.js";
 
 const SEED = Number(process.env.PLOGDB_SEED ?? 1);
+delete process.env.PLOGDB_SEED; // the commands refuse unknown variables with this prefix
 const SNAPSHOT = readFileSync(new URL("redis-7.0.rdb", import.meta.url));
 
 /**

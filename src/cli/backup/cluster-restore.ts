@@ -130,8 +130,8 @@ class ClusterRestore {
   }
 
   /**
-   * Compares the cluster with the backup: first by a sum of the strings' hashes for each slot, then key by key in the slots whose
-   * sums differ. If `#mustReadAll` is false, no sums are computed, and all keys of the backup are compared one by one.
+   * Compares the cluster with the backup: first by a sum of the strings' hashes for each slot, then key by key in
+   * the slots whose sums differ. Structures are compared one by one, and so are all keys if `#mustReadAll` is false.
    */
   async #verify(keys: number): Promise<void> {
     const found = (await this.#mustReadAll(keys)) ? new SlotSums() : null;
