@@ -75,7 +75,7 @@ export function drawCommand(random: Random, newElement: () => string): Command {
     { name: "read", access: "read", run: (own) => own.range(0, own.size()) },
     writing("trim", (own) => own.dropFirst(Math.max(0, own.size() - count))),
     { ...writing("move", (own, other) => other.add(take(own, count))), usesBoth: true },
-    writing("replace", (own) => {
+    writing("overwrite", (own) => {
       own.clear();
       own.add(elements);
     }),

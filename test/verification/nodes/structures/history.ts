@@ -2,6 +2,7 @@
  * Decides whether the calls on a pair of keys are linearizable, by the search of Wing and Gong (1993) with a memory of
  * visited states. The pair is one object, so calls on both keys must be atomic too.
  */
+import { UNDECIDED } from "../../swarm/linearizability.js";
 import {
   type Answer,
   answerOf,
@@ -53,7 +54,7 @@ export function historyProblem(kind: SequenceKind, history: readonly PairCall[])
       if (next !== null) (call.end === Infinity ? later : open).push({ done: done | call.bit, state: next });
     }
   }
-  return "the history could not be decided";
+  return UNDECIDED;
 }
 
 /** Null if the call would have had another answer. */

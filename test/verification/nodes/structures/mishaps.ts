@@ -51,7 +51,8 @@ export class Mishaps {
     };
     commits.load = (keys, how, done) => load(keys, how, (all) => maybeLater(0.05, () => done(all)));
     node.write = (key, operation, sink, tag) => {
-      if (!isPageKey(key) || !happens(0.02)) write(key, operation, sink, tag);
+      if (operation.kind === "resolve") maybeLater(0.2, () => write(key, operation, sink, tag));
+      else if (!isPageKey(key) || !happens(0.02)) write(key, operation, sink, tag);
       else if (happens(0.5))
         later(() => sink.onWrite(tag, { status: "not-applied", code: "BUSY", message: "overloaded" }));
       else {

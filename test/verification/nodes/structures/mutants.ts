@@ -217,7 +217,6 @@ const PAGES = [
     "read-ignores-intent",
     "C17",
     () => wrap(IntentReads.prototype, "complete", () => (_key, found, done) => done(found)),
-    LOST_DISKS,
   ),
 ];
 

@@ -26,6 +26,6 @@ export const STRUCTURES: Profile = {
     },
   }),
   workload: (world) => new StructureWorkload(world),
-  mustOccur: ["pop", "move", "trim", "hand-off", "grow", "shrink", "pages: freed", "pages: swept", "pages: fences"],
+  mustOccur: ["pop", "move", "trim", "hand-off", "forgotten", "grow", "replace", "shrink", "pages: freed", "pages: swept", "pages: fences"],
   mutants: STRUCTURE_MUTANTS,
 };

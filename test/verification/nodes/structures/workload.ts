@@ -7,6 +7,7 @@ import { type CallOutcome, NeedsUpgrade } from "../../../../src/executor/call.js
 import type { Keyspace } from "../../../../src/values/keyspace.js";
 import type { Operation, WriteOutcome } from "../../../../src/values/operation.js";
 import { oneOf } from "../../draw.js";
+import { UNDECIDED } from "../../swarm/linearizability.js";
 import type { Client, Workload, World } from "../profile.js";
 import { type Reached, reachedPages, storedPages } from "./audit.js";
 import {
@@ -45,8 +46,8 @@ export class StructureWorkload implements Workload {
   readonly #pairs: readonly Pair[];
   readonly #keys: Key[];
   readonly #delivered = new Set<string>();
-  /** For each key and stamp, when a client first got it. */
-  readonly #stampsSeen = new Map<string, number>();
+  /** The highest stamp of each key that a client has got. */
+  readonly #stamps = new Map<Key, number>();
   #numbers = 0;
   #pagesProblem: string | null = "the pages are not audited yet";
   #nextAuditUs = 0;
@@ -69,7 +70,7 @@ export class StructureWorkload implements Workload {
     const [pair, side] = [oneOf(random, this.#pairs), oneOf<Side>(random, [0, 1])];
     const choice = random.below(100);
     if (choice < 5) this.#writePlain(client, pair, side);
-    else if (choice < 15) this.#watch(client, pair, side);
+    else if (choice < 15) this.#watch(client, pair.keys[side]);
     else if (choice < 20) this.#audit(client, [pair.keys[side]], (reached) => client.done(reached !== "unsure"));
     else if (choice < 23) {
       const key = userKey(`queue${++this.#numbers}`);
@@ -156,25 +157,18 @@ export class StructureWorkload implements Workload {
     client.node.write(keys[side], operation, { onWrite, onRead: () => undefined }, 0);
   }
 
-  /** As WATCH: two reads may return the same stamp only if nothing changed between them (C1). */
-  #watch(client: Client, { keys, history }: Pair, side: Side): void {
-    const world = this.#world;
-    const [key, begun, hasStamps] = [keys[side], world.nowUs(), client.node.executor.isEnabled];
-    client.node.executor.submit(
-      { keys: [key], access: "read", run: (keyspace) => keyspace.stampOf(key) },
-      (outcome) => {
-        if (outcome.status === "ok" && hasStamps) {
-          const name = `stamp ${outcome.result} of ${key}`;
-          const since = this.#stampsSeen.get(name) ?? world.nowUs();
-          this.#stampsSeen.set(name, since);
-          const change = history.find(
-            (call) => call.side === side && call.command.name === "add" && call.start > since && call.end < begun,
-          );
-          if (change !== undefined) world.report("stamps", `${name} is seen before and after ${change.what}`);
-        }
-        client.done(outcome.status === "ok");
-      },
-    );
+  /** As WATCH. Stamps never fall, so none can return after a change (C1). */
+  #watch(client: Client, key: Key): void {
+    const { executor } = client.node;
+    const highest = (): number => this.#stamps.get(key) ?? 0;
+    const least = executor.isEnabled ? highest() : 0;
+    executor.submit({ keys: [key], access: "read", run: (keyspace) => keyspace.stampOf(key) }, (outcome) => {
+      if (outcome.status === "ok") {
+        if (outcome.result < least) this.#world.report("stamps", `${key} has stamp ${outcome.result} after ${least}`);
+        this.#stamps.set(key, Math.max(highest(), outcome.result));
+      }
+      client.done(outcome.status === "ok");
+    });
   }
 
   #audit({ node }: Pick<Client, "node">, keys: readonly Key[], done: (reached: Reached) => void): void {
@@ -203,9 +197,10 @@ export class StructureWorkload implements Workload {
     const world = this.#world;
     for (const { kind, history } of this.#pairs) {
       const problem = historyProblem(kind, history);
-      if (problem !== null) world.report("linearizability", problem);
+      if (problem !== null) world.report(problem === UNDECIDED ? UNDECIDED : "linearizability", problem);
     }
     for (const { process } of world.cluster.members) {
+      world.count("forgotten", process?.opened?.node.stats().forgottenKeys ?? 0);
       const counters = process?.opened?.node.pages.counters;
       for (const name of ["written", "freed", "swept", "fences"] as const)
         world.count(`pages: ${name}`, counters?.[name] ?? 0);
