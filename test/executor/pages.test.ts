@@ -93,6 +93,16 @@ describe("pages", () => {
     expect(nodeOf().stats().pageSweeps).toBe(0);
   });
 
+  it("of a large structure are deleted in small portions, with pauses that follow the disks", () => {
+    start({ leastFlushUs: 20_000, mostFlushUs: 20_000 });
+    push(2500);
+    const written = pageCount();
+    write(KEY, { kind: "delete" });
+    cluster.runUntil(() => false, 400);
+    expect(pageCount()).toBeGreaterThan(written / 2);
+    until(() => pageCount() === 0, 10_000);
+  });
+
   it("stay for the readers of a replaced root", () => {
     start();
     push(200);

@@ -2,17 +2,24 @@
  * Deletes pages that no present or future root reaches (C19). Its lists are only in memory. The sweep finds what a crash,
  * a full list or repeated failures leave behind.
  *
- * It deletes as fast as this node writes pages, plus a base rate. So it keeps up with writers, and the deletion of a huge
- * structure is spread over time.
+ * It deletes as many pages as this node writes, so it keeps up with writers. The rest goes in small portions with pauses,
+ * so that the deletion of a huge structure leaves the nodes free for their clients.
  */
 import type { TimerHandle } from "../../base/clock.js";
+import { CLASS_PAGE } from "../../codec/record.js";
 import { type Garbage, garbageBelow } from "../../values/structures/page.js";
 import type { PageStore } from "./page-store.js";
 import { lacksSpace, type PagesParts } from "./parts.js";
 
 /** The deletions of a beat share a flush. */
 const BEAT_TICKS = 20;
-const BASE_PER_BEAT = 64;
+const PORTION = 32;
+/** Portions are under way for this share of the time, but one begins at least once in MAX_PORTION_TICKS. */
+const BUSY_SHARE = 1 / 4;
+const MAX_PORTION_TICKS = 1000;
+/** If the store gains this many pages while deletions are due, other nodes write faster than this one deletes. */
+const MAX_GROWTH = 1024;
+const HURRY_PER_BEAT = 256;
 const MAX_IN_FLIGHT = 1024;
 /** With this many pages in the lists, further ones are left to the sweep. With half as many, none waits for readers. */
 const MAX_WAITING = 1 << 17;
@@ -59,7 +66,11 @@ export class Freeing {
   #timer: TimerHandle | null = null;
   #isClosed = false;
   #pagesWritten = 0;
-  #sample = { tick: -Infinity, bytesWritten: 0, affordableTicks: Infinity };
+  #portionTick = 0;
+  /** In the store, since deletions have been due without a break. */
+  #fewestPages = Infinity;
+  /** `affordableTicks`: how long pages may wait at the store's present rate of writing. */
+  #sample = { tick: -Infinity, bytesWritten: 0, pages: 0, affordableTicks: Infinity };
 
   constructor(parts: PagesParts, pages: PageStore) {
     this.#parts = parts;
@@ -102,35 +113,49 @@ export class Freeing {
     const { clock, options, store } = this.#parts;
     const tick = clock.tick();
     const isUrgent = lacksSpace(store) || this.isBehind;
-    this.#delayed.release(
-      tick - (isUrgent ? 0 : Math.min(options.freeDelayMs, this.#affordableTicks(tick))),
-      this.#due,
-    );
+    if (tick >= this.#sample.tick + SAMPLE_TICKS) this.#sampleStore(tick);
+    const { affordableTicks, pages } = this.#sample;
+    this.#delayed.release(tick - (isUrgent ? 0 : Math.min(options.freeDelayMs, affordableTicks)), this.#due);
     this.#failed.release(tick - RETRY_TICKS, this.#due);
     const { written } = this.#pages.counters;
-    const wanted = isUrgent ? MAX_IN_FLIGHT : BASE_PER_BEAT + written - this.#pagesWritten;
+    const hurries = isUrgent || pages > this.#fewestPages + MAX_GROWTH;
+    for (const item of this.#take(written - this.#pagesWritten + (hurries ? HURRY_PER_BEAT : 0))) this.#free(item);
     this.#pagesWritten = written;
-    const count = Math.min(wanted, MAX_IN_FLIGHT - this.#inFlight, this.#due.length);
-    for (const item of this.#due.splice(this.#due.length - count)) this.#free(item);
+    if (tick >= this.#portionTick) this.#freePortion(tick);
+    if (this.#due.length === 0) this.#fewestPages = Infinity;
     this.#schedule();
   };
 
-  /** How long pages may wait at the store's present rate of writing. */
-  #affordableTicks(tick: number): number {
+  #sampleStore(tick: number): void {
     const last = this.#sample;
-    if (tick >= last.tick + SAMPLE_TICKS && this.#delayed.size > 0) {
-      const { bytesWritten, space } = this.#parts.store.stats();
-      const ticksPerByte = (tick - last.tick) / Math.max(1, bytesWritten - last.bytesWritten);
-      const freeBytes = Math.max(1, space.usableBytes - space.liveBytes);
-      this.#sample = { tick, bytesWritten, affordableTicks: WAITING_SHARE * freeBytes * ticksPerByte };
-    }
-    return this.#sample.affordableTicks;
+    const { bytesWritten, space, keysByClass } = this.#parts.store.stats();
+    const ticksPerByte = (tick - last.tick) / Math.max(1, bytesWritten - last.bytesWritten);
+    const freeBytes = Math.max(1, space.usableBytes - space.liveBytes);
+    const pages = keysByClass[CLASS_PAGE] ?? 0;
+    this.#sample = { tick, bytesWritten, pages, affordableTicks: WAITING_SHARE * freeBytes * ticksPerByte };
+    this.#fewestPages = Math.min(this.#fewestPages, pages);
   }
 
-  #free(item: Item): void {
+  #take(wanted: number): Item[] {
+    return this.#due.splice(Math.max(0, this.#due.length - Math.min(wanted, MAX_IN_FLIGHT - this.#inFlight)));
+  }
+
+  /** The time that a portion takes shows how busy processors and disks are, and decides when the next one begins. */
+  #freePortion(tick: number): void {
+    const items = this.#take(PORTION);
+    let left = items.length;
+    if (left > 0) this.#portionTick = tick + MAX_PORTION_TICKS;
+    const onEnded = (): void => {
+      if (--left === 0) this.#portionTick = tick + Math.min(MAX_PORTION_TICKS, (this.#parts.clock.tick() - tick) / BUSY_SHARE);
+    };
+    for (const item of items) this.#free(item, onEnded);
+  }
+
+  #free(item: Item, onEnded?: () => void): void {
     const { name, isSubtree, failures = 0 } = item;
     const end = (hasSucceeded: boolean): void => {
       this.#inFlight--;
+      onEnded?.();
       if (hasSucceeded || failures >= MAX_FAILURES) return;
       this.#failed.add({ name, isSubtree, failures: failures + 1 }, this.#parts.clock.tick());
     };
