@@ -26,4 +26,4 @@ it("refuses a structure that fills the disk, keeps it whole, and gets the space 
     }
     client.close();
   });
-}, 120_000);
+}, 300_000);

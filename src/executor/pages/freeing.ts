@@ -146,7 +146,8 @@ export class Freeing {
     let left = items.length;
     if (left > 0) this.#portionTick = tick + MAX_PORTION_TICKS;
     const onEnded = (): void => {
-      if (--left === 0) this.#portionTick = tick + Math.min(MAX_PORTION_TICKS, (this.#parts.clock.tick() - tick) / BUSY_SHARE);
+      if (--left === 0)
+        this.#portionTick = tick + Math.min(MAX_PORTION_TICKS, (this.#parts.clock.tick() - tick) / BUSY_SHARE);
     };
     for (const item of items) this.#free(item, onEnded);
   }

@@ -217,24 +217,6 @@ const STATISTICS = {
   protocolVersion: gauge("Version of the protocol that all replicas support.", (r) => r.context.level, least),
   expiredKeys: counter("Values that have expired and are removed.", (r) => r.counters.expired),
   expiredWaiting: gauge("Values that have expired and are not removed yet.", (r) => r.expiry.waiting),
-  pages: gauge("Pages of large structures in this node's store.", (r) => r.store.keysByClass[CLASS_PAGE] ?? 0, same),
-  pageCacheBytes: gauge("Memory of decoded pages.", (r) => r.pages?.cache.bytes ?? 0, same),
-  pagesToFree: gauge("Pages that this node will delete soon.", (r) => r.pages?.waitingToBeFreed ?? 0, same),
-  pagesWritten: counter("Pages that this node has written.", (r) => r.pages?.counters.written ?? 0, same),
-  pageBytesWritten: counter(
-    "Bytes of the pages that this node has written.",
-    (r) => r.pages?.counters.writtenBytes ?? 0,
-    same,
-  ),
-  pagesLoaded: counter("Pages that this node did not find in its cache.", (r) => r.pages?.counters.loaded ?? 0, same),
-  pagesFreed: counter("Pages that this node has deleted.", (r) => r.pages?.counters.freed ?? 0, same),
-  pageSweeps: counter("Passes of the search for unreachable pages.", (r) => r.pages?.counters.sweeps ?? 0, same),
-  pagesSwept: counter("Unreachable pages that the search has found.", (r) => r.pages?.counters.swept ?? 0, same),
-  pageFences: counter(
-    "Abandoned attempts with pages that this node has ended.",
-    (r) => r.pages?.counters.fences ?? 0,
-    same,
-  ),
   deadKeys: gauge("Keys that are deleted and not collected yet.", (r) => r.collection.waiting, same),
   deadKeysSinceTicks: gauge("Milliseconds since the last search for dead keys.", (r) => r.collection.sinceTicks, most),
   deadKeysProblem: fact(
@@ -288,6 +270,24 @@ const STATISTICS = {
     same,
   ),
   intentReads: counter("Reads that met a write intent.", (r) => r.transactions?.readsMet ?? 0, same),
+  pages: gauge("Pages of large structures in this node's store.", (r) => r.store.keysByClass[CLASS_PAGE] ?? 0, same),
+  pageCacheBytes: gauge("Bytes of memory that decoded pages take.", (r) => r.pages?.cache.bytes ?? 0, same),
+  pagesToFree: gauge("Pages that this node will delete soon.", (r) => r.pages?.waitingToBeFreed ?? 0, same),
+  pagesWritten: counter("Pages that this node has written.", (r) => r.pages?.counters.written ?? 0, same),
+  pageBytesWritten: counter(
+    "Bytes of the pages that this node has written.",
+    (r) => r.pages?.counters.writtenBytes ?? 0,
+    same,
+  ),
+  pagesLoaded: counter("Pages that this node did not find in its cache.", (r) => r.pages?.counters.loaded ?? 0, same),
+  pagesFreed: counter("Pages that this node has deleted.", (r) => r.pages?.counters.freed ?? 0, same),
+  pageSweeps: counter("Passes of the search for unreachable pages.", (r) => r.pages?.counters.sweeps ?? 0, same),
+  pagesSwept: counter("Unreachable pages that the search has found.", (r) => r.pages?.counters.swept ?? 0, same),
+  pageFences: counter(
+    "Abandoned attempts with pages that this node has ended.",
+    (r) => r.pages?.counters.fences ?? 0,
+    same,
+  ),
 };
 
 type Rows = typeof STATISTICS;

@@ -61,7 +61,8 @@ describe("a tree", () => {
       });
       const binary = (n: number) => n.toString(2).slice(1).replaceAll("0", "\0").replaceAll("1", "\xff");
       const keyOf =
-        [numbered, scattered, binary, (n: number) => "x".repeat(n % 7 === 0 ? 300 : 0) + String(n)][seed % 4] ?? numbered;
+        [numbered, scattered, binary, (n: number) => "x".repeat(n % 7 === 0 ? 300 : 0) + String(n)][seed % 4] ??
+        numbered;
       let model: Model = [];
       for (let commit = 0; commit < 80; commit++) {
         const isLong = random.chance(0.1);

@@ -213,10 +213,8 @@ const PAGES = [
       });
     }),
   ),
-  mutant(
-    "read-ignores-intent",
-    "C17",
-    () => wrap(IntentReads.prototype, "complete", () => (_key, found, done) => done(found)),
+  mutant("read-ignores-intent", "C17", () =>
+    wrap(IntentReads.prototype, "complete", () => (_key, found, done) => done(found)),
   ),
 ];
 
