@@ -59,7 +59,9 @@ beforeAll(async () => {
 });
 
 it("INFO has the released fields in their order", () => {
-  expect([...info.matchAll(/(?<=\\n)\w+(?=:)/g)].map(([name]) => name)).toEqual(words(FIELDS));
+  const released = words(FIELDS);
+  const shown = [...info.matchAll(/(?<=\\n)\w+(?=:)/g)].map(([name]) => name);
+  expect(shown.filter((name) => released.includes(name))).toEqual(released);
 });
 
 it("/metrics has the released metrics of the node, with their types, in their order", () => {

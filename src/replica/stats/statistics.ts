@@ -243,7 +243,7 @@ const STATISTICS = {
     same,
   ),
   transactionRecords: gauge(
-    "Other keys of this node with the record of an unfinished transaction.",
+    "Keys of this node with no intent, but with the record of an unfinished transaction.",
     (r) => r.transactions?.records ?? 0,
     same,
   ),
@@ -260,7 +260,7 @@ const STATISTICS = {
   commitsUnknown: counter("Attempts with an unknown outcome.", (r) => r.transactions?.unknown ?? 0, same),
   claims: counter("Claims that this node has put on contested keys.", (r) => r.transactions?.claims ?? 0, same),
   transactionsAborted: counter(
-    "Undecided transactions that this node has aborted.",
+    "Transactions that were undecided, and that this node has aborted.",
     (r) => r.transactions?.aborts ?? 0,
     same,
   ),
@@ -282,9 +282,9 @@ const STATISTICS = {
   pagesLoaded: counter("Pages that this node did not find in its cache.", (r) => r.pages?.counters.loaded ?? 0, same),
   pagesFreed: counter("Pages that this node has deleted.", (r) => r.pages?.counters.freed ?? 0, same),
   pageSweeps: counter("Passes of the search for unreachable pages.", (r) => r.pages?.counters.sweeps ?? 0, same),
-  pagesSwept: counter("Unreachable pages that the search has found.", (r) => r.pages?.counters.swept ?? 0, same),
+  pagesSwept: counter("Pages that the search has found unreachable.", (r) => r.pages?.counters.swept ?? 0, same),
   pageFences: counter(
-    "Abandoned attempts with pages that this node has ended.",
+    "Attempts with abandoned pages that this node has ended.",
     (r) => r.pages?.counters.fences ?? 0,
     same,
   ),

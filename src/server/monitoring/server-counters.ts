@@ -14,7 +14,7 @@ export const SERVER_COUNTERS = [
   ["timedOut", "Connections that were closed after a timeout."],
   ["monitorLinesDropped", "Lines of MONITOR that a slow client missed."],
   ["notificationsMissed", "Messages that a slow subscriber missed."],
-  ["keyByKey", "MSET, MGET, DEL and EXISTS commands that were past a limit of transactions, and went key by key."],
+  ["keyByKey", "Commands (MSET, MGET, DEL, EXISTS) that were past a limit of transactions, and went key by key."],
 ] as const;
 
 type ServerCounters = Record<(typeof SERVER_COUNTERS)[number][0], number>;
