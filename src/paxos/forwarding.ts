@@ -8,7 +8,7 @@ import { mayVote } from "./acceptor.js";
 import type { ReplicaId } from "./ballot.js";
 import { type Context, isFirstDelivery, isSuspected, nextHandoff } from "./context.js";
 import type { Effects } from "./effects.js";
-import { type KeyInstance, MAX_INSTANCE_OPERATIONS, newPending, type PendingOperation } from "./key-instance.js";
+import { hasRoomFor, type KeyInstance, newPending, type PendingOperation } from "./key-instance.js";
 import type { ForwardMessage, ForwardReplyMessage } from "./message.js";
 import { sameRequest } from "./entry.js";
 import { isTransactional, valueBytes, type WriteOutcome } from "../values/operation.js";
@@ -282,7 +282,7 @@ export function onForward(
     replyToForward(instance, from, message, refusal("BUSY", "this replica has no vote for the key"), effects);
     return;
   }
-  if (instance.operations.length >= MAX_INSTANCE_OPERATIONS) {
+  if (!hasRoomFor(message.operation, instance.operations.length)) {
     replyToForward(instance, from, message, TOO_MANY_WRITES, effects);
     return;
   }

@@ -7,13 +7,18 @@ import { isDataKey, type Key } from "../base/key.js";
 import { type Ballot, isBallot, NO_BALLOT, type ReplicaId } from "./ballot.js";
 import { type Entry, isLikelyLive, type RequestId } from "./entry.js";
 import type { StateReplyMessage } from "./message.js";
-import type { AnyOperation, WriteOutcome } from "../values/operation.js";
+import { type AnyOperation, isTransactional, type WriteOutcome } from "../values/operation.js";
 import type { PLog, VotingRights } from "./plog.js";
 
 /** Limit for the waiting operations of a key. One more is refused as BUSY. */
 export const MAX_INSTANCE_OPERATIONS = 4096;
 /** Limit for the requests that are folded into one entry (P14). */
 export const MAX_FOLD = 64;
+
+/** Transactions have additional room, because only their operations can end the wait of blocked writes (T8). */
+export function hasRoomFor(operation: AnyOperation, waiting: number): boolean {
+  return waiting < MAX_INSTANCE_OPERATIONS || (isTransactional(operation) && waiting < 2 * MAX_INSTANCE_OPERATIONS);
+}
 
 /** An unfinished write, in `KeyInstance.operations` or `KeyInstance.forwarded`. */
 export interface PendingOperation {

@@ -14,7 +14,7 @@ import { drive } from "./drive.js";
 import type { Effects } from "./effects.js";
 import { answerNothingDue } from "./expiry.js";
 import { follow, mustFollow, onForward, onForwardReply } from "./forwarding.js";
-import { type KeyInstance, MAX_INSTANCE_OPERATIONS, newPending } from "./key-instance.js";
+import { hasRoomFor, type KeyInstance, newPending } from "./key-instance.js";
 import { onSubmit } from "./leader.js";
 import { learn, onChosen, onPersisted } from "./learner.js";
 import type { Message } from "./message.js";
@@ -77,7 +77,7 @@ export function step(context: Context, instance: KeyInstance, input: Input, effe
 }
 
 function onWrite(instance: KeyInstance, input: WriteInput, context: Context, effects: Effects): void {
-  if (instance.operations.length + instance.forwarded.length >= MAX_INSTANCE_OPERATIONS) {
+  if (!hasRoomFor(input.operation, instance.operations.length + instance.forwarded.length)) {
     effects.writeReplies.push({ client: input.client, outcome: TOO_MANY_WRITES });
     return;
   }

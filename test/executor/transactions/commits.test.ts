@@ -3,6 +3,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { userKey } from "../../../src/base/key.js";
 import { MAX_CALL_KEYS } from "../../../src/executor/limits.js";
 import { Sweep } from "../../../src/executor/transactions/sweep.js";
+import { MAX_INSTANCE_OPERATIONS } from "../../../src/paxos/key-instance.js";
 import { wallMsAt } from "../../../src/sim/virtual-time.js";
 import type { KeyState } from "../../../src/values/content.js";
 import type { Operation } from "../../../src/values/operation.js";
@@ -130,6 +131,19 @@ describe.each([
     scene.run(100);
     scene.untilFinished();
     expect([scene.get(2, "a"), scene.get(3, "b")]).toEqual([value, value]);
+  });
+});
+
+describe("plain writes that fill the queue of a key", () => {
+  it("leave room for the write that ends their wait (T8)", () => {
+    const scene = new Scene({ nodes: 1 });
+    const resume = scene.stopBefore("commit", 1, { a: NEW.a, b: text("0") });
+    const statuses: string[] = [];
+    for (let sent = 0; sent < MAX_INSTANCE_OPERATIONS; sent++)
+      scene.send(1, "b", { kind: "add", delta: "1" }, ({ status }) => statuses.push(status));
+    expect(resume()?.status).toBe("ok");
+    scene.until(() => statuses.length === MAX_INSTANCE_OPERATIONS, 10);
+    expect([...new Set(statuses), scene.get(1, "b")]).toEqual(["ok", String(MAX_INSTANCE_OPERATIONS)]);
   });
 });
 
