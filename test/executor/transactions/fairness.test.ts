@@ -71,6 +71,38 @@ describe("the slowest client", () => {
   });
 });
 
+describe.each([3, 6])("with the clocks of %i nodes 10 s apart", (nodes) => {
+  function skewedScene(): Scene {
+    const scene = new Scene({ nodes });
+    for (const [at, { process }] of scene.cluster.hosts.entries()) process?.clock.jump(at * 10_000);
+    scene.run(4000); // the time of the cluster follows a step after 3 s (P25)
+    return scene;
+  }
+
+  it("every transaction is applied once and whole", () => {
+    const scene = skewedScene();
+    const counts = compete(nodes, opposed(6), scene);
+    expect(scene.get(nodes, "b")).toBe(scene.get(1, "a"));
+    // Only the nodes of one group agree on the time, and so on the older writer (C4).
+    if (nodes === 3) expect(shareOf(counts)).toBeGreaterThan(0.25);
+  });
+
+  it("a stopped coordinator delays a write for less than a second", () => {
+    const scene = skewedScene();
+    for (const [at, other] of [
+      [1, nodes],
+      [nodes, 1],
+    ] as const) {
+      const resume = scene.stopBefore("commit", at, { a: null, b: null });
+      const sinceMs = scene.nowMs;
+      expect(scene.write(other, "b", ADD).status).toBe("ok");
+      expect(scene.nowMs - sinceMs).toBeLessThan(1000);
+      expect(resume()?.status).toBe("lost");
+    }
+    expect(scene.get(2, "b")).toBe("2");
+  });
+});
+
 describe("on busy machines, whose processes stall again and again", () => {
   it.each(Array.from({ length: LONG ? 48 : 4 }, (_, seed) => seed))(
     "no call on hot keys fails or ends as UNKNOWN (seed %i)",
