@@ -9,6 +9,7 @@ import type { Random } from "../base/random.js";
 import type { KeyState } from "../values/content.js";
 import { LimitError } from "../values/errors.js";
 import { type CallFailure, type CallOutcome, NeedsUpgrade, type ThreadAnswer } from "./call.js";
+import type { Contention } from "./contention.js";
 import type { Job } from "./job.js";
 import { tooManyBytes } from "./limits.js";
 import { Loads, type PageStore, type Refusal } from "./loads.js";
@@ -16,14 +17,12 @@ import { type RunResult, runCalls, stoppedRun } from "./run.js";
 import type { Branch, CommitOutcome, Commits } from "./transactions/commits.js";
 import type { RunInput } from "./workspace.js";
 
-/** A batch that only reads claims its keys after they have changed this often (T12). */
-const MAX_CONFIRMATIONS = 3;
+/** A call claims all its keys after it has lost, or has failed to confirm its reads, this often. */
+const MAX_LOSSES = 3;
 /** From this run on, missed pages are loaded with their neighbours. Earlier runs descend the tree. */
 const READ_AHEAD_RUN = 8;
 /** An attempt that keeps finding misses may take this many request timeouts. */
 const LOADING_TIMEOUTS = 4;
-const MIN_CLAIM_MS = 20;
-const MAX_CLAIM_MS = 250;
 
 export const LATE: Refusal = {
   status: "not-applied",
@@ -40,6 +39,7 @@ const DAMAGED: Refusal = {
 export interface AttemptParts {
   readonly commits: Commits;
   readonly pages: PageStore;
+  readonly contention: Contention;
   readonly clock: Clock;
   readonly random: Random;
   readonly requestTicks: number;
@@ -88,15 +88,17 @@ export class Attempt {
 
   begin(): void {
     const jobs = this.#jobs;
-    if (jobs.every(({ contested }) => contested.length === 0)) {
-      this.#load();
+    const { contention, clock } = this.#parts;
+    const all = jobs.length === 1 ? (jobs[0]?.keys ?? []) : [...new Set(jobs.flatMap(({ keys }) => keys))];
+    const contended = jobs.some(({ call }) => call.access === "write") ? contention.among(all, this.#sinceTick) : [];
+    if (contended.length === 0 && jobs.every(({ contested }) => contested.length === 0)) {
+      this.#load(all);
       return;
     }
-    this.#claimed = [...new Set(jobs.flatMap(({ contested }) => contested))];
-    const claimMs = Math.max(...jobs.map((job) => job.claimMs));
-    this.#loads.loadKeys(this.#claimed, { ageMs: this.#ageMs(), claimMs }, () => {
-      this.#sinceTick = this.#parts.clock.tick();
-      this.#load();
+    this.#claimed = [...new Set(jobs.flatMap(({ contested }) => contested).concat(contended))];
+    this.#loads.loadKeys(this.#claimed, { ageMs: this.#ageMs(), claimMs: contention.claimMs(this.#claimed) }, () => {
+      this.#sinceTick = clock.tick();
+      this.#load(all);
     });
   }
 
@@ -105,14 +107,13 @@ export class Attempt {
     return this.#jobs.reduce((age, { sinceTick }) => Math.max(age, tick - sinceTick), 0);
   }
 
-  #load(): void {
+  #load(all: readonly Key[]): void {
     const jobs = this.#jobs;
     const { states, refused } = this.#loads;
-    const all = jobs.length === 1 ? (jobs[0]?.keys ?? []) : [...new Set(jobs.flatMap(({ keys }) => keys))];
     const keys = this.#claimed.length === 0 ? all : all.filter((key) => !states.has(key) && !refused.has(key));
     // One strong read both loads and confirms a batch that reads one key.
     const readsOne = all.length === 1 && jobs.every(({ call }) => call.access === "read");
-    if (readsOne || jobs.some(({ losses }) => losses > 0)) this.#loads.loadKeys(keys, "strong", () => this.#runCalls());
+    if (readsOne || this.#claimed.length > 0) this.#loads.loadKeys(keys, "strong", () => this.#runCalls());
     else this.#loadPast(keys, () => this.#runCalls());
   }
 
@@ -172,7 +173,7 @@ export class Attempt {
     const { missedKeys, missedPages } = run;
     for (const key of missedKeys) this.#owner.onMissed(key);
     // These loads are never synchronous, so a long chain of dependent misses does not grow the stack.
-    loads.loadKeys(missedKeys, "past", () => {
+    loads.loadKeys(missedKeys, this.#claimed.length > 0 ? "strong" : "past", () => {
       if (!run.isVoid && missedKeys.every((key) => loads.states.get(key)?.content === null)) {
         this.#decide(run);
         return;
@@ -235,18 +236,24 @@ export class Attempt {
     this.#loads.loadKeys(usedKeys, "strong", (changed) => {
       if (this.#hasFailed()) return;
       if (changed.length === 0) this.#succeed(run);
-      else if (++this.#confirmations < MAX_CONFIRMATIONS) this.#runCalls();
+      else if (++this.#confirmations < MAX_LOSSES) this.#runCalls();
       else this.#lose(run, changed);
     });
   }
 
   #commit(run: RunResult): void {
     const { commits, clock, requestTicks } = this.#parts;
+    const claimed = this.#claimed.length === 0 ? null : new Set(this.#claimed);
     const branches = run.usedKeys.map((key): Branch => {
       const base = this.#loads.states.get(key);
       assert(base !== undefined, "all keys of a run are loaded before its commit");
       const change = run.changes.get(key);
-      return { key, base, next: change === undefined ? "unchanged" : change.next };
+      return {
+        key,
+        base,
+        next: change === undefined ? "unchanged" : change.next,
+        isClaimed: claimed?.has(key) === true,
+      };
     });
     const meter = this.#jobs[0]?.call.meter;
     meter?.begin();
@@ -261,8 +268,6 @@ export class Attempt {
     if (outcome.status === "ok") {
       if (run.garbage.length > 0) pages.free(run.garbage);
       for (const [at, { key, base }] of branches.entries()) this.#loads.put(key, outcome.states[at] ?? base);
-      const used = this.#claimed.length === 0 ? null : new Set(run.usedKeys);
-      if (used !== null) this.#claimed = this.#claimed.filter((key) => !used.has(key));
       this.#succeed(run);
       return;
     }
@@ -278,16 +283,25 @@ export class Attempt {
     else this.#end((at) => (run.calls[at]?.isChange === true ? outcome : null));
   }
 
-  /** After a second loss a job claims all its keys, because it could otherwise lose once on each of them (C11). */
+  /** A job that keeps losing claims all its keys, because it could otherwise lose once on each of them (C11). */
   #lose(run: RunResult, keys: readonly Key[]): void {
+    const { contention, clock } = this.#parts;
     const lost = new Set([...keys, ...this.#claimed]);
-    const tookMs = this.#parts.clock.tick() - this.#sinceTick;
+    const tick = clock.tick();
+    for (const key of keys) contention.onLost(key, tick, tick - this.#sinceTick);
     for (const [at, job] of this.#jobs.entries()) {
       const used = run.calls[at]?.keys ?? [];
-      job.contested = ++job.losses > 1 ? used : used.filter((key) => lost.has(key));
-      job.claimMs = Math.min(MAX_CLAIM_MS, Math.max(MIN_CLAIM_MS, 2 * tookMs, 2 * job.claimMs));
+      job.losses += Math.max(1, this.#confirmations);
+      job.contested = job.losses >= MAX_LOSSES ? used : used.filter((key) => lost.has(key));
     }
+    this.#exemptFromRelease(run.usedKeys); // the next attempt renews these claims
     this.#end(() => null);
+  }
+
+  #exemptFromRelease(keys: readonly Key[]): void {
+    if (this.#claimed.length === 0) return;
+    const exempt = new Set(keys);
+    this.#claimed = this.#claimed.filter((key) => !exempt.has(key));
   }
 
   /** The failure may be that of only one call. So the calls of a larger batch run again, each alone. */
@@ -297,6 +311,12 @@ export class Attempt {
   }
 
   #succeed(run: RunResult): void {
+    const { contention, clock } = this.#parts;
+    for (const key of this.#claimed) {
+      const [stamp, tick] = [this.#loads.states.get(key)?.stamp ?? 0, clock.tick()];
+      contention.onUsed(key, run.changes.has(key) ? stamp - 1 : stamp, stamp, tick, tick - this.#sinceTick);
+    }
+    if (run.changes.size > 0) this.#exemptFromRelease(run.usedKeys); // the commit has ended these claims
     this.#end((at) => {
       const call = run.calls[at];
       if (call === undefined) return null;

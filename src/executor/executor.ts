@@ -10,6 +10,7 @@ import type { KeyState } from "../values/content.js";
 import { Attempt, type AttemptParts, type Ending, LATE } from "./attempt.js";
 import { type Batch, BatchQueue } from "./batch-queue.js";
 import type { Call, CallFailure, CallHandle, CallOutcome } from "./call.js";
+import { Contention } from "./contention.js";
 import { Job } from "./job.js";
 import { MAX_CALL_KEYS, MAX_WAITING_CALLS, tooManyKeys } from "./limits.js";
 import { Parking, type Sighting } from "./parking.js";
@@ -59,6 +60,7 @@ export class Executor {
     this.#parking = new Parking({ ...parts, wake: (job) => this.#wake(job), onWatched: (key) => this.onWatched(key) });
     this.#attemptParts = {
       ...parts,
+      contention: new Contention(),
       settings: () => ({
         nowMs: parts.wallMs(),
         maxValueBytes: parts.maxValueBytes(),
@@ -233,7 +235,6 @@ export class Executor {
     job.provisional = outcome;
     job.contested = [];
     job.losses = 0;
-    job.claimMs = 0;
     this.#parking.park(job, seen);
   }
 

@@ -20,7 +20,6 @@ export class Job implements CallHandle {
   heldAt = 0;
   /** The keys on which it has lost, which the next attempt claims (C11). */
   contested: readonly Key[] = NO_KEYS;
-  claimMs = 0;
   losses = 0;
   /** A batch with this job failed as a whole. */
   isAlone = false;

@@ -20,6 +20,7 @@ import {
   intendedOf,
   isCrowded,
   MAX_CLAIM_MS,
+  mustYield,
   NO_FIELDS,
   normalized,
   PLAIN_WRITES,
@@ -108,7 +109,8 @@ export class Draft {
 
   #replace(stamp: number, next: Content | null, writer: Writer): FailReason | null {
     if (this.live.version !== stamp) return "version";
-    if (this.fields.intents.length > 0 || isCrowded(this.fields) || this.#mustYield(writer)) return "locked";
+    if (this.fields.intents.length > 0 || isCrowded(this.fields) || mustYield(this.fields, writer, this.wallMs))
+      return "locked";
     this.#change(next);
     this.#release(writer.name);
     return null;
@@ -127,7 +129,8 @@ export class Draft {
     if (fields.intents.some((intent) => intent.transaction.id === transaction.id)) return "unchanged";
     if (this.live.version !== stamp) return "version";
     const mayShare = next === "unchanged" && intendedOf(fields) === "unchanged" && !this.#isPastExpiry();
-    if ((fields.intents.length > 0 && !mayShare) || isCrowded(fields) || this.#mustYield(writer)) return "locked";
+    if ((fields.intents.length > 0 && !mayShare) || isCrowded(fields) || mustYield(this.fields, writer, this.wallMs))
+      return "locked";
     this.fields = { ...fields, intents: [...fields.intents, { transaction, next }] };
     return null;
   }
@@ -171,15 +174,8 @@ export class Draft {
     return null;
   }
 
-  /** True if an older writer has claimed the key. */
-  #mustYield({ name, sinceMs }: Writer): boolean {
-    const claim = claimAt(this.fields, this.wallMs);
-    if (claim === null || claim.name === name) return false;
-    return claim.sinceMs < sinceMs || (claim.sinceMs === sinceMs && claim.name < name);
-  }
-
   #claim({ writer, durationMs }: Of<"claim">): FailReason | null {
-    if (this.#mustYield(writer)) return "locked";
+    if (mustYield(this.fields, writer, this.wallMs)) return "locked";
     const untilMs = this.wallMs + Math.min(durationMs, MAX_CLAIM_MS);
     this.fields = { ...this.fields, claim: { name: writer.name, sinceMs: writer.sinceMs, untilMs } };
     return null;

@@ -223,3 +223,10 @@ export function readFields(reader: ByteReader, readBytes: ReadBytes): Transactio
   if (has > HAS_BARRIER + HAS_CLAIM || isWriteShared) reader.failed = true;
   return normalized({ intents, records, barrier, claim });
 }
+
+/** True if an older writer has claimed the key. */
+export function mustYield(fields: TransactionFields, { name, sinceMs }: Writer, wallMs: number): boolean {
+  const claim = claimAt(fields, wallMs);
+  if (claim === null || claim.name === name) return false;
+  return claim.sinceMs < sinceMs || (claim.sinceMs === sinceMs && claim.name < name);
+}

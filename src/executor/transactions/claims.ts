@@ -5,12 +5,15 @@
 import type { Key } from "../../base/key.js";
 import type { TransactionFigures } from "../../replica/common/transaction-figures.js";
 import type { ReadOutcome } from "../../values/operation.js";
-import { PLAIN_WRITES, type Writer } from "../../values/transaction-fields.js";
-import { mapWindowed, pause, type TransactionHost } from "./host.js";
+import { mustYield, PLAIN_WRITES, type Writer } from "../../values/transaction-fields.js";
+import { mapWindowed, type TransactionHost } from "./host.js";
 import { type Refused, type Resolver, STILL_LOCKED } from "./resolver.js";
 
 /** A claim lasts this much longer than its writer has asked, because the writer first waits for intents. */
 const EXTRA_RETRY_TIMEOUTS = 4;
+/** The pause does not grow, or the youngest writer would always notice first that the key is free. */
+const LOOK_TICKS = 2;
+const MAX_LOOKS = 32;
 
 export class Claims {
   readonly #host: TransactionHost;
@@ -33,44 +36,59 @@ export class Claims {
     deadlineTick: number,
     done: (all: ReadOutcome[]) => void,
   ): void {
+    const host = this.#host;
     let refusal: Refused | null = null;
-    const unlessRefused =
-      <Result extends ReadOutcome | null>(begin: (key: Key, end: (result: Result) => void) => void) =>
-      (key: Key, end: (result: Result | Refused) => void): void => {
-        if (refusal !== null) end(refusal);
-        else {
-          begin(key, (result) => {
-            if (result?.status === "refused") refusal = result;
-            end(result);
-          });
-        }
-      };
-    const take = unlessRefused<Refused | null>((key, end) => this.take(key, writer, durationMs, deadlineTick, end));
-    const read = unlessRefused<ReadOutcome>((key, end) => this.#resolver.drain(key, deadlineTick, end));
-    mapWindowed(keys, take, () => mapWindowed(keys, read, done));
+    /** A key that an older writer has claimed. */
+    let taken: Key | null = null;
+    const unlessTaken = (then: () => void): void => {
+      if (taken === null || refusal !== null) then();
+      else if (host.clock.tick() >= deadlineTick) done(keys.map(() => STILL_LOCKED));
+      else this.#awaitTurn(taken, writer, () => this.claim(keys, writer, durationMs, deadlineTick, done));
+    };
+    const take = (key: Key, end: (result: null) => void): void => {
+      if (refusal !== null) end(null);
+      else {
+        this.take(key, writer, durationMs, (result) => {
+          if (result === "taken") taken ??= key;
+          else refusal ??= result;
+          end(null);
+        });
+      }
+    };
+    const read = (key: Key, end: (found: ReadOutcome) => void): void => {
+      if (refusal !== null) end(refusal);
+      else {
+        this.#resolver.drain(key, deadlineTick, (found) => {
+          if (found.status === "refused") refusal = found;
+          else if (mustYield(found.transactions, writer, host.wallMs())) taken ??= key;
+          end(found);
+        });
+      }
+    };
+    mapWindowed(keys, take, () => unlessTaken(() => mapWindowed(keys, read, (all) => unlessTaken(() => done(all)))));
   }
 
-  /** Writes the claim, as soon as no older writer has one. A full store takes none, and its keys are used without. */
-  take(
-    key: Key,
-    writer: Writer,
-    wantedMs: number,
-    deadlineTick: number,
-    done: (refusal: Refused | null) => void,
-  ): void {
+  /** Tries once to write the claim. A full store takes none, and its keys are used without. */
+  take(key: Key, writer: Writer, wantedMs: number, done: (result: Refused | "taken" | null) => void): void {
     const host = this.#host;
-    const beganTick = host.clock.tick();
     const durationMs = Math.ceil(wantedMs + EXTRA_RETRY_TIMEOUTS * host.retryTimeoutTicks());
-    const write = (): void => {
-      host.write(key, { kind: "claim", writer, durationMs }, (outcome) => {
-        if (outcome.status === "ok") this.#figures.claims++;
-        if (outcome.status === "not-applied" && outcome.code !== "DISKFULL") done({ ...outcome, status: "refused" });
-        else if (outcome.status === "ok" || outcome.status === "not-applied") done(null);
-        else if (host.clock.tick() >= deadlineTick) done(STILL_LOCKED);
-        else pause(host, beganTick, write);
+    host.write(key, { kind: "claim", writer, durationMs }, (outcome) => {
+      if (outcome.status === "ok") this.#figures.claims++;
+      if (outcome.status === "not-applied" && outcome.code !== "DISKFULL") done({ ...outcome, status: "refused" });
+      else done(outcome.status === "ok" || outcome.status === "not-applied" ? null : "taken");
+    });
+  }
+
+  /** Watches one key, usually at the local replica. That replica can lag, so the wait ends after some looks anyway. */
+  #awaitTurn(key: Key, writer: Writer, then: () => void, looks = 1): void {
+    const host = this.#host;
+    host.clock.after(LOOK_TICKS, () => {
+      host.read(key, "past", (found) => {
+        const isTaken = found.status === "ok" && mustYield(found.transactions, writer, host.wallMs());
+        if (isTaken && looks < MAX_LOOKS) this.#awaitTurn(key, writer, then, looks + 1);
+        else then();
       });
-    };
-    write();
+    });
   }
 
   release(keys: readonly Key[], name: string, done: () => void = () => undefined): void {

@@ -12,6 +12,8 @@ export interface Branch {
   readonly base: KeyState;
   /** Null deletes the key. "unchanged" only checks its stamp. */
   readonly next: Content | null | "unchanged";
+  /** Others compete for the key, so the attempt is most likely to lose there. */
+  readonly isClaimed?: boolean;
 }
 
 export type Loaded =

@@ -88,16 +88,20 @@ export class Coordinator {
       positions: new Map(),
       refusal: null,
     };
-    mapWindowed<Branch, null>(
-      branches.filter((branch) => branch !== primary),
-      (branch, end) => this.place(attempt, branch, () => end(null)),
-      () => {
-        if (attempt.refusal !== null) this.rollBack(attempt, attempt.refusal);
-        else if (attempt.lost.length > 0) this.rollBack(attempt, { status: "lost", keys: attempt.lost });
-        else if (this.#isLate(attempt)) this.rollBack(attempt, TOO_LATE);
-        else this.decide(attempt);
-      },
-    );
+    const placeAll = (areClaimed: boolean, then: () => void): void => {
+      mapWindowed<Branch, null>(
+        branches.filter((branch) => branch !== primary && (branch.isClaimed === true) === areClaimed),
+        (branch, end) => this.place(attempt, branch, () => end(null)),
+        () => {
+          if (attempt.refusal !== null) this.rollBack(attempt, attempt.refusal);
+          else if (attempt.lost.length > 0) this.rollBack(attempt, { status: "lost", keys: attempt.lost });
+          else if (this.#isLate(attempt)) this.rollBack(attempt, TOO_LATE);
+          else then();
+        },
+      );
+    };
+    // An attempt whose claims an older writer has taken must not put intents in that writer's way at other keys.
+    placeAll(true, () => placeAll(false, () => this.decide(attempt)));
   }
 
   /** It grows with the age of the calls, so that slow attempts are not aborted again and again. */

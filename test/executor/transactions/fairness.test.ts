@@ -66,7 +66,7 @@ describe("the slowest client", () => {
   });
 
   it("starves without claims", () => {
-    onTestFinished(replaced(Claims.prototype, "take", () => (_key, _writer, _ms, _tick, done) => done(null)));
+    onTestFinished(replaced(Claims.prototype, "take", () => (_key, _writer, _ms, done) => done(null)));
     expect(shareOf(compete(3, [["a"], "plain", "plain", "plain"]))).toBeLessThan(0.05);
   });
 });
