@@ -189,7 +189,7 @@ export const RULES = [
     name: "sketch-bytes",
     commands: "PFADD, PFCOUNT, PFMERGE",
     reason:
-      "Counts are equal, and each server reads the other's values. But no count is cached in the value, and a sparse value can be a few bytes shorter.",
+      "Counts are equal, and each server reads the other's values. But no count is cached in the value, so read-only scripts may call PFCOUNT. A sparse value can be a few bytes shorter.",
     applies: () => true,
     allows: null,
   },

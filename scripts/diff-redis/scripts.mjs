@@ -87,7 +87,9 @@ export function scriptOf(random, commands) {
   }
   lines.push(random.chance(0.8) ? "return r" : "return r[#r]");
   const script = lines.join(random.chance(0.5) ? "\n" : " ");
-  return [text(random.chance(0.1) ? "EVAL_RO" : "EVAL"), text(script), text(keys.length), ...keys, ...words];
+  // For Redis, PFCOUNT is a write (rule "sketch-bytes").
+  const isReadOnly = random.chance(0.1) && !commands.some(([name]) => /^pfcount$/i.test(name.toString()));
+  return [text(isReadOnly ? "EVAL_RO" : "EVAL"), text(script), text(keys.length), ...keys, ...words];
 }
 
 /** Adds scripts to the episode. A GET after each one compares the resulting value. */
