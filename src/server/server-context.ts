@@ -118,7 +118,7 @@ export class ServerContext {
     this.settings = new Settings(limits, config.parameters);
     this.users = new Users(config.users);
     this.feed = new ChangeFeed({
-      scratch: this.scratch,
+      scratch: new ReplyWriter(),
       onMissed: () => {
         this.counters.notificationsMissed++;
       },

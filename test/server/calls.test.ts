@@ -3,6 +3,7 @@
 // memory that answers in random order.
 import { describe, expect, it } from "vitest";
 import { Random } from "../../src/base/random.js";
+import { until } from "../support/processes.mjs";
 import { startTestServer } from "./harness.js";
 import { bulk, error, errorLike, OK } from "./sessions.js";
 
@@ -67,6 +68,78 @@ describe("a pipeline", () => {
     const { client } = await startTestServer();
     client.send(["SETBIT", "a", "1", "1"], ["VGET", "a"], ["SET", "a", "x"], ["VSET", "a", "y", "1"]);
     expect(await client.receiveMany(4)).toEqual([0, [1, bulk("@")], OK, null]);
+  });
+});
+
+describe("a pipeline with a failed call", () => {
+  it("lets no later command overtake an earlier call that runs again", async () => {
+    const { client, service, connect } = await startTestServer();
+    const other = connect();
+    const load = service.commits.load.bind(service.commits);
+    const delayed: (() => void)[] = [];
+    service.forceRead = (key) => (key === "ub" ? { status: "refused", code: "NOQUORUM", message: "alone" } : undefined);
+    service.commits.load = (keys, how, done) =>
+      keys.length === 1 ? void delayed.push(() => load(keys, how, done)) : load(keys, how, done);
+    client.send(["RPUSH", "a", "x"], ["RENAME", "a", "b"]);
+    await until("the push runs again", () => delayed.length > 0);
+    await new Promise((sent) => client.socket.write("DEL a\r\n", sent));
+    await other.ask("GET", "c");
+    service.commits.load = load;
+    for (const resume of delayed) resume();
+    expect(await client.receiveMany(3)).toEqual([1, error("NOQUORUM alone"), 1]);
+  });
+});
+
+describe("a pipeline during an upgrade", () => {
+  it("runs the commands behind a script side by side", async () => {
+    const { client, service } = await startTestServer();
+    service.hasTransactions = false;
+    client.send(["EVAL", "return 1", "0"], ...Array.from({ length: 50 }, (_, at) => ["SET", `k${at}`, "v"]));
+    await client.receiveMany(51);
+    expect([service.writes, service.reads]).toEqual([50, 0]);
+  });
+});
+
+describe("a message", () => {
+  const transaction = [["MULTI"], ["SET", "a", "1"], ["PUBLISH", "news", "1"], ["EXEC"]];
+  const message = (text: string) => ["message", "news", text].map(bulk);
+
+  async function subscribed() {
+    const { client, connect, service } = await startTestServer();
+    const subscriber = connect();
+    await subscriber.ask("SUBSCRIBE", "news");
+    return { client, connect, service, subscriber };
+  }
+
+  it("of a transaction is sent although its client has gone", async () => {
+    const { client, connect, service, subscriber } = await subscribed();
+    const other = connect();
+    const id = JSON.stringify(await client.ask("CLIENT", "ID"));
+    service.held = true;
+    client.send(...transaction);
+    await until("the transaction has begun", () => service.pending > 0);
+    await other.ask("CLIENT", "KILL", "ID", id);
+    await other.ask("PING");
+    service.release();
+    await other.ask("SETBIT", "a", "0", "1");
+    await other.ask("PUBLISH", "news", "last");
+    expect(await subscriber.receive()).toEqual(message("1"));
+  });
+
+  it("keeps its place among those of its connection, and is dropped with its transaction", async () => {
+    const { client, subscriber } = await subscribed();
+    const script = (text: string) => ["EVAL", "redis.call('publish', 'news', ARGV[1])", "1", "a", text];
+    await client.ask(...script("0"));
+    client.send(...transaction, ["PUBLISH", "news", "2"], script("3"), ["PUBLISH", "news", "4"]);
+    client.send(["WATCH", "a"], ["DEL", "a"], ...transaction, ["PUBLISH", "news", "5"]);
+    expect((await client.receiveMany(4)).at(-1)).toEqual([OK, 1]);
+    expect(await subscriber.receiveMany(6)).toEqual(["0", "1", "2", "3", "4", "5"].map(message));
+  });
+
+  it("contains no part of a reply that was switched off", async () => {
+    const { client, subscriber } = await subscribed();
+    client.send(["CLIENT", "REPLY", "OFF"], ["MULTI"], ["PUBLISH", "news", "1"], ["EXEC"]);
+    expect(await subscriber.receive()).toEqual(message("1"));
   });
 });
 
@@ -142,6 +215,13 @@ describe("a call", () => {
     const keys = Array.from({ length: 16_385 }, (_, at) => `k${at}`);
     client.send(["MSET", ...keys.flatMap((key) => [key, "1"])], ["INCR", "k16384"], ["EXISTS", ...keys]);
     expect(await client.receiveMany(3)).toEqual([OK, 2, 16_385]);
+  });
+
+  it("counts keys one by one whose values exceed the limit of output", async () => {
+    const { client, service } = await startTestServer({}, { maxOutputBytes: 100_000 });
+    service.hasTransactions = false;
+    await client.ask("SET", "a", "x".repeat(60_000));
+    expect(await client.ask("EXISTS", "a", "a", "a")).toBe(3);
   });
 
   it("copies, renames and moves a large structure with its expiry", async () => {

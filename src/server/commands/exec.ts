@@ -54,6 +54,8 @@ class Execution {
   readonly #all: readonly QueuedPlan[];
   /** The commands that use keys or run scripts. */
   readonly #onKeys: readonly Planned[];
+  /** The replies of the commands that ran in `#publish`. */
+  readonly #published = new Map<Plan, string>();
   readonly #client: Client;
   readonly #context: ServerContext;
 
@@ -75,7 +77,8 @@ class Execution {
     const watched = [...(watch?.keys ?? [])];
     const keys = [...new Set(onKeys.flatMap(({ plan }) => keysOf(plan)).concat(watched.map(([key]) => key)))];
     const isBarrier = this.#all.some(({ plan }) => plan.kind === "change");
-    const fitsEntry = !isBehind && keys.length === 1 && bytes <= context.limits.maxValueBytes;
+    const isSequenced = isBehind || this.#all.some(({ command }) => command.spec.name.endsWith("publish"));
+    const fitsEntry = !isSequenced && keys.length === 1 && bytes <= context.limits.maxValueBytes;
     const steps = fitsEntry && keys[0] !== undefined ? this.#asSteps(keys[0], watch, isBarrier) : null;
     return (
       steps ?? {
@@ -86,10 +89,11 @@ class Execution {
         versioned: onKeys.flatMap(({ command, plan }) => (showsVersion(command) ? keysOf(plan) : [])),
         access: onKeys.some(mayWrite) ? "write" : "read",
         bytes,
-        usesAnyKey: isBehind || onKeys.some((one) => mayUseAnyKey(one, context)),
+        usesAnyKey: isSequenced || onKeys.some((one) => mayUseAnyKey(one, context)),
         isBarrier,
         timeoutMs: null,
         series: null,
+        onExecuted: () => this.#publish(),
         render: (out, outcome) => this.#renderProgram(out, outcome),
       }
     );
@@ -111,6 +115,18 @@ class Execution {
       render: (out, outcome) => this.#renderSteps(out, outcome, steps.length),
       isBarrier,
     };
+  }
+
+  /** Messages do not wait for the reply, which the client may never read. Only those after a change of subscriptions do. */
+  #publish(): void {
+    const { scratch } = this.#context;
+    for (const { plan } of this.#all) {
+      if (plan.kind === "change" && plan.isPush) return;
+      if (plan.kind !== "ask" || plan.atOnce === undefined) continue;
+      scratch.resp3 = this.#client.resp3;
+      plan.atOnce(scratch, this.#context);
+      this.#published.set(plan, scratch.takeText());
+    }
   }
 
   #renderProgram(out: ReplyWriter, outcome: CallOutcome<ProgramResult>): void {
@@ -155,7 +171,9 @@ class Execution {
   }
 
   #renderOther(out: ReplyWriter, plan: Plan): void {
-    if (plan.kind === "error" || plan.kind === "reply" || plan.kind === "change") {
+    const published = this.#published.get(plan);
+    if (published !== undefined) out.rawText(published);
+    else if (plan.kind === "error" || plan.kind === "reply" || plan.kind === "change") {
       const before = out.length;
       answerNow(out, plan, this.#client, this.#context);
       if (out.length === before) out.simple("OK"); // CLIENT REPLY OFF has no reply, but the array needs an element

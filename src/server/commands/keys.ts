@@ -22,7 +22,7 @@ const del: Handler = (args, client) => {
 const exists: Handler = (args, client) => ({
   kind: "read-many",
   keys: keysFrom(args, 1, 1, client),
-  keeping: "values",
+  keeping: "existence",
   render: renderManyFound,
 });
 

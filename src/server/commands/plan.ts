@@ -187,6 +187,8 @@ export interface ProgramPlan extends Pick<Program<Part>, "parts" | "watches" | "
   readonly timeoutMs: number | null;
   /** The same command key by key, for the case that it is too large for a transaction. */
   readonly series: ReadManyPlan | WriteManyPlan | null;
+  /** Called when its commands have taken effect, also if the client has gone. */
+  readonly onExecuted?: () => void;
   readonly render: Renderer<CallOutcome<ProgramResult>>;
 }
 

@@ -100,6 +100,8 @@ export class Pipeline implements ReplySink, Waiter {
   #blocking: { readonly handle: CallHandle; ending: Unblocking } | null = null;
   /** A command whose reply may change the connection. Later commands wait for it. */
   #barrier: PendingReply | null = null;
+  /** Failed calls with pending replies. Later commands wait, because earlier calls on the same keys may still run. */
+  readonly #failed = new Set<PendingReply>();
   #command: Command | null = null;
   #isSilent = false;
   #isClosed = false;
@@ -158,7 +160,7 @@ export class Pipeline implements ReplySink, Waiter {
   }
 
   get hasBarrier(): boolean {
-    return this.#barrier !== null;
+    return this.#barrier !== null || this.#failed.size > 0;
   }
 
   /** The pipeline waits for its turn at the node. */
@@ -218,6 +220,8 @@ export class Pipeline implements ReplySink, Waiter {
         const { node } = this.#context;
         if (node === null || this.isRefusing) return this.#refuse();
         if (this.#order.isFull) return false;
+        // During an upgrade a batch has one key, so a long sequence would run call by call, and out of time.
+        if (this.#usingAnyKey > 0 && !node.executor.isEnabled) return false;
         if (plan.kind === "program") return this.#program(plan);
         if (plan.kind === "call" || plan.kind === "script" || this.#becomesCall(plan, node.executor)) {
           assert(isKeyPlan(plan) && this.#command !== null, "a plan on keys belongs to a command");
@@ -484,9 +488,11 @@ export class Pipeline implements ReplySink, Waiter {
       return;
     }
     pending.program = outcome;
+    if (outcome.status !== "ok") this.#failed.add(pending);
     if (outcome.status === "ok") {
       if (call.access === "write") this.#changes = "unchecked";
       call.onConfirmed(outcome.result);
+      if (outcome.result.replies !== null) plan.onExecuted?.();
       this.#hold(pending, outcome.result.replyBytes);
       const ending = outcome.result.blocked === null ? null : this.#blocking?.ending;
       if (ending === "error") pending.program = UNBLOCKED;
@@ -536,6 +542,7 @@ export class Pipeline implements ReplySink, Waiter {
       if (pending.ready !== null) out.raw(pending.ready);
       else if (pending.plan !== null) this.#renderOne(out, pending, pending.plan, nowUs - pending.sinceUs);
       if (this.#barrier === pending) this.#barrier = null;
+      if (this.#failed.size > 0) this.#failed.delete(pending);
       pending.clear();
       pending.next = this.#free;
       this.#free = pending;

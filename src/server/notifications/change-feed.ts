@@ -25,7 +25,7 @@ import type { ReplyWriter } from "../resp/reply-writer.js";
 import { type ChannelKind, Subscriptions } from "./subscriptions.js";
 
 interface FeedHost {
-  /** Used to encode messages. */
+  /** Used only to encode messages, because one can be published in the middle of a reply. */
   readonly scratch: ReplyWriter;
   /** A subscriber read too slowly and missed a message. */
   onMissed(): void;

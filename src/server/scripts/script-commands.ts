@@ -133,6 +133,7 @@ export class ScriptCommands {
     if (this.#publishedBytes > maxOutputBytes) {
       throw new LimitError(`the messages of the script are too large (limits.maxOutput is ${maxOutputBytes} bytes)`);
     }
+    this.trace.usesOtherKeys = true;
     this.trace.messages.push([command, channel, message]);
     return ":0\r\n";
   }
