@@ -10,6 +10,7 @@
  */
 import { setImmediate } from "node:timers/promises";
 import { Random } from "../base/random.js";
+import { DEFAULT_LIMITS } from "../net/options.js";
 import { HARDWARE, type Host, REQUEST_MS, SimulatedNodes } from "../sim/nodes.js";
 import { LastingService } from "../sim/lasting-service.js";
 import { wallMsAt } from "../sim/virtual-time.js";
@@ -81,12 +82,15 @@ const DEFAULT_SEED = 1;
 const FAULT_EVERY_MS = 500;
 const LIMIT_MS = 3_600_000;
 const START_MS = 10_000;
+/** On a slow network, a handshake and a start get the time for this many messages in addition. */
+const START_MESSAGES = 10;
 /** The simulation runs for at most this much virtual time before it lets the scenario's promises continue. */
 const SLICE_MS = 50;
 const MAX_VALUE_BYTES = 1 << 20;
 /** Nodes reconnect and compare their data sooner than on real machines, so that short scenarios see a recovery. */
 const TUNING = {
   linkLimits: { backoffLastMs: 20 },
+  cutOffMs: 0, // a call right after `heal` must wait for the new connections, and not be refused
   repair: { verifySeconds: 3 },
   collection: { collects: false },
   maxValueBytes: () => MAX_VALUE_BYTES,
@@ -98,6 +102,7 @@ export class Simulation {
   readonly #faultInjector: FaultInjector | null;
   readonly #random: Random;
   readonly #services: readonly LastingService[];
+  readonly #startMs: number;
   #isAwaited = false;
   /** The nodes n1, n2 and so on. A node that is not running rejects calls with LOADING. */
   readonly nodes: readonly PlogNode[];
@@ -109,10 +114,13 @@ export class Simulation {
     const [leastNetworkUs, mostNetworkUs] = options.networkUs ?? [leastDelayUs, mostDelayUs];
     const [leastFlushUs, mostFlushUs] = options.diskUs ?? [HARDWARE.leastFlushUs, HARDWARE.mostFlushUs];
     this.#random = new Random(seed ^ 0x73696d);
+    const travelMs = Math.floor((START_MESSAGES * mostNetworkUs) / 1000);
+    const linkLimits = { ...TUNING.linkLimits, handshakeMs: DEFAULT_LIMITS.handshakeMs + travelMs };
+    this.#startMs = START_MS + travelMs;
     this.#cluster = new SimulatedNodes({
       seed,
       nodes: replicas,
-      tuning: { ...TUNING, requestMs },
+      tuning: { ...TUNING, linkLimits, requestMs },
       network: { ...HARDWARE.network, leastDelayUs: leastNetworkUs, mostDelayUs: mostNetworkUs },
       leastFlushUs,
       mostFlushUs,
@@ -275,11 +283,11 @@ export class Simulation {
     this.#faultInjector?.end();
     this.#cluster.network.heal();
     this.#cluster.startAll();
-    for (let waited = 0; waited < START_MS; waited += SLICE_MS) {
+    for (let waited = 0; waited < this.#startMs; waited += SLICE_MS) {
       if (this.#cluster.isServing) return;
       await this.sleep(SLICE_MS);
     }
-    throw new Error(`not every node serves ${START_MS} ms after all faults ended`);
+    throw new Error(`not every node serves ${this.#startMs} ms after all faults ended`);
   }
 
   /** Starts the cluster, then runs the scenario. @internal */
@@ -292,7 +300,7 @@ export class Simulation {
   }
 
   async #live<T>(scenario: (simulation: Simulation) => Promise<T>, limitMs: number): Promise<SimulationReport<T>> {
-    if (!this.#cluster.runUntil(() => this.#cluster.isServing, START_MS))
+    if (!this.#cluster.runUntil(() => this.#cluster.isServing, this.#startMs))
       throw new Error("the simulated cluster did not start");
     // A service returns its last statistics while its node is down, so they are read once now.
     for (const service of this.#services) service.stats();

@@ -161,3 +161,21 @@ describe("a simulation", () => {
     expect(() => simulate(options, () => Promise.resolve())).toThrow(why);
   });
 });
+
+describe("simulated connections", () => {
+  it("open although a message takes a second", async () => {
+    const options = { ...CALM, networkUs: [1_000_000, 1_000_000], requestMs: 60_000 } as const;
+    const { result } = await simulate(options, (simulation) => nodeOf(simulation, 0).increment("count"));
+    expect(result).toBe(1n);
+  });
+
+  it("serve the first call after a long partition", async () => {
+    const { result } = await simulate(CALM, async (simulation) => {
+      for (const other of [1, 2]) simulation.cut(other, 0);
+      await simulation.sleep(20_000);
+      simulation.heal();
+      return nodeOf(simulation, 0).increment("count");
+    });
+    expect(result).toBe(1n);
+  });
+});
