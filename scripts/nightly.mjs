@@ -31,6 +31,7 @@ const STEPS = [
   ["beside Redis", "diff:redis", "--commands", scaled(200_000), "--seed", today],
   ["Lua beside Redis", "diff:redis", "--lua", "--commands", scaled(100_000), "--seed", today],
   ["crash images", "nightly:crash"],
+  ["engine mutants", "mutants:engine"],
   ["job queue", "bench:queue", "--jobs", scaled(10_000)],
   ["damage", "nightly:damage"],
   ["crashes of writers", "bench:disk", "crash", "--rounds", scaled(100), "--seed", today],
