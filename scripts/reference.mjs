@@ -21,7 +21,7 @@ export async function readReference() {
     excludeInternal: true,
     excludeExternals: true,
     disableSources: true,
-    skipErrorChecking: true, // the gate checks the types
+    skipErrorChecking: true, // `npm run check` checks the types
     validation: { notExported: false },
     logLevel: "Warn",
   });

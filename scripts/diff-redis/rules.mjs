@@ -134,10 +134,10 @@ export const RULES = [
     allows: oursSays("ERR Command not allowed inside a transaction"),
   },
   {
-    name: "far-deadline",
+    name: "far-expiry",
     commands: "SET, GETEX, EXPIRE and similar ones",
     reason:
-      "A deadline is at most 2^53 ms after 1970 (the year 287396), so that JavaScript and JSON represent it exactly. A later one is refused, not rounded; Redis allows 2^63 ms. For a key that must stay, use PERSIST.",
+      "An expiry time is at most 2^53 ms after 1970 (the year 287396), so that JavaScript and JSON represent it exactly. A later one is refused, not rounded; Redis allows 2^63 ms. For a key that must stay, use PERSIST.",
     applies: () => true,
     allows: (reply) => oursSays("ERR invalid expire time in")(reply) && reply.farTime,
   },

@@ -191,7 +191,7 @@ class ClusterRestore {
     const which = prefix === "" ? "" : ` that begin with ${JSON.stringify(prefix)}`;
     if (keys === 0) this.#output.line(`Nothing was restored: the backup has no keys${which}.`);
     else if (this.#different === 0) {
-      this.#output.line(`Verified: the cluster has all keys of the backup${which}, with its values and deadlines.`);
+      this.#output.line(`Verified: the cluster has all keys of the backup${which}, with its values and expiry times.`);
     }
     if (different === 0) return EXIT.ok;
     const count = `Different from the backup: ${counted(different, "key")}`;

@@ -223,7 +223,7 @@ export class ClusterTime {
         this.#deviating.add(nodeId);
         const how = `${seconds(Math.abs(deviationMs))} ${deviationMs > 0 ? "ahead of" : "behind"}`;
         this.#report(
-          `the clock of ${nodeId} is ${how} most others; deadlines do not follow it; set it, or check its NTP`,
+          `the clock of ${nodeId} is ${how} most others; expiry does not follow it; set it, or check its NTP`,
         );
       } else if (wasDeviating && Math.abs(deviationMs) < RIGHT_MS) {
         this.#deviating.delete(nodeId);

@@ -56,16 +56,16 @@ const pexpireat = expireCommand("pexpireat", pxat);
 
 export const EXPIRY_COMMANDS = [
   ...entries("generic", flags("write", "fast"), [
-    ["expire", -3, "1.0.0", "Sets a deadline in seconds from now.", expireCommand("expire", ex), UPDATED],
-    ["expireat", -3, "1.2.0", "Sets a deadline in seconds since 1970.", expireCommand("expireat", exat), UPDATED],
-    ["persist", 2, "2.2.0", "Drops the deadline.", persist, UPDATED],
-    ["pexpire", -3, "2.6.0", "Sets a deadline in milliseconds from now.", expireCommand("pexpire", px), UPDATED],
-    ["pexpireat", -3, "2.6.0", "Sets a deadline in milliseconds since 1970.", pexpireat, UPDATED],
+    ["expire", -3, "1.0.0", "Sets an expiry time in seconds from now.", expireCommand("expire", ex), UPDATED],
+    ["expireat", -3, "1.2.0", "Sets an expiry time in seconds since 1970.", expireCommand("expireat", exat), UPDATED],
+    ["persist", 2, "2.2.0", "Drops the expiry time.", persist, UPDATED],
+    ["pexpire", -3, "2.6.0", "Sets an expiry time in milliseconds from now.", expireCommand("pexpire", px), UPDATED],
+    ["pexpireat", -3, "2.6.0", "Sets an expiry time in milliseconds since 1970.", pexpireat, UPDATED],
   ]),
   ...entries("generic", flags("readonly", "fast"), [
-    ["expiretime", 2, "7.0.0", "Returns the deadline in seconds since 1970.", expiretime, READ],
-    ["pexpiretime", 2, "7.0.0", "Returns the deadline in milliseconds since 1970.", pexpiretime, READ],
-    ["pttl", 2, "2.6.0", "Returns the milliseconds up to the deadline.", pttl, { ...READ, ...VARYING }],
-    ["ttl", 2, "1.0.0", "Returns the seconds up to the deadline.", ttl, { ...READ, ...VARYING }],
+    ["expiretime", 2, "7.0.0", "Returns the expiry time in seconds since 1970.", expiretime, READ],
+    ["pexpiretime", 2, "7.0.0", "Returns the expiry time in milliseconds since 1970.", pexpiretime, READ],
+    ["pttl", 2, "2.6.0", "Returns the milliseconds until the key expires.", pttl, { ...READ, ...VARYING }],
+    ["ttl", 2, "1.0.0", "Returns the seconds until the key expires.", ttl, { ...READ, ...VARYING }],
   ]),
 ];

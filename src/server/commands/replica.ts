@@ -148,7 +148,7 @@ const REPLICA = [
       "replica|accept-loss",
       2,
       "0.1.0",
-      "Gives up what this replica and another one have both lost, so that this one votes again.",
+      "Accepts the loss of data that two replicas have lost. This replica votes again.",
       () => acceptLoss,
     ],
     ["replica|drain", 4, "0.1.0", "Drains a node, or ends that: clients use a drained node last.", drain],

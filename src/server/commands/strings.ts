@@ -264,7 +264,7 @@ export const STRING_COMMANDS = [
     ["substr", 4, "1.0.0", "The former name of GETRANGE.", getrange, READ],
   ]),
   ...entries("string", flags("write", "fast"), [
-    ["getex", -2, "6.2.0", "Returns the value and sets or drops its deadline.", getex, COUNTED],
+    ["getex", -2, "6.2.0", "Returns the value and sets or drops its expiry time.", getex, COUNTED],
   ]),
   ...entries("string", flags("write", "denyoom", "fast"), [
     ["append", 3, "2.0.0", "Appends to the value.", append, oneKey("RW insert")],
@@ -280,9 +280,9 @@ export const STRING_COMMANDS = [
   ...entries("string", flags("write", "denyoom"), [
     ["mset", -3, "1.0.1", "Sets the values of several keys.", mset, ALL_OVERWRITTEN],
     ["msetnx", -3, "1.0.1", "Sets the values if none of the keys exists.", msetnx, ALL_INSERTED],
-    ["psetex", 4, "2.6.0", "Sets the value with a deadline in milliseconds.", psetex, OVERWRITTEN],
-    ["set", -3, "1.0.0", "Sets the value, with conditions and a deadline.", set, SET_KEY],
-    ["setex", 4, "2.0.0", "Sets the value with a deadline in seconds.", setex, OVERWRITTEN],
+    ["psetex", 4, "2.6.0", "Sets the value with an expiry time in milliseconds.", psetex, OVERWRITTEN],
+    ["set", -3, "1.0.0", "Sets the value, with conditions and an expiry time.", set, SET_KEY],
+    ["setex", 4, "2.0.0", "Sets the value with an expiry time in seconds.", setex, OVERWRITTEN],
     ["setrange", 4, "2.2.0", "Overwrites a part of the value.", setrange, UPDATED],
   ]),
 ];

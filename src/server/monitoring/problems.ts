@@ -154,7 +154,7 @@ export const RULES: readonly Rule[] = [
   {
     kind: "clock",
     severity: "warning",
-    remedy: "No deadline follows it. Run NTP there.",
+    remedy: "Expiry does not follow it. Run NTP there.",
     find: ({ node, clockAheadMs: ms = 0 }) =>
       Math.abs(ms) >= NOTED_CLOCK_MS
         ? `The clock of ${node} is ${(Math.abs(ms) / 1000).toFixed(1)} s ${ms > 0 ? "ahead" : "behind"}.`

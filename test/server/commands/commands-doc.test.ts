@@ -36,7 +36,7 @@ const PROMISED: readonly (readonly [topic: string, names: string])[] = [
   ["Bitmaps", namesOf("bitmap")],
   ["HyperLogLog", namesOf("hyperloglog")],
   ["Places", namesOf("geo")],
-  ["Deadlines", "EXPIRE PEXPIRE EXPIREAT PEXPIREAT TTL PTTL EXPIRETIME PEXPIRETIME PERSIST"],
+  ["Expiry", "EXPIRE PEXPIRE EXPIREAT PEXPIREAT TTL PTTL EXPIRETIME PEXPIRETIME PERSIST"],
   ["Conditions", "DELIFEQ DELEX DIGEST"],
   ["Transactions", "MULTI EXEC DISCARD WATCH UNWATCH"],
   ["Scripts", "EVAL EVALSHA EVAL_RO EVALSHA_RO SCRIPT|LOAD SCRIPT|EXISTS SCRIPT|FLUSH"],

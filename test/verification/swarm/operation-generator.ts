@@ -2,7 +2,7 @@
  * Draws random operations of clients, for four sorts of keys:
  * - counter, register: each value is written once, which makes the linearizability check cheap.
  * - mixed: several writes use the same small numbers.
- * - rich: all operations occur. These keys are checked by their versions, and not by a search.
+ * - rich: reads, and every write of model/operations.ts. The ledger checks these keys by their versions.
  */
 import type { Random } from "../../../src/base/random.js";
 import { NO_EXPIRY, type Operation } from "../../../src/values/operation.js";
