@@ -278,9 +278,20 @@ export class Attempt {
       this.#failAlone({ status: "thrown", error: new LimitError(outcome.message) });
     else if (outcome.status === "not-applied" && (run.usedKeys.length > 1 || outcome.code === "DISKFULL")) {
       this.#failAlone(outcome);
-    }
-    // A call whose change may have been applied never runs again (C9).
+    } else if (outcome.status === "unknown") this.#endInDoubt(run, outcome);
     else this.#end((at) => (run.calls[at]?.isChange === true ? outcome : null));
+  }
+
+  /**
+   * A call whose change may have been applied never runs again. Neither does a call before it, which would lose its place
+   * in the order. A blocking call is the last one of its client (C9).
+   */
+  #endInDoubt({ calls }: RunResult, unknown: CallFailure): void {
+    const last = calls.findLastIndex(({ isChange }) => isChange);
+    this.#end((at) => {
+      if (calls[at]?.isChange === true) return unknown;
+      return at < last && this.#jobs[at]?.call.wait === undefined ? LATE : null;
+    });
   }
 
   /** A job that keeps losing claims all its keys, because it could otherwise lose once on each of them (C11). */

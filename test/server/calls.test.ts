@@ -194,6 +194,13 @@ describe("a script", () => {
 });
 
 describe("a call", () => {
+  it("does not run again after a later call whose outcome is unknown", async () => {
+    const { client, service } = await startTestServer();
+    service.forceWrite = () => ({ status: "unknown", message: "who knows" });
+    client.send(["LPOP", "q"], ["RPUSH", "q", "a"], ["LLEN", "q"]);
+    expect(await client.receiveMany(3)).toEqual([errorLike(/^BUSY /), error("UNKNOWN who knows"), 0]);
+  });
+
   it("changes no key if one of them is refused", async () => {
     const { client, service } = await startTestServer();
     service.forceWrite = (key) =>
