@@ -206,6 +206,12 @@ export class ByteReader {
     return this.#at;
   }
 
+  /** Returns to an earlier position, and forgets a failure. */
+  rewind(position: number): void {
+    this.#at = position;
+    this.failed = false;
+  }
+
   #take(count: number): number {
     const at = this.#at;
     if (this.failed || count > this.#end - at) {

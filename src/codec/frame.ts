@@ -35,8 +35,13 @@ export class FrameWriter {
   }
 
   add(message: Message): void {
-    encodeMessage(this.#out, message);
+    encodeMessage(this.next(), message);
+  }
+
+  /** Counts one message, which the caller writes. */
+  next(): ByteWriter {
     this.#count++;
+    return this.#out;
   }
 
   /** Number of messages since `begin`. */
@@ -96,6 +101,8 @@ export class FrameWriter {
 export interface FrameVisitor {
   /** Called once, first. */
   onWatermark(watermark: number): void;
+  /** May read the next message itself. After false, the message is decoded for `onMessage`. */
+  takeMessage?(reader: ByteReader): boolean;
   onMessage(message: Message): void;
   onControl(message: ControlMessage): void;
   onAntiEntropy(message: AntiEntropyMessage): void;
@@ -132,6 +139,8 @@ function readMessages(reader: ByteReader, replicas: number, visitor: FrameVisito
   }
   for (let i = 0; i < count; i++) {
     const at = reader.position;
+    if (visitor.takeMessage?.(reader) === true) continue;
+    reader.rewind(at);
     const message = decodeMessage(reader, replicas);
     if (message === null) {
       visitor.onBad(`message ${i + 1} of ${count}, at byte ${at}, is malformed`);

@@ -137,7 +137,7 @@ function classOf(key: Key | undefined, write: RecordWrite): number {
 }
 
 /** From this second on, a value that expires at `expiryMs` is expired. */
-function expirySecond(expiryMs: number): number {
+export function expirySecond(expiryMs: number): number {
   return Math.min(Math.ceil(expiryMs / 1000), MAX_U32);
 }
 

@@ -38,6 +38,7 @@ export const CONFIG_NAMES: OptionNames<ServerConfig> = {
   timeouts: { requestMs: true, cutOffMs: true },
   limits: { maxClients: true, maxPending: true, maxOutputBytes: true },
   parameters: byParameter(() => true as const),
+  fastPath: true,
   logLevel: true,
   protectedMode: true,
 };

@@ -222,6 +222,7 @@ function assemble(file: ConfigFile, baseDir: string): ServerConfig {
       maxOutputBytes: file.limits?.maxOutput ?? 64 * 2 ** 20,
     },
     ...(file.parameters === undefined ? {} : { parameters: parametersOf(file) }),
+    ...(file.fastPath === undefined ? {} : { fastPath: file.fastPath }),
     logLevel: file.logLevel ?? "info",
     protectedMode: file.protectedMode ?? true,
   };

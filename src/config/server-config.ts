@@ -144,6 +144,8 @@ export interface ServerConfig {
   };
   /** The values with which the parameters of CONFIG SET begin. */
   readonly parameters?: Partial<ServerParameters>;
+  /** False turns off the fast path for uncontended reads and writes. Default: true. */
+  readonly fastPath?: boolean;
   readonly logLevel: LogLevel;
   /**
    * True: the file was checked for ports that other machines can reach without protection. The server only reports this

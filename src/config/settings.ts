@@ -61,6 +61,7 @@ export const SETTINGS: readonly Setting[] = [
   setting("limits.maxClients", "--max-clients <count>", "client connections at most"),
   setting("limits.maxPending", "--max-pending <count>", "unfinished commands at most"),
   setting("limits.maxOutput", "--max-output <size>", "unread replies of one client at most"),
+  setting("fastPath", "--fast-path <true|false>", "false: every request takes the general path"),
   setting("logLevel", "--log-level <level>", "silent, error, warn, info or debug"),
 ];
 

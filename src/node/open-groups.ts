@@ -49,7 +49,10 @@ export interface Machine {
 
 export interface GroupsOptions
   extends ValueOptions,
-    Pick<ReplicaOptions, "clusterId" | "nodeId" | "requestMs" | "cutOffMs" | "events" | "repair" | "collection"> {
+    Pick<
+      ReplicaOptions,
+      "clusterId" | "nodeId" | "requestMs" | "cutOffMs" | "fastPath" | "events" | "repair" | "collection"
+    > {
   /** The nodes of the configuration, this one included. */
   readonly nodes: readonly MapNode[];
   readonly placement: Placement;

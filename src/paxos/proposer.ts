@@ -223,7 +223,10 @@ function proposeEntry(
  * True if Accept has to go to the remaining peers too: a peer that got it at once is late with its vote, or is
  * suspected (P8).
  */
-export function mustAskAll(context: Context, { askAllTick, asked, votes }: Round): boolean {
+export function mustAskAll(
+  context: Context,
+  { askAllTick, asked, votes }: Pick<Round, "askAllTick" | "asked" | "votes">,
+): boolean {
   if (askAllTick === 0) return false;
   if (context.tick >= askAllTick) return true;
   for (const peer of context.peerOrder) {

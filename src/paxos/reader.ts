@@ -8,7 +8,7 @@ import { mayVote } from "./acceptor.js";
 import { type Ballot, isBallot, isFastBallot, NO_BALLOT, type ReplicaId, sameBallot } from "./ballot.js";
 import { type Context, isSuspected, isSuspectedOrLagging } from "./context.js";
 import type { Effects } from "./effects.js";
-import { isExpired } from "./entry.js";
+import { type Entry, isExpired } from "./entry.js";
 import {
   durablyAccepted,
   type KeyInstance,
@@ -80,7 +80,7 @@ const QUERY_INCARNATIONS = 2 ** 12;
 const QUERIES_PER_INCARNATION = 2 ** 40;
 
 /** Query numbers differ between incarnations, so that an answer to an old query never counts for a new one (P18). */
-function nextQuery(context: Context): number {
+export function nextQuery(context: Context): number {
   context.lastQuery++;
   return (context.incarnation % QUERY_INCARNATIONS) * QUERIES_PER_INCARNATION + context.lastQuery;
 }
@@ -119,7 +119,7 @@ export function addRead(context: Context, instance: KeyInstance, read: PendingRe
 export function answerFromPast(context: Context, instance: KeyInstance, client: number, effects: Effects): boolean {
   if (instance.quarantined || !mayVote(context, instance) || isExpired(instance.plog.chosen, context.wallMs))
     return false;
-  effects.readReplies.push({ client, outcome: readOutcome(instance) });
+  effects.readReplies.push({ client, outcome: readOutcome(instance.plog.chosen) });
   return true;
 }
 
@@ -405,20 +405,19 @@ function completeRead(context: Context, instance: KeyInstance, effects: Effects)
     instance.expiredReads.push(...round.readers);
     return;
   }
-  const outcome = readOutcome(instance);
+  const outcome = readOutcome(instance.plog.chosen);
   for (const reader of round.readers) effects.readReplies.push({ client: reader.client, outcome });
 }
 
 /** Answers the reads that found an expired value, once its tombstone or a newer entry is chosen (P25). */
 function answerExpired(context: Context, instance: KeyInstance, effects: Effects): void {
   if (instance.expiredReads.length === 0 || isExpired(instance.plog.chosen, context.wallMs)) return;
-  const outcome = readOutcome(instance);
+  const outcome = readOutcome(instance.plog.chosen);
   for (const reader of instance.expiredReads) effects.readReplies.push({ client: reader.client, outcome });
   instance.expiredReads = [];
 }
 
-function readOutcome(instance: KeyInstance): ReadOutcome {
-  const { chosen } = instance.plog;
+export function readOutcome(chosen: Entry): ReadOutcome {
   return {
     status: "ok",
     found: !chosen.tombstone,

@@ -33,6 +33,10 @@ export class Inspections {
     this.#identity = identity;
   }
 
+  get isEmpty(): boolean {
+    return this.#open.size === 0;
+  }
+
   /** Queries all replicas, this one included. A stopped node gets no answers. */
   ask(key: Key, turns: TurnLoop, isOver: boolean, done: Inspection["done"]): void {
     const query = ++this.#context.lastQuery;

@@ -62,6 +62,8 @@ export interface ReplicaOptions {
   readonly requestMs: number;
   /** After this time without a majority, requests are refused at once. 0 = never. */
   readonly cutOffMs?: number;
+  /** False: every input takes the general path. */
+  readonly fastPath?: boolean;
   readonly events: NodeEvents;
   readonly repair?: Partial<RepairOptions>;
   readonly collection?: Partial<CollectionOptions>;
@@ -158,6 +160,7 @@ export function startReplica(
       placement: options.placement,
       nonce: random.next32(),
       requestTicks: options.requestMs,
+      fastPath: options.fastPath ?? true,
       cutOffTicks: options.cutOffMs ?? Math.max(CUT_OFF_TICKS, options.requestMs),
       repair: { ...DEFAULT_REPAIR, ...options.repair },
       reachability: options.reachability ?? null,

@@ -51,6 +51,7 @@ export interface ReplicaParts {
   readonly requestTicks: number;
   /** See MajorityHost. */
   readonly cutOffTicks: number;
+  readonly fastPath: boolean;
   readonly repair: RepairOptions;
   readonly ranges: HashRanges;
   readonly slotNotes: SlotNotes;

@@ -74,9 +74,10 @@ export class PeerInput implements TransportSink {
   }
 
   #visitorFor(peer: ReplicaId): FrameVisitor {
-    const { sessions, repair, collection, transport } = this.#host;
+    const { sessions, repair, collection, transport, turns } = this.#host;
     return {
       onWatermark: (watermark) => sessions.onWatermark(peer, watermark),
+      takeMessage: (reader) => this.#isForTurns(peer) && turns.readMessage(reader, peer),
       onMessage: (message) => this.#onMessage(peer, message),
       onControl: (message) => sessions.onControl(peer, message),
       onAntiEntropy: (message) => {
@@ -96,6 +97,12 @@ export class PeerInput implements TransportSink {
     context.tick = clock.tick();
     pulse.beatSoon(context.tick);
     return true;
+  }
+
+  /** True if `#onMessage` would do nothing but queue a usual message. */
+  #isForTurns(from: ReplicaId): boolean {
+    const { sessions, inspections, counters } = this.#host;
+    return sessions.mayAct(from) && inspections.isEmpty && counters.fetches === 0 && this.#host.isServing();
   }
 
   #onMessage(from: ReplicaId, message: Message): void {

@@ -201,6 +201,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
   #newTurns(clients: ClientTable): TurnLoop {
     const { context, store, clock, time, ranges, slotNotes } = this.#parts;
     return new TurnLoop({
+      fastPath: this.#parts.fastPath,
       ranges,
       slotNotes,
       clock,

@@ -39,6 +39,7 @@ export type NodeSettings = Pick<
   | "placement"
   | "storage"
   | "repair"
+  | "fastPath"
   | "collection"
   | "timeouts"
   | "peerTls"
@@ -90,6 +91,7 @@ export async function openRunningNode(
   const events = eventsTo(log, fail);
   const options = {
     ...{ clusterId, nodeId, nodes, placement, join, repair, collection, ...timeouts, events, log },
+    fastPath: settings.fastPath ?? true,
     maxValueBytes: (extentBytes: number) => Math.min(settings.storage.maxValueBytes, largestValueIn(extentBytes)),
     pageSeed: randomBytes(PAGE_SEED_BYTES),
   };

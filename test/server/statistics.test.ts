@@ -19,7 +19,7 @@ const FIELDS = `
   merge_extents scrub_passes scrub_bytes damaged_records corrupt_keys index_bytes cache_bytes cache_hits
   cache_misses protocol_version expired_keys expired_waiting dead_keys dead_keys_since_ticks dead_keys_problem
   forgotten_keys collections collections_failed frozen_ranges frozen_ticks_most clock_ahead_ms bytes_allocated bytes_limit
-  waiting_for loss_open restoring unfenced found_buckets found_differing found_behind found_diverged
+  fast_steps general_steps waiting_for loss_open restoring unfenced found_buckets found_differing found_behind found_diverged
   found_undecided found_learners found_lost_twice found_lost_disks peer_n1 requests_in_flight
   requests_in_flight_bound requests_refused_busy read_p99_us write_p99_us
   clients_waiting

@@ -29,6 +29,7 @@ const ORDERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["common"],
     ["peers"],
     ["gate"],
+    ["fast"],
     ["loop"],
     ["parts.ts"],
     ["repair"],

@@ -11,6 +11,10 @@ export class Counters {
   framesSent = 0;
   framesDropped = 0;
   forwards = 0;
+  /** Inputs that the fast path has handled, and those that `step` has. */
+  fastSteps = 0;
+  generalSteps = 0;
+  fastRounds = 0;
   submittedRounds = 0;
   catchUps = 0;
   alarms = 0;
@@ -39,7 +43,7 @@ export class Counters {
         return;
       case "accept":
         // One round can send its entry to several peers (P8), so only the first Accept of an entry counts.
-        if (message.ballot.round === 0 && message.entry.hash !== this.#lastHash) this.#fastRounds++;
+        if (message.ballot.round === 0 && message.entry.hash !== this.#lastHash) this.fastRounds++;
         this.#lastHash = message.entry.hash;
         return;
       default:
@@ -47,11 +51,10 @@ export class Counters {
   }
 
   #prepares = 0;
-  #fastRounds = 0;
   #lastHash = 0;
 
   /** Number of rounds, derived from the messages to `others` replicas. */
   rounds(others: number): { readonly fast: number; readonly twoPhase: number } {
-    return { fast: this.#fastRounds, twoPhase: Math.round(this.#prepares / Math.max(1, others)) };
+    return { fast: this.fastRounds, twoPhase: Math.round(this.#prepares / Math.max(1, others)) };
   }
 }

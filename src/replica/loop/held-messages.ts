@@ -5,6 +5,7 @@
 import { assert } from "../../base/assert.js";
 import { TransientMap } from "../../base/transient-map.js";
 import type { Envelope } from "../../paxos/effects.js";
+import type { FlightRecord } from "../fast/output.js";
 import type { OpenInstance } from "./instance-table.js";
 
 interface Batch {
@@ -12,20 +13,24 @@ interface Batch {
   /** Instances with records in the batch, and for each instance the number of its last record there. */
   readonly instances: OpenInstance[];
   readonly sequences: number[];
+  readonly flights: FlightRecord[];
+  /** A vote of a flight waits for the batch. */
+  hasVotes: boolean;
 }
 
 export class HeldMessages {
   /** Submitted batches by token. */
   readonly #batches = new TransientMap<number, Batch>();
   #nextToken = 1;
-  #gathering: Batch = { envelopes: [], instances: [], sequences: [] };
+  #gathering: Batch = emptyBatch();
 
   /** Drops all waiting messages and notifications. The batches themselves continue. */
   clear(): void {
-    for (const { envelopes, instances, sequences } of [...this.#batches.values(), this.#gathering]) {
+    for (const { envelopes, instances, sequences, flights } of [...this.#batches.values(), this.#gathering]) {
       envelopes.length = 0;
       instances.length = 0;
       sequences.length = 0;
+      flights.length = 0;
     }
   }
 
@@ -36,7 +41,8 @@ export class HeldMessages {
 
   /** True if the batch that is being filled has records of key instances, and no message waits for it. */
   get isUnawaited(): boolean {
-    return this.#gathering.envelopes.length === 0 && this.#gathering.instances.length > 0;
+    const { envelopes, hasVotes, instances, flights } = this.#gathering;
+    return envelopes.length === 0 && !hasVotes && instances.length + flights.length > 0;
   }
 
   /** Number of submitted batches that are not complete. */
@@ -50,7 +56,13 @@ export class HeldMessages {
     return (oldest ?? this.#nextToken) - 1;
   }
 
-  /** The instance of `slot` has put records into the current batch, up to number `sequence`. */
+  addFlight(record: FlightRecord): void {
+    record.flight.lastToken = this.#nextToken;
+    this.#gathering.flights.push(record);
+    this.#gathering.hasVotes ||= record.proposer !== -1;
+  }
+
+  /** The instance has put records into the current batch, up to number `sequence`. */
   addInstance(open: OpenInstance, sequence: number): void {
     const { instances, sequences } = this.#gathering;
     if (open.lastToken === this.nextToken) {
@@ -81,7 +93,7 @@ export class HeldMessages {
     assert(token === this.nextToken, "tokens rise by one");
     this.#batches.set(token, this.#gathering);
     this.#nextToken++;
-    this.#gathering = { envelopes: [], instances: [], sequences: [] };
+    this.#gathering = emptyBatch();
   }
 
   /** Removes and returns a complete batch. */
@@ -91,4 +103,8 @@ export class HeldMessages {
     this.#batches.delete(token);
     return batch;
   }
+}
+
+function emptyBatch(): Batch {
+  return { envelopes: [], instances: [], sequences: [], flights: [], hasVotes: false };
 }

@@ -1,6 +1,6 @@
 /**
  * The key instances in memory, with what the turn loop stores beside each. An instance exists only while something
- * about its key is in flight.
+ * about its key is in flight. Whoever looks at instances sees the flights of the fast path too, which become instances.
  */
 import { slotOfName } from "../../base/hash-slot.js";
 import { isDataKey, type Key } from "../../base/key.js";
@@ -10,6 +10,7 @@ import { HASH_RANGES } from "../../codec/collection.js";
 import type { SlotInterval } from "../../map/cluster-map.js";
 import type { KeyInstance } from "../../paxos/key-instance.js";
 import type { Input } from "../../paxos/step.js";
+import type { FastPath } from "../fast/fast-path.js";
 
 /** Some client keys and pages: those of a hash range, by its number, or those of some slots. */
 export type KeyPart = number | SlotInterval;
@@ -47,12 +48,20 @@ export class InstanceTable {
    */
   readonly #first = new Array<OpenInstance | null>(HASH_RANGES).fill(null);
 
+  flights: Pick<FastPath, "size" | "release" | "releaseAll"> | null = null;
+
   get size(): number {
-    return this.#open.size;
+    return this.#open.size + (this.flights?.size ?? 0);
+  }
+
+  /** Like `get`, but leaves a flight as it is. */
+  peek(key: Key): OpenInstance | undefined {
+    return this.#open.size === 0 ? undefined : this.#open.get(key);
   }
 
   get(key: Key): OpenInstance | undefined {
-    return this.#open.get(key);
+    this.flights?.release(key);
+    return this.peek(key);
   }
 
   add(instance: KeyInstance, range = 0): OpenInstance {
@@ -78,6 +87,7 @@ export class InstanceTable {
   }
 
   in(part: KeyPart): OpenInstance[] {
+    this.flights?.releaseAll();
     const found: OpenInstance[] = [];
     if (typeof part !== "number") {
       for (const open of this.#open.values()) if (isInPart(part, open.instance.key, open.range)) found.push(open);
@@ -101,11 +111,13 @@ export class InstanceTable {
   }
 
   clear(): void {
+    this.flights?.releaseAll();
     this.#open.clear();
     this.#first.fill(null);
   }
 
   values(): IterableIterator<OpenInstance> {
+    this.flights?.releaseAll();
     return this.#open.values();
   }
 }

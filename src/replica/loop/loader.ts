@@ -57,6 +57,10 @@ export class Loader {
     return this.#waiting.size;
   }
 
+  has(key: Key): boolean {
+    return this.#waiting.size > 0 && this.#waiting.has(key);
+  }
+
   /** Returns true if the key's value is being read. The input then waits for it. */
   enqueue(key: Key, input: Input): boolean {
     const waiting = this.#waiting.size === 0 ? undefined : this.#waiting.get(key);

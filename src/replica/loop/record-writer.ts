@@ -11,6 +11,7 @@ import type { Effects, RecordWrite } from "../../paxos/effects.js";
 import { countsAsLive, type KeyInstance, votingRightsOf } from "../../paxos/key-instance.js";
 import { newestRecord } from "../../storage/loaded-key.js";
 import type { LoadedKey, Store } from "../../storage/store.js";
+import type { FlightRecord } from "../fast/output.js";
 import type { HeldMessages } from "./held-messages.js";
 import type { OpenInstance } from "./instance-table.js";
 
@@ -113,6 +114,17 @@ export class RecordWriter {
     }
     this.#held.addInstance(open, open.instance.writes);
     if (isApart) this.submit();
+  }
+
+  /** Puts a record of the fast path into the batch. Without `isNew`, only its header changes. */
+  writeFlight(record: FlightRecord, header: Uint8Array, isNew: boolean): void {
+    const { key, position: floor } = record.flight;
+    const { position, bytes } = record.entry;
+    if (isNew) {
+      this.#store.put(key, position, floor, header, bytes);
+      this.#batchBytes += key.length + RECORD_HEADER_BYTES + bytes.length;
+    } else this.#store.updateHeader(key, position, floor, header);
+    this.#held.addFlight(record);
   }
 
   /** The record that holds the chosen entry, with the header that now applies to it in memory (P13). */

@@ -5,7 +5,9 @@
  * deal with handshakes or client protocols.
  */
 import type { Clock, TimerHandle } from "../../base/clock.js";
+import type { ByteReader } from "../../base/cursor.js";
 import { isUserKey, type Key } from "../../base/key.js";
+import { empty } from "../../base/lists.js";
 import { TimingWheel } from "../../base/timing-wheel.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
@@ -20,6 +22,7 @@ import type { LoadedKey, Store } from "../../storage/store.js";
 import type { ChangeListener } from "../../values/keys.js";
 import type { ClusterTime } from "../common/cluster-time.js";
 import type { Counters } from "../common/counters.js";
+import { FastPath } from "../fast/fast-path.js";
 import { Gate } from "../gate/gate.js";
 import { OpenSlots } from "../gate/open-slots.js";
 import type { HashRanges } from "../gate/ranges.js";
@@ -57,6 +60,7 @@ export interface TurnHost extends BatchDelayHost {
   readonly sessions: PeerSessions;
   readonly ranges: HashRanges;
   readonly slotNotes: SlotNotes;
+  readonly fastPath: boolean;
   /** A turn has input about keys. */
   onInput(tick: number): void;
   /** An answer of this replica to itself. Returns true if it belonged to an inspection. */
@@ -89,6 +93,8 @@ export class TurnLoop {
   readonly #effects = new Effects();
   readonly #records: RecordWriter;
   readonly #wheel: TimingWheel<OpenInstance>;
+  /** If there is a fast path, all inputs from outside queue there first. */
+  readonly #fast: FastPath | null;
   readonly pauses: Pauses;
   readonly gate: Gate;
   readonly slots: OpenSlots;
@@ -141,6 +147,40 @@ export class TurnLoop {
     this.pinned = new PinnedKeys(instances, host.store);
     this.keysInMemory = keysInMemory(instances, host);
     this.pauses = new Pauses({ instances, loader, wheel, reply: this.#reply.bind(this), turns: this });
+    this.#fast = instances.flights = host.fastPath && context.replicas === 3 ? this.#newFastPath() : null;
+  }
+
+  #newFastPath(): FastPath {
+    const { context, store, counters, ranges, sessions } = this.#host;
+    const { slots } = this;
+    return new FastPath({
+      context,
+      store,
+      counters,
+      ranges,
+      slots,
+      frameFor: (to, needsAnswer) => sessions.frameFor(to, needsAnswer, this.#watermark),
+      notify: (to, notice) => sessions.send(to, notice, this.#watermark),
+      record: (record, header, isNew) => {
+        this.#records.writeFlight(record, header, isNew);
+        if (isNew && slots.isOn) slots.onRecorded(record.flight.key, record.flight.lastToken);
+        this.#records.submitIfLarge();
+      },
+      isTaken: (key) => this.#instances.peek(key) !== undefined || this.#loader.has(key),
+      adopt: (instance, { range, lastToken, wakeTick }) => {
+        const open = this.#instances.add(instance, range);
+        if (lastToken === this.nextToken) this.#held.addInstance(open, instance.writes);
+        open.lastToken = lastToken;
+        if (lastToken > 0) open.namesExpiry = true;
+        if (wakeTick > 0) this.#wheel.add(open, wakeTick);
+      },
+      onPersisted: (instance, sequence) => {
+        const only = this.#instances.peek(instance.key);
+        if (only?.instance === instance)
+          this.#inputs.push({ key: instance.key, input: { type: "persisted", sequence }, only });
+      },
+      passOn: (key, input) => this.#inputs.push({ key, input, only: null }),
+    });
   }
 
   #onInstance(instance: KeyInstance, range: number, inputs: readonly Input[]): void {
@@ -209,7 +249,8 @@ export class TurnLoop {
   /** Queues an input for the end of this turn. */
   enqueue(key: Key, input: Input): void {
     if (this.#stopped) return;
-    this.#inputs.push({ key, input, only: null });
+    if (this.#fast === null) this.#inputs.push({ key, input, only: null });
+    else this.#fast.enqueue(key, input);
     this.#schedule();
   }
 
@@ -222,8 +263,22 @@ export class TurnLoop {
 
   /** Queues a peer's message. It is dropped if too much waits already. */
   enqueueMessage(from: ReplicaId, message: Message): void {
-    if (this.#inputs.length >= MAX_QUEUED_INPUTS || this.#held.pending >= MAX_PENDING_BATCHES) return;
-    this.enqueue(message.key, { type: "message", from, message });
+    if (!this.#isOverloaded()) this.enqueue(message.key, { type: "message", from, message });
+  }
+
+  /** Queues the next message of a frame for the fast path. Returns false if the message needs `enqueueMessage`. */
+  readMessage(reader: ByteReader, from: ReplicaId): boolean {
+    if (this.#stopped || this.#isOverloaded() || this.#fast?.read(reader, from) !== true) return false;
+    this.#schedule();
+    return true;
+  }
+
+  #queued(): number {
+    return this.#inputs.length + (this.#fast?.queued ?? 0);
+  }
+
+  #isOverloaded(): boolean {
+    return this.#queued() >= MAX_QUEUED_INPUTS || this.#held.pending >= MAX_PENDING_BATCHES;
   }
 
   /** Runs `run` at the end of the next turn. */
@@ -292,6 +347,7 @@ export class TurnLoop {
   fencePeer(replica: ReplicaId): void {
     for (const { instance } of this.#instances.values()) forgetVotes(instance, replica);
     removeMessagesFrom(this.#inputs, replica, ({ input }) => input);
+    this.#fast?.fencePeer(replica);
     this.#loader.fencePeer(replica);
     this.gate.fencePeer(replica);
   }
@@ -308,6 +364,7 @@ export class TurnLoop {
     this.#loader.clear();
     this.#held.clear();
     this.gate.clear();
+    this.#fast?.dropQueued();
     this.#inputs = [];
     this.#touched = [];
   }
@@ -327,6 +384,7 @@ export class TurnLoop {
       this.#host.onBatchFailed(status);
       return; // the messages that wait for it must never leave (P2)
     }
+    for (const record of batch.flights) this.#fast?.onDurable(record);
     for (let i = 0; i < batch.instances.length; i++) {
       const open = batch.instances[i];
       const sequence = batch.sequences[i];
@@ -334,7 +392,8 @@ export class TurnLoop {
       this.#inputs.push({ key: open.instance.key, input: { type: "persisted", sequence }, only: open });
     }
     for (const envelope of batch.envelopes) this.#dispatch(envelope.to, envelope.message);
-    this.#schedule();
+    const isSettled = batch.flights.length > 0 && !batch.hasVotes && batch.envelopes.length + this.#inputs.length === 0;
+    if (!isSettled) this.#schedule();
   }
 
   /** Ends the loop. Records that were put into the current batch are still submitted. */
@@ -342,6 +401,7 @@ export class TurnLoop {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#timer?.cancel();
+    this.#fast?.dropQueued();
     this.#inputs = [];
     this.#records.submit();
     for (const run of this.#atTurnEnd.splice(0)) this.#host.clock.defer(run);
@@ -358,11 +418,27 @@ export class TurnLoop {
     this.#records.updateFreeSpace(); // merge may have used space since the last batch
     this.#watermark = this.#host.store.watermark();
     this.#wheel.advance(context.tick, (open) => this.#inputs.push({ key: open.instance.key, input: TICK, only: null }));
-    if (this.#inputs.length > 0) this.#host.onInput(context.tick);
-    for (let round = 0; round < MAX_ROUNDS && this.#inputs.length > 0; round++) this.#stepAll();
+    if (this.#queued() > 0) this.#host.onInput(context.tick);
+    let rounds = 0;
+    do {
+      if (this.#fast !== null) this.#stepFast(this.#fast);
+      if (this.#inputs.length > 0) this.#stepAll();
+    } while (++rounds < MAX_ROUNDS && this.#queued() > 0);
     this.#endTurn();
-    if (this.#inputs.length > 0) this.#schedule();
+    if (this.#queued() > 0) this.#schedule();
   };
+
+  #stepFast(fast: FastPath): void {
+    if (!this.#hasResumed) fast.run();
+    fast.releaseDue(this.#host.context.tick);
+    const { changes, effects } = fast.steps;
+    for (const { key, before, after } of changes) this.#reportChange(key, before, after);
+    empty(changes);
+    this.#reply(effects);
+    effects.clear();
+    // Only the general path restores the order of writes that have waited.
+    if (this.#hasResumed) fast.passAllOn();
+  }
 
   #stepAll(): void {
     const inputs = this.#hasResumed ? inCallOrder(this.#inputs, ({ input }) => input) : this.#inputs;
@@ -419,7 +495,9 @@ export class TurnLoop {
     this.pinned.report(open.instance);
     step(context, open.instance, input, effects);
     this.pinned.report(open.instance);
-    if (open.instance.plog.chosen.version !== chosen.version) this.#reportChange(open.instance, chosen);
+    if (open.instance.plog.chosen.version !== chosen.version)
+      this.#reportChange(open.instance.key, chosen, open.instance.plog.chosen);
+    if (input.type !== "persisted") this.#host.counters.generalSteps++;
     if (effects.restored) this.#host.counters.restored++;
     if (open.touchedTurn !== context.turn) {
       open.touchedTurn = context.turn;
@@ -451,7 +529,7 @@ export class TurnLoop {
     this.listener?.(key, version, false, true);
   }
 
-  #reportChange({ key, plog: { chosen } }: KeyInstance, before: Entry): void {
+  #reportChange(key: Key, before: Entry, chosen: Entry): void {
     const expired = hasExpired(before, chosen);
     if (expired) this.#host.counters.expired++;
     if (before.kind !== "string" && chosen.kind === "string" && chosen.leader === this.#host.context.self) {
@@ -508,6 +586,7 @@ export class TurnLoop {
     for (const run of atTurnEnd) run();
     if (noticesWait) this.#wakeAt(context.tick + NOTICE_DELAY_TICKS);
     this.#wakeAt(this.#wheel.nextTick());
+    this.#wakeAt(this.#fast?.wakeTick ?? 0);
   }
 
   /** Schedules a turn at `tick` or earlier; 0 = no turn is needed. One timer serves all timeouts. */

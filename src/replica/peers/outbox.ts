@@ -2,6 +2,7 @@
  * Collects the messages for one peer and sends them as one frame at the end of a turn. A commit notice waits up to two
  * ticks, so that it can be piggybacked on another message (P13).
  */
+import type { ByteWriter } from "../../base/cursor.js";
 import type { AntiEntropyMessage } from "../../codec/anti-entropy.js";
 import type { CollectionMessage } from "../../codec/collection.js";
 import type { ControlMessage, RelayMessage } from "../../codec/control.js";
@@ -55,13 +56,22 @@ export class Outbox {
     this.#append(message, watermark);
   }
 
+  /** The frame to which the caller adds one small message. */
+  next(watermark: number): ByteWriter {
+    this.#counters.messagesSent++;
+    if (this.#open && this.#writer.isFull) this.#send();
+    return this.#opened(watermark).next();
+  }
+
   #append(message: Message, watermark: number): void {
-    if (!this.#open) {
-      this.#writer.begin(watermark);
-      this.#open = true;
-    }
-    this.#writer.add(message);
+    this.#opened(watermark).add(message);
     if (this.#writer.isFull) this.#send();
+  }
+
+  #opened(watermark: number): FrameWriter {
+    if (!this.#open) this.#writer.begin(watermark);
+    this.#open = true;
+    return this.#writer;
   }
 
   /** Sends what is due at the end of a turn. */

@@ -5,6 +5,7 @@
  */
 import { assert } from "../../base/assert.js";
 import type { Clock } from "../../base/clock.js";
+import type { ByteWriter } from "../../base/cursor.js";
 import {
   CLOCKS_VERSION,
   NEWEST_GROUP_LEVEL,
@@ -444,6 +445,13 @@ export class PeerSessions {
     if (!isReady(this.peer(replica))) return;
     this.#outboxOf(replica).add(message, watermark, this.#host.context.tick);
     this.#noteWork(needsAnswer(message) ? replica : null);
+  }
+
+  /** Like `send`, for a caller that writes the message itself. Null if the peer is not ready. */
+  frameFor(replica: ReplicaId, awaitsAnswer: boolean, watermark: number): ByteWriter | null {
+    if (!isReady(this.peer(replica))) return null;
+    this.#noteWork(awaitsAnswer ? replica : null);
+    return this.#outboxOf(replica).next(watermark);
   }
 
   /** Sends at once. Returns false if the peer is not ready or its queue is full. */

@@ -288,6 +288,8 @@ const STATISTICS = {
     (r) => r.pages?.counters.fences ?? 0,
     same,
   ),
+  fastSteps: counter("Inputs that the fast path has handled.", (r) => r.counters.fastSteps),
+  generalSteps: counter("Inputs that needed the general path.", (r) => r.counters.generalSteps),
 };
 
 type Rows = typeof STATISTICS;

@@ -27,6 +27,7 @@ import type { SimulatedTransport } from "./transport.js";
 import { type StoreTamper, TappedStore, tappedSink } from "./tapped-store.js";
 import { Trace } from "../../../src/sim/trace.js";
 import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.js";
+import { compareFastSteps } from "../fast/compare.js";
 import { WallClocks } from "./wall-clocks.js";
 
 export { type ClusterWatch, QUIET } from "./cluster-options.js";
@@ -102,6 +103,7 @@ export class SimulatedCluster {
   readonly #slowness: number[];
 
   constructor(options: ClusterOptions) {
+    compareFastSteps();
     this.options = options;
     this.time = options.time ?? new VirtualTime();
     this.random = new Random(options.seed);

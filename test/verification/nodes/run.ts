@@ -13,6 +13,7 @@ import { RENDERER } from "../swarm/render.js";
 import type { SeedResult } from "../swarm/run.js";
 import { Clients } from "./clients.js";
 import { type NodesOptions, type NodesWatch, SimulatedNodes } from "../../../src/sim/nodes.js";
+import { compareFastSteps } from "../fast/compare.js";
 import { Faults, NODE_FAULTS } from "./faults.js";
 import { Operator } from "./operator.js";
 import type { Client, NodesPlan, Profile, Workload, World } from "./profile.js";
@@ -84,6 +85,7 @@ class Run implements World {
     const random = new Random(seed ^ PLAN_STREAM);
     this.random = new Random(random.next32());
     this.plan = drawPlan(random, profile, options);
+    compareFastSteps();
     this.cluster = new SimulatedNodes({
       ...drawHardware(random, options),
       ...(options.withLog === true ? { renderer: RENDERER } : {}),

@@ -4,6 +4,7 @@ import { Random } from "../../../src/base/random.js";
 import type { Node } from "../../../src/node/node.js";
 import { type NodesOptions, SimulatedNodes } from "../../../src/sim/nodes.js";
 import type { Operation, ReadOutcome, WriteOutcome } from "../../../src/values/operation.js";
+import { compareFastSteps } from "../fast/compare.js";
 import { bytes, text } from "../model/value-model.js";
 import { Operator } from "./operator.js";
 
@@ -13,6 +14,7 @@ export class NodesScene extends SimulatedNodes {
   readonly operator = new Operator(this, new Random(1));
 
   constructor(nodes: number, options: Partial<NodesOptions> = {}) {
+    compareFastSteps();
     super({ seed: 1, nodes, ...options });
     this.until("the cluster serves", () => this.isServing);
   }

@@ -1,0 +1,208 @@
+/**
+ * The fast path takes the inputs of a turn first, and handles the uncontended ones without key instances. It handles no
+ * failure, conflict or timeout: then the key's flight becomes an instance, and the input goes on to `step`. So do all later
+ * inputs of that key, which keeps their order (P15). docs/fast-path.md describes it.
+ */
+import type { ByteReader } from "../../base/cursor.js";
+import { isUserKey, type Key } from "../../base/key.js";
+import type { ReplicaId } from "../../paxos/ballot.js";
+import type { Context } from "../../paxos/context.js";
+import type { KeyInstance } from "../../paxos/key-instance.js";
+import { leaderOf } from "../../paxos/plog.js";
+import type { Input } from "../../paxos/step.js";
+import { resultAt } from "../../storage/loaded-key.js";
+import type { LoadedKey, Store } from "../../storage/store.js";
+import type { Counters } from "../common/counters.js";
+import type { OpenSlots } from "../gate/open-slots.js";
+import type { HashRanges } from "../gate/ranges.js";
+import { OPEN } from "../gate/slot-states.js";
+import { rangeOfBucket } from "../gate/survey.js";
+import { FlightTable } from "./flight-table.js";
+import type { Flight } from "./flight.js";
+import { loadFlight, MAX_FLIGHT_BYTES } from "./headers.js";
+import { type FastOutput, type FlightRecord, writeVote } from "./output.js";
+import { ACCEPTED, CHOSEN, INPUT, Row, STATE_QUERY, STATE_REPLY } from "./row.js";
+import { FastSteps } from "./steps.js";
+
+export interface FastHost extends FastOutput {
+  readonly context: Context;
+  readonly store: Store;
+  readonly counters: Counters;
+  readonly slots: OpenSlots;
+  readonly ranges: HashRanges;
+  /** True if the key has an instance, or is being loaded for one. */
+  isTaken(key: Key): boolean;
+  /** Takes over the instance with the flight's timeout and its records that are not durable. */
+  adopt(instance: KeyInstance, flight: Flight): void;
+  onPersisted(instance: KeyInstance, sequence: number): void;
+  passOn(key: Key, input: Input): void;
+}
+
+export class FastPath {
+  readonly host: FastHost;
+  readonly steps: FastSteps;
+  readonly #flights = new FlightTable();
+  readonly #results: LoadedKey[] = [];
+  #rows: Row[] = [];
+  /** No flight has an earlier timeout; 0 = none has one. */
+  wakeTick = 0;
+
+  constructor(host: FastHost) {
+    const { context, store, counters } = host;
+    const maxBytes = Math.min(MAX_FLIGHT_BYTES, context.maxEntryBytes, store.facts.largeValueBytes - 1);
+    this.host = host;
+    this.steps = new FastSteps(context, host, counters, maxBytes);
+  }
+
+  get size(): number {
+    return this.#flights.all.length;
+  }
+
+  get queued(): number {
+    return this.#rows.length;
+  }
+
+  enqueue(key: Key, input: Input): void {
+    const row = new Row(INPUT, key, input.type === "message" ? input.from : -1);
+    row.input = input;
+    this.#rows.push(row);
+  }
+
+  /** Queues the next message of a frame. Returns false if it has no usual form. */
+  read(reader: ByteReader, from: ReplicaId): boolean {
+    const row = Row.read(reader, from, this.host.context.replicas);
+    if (row !== null) this.#rows.push(row);
+    return row !== null;
+  }
+
+  /** Steps or passes on all queued inputs. It calls no client: replies and changes wait in `steps`. */
+  run(): void {
+    if (!this.steps.isUsual()) this.passAllOn();
+    const rows = this.#rows;
+    if (rows.length === 0) return;
+    this.#rows = [];
+    this.#findFlights(rows);
+    for (const row of rows) {
+      const { flight } = row;
+      if (flight !== null && this.#mayStep(flight) && this.steps.step(flight, row)) {
+        this.host.counters.fastSteps++;
+        this.#noteWake(flight);
+        continue;
+      }
+      if (flight !== null) this.#release(flight);
+      this.host.passOn(row.key, row.toInput());
+    }
+    for (const { flight } of rows) if (flight?.isIdle() === true) this.#flights.remove(flight);
+    if (this.size === 0) this.wakeTick = 0;
+  }
+
+  passAllOn(): void {
+    for (const row of this.#rows.splice(0)) this.host.passOn(row.key, row.toInput());
+  }
+
+  /** A key that cannot be fast gets a flight that stays closed, so its later inputs follow the first one. */
+  #findFlights(rows: readonly Row[]): void {
+    const keys: Key[] = [];
+    const loading: Flight[] = [];
+    for (const row of rows) {
+      const { key, type } = row;
+      const hash = FlightTable.hashOf(key);
+      let flight = this.#flights.get(key, hash);
+      if (flight === null) {
+        flight = this.#flights.add(key, hash);
+        if (flight === null) continue;
+        if (beginsFlight(row) && !this.host.isTaken(key)) {
+          keys.push(key);
+          loading.push(flight);
+        }
+      }
+      flight.needsEntry ||= type !== STATE_QUERY;
+      row.flight = flight;
+    }
+    if (keys.length === 0) return;
+    this.host.store.load(keys, this.#results);
+    let at = 0;
+    for (const flight of loading) flight.isOpen = this.load(flight, resultAt(this.#results, at++));
+  }
+
+  load(flight: Flight, records: LoadedKey): boolean {
+    const { context, ranges } = this.host;
+    flight.range = rangeOfBucket(records.bucket);
+    if (records.corrupt) return false;
+    if (records.slots > 0) return loadFlight(flight, records, context);
+    flight.chosen = ranges.absentAs(flight.key, flight.range);
+    flight.position = flight.chosen.position;
+    flight.leader = leaderOf(flight.key, flight.chosen, context.replicas);
+    flight.loss = context.lossAll;
+    return true;
+  }
+
+  /** The store can become full during a turn. */
+  #mayStep({ isOpen, key, range }: Flight): boolean {
+    const { context, slots, ranges } = this.host;
+    return isOpen && !context.diskFull && slots.stateOf(key) === OPEN && ranges.pauseOf(range, key) === null;
+  }
+
+  #noteWake({ wakeTick }: Flight): void {
+    if (wakeTick > 0 && (this.wakeTick === 0 || wakeTick < this.wakeTick)) this.wakeTick = wakeTick;
+  }
+
+  /** The record is durable, so its vote may leave (P2). */
+  onDurable(record: FlightRecord): void {
+    const { flight, sequence, proposer, entry } = record;
+    if (flight.instance !== null) this.host.onPersisted(flight.instance, sequence);
+    else {
+      flight.durable = Math.max(flight.durable, sequence);
+      if (flight.isIdle()) this.#flights.remove(flight);
+    }
+    if (proposer === this.host.context.self) {
+      const row = new Row(ACCEPTED, flight.key, proposer);
+      row.position = entry.position;
+      row.ballot = record.ballot;
+      row.number = entry.hash;
+      this.#rows.push(row);
+    } else if (proposer !== -1) writeVote(this.host, record);
+  }
+
+  /** Passes on the flights whose timeout is due. */
+  releaseDue(tick: number): void {
+    if (this.wakeTick === 0 || tick < this.wakeTick) return;
+    this.wakeTick = 0;
+    for (const flight of this.#flights.all.slice()) {
+      if (flight.wakeTick > 0 && flight.wakeTick <= tick) this.host.passOn(flight.key, { type: "tick" });
+      else this.#noteWake(flight);
+    }
+  }
+
+  /** Turns the key's flight into an instance, if it has one. */
+  release(key: Key): void {
+    const flight = this.size === 0 ? null : this.#flights.get(key, FlightTable.hashOf(key));
+    if (flight !== null) this.#release(flight);
+  }
+
+  releaseAll(): void {
+    if (this.size > 0) for (const flight of this.#flights.all.slice()) this.#release(flight);
+  }
+
+  #release(flight: Flight): void {
+    const hasState = flight.isOpen && !flight.isIdle();
+    this.#flights.remove(flight);
+    if (!hasState) return;
+    flight.instance = flight.toInstance(this.host.context);
+    this.host.adopt(flight.instance, flight);
+  }
+
+  /** Drops the queued messages that the peer sent before its loss (P31). */
+  fencePeer(replica: ReplicaId): void {
+    this.#rows = this.#rows.filter(({ from }) => from !== replica);
+  }
+
+  dropQueued(): void {
+    this.#rows = [];
+  }
+}
+
+function beginsFlight({ type, key, input }: Row): boolean {
+  if (input === null) return type !== ACCEPTED && type !== CHOSEN && type !== STATE_REPLY;
+  return (input.type === "write" || input.type === "read") && isUserKey(key);
+}

@@ -1,0 +1,290 @@
+/**
+ * The steps of a flight, in a group of three. Each tests its conditions first, and returns false without any effect if
+ * one fails. Otherwise it does exactly what `step` of paxos/ does with the instance that the flight stands for. The
+ * simulator compares the two for every input.
+ */
+import type { Key } from "../../base/key.js";
+import { EXPIRY_LEVEL } from "../../base/levels.js";
+import { type Ballot, fastBallot, isFastBallot, NO_BALLOT, type ReplicaId, sameBallot } from "../../paxos/ballot.js";
+import { type Context, isFirstDelivery, isSuspected, isSuspectedOrAvoided, nextHandoff } from "../../paxos/context.js";
+import { Effects } from "../../paxos/effects.js";
+import { type Entry, isAbsent, isExpired, liveValueOf, makeEntry } from "../../paxos/entry.js";
+import { firstVoters } from "../../paxos/leader.js";
+import { mustAskAll } from "../../paxos/proposer.js";
+import { addVote, ALL, countVotes, hasVote, majorityOf } from "../../paxos/quorum.js";
+import { nextQuery, readOutcome } from "../../paxos/reader.js";
+import { mayLeaveOut, waitUntil } from "../../paxos/round.js";
+import { carryWindow } from "../../paxos/window.js";
+import { Draft } from "../../values/draft.js";
+import { valueBytes } from "../../values/operation.js";
+import { NO_FIELDS } from "../../values/transaction-fields.js";
+import type { Counters } from "../common/counters.js";
+import type { Flight, Proposal, ReadInput, WriteInput } from "./flight.js";
+import { headerOf, isPlain, MAX_FLIGHT_BYTES } from "./headers.js";
+import { type FastOutput, writeAccept, writeLearn, writeQuery, writeState, writeSubmit } from "./output.js";
+import { ACCEPT, ACCEPTED, CHOSEN, LEARN, type Row, STATE_QUERY, STATE_REPLY, SUBMIT } from "./row.js";
+
+export interface ChosenChange {
+  readonly key: Key;
+  readonly before: Entry;
+  readonly after: Entry;
+}
+
+export class FastSteps {
+  readonly context: Context;
+  output: FastOutput;
+  /** The replies to clients. */
+  readonly effects = new Effects();
+  readonly changes: ChosenChange[] = [];
+  readonly #counters: Counters;
+  readonly #maxBytes: number;
+
+  constructor(context: Context, output: FastOutput, counters: Counters, maxBytes: number) {
+    this.context = context;
+    this.output = output;
+    this.#counters = counters;
+    this.#maxBytes = maxBytes;
+  }
+
+  /** True if nothing is wrong with this replica and its group. No step is taken otherwise. */
+  isUsual(): boolean {
+    const { mayVote, storeWorks, lossOpen, diskFull, groupSpace, doubtsMajority, level } = this.context;
+    const hasSpace = !diskFull && groupSpace === "enough";
+    return mayVote && storeWorks && !lossOpen && hasSpace && !doubtsMajority && level >= EXPIRY_LEVEL;
+  }
+
+  step(flight: Flight, row: Row): boolean {
+    switch (row.type) {
+      case SUBMIT:
+        return this.onSubmit(flight, row);
+      case ACCEPT:
+        return this.onAccept(flight, row);
+      case ACCEPTED:
+        return this.onVote(flight, row);
+      case CHOSEN:
+        return this.onNotice(flight, row);
+      case LEARN:
+        return this.onLearn(flight, row.entry);
+      case STATE_QUERY:
+        return this.onQuery(flight, row);
+      case STATE_REPLY:
+        return this.onState(flight, row);
+      default: {
+        const { input } = row;
+        if (!flight.isUntouched() || flight.hasClient() || isExpired(flight.chosen, this.context.wallMs)) return false;
+        if (input?.type === "write") return this.onWrite(flight, input);
+        return input?.type === "read" && this.onRead(flight, input);
+      }
+    }
+  }
+
+  /** Proposes at the own fast ballot, or submits to the leader (P7). */
+  onWrite(flight: Flight, input: WriteInput): boolean {
+    const { context } = this;
+    const { tick, self } = context;
+    if (tick >= input.deadlineTick || (flight.leader !== self && isSuspectedOrAvoided(context, flight.leader)))
+      return false;
+    const proposal = proposalOf(context, flight.chosen, input);
+    if (proposal === null || !isPlain(proposal.entry, this.#maxBytes)) return false;
+    if (flight.leader === self) {
+      proposal.asked = this.#grant(flight, proposal.entry, self);
+      if (proposal.asked === ALL) proposal.askAllTick = 0;
+    } else {
+      proposal.submitSequence = nextHandoff(context, flight.leader);
+      this.#counters.submittedRounds++;
+      writeSubmit(this.output, context, flight, proposal);
+    }
+    const { untilTick, askAllTick } = proposal;
+    flight.proposal = proposal;
+    flight.wakeTick = Math.min(input.deadlineTick, untilTick, askAllTick > 0 ? askAllTick : untilTick);
+    return true;
+  }
+
+  onSubmit(flight: Flight, row: Row): boolean {
+    const { context } = this;
+    if (flight.leader !== context.self || flight.hasClient() || !this.mayAccept(flight, row.entry)) return false;
+    if (context.stallTicks > context.retryTimeoutTicks) return false;
+    if (!isFirstDelivery(context, row.from, row.incarnation, row)) return false;
+    this.#grant(flight, row.entry, row.from);
+    return true;
+  }
+
+  /** Returns the peers that get the Accept (P8). */
+  #grant(flight: Flight, entry: Entry, proposer: ReplicaId): number {
+    const { context } = this;
+    const voters = firstVoters(context, proposer, entry);
+    this.#accept(flight, fastBallot(context.self, context.incarnation), entry, proposer);
+    for (const to of context.peerOrder) if (hasVote(voters, to)) writeAccept(this.output, to, flight, entry);
+    this.#counters.fastRounds++;
+    return voters;
+  }
+
+  onAccept(flight: Flight, { ballot, entry, proposer }: Row): boolean {
+    if (!isFastBallot(ballot) || ballot.replica !== flight.leader || flight.leader === this.context.self) return false;
+    if (flight.query !== null || !this.mayAccept(flight, entry) || !this.isOnTime(flight)) return false;
+    this.#accept(flight, ballot, entry, proposer);
+    return true;
+  }
+
+  /** A fast ballot is accepted only at an untouched position, directly above the chosen entry (P3, P4). */
+  mayAccept(flight: Flight, entry: Entry): boolean {
+    return (
+      flight.isUntouched() &&
+      entry.position === flight.position + 1 &&
+      isPlain(entry, this.#maxBytes) &&
+      !isAbsent(entry)
+    );
+  }
+
+  /** True if no timeout is due, and no replica that a proposal waits for is suspected. */
+  isOnTime({ wakeTick, proposal, leader }: Flight): boolean {
+    const { context } = this;
+    if (wakeTick > 0 && context.tick >= wakeTick) return false;
+    if (proposal === null) return true;
+    return proposal.submitSequence > 0 ? !isSuspectedOrAvoided(context, leader) : !mustAskAll(context, proposal);
+  }
+
+  #accept(flight: Flight, ballot: Ballot, entry: Entry, proposer: ReplicaId): void {
+    const { tick, retryTimeoutTicks } = this.context;
+    flight.accepted = ballot;
+    flight.acceptedEntry = entry;
+    flight.acceptedProposer = proposer;
+    flight.undecidedSinceTick = tick;
+    flight.nextCheckTick = tick + retryTimeoutTicks * 2;
+    if (flight.proposal === null) flight.wakeTick = flight.nextCheckTick;
+    this.output.record({ flight, sequence: ++flight.writes, proposer, entry, ballot }, headerOf(flight), true);
+  }
+
+  onVote(flight: Flight, { from, position, ballot, number: hash }: Row): boolean {
+    const { proposal } = flight;
+    if (proposal === null) return this.isOnTime(flight); // the third vote
+    if (position !== flight.position + 1 || hash !== proposal.entry.hash) return false;
+    if (hash !== flight.acceptedEntry?.hash || !sameBallot(ballot, flight.accepted)) return false;
+    const votes = addVote(proposal.votes, from);
+    if (!this.isDecided(flight, votes)) {
+      if (!this.isOnTime(flight)) return false;
+      proposal.votes = votes;
+      proposal.votesBallot = ballot;
+      return true;
+    }
+    this.#advance(flight, proposal.entry, ballot);
+    flight.proposal = null;
+    for (const to of this.context.peerOrder) {
+      if (proposal.askAllTick > 0 && !hasVote(votes | proposal.asked, to)) writeLearn(this.output, to, flight);
+      else this.output.notify(to, { type: "chosen", key: flight.key, position, ballot });
+    }
+    this.effects.writeReplies.push({ client: proposal.input.client, outcome: proposal.outcome });
+    return true;
+  }
+
+  /** A fast ballot needs a majority that includes the leader (P9). */
+  isDecided({ leader }: Flight, votes: number): boolean {
+    return hasVote(votes, leader) && countVotes(votes) >= majorityOf(this.context.replicas);
+  }
+
+  /** A commit notice counts only for the ballot that is accepted here (P13). */
+  onNotice(flight: Flight, { position, ballot }: Row): boolean {
+    const entry = flight.acceptedEntry;
+    if (entry?.position !== position || !sameBallot(ballot, flight.accepted)) return false;
+    if (flight.hasClient() || flight.acceptedProposer === this.context.self) return false;
+    this.#advance(flight, entry, ballot);
+    return true;
+  }
+
+  onLearn(flight: Flight, entry: Entry): boolean {
+    if (!flight.isUntouched() || flight.hasClient() || entry.position <= flight.position) return false;
+    if (!isPlain(entry, this.#maxBytes) || isAbsent(entry)) return false;
+    this.#advance(flight, entry, NO_BALLOT);
+    return true;
+  }
+
+  #advance(flight: Flight, entry: Entry, ballot: Ballot): void {
+    const isNew = flight.acceptedEntry === null;
+    const before = flight.chosen;
+    if (entry.version !== before.version) this.changes.push({ key: flight.key, before, after: entry });
+    flight.chosen = entry;
+    flight.chosenBallot = ballot;
+    flight.position = entry.position;
+    flight.leader = entry.leader % this.context.replicas;
+    flight.accepted = NO_BALLOT;
+    flight.acceptedEntry = null;
+    flight.acceptedProposer = 0;
+    flight.wakeTick = 0;
+    this.output.record({ flight, sequence: ++flight.writes, proposer: -1, entry, ballot }, headerOf(flight), isNew);
+  }
+
+  /** Asks the nearest peer (P18). */
+  onRead(flight: Flight, input: ReadInput): boolean {
+    const { context } = this;
+    const { tick, turn } = context;
+    if (input.allowsPast === true) {
+      this.effects.readReplies.push({ client: input.client, outcome: readOutcome(flight.chosen) });
+      return true;
+    }
+    const to = context.peerOrder[0];
+    if (to === undefined || isSuspected(context, to) || tick >= input.deadlineTick) return false;
+    const query = nextQuery(context);
+    const retryTick = tick + Math.max(2, context.retryTimeoutTicks >> 1);
+    flight.query = { input, query, turn, asked: addVote(0, to), startedTick: tick, retryTick };
+    flight.wakeTick = Math.min(retryTick, input.deadlineTick);
+    writeQuery(this.output, to, flight, query);
+    return true;
+  }
+
+  onQuery(flight: Flight, { from, number: query, position }: Row): boolean {
+    if (!flight.isUntouched() || flight.position > position || !this.isOnTime(flight)) return false;
+    writeState(this.output, from, flight, query);
+    return true;
+  }
+
+  /** Two voters have accepted nothing, and this one has the newer chosen entry. So that entry is the newest (P19). */
+  onState(flight: Flight, { number, position }: Row): boolean {
+    const { query, chosen } = flight;
+    const { tick, wallMs } = this.context;
+    if (query?.query !== number || position > flight.position) return false;
+    if (tick >= query.input.deadlineTick || isExpired(chosen, wallMs)) return false;
+    flight.query = null;
+    flight.wakeTick = 0;
+    this.effects.readReplies.push({ client: query.input.client, outcome: readOutcome(chosen) });
+    return true;
+  }
+}
+
+/** Null unless the operation changes the value, and nothing else. */
+function proposalOf(context: Context, base: Entry, input: WriteInput): Proposal | null {
+  const { tick, wallMs } = context;
+  if (valueBytes(input.operation) > MAX_FLIGHT_BYTES) return null;
+  const before = liveValueOf(base, wallMs);
+  const draft = new Draft(before, NO_FIELDS, wallMs);
+  const { applied, result } = draft.apply(input.operation);
+  if (!applied || draft.live === before || draft.fields !== NO_FIELDS) return null;
+  const { exists, version, expiryMs, value, kind } = draft.live;
+  const position = base.position + 1;
+  const { requests, coveredFrom } = carryWindow(base);
+  const entry = makeEntry(
+    {
+      position,
+      tombstone: !exists,
+      version,
+      expiryMs,
+      leader: context.nextLeader,
+      coveredFrom,
+      value,
+      kind,
+      transactions: NO_FIELDS,
+    },
+    [{ id: input.request, position, refusal: null, result, version }, ...requests],
+  );
+  return {
+    input,
+    outcome: { status: "ok", position, version, result },
+    entry,
+    submitSequence: 0,
+    votes: 0,
+    votesBallot: NO_BALLOT,
+    asked: 0,
+    askAllTick: mayLeaveOut(context, entry) ? tick + context.lateTicks : 0,
+    startedTick: tick,
+    untilTick: waitUntil(context, entry, 0),
+  };
+}
