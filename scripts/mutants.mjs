@@ -11,6 +11,7 @@ const SUITES = [
   "swarm/mutants/cluster-mutants.js",
   "swarm/mutants/collection-mutants.js",
   "nodes/mutants.js",
+  "fast/mutants.js",
 ];
 
 const { only, effort, json } = npmScript("mutants", "Breaks the protocol on purpose, and checks that the tests notice.")

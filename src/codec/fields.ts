@@ -86,7 +86,7 @@ export function readOwnBytes(reader: ByteReader): Uint8Array {
   const length = reader.varint();
   if (length === 0) return NO_BYTES;
   const view = reader.bytes(length);
-  const bufferBytes = view.buffer.byteLength;
+  const bufferBytes = length > OWN_BUFFER_BYTES / 2 ? view.buffer.byteLength : 0; // `buffer` is a slow getter
   if (bufferBytes >= OWN_BUFFER_BYTES && view.length > bufferBytes / 2) return view;
   const own = newBytes(view.length);
   own.set(view);

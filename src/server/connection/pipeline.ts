@@ -520,7 +520,7 @@ export class Pipeline implements ReplySink, Waiter {
     pending.isDone = true;
     if (pending.call?.sequence === undefined && pending.plan?.kind !== "wait") this.#unsequenced--;
     this.#order.end(pending);
-    this.#unfinished.delete(pending);
+    if (pending.many !== null) this.#unfinished.delete(pending);
     if (pending.inputBytes > 0) this.#context.admission.removeBytes(pending.inputBytes);
     pending.inputBytes = 0;
     this.#expectedBytes = Math.max(pending.heldBytes, Math.floor(this.#expectedBytes * SIZE_DECAY));

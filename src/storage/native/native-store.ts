@@ -158,7 +158,7 @@ export class NativeStore implements ReleasedStore, HandleOwner {
   }
 
   #growResult(bytes: number): void {
-    if (this.#result.byteLength >= bytes) return;
+    if (this.#resultU16.length * 2 >= bytes) return;
     let capacity = this.#result.byteLength;
     while (capacity < bytes) capacity *= 2;
     this.#result = new ArrayBuffer(capacity);

@@ -29,10 +29,10 @@ export class RequestWriter {
   #smallRequests = 0;
 
   reset(): void {
-    const isSmall = this.buffer.byteLength > INITIAL_BYTES && this.length <= this.buffer.byteLength / 4;
+    const isSmall = this.#u8.length > INITIAL_BYTES && this.length <= this.#u8.length / 4;
     this.#smallRequests = isSmall ? this.#smallRequests + 1 : 0;
     this.length = 0;
-    const isHuge = isSmall && this.buffer.byteLength > HUGE_BYTES;
+    const isHuge = isSmall && this.#u8.length > HUGE_BYTES;
     if (this.#smallRequests < SMALL_REQUESTS && !isHuge) return;
     this.#smallRequests = 0;
     this.#replace(new ArrayBuffer(INITIAL_BYTES));
@@ -49,7 +49,7 @@ export class RequestWriter {
     const need = this.length + count;
     if (need <= this.#u8.length) return;
     assert(need <= MAX_REQUEST_BYTES, "a batch has at most 1 GiB (D21)");
-    let capacity = this.buffer.byteLength * 2;
+    let capacity = this.#u8.length * 2;
     while (capacity < need) capacity *= 2;
     // Not zeroed, because nothing reads the gaps between operations.
     const grown = Buffer.allocUnsafeSlow(capacity);

@@ -24,7 +24,7 @@ export class ValueSlab {
 
   /** Ensures a minimum of free space. */
   prepare(): void {
-    if (this.buffer.byteLength - this.at < MIN_FREE_BYTES) this.renew(0);
+    if (this.u8.length - this.at < MIN_FREE_BYTES) this.renew(0);
   }
 
   /** Starts a new slab with space for `bytes`. */

@@ -93,11 +93,14 @@ export const PROFILES = [
   "full",
   "repair",
   "losses",
+  "sparse",
 ] as const;
 export type ProfileName = (typeof PROFILES)[number];
 
 const OF_PROFILE: Readonly<Record<ProfileName, (kind: FaultKind) => boolean>> = {
   swarm: () => true,
+  /** Many keys with small values, so that most steps take the fast path. */
+  sparse: (kind) => OF_SPARSE.has(kind),
   full: (kind) => kind === "disk-full",
   calm: () => false,
   network: between("drop", "corrupt-frame"),
@@ -144,8 +147,18 @@ const OF_LOSSES: ReadonlySet<FaultKind> = new Set([
   "disk-lost",
   "machine-replaced",
 ]);
+const OF_SPARSE: ReadonlySet<FaultKind> = new Set([
+  "drop",
+  "duplicate",
+  "reorder",
+  "delay",
+  "kill",
+  "stall",
+  "slow-disk",
+]);
+const SPARSE_KEYS: KeyCounts = { counters: 40, registers: 80, mixed: 0, rich: 10 };
 /** Profiles whose seeds have a random selection of their kinds. The others have all. */
-const DRAWN_PROFILES: readonly ProfileName[] = ["swarm", "repair", "losses"];
+const DRAWN_PROFILES: readonly ProfileName[] = ["swarm", "repair", "losses", "sparse"];
 
 /** Chance of each kind in these profiles. */
 const KIND_CHANCE = 0.4;
@@ -179,7 +192,7 @@ function between(first: FaultKind, last: FaultKind): (kind: FaultKind) => boolea
 export function drawPlan(seed: number, options: PlanOptions = {}): Plan {
   const random = new Random(seed ^ PLAN_STREAM);
   const { profile = "swarm", engine = "memory" } = options;
-  const drawnReplicas = random.chance(0.3) ? 5 : 3;
+  const drawnReplicas = random.chance(0.3) && profile !== "sparse" ? 5 : 3;
   const replicas = options.replicas ?? drawnReplicas;
   const kinds = drawKinds(random, profile, engine, options.without ?? []);
   const drawnExpendable = drawMinority(random, replicas);
@@ -192,7 +205,10 @@ export function drawPlan(seed: number, options: PlanOptions = {}): Plan {
   const clients = options.clients ?? drawnClients;
   const operations = options.operations ?? drawnOperations;
   const small = kinds.has("disk-full");
-  const keys = drawKeys(random, options.keys, kinds.has("hot-key"), small);
+  const keys =
+    profile === "sparse" && options.keys === undefined
+      ? SPARSE_KEYS
+      : drawKeys(random, options.keys, kinds.has("hot-key"), small);
   const large = kinds.has("large-values");
   const faultyMs = 800 + random.below(random.chance(0.2) ? 8000 : 2500);
   const thinkUs = random.chance(0.5)
@@ -226,7 +242,7 @@ export function drawPlan(seed: number, options: PlanOptions = {}): Plan {
     distantMs: options.distantMs ?? 0,
     leastFlushUs: 30 + random.below(100),
     mostFlushUs: random.chance(0.3) ? 8000 : 400,
-    cacheBytes: random.chance(0.4) ? 64 + random.below(400) : 1 << 20,
+    cacheBytes: random.chance(0.4) && profile !== "sparse" ? 64 + random.below(400) : 1 << 20,
     delayedCompletions: large,
     largeValueBytes: large ? OVERTAKEN_BYTES : LARGE_VALUE_BYTES,
     volumes: large && !small && seed % 2 === 0 ? 2 : 1,

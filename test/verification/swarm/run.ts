@@ -152,6 +152,9 @@ class Run {
     restoreExpiry();
     this.#nemesis.disks.countHits();
     const traceHash = cluster.trace.hash();
+    const stats = Array.from({ length: this.#plan.replicas }, (_, replica) => cluster.opened(replica)?.stats());
+    const sumOf = (name: "fastSteps" | "generalSteps"): number =>
+      stats.reduce((sum, one) => sum + (one?.[name] ?? 0), 0);
     this.#onEnd?.(cluster);
     cluster.end();
     // How often a collected key was written again or read as absent.
@@ -164,7 +167,12 @@ class Run {
       traceHash,
       events: cluster.trace.events,
       decisions: this.#oracle.decisions,
-      counts: { ...this.#workload.counts, forgotten },
+      counts: {
+        ...this.#workload.counts,
+        forgotten,
+        fastSteps: sumOf("fastSteps"),
+        generalSteps: sumOf("generalSteps"),
+      },
       virtualMs: Math.round(cluster.time.nowUs / 1000),
       statuses: this.#workload.statuses,
       log: cluster.trace.lines(),

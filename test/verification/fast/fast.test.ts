@@ -1,0 +1,72 @@
+// Goal: the fast path takes most uncontended steps, equals `step`, and is safe against bad frames and colliding keys.
+import fc from "fast-check";
+import { expect, it } from "vitest";
+import { ByteReader, ByteWriter } from "../../../src/base/cursor.js";
+import { userKey } from "../../../src/base/key.js";
+import { encodeMessage } from "../../../src/codec/message.js";
+import { fastBallot } from "../../../src/paxos/ballot.js";
+import { makeEntry } from "../../../src/paxos/entry.js";
+import { FlightTable } from "../../../src/replica/fast/flight-table.js";
+import {
+  Row,
+  ACCEPT,
+  ACCEPTED,
+  CHOSEN,
+  LEARN,
+  STATE_QUERY,
+  STATE_REPLY,
+  SUBMIT,
+} from "../../../src/replica/fast/row.js";
+import { keysOf, read, runUntil, set, started, statsOf } from "../../replica/harness.js";
+import { drawPlan } from "../swarm/plan.js";
+import { runPlan } from "../swarm/run.js";
+import { compareFastSteps } from "./compare.js";
+import { suite } from "./mutants.js";
+
+it("takes more than 90 % of the steps with many keys and no faults", () => {
+  const runs = [1, 2, 3].map((seed) => runPlan(drawPlan(seed, { profile: "sparse", without: FAULT_KINDS })));
+  const sumOf = (name: string): number => runs.reduce((sum, { counts }) => sum + (counts[name] ?? 0), 0);
+  expect(runs.flatMap(({ violations }) => violations)).toEqual([]);
+  expect(sumOf("fastSteps")).toBeGreaterThan(9 * sumOf("generalSteps"));
+});
+
+it("a second accept at a fast ballot is caught", () => {
+  expect(suite.kill("fast_second_grant", 1)?.violation).toContain("FAST PATH");
+});
+
+it("reads a changed message as the codec does, or leaves it to the codec", () => {
+  compareFastSteps();
+  const fields = { position: 2, tombstone: false, version: 2, expiryMs: 0, leader: 1, coveredFrom: 1 };
+  const parts = {
+    position: 2,
+    ballot: fastBallot(1, 300),
+    entry: makeEntry({ ...fields, value: new Uint8Array(3) }, []),
+  };
+  for (const type of [ACCEPT, ACCEPTED, CHOSEN, LEARN, STATE_QUERY, STATE_REPLY, SUBMIT]) {
+    const input = Object.assign(new Row(type, userKey("k"), 1), parts).toInput();
+    const out = new ByteWriter();
+    if (input.type === "message") encodeMessage(out, input.message);
+    expect(Row.read(new ByteReader(out.view()), 1, 3)?.toInput()).toEqual(input);
+    const changes = fc.array(fc.tuple(fc.nat(out.length - 1), fc.nat(255)), { maxLength: 3 });
+    const isReadAlike = fc.property(changes, fc.nat(1), (list, cut) => {
+      const bytes = out.copy();
+      for (const [at, byte] of list) bytes[at] = byte;
+      expect(() => Row.read(new ByteReader(bytes.subarray(0, out.length - cut)), 1, 3)).not.toThrow();
+    });
+    fc.assert(isReadAlike, { seed: type, numRuns: 500 });
+  }
+});
+
+it("keeps the order of writes for more colliding keys than a chain holds", () => {
+  const keys = keysOf(40_000).filter((key) => FlightTable.hashOf(key) % 1024 === 0);
+  expect(keys.length).toBeGreaterThan(20);
+  const cluster = started(1);
+  const statuses: string[] = [];
+  for (const value of ["first", "second"]) {
+    for (const key of keys) cluster.write(0, key, set(value), ({ status }) => statuses.push(status));
+  }
+  expect(runUntil(cluster, 5000, () => statuses.length === 2 * keys.length)).toBe(true);
+  expect(new Set(statuses)).toEqual(new Set(["ok"]));
+  expect(statsOf(cluster, 0).fastSteps).toBeGreaterThan(0);
+  for (const key of keys) expect(read(cluster, 1, key)).toMatchObject({ value: new TextEncoder().encode("second") });
+});

@@ -1,0 +1,103 @@
+/** Mutants of the fast path. Each leaves out one condition of a step, and a simulated group must notice that. */
+import { Flight } from "../../../src/replica/fast/flight.js";
+import { writeVote } from "../../../src/replica/fast/output.js";
+import { FastSteps } from "../../../src/replica/fast/steps.js";
+import { FastPath } from "../../../src/replica/fast/fast-path.js";
+import type { Kill, MutantSuite } from "../swarm/mutants/mutant-suite.js";
+import { replaced } from "../swarm/mutants/replaced.js";
+import { drawPlan } from "../swarm/plan.js";
+import { runPlan } from "../swarm/run.js";
+import type { Row } from "../../../src/replica/fast/row.js";
+
+type Handler = "onSubmit" | "onAccept" | "onQuery" | "onState" | "onNotice";
+
+/** The handler takes every position for untouched. */
+function blind(name: Handler): () => void {
+  return replaced(
+    FastSteps.prototype,
+    name,
+    (handler) =>
+      function (this: FastSteps, flight, row) {
+        const restore = replaced(Flight.prototype, "isUntouched", () => () => true);
+        const isFast = handler.call(this, flight, row);
+        restore();
+        return isFast;
+      },
+  );
+}
+
+/** The handler finds in the message what it hopes for. */
+function credulous(name: Handler, hoped: (flight: Flight) => Partial<Row>): () => void {
+  return replaced(
+    FastSteps.prototype,
+    name,
+    (handler) =>
+      function (this: FastSteps, flight, row) {
+        return handler.call(this, flight, Object.assign(Object.create(row) as Row, hoped(flight)));
+      },
+  );
+}
+
+const MUTANTS: readonly { readonly name: string; readonly rule: string; readonly apply: () => () => void }[] = [
+  {
+    name: "fast_second_grant",
+    rule: "P3: the leader accepts a second entry at its fast ballot",
+    apply: () => blind("onSubmit"),
+  },
+  {
+    name: "fast_second_accept",
+    rule: "P3: an acceptor accepts twice at a fast ballot",
+    apply: () => blind("onAccept"),
+  },
+  { name: "fast_hides_accept", rule: "P18: a state leaves out an accepted entry", apply: () => blind("onQuery") },
+  {
+    name: "fast_stale_read",
+    rule: "P19: a read ignores a newer position",
+    apply: () => credulous("onState", () => ({ position: 0 })),
+  },
+  {
+    name: "fast_any_notice",
+    rule: "P13: any commit notice chooses the accepted entry",
+    apply: () => credulous("onNotice", ({ accepted, position }) => ({ ballot: accepted, position: position + 1 })),
+  },
+  {
+    name: "fast_one_vote",
+    rule: "P9: one vote decides",
+    apply: () => replaced(FastSteps.prototype, "isDecided", () => () => true),
+  },
+  {
+    name: "fast_vote_early",
+    rule: "P2: a vote leaves before its record is durable",
+    apply: () =>
+      replaced(
+        FastPath.prototype,
+        "run",
+        (run) =>
+          function (this: FastPath) {
+            const restore = replaced(this.host, "record", (put) => (record, header, isNew) => {
+              put(record, header, isNew);
+              if (record.proposer !== -1 && record.proposer !== this.host.context.self) writeVote(this.host, record);
+            });
+            run.call(this);
+            restore();
+          },
+      ),
+  },
+];
+
+const SEEDS = 300;
+
+function kill(name: string, effort: number): Kill | null {
+  const restore = MUTANTS.find((one) => one.name === name)?.apply();
+  try {
+    for (let seed = 1; seed <= SEEDS * effort; seed++) {
+      const [violation] = runPlan(drawPlan(seed, { profile: "network", replicas: 3 })).violations;
+      if (violation !== undefined) return { count: seed, unit: "seeds", where: `seed ${seed}`, violation };
+    }
+    return null;
+  } finally {
+    restore?.();
+  }
+}
+
+export const suite: MutantSuite = { name: "fast", mutants: MUTANTS, kill };
