@@ -2,7 +2,8 @@
 // six real nodes for logs in other groups. verification/nodes/logs.ts searches the faults.
 import { describe, expect, it } from "vitest";
 import { type Simulation, simulate } from "../../src/api/simulation.js";
-import type { LogEvent, PlogError, PlogNode, StateMachineOptions } from "../../src/index.js";
+import type { LogEvent, StateMachineOptions } from "../../src/api/logs/types.js";
+import type { PlogError, PlogNode } from "../../src/index.js";
 import { openCluster, PATIENT } from "./real-nodes.js";
 
 const text = (bytes: Uint8Array) => Buffer.from(bytes).toString();

@@ -4,6 +4,7 @@ import type { Ballot } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
 import { decodeEntry, type Entry, isAbsent } from "../../paxos/entry.js";
 import { ABSENT_HASH } from "../../paxos/plog.js";
+import { newestRecord } from "../../storage/loaded-key.js";
 import type { LoadedKey } from "../../storage/store.js";
 import { KINDS } from "../../values/content.js";
 import { NO_FIELDS } from "../../values/transaction-fields.js";
@@ -25,12 +26,12 @@ export function isPlain(entry: Entry, maxBytes: number): boolean {
 }
 
 /**
- * Fills the flight from the key's records. Returns false unless this replica votes for the key, and the key has one
- * record with a chosen entry in memory.
+ * Fills the flight from the key's records. Returns false unless this replica votes for the key, and its newest
+ * record has a chosen entry in memory.
  */
 export function loadFlight(flight: Flight, records: LoadedKey, { replicas, lossAll }: Context): boolean {
-  const { position, header: stored, value } = records.slot[0];
-  const head = records.slots === 1 ? headOf(stored, replicas) : null;
+  const { position, header: stored, value } = newestRecord(records);
+  const head = records.slots === 1 || records.slot[0].position < position ? headOf(stored, replicas) : null;
   if (head?.chosen !== true || head.learner || head.loss < lossAll) return false;
   if (position < 1 || position + 1 < head.votesFrom) return false;
   flight.position = position;

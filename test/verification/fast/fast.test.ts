@@ -18,20 +18,23 @@ import {
   SUBMIT,
 } from "../../../src/replica/fast/row.js";
 import { keysOf, read, runUntil, set, started, statsOf } from "../../replica/harness.js";
+import { FAULT_KINDS } from "../../../src/sim/fault-kinds.js";
 import { drawPlan } from "../swarm/plan.js";
 import { runPlan } from "../swarm/run.js";
 import { compareFastSteps } from "./compare.js";
 import { suite } from "./mutants.js";
 
 it("takes more than 90 % of the steps with many keys and no faults", () => {
-  const runs = [1, 2, 3].map((seed) => runPlan(drawPlan(seed, { profile: "sparse", without: FAULT_KINDS })));
+  const runs = [1, 2, 3].map((seed) =>
+    runPlan(drawPlan(seed, { profile: "sparse", engine: "memory", without: FAULT_KINDS })),
+  );
   const sumOf = (name: string): number => runs.reduce((sum, { counts }) => sum + (counts[name] ?? 0), 0);
   expect(runs.flatMap(({ violations }) => violations)).toEqual([]);
   expect(sumOf("fastSteps")).toBeGreaterThan(9 * sumOf("generalSteps"));
 });
 
 it("a second accept at a fast ballot is caught", () => {
-  expect(suite.kill("fast_second_grant", 1)?.violation).toContain("FAST PATH");
+  expect(suite.kill("flight_second_grant", 1)?.violation).toContain("FAST PATH");
 });
 
 it("reads a changed message as the codec does, or leaves it to the codec", () => {

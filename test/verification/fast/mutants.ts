@@ -40,33 +40,33 @@ function credulous(name: Handler, hoped: (flight: Flight) => Partial<Row>): () =
 
 const MUTANTS: readonly { readonly name: string; readonly rule: string; readonly apply: () => () => void }[] = [
   {
-    name: "fast_second_grant",
+    name: "flight_second_grant",
     rule: "P3: the leader accepts a second entry at its fast ballot",
     apply: () => blind("onSubmit"),
   },
   {
-    name: "fast_second_accept",
+    name: "flight_second_accept",
     rule: "P3: an acceptor accepts twice at a fast ballot",
     apply: () => blind("onAccept"),
   },
-  { name: "fast_hides_accept", rule: "P18: a state leaves out an accepted entry", apply: () => blind("onQuery") },
+  { name: "flight_hides_accept", rule: "P18: a state leaves out an accepted entry", apply: () => blind("onQuery") },
   {
-    name: "fast_stale_read",
+    name: "flight_stale_read",
     rule: "P19: a read ignores a newer position",
     apply: () => credulous("onState", () => ({ position: 0 })),
   },
   {
-    name: "fast_any_notice",
+    name: "flight_any_notice",
     rule: "P13: any commit notice chooses the accepted entry",
     apply: () => credulous("onNotice", ({ accepted, position }) => ({ ballot: accepted, position: position + 1 })),
   },
   {
-    name: "fast_one_vote",
+    name: "flight_one_vote",
     rule: "P9: one vote decides",
     apply: () => replaced(FastSteps.prototype, "isDecided", () => () => true),
   },
   {
-    name: "fast_vote_early",
+    name: "flight_vote_early",
     rule: "P2: a vote leaves before its record is durable",
     apply: () =>
       replaced(
