@@ -17,6 +17,6 @@ it.each([true, false])("fastPath: %s", async (fastPath) => {
     }
     expect(services.map((service) => service.stats().fastSteps > 0)).toEqual([fastPath, fastPath, fastPath]);
   } finally {
-    await nodes.close();
+    await nodes.stopAll();
   }
 });

@@ -91,7 +91,13 @@ function kill(name: string, effort: number): Kill | null {
   const restore = MUTANTS.find((one) => one.name === name)?.apply();
   try {
     for (let seed = 1; seed <= SEEDS * effort; seed++) {
-      const [violation] = runPlan(drawPlan(seed, { profile: "network", replicas: 3 })).violations;
+      // A state comes without a newer entry only if that has more than 1 KiB (P21).
+      const plan = {
+        ...drawPlan(seed, { profile: "network", replicas: 3 }),
+        mostValueBytes: 3000,
+        cacheBytes: 1 << 20,
+      };
+      const [violation] = runPlan(plan).violations;
       if (violation !== undefined) return { count: seed, unit: "seeds", where: `seed ${seed}`, violation };
     }
     return null;

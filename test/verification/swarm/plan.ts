@@ -156,7 +156,7 @@ const OF_SPARSE: ReadonlySet<FaultKind> = new Set([
   "stall",
   "slow-disk",
 ]);
-const SPARSE_KEYS: KeyCounts = { counters: 40, registers: 80, mixed: 0, rich: 10 };
+const SPARSE_KEYS: KeyCounts = { counters: 60, registers: 130, mixed: 0, rich: 10 };
 /** Profiles whose seeds have a random selection of their kinds. The others have all. */
 const DRAWN_PROFILES: readonly ProfileName[] = ["swarm", "repair", "losses", "sparse"];
 

@@ -72,6 +72,8 @@ class Run {
   readonly #ledger: Ledger;
   readonly #workload: Workload;
   readonly #nemesis: Nemesis;
+  /** Of the present processes, before the final checks, which write each key at all replicas at once. */
+  readonly #steps = { fastSteps: 0, generalSteps: 0 };
   readonly #onEnd: RunOptions["onEnd"];
 
   constructor(plan: Plan, options: RunOptions) {
@@ -152,9 +154,6 @@ class Run {
     restoreExpiry();
     this.#nemesis.disks.countHits();
     const traceHash = cluster.trace.hash();
-    const stats = Array.from({ length: this.#plan.replicas }, (_, replica) => cluster.opened(replica)?.stats());
-    const sumOf = (name: "fastSteps" | "generalSteps"): number =>
-      stats.reduce((sum, one) => sum + (one?.[name] ?? 0), 0);
     this.#onEnd?.(cluster);
     cluster.end();
     // How often a collected key was written again or read as absent.
@@ -170,8 +169,7 @@ class Run {
       counts: {
         ...this.#workload.counts,
         forgotten,
-        fastSteps: sumOf("fastSteps"),
-        generalSteps: sumOf("generalSteps"),
+        ...this.#steps,
       },
       virtualMs: Math.round(cluster.time.nowUs / 1000),
       statuses: this.#workload.statuses,
@@ -225,6 +223,11 @@ class Run {
       this.#report("liveness", `${workload.open} operations were never answered`);
     }
     workload.stop();
+    for (let replica = 0; replica < this.#plan.replicas; replica++) {
+      const stats = this.#cluster.opened(replica)?.stats();
+      this.#steps.fastSteps += stats?.fastSteps ?? 0;
+      this.#steps.generalSteps += stats?.generalSteps ?? 0;
+    }
     if (!this.#isBroken && this.#plan.roams !== null) checks.votesReturn();
     if (this.#plan.roams === null || !checks.isLostTwice()) {
       if (!this.#isBroken) checks.everyKeyIsServed();
