@@ -96,7 +96,7 @@ async function measureAll(home, points, options) {
   );
   // Transactions and structures use code that SET does not.
   const first = pairs.find(({ point }) => !point.peers.includes("other") && point.prepare === undefined);
-  if (first !== undefined) await measure(first.system, first.point, { ...options, seconds: options.warmUp });
+  if (first !== undefined) await measure(first.system, first.point, { ...options, home, seconds: options.warmUp });
   for (let run = 0; run < options.runs; run++) {
     for (const { point, system, runs } of pairs) {
       if (run === 0) await prepare(system, point);

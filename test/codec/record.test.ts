@@ -178,7 +178,7 @@ const damages: [string, KeyRecords][] = [
   ["positions do not rise", records(top, top)],
   ["position 0 is recorded", records({ ...slotOf(promised(1, null)), position: 0 })],
   ["the format is unknown", records(base, changed(top, 2, 3))],
-  ["the class is unknown", records(base, changed(top, 0, 4))],
+  ["the class is unknown", records(base, changed(top, 0, 5))],
   ["there are unknown flags", records(base, changed(top, 1, 0xe4))],
   ["a proposer is not in the group", records(base, changed(top, 3, 3))],
   ["the replica of a ballot is not in the group", records(base, changed(top, 17, 3))],
