@@ -28,6 +28,10 @@ const OF_FURTHER_KEYS = new Set(
   `lmove rpoplpush lmpop sort smove sdiffstore sinterstore sunionstore zmpop zdiffstore zinterstore zunionstore zrangestore
   geosearchstore georadius georadiusbymember pfcount pfmerge xgroup`.split(/\s+/),
 );
+/** The number of words in each option of XADD and XTRIM. */
+const STREAM_OPTIONS = new Map(
+  Object.entries({ nomkstream: 1, keepref: 1, delref: 1, acked: 1, maxlen: 2, minid: 2, limit: 2, idmpauto: 2, idmp: 3 }),
+);
 export const NEWER_STREAM = "stream that commands of Redis 8 have changed; import the file of a SAVE";
 
 const REDIS_VALUE_BYTES = 512 << 20;
@@ -61,7 +65,7 @@ export function replayOnStructure(space: ReplayedKeys, command: LoggedCommand): 
   const after = space.keys().get(key);
   if (after?.kind !== "structure") return null;
   if (name.startsWith("h")) noteFieldExpiries(after.structure, command);
-  if (name === "xidmprecord" || (name === "xadd" && words.length < command.words.length - 1)) {
+  if (name === "xidmprecord" || (name === "xadd" && namesProducer(command))) {
     after.structure.losses.add(PRODUCERS_LOST);
   }
   return null;
@@ -75,17 +79,32 @@ function translated(command: LoggedCommand): readonly Buffer[] | null {
   if (name === "hgetdel") return [Buffer.from("hdel"), command.bytes(1), ...fieldsOf(command, 1).words];
   if (name === "hsetex") return [Buffer.from("hset"), command.bytes(1), ...fieldsOf(command, 2).words];
   if (name !== "xadd" && name !== "xtrim") return words;
-  const kept = words.slice(0, 2);
-  let at = 2;
-  for (; at < words.length; at++) {
-    const option = command.option(at);
-    if (option === "delref" || option === "acked") return null;
-    if (option === "idmp" || option === "idmpauto") at += option === "idmp" ? 2 : 1;
-    else if (/^\d/.test(option) && !/^(maxlen|minid|limit|[=~])$/i.test(String(kept.slice(2).at(-1))))
-      break; // the id
-    else if (option !== "keepref") kept.push(command.bytes(at));
+  const { options, end } = streamOptionsOf(command);
+  if (options.has("delref") || options.has("acked")) return null;
+  // A server logs an approximate threshold as the exact one that it has reached. LIMIT stays, and has no effect then.
+  const isApproximate = String((options.get("maxlen") ?? options.get("minid"))?.[1]) === "~";
+  const kept = ["nomkstream", "maxlen", "minid", ...(isApproximate ? ["limit"] : [])];
+  return [words.slice(0, 2), ...kept.map((option) => options.get(option) ?? []), words.slice(end)].flat();
+}
+
+/** The words of each option of XADD or XTRIM, and where the options end. */
+function streamOptionsOf(command: LoggedCommand): { options: ReadonlyMap<string, readonly Buffer[]>; end: number } {
+  const options = new Map<string, readonly Buffer[]>();
+  let end = 2;
+  while (end < command.words.length) {
+    const [from, name] = [end, command.option(end)];
+    const length = STREAM_OPTIONS.get(name);
+    if (length === undefined) break;
+    const hasSign = (name === "maxlen" || name === "minid") && ["=", "~"].includes(command.option(from + 1));
+    end += length + (hasSign ? 1 : 0);
+    options.set(name, command.words.slice(from, end));
   }
-  return kept.concat(words.slice(at));
+  return { options, end };
+}
+
+function namesProducer(xadd: LoggedCommand): boolean {
+  const { options } = streamOptionsOf(xadd);
+  return options.has("idmp") || options.has("idmpauto");
 }
 
 /** The words after FIELDS and their count, and the command without them. */
