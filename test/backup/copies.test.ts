@@ -97,8 +97,10 @@ it("reads a part of a structure, or refuses it", () => {
   fc.assert(property, { seed: SEED });
 });
 
-/** Three members of one group. Each transaction pins two keys at some majority, and raises both stamps at one moment. */
-async function backUpInModel(seed: number, mutant?: "only-new-intents" | "only-present-intents"): Promise<string> {
+const MUTANTS = ["only-new-intents", "only-present-intents", "no-records", "hidden-restarts"] as const;
+
+/** Three members of one group. A transaction places an intent, and is committed when a majority has its record (T3). */
+async function backUpInModel(seed: number, mutant?: (typeof MUTANTS)[number]): Promise<string> {
   const random = new Random(seed);
   const wait = async (most = 3): Promise<void> => {
     for (let left = random.below(most); left > 0; left--) await nextTurn();
@@ -114,18 +116,23 @@ async function backUpInModel(seed: number, mutant?: "only-new-intents" | "only-p
   });
   const stamps = new Map<Key, number>();
   const pairs = ["a", "b", "c"].map((name) => [userKey(`${name}1`), userKey(`${name}2`)] as const);
-  const transactions = pairs.map(async (pair) => {
+  const pinAtMajority = async (key: Key): Promise<void> => {
+    for (const { keys, listeners } of members.toSpliced(random.below(3), 1)) {
+      await wait(15);
+      keys.add(key);
+      for (const listener of listeners) listener(key);
+    }
+  };
+  const transactions = pairs.map(async ([one, other]) => {
     for (let stamp = 1; stamp <= 2; stamp++) {
-      for (const key of pair) {
-        await wait(15);
-        for (const { keys, listeners } of members.toSpliced(random.below(3), 1)) {
-          keys.add(key);
-          for (const listener of listeners) listener(key);
-        }
+      const [secondary, primary] = random.chance(0.5) ? [one, other] : [other, one];
+      await pinAtMajority(secondary);
+      await (mutant === "no-records" ? wait(30) : pinAtMajority(primary));
+      stamps.set(secondary, stamp).set(primary, stamp);
+      for (const key of [secondary, primary]) {
+        await wait();
+        for (const { keys } of members) keys.delete(key);
       }
-      await wait(30);
-      for (const key of pair) stamps.set(key, stamp);
-      for (const { keys } of members) for (const key of pair) keys.delete(key);
     }
   });
   const link = async (id: string) =>
@@ -141,7 +148,7 @@ async function backUpInModel(seed: number, mutant?: "only-new-intents" | "only-p
       const answer = request.call === "intents" ? member.notes.report(member.source, request) : { bytes: out.view() };
       await wait();
       if (random.chance(0.1)) throw new NotNow("the answer is lost");
-      return answerOf(answer);
+      return answerOf(mutant === "hidden-restarts" ? { ...answer, status: "ok" } : answer);
     });
   const corrections = new Corrections({ link, pace: () => new Pace() }, [{ number: 0, members: ["0", "1", "2"] }], "");
   const saved = new Map<Key, number>();
@@ -169,7 +176,7 @@ it("saves no half transaction while members restart and answers are lost", async
   expect(outcomes).toEqual(new Set(["whole", "begins again"]));
 });
 
-it.each(["only-new-intents", "only-present-intents"] as const)("finds half a transaction with %s", async (mutant) => {
+it.each(MUTANTS)("finds half a transaction with %s", async (mutant) => {
   let seed = 0;
   while (!(await backUpInModel(++seed, mutant)).startsWith("torn")) expect(seed).toBeLessThan(2000);
 });

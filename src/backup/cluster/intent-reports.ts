@@ -1,9 +1,10 @@
 /**
  * Collects the keys of one group that transactions change during a backup (C28).
  *
- * When a transaction commits, a majority holds its intent on each key. A member with a session reports every key that had
- * an intent there at any time since its last report. So a moment is *covered* if it lies within the sessions of a majority:
- * one of them reports the key afterwards. The majority may change, so nodes can restart one after the other.
+ * When a transaction commits, each of its keys is pinned at a majority: the primary key by the accepted record, the others
+ * by their intents (T3). A member with a session reports every key that was pinned there at any time since its last report.
+ * So a moment is *covered* if it lies within the sessions of a majority: one of them reports the key afterwards. The
+ * majority may change, so nodes can restart one after the other.
  */
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";

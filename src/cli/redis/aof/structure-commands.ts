@@ -30,7 +30,17 @@ const OF_FURTHER_KEYS = new Set(
 );
 /** The number of words in each option of XADD and XTRIM. */
 const STREAM_OPTIONS = new Map(
-  Object.entries({ nomkstream: 1, keepref: 1, delref: 1, acked: 1, maxlen: 2, minid: 2, limit: 2, idmpauto: 2, idmp: 3 }),
+  Object.entries({
+    nomkstream: 1,
+    keepref: 1,
+    delref: 1,
+    acked: 1,
+    maxlen: 2,
+    minid: 2,
+    limit: 2,
+    idmpauto: 2,
+    idmp: 3,
+  }),
 );
 export const NEWER_STREAM = "stream that commands of Redis 8 have changed; import the file of a SAVE";
 
