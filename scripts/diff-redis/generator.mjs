@@ -272,7 +272,8 @@ function command(e) {
   const args = randomCommand(e);
   if (NOT_CHANGED.test(named(args))) return args;
   if (e.random.chance(0.03) && args.length > 1) args.pop();
-  else if (e.random.chance(0.02)) args.push(e.value());
+  // Redis 7.0 applies the options of HELLO before a wrong one, and 7.2 does not.
+  else if (e.random.chance(0.02) && named(args) !== "HELLO") args.push(e.value());
   return args;
 }
 

@@ -6,7 +6,7 @@ import type { User } from "../users.js";
 import { REDIS_VERSION } from "../version.js";
 import { BAD_NAME, cString, digitsAt, isPlain, selectedDatabase, SYNTAX_ERROR, wrongArity } from "./arguments.js";
 import { entries, flags, ORDERED, tips } from "./command-entry.js";
-import { change, type ErrorPlan, error, type Handler, OK, type Plan, reply, type ServerFacts } from "./plan.js";
+import { change, type ErrorPlan, error, type Handler, OK, type Plan, reply } from "./plan.js";
 import { writeData } from "./reply-data.js";
 
 const NO_PASSWORD = error(
@@ -80,22 +80,18 @@ const hello: Handler = (args, client, server) => {
     if (version !== "2" && version !== "3") return error("NOPROTO unsupported protocol version");
     resp3 = version === "3";
   }
-  const { name, user, password, refused } = readOptions(args, server);
+  const { name, user, password, refused } = readOptions(args);
   const welcome = (out: ReplyWriter, greeted: Client): void => {
     if (name !== null) greeted.name = name;
     greeted.resp3 = resp3 ?? greeted.resp3;
     out.resp3 = greeted.resp3;
     greet(out, greeted);
   };
-  if (refused !== null) {
-    if (client.user === null || name === null) return refused;
-    // As Redis: the name stays, although a later option is wrong.
-    return change((out, named) => {
-      named.name = name;
-      out.error(refused.text);
-    });
+  if (refused !== null) return refused;
+  if (user !== null && password !== null) {
+    if (server.users.areConfigured) return authenticate(user, password, welcome);
+    if (user !== "default") return WRONG_PASSWORD;
   }
-  if (user !== null && password !== null) return authenticate(user, password, welcome);
   return client.user === null ? HELLO_FIRST : change(welcome);
 };
 
@@ -108,15 +104,13 @@ interface HelloOptions {
 }
 
 /** AUTH and SETNAME behind the version. */
-function readOptions(args: Arguments, { users }: ServerFacts): HelloOptions {
+function readOptions(args: Arguments): HelloOptions {
   const options: HelloOptions = { name: null, user: null, password: null, refused: null };
   let index = 2;
   while (index < args.argc && options.refused === null) {
     if (args.is(index, "auth") && index + 2 < args.argc) {
-      if (users.areConfigured) {
-        options.user = args.latin1(index + 1);
-        options.password = args.latin1(index + 2);
-      } else if (args.latin1(index + 1) !== "default") options.refused = WRONG_PASSWORD;
+      options.user = args.latin1(index + 1);
+      options.password = args.latin1(index + 2);
       index += 3;
     } else if (args.is(index, "setname") && index + 1 < args.argc) {
       const name = args.latin1(index + 1);

@@ -168,6 +168,7 @@ const SESSIONS: Sessions = {
     ],
     ["HELLO 4", error("NOPROTO unsupported protocol version")],
     ["HELLO x", error("ERR Protocol version is not an integer or out of range")],
+    ["HELLO 2 AUTH no x 0", error("ERR Syntax error in HELLO option '0'")],
     ["HELLO 2 BLA", error("ERR Syntax error in HELLO option 'BLA'")],
     ["READONLY", OK],
     ["RESET", { simple: "RESET" }],
@@ -218,6 +219,9 @@ describe("RESP3", () => {
       [bulk("modules"), []],
     ];
     expect(await client.ask("HELLO", "3", "SETNAME", "me")).toEqual({ map: fields(3) });
+    expect(await client.ask("HELLO", "2", "SETNAME", "other", "AUTH", "no", "x")).toEqual(
+      error("WRONGPASS invalid username-password pair or user is disabled."),
+    );
     expect(await client.ask("CLIENT", "GETNAME")).toEqual(bulk("me"));
     expect(await client.ask("HELLO")).toEqual({ map: fields(3) });
     expect(await client.ask("HELLO", "2")).toEqual(fields(2).flat());
