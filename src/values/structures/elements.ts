@@ -44,7 +44,8 @@ export function readEach<Input, Output>(inputs: readonly Input[], read: (input: 
 
 /** Redis keeps a small structure in a compact form if no string in it is longer than this. */
 export const COMPACT_BYTES = 64;
-const CHECKED_AT_ONCE = 16;
+/** So many of the largest elements are within the bytes that a call may read. */
+const CHECKED_AT_ONCE = 3;
 
 /** True if there are at most `most` items, and all pass. It reads few at a time, because any of them may be huge. */
 export function areFewAnd<Item>(all: Ranked<Item>, most: number, passes: (item: Item) => boolean): boolean {

@@ -103,11 +103,15 @@ export class List {
     return indexes;
   }
 
-  /** Removes the `count` occurrences, at least 1, that are nearest to `end`. Returns how many there were. */
-  remove(element: string, end: End, count: number): number {
+  /**
+   * Removes the `count` occurrences, at least 1, that are nearest to `end`. Returns how many there were. `check` learns
+   * their number so far, and may throw before anything is removed.
+   */
+  remove(element: string, end: End, count: number, check?: (found: number) => void): number {
     const keys: string[] = [];
     for (const chunk of chunksOf(this.#tree, end === "left" ? "forward" : "backward")) {
       for (const candidate of chunk) if (candidate[1] === element && keys.length < count) keys.push(candidate[0]);
+      check?.(keys.length);
       if (keys.length >= count) break;
     }
     for (const key of keys) this.#tree.delete(key);

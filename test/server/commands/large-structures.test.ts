@@ -89,6 +89,50 @@ describe("on structures of several hundred pages", () => {
   });
 });
 
+describe("with long elements", () => {
+  const local = new LocalCommands();
+  const long = (at: number): string => String(at).padEnd(30_000, "x");
+
+  beforeAll(() => {
+    local.run("SADD", "long", ...numbers(10).map(long));
+    local.run("SADD", "short", ...numbers(11));
+  });
+
+  it.each([
+    "SINTER long short*",
+    "SINTERCARD 301 long short* LIMIT 1",
+    "SUNION long*",
+    "SDIFF long short*",
+    "SDIFF short long*",
+  ])("%s is refused if it would use the same members 300 times", (line) => {
+    const ask = (times: number): string =>
+      local.raw(
+        line
+          .replace("301", String(times + 1))
+          .replace(/( \w+)\*/, "$1".repeat(times))
+          .split(" "),
+      );
+    expect(ask(2)).not.toMatch(/^-/);
+    expect(ask(300)).toMatch(/^-ERR .*more than 64 MiB; use SSCAN/);
+  });
+
+  it("HSCAN with COUNT 1 reads no more values than fit a call at their largest size", () => {
+    local.run("HSET", "hash", ...numbers(10).flatMap((at) => [at, long(at)]));
+    expect(local.run("HSCAN", "hash", 0, "COUNT", 1)).toHaveProperty("1.length", 2);
+    expect(local.pagesRead).toBeLessThan(4);
+  });
+});
+
+describe("LREM", () => {
+  it("refuses to remove a huge number of elements, and removes none", () => {
+    const local = new LocalCommands();
+    local.raw(["RPUSH", "list", ...numbers(2 ** 18 + 1).fill(0)]);
+    expect(local.raw(["LREM", "list", 0, 0])).toMatch(/^-ERR .*more than 262144 elements; use a smaller count/);
+    expect(local.run("LREM", "list", 1, 0)).toBe(1);
+    expect(local.run("LLEN", "list")).toBe(2 ** 18);
+  });
+});
+
 describe("random members", () => {
   it.each([3, 20, -20])("are equally likely with the count %i, and differ if it is positive", (count) => {
     const local = new LocalCommands();

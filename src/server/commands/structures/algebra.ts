@@ -5,7 +5,7 @@
 import { chunksOf, type Ranked, readEach } from "../../../values/structures/elements.js";
 import type { MemberSet } from "../../../values/structures/set.js";
 import type { Scored, SortedSet } from "../../../values/structures/sorted-set.js";
-import { checkElements } from "./work-limits.js";
+import { byteBudget, checkElements } from "./work-limits.js";
 
 export type Source = Ranked<Scored> & Pick<SortedSet, "need" | "score">;
 
@@ -39,6 +39,15 @@ export function sourceOfSet(set: MemberSet): Source {
 
 const whole = (source: Source): readonly Scored[] => source.range(0, source.size);
 
+/** Counts the bytes of members that are about to be used `times` times, and returns the members. */
+function memberBudget(): (members: readonly Scored[], times?: number) => readonly Scored[] {
+  const spend = byteBudget(INSTEAD);
+  return (members, times = 1) => {
+    spend(times * members.reduce((sum, [member]) => sum + member.length, 0));
+    return members;
+  };
+}
+
 /** Redis adds scores in this order, which decides how their sum is rounded. */
 const smallestFirst = (operands: readonly Operand[]): Operand[] =>
   operands.toSorted((a, b) => a.source.size - b.source.size);
@@ -46,7 +55,8 @@ const smallestFirst = (operands: readonly Operand[]): Operand[] =>
 export const union: Combination = (operands, aggregate) => {
   const elements = operands.reduce((sum, { source }) => sum + source.size, 0);
   checkElements(elements, INSTEAD);
-  const parts = readEach(smallestFirst(operands), ({ source, weight }) => ({ members: whole(source), weight }));
+  const used = memberBudget();
+  const parts = readEach(smallestFirst(operands), ({ source, weight }) => ({ members: used(whole(source)), weight }));
   const totals = new Map<string, number>();
   for (const { members, weight } of parts) {
     for (const [member, score] of members) {
@@ -79,18 +89,20 @@ export const intersection: Combination = (operands, aggregate) => {
   if (first === undefined) return [];
   checkElements(first.source.size * Math.max(1, others.length), INSTEAD);
   const candidates = whole(first.source).map(([member, score]): Scored => [member, defined(score * first.weight)]);
-  return common(candidates, others, aggregate);
+  const used = memberBudget();
+  return common(used(candidates, others.length), others, aggregate);
 };
 
 /** The size of the intersection. It stops counting at `limit`, unless that is 0. */
 export function countCommon(operands: readonly Operand[], limit: number): number {
   const [first, ...others] = smallestFirst(operands);
   if (first === undefined || limit === 0) return intersection(operands, AGGREGATES.sum).length;
+  const used = memberBudget();
   let [found, examined] = [0, 0];
   for (const chunk of chunksOf(first.source, "forward")) {
     examined += chunk.length * Math.max(1, others.length);
     checkElements(examined, INSTEAD);
-    found += common(chunk, others, AGGREGATES.sum).length;
+    found += common(used(chunk, others.length), others, AGGREGATES.sum).length;
     if (found >= limit) return limit;
   }
   return found;
@@ -101,10 +113,12 @@ export const difference: Combination = ([first, ...others]) => {
   const { size } = first.source;
   const lookups = others.reduce((sum, { source }) => sum + Math.min(size, source.size), 0);
   checkElements(Math.max(size, lookups), INSTEAD);
-  const kept = new Map(whole(first.source));
+  const used = memberBudget();
+  const larger = others.filter(({ source }) => source.size > size);
+  const kept = new Map(used(whole(first.source), larger.length));
   const members = [...kept.keys()];
   const unwanted = readEach(others, ({ source }) => {
-    if (source.size <= size) return whole(source).map(([member]) => member);
+    if (source.size <= size) return used(whole(source)).map(([member]) => member);
     source.need(members);
     return members.filter((member) => source.score(member) !== undefined);
   });

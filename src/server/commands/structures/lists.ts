@@ -8,7 +8,7 @@ import { blockingPop, fromFirst, multiplePop, type Popping, popPlan, timeoutMsAt
 import { writeIntegers, writeItem, writeItems } from "./shapes.js";
 import * as is from "./traits.js";
 import { command, NOT_POSITIVE, refuse, spanOf, type Words } from "./words.js";
-import { checkElements, SMALLER_COUNT } from "./work-limits.js";
+import { checkChanges, checkElements, SMALLER_COUNT } from "./work-limits.js";
 
 const ENDS: readonly End[] = ["left", "right"];
 const PUSH_EVENTS = { left: "lpush", right: "rpush" };
@@ -125,7 +125,8 @@ const orAll = (count: number): number => (count === 0 ? Infinity : count);
 const lrem = command((words) => {
   const count = words.integer(2);
   return LIST.plan(words, (list, out, notify) => {
-    const removed = list.remove(words.text(3), count < 0 ? "right" : "left", orAll(Math.abs(count)));
+    const check = (found: number): void => checkChanges(found, SMALLER_COUNT);
+    const removed = list.remove(words.text(3), count < 0 ? "right" : "left", orAll(Math.abs(count)), check);
     if (removed > 0) notify("lrem");
     out.integer(removed);
   });

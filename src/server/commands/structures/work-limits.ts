@@ -26,7 +26,15 @@ export function checkChanges(count: number, instead: string): void {
 
 /** For commands that can use the same stored bytes many times. The executor limits only the bytes that they load. */
 export function checkBytes(parts: readonly ({ readonly length: number } | undefined)[], instead: string): void {
-  let bytes = 0;
-  for (const part of parts) bytes += part?.length ?? 0;
-  if (bytes > MAX_MIB * 2 ** 20) throw tooMuch(`process more than ${MAX_MIB} MiB`, instead);
+  const spend = byteBudget(instead);
+  for (const part of parts) spend(part?.length ?? 0);
+}
+
+/** The same for a job whose size shows step by step. The returned function takes the bytes of the next step. */
+export function byteBudget(instead: string): (bytes: number) => void {
+  let left = MAX_MIB * 2 ** 20;
+  return (bytes) => {
+    left -= bytes;
+    if (left < 0) throw tooMuch(`process more than ${MAX_MIB} MiB`, instead);
+  };
 }
