@@ -46,8 +46,8 @@ export class StructureWorkload implements Workload {
   readonly #pairs: readonly Pair[];
   readonly #keys: Key[];
   readonly #delivered = new Set<string>();
-  /** The highest stamp of each key that a client has got. */
-  readonly #stamps = new Map<Key, number>();
+  /** The highest stamp of each key that a client has got, and when it first did. */
+  readonly #stamps = new Map<Key, { readonly stamp: number; readonly sinceUs: number }>();
   #numbers = 0;
   #pagesProblem: string | null = "the pages are not audited yet";
   #nextAuditUs = 0;
@@ -70,7 +70,7 @@ export class StructureWorkload implements Workload {
     const [pair, side] = [oneOf(random, this.#pairs), oneOf<Side>(random, [0, 1])];
     const choice = random.below(100);
     if (choice < 5) this.#writePlain(client, pair, side);
-    else if (choice < 15) this.#watch(client, pair.keys[side]);
+    else if (choice < 15) this.#watch(client, pair, side);
     else if (choice < 20) this.#audit(client, [pair.keys[side]], (reached) => client.done(reached !== "unsure"));
     else if (choice < 23) {
       const key = userKey(`queue${++this.#numbers}`);
@@ -157,16 +157,23 @@ export class StructureWorkload implements Workload {
     client.node.write(keys[side], operation, { onWrite, onRead: () => undefined }, 0);
   }
 
-  /** As WATCH. Stamps never fall, so none can return after a change (C1). */
-  #watch(client: Client, key: Key): void {
+  /** As WATCH. Stamps never fall, and two reads return the same one only if nothing changed between them (C1). */
+  #watch(client: Client, { keys, history }: Pair, side: Side): void {
+    const world = this.#world;
     const { executor } = client.node;
-    const highest = (): number => this.#stamps.get(key) ?? 0;
-    const least = executor.isEnabled ? highest() : 0;
+    const [key, begunUs, hasStamps] = [keys[side], world.nowUs(), executor.isEnabled];
+    const before = this.#stamps.get(key);
+    const check = (stamp: number): void => {
+      if (stamp > (this.#stamps.get(key)?.stamp ?? -1)) this.#stamps.set(key, { stamp, sinceUs: world.nowUs() });
+      if (before === undefined || stamp > before.stamp) return;
+      const change = history.find(
+        (call) => call.side === side && call.command.name === "add" && call.start > before.sinceUs && call.end < begunUs,
+      );
+      if (stamp < before.stamp) world.report("stamps", `${key} has stamp ${stamp} after ${before.stamp}`);
+      else if (change !== undefined) world.report("stamps", `${key} has stamp ${stamp} before and after ${change.what}`);
+    };
     executor.submit({ keys: [key], access: "read", run: (keyspace) => keyspace.stampOf(key) }, (outcome) => {
-      if (outcome.status === "ok") {
-        if (outcome.result < least) this.#world.report("stamps", `${key} has stamp ${outcome.result} after ${least}`);
-        this.#stamps.set(key, Math.max(highest(), outcome.result));
-      }
+      if (outcome.status === "ok" && hasStamps) check(outcome.result);
       client.done(outcome.status === "ok");
     });
   }
