@@ -178,8 +178,7 @@ export class Attempt {
         this.#decide(run);
         return;
       }
-      const wanted = this.#runs < READ_AHEAD_RUN ? missedPages : loads.withNeighbours(missedPages);
-      loads.loadPages(wanted, (incomplete) => this.#explain(incomplete));
+      loads.loadPages(missedPages, this.#runs >= READ_AHEAD_RUN, (incomplete) => this.#explain(incomplete));
     });
   }
 

@@ -96,9 +96,9 @@ export class Loads implements PageSource {
     loadFrom(0);
   }
 
-  /** `wanted` has the owner of each page. `done` gets the owners of the pages that do not exist. */
-  loadPages(wanted: ReadonlyMap<Key, Key>, done: (incomplete: readonly Key[]) => void): void {
-    const all = [...wanted];
+  /** `missed` has the owner of each page. `done` gets the owners of the missed pages that do not exist. */
+  loadPages(missed: ReadonlyMap<Key, Key>, readsAhead: boolean, done: (incomplete: readonly Key[]) => void): void {
+    const all = [...(readsAhead ? this.#withNeighbours(missed) : missed)];
     const incomplete = new Set<Key>();
     const loadFrom = (from: number): void => {
       const portion = all.slice(from, from + PORTION).filter(([, owner]) => !this.refused.has(owner));
@@ -110,6 +110,7 @@ export class Loads implements PageSource {
       const take = (loaded: readonly (Uint8Array | null | PageRefusal)[]): void => {
         for (const [at, [name, owner]] of portion.slice(0, loaded.length).entries()) {
           const page = loaded[at] ?? null;
+          if (page === null && !missed.has(name)) continue; // a neighbour may belong to an older root
           if (page === null) incomplete.add(owner);
           else if (page instanceof Uint8Array) {
             this.pages.set(name, page);
@@ -127,7 +128,7 @@ export class Loads implements PageSource {
    * `missed` and the leaves of the same parents. A script that walks through a structure misses one page in each run, and
    * would otherwise run as often as the structure has pages.
    */
-  withNeighbours(missed: ReadonlyMap<Key, Key>): ReadonlyMap<Key, Key> {
+  #withNeighbours(missed: ReadonlyMap<Key, Key>): ReadonlyMap<Key, Key> {
     const wanted = new Map(missed);
     if (this.#bytes > MAX_CALL_BYTES / 4) return wanted;
     for (const name of this.pages.keys()) {

@@ -112,6 +112,31 @@ describe("pages", () => {
     until(() => pageCount() === 0);
   });
 
+  it("that are freed during a long walk are not taken for lost", () => {
+    start({ tuning: { pages: { freeDelayMs: 0 } } });
+    push(200);
+    const written = pageCount();
+    const { pages, executor } = nodeOf("n2");
+    const load = pages.load.bind(pages);
+    const held: (() => void)[] = [];
+    let loads = 0;
+    // The walk gets a new root just before it begins to read ahead.
+    pages.load = (...request) => (++loads === 6 ? void held.push(() => load(...request)) : load(...request));
+    const run = (keyspace: Keyspace) => {
+      const list = new List(keyspace.tree(KEY, "list"));
+      for (let at = 16; at < list.size; at++) list.range(at, at + 1);
+      return list.size;
+    };
+    const outcome = resultOf((done) => {
+      executor.submit({ keys: [KEY], access: "read", run }, done);
+      until(() => held.length > 0);
+      call((list) => list.trim(70, 200));
+      until(() => pageCount() <= written - 8);
+      for (const resume of held) resume();
+    });
+    expect(outcome).toEqual({ status: "ok", result: 130 });
+  });
+
   it.each([0, 100])("of a node that died before its commit are freed by a fence, which keeps %i elements", (count) => {
     start({ tuning: { pages: { sweepPauseMs: 600, fenceAfterMs: 3000, freeDelayMs: 0 } } });
     push(count);
