@@ -5,7 +5,7 @@
  */
 import { isUserKey, type Key } from "../base/key.js";
 import { loadPLog } from "../codec/key-records.js";
-import { isChosenTombstone, mayBeLive } from "../codec/record.js";
+import { CLASS_PAGE, isChosenTombstone, mayBeLive } from "../codec/record.js";
 import type { Context } from "../paxos/context.js";
 import type { Entry } from "../paxos/entry.js";
 import { resultAt } from "../storage/loaded-key.js";
@@ -122,7 +122,7 @@ export class GroupKeys {
   }
 
   /** Like `list`, without the keys whose records are still on their way to the disk. */
-  #listStored(place: bigint, limit: number, visit: (key: Key) => void): NamePage {
+  #listStored(place: bigint, limit: number, visit: (key: Key) => void, withPages = false): NamePage {
     const store = this.#store;
     const { slots, context } = this.#parts;
     const { wallMs } = context;
@@ -133,7 +133,8 @@ export class GroupKeys {
       const before = examined;
       store.iterate(cursor, Math.min(KEYS_PER_STEP, limit - examined), (key, _position, header) => {
         examined++;
-        if (!isUserKey(key) || slots.isElsewhere(key) || !mayBeLive(header, wallMs)) return;
+        const isListed = isUserKey(key) ? mayBeLive(header, wallMs) : withPages && header[0] === CLASS_PAGE;
+        if (!isListed || slots.isElsewhere(key)) return;
         bytes += key.length;
         visit(key);
       });
@@ -142,10 +143,10 @@ export class GroupKeys {
     return { examined, next: cursor.done ? null : cursor.position - begin };
   }
 
-  /** Visits stored live keys with the sizes of their entries. Otherwise like `list`. */
+  /** Visits stored live keys and the pages of structures, with the sizes of their entries. Otherwise like `list`. */
   measure(place: bigint, limit: number, visit: (key: Key, entryBytes: number) => void): NamePage {
     const found: Key[] = [];
-    const page = this.#listStored(place, limit, (key) => found.push(key));
+    const page = this.#listStored(place, limit, (key) => found.push(key), true);
     if (found.length > 0) this.#store.load(found, this.#results);
     for (const [at, key] of found.entries()) {
       const { slots, slot } = resultAt(this.#results, at);

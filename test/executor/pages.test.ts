@@ -1,5 +1,6 @@
 /** The life of pages on simulated nodes, with the usual sizes and times. */
 import { afterEach, describe, expect, it } from "vitest";
+import { slotOfName } from "../../src/base/hash-slot.js";
 import { type Key, userKey } from "../../src/base/key.js";
 import type { CallOutcome } from "../../src/executor/call.js";
 import type { LoadedPage } from "../../src/executor/pages/pages.js";
@@ -63,6 +64,15 @@ describe("pages", () => {
     expect(node.stats().pages).toBeGreaterThan(20);
     expect([...seen]).toEqual([KEY]);
     expect([node.countKeys(), node.countBySlot(0).reduce((a, b) => a + b)]).toEqual([1, 1]);
+  });
+
+  it("count for the size of their owner's slot", () => {
+    start();
+    push(200);
+    let total = 0;
+    const add = (key: Key, bytes: number) => void (total += slotOfName(key) === slotOfName(KEY) ? bytes : 0);
+    expect(nodeOf().groupKeys(0)?.measure(0n, 100_000, add).next).toBe(null);
+    expect(total).toBeGreaterThan(200 * ELEMENT.length);
   });
 
   it("are loaded from the local replica without a majority, up to a number of bytes", () => {
