@@ -7,6 +7,7 @@
  */
 import type { TimerHandle } from "../../base/clock.js";
 import { CLASS_PAGE } from "../../codec/record.js";
+import { copyOfName } from "../../values/structures/page-names.js";
 import { type Garbage, garbageBelow } from "../../values/structures/page.js";
 import type { PageStore } from "./page-store.js";
 import { lacksSpace, type PagesParts } from "./parts.js";
@@ -90,9 +91,10 @@ export class Freeing {
     if (garbage.length === 0) return;
     const tick = this.#parts.clock.tick();
     if (this.waiting === 0) this.#pagesWritten = this.#pages.counters.written;
-    for (const item of garbage) {
-      this.#pages.cache.delete(item.name);
+    for (const { name, isSubtree } of garbage) {
+      this.#pages.cache.delete(name);
       if (this.waiting >= MAX_WAITING) continue;
+      const item = { name: copyOfName(name), isSubtree };
       if (when === "now") this.#due.push(item);
       else this.#delayed.add(item, tick);
     }

@@ -1,6 +1,6 @@
 /** Decoded pages, up to a number of bytes of memory. The least recently used page leaves first. */
-import { type Key, rawKey } from "../../base/key.js";
-import { toBytes, toByteString } from "./byte-string.js";
+import type { Key } from "../../base/key.js";
+import { copyOfName } from "./page-names.js";
 import type { Page, PageSource } from "./page.js";
 
 /** A member of a ring in order of use. */
@@ -57,8 +57,7 @@ export class PageCache implements PageSource {
   /** Any page may leave at once, so a caller keeps the pages that it still needs. */
   set(name: Key, page: Page): void {
     this.delete(name);
-    // A name that is a slice of its parent would keep the whole parent in memory.
-    const copy = rawKey(toByteString(toBytes(name)));
+    const copy = copyOfName(name);
     const link = new Link(copy, page);
     link.moveBefore(this.#ring);
     this.#links.set(copy, link);

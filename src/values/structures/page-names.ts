@@ -1,10 +1,15 @@
 /** Names for new pages. No name is used twice, so any copy of a page is right (C15). */
 import { assert } from "../../base/assert.js";
 import { slotOfName } from "../../base/hash-slot.js";
-import { type Key, pageKey } from "../../base/key.js";
-import { toByteString, varint } from "./byte-string.js";
+import { type Key, pageKey, rawKey } from "../../base/key.js";
+import { toBytes, toByteString, varint } from "./byte-string.js";
 
 export const PAGE_SEED_BYTES = 12;
+
+/** A name to keep for long. A decoded name is a slice of its parent, and would keep the whole parent in memory. */
+export function copyOfName(name: Key): Key {
+  return rawKey(toByteString(toBytes(name)));
+}
 
 export class PageNames {
   readonly #seed: string;

@@ -167,10 +167,12 @@ export class StructureWorkload implements Workload {
       if (stamp > (this.#stamps.get(key)?.stamp ?? -1)) this.#stamps.set(key, { stamp, sinceUs: world.nowUs() });
       if (before === undefined || stamp > before.stamp) return;
       const change = history.find(
-        (call) => call.side === side && call.command.name === "add" && call.start > before.sinceUs && call.end < begunUs,
+        (call) =>
+          call.side === side && call.command.name === "add" && call.start > before.sinceUs && call.end < begunUs,
       );
       if (stamp < before.stamp) world.report("stamps", `${key} has stamp ${stamp} after ${before.stamp}`);
-      else if (change !== undefined) world.report("stamps", `${key} has stamp ${stamp} before and after ${change.what}`);
+      else if (change !== undefined)
+        world.report("stamps", `${key} has stamp ${stamp} before and after ${change.what}`);
     };
     executor.submit({ keys: [key], access: "read", run: (keyspace) => keyspace.stampOf(key) }, (outcome) => {
       if (outcome.status === "ok" && hasStamps) check(outcome.result);
