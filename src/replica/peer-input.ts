@@ -3,6 +3,7 @@
  * handles it, if this node may act on it.
  */
 import type { Clock } from "../base/clock.js";
+import type { ByteReader } from "../base/cursor.js";
 import { type FrameVisitor, readFrame } from "../codec/frame.js";
 import type { Hello, Transport, TransportSink } from "../net/transport.js";
 import type { ReplicaId } from "../paxos/ballot.js";
@@ -10,6 +11,7 @@ import type { Context } from "../paxos/context.js";
 import type { Message } from "../paxos/message.js";
 import type { Collection } from "./collection/collection.js";
 import type { Counters } from "./common/counters.js";
+import { isLearnNext } from "./fast/row.js";
 import type { Inspections } from "./inspect.js";
 import type { Pulse } from "./loop/pulse.js";
 import type { TurnLoop } from "./loop/turn.js";
@@ -77,7 +79,7 @@ export class PeerInput implements TransportSink {
     const { sessions, repair, collection, transport, turns } = this.#host;
     return {
       onWatermark: (watermark) => sessions.onWatermark(peer, watermark),
-      takeMessage: (reader) => this.#isForTurns(peer) && turns.readMessage(reader, peer),
+      takeMessage: (reader) => this.#isForTurns(peer, reader) && turns.readMessage(reader, peer),
       onMessage: (message) => this.#onMessage(peer, message),
       onControl: (message) => sessions.onControl(peer, message),
       onAntiEntropy: (message) => {
@@ -100,9 +102,10 @@ export class PeerInput implements TransportSink {
   }
 
   /** True if `#onMessage` would do nothing but queue a usual message. */
-  #isForTurns(from: ReplicaId): boolean {
+  #isForTurns(from: ReplicaId, reader: ByteReader): boolean {
     const { sessions, inspections, counters } = this.#host;
-    return sessions.mayAct(from) && inspections.isEmpty && counters.fetches === 0 && this.#host.isServing();
+    if (counters.fetches > 0 && isLearnNext(reader)) return false;
+    return sessions.mayAct(from) && inspections.isEmpty && this.#host.isServing();
   }
 
   #onMessage(from: ReplicaId, message: Message): void {

@@ -60,6 +60,8 @@ export class Flight {
 
   proposal: Proposal | null = null;
   query: Query | null = null;
+  /** The last turn with a reply to a client. */
+  repliedTurn = -1;
   /** The last batch with a record of this flight, 0 = none. */
   lastToken = 0;
   /** When the first timeout is due, 0 = there is none. */

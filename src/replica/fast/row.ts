@@ -60,6 +60,13 @@ export class Row {
   }
 }
 
+export function isLearnNext(reader: ByteReader): boolean {
+  const at = reader.position;
+  const type = reader.u8();
+  reader.rewind(at);
+  return type === LEARN;
+}
+
 /** A zero byte stands for no entry, and for no ballot. */
 function readRow(reader: ByteReader, row: Row, replicas: number): boolean {
   switch (row.type) {

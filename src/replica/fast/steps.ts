@@ -62,9 +62,9 @@ export class FastSteps {
       case ACCEPTED:
         return this.onVote(flight, row);
       case CHOSEN:
-        return this.onNotice(flight, row);
+        return this.#mayChange(flight) && this.onNotice(flight, row);
       case LEARN:
-        return this.onLearn(flight, row.entry);
+        return this.#mayChange(flight) && this.onLearn(flight, row.entry);
       case STATE_QUERY:
         return this.onQuery(flight, row);
       case STATE_REPLY:
@@ -76,6 +76,16 @@ export class FastSteps {
         return input?.type === "read" && this.onRead(flight, input);
       }
     }
+  }
+
+  /** Listeners get all changes before clients get their replies. A later change of the key must not overtake a reply. */
+  #mayChange({ repliedTurn }: Flight): boolean {
+    return repliedTurn !== this.context.turn;
+  }
+
+  #answerRead(flight: Flight, { client }: ReadInput): void {
+    flight.repliedTurn = this.context.turn;
+    this.effects.readReplies.push({ client, outcome: readOutcome(flight.chosen) });
   }
 
   /** Proposes at the own fast ballot, or submits to the leader (P7). */
@@ -173,6 +183,7 @@ export class FastSteps {
       if (proposal.askAllTick > 0 && !hasVote(votes | proposal.asked, to)) writeLearn(this.output, to, flight);
       else this.output.notify(to, { type: "chosen", key: flight.key, position, ballot });
     }
+    flight.repliedTurn = this.context.turn;
     this.effects.writeReplies.push({ client: proposal.input.client, outcome: proposal.outcome });
     return true;
   }
@@ -218,7 +229,7 @@ export class FastSteps {
     const { context } = this;
     const { tick, turn } = context;
     if (input.allowsPast === true) {
-      this.effects.readReplies.push({ client: input.client, outcome: readOutcome(flight.chosen) });
+      this.#answerRead(flight, input);
       return true;
     }
     const to = context.peerOrder[0];
@@ -245,7 +256,7 @@ export class FastSteps {
     if (tick >= query.input.deadlineTick || isExpired(chosen, wallMs)) return false;
     flight.query = null;
     flight.wakeTick = 0;
-    this.effects.readReplies.push({ client: query.input.client, outcome: readOutcome(chosen) });
+    this.#answerRead(flight, query.input);
     return true;
   }
 }

@@ -1,11 +1,12 @@
 // Goal: the fast path takes most uncontended steps, equals `step`, and is safe against bad frames and colliding keys.
 import fc from "fast-check";
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { ByteReader, ByteWriter } from "../../../src/base/cursor.js";
 import { userKey } from "../../../src/base/key.js";
 import { encodeMessage } from "../../../src/codec/message.js";
 import { fastBallot } from "../../../src/paxos/ballot.js";
 import { makeEntry } from "../../../src/paxos/entry.js";
+import { Counters } from "../../../src/replica/common/counters.js";
 import { FlightTable } from "../../../src/replica/fast/flight-table.js";
 import {
   Row,
@@ -17,8 +18,11 @@ import {
   STATE_REPLY,
   SUBMIT,
 } from "../../../src/replica/fast/row.js";
-import { keysOf, read, runUntil, set, started, statsOf } from "../../replica/harness.js";
+import { PeerInput } from "../../../src/replica/peer-input.js";
+import { IGNORE_REPLIES, type ReplySink } from "../../../src/values/keys.js";
+import { keysOf, read, runUntil, set, started, statsOf, write } from "../../replica/harness.js";
 import { FAULT_KINDS } from "../../../src/sim/fault-kinds.js";
+import { replaced } from "../swarm/mutants/replaced.js";
 import { drawPlan } from "../swarm/plan.js";
 import { runPlan } from "../swarm/run.js";
 import { compareFastSteps } from "./compare.js";
@@ -72,4 +76,46 @@ it("keeps the order of writes for more colliding keys than a chain holds", () =>
   expect(new Set(statuses)).toEqual(new Set(["ok"]));
   expect(statsOf(cluster, 0).fastSteps).toBeGreaterThan(0);
   for (const key of keys) expect(read(cluster, 1, key)).toMatchObject({ value: new TextEncoder().encode("second") });
+});
+
+it("never answers with an older version than the listener has seen", () => {
+  const cluster = started(1);
+  const key = userKey("k");
+  let reported = 0;
+  const lags = new Set<number>();
+  cluster.opened(2)?.listen((_key, version) => {
+    reported = version;
+  });
+  const sink: ReplySink = {
+    ...IGNORE_REPLIES,
+    onRead: (_tag, outcome) => {
+      if (outcome.status === "ok") lags.add(reported - outcome.version);
+    },
+  };
+  // A read comes directly before each frame, in the same turn.
+  onTestFinished(
+    replaced(PeerInput.prototype, "onFrame", (onFrame) => function (this: PeerInput, peer, payload) {
+      cluster.opened(2)?.read(key, sink, 0, "past");
+      onFrame.call(this, peer, payload);
+    }),
+  );
+  for (let i = 0; i < 8; i++) {
+    write(cluster, i >> 2, key, set("v"));
+    runUntil(cluster, 50, () => false);
+  }
+  expect(reported).toBe(8);
+  expect([...lags]).toEqual([0]);
+});
+
+it("takes reads although a Fetch was never answered", () => {
+  const cluster = started(1);
+  onTestFinished(
+    replaced(Counters.prototype, "rounds", (rounds) => function (this: Counters, others) {
+      this.fetches = 1;
+      return rounds.call(this, others);
+    }),
+  );
+  const { generalSteps } = statsOf(cluster, 0);
+  expect(read(cluster, 0, userKey("k")).status).toBe("ok");
+  expect(statsOf(cluster, 0).generalSteps).toBe(generalSteps);
 });
