@@ -254,10 +254,12 @@ export class Node implements KeyService {
 
   #writeAt(group: number, key: Key, operation: AnyOperation, sink: ReplySink, tag: number): void {
     const replica = this.#replicas.get(group);
-    if (replica !== undefined) {
-      replica.write(key, operation, sink, tag);
-      return;
-    }
+    if (replica === undefined) this.#refuseWrite(group, sink, tag);
+    else replica.write(key, operation, sink, tag);
+  }
+
+  /** Refusals have their own methods, because a closure costs each call of its method an allocation. */
+  #refuseWrite(group: number, sink: ReplySink, tag: number): void {
     this.#parts.clock.defer(() => {
       sink.onWrite(tag, { status: "not-applied", ...this.#refusalFor(group) });
     });
@@ -271,16 +273,19 @@ export class Node implements KeyService {
   }
 
   #readLocal(group: number, key: Key, sink: ReplySink, tag: number, how: "past" | "strong"): void {
-    this.#readHere(key, this.#mayMove(group, key) ? new LocalRead(this.#remote, key, sink, tag) : sink, tag, how);
+    const replica = this.#replicas.get(group);
+    if (replica === undefined) this.#refuseRead(group, sink, tag);
+    else replica.read(key, this.#mayMove(replica, key) ? new LocalRead(this.#remote, key, sink, tag) : sink, tag, how);
   }
 
-  #readHere(key: Key, sink: ReplySink, tag: number, how: "past" | "strong" = "strong"): void {
+  #readHere(key: Key, sink: ReplySink, tag: number): void {
     const group = this.#parts.layout.groupOf(key);
     const replica = this.#replicas.get(group);
-    if (replica !== undefined) {
-      replica.read(key, sink, tag, how);
-      return;
-    }
+    if (replica === undefined) this.#refuseRead(group, sink, tag);
+    else replica.read(key, sink, tag);
+  }
+
+  #refuseRead(group: number, sink: ReplySink, tag: number): void {
     this.#parts.clock.defer(() => {
       sink.onRead(tag, { status: "refused", ...this.#refusalFor(group) });
     });
@@ -303,11 +308,9 @@ export class Node implements KeyService {
   }
 
   /** True if another group can take the key over while a read of it waits at a replica of this node. */
-  #mayMove(group: number, key: Key): boolean {
-    const replica = this.#replicas.get(group);
-    if (replica === undefined || !isDataKey(key)) return false;
+  #mayMove(replica: Replica, key: Key): boolean {
     // On an old copy of the disk, the node does not know yet that groups were added.
-    return this.#parts.layout.hasAddedGroups || replica.disk !== "confirmed";
+    return (this.#parts.layout.hasAddedGroups || replica.disk !== "confirmed") && isDataKey(key);
   }
 
   #membersOf(group: number): readonly string[] {

@@ -95,6 +95,7 @@ export class Gate {
 
   /** Removes and returns the requests whose deadline has passed. Also drops old early messages. */
   takeOverdue(): WaitingInput[] {
+    if (this.#waiting.size === 0) return [];
     const { tick } = this.#parts.context;
     this.#take("early", ({ sinceTick }) => tick - sinceTick > MAX_EARLY_TICKS);
     return this.#takeAll(

@@ -268,7 +268,7 @@ export class TurnLoop {
 
   /** Queues the next message of a frame for the fast path. Returns false if the message needs `enqueueMessage`. */
   readMessage(reader: ByteReader, from: ReplicaId): boolean {
-    if (this.#stopped || this.#isOverloaded() || this.#fast?.read(reader, from) !== true) return false;
+    if (this.#fast === null || this.#stopped || this.#isOverloaded() || !this.#fast.read(reader, from)) return false;
     this.#schedule();
     return true;
   }

@@ -236,12 +236,12 @@ export class Pipeline implements ReplySink, Waiter {
   /** A command on several keys is atomic as a call. One on a single key joins the calls that it would have to wait for. */
   #becomesCall(plan: OrderedPlan, executor: Executor): boolean {
     const key = "key" in plan ? plan.key : plan.keys.length === 1 ? plan.keys[0] : undefined;
+    const needsCall =
+      key === undefined
+        ? executor.isEnabled
+        : this.#usingAnyKey > 0 || this.#order.latest(key)?.orderedBy === "executor" || executor.hasWoken(key);
     // Other commands than those of the client's data can plan reads too, such as SCAN.
-    const mayRun = (): boolean => isKeyPlan(plan) && (this.#command?.spec.keys.length ?? 0) > 0;
-    if (key === undefined) return executor.isEnabled && mayRun();
-    return (
-      (this.#usingAnyKey > 0 || this.#order.latest(key)?.orderedBy === "executor" || executor.hasWoken(key)) && mayRun()
-    );
+    return needsCall && isKeyPlan(plan) && (this.#command?.spec.keys.length ?? 0) > 0;
   }
 
   #operation(plan: Exclude<OrderedPlan, ProgramPlan>): boolean {
@@ -250,7 +250,8 @@ export class Pipeline implements ReplySink, Waiter {
     if (!this.#admits(bytes)) return false;
     const pending = this.#append(plan);
     if (plan.kind === "write") pending.orderedBy = "node";
-    if (plan.kind === "write" ? plan.isBarrier : "isWatch" in plan) this.#barrier = pending;
+    if (plan.kind === "write" ? plan.isBarrier : plan.kind === "read-many" && plan.isWatch === true)
+      this.#barrier = pending;
     return this.#enter(pending, plan, bytes);
   }
 
@@ -310,7 +311,13 @@ export class Pipeline implements ReplySink, Waiter {
     admission.begin(call?.operations ?? 1);
     if (plan.kind === "read") node.service.read(plan.key, this, tagOf(pending, 0));
     else if (plan.kind === "write") node.service.write(plan.key, plan.operation, this, tagOf(pending, 0));
-    else if (plan.kind === "inspect") node.service.inspect(plan.key, (views) => this.#onInspected(pending, views));
+    else this.#startWithCallback(pending, plan, node);
+  }
+
+  /** Apart from `#start`, where closures would cost every read and write an allocation. */
+  #startWithCallback(pending: PendingReply, plan: PendingPlan, node: NonNullable<ServerContext["node"]>): void {
+    const { call } = pending;
+    if (plan.kind === "inspect") node.service.inspect(plan.key, (views) => this.#onInspected(pending, views));
     else if (plan.kind === "program" && call !== null) {
       const handle = node.executor.submit(call, (outcome) => this.#onProgram(pending, plan, call, outcome));
       if (call.wait !== undefined) this.#blocking = { handle, ending: "timeout" };

@@ -94,10 +94,15 @@ it("never answers with an older version than the listener has seen", () => {
   };
   // A read comes directly before each frame, in the same turn.
   onTestFinished(
-    replaced(PeerInput.prototype, "onFrame", (onFrame) => function (this: PeerInput, peer, payload) {
-      cluster.opened(2)?.read(key, sink, 0, "past");
-      onFrame.call(this, peer, payload);
-    }),
+    replaced(
+      PeerInput.prototype,
+      "onFrame",
+      (onFrame) =>
+        function (this: PeerInput, peer, payload) {
+          cluster.opened(2)?.read(key, sink, 0, "past");
+          onFrame.call(this, peer, payload);
+        },
+    ),
   );
   for (let i = 0; i < 8; i++) {
     write(cluster, i >> 2, key, set("v"));
@@ -110,10 +115,15 @@ it("never answers with an older version than the listener has seen", () => {
 it("takes reads although a Fetch was never answered", () => {
   const cluster = started(1);
   onTestFinished(
-    replaced(Counters.prototype, "rounds", (rounds) => function (this: Counters, others) {
-      this.fetches = 1;
-      return rounds.call(this, others);
-    }),
+    replaced(
+      Counters.prototype,
+      "rounds",
+      (rounds) =>
+        function (this: Counters, others) {
+          this.fetches = 1;
+          return rounds.call(this, others);
+        },
+    ),
   );
   const { generalSteps } = statsOf(cluster, 0);
   expect(read(cluster, 0, userKey("k")).status).toBe("ok");
