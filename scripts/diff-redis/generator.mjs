@@ -452,7 +452,7 @@ const KINDS = [
 
 const STRUCTURES = [150, (e) => structures(e, 100)];
 const STREAMS = [20, (e) => streams(e, 150)];
-const TOPICS = { strings: KINDS, structures: [STRUCTURES], streams: [STREAMS], all: [...KINDS, STRUCTURES] };
+const TOPICS = { strings: KINDS, structures: [STRUCTURES], streams: [STREAMS], all: [...KINDS, STRUCTURES, STREAMS] };
 
 /** Returns episode `number` of a seed. */
 export function episode(seed, number, resp, topic = "strings") {

@@ -29,6 +29,15 @@ it("XREAD keeps the meaning of $ while it waits", async () => {
   expect(await run("XREAD BLOCK 1 STREAMS s $")).toBeNull();
 });
 
+it("a waiting consumer is told that its stream is gone", async () => {
+  const { run, block } = await startWithGroup();
+  await run("XGROUP CREATE t g 0 MKSTREAM");
+  const deleted = await block(1, "XREADGROUP GROUP g c BLOCK 0 STREAMS s >");
+  const replaced = await block(2, "XREADGROUP GROUP g c BLOCK 0 STREAMS t >");
+  for (const line of ["DEL s", "SET t text"]) await run(line);
+  for (const consumer of [deleted, replaced]) expect(await consumer.next()).toMatchObject({ prefix: "UNBLOCKED" });
+});
+
 it("waiting consumers change nothing until one of them gets an entry", async () => {
   const { client, run, block } = await startWithGroup();
   const consumers = await Promise.all(

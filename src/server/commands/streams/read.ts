@@ -142,6 +142,7 @@ interface Source {
 
 function readInGroup(keyspace: Keyspace, request: Request, member: Member, note: string | null): Found {
   const sources = request.keys.map((key, index): Source => {
+    if (note !== null && keyspace.kindOf(key) !== "stream") refuse("UNBLOCKED the stream key no longer exists");
     const at = new StreamKey(keyspace, key);
     const group = groupOf(at, member.group, " in XREADGROUP with GROUP option");
     const word = request.ids[index];
