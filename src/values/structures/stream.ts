@@ -74,12 +74,15 @@ export class Stream implements StreamHistory {
     this.#writeMeta(0, uint48(this.length + 1) + bytes + uint64(this.entriesAdded + 1n));
   }
 
-  /** The fields of each entry, or null if it does not exist. */
+  /** The fields of each entry, or null if it does not exist. Repeated ids share one array. */
   fieldsOf(ids: readonly StreamId[]): (readonly string[] | null)[] {
-    return this.#load(ids).map((key) => {
+    const keys = this.#load(ids);
+    const found = new Map<string, readonly string[]>();
+    for (const key of new Set(keys)) {
       const value = this.#tree.get(key);
-      return value === undefined ? null : splitByLengths(value);
-    });
+      if (value !== undefined) found.set(key, splitByLengths(value));
+    }
+    return keys.map((key) => found.get(key) ?? null);
   }
 
   /** By rank; half open and clamped. */

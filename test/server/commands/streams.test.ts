@@ -3,7 +3,8 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.js";
-import { idAt, idBytes, idText, MAX_ID, parseId } from "../../../src/values/structures/stream-id.js";
+import { Stream } from "../../../src/values/structures/stream.js";
+import { idAt, idBytes, idText, MAX_ID, parseId, streamId } from "../../../src/values/structures/stream-id.js";
 import { splitByLengths, withLength } from "../../../src/values/structures/stream-layout.js";
 import { LocalCommands } from "../../support/local-commands.js";
 
@@ -71,6 +72,27 @@ describe("streams", () => {
       expect(local.runs, line).toBeLessThan(30);
     }
     expect(run("XPENDING s g")).toEqual([750, "2-0", "1000-0", [["cy", "750"]]]);
+  });
+
+  it("refuse requests that multiply a stream or a name", () => {
+    const { local, run } = streamWith(1200);
+    const [name, ids] = ["n".repeat(60_000), Array.from({ length: 1200 }, (_, at) => at + 1).join(" ")];
+    run(`XADD s 2000 f ${name}`);
+    run("XCLAIM s g ann 0 2000 FORCE");
+    const repeated = `STREAMS${" s".repeat(1200)}${" 1999".repeat(1200)}`;
+    for (const line of [
+      `XREAD ${repeated}`,
+      `XREADGROUP GROUP g ann ${repeated}`,
+      `XREADGROUP GROUP g ${name} STREAMS s >`,
+      `XCLAIM s g ${name} 0 ${ids} FORCE`,
+      `XACK s ${name} ${ids}`,
+    ])
+      expect(local.raw(line.split(" ")).slice(0, 200), line.slice(0, 30)).toContain("use a smaller COUNT");
+    expect(run("XPENDING s g - + 9")).toEqual([["2000-0", "ann", 0, 2]]);
+    const id = streamId(2000n, 0n);
+    const [first, again] = local.call((keys) => new Stream(keys.tree(userKey("s"), "stream")).fieldsOf([id, id]));
+    expect(first).toEqual(["f", name]);
+    expect(again).toBe(first);
   });
 
   it.each([

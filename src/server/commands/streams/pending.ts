@@ -2,6 +2,7 @@
 import type { ConsumerGroup, PendingEntry } from "../../../values/structures/stream-group.js";
 import { idText, MAX_ID, parseId, type StreamId } from "../../../values/structures/stream-id.js";
 import { cString } from "../arguments.js";
+import { checkPending } from "./limits.js";
 import { entryReply, NULL_ARRAY, type Reply, refuse, type StreamCommand, type StreamKey } from "./stream-call.js";
 import {
   amountOf,
@@ -17,6 +18,7 @@ import {
 
 export const xack: StreamCommand = (at, [name = "", ...ids]) => {
   const group = at.open().group(name);
+  checkPending(ids.length, name);
   return group === null ? 0 : group.acknowledge(ids.map((word) => idOf(word)));
 };
 
@@ -82,6 +84,7 @@ class Takeover {
   }
 
   store(group: ConsumerGroup): void {
+    checkPending(this.#taken.size + this.dropped.length, group.name, this.#consumer);
     this.#at.noteRequest(group, this.#consumer, this.#taken.size);
     group.acknowledge(this.dropped);
     group.setPending([...this.#taken.values()]);
@@ -106,6 +109,7 @@ export const xclaim: StreamCommand = (at, [name = "", consumer = "", minIdle, ..
   if (end < words.length) refuse(`ERR Unrecognized XCLAIM option '${cString(words[end] ?? "")}'`);
   if (timeMs >= 0 && timeMs < at.nowMs) takeover.deliveredMs = timeMs;
 
+  checkPending(ids.length, name);
   if (lastId > group.position.lastId) group.position = { ...group.position, lastId };
   const fields = at.open().fieldsOf(ids);
   const stored = new Map(group.findPending(ids).map((pending) => [idText(pending.id), pending]));

@@ -9,6 +9,7 @@ import { ID_BYTES, idAt, idBytes, idText, MAX_ID, type StreamId } from "../../..
 import type { ReplyWriter } from "../../resp/reply-writer.js";
 import { wordsFrom } from "../arguments.js";
 import { blockingCall, call, error, type Handler, type Plan } from "../plan.js";
+import { checkPending, ReplySize } from "./limits.js";
 import { entryReply, NULL_ARRAY, type Reply, refusalText, refuse, StreamKey, writeReply } from "./stream-call.js";
 import { amountOf, groupOf, idOf, integerOf, readOptions, refuseSyntax } from "./words.js";
 
@@ -120,6 +121,7 @@ const NEEDS_NO_GROUP =
 /** The note holds the ids of the first run, so "$" keeps its meaning. */
 function readAlone(keyspace: Keyspace, { keys, ids, count }: Request, note: string | null): Found {
   const found: Found = { streams: [], note: note ?? "" };
+  const size = new ReplySize();
   for (const [index, key] of keys.entries()) {
     if (note !== null && keyspace.kindOf(key) !== "stream") continue;
     const stream = new StreamKey(keyspace, key).open();
@@ -127,8 +129,10 @@ function readAlone(keyspace: Keyspace, { keys, ids, count }: Request, note: stri
     if (word === ">") refuse(NEEDS_GROUP);
     const given = word === "$" ? stream.lastId : idOf(word);
     if (note === null) found.note += idBytes(given);
-    const entries = stream.range((note === null ? given : idAt(note, index * ID_BYTES)) + 1n, MAX_ID, count);
-    if (entries.length > 0) found.streams.push([key, entries.map(entryReply)]);
+    const after = note === null ? given : idAt(note, index * ID_BYTES);
+    const entries = stream.range(after + 1n, MAX_ID, count).map(entryReply);
+    size.add(entries);
+    if (entries.length > 0) found.streams.push([key, entries]);
   }
   return found;
 }
@@ -150,10 +154,12 @@ function readInGroup(keyspace: Keyspace, request: Request, member: Member, note:
     return { at, group, after: word === ">" ? MAX_ID : idOf(word) };
   });
   const found: Found = { streams: [], note: "" };
+  const size = new ReplySize();
   for (const source of sources) {
     const { at, group, after } = source;
     const wantsNew = after === MAX_ID;
     const entries = (wantsNew ? deliverNew : deliverAgain)(source, member.consumer, request);
+    size.add(entries);
     if (entries.length > 0 || !wantsNew) found.streams.push([at.key, entries]);
     const gained = wantsNew && request.needsAck ? entries.length : 0;
     if (entries.length > 0 || note === null) at.noteRequest(group, member.consumer, gained);
@@ -166,6 +172,7 @@ function deliverNew({ at, group }: Source, consumer: string, { count, needsAck }
   const { position } = group;
   const entries = stream.range(position.lastId + 1n, MAX_ID, count);
   if (entries.length === 0) return [];
+  if (needsAck) checkPending(entries.length, group.name, consumer);
   group.position = stream.advance(position, entries);
   if (needsAck) group.setPending(entries.map(({ id }) => ({ id, consumer, deliveredMs: at.nowMs, deliveries: 1n })));
   return entries.map(entryReply);
@@ -173,6 +180,7 @@ function deliverNew({ at, group }: Source, consumer: string, { count, needsAck }
 
 function deliverAgain({ at, group, after }: Source, consumer: string, { count }: Request): Reply[] {
   const pending = group.pending(after + 1n, MAX_ID, count, consumer);
+  checkPending(pending.length, group.name, consumer);
   const fields = at.open().fieldsOf(pending.map(({ id }) => id));
   const existing = pending.filter((_, index) => fields[index] !== null);
   group.setPending(existing.map((one) => ({ ...one, deliveredMs: at.nowMs, deliveries: one.deliveries + 1n })));
