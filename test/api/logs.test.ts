@@ -61,6 +61,7 @@ describe("logs", () => {
     expect(await codeOf(logs.checkpoint("a", 1, ""))).toBe("FOREIGN");
     await expect(logs.append("\ud800", "x")).rejects.toThrow(TypeError);
     await expect(logs.append("a", "x", { requestId: "" })).rejects.toThrow(TypeError);
+    await expect(logs.append("a", "x", { after: 0 })).rejects.toThrow("needs a `requestId`");
     await expect(logs.read("a", { from: 0 })).rejects.toThrow(RangeError);
     expect(() => logs.stateMachine({ ...database().options, restore: undefined })).toThrow("`restore` is a function");
     const machine = logs.stateMachine(database().options);

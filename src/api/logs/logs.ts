@@ -51,6 +51,7 @@ export class Logs {
     const { expectedIndex, requestId, after } = options;
     if (requestId !== undefined && (typeof requestId !== "string" || requestId === ""))
       throw new TypeError("`requestId` is a text that is not empty");
+    if (after !== undefined && requestId === undefined) throw new TypeError("`after` needs a `requestId`");
     const append = {
       entry: byteStringOf("entry", entry, this.#host.maxValueBytes()),
       expectedIndex: expectedIndex === undefined ? undefined : wholeOf("expectedIndex", expectedIndex, 1),

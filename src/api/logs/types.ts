@@ -6,7 +6,8 @@ export interface AppendOptions {
   readonly expectedIndex?: number | undefined;
   /**
    * Makes the append safe to repeat, at any node: a repetition returns the first index. At most 256 bytes. The log
-   * remembers the id until the entry is trimmed, and for at least 10 minutes.
+   * remembers the id until the entry is trimmed, and for at least 10 minutes. A later repetition appends again, unless
+   * it has `after` or `expectedIndex`.
    */
   readonly requestId?: string | undefined;
   /**

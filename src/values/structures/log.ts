@@ -101,6 +101,8 @@ export class Log {
       if (known !== undefined) return uint48At(known, 0);
       const earliest = expectedIndex ?? (after === undefined ? index : after + 1);
       if (earliest <= this.#get("forgotten")) return "forgotten";
+      // The log has never had the index `after`, so the first try may have gone to a log that is deleted.
+      if (after !== undefined && after >= index) return "forgotten";
     }
     if (expectedIndex !== undefined && expectedIndex !== index) return "conflict";
     if (index === 1) this.#set("id", 1 + Math.floor(run.random() * (2 ** 48 - 1)));

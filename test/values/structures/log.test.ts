@@ -53,6 +53,11 @@ describe("a log", () => {
     expect(append({ entry: "", requestId: "new", after: 60 })).toBe(101);
   });
 
+  it("refuses a request whose `after` lies beyond its end", () => {
+    const { append } = logWith(2);
+    expect([3, 2].map((after) => append({ entry: "", requestId: "new", after }))).toEqual(["forgotten", 3]);
+  });
+
   it("limits the bytes of a read, but returns at least one entry", () => {
     const { use } = logWith(9);
     expect(use((log) => log.read(2, 100, 8))).toEqual(["e2", "e3", "e4", "e5"]);
