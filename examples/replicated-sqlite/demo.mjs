@@ -32,7 +32,7 @@ class Replica {
     this.#child = fork(new URL("replica.mjs", import.meta.url), [JSON.stringify({ name, nodes, directory })]);
     this.#child.on("message", (answer) => this.#waiting.get(answer.id)?.(answer));
     this.#ended = once(this.#child, "exit").then(() => {
-      for (const end of this.#waiting.values()) end({ error: `${name} has ended` });
+      for (const answer of this.#waiting.values()) answer({ error: `${name} has ended` });
     });
     return this.#answerTo("open");
   }

@@ -9,7 +9,7 @@ import type { StoreLimits } from "../mesh/store-limits.js";
 import type { ClusterTime } from "../replica/common/cluster-time.js";
 import { keyInNamespace } from "../storage/namespace.js";
 import type { Store } from "../storage/store.js";
-import { IGNORE_REPLIES, type ReplySink } from "../values/keys.js";
+import type { ReplySink } from "../values/keys.js";
 import type { AnyOperation } from "../values/operation.js";
 import type { ReplicaSet } from "./replica-set.js";
 import type { ClusterLevel } from "./cluster-level.js";
@@ -43,7 +43,7 @@ const RESERVED_BYTES = 64 << 10;
 export function openTransactions(parts: TransactionParts): Transactions {
   const { nodeId, firstCall, clock, time, limits, set, requestTicks, level, isClosing } = parts;
   const refusalNow = (): Refusal | null => (isClosing() ? CLOSING : level.isReached || level.isBelow ? null : NO_LEVEL);
-  const { onRead, onWrite } = IGNORE_REPLIES;
+  const ignore = (): void => undefined;
   const host: TransactionHost = {
     ...{ clock, requestTicks, isClosing },
     isEnabled: () => !level.isBelow,
@@ -57,12 +57,12 @@ export function openTransactions(parts: TransactionParts): Transactions {
     read: (key, how, done) => {
       const refusal = refusalNow();
       if (refusal !== null) clock.defer(() => done({ status: "refused", ...refusal }));
-      else parts.readEntry(key, how, { onWrite, onRead: (_tag, outcome) => done(outcome) });
+      else parts.readEntry(key, how, { onWrite: ignore, onRead: (_tag, outcome) => done(outcome) });
     },
     write: (key, operation, done) => {
       const refusal = refusalNow();
       if (refusal !== null) clock.defer(() => done({ status: "not-applied", ...refusal }));
-      else parts.write(key, operation, { onWrite: (_tag, outcome) => done(outcome), onRead });
+      else parts.write(key, operation, { onWrite: (_tag, outcome) => done(outcome), onRead: ignore });
     },
   };
   return new Transactions(host, pinnedKeysOf(parts));

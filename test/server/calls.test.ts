@@ -194,6 +194,13 @@ describe("a script", () => {
 });
 
 describe("a call", () => {
+  it("is stopped if it is a transaction that would block the node for minutes", async () => {
+    const { client } = await startTestServer();
+    client.send(["MULTI"], ["MSET", "a", "ab".repeat(1000), "b", "ba".repeat(1000)]);
+    client.raw(`${"LCS a b LEN\r\n".repeat(20_000)}EXEC\r\nEXISTS a b\r\n`);
+    expect((await client.receiveMany(20_004)).slice(-2)).toEqual([errorLike(/may compute .*nothing was changed/), 0]);
+  });
+
   it("does not run again after a later call whose outcome is unknown", async () => {
     const { client, service } = await startTestServer();
     service.forceWrite = () => ({ status: "unknown", message: "who knows" });

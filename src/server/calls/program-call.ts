@@ -2,6 +2,7 @@
 import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import type { Call, Meter, RunThread, Wait } from "../../executor/call.js";
+import { LimitError } from "../../values/errors.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { wordsFrom } from "../commands/arguments.js";
 import { sendToMonitors } from "../commands/diagnostics.js";
@@ -13,6 +14,24 @@ import { type PortablePart, type Program, type ProgramResult, runProgram } from 
 
 /** Below the usual bound of admission, so that one call on many keys does not make all other clients wait. */
 const MAX_OPERATIONS = 128;
+
+const SLOW_MS = 50;
+/** A transaction runs on the node's event loop. The limits of its single commands do not bound their sum. */
+const MAX_TRANSACTION_MS = 3000;
+
+/** Returns a check that throws at the limit. It counts processor time, so that a busy machine does not end a short run. */
+function timeLimit(sinceMs: number): () => void {
+  let before: NodeJS.CpuUsage | undefined;
+  let checkMs = sinceMs + SLOW_MS;
+  return () => {
+    if (performance.now() < checkMs) return;
+    checkMs = performance.now() + SLOW_MS;
+    const { user, system } = process.cpuUsage((before ??= process.cpuUsage()));
+    if (user + system > MAX_TRANSACTION_MS * 1000) {
+      throw new LimitError(`a transaction may compute for at most ${MAX_TRANSACTION_MS} ms`);
+    }
+  };
+}
 
 const RUNNERS = new WeakMap<ServerContext, CommandRunner>();
 
@@ -77,10 +96,15 @@ export class ProgramCall implements Call<ProgramResult>, Program<Part> {
   run(keyspace: Keyspace): ProgramResult {
     const { limits } = this.#context;
     const runner = runnerOf(this.#context);
+    const sinceMs = performance.now();
+    const checkTime = this.parts.length > 1 ? timeLimit(sinceMs) : null;
     const result = runProgram(this, keyspace, limits.maxOutputBytes, (part) => {
+      checkTime?.();
       assert(!("script" in part), "scripts run in their thread");
       return "plan" in part ? runner.run(part.plan, keyspace, this) : part;
     });
+    // A slow call ends its batch, so that the node does other work before the next one.
+    if (performance.now() - sinceMs > SLOW_MS) keyspace.hold(Number.POSITIVE_INFINITY);
     if (this.access === "read") this.#hits = this.keys.filter((key) => keyspace.kindOf(key) !== null).length;
     return result;
   }

@@ -75,7 +75,9 @@ describe.each(readdirSync(FOLDER))("%s", (name) => {
 
   it.skipIf(program === "")("is what Redis answers", async () => {
     const { port, server } = await startRedis(program, tmpdir());
-    onTestFinished(async () => void (await server.end("SIGKILL")));
+    onTestFinished(async () => {
+      await server.end("SIGKILL");
+    });
     await expect(await replay(transcript, await redis(2, port), await redis(3, port))).toMatchFileSnapshot(
       FOLDER + name,
     );
