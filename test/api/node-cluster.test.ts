@@ -304,7 +304,7 @@ it("lists, watches and reports in a simulation, on virtual time and across resta
       expect(await next(watch)).toBe("w=1");
       expect(await b.status()).toMatchObject({ node: "n2", ready: true, problems: [] });
       for (const other of [0, 2]) sim.kill(other);
-      await expect(watch.next()).rejects.toMatchObject({ code: "NOQUORUM" });
+      await expect(b.get("w")).rejects.toMatchObject({ code: "NOQUORUM" });
       await expect(b.keys({ prefix: "none" }).next()).rejects.toMatchObject({ code: "NOQUORUM" });
       expect(await b.status()).toMatchObject({ ready: false });
     });

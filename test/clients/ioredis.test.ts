@@ -91,7 +91,7 @@ describe("ioredis", () => {
     await expect(redis.call("NOPE", "x")).rejects.toThrow("ERR unknown command 'NOPE', with args beginning with: 'x'");
   });
 
-  it("executes transactions on one key, with WATCH", async () => {
+  it("executes transactions, with WATCH", async () => {
     const redis = await connect();
     expect(await redis.multi().set("a", "1").incr("a").get("a").exec()).toEqual([
       [null, "OK"],
@@ -101,8 +101,8 @@ describe("ioredis", () => {
     await redis.watch("a");
     await redis.set("a", "5");
     expect(await redis.multi().incr("a").exec()).toBeNull();
-    await expect(redis.multi().set("a", "1").set("b", "1").exec()).rejects.toThrow("EXECABORT");
-    expect(await redis.mget("a", "b")).toEqual(["5", null]);
+    await redis.multi().incr("a").set("b", "1").exec();
+    expect(await redis.mget("a", "b")).toEqual(["6", "1"]);
   });
 
   it("scans with its stream", async () => {

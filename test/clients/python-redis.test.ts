@@ -36,11 +36,8 @@ with r.pipeline() as p:
         raise SystemExit("a watched key had changed")
     except redis.WatchError:
         pass
-try:
-    r.pipeline().set("x", 1).set("y", 2).execute()
-    raise SystemExit("two keys in one transaction")
-except redis.ResponseError as error:
-    assert "CROSSKEY" in str(error) or "EXECABORT" in str(error), error
+assert r.pipeline().set("x", 1).set("y", 2).execute() == [True, True]
+assert r.delete("x", "y") == 2
 assert r.info("server")["redis_mode"] == "cluster"
 assert r.client_list()[0]["name"] == "py" and r.client_getname() == "py"
 assert r.config_get("maxmemory") == {"maxmemory": "0"}

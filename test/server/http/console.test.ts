@@ -2,8 +2,7 @@
 // with a mouse or a keyboard, and no text of a user is ever markup. Method: the console's own functions on reports, and the
 // page in a real Chromium on real nodes over stores in memory.
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { bytes, latency, shortName } from "../../../src/console/format.js";
-import { duration } from "../../../src/cli/disk/units.js";
+import { bytes, duration, latency, shortName } from "../../../src/console/format.js";
 import { historyOf, loadBetween, quantile } from "../../../src/console/load.js";
 import { summaryOf } from "../../../src/console/summary.js";
 import { problemsOfCluster } from "../../../src/server/monitoring/problems.js";
