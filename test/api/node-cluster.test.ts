@@ -282,7 +282,9 @@ it("takes the place of a server by the commands of operators", SLOW, async () =>
   await servers[1]?.close();
   expect(text(await node.get("k"))).toBe("v");
   expect(await node.backup(temporaryDirectory())).toMatchObject({ keys: 1 });
+  const watch = node.watch({ prefix: "w" });
   await servers[0]?.close();
+  await expect(watch.next()).rejects.toMatchObject({ code: "NOQUORUM" });
   await expect(node.backup(temporaryDirectory())).rejects.toMatchObject({ code: "NOQUORUM" });
 });
 
