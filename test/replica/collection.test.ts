@@ -16,6 +16,7 @@ import type { SimulatedCluster } from "../verification/group/cluster.js";
 import {
   collectMissedKey,
   collectUnknownWrite,
+  decideAfterAbort,
   endAttemptLate,
   loseDiskAfterCollection,
   loseTwoDisksWhileFrozen,
@@ -86,6 +87,10 @@ describe("at each step of a collection", () => {
 
   it("a replica that comes back late does not undo how the others have ended it", () => {
     for (const step of steps) expect(endAttemptLate(step, step % 3, (step + 1) % 3), `step ${step}`).toBe(null);
+  });
+
+  it("a decision that arrives after the abort has no effect", () => {
+    expect(decideAfterAbort()).toBe(null);
   });
 
   it("the order to accept the loss of two disks also ends the freeze of the third replica", () => {

@@ -213,7 +213,7 @@ const PAGES = [
       });
     }),
   ),
-  mutant("read-ignores-intent", "C17", () =>
+  mutant("root-read-ignores-intent", "C17", () =>
     wrap(IntentReads.prototype, "complete", () => (_key, found, done) => done(found)),
   ),
 ];

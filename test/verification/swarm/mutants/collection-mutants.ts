@@ -14,12 +14,11 @@ import { UNDECIDED } from "../linearizability.js";
 import {
   collectMissedKey,
   collectUnknownWrite,
-  endAttemptLate,
+  decideAfterAbort,
   loseDiskAfterCollection,
   strikeDuringCollection,
   writeDuringCollection,
 } from "./collection-scenarios.js";
-import { REPLICAS } from "./scene.js";
 import type { MutantSuite } from "./mutant-suite.js";
 import { drawPlan, type PlanOptions } from "../plan.js";
 import { replaced } from "./replaced.js";
@@ -29,7 +28,7 @@ interface CollectionMutant {
   readonly name: string;
   readonly rule: string;
   readonly plan: PlanOptions;
-  /** A short scenario that catches the mutant. */
+  /** A short scenario that must catch the mutant. No seeds are tried then. */
   readonly scenario?: () => string | null;
   /** A scenario that is repeated for each step of a collection. */
   readonly atEachStep?: (step: number) => string | null;
@@ -142,7 +141,7 @@ export const COLLECTION_MUTANTS: readonly CollectionMutant[] = [
     name: "forget_decided_twice",
     rule: "F5, F6: the register is written without a condition",
     plan: NETWORK,
-    atEachStep: delayedCompletions,
+    scenario: decideAfterAbort,
     apply: () =>
       replaced(
         Registers.prototype,
@@ -213,24 +212,16 @@ function crashes(step: number): string | null {
   return null;
 }
 
-function delayedCompletions(step: number): string | null {
-  for (const paused of REPLICAS) {
-    for (const cut of REPLICAS) {
-      const problem = cut === paused ? null : endAttemptLate(step, paused, cut);
-      if (problem !== null) return problem;
-    }
-  }
-  return null;
-}
-
 /** Seeds until the search for a mutant gives up. */
 const SEEDS = 400;
 
 export function huntCollectionMutant(mutant: CollectionMutant, seeds: number): { seed: number; by: string } | null {
   const putBack = mutant.apply();
   try {
-    const seen = mutant.scenario?.() ?? null;
-    if (seen !== null) return { seed: 1, by: seen };
+    if (mutant.scenario !== undefined) {
+      const by = mutant.scenario();
+      return by === null ? null : { seed: 1, by };
+    }
     for (let step = 1; step <= STEPS && mutant.atEachStep !== undefined; step++) {
       const by = mutant.atEachStep(step);
       if (by !== null) return { seed: step, by };

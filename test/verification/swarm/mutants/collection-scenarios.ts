@@ -4,7 +4,11 @@
  * null.
  */
 import type { Key } from "../../../../src/base/key.js";
+import { Registers } from "../../../../src/replica/collection/registers.js";
+import { AntiEntropy } from "../../../../src/replica/repair/anti-entropy.js";
+import { replaced } from "./replaced.js";
 import { DELETE, REPLICAS, Scene, sceneKey, set } from "./scene.js";
+import { watching } from "./tampered-frames.js";
 
 export interface Strike {
   readonly seed: number;
@@ -71,15 +75,18 @@ export function strikeDuringCollection({ seed, step, victims, kind }: Strike): s
 }
 
 /**
- * One replica misses a live key of a hash range with a dead key. Anti-entropy is very slow, and collections begin only after
- * `collect` and a restart.
+ * One replica misses a live key of a hash range with a dead key. Collections begin only after `collect` and a restart.
  */
 function sceneWithMissedKey(): { scene: Scene; key: Key; collect: () => void } {
   const options = { ...OFTEN, passSeconds: 0.005, collects: false };
-  const scene = new Scene(1, options, { keysPerSecond: 1, bytesPerSecond: 1 });
+  const scene = new Scene(1, options);
   const [dead, key] = [sceneKey("dead"), sceneKey("key")];
   scene.write(0, dead, set("x"));
+  // Late votes make the proposer ask all replicas (P8). So their records of the tombstone are equal after a restart.
+  scene.cluster.run(100);
+  scene.cluster.network.lag(0, 20_000);
   scene.write(0, dead, DELETE);
+  scene.cluster.network.lag(0, 0);
   scene.cluster.run(100);
   scene.cluster.kill(2);
   scene.write(0, key, set("acknowledged"));
@@ -89,6 +96,17 @@ function sceneWithMissedKey(): { scene: Scene; key: Key; collect: () => void } {
   return { scene, key, collect };
 }
 
+/** Starts all replicas. For a while, the messages of anti-entropy are lost, so that collections come first. */
+function startWithoutRepair({ cluster }: Scene): void {
+  const putBack = replaced(AntiEntropy.prototype, "onMessage", () => () => undefined);
+  try {
+    cluster.startAll();
+    cluster.run(3000);
+  } finally {
+    putBack();
+  }
+}
+
 /** All replicas are up when the collection begins. */
 export function collectMissedKey(): string | null {
   const { scene, key, collect } = sceneWithMissedKey();
@@ -96,20 +114,18 @@ export function collectMissedKey(): string | null {
   cluster.run(100);
   collect();
   for (const replica of [0, 1]) cluster.kill(replica);
-  cluster.startAll();
-  cluster.run(3000);
+  startWithoutRepair(scene);
   scene.expect(key, "acknowledged", "after the collection");
   return scene.end();
 }
 
-/** The same, but no replica knows after the restart that the live key's entry was chosen. */
+/** The same, but no replica knows after the restart that the newest entries were chosen. */
 export function collectUnknownWrite(): string | null {
   const { scene, key, collect } = sceneWithMissedKey();
   const { cluster } = scene;
   collect();
   for (const replica of [0, 1]) cluster.kill(replica, "silent");
-  cluster.startAll();
-  cluster.run(3000);
+  startWithoutRepair(scene);
   scene.expect(key, "acknowledged", "after a restart of all");
   return scene.end();
 }
@@ -164,6 +180,51 @@ export function endAttemptLate(step: number, paused: number, cut: number): strin
   scene.isolate(cut, false);
   cluster.run(1000);
   if (isWritten()) scene.expect(added, "meanwhile", "after the late end of the attempt");
+  return scene.end();
+}
+
+/**
+ * The collector's write to the register is delayed, and another replica dies while it is frozen. The other two
+ * abort the attempt and write a new key. Then the delayed write arrives, and the frozen replica returns.
+ */
+export function decideAfterAbort(): string | null {
+  let collector = 0;
+  const tamper = watching((to) => ({
+    onCollection: ({ type }) => {
+      if (type === "survey") collector = to;
+    },
+  }));
+  const scene = new Scene(1, OFTEN, {}, tamper);
+  const { cluster } = scene;
+  const [dead, added] = [sceneKey("dead"), sceneKey("added")];
+  const delayed: (() => void)[] = [];
+  const putBack = replaced(
+    Registers.prototype,
+    "decide",
+    (original) =>
+      function (this: Registers, range, value, version, done) {
+        const write = (): void => original.call(this, range, value, version, done);
+        if (value.horizon > 0) delayed.push(write);
+        else write();
+      },
+  );
+  try {
+    scene.write(0, dead, set("x"));
+    scene.write(0, dead, DELETE);
+    cluster.time.runUntil(cluster.time.nowUs + 5_000_000, () => delayed.length > 0);
+  } finally {
+    putBack();
+  }
+  if (delayed.length === 0) scene.problems.push("no attempt reaches its decision");
+  const frozen = (collector + 1) % REPLICAS.length;
+  cluster.kill(frozen);
+  scene.write(collector, added, set("meanwhile"));
+  cluster.run(1000);
+  for (const write of delayed) cluster.enterNode(collector, write);
+  cluster.run(500);
+  cluster.start(frozen);
+  cluster.run(1000);
+  scene.expect(added, "meanwhile", "after the late decision");
   return scene.end();
 }
 

@@ -35,6 +35,18 @@ export function onMessage(rewrite: (message: Message) => Message | null): Cluste
   return { frames: { onFrame: (_network, _from, _to, payload) => [rewritten(payload, rewrite)] } };
 }
 
+/** Shows each frame to `visitor`, and changes nothing. */
+export function watching(visitor: (to: ReplicaId) => Partial<typeof IGNORED>): ClusterTamper {
+  return {
+    frames: {
+      onFrame: (_network, _from, to, payload) => {
+        readFrame(payload, MOST_REPLICAS, { ...IGNORED, ...visitor(to) });
+        return [payload];
+      },
+    },
+  };
+}
+
 export function forge(network: SimulatedNetwork, from: ReplicaId, to: ReplicaId, message: Message): void {
   const writer = new FrameWriter();
   writer.begin(0);
