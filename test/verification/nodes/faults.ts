@@ -149,6 +149,13 @@ export class Faults {
     const hasOnlyCopy = cluster.map.groups.some(({ members }) => members.length === 1 && members[0] === host.id);
     // A machine that has left could form the first cluster anew with others that have left.
     if (hasOnlyCopy || !cluster.members.includes(host) || !cluster.members.every((one) => cluster.isWhole(one))) return;
+    // `isWhole` says nothing about a group that has no slots yet. After two losses it would wait for an operator (P31).
+    const { groups, ranges } = cluster.map;
+    const empty = groups.filter(
+      ({ number, members }) => members.includes(host.id) && !ranges.some(({ group }) => group === number),
+    );
+    if ([...this.wiped].some((other) => other !== host && empty.some(({ members }) => members.includes(other.id))))
+      return;
     this.wiped.add(host);
     cluster.wipe(host);
     cluster.hits.hit("disk-lost");

@@ -122,7 +122,9 @@ class Run implements World {
         // A node whose peers have lost their disks is not confirmed, so it also doubts the map of a spare (M14). It must
         // serve again by the end of the run.
         const { wiped } = this.#faults;
-        const isExpected = text.includes("may be an old copy") ? wiped.size > 0 : wiped.has(host) && text.includes("lost state");
+        const isExpected = text.includes("may be an old copy")
+          ? wiped.size > 0
+          : wiped.has(host) && text.includes("lost state");
         if (!isExpected) this.report("alarm", `${host.id}: ${text}`);
       },
       onMap: (map, isNew) => this.#onMap(map, isNew),
