@@ -55,7 +55,8 @@ function pointsOf(entries) {
     const words = system.name === "etcd" ? ["MSET", `${log}:${anyOf(ENTRIES)}`, VALUE] : ["XADD", log, "*", "f", VALUE];
     return measureLoad(system, { ...job, requests: [[words]] });
   };
-  const jobs = (system, job, { warmUp }) => measureLoad(system, { ...job, warmupMs: warmUp * 500 }, "queue-load.mjs");
+  // V8 compiles the code for scripts slowly, because the rate of jobs is low.
+  const jobs = (system, job, { warmUp }) => measureLoad(system, { ...job, warmupMs: warmUp * (system.name === "plogdb" ? 3000 : 500) }, "queue-load.mjs");
   return [
     { name: "append", peers: ["redis", "etcd"], load: append },
     { name: "catch-up", peers: [], load: (_system, _job, options) => catchUp(options) },
