@@ -56,7 +56,8 @@ function pointsOf(entries) {
     return measureLoad(system, { ...job, requests: [[words]] });
   };
   // V8 compiles the code for scripts slowly, because the rate of jobs is low.
-  const jobs = (system, job, { warmUp }) => measureLoad(system, { ...job, warmupMs: warmUp * (system.name === "plogdb" ? 3000 : 500) }, "queue-load.mjs");
+  const jobs = (system, job, { warmUp }) =>
+    measureLoad(system, { ...job, warmupMs: warmUp * (system.name === "plogdb" ? 3000 : 500) }, "queue-load.mjs");
   return [
     { name: "append", peers: ["redis", "etcd"], load: append },
     { name: "catch-up", peers: [], load: (_system, _job, options) => catchUp(options) },

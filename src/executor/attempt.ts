@@ -8,6 +8,7 @@ import type { Key } from "../base/key.js";
 import type { Random } from "../base/random.js";
 import type { KeyState } from "../values/content.js";
 import { LimitError } from "../values/errors.js";
+import { garbageOf } from "../values/structures/tree.js";
 import { type CallFailure, type CallOutcome, NeedsUpgrade, type ThreadAnswer } from "./call.js";
 import type { Contention } from "./contention.js";
 import type { Job } from "./job.js";
@@ -23,6 +24,9 @@ const MAX_LOSSES = 3;
 const READ_AHEAD_RUN = 8;
 /** An attempt that keeps finding misses may take this many request timeouts. */
 const LOADING_TIMEOUTS = 4;
+/** A batch of this many calls that has lost its only key leaves it to the winner for this time (C11). */
+const MIN_SLICE_CALLS = 4;
+const SLICE_MS = 24;
 
 export const LATE: Refusal = {
   status: "not-applied",
@@ -90,12 +94,21 @@ export class Attempt {
     const jobs = this.#jobs;
     const { contention, clock } = this.#parts;
     const all = jobs.length === 1 ? (jobs[0]?.keys ?? []) : [...new Set(jobs.flatMap(({ keys }) => keys))];
-    const contended = jobs.some(({ call }) => call.access === "write") ? contention.among(all, this.#sinceTick) : [];
+    // A loss costs a large batch on one key less than a claim. Its node keeps the key until another one claims it.
+    const takesSlices = all.length === 1 && jobs.length >= MIN_SLICE_CALLS;
+    const contended =
+      !takesSlices && jobs.some(({ call }) => call.access === "write") ? contention.among(all, this.#sinceTick) : [];
     if (contended.length === 0 && jobs.every(({ contested }) => contested.length === 0)) {
       this.#load(all);
       return;
     }
     this.#claimed = [...new Set(jobs.flatMap(({ contested }) => contested).concat(contended))];
+    if (takesSlices && jobs.every(({ losses }) => losses <= 1)) clock.after(SLICE_MS, () => this.#claim(all));
+    else this.#claim(all);
+  }
+
+  #claim(all: readonly Key[]): void {
+    const { contention, clock } = this.#parts;
     this.#loads.loadKeys(this.#claimed, { ageMs: this.#ageMs(), claimMs: contention.claimMs(this.#claimed) }, () => {
       this.#sinceTick = clock.tick();
       this.#load(all);
@@ -247,12 +260,9 @@ export class Attempt {
       const base = this.#loads.states.get(key);
       assert(base !== undefined, "all keys of a run are loaded before its commit");
       const change = run.changes.get(key);
-      return {
-        key,
-        base,
-        next: change === undefined ? "unchanged" : change.next,
-        isClaimed: claimed?.has(key) === true,
-      };
+      const next = change === undefined ? "unchanged" : change.next;
+      const needsOnlyAbsence = base.content === null && !run.usesStamps && (run.pages.length === 0 || !hasPages(next));
+      return { key, base, next, isClaimed: claimed?.has(key) === true, needsOnlyAbsence };
     });
     const meter = this.#jobs[0]?.call.meter;
     meter?.begin();
@@ -338,6 +348,11 @@ export class Attempt {
     if (this.#claimed.length > 0) this.#parts.commits.release(this.#claimed);
     this.#owner.onEnded({ outcomes: this.#jobs.map((_, at) => outcomeOf(at)), run: this.#run, states });
   }
+}
+
+/** Pages name the stamp of their attempt, so their root may be committed only on that stamp (C15). */
+function hasPages(next: Branch["next"]): boolean {
+  return next !== null && next !== "unchanged" && next.kind !== "string" && garbageOf(next.value).length > 0;
 }
 
 function needsUpgrade({ usedKeys, changes }: RunResult): boolean {

@@ -51,6 +51,7 @@ export interface RunResult extends Writes {
   readonly missedPages: ReadonlyMap<Key, Key>;
   /** The run must be repeated after its misses are loaded, even if all missed keys are absent. */
   readonly isVoid: boolean;
+  readonly usesStamps: boolean;
   /**
    * The indexes of calls that failed after a change. There is no rollback within a run, so the run is of no use, and
    * each of these calls must run alone.
@@ -86,17 +87,17 @@ export function runCalls(
     calls = calls.map((call) => (call.isChange ? { ...call, value: error, isThrown: true } : call));
   }
   const { changes, pages, garbage } = writes ?? noWrites();
-  const { missedKeys, missedPages, isVoid } = workspace;
+  const { missedKeys, missedPages, isVoid, usesStamps } = workspace;
   const spoilers = writes !== null || calls.length === 1 ? [] : [...calls.keys()].filter((at) => isSpoiler(calls[at]));
   const events = writes === null ? [] : workspace.events;
   const usedKeys = [...workspace.drafts.keys()];
-  return { calls, usedKeys, missedKeys, missedPages, isVoid, spoilers, changes, pages, garbage, events };
+  return { calls, usedKeys, missedKeys, missedPages, isVoid, usesStamps, spoilers, changes, pages, garbage, events };
 }
 
 /** The result of a single call that was stopped from outside. It may have used any of `keys`. */
 export function stoppedRun(keys: readonly Key[], error: unknown): RunResult {
   const calls = [{ keys, isChange: false, value: error, isThrown: true }];
-  const misses = { missedKeys: [], missedPages: new Map<Key, Key>(), isVoid: false };
+  const misses = { missedKeys: [], missedPages: new Map<Key, Key>(), isVoid: false, usesStamps: true };
   return { ...noWrites(), ...misses, calls, usedKeys: keys, spoilers: [], events: [] };
 }
 

@@ -52,6 +52,8 @@ export class Workspace implements Keyspace {
   readonly events: KeyEvent[] = [];
   /** The run must be repeated, even if all missed keys are absent. */
   isVoid = false;
+  /** A result may depend on stamps, and not only on contents. */
+  usesStamps = false;
   readonly #input: RunInput;
   readonly #parts: WorkspaceParts;
   #call = 0;
@@ -197,12 +199,14 @@ export class Workspace implements Keyspace {
     const draft = this.#use(key);
     this.isVoid ||= draft.base === undefined;
     draft.isStampShown = true;
+    this.usesStamps = true;
     return stampOf(draft);
   }
 
   isUnchanged(key: Key, stamp: number): boolean {
     const { base, revision } = this.#use(key);
     this.isVoid ||= base === undefined;
+    this.usesStamps = true;
     return base === undefined || (revision === 0 && base.stamp === stamp);
   }
 

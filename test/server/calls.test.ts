@@ -4,6 +4,7 @@
 import { describe, expect, it } from "vitest";
 import { Random } from "../../src/base/random.js";
 import { until } from "../support/processes.mjs";
+import { IGNORE_REPLIES } from "../../src/values/keys.js";
 import { startTestServer } from "./harness.js";
 import { bulk, error, errorLike, OK } from "./sessions.js";
 
@@ -194,6 +195,30 @@ describe("a script", () => {
 });
 
 describe("a call", () => {
+  it.each([
+    ["UNWATCH", [OK], 0],
+    ["WATCH a b", { nullArray: true }, 1],
+  ])("loses to a new stamp of an absent key only if it depends on the stamp: %s", async (first, reply, conflicts) => {
+    const { client, service } = await startTestServer();
+    await client.ask(...first.split(" "));
+    service.forceWrite = (key) => {
+      service.forceWrite = () => undefined;
+      // A value that has expired already leaves the key absent, with a higher stamp, as a collection does.
+      const set = {
+        kind: "set",
+        value: Buffer.from("x"),
+        expiryMs: 1,
+        condition: { kind: "none" },
+        returnOld: false,
+      } as const;
+      service.write(key, set, IGNORE_REPLIES, 0);
+      return undefined;
+    };
+    client.send(["MULTI"], ["MSET", "a", "1", "b", "1"], ["EXEC"]);
+    expect((await client.receiveMany(3)).at(-1)).toEqual(reply);
+    expect(service.commits.figures.conflicts).toBe(conflicts);
+  });
+
   it("is stopped if it is a transaction that would block the node for minutes", async () => {
     const { client } = await startTestServer();
     client.send(["MULTI"], ["MSET", "a", "ab".repeat(1000), "b", "ba".repeat(1000)]);

@@ -14,6 +14,8 @@ export interface Branch {
   readonly next: Content | null | "unchanged";
   /** Others compete for the key, so the attempt is most likely to lose there. */
   readonly isClaimed?: boolean;
+  /** `base` is absent, and any other absent state of the key would have given the same run. */
+  readonly needsOnlyAbsence?: boolean;
 }
 
 export type Loaded =

@@ -48,6 +48,7 @@ export interface Attempt extends Request {
   readonly lost: Key[];
   /** The positions of the entries that this attempt has written. */
   readonly positions: Map<Key, number>;
+  rebased: Map<Key, Branch> | null;
   refusal: CommitOutcome | null;
 }
 
@@ -86,6 +87,7 @@ export class Coordinator {
       placed: [],
       lost: [],
       positions: new Map(),
+      rebased: null,
       refusal: null,
     };
     const placeAll = (areClaimed: boolean, then: () => void): void => {
@@ -118,13 +120,18 @@ export class Coordinator {
   }
 
   /** The other keys are tried after a loss too, so that the next attempt knows all keys that it has to claim. */
-  place(attempt: Attempt, { key, base, next }: Branch, done: () => void): void {
+  place(attempt: Attempt, branch: Branch, done: () => void): void {
+    const { key, base, next } = branch;
     const { transaction, writer } = attempt;
     if (attempt.refusal !== null) {
       done();
       return;
     }
     this.#host.write(key, { kind: "place", stamp: base.stamp, writer, transaction, next }, (outcome) => {
+      if (outcome.status === "failed" && outcome.reason === "version" && branch.needsOnlyAbsence === true) {
+        this.#rebase(attempt, branch, done);
+        return;
+      }
       if (outcome.status === "not-applied") attempt.refusal ??= outcome;
       else if (outcome.status === "failed" && outcome.reason !== "unchanged") attempt.lost.push(key);
       else attempt.placed.push(key);
@@ -132,6 +139,20 @@ export class Coordinator {
       if (outcome.status === "unknown") attempt.lost.push(key);
       if (this.#isLate(attempt)) attempt.refusal ??= outcome.status === "unknown" ? NOT_PLACED : TOO_LATE;
       done();
+    });
+  }
+
+  /** Collections raise the stamps of absent keys. An attempt on many of them would otherwise lose again and again (T2). */
+  #rebase(attempt: Attempt, { key, next }: Branch, done: () => void): void {
+    this.#host.read(key, "strong", (now) => {
+      if (now.status !== "ok" || now.found) {
+        attempt.lost.push(key);
+        done();
+        return;
+      }
+      const branch = { key, next, base: { content: null, stamp: now.stamp, position: now.position } };
+      (attempt.rebased ??= new Map()).set(key, branch);
+      this.place(attempt, branch, done);
     });
   }
 
@@ -186,7 +207,10 @@ export class Coordinator {
   }
 
   /** The writes that end the intents leave before the reply. So the node's next transaction follows them directly. */
-  finish({ transaction: { id, primary }, branches, placed, positions, done }: Attempt, recordBytes: number): void {
+  finish(
+    { transaction: { id, primary }, branches, placed, positions, rebased, done }: Attempt,
+    recordBytes: number,
+  ): void {
     this.#resolver.remember(id, "committed");
     const waiting: (() => void)[] = [];
     this.finishing.add(waiting);
@@ -197,7 +221,10 @@ export class Coordinator {
       if (recordBytes < SPARE_BYTES / 2) this.#dropLater(primary, id);
       else this.#drop(primary, [id]);
     });
-    done({ status: "ok", states: branches.map((branch) => stateAfter(branch, positions.get(branch.key))) });
+    done({
+      status: "ok",
+      states: branches.map((branch) => stateAfter(rebased?.get(branch.key) ?? branch, positions.get(branch.key))),
+    });
   }
 
   #dropLater(primary: Key, id: string): void {

@@ -37,13 +37,14 @@ export function mapWindowed<Item, Result>(
   items: readonly Item[],
   begin: (item: Item, done: (result: Result) => void) => void,
   done: (results: Result[]) => void,
+  window = WINDOW,
 ): void {
   const results = new Array<Result>(items.length);
   let [begun, ended, isBeginning] = [0, 0, false];
   const advance = (): void => {
     if (isBeginning) return; // an item that ends at once must not deepen the stack
     isBeginning = true;
-    while (begun < items.length && begun - ended < WINDOW) {
+    while (begun < items.length && begun - ended < window) {
       const at = begun++;
       begin(items[at] as Item, (result) => {
         results[at] = result;

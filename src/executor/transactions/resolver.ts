@@ -23,6 +23,9 @@ export const STILL_LOCKED: Refused = {
   message: "another transaction has not released a key in time; nothing was changed; try again",
 };
 
+/** The intents of a usual batch all end at once. Otherwise the next batch of its node would overtake some, and lose (T14). */
+const RESOLVED_AT_ONCE = 1536;
+
 /** A map that keeps at least its RECENT newest items, and at most twice as many. */
 const RECENT = 8192;
 
@@ -115,6 +118,7 @@ export class Resolver {
       keys,
       (key, end) => this.#host.write(key, operation, (outcome) => end(isDecided(outcome))),
       (all) => done(!all.includes(false)),
+      keys.length <= RESOLVED_AT_ONCE ? RESOLVED_AT_ONCE : undefined,
     );
   }
 
