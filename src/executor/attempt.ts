@@ -97,7 +97,9 @@ export class Attempt {
     // A loss costs a large batch on one key less than a claim. Its node keeps the key until another one claims it.
     const takesSlices = all.length === 1 && jobs.length >= MIN_SLICE_CALLS;
     const contended =
-      !takesSlices && jobs.some(({ call }) => call.access === "write") ? contention.among(all, this.#sinceTick) : [];
+      !takesSlices && jobs.some(({ call }) => call.access === "write" && call.hasClaims !== true)
+        ? contention.among(all, this.#sinceTick)
+        : [];
     if (contended.length === 0 && jobs.every(({ contested }) => contested.length === 0)) {
       this.#load(all);
       return;

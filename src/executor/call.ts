@@ -15,6 +15,8 @@ export interface Call<Result = unknown> {
   readonly isOrdered?: boolean;
   /** Calls with the same sequence keep their order, whatever their keys. It must not be the name of a client's key. */
   readonly sequence?: Key | undefined;
+  /** The caller has claimed the keys. A new claim would lose the age of that one. */
+  readonly hasClaims?: boolean;
   /** The size of its arguments. */
   readonly bytes?: number;
   run(keyspace: Keyspace): Result;

@@ -122,7 +122,12 @@ class Run implements RunState {
       return outdated.map(({ key }) => key);
     };
     const keys = stamps.map(({ key }) => key);
-    const lost = await this.calls.run({ keys, access: changed.length > 0 ? "write" : "read", run });
+    const lost = await this.calls.run({
+      keys,
+      access: changed.length > 0 ? "write" : "read",
+      hasClaims: this.#claimed.size > 0,
+      run,
+    });
     if (lost.length === 0 && changed.length > 0) for (const key of keys) this.#claimed.delete(key);
     // After a second loss it reserves all its keys, because it could otherwise lose once on each of them.
     return lost.length > 0 && this.#reserved.size > 0 ? keys : lost;

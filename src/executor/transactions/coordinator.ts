@@ -193,7 +193,7 @@ export class Coordinator {
       return;
     }
     this.#host.read(witness.key, "strong", (found) => {
-      if (found.status === "ok" && found.stamp === witness.base.stamp)
+      if (found.status === "ok" && found.stamp === (attempt.rebased?.get(witness.key) ?? witness).base.stamp)
         this.rollBack(attempt, { status: "lost", keys: [primary.key] });
       else done(UNKNOWN);
     });

@@ -27,7 +27,7 @@ function timeLimit(sinceMs: number): () => void {
     if (performance.now() < checkMs) return;
     checkMs = performance.now() + SLOW_MS;
     const { user, system } = process.cpuUsage((before ??= process.cpuUsage()));
-    if (user + system > MAX_TRANSACTION_MS * 1000) {
+    if (Math.min((user + system) / 1000, performance.now() - sinceMs) > MAX_TRANSACTION_MS) {
       throw new LimitError(`a transaction may compute for at most ${MAX_TRANSACTION_MS} ms`);
     }
   };
@@ -98,15 +98,18 @@ export class ProgramCall implements Call<ProgramResult>, Program<Part> {
     const runner = runnerOf(this.#context);
     const sinceMs = performance.now();
     const checkTime = this.parts.length > 1 ? timeLimit(sinceMs) : null;
-    const result = runProgram(this, keyspace, limits.maxOutputBytes, (part) => {
-      checkTime?.();
-      assert(!("script" in part), "scripts run in their thread");
-      return "plan" in part ? runner.run(part.plan, keyspace, this) : part;
-    });
-    // A slow call ends its batch, so that the node does other work before the next one.
-    if (performance.now() - sinceMs > SLOW_MS) keyspace.hold(Number.POSITIVE_INFINITY);
-    if (this.access === "read") this.#hits = this.keys.filter((key) => keyspace.kindOf(key) !== null).length;
-    return result;
+    try {
+      const result = runProgram(this, keyspace, limits.maxOutputBytes, (part) => {
+        checkTime?.();
+        assert(!("script" in part), "scripts run in their thread");
+        return "plan" in part ? runner.run(part.plan, keyspace, this) : part;
+      });
+      if (this.access === "read") this.#hits = this.keys.filter((key) => keyspace.kindOf(key) !== null).length;
+      return result;
+    } finally {
+      // A slow call ends its batch, so that the node does other work before the next one.
+      if (performance.now() - sinceMs > SLOW_MS) keyspace.hold(Number.POSITIVE_INFINITY);
+    }
   }
 
   portable(): Program<PortablePart> {
