@@ -119,12 +119,10 @@ class Run implements World {
       onKilled: (host) => this.#clients.onKilled(host),
       onFatal: ({ id }, error) => this.report("fatal", `${id}: ${error.message}`),
       onAlarm: (host, text) => {
-        // A node whose peers have lost their disks is not confirmed, so it also doubts the map of a spare (M14). It must
-        // serve again by the end of the run.
-        const { wiped } = this.#faults;
-        const isExpected = text.includes("may be an old copy")
-          ? wiped.size > 0
-          : wiped.has(host) && text.includes("lost state");
+        // A node that has not met all its peers since its start doubts the map of a stranger (M14). It must serve again
+        // by the end of the run.
+        const isExpected =
+          text.includes("may be an old copy") || (this.#faults.wiped.has(host) && text.includes("lost state"));
         if (!isExpected) this.report("alarm", `${host.id}: ${text}`);
       },
       onMap: (map, isNew) => this.#onMap(map, isNew),
