@@ -119,10 +119,7 @@ class Run implements World {
       onKilled: (host) => this.#clients.onKilled(host),
       onFatal: ({ id }, error) => this.report("fatal", `${id}: ${error.message}`),
       onAlarm: (host, text) => {
-        // A node that has not met all its peers since its start doubts the map of a stranger (M14). It must serve again
-        // by the end of the run.
-        const isExpected =
-          text.includes("may be an old copy") || (this.#faults.wiped.has(host) && text.includes("lost state"));
+        const isExpected = this.#faults.wiped.has(host) && /lost state|may be an old copy/.test(text);
         if (!isExpected) this.report("alarm", `${host.id}: ${text}`);
       },
       onMap: (map, isNew) => this.#onMap(map, isNew),
