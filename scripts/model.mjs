@@ -45,6 +45,8 @@ const SCOPES = {
   "two transactions, their resolvers, a write and a read": ["transactions", "CHANGES=1"],
   "the cluster map moves, and a process dies": ["home", "MAPS=3 CRASHES=1"],
   "the cluster map moves and returns, and a disk is lost": ["home", "MAPS=4 CRASHES=0 LOSSES=1"],
+  "leftovers send maps, and a machine gets other disks": ["trust", "LOSSES=1"],
+  "a leftover sends a map that equals a vote": ["trust", "LOSSES=1 TWIN=1"],
 };
 
 /** @type {Searches} */
@@ -118,6 +120,21 @@ const MUTANTS = {
   FIRST_UNCONDITIONAL: ["home", "MAPS=4 CRASHES=0"],
   UNDECIDED_KNOWN: ["home", "MAPS=4 CRASHES=0"],
   STARTS_ALONE: ["home", "MAPS=4 CRASHES=0 LOSSES=1"],
+  VOTE_FOR_ANY_MAP: ["trust", "LOSSES=1"],
+  VOTE_FOR_ANY_LINEAGE: ["trust", "LOSSES=1"],
+  VOTE_FOR_SAME_VERSION: ["trust", "LOSSES=1"],
+  VOTE_FOR_REFUSED_PEER: ["trust", "LOSSES=1"],
+  UNCHOSEN_SENT: ["trust", "LOSSES=1"],
+  EMPTY_FOLDER: ["trust", "LOSSES=1"],
+  LINEAGE_IGNORED: ["trust", "LOSSES=1"],
+  DISK_NOT_COMPARED: ["trust", "LOSSES=1"],
+  REFUSED_PEER_HEARD: ["trust", "LOSSES=1"],
+  CUT_OFF_MEETS_LEFTOVER: ["trust", "LOSSES=1"],
+  MACHINE_JOINS_BOTH: ["trust", "LOSSES=1"],
+  FOREIGN_FOLDER: ["trust", "LOSSES=1"],
+  SAME_ADDRESS: ["trust", "LOSSES=1"],
+  OTHER_CONNECTION: ["trust", "LOSSES=1"],
+  EQUAL_MAP: ["trust", "LOSSES=1"],
 };
 
 const directory = join(root, "build", "model");
