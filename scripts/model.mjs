@@ -129,11 +129,11 @@ const MUTANTS = {
   LINEAGE_IGNORED: ["trust", "LOSSES=1"],
   DISK_NOT_COMPARED: ["trust", "LOSSES=1"],
   REFUSED_PEER_HEARD: ["trust", "LOSSES=1"],
+  OTHER_CONNECTION: ["trust", "LOSSES=1"],
   CUT_OFF_MEETS_LEFTOVER: ["trust", "LOSSES=1"],
   MACHINE_JOINS_BOTH: ["trust", "LOSSES=1"],
   FOREIGN_FOLDER: ["trust", "LOSSES=1"],
   SAME_ADDRESS: ["trust", "LOSSES=1"],
-  OTHER_CONNECTION: ["trust", "LOSSES=1"],
   EQUAL_MAP: ["trust", "LOSSES=1"],
 };
 

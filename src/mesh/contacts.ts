@@ -64,10 +64,10 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
   readonly #links: NodeLinks;
   /** Connected nodes that have introduced themselves. */
   readonly #introduced = new Map<string, MapNode>();
-  /** The disks of connected nodes. Older releases name none. */
-  readonly #storageIds = new Map<string, string>();
-  /** Connected workers of this machine. */
-  readonly #siblings = new Set<string>();
+  /** The disks of connected nodes by process, as a leftover can have the name of a member. Older releases name none. */
+  readonly #storageIds = new Map<string, Map<number, string | undefined>>();
+  /** The disks of connected workers of this machine. */
+  readonly #siblings = new Map<string, string | undefined>();
   readonly #stopListening: () => void;
   readonly #writer = new ByteWriter();
   readonly #maps: MapSender;
@@ -154,7 +154,7 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
 
   #standingOf(sender: string, storageId: string | undefined): MapStanding["sender"] {
     if (!this.#parts.map.hasReplica(sender)) return "unknown";
-    if (this.#siblings.has(sender)) return "known";
+    if (storageId !== undefined && this.#siblings.get(sender) === storageId) return "known";
     const remembered = this.#parts.replicas.storageIdsOf(sender);
     if (storageId === undefined || remembered.length === 0) return "named";
     return remembered.includes(storageId) ? "known" : "unknown";
@@ -172,11 +172,11 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
     };
   }
 
-  #takeMap(sender: string, bytes: Uint8Array): void {
+  #takeMap(sender: string, storageId: string | undefined, bytes: Uint8Array): void {
     const map = this.#parts.map.readNewer(bytes);
     if (map === undefined) return;
     if (map === null) this.#parts.onPeer(`${sender} sent an unreadable cluster map`);
-    else this.#offers.take({ sender, storageId: this.#storageIds.get(sender), map, bytes: new Uint8Array(bytes) });
+    else this.#offers.take({ sender, storageId, map, bytes: new Uint8Array(bytes) });
   }
 
   #isSibling(nodeId: string): boolean {
@@ -307,19 +307,20 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
     this.#parts.onPeer(`refused connection without a group in common: ${reason}`);
   }
 
-  onFrame(nodeId: string, payload: Uint8Array): void {
+  onFrame(nodeId: string, nonce: number, payload: Uint8Array): void {
     const message = decodeContact(payload);
     switch (message?.type) {
       case "introduction": {
         const { type: _, hasData, extentBytes, storageId, ...node } = message;
-        if (storageId !== undefined) this.#storageIds.set(nodeId, storageId);
+        const disks = this.#storageIds.get(nodeId) ?? new Map<number, string | undefined>();
+        this.#storageIds.set(nodeId, disks.set(nonce, storageId));
         if (extentBytes !== undefined) this.#parts.limits.note(nodeId, extentBytes);
-        if (this.#isSibling(nodeId) && this.#hasKnownAddress(nodeId, node)) this.#siblings.add(nodeId);
+        if (this.#isSibling(nodeId) && this.#hasKnownAddress(nodeId, node)) this.#siblings.set(nodeId, storageId);
         if (node.id === nodeId && !hasData) this.#introduced.set(nodeId, node);
         return;
       }
       case "map":
-        this.#takeMap(nodeId, message.bytes);
+        this.#takeMap(nodeId, this.#storageIds.get(nodeId)?.get(nonce), message.bytes);
         return;
       case "relay":
         this.#parts.relay.receive(message);

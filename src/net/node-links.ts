@@ -27,8 +27,8 @@ export interface NodeLinksSink {
   onInterrupted(nodeId: string): void;
   /** The last connection with that node has ended. */
   onClosed(nodeId: string): void;
-  /** `payload` is valid only during the call. */
-  onFrame(nodeId: string, payload: Uint8Array): void;
+  /** `nonce` tells processes of the same name apart. `payload` is valid only during the call. */
+  onFrame(nodeId: string, nonce: number, payload: Uint8Array): void;
   onRefused(reason: string): void;
 }
 
@@ -186,7 +186,8 @@ export class NodeLinks implements GroupTransport {
 
   onPayload(link: Link, payload: Uint8Array): void {
     assert(link.greeting !== null, "an open link was judged");
-    this.#sink.onFrame(link.greeting.hello.nodeId, payload);
+    const { nodeId, nonce } = link.greeting.hello;
+    this.#sink.onFrame(nodeId, nonce, payload);
   }
 
   onEnded(link: Link, { refused, reason }: LinkEnd): void {

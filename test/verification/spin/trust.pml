@@ -6,9 +6,9 @@
  * and "ignore" and "suspend" both mean that it does not follow.
  *
  * Mutants without a rule: VOTE_FOR_ANY_MAP, VOTE_FOR_ANY_LINEAGE, VOTE_FOR_SAME_VERSION, VOTE_FOR_REFUSED_PEER, UNCHOSEN_SENT,
- * EMPTY_FOLDER, LINEAGE_IGNORED, DISK_NOT_COMPARED, REFUSED_PEER_HEARD.
- * Mutants without an assumption: CUT_OFF_MEETS_LEFTOVER, MACHINE_JOINS_BOTH, FOREIGN_FOLDER, SAME_ADDRESS, OTHER_CONNECTION,
- * EQUAL_MAP. Each must break an assertion.
+ * EMPTY_FOLDER, LINEAGE_IGNORED, DISK_NOT_COMPARED, REFUSED_PEER_HEARD, OTHER_CONNECTION.
+ * Mutants without an assumption: CUT_OFF_MEETS_LEFTOVER, MACHINE_JOINS_BOTH, FOREIGN_FOLDER, SAME_ADDRESS, EQUAL_MAP.
+ * Each must break an assertion.
  */
 /* How often the disks of a machine are exchanged. */
 #ifndef LOSSES
@@ -152,7 +152,7 @@ inline judge(x, y, m) {
 #else
 #define PASSES_AS_PEER (PEERS(to, name) && data[to] == EARLIER)
 #endif
-/* Assumed: the address of the real sibling does not count for a leftover that is connected too, or whose map still waits. */
+/* The address of the real sibling does not count for a leftover that is connected too, or whose map still waits. */
 #ifdef OTHER_CONNECTION
 #define SIBLING_CONNECTS isSibling = true
 #else
