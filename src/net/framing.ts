@@ -36,8 +36,6 @@ function checksumOf(kind: number, payload: Uint8Array): number {
 
 /** Encodes one frame. The payload's pieces at odd indexes never change, so they are not copied (see `Pieces`). */
 export function encodePieces(kind: number, payload: Pieces): Buffer[] {
-  const [only] = payload;
-  if (payload.length === 1 && only !== undefined) return [encodeFrame(kind, only)]; // the usual case
   let copied = 0;
   for (let i = 0; i < payload.length; i += 2) copied += payload[i]?.length ?? 0;
   const own = Buffer.allocUnsafe(FRAME_OVERHEAD + copied);
@@ -65,11 +63,17 @@ export function encodePieces(kind: number, payload: Pieces): Buffer[] {
 /** Encodes one frame with a payload that is copied. */
 export function encodeFrame(kind: number, payload: Uint8Array): Buffer {
   const frame = Buffer.allocUnsafe(FRAME_OVERHEAD + payload.length);
-  frame.writeUInt32LE(payload.length + 1, 0);
-  frame[HEAD_BYTES] = kind;
-  frame.set(payload, FRAME_OVERHEAD);
-  frame.writeUInt32LE(checksumOf(kind, payload), 4);
+  writeFrame(frame, 0, kind, payload);
   return frame;
+}
+
+/** Encodes one frame at `at`, and returns its end. */
+export function writeFrame(out: Buffer, at: number, kind: number, payload: Uint8Array): number {
+  out.writeUInt32LE(payload.length + 1, at);
+  out.writeUInt32LE(checksumOf(kind, payload), at + 4);
+  out[at + HEAD_BYTES] = kind;
+  out.set(payload, at + FRAME_OVERHEAD);
+  return at + FRAME_OVERHEAD + payload.length;
 }
 
 /**

@@ -15,9 +15,8 @@ import { assert } from "../base/assert.js";
 import type { Clock, TimerHandle } from "../base/clock.js";
 import type { Pieces } from "../base/cursor.js";
 import type { ReplicaId } from "../paxos/ballot.js";
+import { type AtTurnEnd, FrameQueue } from "./frame-queue.js";
 import {
-  encodeFrame,
-  encodePieces,
   FRAME_DATA,
   FRAME_GOODBYE,
   FRAME_HELLO,
@@ -39,7 +38,7 @@ import type { TcpLimits } from "./options.js";
 import type { Wire, WireSink } from "./sockets.js";
 import type { Hello } from "./transport.js";
 
-const NO_PAYLOAD = new Uint8Array(0);
+const NO_PAYLOAD: Pieces = [new Uint8Array(0)];
 /**
  * A peer is silent until a whole frame arrives, or this many bytes of a large one. Fewer bytes prove nothing: a damaged
  * length makes all later frames look like the rest of one frame, and its checksum is tested only at its end.
@@ -69,6 +68,7 @@ export interface LinkOwner {
 interface LinkSetup {
   readonly wire: Wire;
   readonly clock: Clock;
+  readonly atTurnEnd: AtTurnEnd;
   /** The replica that this node connected to; null if the other side connected. */
   readonly dialled: ReplicaId | null;
   readonly attempt: number;
@@ -81,6 +81,7 @@ export class Link implements FrameReceiver, WireSink {
   #owner: LinkOwner;
   readonly #setup: LinkSetup;
   readonly #parser: FrameParser;
+  readonly #queue: FrameQueue;
   #state: "dialling" | "greeting" | "welcoming" | "open" | "ended" = "dialling";
   /**
    * At first the timeout of the handshake. After a refusal, it limits the time in which the peer can read the reason.
@@ -99,6 +100,7 @@ export class Link implements FrameReceiver, WireSink {
     this.wire = setup.wire;
     this.#owner = owner;
     this.#parser = new FrameParser(this, MAX_HANDSHAKE_BYTES);
+    this.#queue = new FrameQueue(setup.wire, setup.atTurnEnd);
     const { handshakeMs } = setup.limits;
     this.#timer = setup.clock.after(handshakeMs, () => this.refuse(`no handshake within ${handshakeMs} ms`));
     if (setup.dialled === null) this.#state = "greeting";
@@ -108,7 +110,7 @@ export class Link implements FrameReceiver, WireSink {
   onConnected(): void {
     if (this.#state !== "dialling") return;
     this.#state = "greeting";
-    this.#write(encodeFrame(FRAME_HELLO, encodeGreeting(this.#owner.hello(), this.#setup.attempt)));
+    this.#write(FRAME_HELLO, [encodeGreeting(this.#owner.hello(), this.#setup.attempt)]);
   }
 
   onBroken(reason: string): void {
@@ -150,15 +152,15 @@ export class Link implements FrameReceiver, WireSink {
     let length = 0;
     for (const piece of payload) length += piece.length;
     if (this.#state !== "open" || length > limits.maxFrameBytes) return false;
-    const waiting = this.wire.waitingBytes;
+    const waiting = this.wire.waitingBytes + this.#queue.length;
     if (waiting > mostWaiting || waiting + length + FRAME_OVERHEAD > limits.outboxBytes) return false;
-    for (const part of encodePieces(FRAME_DATA, payload)) this.#write(part);
+    this.#write(FRAME_DATA, payload);
     return true;
   }
 
   /** Ends the link and sends the reason to the other side. */
   refuse(reason: string): void {
-    this.#end({ reason, refused: true }, encodeFrame(FRAME_GOODBYE, encodeReason(reason)));
+    this.#end({ reason, refused: true }, encodeReason(reason));
   }
 
   /** Ends the link without a reason for the other side. */
@@ -176,7 +178,7 @@ export class Link implements FrameReceiver, WireSink {
       return;
     }
     this.#hasReceived = false;
-    if (!this.#hasSent && this.wire.waitingBytes === 0) this.#write(encodeFrame(FRAME_KEEPALIVE, NO_PAYLOAD));
+    if (!this.#hasSent && this.wire.waitingBytes === 0) this.#write(FRAME_KEEPALIVE, NO_PAYLOAD);
     this.#hasSent = false;
   }
 
@@ -208,9 +210,9 @@ export class Link implements FrameReceiver, WireSink {
       this.refuse(refusal);
     } else if (this.dialled === null) {
       this.#state = "welcoming";
-      this.#write(encodeFrame(FRAME_HELLO, encodeGreeting(this.#owner.hello(), this.#setup.attempt)));
+      this.#write(FRAME_HELLO, [encodeGreeting(this.#owner.hello(), this.#setup.attempt)]);
     } else {
-      this.#write(encodeFrame(FRAME_WELCOME, NO_PAYLOAD));
+      this.#write(FRAME_WELCOME, NO_PAYLOAD);
       this.#open();
     }
   }
@@ -236,20 +238,21 @@ export class Link implements FrameReceiver, WireSink {
     this.#bytesSinceProgress = 0;
   }
 
-  #write(frame: Buffer): void {
+  #write(kind: number, payload: Pieces): void {
     this.#hasSent = true;
-    this.wire.write(frame);
+    this.#queue.add(kind, payload);
   }
 
-  #end(end: LinkEnd, goodbye: Buffer | null): void {
+  #end(end: LinkEnd, goodbye: Uint8Array | null): void {
     if (this.#state === "ended") return;
     const connected = this.#state !== "dialling";
     this.#state = "ended";
     this.#timer?.cancel();
+    if (goodbye !== null && connected) this.#write(FRAME_GOODBYE, [goodbye]);
+    this.#queue.flush();
     if (goodbye === null || !connected) {
       this.wire.destroy();
     } else {
-      this.wire.write(goodbye);
       // Data that still arrives is read and discarded. Closing a socket with unread bytes would discard the reason.
       this.wire.end();
       this.#timer = this.#setup.clock.after(this.#setup.limits.lingerMs, () => this.wire.destroy());

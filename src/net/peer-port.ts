@@ -7,6 +7,7 @@ import { assert } from "../base/assert.js";
 import type { Clock } from "../base/clock.js";
 import type { Random } from "../base/random.js";
 import type { ReplicaId } from "../paxos/ballot.js";
+import type { AtTurnEnd } from "./frame-queue.js";
 import type { Greeting } from "./handshake.js";
 import { Link, type LinkEnd, type LinkOwner } from "./link.js";
 import { DEFAULT_LIMITS, type TcpLimits } from "./options.js";
@@ -28,6 +29,7 @@ export class PeerPort implements LinkOwner, Acceptor {
   readonly limits: TcpLimits;
   readonly clock: Clock;
   readonly #sockets: Sockets;
+  readonly #atTurnEnd: AtTurnEnd;
   readonly #groups = new Map<number, GroupTransport>();
   /** Incoming connections whose sockets are still open, whoever owns them. */
   readonly #links = new Set<Link>();
@@ -35,15 +37,25 @@ export class PeerPort implements LinkOwner, Acceptor {
   /** Callbacks for the result of listening. */
   #waiting: ((error: Error | null) => void)[] = [];
 
-  constructor(sockets: Sockets, clock: Clock, limits: Partial<TcpLimits> = {}) {
+  constructor(
+    sockets: Sockets,
+    clock: Clock,
+    limits: Partial<TcpLimits> = {},
+    atTurnEnd: AtTurnEnd = (run) => clock.defer(run),
+  ) {
+    this.#atTurnEnd = atTurnEnd;
     this.#sockets = sockets;
     this.clock = clock;
     this.limits = { ...DEFAULT_LIMITS, ...limits };
   }
 
   dial(address: DialledAddress, dialled: ReplicaId, attempt: number, owner: LinkOwner): Link {
+    return this.#newLink(this.#sockets.dial(address), dialled, attempt, owner);
+  }
+
+  #newLink(wire: Wire, dialled: ReplicaId | null, attempt: number, owner: LinkOwner): Link {
     const { clock, limits } = this;
-    return new Link({ wire: this.#sockets.dial(address), clock, dialled, attempt, limits }, owner);
+    return new Link({ wire, clock, atTurnEnd: this.#atTurnEnd, dialled, attempt, limits }, owner);
   }
 
   /** The pause before the next attempt to connect. */
@@ -102,7 +114,7 @@ export class PeerPort implements LinkOwner, Acceptor {
       this.onProblem("too many connections without a handshake");
       return;
     }
-    this.#links.add(new Link({ wire, clock: this.clock, dialled: null, attempt: 0, limits: this.limits }, this));
+    this.#links.add(this.#newLink(wire, null, 0, this));
   }
 
   onProblem(reason: string): void {

@@ -26,8 +26,8 @@ export interface Wire {
   readonly waitingBytes: number;
   /** Call it before the event loop continues. */
   attach(sink: WireSink): void;
-  /** `bytes` must not change afterwards. */
-  write(bytes: Buffer): void;
+  /** Writes the first `length` bytes. They must not change afterwards, unless `waitingBytes` is 0 after the call. */
+  write(bytes: Buffer, length: number): void;
   /** Sends what was written, and then ends this direction. */
   end(): void;
   destroy(): void;

@@ -78,8 +78,6 @@ export class TcpSockets implements Sockets {
 class TcpWire implements Wire {
   readonly #stream: ByteStream;
   readonly #isSecure: boolean;
-  #queued: Buffer[] = [];
-  #queuedBytes = 0;
 
   constructor(stream: ByteStream, isSecure: boolean) {
     this.#stream = stream;
@@ -87,7 +85,7 @@ class TcpWire implements Wire {
   }
 
   get waitingBytes(): number {
-    return this.#stream.waitingBytes + this.#queuedBytes;
+    return this.#stream.waitingBytes;
   }
 
   attach(sink: WireSink): void {
@@ -100,22 +98,11 @@ class TcpWire implements Wire {
     socket.on("close", () => sink.onClosed());
   }
 
-  /** Everything that is written during one callback leaves with one system call. */
-  write(bytes: Buffer): void {
-    if (this.#queued.length === 0) process.nextTick(this.#flush);
-    this.#queued.push(bytes);
-    this.#queuedBytes += bytes.length;
+  write(bytes: Buffer, length: number): void {
+    this.#stream.write(bytes, 0, length);
   }
 
-  readonly #flush = (): void => {
-    const parts = this.#queued;
-    this.#queued = [];
-    this.#queuedBytes = 0;
-    this.#stream.writeAll(parts);
-  };
-
   end(): void {
-    this.#flush();
     this.#stream.socket.end();
   }
 

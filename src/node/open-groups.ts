@@ -174,7 +174,7 @@ interface Parts extends GroupsOptions, Machine {
 
 function start(parts: Parts, opened: OnGroups): void {
   const { relay, map, events, nodeId, seed, clock, shared, store, notes, requestMs: requestTicks } = parts;
-  const port = new PeerPort(parts.sockets, clock, parts.linkLimits);
+  const port = new PeerPort(parts.sockets, clock, parts.linkLimits, clock.atTurnEnd);
   const reachability = new Reachability(map.nodeIds, nodeId, relay.hops);
   const time = new ClusterTime(clock, nodeId, events.onWarning.bind(events));
   const spaces = new Spaces(shared, notes, clock);

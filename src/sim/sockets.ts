@@ -181,8 +181,9 @@ class End implements Wire {
     this.#sink = sink;
   }
 
-  write(bytes: Buffer): void {
+  write(buffer: Buffer, length: number): void {
     if (this.#owner === null) return;
+    const bytes = buffer.subarray(0, length);
     this.waitingBytes += bytes.length;
     const last = this.other.#packets.at(-1);
     if (last?.sentUs === this.#network.parts.time.nowUs && typeof last.content !== "string") last.content.push(bytes);

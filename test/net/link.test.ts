@@ -16,7 +16,7 @@ function openLink(): { link: Link; lengths: number[] } {
   const clock = new VirtualClock(new VirtualTime(), new ProcessSwitch(), { wallOffsetMs: 0 });
   const owner = { judge, hello: () => helloOf(0), onOpen: vi.fn(), onEnded: vi.fn(), onGone: vi.fn() };
   const link = new Link(
-    { wire, clock, dialled: null, attempt: 0, limits: DEFAULT_LIMITS },
+    { wire, clock, atTurnEnd: (run) => run(), dialled: null, attempt: 0, limits: DEFAULT_LIMITS },
     { ...owner, onPayload: (_link, payload) => lengths.push(payload.length) },
   );
   link.onBytes(encodeFrame(FRAME_HELLO, encodeGreeting(helloOf(1), 1)));

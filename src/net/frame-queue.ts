@@ -1,0 +1,72 @@
+/**
+ * The frames that a link sends during one turn. They are encoded into one buffer, which is reused, and leave with one
+ * system call at the end of the turn.
+ */
+import { Buffer } from "node:buffer";
+import type { Pieces } from "../base/cursor.js";
+import { encodePieces, FRAME_OVERHEAD, writeFrame } from "./framing.js";
+import type { Wire } from "./sockets.js";
+
+/** The buffer grows with the largest turn, between these sizes. A larger frame is sent at once, from its own memory. */
+const LEAST_BYTES = 512;
+const MOST_BYTES = 64 << 10;
+const NO_BUFFER: Buffer = Buffer.alloc(0);
+
+export type AtTurnEnd = (run: () => void) => void;
+
+export class FrameQueue {
+  /** Bytes that wait for the end of the turn. */
+  length = 0;
+  readonly #wire: Wire;
+  readonly #atTurnEnd: AtTurnEnd;
+  #buffer = NO_BUFFER;
+  #isScheduled = false;
+
+  constructor(wire: Wire, atTurnEnd: AtTurnEnd) {
+    this.#wire = wire;
+    this.#atTurnEnd = atTurnEnd;
+  }
+
+  /** See `Pieces` for the parts of the payload that are copied. */
+  add(kind: number, payload: Pieces): void {
+    const only = payload.length === 1 ? payload[0] : undefined;
+    if (only === undefined || FRAME_OVERHEAD + only.length > MOST_BYTES) {
+      this.flush();
+      for (const part of encodePieces(kind, payload)) this.#wire.write(part, part.length);
+      return;
+    }
+    this.#reserve(FRAME_OVERHEAD + only.length);
+    this.length = writeFrame(this.#buffer, this.length, kind, only);
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#atTurnEnd(this.#onTurnEnd);
+  }
+
+  #reserve(bytes: number): void {
+    if (this.length + bytes > MOST_BYTES) this.flush();
+    const need = this.length + bytes;
+    if (need <= this.#buffer.length) return;
+    // Not in Node's pool, of which an idle link would keep 8 KiB in memory.
+    const grown = Buffer.allocUnsafeSlow(Math.min(MOST_BYTES, Math.max(LEAST_BYTES, 2 * need)));
+    this.#buffer.copy(grown, 0, 0, this.length);
+    this.#buffer = grown;
+  }
+
+  readonly #onTurnEnd = (): void => {
+    this.#isScheduled = false;
+    this.flush();
+  };
+
+  flush(): void {
+    const { length } = this;
+    if (length === 0) return;
+    this.length = 0;
+    // Behind waiting bytes, a copy waits. Otherwise each small frame for a slow peer would keep a whole buffer.
+    if (this.#wire.waitingBytes > 0) {
+      this.#wire.write(Buffer.from(this.#buffer.subarray(0, length)), length);
+      return;
+    }
+    this.#wire.write(this.#buffer, length);
+    if (this.#wire.waitingBytes > 0) this.#buffer = NO_BUFFER;
+  }
+}
