@@ -4,6 +4,7 @@
  */
 import { Socket } from "node:net";
 import { resolve } from "node:path";
+import { setFlagsFromString } from "node:v8";
 import { type Logger, stdTimeFunctions } from "pino";
 import { ConfigError, type FlagValues, formatAddress, loadConfig, type ServerConfig } from "../config/index.js";
 import { checkFiles, OpenError, type RunningServer } from "../server/index.js";
@@ -56,7 +57,16 @@ export async function runServer(options: ServerOptions): Promise<ExitCode> {
   return runMachine(config, { ...options, words: [`--config=${options.config}`, ...wordsOf(options.flags)] }, log);
 }
 
+/**
+ * Few young objects of a node survive, so helper threads save its garbage collector no time. On a busy machine, the event
+ * loop would wait until they get a core.
+ */
+function collectYoungObjectsAlone(): void {
+  if (!process.execArgv.some((flag) => /parallel[-_]scavenge/.test(flag))) setFlagsFromString("--no-parallel-scavenge");
+}
+
 async function runNode(config: ServerConfig, options: ServerOptions, log: Logger): Promise<ExitCode> {
+  collectYoungObjectsAlone();
   const read = (): ServerConfig => readConfig(options);
   let running: RunningServer | null = null;
   let isReloadWaiting = false;
