@@ -98,7 +98,9 @@ export function messages<Message extends { readonly type: string }>(formats: Bod
     },
     read: (reader) => {
       const type = readChoice(reader, types);
-      return { type, ...bodies[type].read(reader) } as Message;
+      const message = bodies[type].read(reader) as { type: Message["type"] };
+      message.type = type; // a copy with `...` would cost more than reading
+      return message as Message;
     },
   };
 }

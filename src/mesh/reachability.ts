@@ -76,7 +76,9 @@ export class Reachability {
   /** Ids of all nodes that can be reached. */
   all(): Set<string> {
     const direct = this.#direct();
-    return new Set([...this.#numbers].flatMap(([id, number]) => (this.#reaches(number, direct) ? [id] : [])));
+    const all = new Set<string>();
+    for (const [id, number] of this.#numbers) if (this.#reaches(number, direct)) all.add(id);
+    return all;
   }
 
   #reaches(wanted: number, direct: ReadonlySet<number>): boolean {

@@ -289,7 +289,7 @@ class NamespacedStore implements Store {
       if (this.#batches.includes(batch)) this.#status = status;
       for (const submitted of this.#incomplete) if (submitted.batches.includes(batch)) submitted.status = status;
     }
-    this.#reportCompleted();
+    if (this.#incomplete.length > 0) this.#reportCompleted();
   }
 
   readonly #reportCompleted = (): void => {

@@ -60,6 +60,10 @@ export class FastPath {
     return this.#flights.all.length;
   }
 
+  get flights(): readonly Flight[] {
+    return this.#flights.all;
+  }
+
   get queued(): number {
     return this.#rows.length;
   }

@@ -5,7 +5,7 @@ import { writeBallot } from "../../codec/fields.js";
 import type { Ballot, ReplicaId } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
 import type { Entry } from "../../paxos/entry.js";
-import type { ChosenMessage } from "../../paxos/message.js";
+import type { Notice } from "../../paxos/message.js";
 import type { Flight, Proposal } from "./flight.js";
 import { ACCEPT, ACCEPTED, LEARN, STATE_QUERY, STATE_REPLY, SUBMIT } from "./row.js";
 
@@ -22,7 +22,7 @@ export interface FlightRecord {
 export interface FastOutput {
   /** The frame to which the caller adds one message. Null if the peer is not connected. */
   frameFor(to: ReplicaId, needsAnswer: boolean): ByteWriter | null;
-  notify(to: ReplicaId, notice: ChosenMessage): void;
+  notify(to: ReplicaId, notice: Notice): void;
   /** `isNew`: the entry is written too, not only its header. */
   record(record: FlightRecord, header: Uint8Array, isNew: boolean): void;
 }

@@ -178,11 +178,13 @@ export class FastSteps {
       proposal.votesBallot = ballot;
       return true;
     }
-    this.#advance(flight, proposal.entry, ballot);
+    const { key } = flight;
+    const { entry } = proposal;
+    this.#advance(flight, entry, ballot);
     flight.proposal = null;
     for (const to of this.context.peerOrder) {
-      if (proposal.askAllTick > 0 && !hasVote(votes | proposal.asked, to)) writeLearn(this.output, to, flight);
-      else this.output.notify(to, { type: "chosen", key: flight.key, position, ballot });
+      const isLeftOut = proposal.askAllTick > 0 && !hasVote(votes | proposal.asked, to);
+      this.output.notify(to, isLeftOut ? { type: "learn", key, entry } : { type: "chosen", key, position, ballot });
     }
     flight.repliedTurn = this.context.turn;
     this.effects.writeReplies.push({ client: proposal.input.client, outcome: proposal.outcome });

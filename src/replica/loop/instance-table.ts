@@ -118,6 +118,11 @@ export class InstanceTable {
 
   values(): IterableIterator<OpenInstance> {
     this.flights?.releaseAll();
+    return this.peekAll();
+  }
+
+  /** Like `values`, but without the flights. */
+  peekAll(): IterableIterator<OpenInstance> {
     return this.#open.values();
   }
 }

@@ -48,6 +48,11 @@ const MAX_ROUNDS = 16;
 /** Beyond these bounds the disk or the process cannot keep up, and messages of peers are dropped (P5). */
 const MAX_PENDING_BATCHES = 1024;
 const MAX_QUEUED_INPUTS = 1 << 18;
+/**
+ * With this many keys in flight, another frame follows soon, so a chosen entry waits for it. With fewer, the peer would
+ * be behind for too long, and its own requests for the key would take longer.
+ */
+const BUSY_KEYS = 12;
 
 export interface TurnHost extends BatchDelayHost {
   readonly clock: Clock;
@@ -161,7 +166,10 @@ export class TurnLoop {
       slots,
       pinned: this.pinned,
       frameFor: (to, needsAnswer) => sessions.frameFor(to, needsAnswer, this.#watermark),
-      notify: (to, notice) => sessions.send(to, notice, this.#watermark),
+      notify: (to, notice) => {
+        if (this.#instances.size >= BUSY_KEYS) sessions.notify(to, notice, this.#watermark);
+        else sessions.send(to, notice, this.#watermark);
+      },
       record: (record, header, isNew) => {
         this.#records.writeFlight(record, header, isNew);
         if (isNew && slots.isOn) slots.onRecorded(record.flight.key, record.flight.lastToken);
@@ -217,15 +225,18 @@ export class TurnLoop {
     return this.#held.nextToken;
   }
 
-  /** Counts instances with an entry that is accepted and undecided, by the levels of P27. */
+  /** Counts keys with an entry that is accepted and undecided, by the levels of P27. */
   undecided(): { readonly level1: number; readonly level2: number } {
     const { tick, recoverTicks } = this.#host.context;
     const levels = { level1: 0, level2: 0 };
-    for (const { instance } of this.#instances.values()) {
-      if (instance.plog.acceptedEntry === null) continue;
-      if (instance.undecidedSinceTick > 0 && tick >= instance.undecidedSinceTick + recoverTicks) levels.level2++;
+    const count = (accepted: Entry | null, sinceTick: number): void => {
+      if (accepted === null) return;
+      if (sinceTick > 0 && tick >= sinceTick + recoverTicks) levels.level2++;
       else levels.level1++;
-    }
+    };
+    for (const { instance } of this.#instances.peekAll())
+      count(instance.plog.acceptedEntry, instance.undecidedSinceTick);
+    for (const flight of this.#fast?.flights ?? []) count(flight.acceptedEntry, flight.undecidedSinceTick);
     return levels;
   }
 

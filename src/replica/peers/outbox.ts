@@ -1,19 +1,20 @@
 /**
- * Collects the messages for one peer and sends them as one frame at the end of a turn. A commit notice waits up to two
- * ticks, so that it can be piggybacked on another message (P13).
+ * Collects the messages for one peer and sends them as one frame at the end of a turn. A notice of a chosen entry waits up
+ * to two ticks, so that it can be piggybacked on another message (P13).
  */
 import type { ByteWriter } from "../../base/cursor.js";
+import { empty } from "../../base/lists.js";
 import type { AntiEntropyMessage } from "../../codec/anti-entropy.js";
 import type { CollectionMessage } from "../../codec/collection.js";
 import type { ControlMessage, RelayMessage } from "../../codec/control.js";
 import { FrameWriter } from "../../codec/frame.js";
 import type { Transport } from "../../net/transport.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
-import type { ChosenMessage, Message } from "../../paxos/message.js";
+import type { Message, Notice } from "../../paxos/message.js";
 
-/** How long a commit notice waits for another message, in ticks. */
+/** How long a notice waits for another message, in ticks. */
 export const NOTICE_DELAY_TICKS = 2;
-/** With this many commit notices the frame leaves at once. */
+/** Beyond this many notices, the frame leaves in the same turn. */
 const MAX_WAITING_NOTICES = 256;
 
 /** While more bytes than this wait for a peer, no relayed message is added. A single message may be larger. */
@@ -31,7 +32,7 @@ export class Outbox {
   readonly #peer: ReplicaId;
   readonly #counters: OutboxCounters;
   readonly #writer = new FrameWriter();
-  #notices: ChosenMessage[] = [];
+  readonly #notices: Notice[] = [];
   #noticesSinceTick = 0;
   #open = false;
 
@@ -41,19 +42,21 @@ export class Outbox {
     this.#counters = counters;
   }
 
-  /** True if only commit notices wait. `flush` must be called again after NOTICE_DELAY_TICKS. */
+  /** True if only notices wait. `flush` must be called again after NOTICE_DELAY_TICKS. */
   get hasWaitingNotices(): boolean {
     return this.#notices.length > 0;
   }
 
-  add(message: Message, watermark: number, tick: number): void {
+  add(message: Message, watermark: number): void {
     this.#counters.messagesSent++;
-    if (message.type === "chosen") {
-      if (this.#notices.length === 0) this.#noticesSinceTick = tick;
-      this.#notices.push(message);
-      return;
-    }
     this.#append(message, watermark);
+  }
+
+  /** Adds a message that need not leave before the next other one. */
+  addNotice(message: Notice, watermark: number, tick: number): void {
+    this.#counters.messagesSent++;
+    if (this.#open || this.#notices.length >= MAX_WAITING_NOTICES) this.#append(message, watermark);
+    else if (this.#notices.push(message) === 1) this.#noticesSinceTick = tick;
   }
 
   /** The frame to which the caller adds one small message. */
@@ -68,20 +71,19 @@ export class Outbox {
     if (this.#writer.isFull) this.#send();
   }
 
+  /** Waiting notices come first, because later messages about their keys build on them. */
   #opened(watermark: number): FrameWriter {
-    if (!this.#open) this.#writer.begin(watermark);
+    if (this.#open) return this.#writer;
     this.#open = true;
+    this.#writer.begin(watermark);
+    for (const notice of this.#notices) this.#writer.add(notice);
+    empty(this.#notices);
     return this.#writer;
   }
 
   /** Sends what is due at the end of a turn. */
   flush(watermark: number, tick: number): void {
-    const late = tick >= this.#noticesSinceTick + NOTICE_DELAY_TICKS || this.#notices.length >= MAX_WAITING_NOTICES;
-    if (this.#notices.length > 0 && (this.#open || late)) {
-      const notices = this.#notices;
-      this.#notices = [];
-      for (const notice of notices) this.#append(notice, watermark);
-    }
+    if (this.#notices.length > 0 && tick >= this.#noticesSinceTick + NOTICE_DELAY_TICKS) this.#opened(watermark);
     if (this.#open) this.#send();
   }
 
@@ -112,7 +114,7 @@ export class Outbox {
 
   /** Drops everything that was not sent, because the connection ended. */
   reset(): void {
-    this.#notices = [];
+    empty(this.#notices);
     this.#open = false;
   }
 

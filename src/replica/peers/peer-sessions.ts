@@ -24,7 +24,7 @@ import type { Relay } from "../../mesh/relay.js";
 import type { Hello, Transport } from "../../net/transport.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { HandoffLog } from "../../paxos/handoffs.js";
-import { type Message, needsAnswer } from "../../paxos/message.js";
+import { type Message, needsAnswer, type Notice } from "../../paxos/message.js";
 import type { ClusterTime } from "../common/cluster-time.js";
 import { NodeError } from "../common/node-error.js";
 import { judgeHello, judgeRefusals, refusalTo } from "./binding-rules.js";
@@ -443,9 +443,18 @@ export class PeerSessions {
 
   /** Queues a message about a key for the end of the turn. It is dropped while the peer is not ready. */
   send(replica: ReplicaId, message: Message, watermark: number): void {
+    if (message.type === "chosen") this.notify(replica, message, watermark);
+    else if (isReady(this.peer(replica))) {
+      this.#outboxOf(replica).add(message, watermark);
+      this.#noteWork(needsAnswer(message) ? replica : null);
+    }
+  }
+
+  /** Like `send`, but the notice can wait for another message to the peer (P13). */
+  notify(replica: ReplicaId, notice: Notice, watermark: number): void {
     if (!isReady(this.peer(replica))) return;
-    this.#outboxOf(replica).add(message, watermark, this.#host.context.tick);
-    this.#noteWork(needsAnswer(message) ? replica : null);
+    this.#outboxOf(replica).addNotice(notice, watermark, this.#host.context.tick);
+    this.#noteWork(null);
   }
 
   /** Like `send`, for a caller that writes the message itself. Null if the peer is not ready. */
@@ -476,7 +485,7 @@ export class PeerSessions {
     return this.#outboxOf(replica).relay(message, this.#host.watermark());
   }
 
-  /** Sends what is due at the end of a turn. Returns true if commit notices still wait. */
+  /** Sends what is due at the end of a turn. Returns true if notices still wait. */
   flush(watermark: number): boolean {
     this.#reportStanding();
     let isWaiting = false;

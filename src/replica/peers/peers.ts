@@ -12,7 +12,10 @@ import { hasVote, majorityOf } from "../../paxos/quorum.js";
 /** No peer is suspected for a shorter silence (P10). */
 export const MIN_SILENCE_TICKS = 20;
 const SILENCE_FACTOR = 3;
-/** After this silence a peer gets a heartbeat. So the peer has time to answer before it is suspected. */
+/**
+ * After this silence, or its slowest recent round trip, a peer gets a heartbeat. So the peer has time to answer before it
+ * is suspected, and a busy one gets no heartbeat while its answer is on the way.
+ */
 const SILENT_TICKS = 4;
 /** The retry timeout is this multiple of round trip plus flush, within these bounds. */
 const RETRY_TIMEOUT_FACTOR = 4;
@@ -149,8 +152,8 @@ export function isAwaited(peer: Peer): boolean {
 }
 
 /** The peer has sent nothing for a while, although it got messages. */
-export function isSilent({ awaitedSinceTick }: Peer, tick: number): boolean {
-  return awaitedSinceTick !== 0 && tick - awaitedSinceTick >= SILENT_TICKS;
+export function isSilent({ awaitedSinceTick, worstRoundTripUs }: Peer, tick: number): boolean {
+  return awaitedSinceTick !== 0 && tick - awaitedSinceTick >= Math.max(SILENT_TICKS, worstRoundTripUs / 1000);
 }
 
 /**
@@ -276,7 +279,11 @@ function orderPeers(context: PeerJudgement, peers: readonly Peer[], flushUs: num
   }
   context.lateVoters = 0;
   const rank = (replica: ReplicaId): number => rankUs(context, peers, replica);
-  peerOrder.sort((a, b) => Number(suspected[a]) - Number(suspected[b]) || rank(a) - rank(b));
+  const compare = (a: ReplicaId, b: ReplicaId): number =>
+    Number(suspected[a]) - Number(suspected[b]) || rank(a) - rank(b);
+  // `sort` would cost more than the rest of a beat, and the order rarely changes.
+  if (peerOrder.some((replica, at) => at > 0 && compare(peerOrder[at - 1] ?? replica, replica) > 0))
+    peerOrder.sort(compare);
   context.leavesOut = flushUs <= MAX_FLUSH_TO_LEAVE_OUT_US;
   context.lateTicks = timeoutFor(rank(peerOrder[0] ?? context.self) + flushUs);
 }

@@ -67,7 +67,9 @@ export function noteSlow(
   const durationMs = Math.floor(durationUs / 1000);
   if (latencyThresholdMs > 0 && durationMs >= latencyThresholdMs) latencyEvents.add("command", atSeconds, durationMs);
   if (settings.slowLogEntries === 0 || command.spec.flags.includes("skip_slowlog")) return;
-  const words = [...command.spec.name.split("|"), ...keyWords(keys)];
+  const { name } = command.spec;
+  const words = name.includes("|") ? name.split("|") : [name];
+  addKeys(words, keys);
   const clientName = startOf(client.name, SHOWN_NAME);
   slowLog.add({ atSeconds, durationUs, words, address: client.remoteAddress, clientName }, settings.slowLogEntries);
 }
@@ -77,12 +79,11 @@ function startOf(text: string, characters: number): string {
   return text.length <= characters ? text : Buffer.from(text.slice(0, characters), "latin1").toString("latin1");
 }
 
-function keyWords(keys: readonly Key[]): readonly string[] {
-  const words = keys.slice(0, SHOWN_KEYS).map((key) => {
+function addKeys(words: string[], keys: readonly Key[]): void {
+  for (const key of keys.length > SHOWN_KEYS ? keys.slice(0, SHOWN_KEYS) : keys) {
     const text = clientBytes(key);
     const more = text.length - SHOWN_CHARACTERS;
-    return more > 0 ? `${startOf(text, SHOWN_CHARACTERS)}... (${more} more bytes)` : text;
-  });
-  const more = keys.length - words.length;
-  return more > 0 ? [...words, `... (${more} more keys)`] : words;
+    words.push(more > 0 ? `${startOf(text, SHOWN_CHARACTERS)}... (${more} more bytes)` : text);
+  }
+  if (keys.length > SHOWN_KEYS) words.push(`... (${keys.length - SHOWN_KEYS} more keys)`);
 }

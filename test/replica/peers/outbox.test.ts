@@ -6,7 +6,7 @@ import { userKey } from "../../../src/base/key.js";
 import { readFrame } from "../../../src/codec/frame.js";
 import type { Transport } from "../../../src/net/transport.js";
 import { NOTICE_DELAY_TICKS, Outbox } from "../../../src/replica/peers/outbox.js";
-import type { Message } from "../../../src/paxos/message.js";
+import type { Message, Notice } from "../../../src/paxos/message.js";
 
 const KEY = userKey("k");
 
@@ -14,7 +14,7 @@ function fetch(position: number): Message {
   return { type: "fetch", key: KEY, position, recover: false };
 }
 
-function notice(position: number): Message {
+function notice(position: number): Notice {
   return { type: "chosen", key: KEY, position, ballot: { round: 0, replica: 0, incarnation: 1 } };
 }
 
@@ -51,28 +51,28 @@ describe("an outbox", () => {
   it("sends one frame for all messages of a turn, and none without messages", () => {
     outbox.flush(9, 100);
     expect(wire.frames).toEqual([]);
-    outbox.add(fetch(1), 9, 100);
-    outbox.add(fetch(2), 9, 100);
+    outbox.add(fetch(1), 9);
+    outbox.add(fetch(2), 9);
     outbox.flush(9, 100);
     expect(wire.frames).toEqual(["9 fetch fetch"]);
     expect(counters).toEqual({ messagesSent: 2, framesSent: 1, framesDropped: 0 });
   });
 
-  it("piggybacks a commit notice on the next message", () => {
-    outbox.add(notice(1), 9, 100);
+  it("puts a commit notice before the next message", () => {
+    outbox.addNotice(notice(1), 9, 100);
     outbox.flush(9, 100);
     expect(wire.frames).toEqual([]);
     expect(outbox.hasWaitingNotices).toBe(true);
-    outbox.add(fetch(2), 9, 101);
+    outbox.add(fetch(2), 9);
     outbox.flush(9, 101);
-    expect(wire.frames).toEqual(["9 fetch chosen"]);
+    expect(wire.frames).toEqual(["9 chosen fetch"]);
     expect(outbox.hasWaitingNotices).toBe(false);
   });
 
   it("sends a commit notice alone after its delay, counted from the first one that waits", () => {
-    outbox.add(notice(1), 9, 100);
+    outbox.addNotice(notice(1), 9, 100);
     outbox.flush(9, 100);
-    outbox.add(notice(2), 9, 100 + NOTICE_DELAY_TICKS - 1);
+    outbox.addNotice(notice(2), 9, 100 + NOTICE_DELAY_TICKS - 1);
     outbox.flush(9, 100 + NOTICE_DELAY_TICKS - 1);
     expect(wire.frames).toEqual([]);
     outbox.flush(9, 100 + NOTICE_DELAY_TICKS);
@@ -80,33 +80,33 @@ describe("an outbox", () => {
   });
 
   it("limits the number of waiting commit notices", () => {
-    for (let position = 1; position <= 256; position++) outbox.add(notice(position), 9, 100);
+    for (let position = 1; position <= 257; position++) outbox.addNotice(notice(position), 9, 100);
     outbox.flush(9, 100);
     expect(wire.frames).toHaveLength(1);
     expect(outbox.hasWaitingNotices).toBe(false);
   });
 
   it("sends a control message in its own frame, after the messages before it", () => {
-    outbox.add(fetch(1), 9, 100);
+    outbox.add(fetch(1), 9);
     outbox.control({ type: "heartbeat", sentTick: 5 }, 10);
     outbox.flush(10, 100);
     expect(wire.frames).toEqual(["9 fetch", "10 heartbeat"]);
   });
 
   it("drops everything that was not sent when the connection ends", () => {
-    outbox.add(fetch(1), 9, 100);
-    outbox.add(notice(1), 9, 100);
+    outbox.add(fetch(1), 9);
+    outbox.addNotice(notice(1), 9, 100);
     outbox.reset();
     outbox.flush(9, 200);
     expect(wire.frames).toEqual([]);
-    outbox.add(fetch(2), 9, 201);
+    outbox.add(fetch(2), 9);
     outbox.flush(9, 201);
     expect(wire.frames).toEqual(["9 fetch"]);
   });
 
   it("counts frames that the transport refused", () => {
     wire.taken = false;
-    outbox.add(fetch(1), 9, 100);
+    outbox.add(fetch(1), 9);
     outbox.flush(9, 100);
     expect(counters).toEqual({ messagesSent: 1, framesSent: 0, framesDropped: 1 });
   });

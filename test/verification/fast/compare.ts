@@ -14,7 +14,7 @@ import { GENESIS } from "../../../src/paxos/entry.js";
 import { HandoffLog } from "../../../src/paxos/handoffs.js";
 import { countsAsLive, isIdle, type KeyInstance } from "../../../src/paxos/key-instance.js";
 import { onPersisted } from "../../../src/paxos/learner.js";
-import { type ChosenMessage, needsAnswer } from "../../../src/paxos/message.js";
+import { type Notice, needsAnswer } from "../../../src/paxos/message.js";
 import { leaderOf } from "../../../src/paxos/plog.js";
 import { type Input, step } from "../../../src/paxos/step.js";
 import { type FastHost, FastPath } from "../../../src/replica/fast/fast-path.js";
@@ -49,16 +49,16 @@ function expectSame(what: string, fast: object, general: object): void {
 
 /** Keeps what a fast step puts out. */
 class Recorder implements FastOutput {
-  readonly sent: { to: ReplicaId; awaits: boolean; out: ByteWriter; notice: ChosenMessage | null }[] = [];
+  readonly sent: { to: ReplicaId; awaits: boolean; out: ByteWriter; notice: Notice | null }[] = [];
   readonly records: Parameters<FastOutput["record"]>[] = [];
 
-  frameFor(to: ReplicaId, awaits: boolean, notice: ChosenMessage | null = null): ByteWriter {
+  frameFor(to: ReplicaId, awaits: boolean, notice: Notice | null = null): ByteWriter {
     const out = new ByteWriter(64);
     this.sent.push({ to, awaits, out, notice });
     return out;
   }
 
-  notify(to: ReplicaId, notice: ChosenMessage): void {
+  notify(to: ReplicaId, notice: Notice): void {
     encodeMessage(this.frameFor(to, false, notice), notice);
   }
 
