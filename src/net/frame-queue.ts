@@ -1,5 +1,5 @@
 /**
- * The frames that a link sends during one turn. They are encoded into one buffer, which is reused, and leave with one
+ * The frames that a link or a trunk sends during one turn. They are encoded into one buffer, which is reused, and leave with one
  * system call at the end of the turn.
  */
 import { Buffer } from "node:buffer";
@@ -37,6 +37,22 @@ export class FrameQueue {
     }
     this.#reserve(FRAME_OVERHEAD + only.length);
     this.length = writeFrame(this.#buffer, this.length, kind, only);
+    this.#schedule();
+  }
+
+  /** Adds bytes that are encoded already. The caller follows the rule of `Wire.write`. */
+  addBytes(bytes: Buffer, length: number): void {
+    if (length > MOST_BYTES) {
+      this.flush();
+      this.#wire.write(bytes, length);
+      return;
+    }
+    this.#reserve(length);
+    this.length += bytes.copy(this.#buffer, this.length, 0, length);
+    this.#schedule();
+  }
+
+  #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     this.#atTurnEnd(this.#onTurnEnd);

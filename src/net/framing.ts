@@ -19,6 +19,8 @@ export const FRAME_WELCOME = 2;
 /** The last frame of a connection: the reason why it ends. */
 export const FRAME_GOODBYE = 3;
 export const FRAME_KEEPALIVE = 4;
+/** In place of a Hello: the connection is to carry several links (trunk.ts). */
+export const FRAME_TRUNK = 5;
 
 /** Length, checksum and kind. */
 export const FRAME_OVERHEAD = 9;

@@ -22,6 +22,7 @@ import {
   FRAME_HELLO,
   FRAME_KEEPALIVE,
   FRAME_OVERHEAD,
+  FRAME_TRUNK,
   FRAME_WELCOME,
   FrameParser,
   type FrameReceiver,
@@ -63,6 +64,8 @@ export interface LinkOwner {
   onEnded(link: Link, end: LinkEnd): void;
   /** The socket is closed. Called once, after onEnded. */
   onGone(link: Link): void;
+  /** The other side asks for a trunk. After true, the owner has taken the wire, and the link makes no further call. */
+  takesTrunk?(link: Link): boolean;
 }
 
 interface LinkSetup {
@@ -192,7 +195,10 @@ export class Link implements FrameReceiver, WireSink {
   #onOtherFrame(kind: number, payload: Uint8Array): void {
     if (kind === FRAME_HELLO && this.#state === "greeting") this.#onHello(payload);
     else if (kind === FRAME_WELCOME && this.#state === "welcoming") this.#open();
-    else if (kind === FRAME_GOODBYE)
+    else if (kind === FRAME_TRUNK && this.#state === "greeting" && this.#owner.takesTrunk?.(this) === true) {
+      this.#state = "ended";
+      this.#timer?.cancel();
+    } else if (kind === FRAME_GOODBYE)
       this.#end({ reason: `refused by the peer: ${decodeReason(payload)}`, refused: true }, null);
     else if (kind !== FRAME_KEEPALIVE || this.#state !== "open")
       this.refuse(`frame of kind ${kind} while ${this.#state}`);

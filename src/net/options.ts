@@ -72,4 +72,6 @@ export interface GroupOptions {
   /** All nodes of the group, this one included. */
   readonly nodes: readonly PeerAddress[];
   readonly random: Random;
+  /** True if this node has further groups in common with that node. */
+  readonly sharesGroups?: (nodeId: string) => boolean;
 }

@@ -13,6 +13,8 @@ import { Link, type LinkEnd, type LinkOwner } from "./link.js";
 import { DEFAULT_LIMITS, type TcpLimits } from "./options.js";
 import type { Acceptor, DialledAddress, Sockets, Wire } from "./sockets.js";
 import type { Hello } from "./transport.js";
+import { Channel, Trunk } from "./trunk.js";
+import { Trunks } from "./trunks.js";
 
 /** The transport of one group, as its port uses it. */
 export interface GroupTransport extends LinkOwner {
@@ -30,6 +32,7 @@ export class PeerPort implements LinkOwner, Acceptor {
   readonly clock: Clock;
   readonly #sockets: Sockets;
   readonly #atTurnEnd: AtTurnEnd;
+  readonly #trunks: Trunks;
   readonly #groups = new Map<number, GroupTransport>();
   /** Incoming connections whose sockets are still open, whoever owns them. */
   readonly #links = new Set<Link>();
@@ -45,12 +48,14 @@ export class PeerPort implements LinkOwner, Acceptor {
   ) {
     this.#atTurnEnd = atTurnEnd;
     this.#sockets = sockets;
+    this.#trunks = new Trunks(sockets, clock, atTurnEnd);
     this.clock = clock;
     this.limits = { ...DEFAULT_LIMITS, ...limits };
   }
 
-  dial(address: DialledAddress, dialled: ReplicaId, attempt: number, owner: LinkOwner): Link {
-    return this.#newLink(this.#sockets.dial(address), dialled, attempt, owner);
+  /** `isShared`: other links go to the same node, so that they gain from a trunk. */
+  dial(address: DialledAddress, dialled: ReplicaId, attempt: number, owner: LinkOwner, isShared = false): Link {
+    return this.#newLink((isShared ? this.#trunks : this.#sockets).dial(address), dialled, attempt, owner);
   }
 
   #newLink(wire: Wire, dialled: ReplicaId | null, attempt: number, owner: LinkOwner): Link {
@@ -115,6 +120,17 @@ export class PeerPort implements LinkOwner, Acceptor {
       return;
     }
     this.#links.add(this.#newLink(wire, null, 0, this));
+  }
+
+  takesTrunk(link: Link): boolean {
+    const { wire } = link;
+    if (wire instanceof Channel) return false;
+    this.#links.delete(link);
+    new Trunk(
+      { wire, clock: this.clock, atTurnEnd: this.#atTurnEnd },
+      { dials: false, onChannel: (one) => this.onWire(one) },
+    );
+    return true;
   }
 
   onProblem(reason: string): void {

@@ -24,7 +24,7 @@ export interface WireSink {
 export interface Wire {
   /** Bytes that were written and have not left. */
   readonly waitingBytes: number;
-  /** Call it before the event loop continues. */
+  /** Call it before the event loop continues. A later call replaces the sink. */
   attach(sink: WireSink): void;
   /** Writes the first `length` bytes. They must not change afterwards, unless `waitingBytes` is 0 after the call. */
   write(bytes: Buffer, length: number): void;

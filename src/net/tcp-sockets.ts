@@ -78,10 +78,18 @@ export class TcpSockets implements Sockets {
 class TcpWire implements Wire {
   readonly #stream: ByteStream;
   readonly #isSecure: boolean;
+  #sink: WireSink | null = null;
 
   constructor(stream: ByteStream, isSecure: boolean) {
     this.#stream = stream;
     this.#isSecure = isSecure;
+    const { socket } = stream;
+    socket.setNoDelay(true);
+    stream.onBytes = (piece) => this.#sink?.onBytes(piece);
+    socket.once(isSecure ? "secureConnect" : "connect", () => this.#sink?.onConnected());
+    socket.on("error", (error) => this.#sink?.onBroken(error.message === "" ? error.name : error.message));
+    socket.on("end", () => this.#sink?.onBroken("the peer closed the connection"));
+    socket.on("close", () => this.#sink?.onClosed());
   }
 
   get waitingBytes(): number {
@@ -89,13 +97,7 @@ class TcpWire implements Wire {
   }
 
   attach(sink: WireSink): void {
-    const { socket } = this.#stream;
-    socket.setNoDelay(true);
-    this.#stream.onBytes = (piece) => sink.onBytes(piece);
-    socket.once(this.#isSecure ? "secureConnect" : "connect", () => sink.onConnected());
-    socket.on("error", (error) => sink.onBroken(error.message === "" ? error.name : error.message));
-    socket.on("end", () => sink.onBroken("the peer closed the connection"));
-    socket.on("close", () => sink.onClosed());
+    this.#sink = sink;
   }
 
   write(bytes: Buffer, length: number): void {

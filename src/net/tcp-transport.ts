@@ -158,7 +158,8 @@ export class TcpTransport implements Transport, GroupTransport {
     const started = this.#started;
     if (this.#closed || started === null || peer.address.replica > this.#options.self) return;
     assert(peer.link === null && peer.dial === null, "one connection per pair");
-    peer.dial = this.#port.dial(peer.address, peer.address.replica, ++this.#attempts, this);
+    const isShared = this.#options.sharesGroups?.(peer.address.nodeId);
+    peer.dial = this.#port.dial(peer.address, peer.address.replica, ++this.#attempts, this, isShared);
     this.#links.add(peer.dial);
   }
 

@@ -203,9 +203,11 @@ export class ReplicaSet {
     const moves = this.#parts.moves.partsOf({ group: number, replica: group.replicas.indexOf(facts.nodeId) });
     const whose = { nodes, group: number, isAdded, acceptsLoss: this.#givenUp.has(number), placement };
     const own = { ...facts, ...whose, time, moves, events: { ...this.#eventsOf(group), onOldCopy: this.#onOldCopy } };
+    const sharesGroups = (id: string): boolean =>
+      layout.groups.filter(({ replicas }) => replicas.includes(id) && replicas.includes(facts.nodeId)).length > 1;
     const connect = (members: readonly PeerAddress[] | null): TcpTransport => {
       const all = members ?? nodes;
-      return new TcpTransport({ self: selfOf({ ...own, nodes: all }), nodes: all, random }, port);
+      return new TcpTransport({ self: selfOf({ ...own, nodes: all }), nodes: all, random, sharesGroups }, port);
     };
     startReplica(own, shared.open(space, relay), relay, connect, random, clock, opened);
   }

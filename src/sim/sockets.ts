@@ -247,7 +247,7 @@ class End implements Wire {
   #deliverBytes(bytes: Buffer): void {
     const { trace, random, hits } = this.#network.parts;
     this.other.waitingBytes -= bytes.length;
-    trace.note("deliver", 0, bytes.length, bytes.readInt32LE(4)); // the checksum of the first frame
+    trace.note("deliver", 0, bytes.length, bytes.length < 8 ? 0 : bytes.readInt32LE(4)); // the checksum of the first frame
     if (this.flipsBit) {
       this.flipsBit = false;
       const at = random.below(bytes.length);

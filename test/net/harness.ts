@@ -116,6 +116,8 @@ interface StartOptions {
   readonly tls?: PeerTls;
   /** The port of a node that is in several groups. */
   readonly on?: Running;
+  /** The links of these groups use a trunk. */
+  readonly isShared?: boolean;
 }
 
 /** Starts replica `self` of a group of three. `ports` are those of the peers that it connects to. */
@@ -132,7 +134,8 @@ export async function start(
   const limits = { ...QUICK, ...options.limits };
   const sockets = new TcpSockets({ host: "127.0.0.1", port: options.port ?? 0 }, options.tls, limits.handshakeMs);
   const peerPort = options.on?.peerPort ?? new PeerPort(sockets, new SystemClock(), limits);
-  const transport = new TcpTransport({ self, nodes, random: new Random(self + 1) }, peerPort);
+  const sharesGroups = (): boolean => options.isShared === true;
+  const transport = new TcpTransport({ self, nodes, random: new Random(self + 1), sharesGroups }, peerPort);
   const sink = new SinkRecorder();
   await new Promise<void>((resolve, reject) => {
     transport.start(sink, helloOf(self, options.hello), (error) => {
