@@ -234,6 +234,8 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
   }
 
   onInterrupted(nodeId: string): void {
+    const disks = this.#storageIds.get(nodeId);
+    for (const nonce of disks?.keys() ?? []) if (!this.#links.hasProcess(nodeId, nonce)) disks?.delete(nonce);
     if (this.#shortcuts.has(nodeId)) this.#shortcuts.set(nodeId, this.#parts.clock.tick() + BROKEN_TICKS);
   }
 

@@ -7,7 +7,7 @@ import type { Pieces } from "../base/cursor.js";
 import { encodePieces, FRAME_OVERHEAD, writeFrame } from "./framing.js";
 import type { Wire } from "./sockets.js";
 
-/** The buffer grows with the largest turn, between these sizes. A larger frame is sent at once, from its own memory. */
+/** The buffer grows with the largest turn, between these sizes. It is sent when it is full, and a larger piece at once. */
 const LEAST_BYTES = 512;
 const MOST_BYTES = 64 << 10;
 const NO_BUFFER: Buffer = Buffer.alloc(0);
@@ -31,8 +31,7 @@ export class FrameQueue {
   add(kind: number, payload: Pieces): void {
     const only = payload.length === 1 ? payload[0] : undefined;
     if (only === undefined || FRAME_OVERHEAD + only.length > MOST_BYTES) {
-      this.flush();
-      for (const part of encodePieces(kind, payload)) this.#wire.write(part, part.length);
+      for (const part of encodePieces(kind, payload)) this.addBytes(part, part.length);
       return;
     }
     this.#reserve(FRAME_OVERHEAD + only.length);

@@ -93,6 +93,9 @@ export class Link implements FrameReceiver, WireSink {
   #greeting: Greeting | null = null;
   #hasReceived = false;
   #bytesSinceProgress = 0;
+  /** Any bytes have arrived since the last beat, and the wire's `sharedBytes` at that beat. */
+  #hasBytes = false;
+  #sharedBytes = 0;
   #hasSent = false;
   #silentIntervals = 0;
   #wasStable = false;
@@ -175,13 +178,19 @@ export class Link implements FrameReceiver, WireSink {
   beat(): void {
     if (this.#state !== "open") return;
     this.#wasStable = true;
-    this.#silentIntervals = this.#hasReceived ? 0 : this.#silentIntervals + 1;
+    // The peer's frames may wait behind those of other links on the same connection.
+    const { sharedBytes = 0 } = this.wire;
+    const isBehindOthers = !this.#hasBytes && sharedBytes - this.#sharedBytes >= PROGRESS_BYTES;
+    this.#sharedBytes = sharedBytes;
+    this.#hasBytes = false;
+    if (this.#hasReceived) this.#silentIntervals = 0;
+    else if (!isBehindOthers) this.#silentIntervals++;
     if (this.#silentIntervals >= this.#setup.limits.silentIntervals) {
       this.cut(`silent for ${this.#silentIntervals * this.#setup.limits.keepaliveMs} ms`);
       return;
     }
     this.#hasReceived = false;
-    if (!this.#hasSent && this.wire.waitingBytes === 0) this.#write(FRAME_KEEPALIVE, NO_PAYLOAD);
+    if (!this.#hasSent) this.#write(FRAME_KEEPALIVE, NO_PAYLOAD);
     this.#hasSent = false;
   }
 
@@ -233,6 +242,7 @@ export class Link implements FrameReceiver, WireSink {
 
   onBytes(piece: Buffer): void {
     if (this.#state === "ended") return;
+    this.#hasBytes = true;
     this.#bytesSinceProgress += piece.length;
     if (this.#bytesSinceProgress >= PROGRESS_BYTES) this.#noteProgress();
     const problem = this.#parser.push(piece);

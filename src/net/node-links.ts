@@ -132,6 +132,10 @@ export class NodeLinks implements GroupTransport {
     return this.#open.get(nodeId)?.at(-1)?.isSilent === false;
   }
 
+  hasProcess(nodeId: string, nonce: number): boolean {
+    return this.#open.get(nodeId)?.some((link) => link.greeting?.hello.nonce === nonce) === true;
+  }
+
   /** Ids of the connected nodes. */
   get connected(): readonly string[] {
     return [...this.#open.keys()];
@@ -202,12 +206,11 @@ export class NodeLinks implements GroupTransport {
     const nodeId = link.greeting?.hello.nodeId ?? "";
     const links = this.#open.get(nodeId)?.filter((one) => one !== link);
     if (links === undefined) return;
-    if (links.length !== this.#open.get(nodeId)?.length) this.#sink.onInterrupted(nodeId);
+    if (links.length === this.#open.get(nodeId)?.length) return; // the link was not open
     if (links.length > 0) this.#open.set(nodeId, links);
-    else {
-      this.#open.delete(nodeId);
-      this.#sink.onClosed(nodeId);
-    }
+    else this.#open.delete(nodeId);
+    this.#sink.onInterrupted(nodeId);
+    if (links.length === 0) this.#sink.onClosed(nodeId);
   }
 
   onUnauthenticated(reason: string): void {

@@ -15,7 +15,7 @@ export interface TcpLimits {
    * connection.
    */
   readonly maxFrameBytes: number;
-  /** Bytes that may wait for one peer. A frame beyond this limit is dropped: `send` returns false. */
+  /** Bytes that may wait in one connection. A frame beyond this limit is dropped: `send` returns false. */
   readonly outboxBytes: number;
   /** Time from the connection to the end of the handshake. */
   readonly handshakeMs: number;

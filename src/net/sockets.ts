@@ -22,8 +22,10 @@ export interface WireSink {
 
 /** One end of a connection. No method calls the sink before it returns. */
 export interface Wire {
-  /** Bytes that were written and have not left. */
+  /** Bytes that were written and have not left. Wires that share a connection count them together. */
   readonly waitingBytes: number;
+  /** If the wire shares its connection: all bytes that this connection has received. */
+  readonly sharedBytes?: number;
   /** Call it before the event loop continues. A later call replaces the sink. */
   attach(sink: WireSink): void;
   /** Writes the first `length` bytes. They must not change afterwards, unless `waitingBytes` is 0 after the call. */

@@ -63,7 +63,7 @@ export class TcpSockets implements Sockets {
     return new TcpWire(dialPeer(this.#tls, host, port), this.#tls !== null);
   }
 
-  /** Applies to new connections; open ones stay. Throws if certificate and key do not belong together. */
+  /** Applies to new connections; open ones stay, also for new channels. Throws if certificate and key do not belong together. */
   renewCertificates(tls: PeerTls): void {
     assert(this.#secure !== null, "TLS cannot be enabled after the start");
     this.#secure.setSecureContext(secureContextOf(tls));

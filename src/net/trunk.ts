@@ -39,6 +39,7 @@ export type TrunkRole =
   | { readonly dials: false; onChannel(channel: Wire): void };
 
 export class Trunk implements WireSink {
+  receivedBytes = 0;
   readonly #wire: Wire;
   readonly #clock: Clock;
   readonly #role: TrunkRole;
@@ -121,6 +122,7 @@ export class Trunk implements WireSink {
   }
 
   onBytes(piece: Buffer): void {
+    this.receivedBytes += piece.length;
     for (let at = 0; at < piece.length && this.#state !== "ended"; ) {
       if (this.#missing === 0) {
         while (this.#headLength < HEAD_BYTES && at < piece.length) this.#head[this.#headLength++] = piece[at++] ?? 0;
@@ -196,7 +198,10 @@ export class Channel implements Wire {
     this.number = number;
   }
 
-  /** Of all channels together. */
+  get sharedBytes(): number {
+    return this.#trunk.receivedBytes;
+  }
+
   get waitingBytes(): number {
     return this.#wire.waitingBytes;
   }

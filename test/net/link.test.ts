@@ -9,10 +9,18 @@ import { ProcessSwitch } from "../../src/sim/process-switch.js";
 import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.js";
 import { helloOf } from "./harness.js";
 
-function openLink(): { link: Link; lengths: number[] } {
+function openLink() {
   const lengths: number[] = [];
   const judge = (): null => null;
-  const wire = { waitingBytes: 0, attach: vi.fn(), write: vi.fn(), end: vi.fn(), destroy: vi.fn(), judge };
+  const wire = {
+    waitingBytes: 0,
+    sharedBytes: 0,
+    attach: vi.fn(),
+    write: vi.fn(),
+    end: vi.fn(),
+    destroy: vi.fn(),
+    judge,
+  };
   const clock = new VirtualClock(new VirtualTime(), new ProcessSwitch(), { wallOffsetMs: 0 });
   const owner = { judge, hello: () => helloOf(0), onOpen: vi.fn(), onEnded: vi.fn(), onGone: vi.fn() };
   const link = new Link(
@@ -22,17 +30,18 @@ function openLink(): { link: Link; lengths: number[] } {
   link.onBytes(encodeFrame(FRAME_HELLO, encodeGreeting(helloOf(1), 1)));
   link.onBytes(encodeFrame(FRAME_WELCOME, Buffer.alloc(0)));
   link.beat();
-  return { link, lengths };
+  return { link, lengths, wire };
 }
 
-it("ends after a damaged length, although keepalives still arrive", () => {
-  const { link, lengths } = openLink();
+it("ends after a damaged length, although keepalives and the frames of other links still arrive", () => {
+  const { link, lengths, wire } = openLink();
   const frame = encodeFrame(FRAME_DATA, Buffer.from("payload"));
   frame[2] = 2;
   link.onBytes(frame);
   for (let i = 0; i < DEFAULT_LIMITS.silentIntervals; i++) {
     expect(link.isOpen).toBe(true);
     link.onBytes(encodeFrame(FRAME_KEEPALIVE, Buffer.alloc(0)));
+    wire.sharedBytes += 1 << 20;
     link.beat();
   }
   expect(link.isOpen).toBe(false);
@@ -47,4 +56,25 @@ it("receives a large frame at 16 KiB per interval", () => {
     link.beat();
   }
   expect(lengths).toEqual([1 << 20]);
+});
+
+it("stays open and sends keepalives while other links fill its connection, and ends when that is silent too", () => {
+  const { link, wire } = openLink();
+  const intervals = 2 * DEFAULT_LIMITS.silentIntervals;
+  wire.waitingBytes = 1 << 20;
+  wire.write.mockClear();
+  for (let i = 0; i < intervals; i++) {
+    wire.sharedBytes += 1 << 20;
+    link.beat();
+  }
+  expect(link.isOpen).toBe(true);
+  expect(wire.write).toHaveBeenCalledTimes(intervals);
+  for (let i = 0; i < DEFAULT_LIMITS.silentIntervals; i++) link.beat();
+  expect(link.isOpen).toBe(false);
+});
+
+it("takes frames up to its limit of waiting bytes, counting those of the wire", () => {
+  const { link, wire } = openLink();
+  wire.waitingBytes = DEFAULT_LIMITS.outboxBytes - 100;
+  expect([link.send([Buffer.alloc(92)]), link.send([Buffer.alloc(91)])]).toEqual([false, true]);
 });

@@ -22,16 +22,19 @@ describe.runIf(canMakeCertificates)("TLS between nodes", () => {
     made.certificate("expired", "ca", { subject: "/O=test/CN=n1", days: 0 });
   });
 
-  it("carries frames in both directions between nodes with valid certificates", async () => {
-    const a = await start(0, {}, { tls: tls("n0") });
-    const b = await start(1, { 0: a.port }, { tls: tls("n1") });
-    await Promise.all([a.sink.event("connected 1"), b.sink.event("connected 0")]);
-    const large = new Uint8Array(300_000).fill(7);
-    expect([a.transport.send(1, [large]), b.transport.send(0, [Buffer.from("hello")])]).toEqual([true, true]);
-    await Promise.all([a.sink.until(() => a.sink.frames.length > 0), b.sink.until(() => b.sink.frames.length > 0)]);
-    expect(b.sink.frames[0]?.payload.equals(large)).toBe(true);
-    expect(a.sink.frames[0]?.payload.toString()).toBe("hello");
-  });
+  it.each([false, true])(
+    "carries frames both ways between nodes with valid certificates (trunk: %s)",
+    async (isShared) => {
+      const a = await start(0, {}, { tls: tls("n0") });
+      const b = await start(1, { 0: a.port }, { tls: tls("n1"), isShared });
+      await Promise.all([a.sink.event("connected 1"), b.sink.event("connected 0")]);
+      const large = new Uint8Array(300_000).fill(7);
+      expect([a.transport.send(1, [large]), b.transport.send(0, [Buffer.from("hello")])]).toEqual([true, true]);
+      await Promise.all([a.sink.until(() => a.sink.frames.length > 0), b.sink.until(() => b.sink.frames.length > 0)]);
+      expect(b.sink.frames[0]?.payload.equals(large)).toBe(true);
+      expect(a.sink.frames[0]?.payload.toString()).toBe("hello");
+    },
+  );
 
   it.each([
     ["n2", /node n1 of cluster test presents a certificate of .*"CN":"n2"/],
@@ -45,6 +48,13 @@ describe.runIf(canMakeCertificates)("TLS between nodes", () => {
     await a.sink.until(() => a.sink.events.some((event) => reason.test(event)));
     expect([a.sink.count("connected"), b.sink.count("connected")]).toEqual([0, 0]);
     expect([a.sink.frames.length, b.sink.frames.length]).toEqual([0, 0]);
+  });
+
+  it("refuses another node's certificate on a trunk too", async () => {
+    const a = await start(0, {}, { tls: tls("n0") });
+    await start(1, { 0: a.port }, { tls: tls("n2"), isShared: true });
+    await a.sink.until(() => a.sink.events.some((event) => event.includes("presents a certificate")));
+    expect(a.sink.count("connected")).toBe(0);
   });
 
   it("refuses a listening node with another node's certificate, or with one of another authority", async () => {

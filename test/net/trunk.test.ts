@@ -1,19 +1,24 @@
 // Goal: channels behave as separate connections, however the bytes are cut, and bad bytes end only their own trunk.
 // Method: two trunks on wires whose bytes the test carries.
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { Random } from "../../src/base/random.js";
-import { FRAME_OVERHEAD } from "../../src/net/framing.js";
+import { encodeFrame, FRAME_GOODBYE, FRAME_OVERHEAD } from "../../src/net/framing.js";
 import type { Wire, WireSink } from "../../src/net/sockets.js";
 import { Trunk } from "../../src/net/trunk.js";
+import { Trunks } from "../../src/net/trunks.js";
 import { SystemClock } from "../../src/node/system-clock.js";
 
 class HeldWire implements Wire {
   readonly waitingBytes = 0;
   written = Buffer.alloc(0);
   isDestroyed = false;
-  readonly attach = (): void => undefined;
+  sink: WireSink | null = null;
   readonly end = (): void => undefined;
   readonly judge = (): null => null;
+
+  attach(sink: WireSink): void {
+    this.sink = sink;
+  }
 
   write(bytes: Buffer, length: number): void {
     this.written = Buffer.concat([this.written, bytes.subarray(0, length)]);
@@ -147,5 +152,36 @@ describe("a trunk", () => {
         far.map(() => ["broken", "closed", 0]),
       );
     }
+  });
+});
+
+describe("dialling a node", () => {
+  function dialler() {
+    const wires: HeldWire[] = [];
+    const dial = (): Wire => wires[wires.push(new HeldWire()) - 1] ?? new HeldWire();
+    const clock = new SystemClock();
+    const tick = vi.spyOn(clock, "tick").mockReturnValue(1);
+    const trunks = new Trunks({ dial, listen: vi.fn(), limit: vi.fn(), close: vi.fn() }, clock, (run) => run());
+    return { wires, tick, dial: (port = 1) => trunks.dial({ host: "host", port }) };
+  }
+
+  it("uses one connection per address, and a new one once a channel has ended without an answer", () => {
+    const { wires, dial } = dialler();
+    const [first] = [dial(), dial(), dial(2)];
+    expect(wires).toHaveLength(2);
+    first.destroy();
+    dial();
+    dial();
+    expect(wires).toHaveLength(3);
+  });
+
+  it("uses plain connections after a refusal, and later tries a trunk again", () => {
+    const { wires, tick, dial } = dialler();
+    const end = new End(dial());
+    wires[0]?.sink?.onBytes(encodeFrame(FRAME_GOODBYE, Buffer.from("frame of kind 5 while greeting")));
+    expect(end.events).toEqual(["broken"]);
+    expect(dial()).toBe(wires[1]);
+    tick.mockReturnValue(10_000);
+    expect(dial()).not.toBe(wires[2]);
   });
 });

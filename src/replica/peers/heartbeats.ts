@@ -1,8 +1,8 @@
 /** Decides when a node sends heartbeats, and to which peers (P10). The longer it has had no work, the fewer it sends. */
-import { isSilent, type Peer } from "./peers.js";
+import { isSilent, type Peer, SILENCE_CHECK_TICKS } from "./peers.js";
 
 /** Intervals in ticks. `busy` applies only to a silent peer. */
-export const HEARTBEAT = { busy: 8, idle: 100, rest: 500 } as const;
+export const HEARTBEAT = { busy: SILENCE_CHECK_TICKS, idle: 100, rest: 500 } as const;
 
 const IDLE_AFTER_TICKS = 1000;
 const SLOW_AFTER_TICKS = 2000;

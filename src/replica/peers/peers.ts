@@ -13,10 +13,12 @@ import { hasVote, majorityOf } from "../../paxos/quorum.js";
 export const MIN_SILENCE_TICKS = 20;
 const SILENCE_FACTOR = 3;
 /**
- * After this silence, or its slowest recent round trip, a peer gets a heartbeat. So the peer has time to answer before it
- * is suspected, and a busy one gets no heartbeat while its answer is on the way.
+ * After this silence a peer gets a heartbeat. A busy peer, whose answer is probably on the way, gets it later: about one
+ * slowest round trip after the first message. Either way it has time to answer before it is suspected.
  */
 const SILENT_TICKS = 4;
+/** Silent peers are looked for at this interval, so their heartbeat can be this late. */
+export const SILENCE_CHECK_TICKS = 8;
 /** The retry timeout is this multiple of round trip plus flush, within these bounds. */
 const RETRY_TIMEOUT_FACTOR = 4;
 const MIN_RETRY_TIMEOUT_TICKS = 10;
@@ -153,7 +155,8 @@ export function isAwaited(peer: Peer): boolean {
 
 /** The peer has sent nothing for a while, although it got messages. */
 export function isSilent({ awaitedSinceTick, worstRoundTripUs }: Peer, tick: number): boolean {
-  return awaitedSinceTick !== 0 && tick - awaitedSinceTick >= Math.max(SILENT_TICKS, worstRoundTripUs / 1000);
+  const silentTicks = Math.max(SILENT_TICKS, worstRoundTripUs / 1000 - SILENCE_CHECK_TICKS);
+  return awaitedSinceTick !== 0 && tick - awaitedSinceTick >= silentTicks;
 }
 
 /**
