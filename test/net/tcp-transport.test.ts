@@ -398,16 +398,15 @@ describe("bounds", () => {
   });
 
   it("drop frames while too many bytes wait for a peer, and accept new ones afterwards", async () => {
-    const low = await start(0, {}, { limits: { outboxBytes: 100_000 } });
+    const low = await start(0, {}, { limits: { outboxBytes: 50_000 } }); // less than the buffer of one turn
     const peer = await join(low.port, helloOf(1), 1);
     await low.sink.event("connected 1");
     peer.socket.pause();
-    const frame = Buffer.alloc(10_000);
+    const frame = Buffer.alloc(5000);
     let sent = 0;
-    // The kernel takes some megabytes before anything waits in the process.
-    while (sent < 10_000 && low.transport.send(1, [frame])) sent++;
-    expect(sent).toBeGreaterThanOrEqual(9);
-    expect(sent).toBeLessThan(10_000);
+    while (low.transport.send(1, [frame])) sent++;
+    expect(sent).toBe(9);
+    expect(low.transport.send(1, [Buffer.alloc(10)])).toBe(true);
     peer.socket.resume();
     await peer.until(() => peer.received.length >= sent * frame.length);
     expect(low.transport.send(1, [frame])).toBe(true);

@@ -14,7 +14,7 @@ import type { Message, Notice } from "../../paxos/message.js";
 
 /** How long a notice waits for another message, in ticks. */
 export const NOTICE_DELAY_TICKS = 2;
-/** Beyond this many notices, the frame leaves in the same turn. */
+/** With this many notices, the frame leaves in the same turn. */
 const MAX_WAITING_NOTICES = 256;
 
 /** While more bytes than this wait for a peer, no relayed message is added. A single message may be larger. */
@@ -55,7 +55,7 @@ export class Outbox {
   /** Adds a message that need not leave before the next other one. */
   addNotice(message: Notice, watermark: number, tick: number): void {
     this.#counters.messagesSent++;
-    if (this.#open || this.#notices.length >= MAX_WAITING_NOTICES) this.#append(message, watermark);
+    if (this.#open || this.#notices.length + 1 >= MAX_WAITING_NOTICES) this.#append(message, watermark);
     else if (this.#notices.push(message) === 1) this.#noticesSinceTick = tick;
   }
 

@@ -80,7 +80,7 @@ describe("an outbox", () => {
   });
 
   it("limits the number of waiting commit notices", () => {
-    for (let position = 1; position <= 257; position++) outbox.addNotice(notice(position), 9, 100);
+    for (let position = 1; position <= 256; position++) outbox.addNotice(notice(position), 9, 100);
     outbox.flush(9, 100);
     expect(wire.frames).toHaveLength(1);
     expect(outbox.hasWaitingNotices).toBe(false);
