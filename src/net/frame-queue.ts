@@ -1,6 +1,6 @@
 /**
- * The frames that a link or a trunk sends during one turn. They are encoded into one buffer, which is reused, and leave with one
- * system call at the end of the turn.
+ * The frames that a link or a trunk sends during one turn. They are encoded into one buffer, which is
+ * reused, and usually leave with one system call at the end of the turn.
  */
 import { Buffer } from "node:buffer";
 import type { Pieces } from "../base/cursor.js";
@@ -76,7 +76,7 @@ export class FrameQueue {
     const { length } = this;
     if (length === 0) return;
     this.length = 0;
-    // Behind waiting bytes, a copy waits. Otherwise each small frame for a slow peer would keep a whole buffer.
+    // If bytes wait already, the wire gets a copy. Otherwise each small frame for a slow peer would keep a whole buffer.
     if (this.#wire.waitingBytes > 0) {
       this.#wire.write(Buffer.from(this.#buffer.subarray(0, length)), length);
       return;

@@ -93,8 +93,9 @@ export class Link implements FrameReceiver, WireSink {
   #greeting: Greeting | null = null;
   #hasReceived = false;
   #bytesSinceProgress = 0;
-  /** Any bytes have arrived since the last beat, and the wire's `sharedBytes` at that beat. */
+  /** Bytes have arrived since the last beat, even if they complete no frame. */
   #hasBytes = false;
+  /** The wire's `sharedBytes` at the last beat. */
   #sharedBytes = 0;
   #hasSent = false;
   #silentIntervals = 0;

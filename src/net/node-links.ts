@@ -27,7 +27,7 @@ export interface NodeLinksSink {
   onInterrupted(nodeId: string): void;
   /** The last connection with that node has ended. */
   onClosed(nodeId: string): void;
-  /** `nonce` tells processes of the same name apart. `payload` is valid only during the call. */
+  /** `nonce` distinguishes processes of the same name. `payload` is valid only during the call. */
   onFrame(nodeId: string, nonce: number, payload: Uint8Array): void;
   onRefused(reason: string): void;
 }

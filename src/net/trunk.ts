@@ -34,7 +34,7 @@ export interface TrunkParts {
 }
 
 export type TrunkRole =
-  /** `onDeclined`: the other side has answered something else than READY, as older releases do. */
+  /** `onDeclined`: the other side has answered something other than READY, as older releases do. */
   | { readonly dials: true; onDeclined(): void; onEnded(): void }
   | { readonly dials: false; onChannel(channel: Wire): void };
 
@@ -69,7 +69,7 @@ export class Trunk implements WireSink {
   }
 
   /** False while a CLOSE is unanswered: the channel may have ended because the connection is dead. */
-  get hasRoom(): boolean {
+  get acceptsChannels(): boolean {
     return this.#state !== "ended" && this.#closing.size === 0 && this.#lastNumber < MOST_CHANNELS;
   }
 
@@ -105,7 +105,7 @@ export class Trunk implements WireSink {
     this.#queue.addBytes(bytes, length);
   }
 
-  /** Tells the other side that the channel has ended. */
+  /** Reports the end of the channel to the other side. */
   close(number: number): void {
     this.#closing.add(number);
     if (this.#state === "open") this.#send(number, CLOSE);
@@ -144,7 +144,7 @@ export class Trunk implements WireSink {
     const isIntact = this.#head.readUInt32LE(8) === checkOf(word, length) && (type === DATA || length === 0);
     if (isIntact && this.#onRecord(type, word >>> 2, length)) return;
     if (this.#state === "dialling" && this.#role.dials) this.#role.onDeclined();
-    this.onBroken("the peer has sent something else than a channel of the shared connection");
+    this.onBroken("the peer has sent a malformed record on the shared connection");
   }
 
   /** Returns false if the record is not allowed. */

@@ -23,7 +23,7 @@ export class Trunks {
   dial(address: DialledAddress): Wire {
     const name = `${address.host} ${String(address.port)}`;
     const newest = this.#newest.get(name);
-    if (newest instanceof Trunk && newest.hasRoom) return newest.open();
+    if (newest instanceof Trunk && newest.acceptsChannels) return newest.open();
     const [clock, wire] = [this.#clock, this.#sockets.dial(address)];
     if (typeof newest === "number" && clock.tick() < newest) return wire;
     const trunk: Trunk = new Trunk(

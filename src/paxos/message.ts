@@ -85,7 +85,7 @@ export interface ChosenMessage {
   readonly ballot: Ballot;
 }
 
-/** Tells a replica what was chosen. No client waits for it. */
+/** Reports a chosen entry to a replica. No client waits for it. */
 export type Notice = ChosenMessage | LearnMessage;
 
 /** An entry for the fast ballot of the leader of `position` (P7). The leader handles each Submit at most once (P16). */

@@ -126,15 +126,15 @@ describe("a trunk", () => {
     const { dialler, near, carry } = connect(2);
     carry();
     near[0]?.wire.destroy();
-    expect(dialler.hasRoom).toBe(false);
+    expect(dialler.acceptsChannels).toBe(false);
     carry();
-    expect(dialler.hasRoom).toBe(true);
+    expect(dialler.acceptsChannels).toBe(true);
   });
 
   it("ends if the other side opens too many channels", () => {
     const { dialler, back, far, carry } = connect(256);
     carry();
-    expect([dialler.hasRoom, back.isDestroyed]).toEqual([false, false]);
+    expect([dialler.acceptsChannels, back.isDestroyed]).toEqual([false, false]);
     dialler.open();
     carry();
     expect([far.length, back.isDestroyed]).toEqual([256, true]);
