@@ -62,13 +62,6 @@ export function encodePieces(kind: number, payload: Pieces): Buffer[] {
   return frame;
 }
 
-/** Encodes one frame with a payload that is copied. */
-export function encodeFrame(kind: number, payload: Uint8Array): Buffer {
-  const frame = Buffer.allocUnsafe(FRAME_OVERHEAD + payload.length);
-  writeFrame(frame, 0, kind, payload);
-  return frame;
-}
-
 /** Encodes one frame at `at`, and returns its end. */
 export function writeFrame(out: Buffer, at: number, kind: number, payload: Uint8Array): number {
   out.writeUInt32LE(payload.length + 1, at);

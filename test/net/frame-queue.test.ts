@@ -3,7 +3,8 @@
 import { expect, it, vi } from "vitest";
 import { Random } from "../../src/base/random.js";
 import { FrameQueue } from "../../src/net/frame-queue.js";
-import { encodeFrame, FRAME_DATA } from "../../src/net/framing.js";
+import { FRAME_DATA } from "../../src/net/framing.js";
+import { encodeFrame } from "../support/frames.js";
 
 function openQueue() {
   const due: (() => void)[] = [];

@@ -4,7 +4,8 @@
  */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { encodeFrame, encodePieces, FRAME_DATA, FRAME_OVERHEAD, FrameParser } from "../../src/net/framing.js";
+import { encodePieces, FRAME_DATA, FRAME_OVERHEAD, FrameParser } from "../../src/net/framing.js";
+import { encodeFrame } from "../support/frames.js";
 
 const MAX = 1 << 20;
 

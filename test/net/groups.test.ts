@@ -1,7 +1,8 @@
 // Goal: the replicas of several groups on one node share its port, and each receives only its own group's frames.
 // Method: transports on loopback, as in tcp-transport.test.ts.
 import { describe, expect, it, vi } from "vitest";
-import { encodeFrame, FRAME_HELLO } from "../../src/net/framing.js";
+import { FRAME_HELLO } from "../../src/net/framing.js";
+import { encodeFrame } from "../support/frames.js";
 import { encodeGreeting } from "../../src/net/handshake.js";
 import { connectRaw, helloOf, start } from "./harness.js";
 

@@ -1,7 +1,8 @@
 // Goal: a link tells a large frame that arrives slowly from a frame that never ends. Method: the test supplies the bytes and
 // the keepalive intervals.
 import { expect, it, vi } from "vitest";
-import { encodeFrame, FRAME_DATA, FRAME_HELLO, FRAME_KEEPALIVE, FRAME_WELCOME } from "../../src/net/framing.js";
+import { FRAME_DATA, FRAME_HELLO, FRAME_KEEPALIVE, FRAME_WELCOME } from "../../src/net/framing.js";
+import { encodeFrame } from "../support/frames.js";
 import { encodeGreeting } from "../../src/net/handshake.js";
 import { Link } from "../../src/net/link.js";
 import { DEFAULT_LIMITS } from "../../src/net/options.js";

@@ -4,7 +4,8 @@
  * none for a time.
  */
 import { describe, expect, it } from "vitest";
-import { encodeFrame, FRAME_DATA, FRAME_HELLO, FRAME_WELCOME } from "../../src/net/framing.js";
+import { FRAME_DATA, FRAME_HELLO, FRAME_WELCOME } from "../../src/net/framing.js";
+import { encodeFrame } from "../support/frames.js";
 import { encodeGreeting } from "../../src/net/handshake.js";
 import type { Hello } from "../../src/net/transport.js";
 import { connectRaw, helloOf, type RawPeer, type Running, start } from "./harness.js";

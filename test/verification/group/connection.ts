@@ -3,7 +3,8 @@
  * network.ts decides when a frame leaves, arrives or is lost.
  */
 import type { Random } from "../../../src/base/random.js";
-import { encodeFrame, FRAME_DATA, FRAME_OVERHEAD, FrameParser } from "../../../src/net/framing.js";
+import { FRAME_DATA, FRAME_OVERHEAD, FrameParser } from "../../../src/net/framing.js";
+import { encodeFrame } from "../../support/frames.js";
 
 /** 0: from the first end to the second. 1: back. */
 export type Direction = 0 | 1;
