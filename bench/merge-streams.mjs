@@ -1,6 +1,6 @@
 // Compares two designs of merge: its copies share extents with new records, or have extents of their own
-// (docs/decisions/0003). A model of extents counts records to find the write amplification, for uniform and skewed
-// overwrites. It uses neither a disk nor the engine.
+// (docs/internals/decisions/0003). A model of extents counts records to find the write amplification, for uniform and
+// skewed overwrites. It uses neither a disk nor the engine.
 //
 // node bench/merge-streams.mjs [--fill 0.8] [--extents 256]
 import { parseArgs } from "node:util";

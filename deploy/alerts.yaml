@@ -1,4 +1,4 @@
-# Alerts for Prometheus. Give the scraped nodes the job name "plogdb". docs/monitoring.md explains the metrics.
+# Alerts for Prometheus. Give the scraped nodes the job name "plogdb". docs/operate/monitoring.md explains the metrics.
 groups:
   - name: plogdb
     rules:

@@ -5,7 +5,7 @@
 # For a cluster of six or more, list all nodes with zones and `clusterClientPort: 7051`, set `replicas`, and name the port
 # 7051 in the Service plogdb-nodes, the container and the NetworkPolicy.
 # For large machines, set `workers` before the first start, and request two cores for each. Cluster clients and Prometheus
-# then need further ports, which docs/machines.md lists.
+# then need further ports, which docs/operate/machines.md lists.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -13,7 +13,7 @@ metadata:
   labels: { app.kubernetes.io/name: plogdb }
 data:
   # The node's own name comes from the name of its pod. Add `users` and certificates before others may reach the ports:
-  # docs/operations.md shows how. `protectedMode: false` trusts the NetworkPolicy below.
+  # docs/operate/operations.md shows how. `protectedMode: false` trusts the NetworkPolicy below.
   plogdb.yaml: |
     cluster: plogdb
     node: plogdb-0

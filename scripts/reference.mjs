@@ -17,7 +17,7 @@ export async function readReference() {
     entryPoints: entryPoints(),
     tsconfig: join(root, "tsconfig.json"),
     name: "plogdb",
-    readme: join(root, "docs/api.md"),
+    readme: join(root, "docs/reference/api.md"),
     excludeInternal: true,
     excludeExternals: true,
     disableSources: true,

@@ -1,5 +1,5 @@
-// The structures on disk, byte by byte (docs/disk-format.md), with functions that encode them and decode them with all
-// checks. Integers are little-endian.
+// The structures on disk, byte by byte (docs/internals/disk-format.md), with functions that encode them and decode them
+// with all checks. Integers are little-endian.
 #pragma once
 
 #include <array>

@@ -1,7 +1,7 @@
 // The interface of the storage engine: durable records for up to two positions per key, written in batches. Headers and
 // values are opaque; ballots, quorums and JavaScript are unknown here. Callers see a write only after its flush, so
-// whatever Load returns survives a power loss (D6). docs/engine.md explains the rules. A record is "live" while it is
-// current, and "dead" once it is obsolete.
+// whatever Load returns survives a power loss (D6). docs/internals/engine.md explains the rules. A record is "live"
+// while it is current, and "dead" once it is obsolete.
 #pragma once
 
 #include <array>

@@ -41,8 +41,8 @@ bool IsWholeRun(std::span<const uint8_t> bytes, const VolumeParts& volume, const
 }
 
 // Writes the newest run once more. If its flush had failed, the device may still return the run's bytes and report
-// success for later flushes, yet lose the run. Only a new write makes a later flush reliable (docs/decisions/0006).
-// Earlier runs were durable already.
+// success for later flushes, yet lose the run. Only a new write makes a later flush reliable
+// (docs/internals/decisions/0006). Earlier runs were durable already.
 Status Rewrite(const VolumeParts& volume, const RunReference& reference) {
   const uint64_t offset = uint64_t{reference.block} * kBlockBytes;
   const uint64_t bytes = uint64_t{reference.blocks} * kBlockBytes;

@@ -1,5 +1,5 @@
-// The accepted differences from the replies of Redis, with their reasons. docs/commands.md lists them. A rule without
-// `allows` never applies: the generator avoids that case, because the servers' states would differ afterwards.
+// The accepted differences from the replies of Redis, with their reasons. docs/reference/commands.md lists them. A rule
+// without `allows` never applies: the generator avoids that case, because the servers' states would differ afterwards.
 import { decodeReply, plainValue, replyEnd } from "../../test/support/resp.mjs";
 import { differOnlyInTimes } from "./streams.mjs";
 

@@ -1,5 +1,5 @@
 /**
- * `plogdb/storage`: the storage engine alone, as a durable key-value store on one machine. See docs/storage.md.
+ * `plogdb/storage`: the storage engine alone, as a durable key-value store on one machine. See docs/use/storage.md.
  *
  * @module plogdb/storage
  */

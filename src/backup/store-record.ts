@@ -1,6 +1,6 @@
 /**
- * A key of a store (`openStore`) with its one or two records, as an item of a data file (docs/backup-format.md). Part of
- * the format of backups: a change needs a new format number.
+ * A key of a store (`openStore`) with its one or two records, as an item of a data file
+ * (docs/internals/backup-format.md). Part of the format of backups: a change needs a new format number.
  */
 import { ByteReader, ByteWriter } from "../base/cursor.js";
 import { hashBytes } from "../base/hash.js";

@@ -1,6 +1,6 @@
 /**
  * A structure of any kind as a series of parts, which hold the elements of its tree in ascending order. Part of the format
- * of backups (docs/backup-format.md): a change needs a new format number.
+ * of backups (docs/internals/backup-format.md): a change needs a new format number.
  */
 import { createHash } from "node:crypto";
 import { ByteReader, ByteWriter } from "../base/cursor.js";

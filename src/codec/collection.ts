@@ -1,6 +1,6 @@
 /**
- * Messages for the collection of dead keys (docs/forgetting.md), and the value of a register. Each message names a
- * hash range. `token` is drawn for each attempt: an answer belongs to the attempt whose token it repeats.
+ * Messages for the collection of dead keys (docs/internals/forgetting.md), and the value of a register. Each message
+ * names a hash range. `token` is drawn for each attempt: an answer belongs to the attempt whose token it repeats.
  */
 import type { ByteReader } from "../base/cursor.js";
 import { type KeyState, keyState } from "./anti-entropy.js";

@@ -1,6 +1,6 @@
 /**
  * A client's key with its value, version and expiry time as bytes. Nodes send such items to `plogdb backup`, which writes
- * them to files (docs/backup-format.md). Part of the format of backups: a change needs a new format number.
+ * them to files (docs/internals/backup-format.md). Part of the format of backups: a change needs a new format number.
  *
  *   | bytes    | content                                                 |
  *   |----------|---------------------------------------------------------|

@@ -1,6 +1,6 @@
 /**
  * The executor of a node: it runs calls on copies of their keys, and commits the result on condition that no key has
- * changed (optimistic concurrency control). docs/executor.md has the rules.
+ * changed (optimistic concurrency control). docs/internals/executor.md has the rules.
  *
  * This file moves jobs between their three places: the queues (batch-queue.ts), an attempt (attempt.ts) and the parking
  * (parking.ts). The executor knows neither groups nor Paxos nor the protocols of clients.

@@ -1,4 +1,4 @@
-/** The bounds of calls and batches. docs/executor.md says what happens beyond each. */
+/** The bounds of calls and batches. docs/internals/executor.md says what happens beyond each. */
 import { LimitError } from "../values/errors.js";
 
 const MIB = 1024 * 1024;

@@ -1,7 +1,7 @@
 /**
  * The entry point of the consensus core. `step` takes one input for one key and appends what is to be done to
- * `effects`. It only dispatches: each role has its own file. docs/protocol.md is the specification, with the guarantees
- * and a diagram for each flow.
+ * `effects`. It only dispatches: each role has its own file. docs/internals/protocol.md is the specification, with the
+ * guarantees and a diagram for each flow.
  *
  * The core leaves three tasks to its host, the node: the poll of the peers before a key gets its vote back (P31), the
  * recovery of positions after a restart (P27, level 3), and the verification of all data (P28).

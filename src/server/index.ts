@@ -8,7 +8,7 @@
  * Clients can rely on this: `-UNKNOWN` means that the outcome of a write is unknown; every other error means that it
  * was not applied and never will be. MSET and DEL are not atomic across keys; MULTI to EXEC is atomic, on one key.
  *
- * The tables of docs/commands.md follow the list of commands.
+ * The tables of docs/reference/commands.md follow the list of commands.
  */
 import { type Logger, pino } from "pino";
 import { CONFIG_NAMES, type ServerConfig } from "../config/index.js";

@@ -78,8 +78,8 @@ export type Operation =
     };
 
 /**
- * The operations of the executor (docs/transactions.md). They never wait for an intent or a claim, but fail with the
- * reason "locked". They keep no order with other writes. Result: null.
+ * The operations of the executor (docs/internals/transactions.md). They never wait for an intent or a claim, but fail
+ * with the reason "locked". They keep no order with other writes. Result: null.
  */
 export type TransactionalOperation =
   /** Writes `next` if the key has this stamp (C2). */

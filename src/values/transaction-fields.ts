@@ -1,6 +1,6 @@
 /**
  * What transactions store in a key's entry beside its value, and the bytes of these fields. Entries and messages use the
- * same bytes, so they are validated when they are read. docs/transactions.md has the rules.
+ * same bytes, so they are validated when they are read. docs/internals/transactions.md has the rules.
  */
 import { ByteReader, ByteWriter } from "../base/cursor.js";
 import { type Key, rawKey } from "../base/key.js";

@@ -1,5 +1,5 @@
-// Goal: `node.logs` does what docs/log.md says. Method: simulated clusters, on whose virtual time rates are exact, and
-// six real nodes for logs in other groups. verification/nodes/logs.ts searches the faults.
+// Goal: `node.logs` does what docs/use/log.md says. Method: simulated clusters, on whose virtual time rates are exact,
+// and six real nodes for logs in other groups. verification/nodes/logs.ts searches the faults.
 import { describe, expect, it } from "vitest";
 import { type Simulation, simulate } from "../../src/api/simulation.js";
 import type { LogEvent, StateMachineOptions } from "../../src/api/logs/types.js";

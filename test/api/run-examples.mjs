@@ -1,5 +1,5 @@
-// Runs examples of the API reference as a user's modules, each in an empty directory, with the names that docs/api.md
-// lists. Reads them as JSON from standard input, and writes the failed ones to descriptor 3.
+// Runs examples of the API reference as a user's modules, each in an empty directory, with the names that
+// docs/reference/api.md lists. Reads them as JSON from standard input, and writes the failed ones to descriptor 3.
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";

@@ -1,5 +1,5 @@
-// Goal: users, TLS and certificates work as docs/operations.md describes. Method: real processes with certificates made
-// by openssl, and the command itself.
+// Goal: users, TLS and certificates work as docs/operate/operations.md describes. Method: real processes with
+// certificates made by openssl, and the command itself.
 import { execFileSync, spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

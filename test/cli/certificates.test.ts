@@ -1,5 +1,6 @@
-// Goal: the certificates that the command makes work as docs/operations.md says: for a client that checks names, and
-// for the admin commands without a client certificate. Method: one node as a real process, https, the command itself.
+// Goal: the certificates that the command makes work as docs/operate/operations.md says: for a client that checks
+// names, and for the admin commands without a client certificate. Method: one node as a real process, https, the
+// command itself.
 import { readFileSync, rmSync, statSync } from "node:fs";
 import { get } from "node:https";
 import { join } from "node:path";

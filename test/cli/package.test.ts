@@ -54,7 +54,7 @@ describe("the packed package", () => {
       const targets = [...text.matchAll(/(?:\]\(|\b(?:src|href)="|^\[.+\]: )(?!\w+:)([^\s#)"]+)/gm)];
       return targets.map(([, target = ""]) => ({ page, target: join(dirname(page), target) }));
     });
-    expect(links).toContainEqual({ page: "README.md", target: "docs/machines.md" });
+    expect(links).toContainEqual({ page: "README.md", target: "docs/operate/machines.md" });
     const missing = links.filter(({ target }) => !existsSync(join(installed, target)));
     expect(missing, 'add them to "files" in package.json').toEqual([]);
   });

@@ -1,6 +1,6 @@
-// Goal: a steady write has the cost that docs/protocol.md states: one flush per replica, one value per forced write,
-// four messages at the leader, and five if another node submits. If a vote is late, as on a busy machine, all peers are
-// asked, which takes two more (P8).
+// Goal: a steady write has the cost that docs/internals/protocol.md states: one flush per replica, one value per forced
+// write, four messages at the leader, and five if another node submits. If a vote is late, as on a busy machine, all
+// peers are asked, which takes two more (P8).
 //
 // Method: sequential writes of one key on an idle cluster. The counters of INFO are compared over several series of
 // writes, and the medians count: on a busy machine, a node can wait so long that it is suspected. Watermarks cause a

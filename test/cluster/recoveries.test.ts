@@ -1,6 +1,7 @@
-// Goal: each recovery of docs/repair.md works on three nodes, after a replacement, and in a cluster that has grown. A client
-// with one address is never redirected meanwhile, and reads no old or missing value (P29, M14). Method: real processes with
-// the configuration files of their first start. The tests of a cluster run one after the other, and each leaves it healthy.
+// Goal: each recovery of docs/operate/repair.md works on three nodes, after a replacement, and in a cluster that has
+// grown. A client with one address is never redirected meanwhile, and reads no old or missing value (P29, M14). Method:
+// real processes with the configuration files of their first start. The tests of a cluster run one after the other, and
+// each leaves it healthy.
 // @module-tag slow
 import { execFileSync } from "node:child_process";
 import { closeSync, fstatSync, openSync, readSync, rmSync, writeSync } from "node:fs";

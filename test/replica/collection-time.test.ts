@@ -1,6 +1,6 @@
 /**
  * Goal: collections of dead keys keep to deadlines whatever the clocks show, delay no busy key for long, and keep a store
- * small for as long as it runs (docs/forgetting.md). Method: virtual time, with collections at a high rate.
+ * small for as long as it runs (docs/internals/forgetting.md). Method: virtual time, with collections at a high rate.
  */
 import { describe, expect, it } from "vitest";
 import { type Key, userKey } from "../../src/base/key.js";

@@ -1,5 +1,6 @@
 /**
- * Goal: dead keys leave all replicas, and a new key of the same name has nothing to do with them (docs/forgetting.md).
+ * Goal: dead keys leave all replicas, and a new key of the same name has nothing to do with them
+ * (docs/internals/forgetting.md).
  * Method: scripted scenarios on the simulated cluster, with collections at a high rate.
  */
 import { describe, expect, it } from "vitest";

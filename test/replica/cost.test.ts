@@ -1,5 +1,5 @@
-// Goal: a steady write has the cost that docs/protocol.md states under P17. Method: a quiet simulated cluster with constant
-// network and disk times, so that a write's latency shows what it waited for.
+// Goal: a steady write has the cost that docs/internals/protocol.md states under P17. Method: a quiet simulated cluster
+// with constant network and disk times, so that a write's latency shows what it waited for.
 import { describe, expect, it } from "vitest";
 import { userKey } from "../../src/base/key.js";
 import { QUIET, type SimulatedCluster } from "../verification/group/cluster.js";

@@ -1,4 +1,4 @@
-/** `node.logs`: a replicated log for each entity, with promises. docs/log.md is the manual. */
+/** `node.logs`: a replicated log for each entity, with promises. docs/use/log.md is the manual. */
 import { PlogError } from "../../base/plog-error.js";
 import { type Checkpointed, LogCalls, type LogPage, type Snapshot } from "../../executor/logs/log-calls.js";
 import type { Appended } from "../../values/structures/log.js";

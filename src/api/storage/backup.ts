@@ -1,6 +1,6 @@
 /**
- * Writes and restores backups of a store in this process (docs/backup-format.md). Each key is saved with its one or two
- * records as they are at one moment.
+ * Writes and restores backups of a store in this process (docs/internals/backup-format.md). Each key is saved with its
+ * one or two records as they are at one moment.
  */
 import { randomBytes } from "node:crypto";
 import { setImmediate as nextTurn } from "node:timers/promises";

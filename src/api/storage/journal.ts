@@ -1,7 +1,7 @@
 /**
  * Makes writes atomic across volumes, which the engine does only within one (D6). They are first stored together as the
  * value of one reserved key, then applied, and then that key is deleted. No other write passes meanwhile. An opening
- * that finds the key completes the writes. docs/disk-format.md describes the value.
+ * that finds the key completes the writes. docs/internals/disk-format.md describes the value.
  */
 import { ByteReader, ByteWriter } from "../../base/cursor.js";
 import { rawKey } from "../../base/key.js";

@@ -1,6 +1,7 @@
 /**
- * Writes the keys of a running cluster into a directory (docs/backup-format.md). Several workers read different hash
- * buckets at the same time, each in steps of some megabytes. A step that fails is repeated, so nodes may stop and return.
+ * Writes the keys of a running cluster into a directory (docs/internals/backup-format.md). Several workers read
+ * different hash buckets at the same time, each in steps of some megabytes. A step that fails is repeated, so nodes may
+ * stop and return.
  */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";

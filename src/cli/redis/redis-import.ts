@@ -1,7 +1,7 @@
 /**
  * `plogdb import redis://...`: copies the keys of a running Redis or Valkey server with their expiry times, and then
- * follows its changes until the application has switched over (docs/import.md). A Redis Cluster is copied from all
- * of its masters at once; masters that join it meanwhile are copied too.
+ * follows its changes until the application has switched over (docs/operate/import.md). A Redis Cluster is copied from
+ * all of its masters at once; masters that join it meanwhile are copied too.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { readAllKeys } from "../backup/all-keys.js";

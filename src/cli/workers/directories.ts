@@ -46,7 +46,7 @@ function checkDirectory(path: string, workers: number): void {
     throw new CommandError(
       EXIT.data,
       `${path} was written with workers: ${other}, not ${workers}. Its data are unchanged; set the former number. To get ` +
-        "another number, add machines that have it and remove the old ones: see docs/machines.md",
+        "another number, add machines that have it and remove the old ones: see docs/operate/machines.md",
     );
   }
   if (workers === 1 || counts.length === 0) return;

@@ -1,6 +1,6 @@
 /**
  * The pages of large structures at one node. page-store.ts reads and writes them, freeing.ts deletes garbage, and sweep.ts
- * finds the garbage that nobody reported. docs/structures.md has the rules.
+ * finds the garbage that nobody reported. docs/internals/structures.md has the rules.
  */
 import type { Key } from "../../base/key.js";
 import {

@@ -1,6 +1,6 @@
 /**
  * What the executor needs of the layers below it: states of keys, and an atomic change on condition that they are still
- * current. docs/transactions.md has the rules.
+ * current. docs/internals/transactions.md has the rules.
  */
 import type { Key } from "../../base/key.js";
 import type { Content, KeyState } from "../../values/content.js";

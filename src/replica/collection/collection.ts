@@ -1,6 +1,7 @@
 /**
- * Deletes dead keys from all replicas together (docs/forgetting.md). This file connects the parts: each replica takes
- * part in all attempts (participant.ts), and runs the attempts for its share of the hash ranges (collector.ts).
+ * Deletes dead keys from all replicas together (docs/internals/forgetting.md). This file connects the parts: each
+ * replica takes part in all attempts (participant.ts), and runs the attempts for its share of the hash ranges
+ * (collector.ts).
  */
 import { clusterMapKey } from "../../base/key.js";
 import { COLLECTION_LEVEL } from "../../base/levels.js";

@@ -1,7 +1,7 @@
 /**
  * The fast path takes the inputs of a turn first, and handles the uncontended ones without key instances. It handles no
  * failure, conflict or timeout: then the key's flight becomes an instance, and the input goes on to `step`. So do all later
- * inputs of that key, which keeps their order (P15). docs/fast-path.md describes it.
+ * inputs of that key, which keeps their order (P15). docs/internals/fast-path.md describes it.
  */
 import type { ByteReader } from "../../base/cursor.js";
 import { isUserKey, type Key } from "../../base/key.js";

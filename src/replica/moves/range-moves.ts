@@ -1,6 +1,7 @@
 /**
- * What one replica does while slots move between groups (docs/moving-slots.md). It follows the cluster map: it freezes
- * a range that leaves the group, and copies and imports one that comes. While slots have never moved, it does nothing.
+ * What one replica does while slots move between groups (docs/internals/moving-slots.md). It follows the cluster map:
+ * it freezes a range that leaves the group, and copies and imports one that comes. While slots have never moved, it
+ * does nothing.
  */
 import { MOVES_LEVEL } from "../../base/levels.js";
 import {

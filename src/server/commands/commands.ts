@@ -1,4 +1,4 @@
-/** All commands, by family. The dispatcher, COMMAND and docs/commands.md use this list. */
+/** All commands, by family. The dispatcher, COMMAND and docs/reference/commands.md use this list. */
 import { CLIENT_COMMANDS } from "./clients.js";
 import { CLUSTER_COMMANDS } from "./cluster.js";
 import type { CommandSpec } from "./command-table.js";

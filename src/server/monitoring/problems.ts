@@ -27,14 +27,15 @@ const NOTED_DEAD_KEYS = 1000;
 /** The intents of a dead node end within seconds. */
 const NOTED_INTENT_MS = 30_000;
 
-export const RENEW = "Renew it and send SIGHUP to the node: see docs/operations.md#encrypt-connections.";
-const MAKE_SPACE = "Delete keys, or enlarge the store or its file system: see docs/operations.md#manage-disk-space.";
+export const RENEW = "Renew it and send SIGHUP to the node: see docs/operate/operations.md#encrypt-connections.";
+const MAKE_SPACE =
+  "Delete keys, or enlarge the store or its file system: see docs/operate/operations.md#manage-disk-space.";
 
 export const RULES: readonly Rule[] = [
   {
     kind: "lost-twice",
     severity: "critical",
-    remedy: "Bring a lost disk back, or decide on plogdb cluster accept-loss: see docs/repair.md.",
+    remedy: "Bring a lost disk back, or decide on plogdb cluster accept-loss: see docs/operate/repair.md.",
     find: ({ node, verification: { found } }) => {
       if (found.lostDisks > 0) return `${node} and another node have both lost their disks.`;
       return found.lostTwice > 0 ? `${node} and another node have both lost ${keys(found.lostTwice)}.` : null;
@@ -49,7 +50,7 @@ export const RULES: readonly Rule[] = [
   {
     kind: "stopped",
     severity: "critical",
-    remedy: "Its log says why. If its disk has failed, replace the node: see docs/machines.md.",
+    remedy: "Its log says why. If its disk has failed, replace the node: see docs/operate/machines.md.",
     find: ({ node, state }) => (state === "failed" ? `${node} has stopped serving after a failure.` : null),
   },
   {
@@ -69,7 +70,7 @@ export const RULES: readonly Rule[] = [
     kind: "old-intent",
     severity: "critical",
     remedy:
-      "Bring back the group that has no majority, or make space in a full store: see docs/transactions.md#failures.",
+      "Bring back the group that has no majority, or make space in a full store: see docs/internals/transactions.md#failures.",
     find: ({ node, transactions }) =>
       (transactions?.oldestIntentMs ?? 0) >= NOTED_INTENT_MS
         ? `An unfinished transaction blocks keys of ${node}.`
@@ -97,7 +98,7 @@ export const RULES: readonly Rule[] = [
   {
     kind: "restoring",
     severity: "warning",
-    remedy: "Keep all other nodes running until it votes: see docs/repair.md.",
+    remedy: "Keep all other nodes running until it votes: see docs/operate/repair.md.",
     find: ({ node, state, mode, loss }) => {
       if (state !== "serving" || loss.needsDecision || (mode !== "learner" && !loss.restoring)) return null;
       const waits = loss.unfenced.length === 0 ? "" : ` It waits for ${listed(loss.unfenced)}.`;
@@ -139,13 +140,13 @@ export const RULES: readonly Rule[] = [
   {
     kind: "damaged",
     severity: "warning",
-    remedy: "The other nodes repair them. If the number grows, replace the disk: see docs/repair.md.",
+    remedy: "The other nodes repair them. If the number grows, replace the disk: see docs/operate/repair.md.",
     find: ({ node, corruptKeys }) => (corruptKeys > 0 ? `${node} has damaged records of ${keys(corruptKeys)}.` : null),
   },
   {
     kind: "dead-keys",
     severity: "warning",
-    remedy: "Their removal needs all nodes: see docs/operations.md#deleted-and-expired-names.",
+    remedy: "Their removal needs all nodes: see docs/operate/operations.md#deleted-and-expired-names.",
     find: ({ node, deadKeys }) =>
       deadKeys !== undefined && deadKeys.problem !== "" && deadKeys.waiting >= NOTED_DEAD_KEYS
         ? `At ${node}, ${deadKeys.waiting} dead keys wait: ${deadKeys.problem}.`

@@ -1,4 +1,7 @@
-/** The nodes of a tree, and their stored forms as a root and as a page. docs/structures.md describes the format. */
+/**
+ * The nodes of a tree, and their stored forms as a root and as a page. docs/internals/structures.md describes the
+ * format.
+ */
 import { assert } from "../../base/assert.js";
 import { isPageKey, isUserKey, type Key, rawKey } from "../../base/key.js";
 import { check, FieldReader, toBytes, toByteString, varint, withLength } from "./byte-string.js";

@@ -1,4 +1,4 @@
-/** Goal: commits keep the rules of docs/transactions.md. Method: scripted scenarios on simulated nodes. */
+/** Goal: commits keep the rules of docs/internals/transactions.md. Method: scripted scenarios on simulated nodes. */
 import { describe, expect, it, onTestFinished } from "vitest";
 import { userKey } from "../../../src/base/key.js";
 import { MAX_CALL_KEYS } from "../../../src/executor/limits.js";

@@ -1,6 +1,6 @@
-// Goal: docs/commands.md lists exactly the commands of the server. Method: this test generates three tables of the page from
-// the server's list and from the rules of the differential test. The text around them is written by hand.
-// `npx vitest run test/server/commands/commands-doc.test.ts -u` writes the tables.
+// Goal: docs/reference/commands.md lists exactly the commands of the server. Method: this test generates three tables
+// of the page from the server's list and from the rules of the differential test. The text around them is written by
+// hand. `npx vitest run test/server/commands/commands-doc.test.ts -u` writes the tables.
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
@@ -98,9 +98,9 @@ function withTables(page: string): string {
   return text;
 }
 
-describe("docs/commands.md", () => {
+describe("docs/reference/commands.md", () => {
   it("has tables that follow the list of commands and the rules of the differential test", async () => {
-    const path = place("docs/commands.md");
+    const path = place("docs/reference/commands.md");
     await expect(withTables(readFileSync(path, "utf8"))).toMatchFileSnapshot(path);
   });
 

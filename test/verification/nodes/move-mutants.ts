@@ -1,4 +1,7 @@
-/** Mutants of the rules for moving slots (M1 to M13 in docs/moving-slots.md). Each replaces methods of the real code. */
+/**
+ * Mutants of the rules for moving slots (M1 to M13 in docs/internals/moving-slots.md). Each replaces methods of the
+ * real code.
+ */
 import { type ClusterMap, heldRange } from "../../../src/map/cluster-map.js";
 import { ClusterMapService } from "../../../src/node/cluster-map-service.js";
 import { MoveAgreement } from "../../../src/replica/moves/agreement.js";

@@ -1,6 +1,6 @@
 /*
  * Forgetting dead keys (F1 to F10), as a model for Spin: three replicas, one key of one hash range, and two proposers with one
- * ordinary ballot each per position. Written from docs/protocol.md, not from the code.
+ * ordinary ballot each per position. Written from docs/internals/protocol.md, not from the code.
  *
  * An acceptor's record and its answer are one step. An Accept stays in the network for ever, so it can arrive after the key was
  * forgotten. The register is one atomic value, because it is an ordinary key. Commit notices are known in memory only.

@@ -1,6 +1,6 @@
 /*
  * The cluster map moves from the group that keeps it to another one, as a model for Spin. Written from the rules M1 and M13 of
- * docs/protocol.md, not from the code.
+ * docs/internals/protocol.md, not from the code.
  *
  * A group keeps the map under one key. Consensus on a key is modelled in plogdb.pml, so here a key is one value with a version, and
  * a write is conditional on the version that was read. A write can take effect at any later time, also after its node has died.

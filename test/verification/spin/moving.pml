@@ -1,6 +1,6 @@
 /*
  * Slots move to another group, as a model for Spin: the three replicas of the old group, one key, and two proposers with one
- * ordinary ballot each per position. Written from the rules M1 to M12 of docs/protocol.md, not from the code.
+ * ordinary ballot each per position. Written from the rules M1 to M12 of docs/internals/protocol.md, not from the code.
  *
  * The map is one value with versions: odd ones say "close", even ones "copy", and after "take" the new group decides. Each
  * replica learns of a version late, or never. A replica that knows of a "close" freezes and reports what it holds. "Take" is

@@ -1,5 +1,5 @@
 /*
- * The protocol of docs/protocol.md for one key and three replicas, as a model for Spin. It has the fast ballot of the named
+ * The protocol of docs/internals/protocol.md for one key and three replicas, as a model for Spin. It has the fast ballot of the named
  * leader, for an entry of its own or a submitted one, and two phases. A crash takes back promises and accepts that are not
  * durable. A strong read asks a majority for states. The model knows no bytes, no timers, and no request lists longer than
  * the scope. Its one idea: messages are sets that only grow, so each can be received never, once, often and in any order.

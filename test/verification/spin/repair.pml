@@ -1,6 +1,6 @@
 /*
  * Losing durable state and voting again (P29 to P31), as a model for Spin: three replicas, one key, one or two positions, and
- * two proposers with one ordinary ballot each. Written from docs/protocol.md, not from the code. Everything else is kept simple:
+ * two proposers with one ordinary ballot each. Written from docs/internals/protocol.md, not from the code. Everything else is kept simple:
  * an acceptor's record and its answer are one step, messages are never forged, and the fast ballot is left to plogdb.pml.
  *
  * Every answer carries the loss number under which it was given. A proposer that has bound a higher one ignores the answer.

@@ -1,5 +1,5 @@
 /*
- * Transactions over two keys (docs/transactions.md). A key is an atomic register, and its stamp stands for its value.
+ * Transactions over two keys (docs/internals/transactions.md). A key is an atomic register, and its stamp stands for its value.
  * Transaction 1 has key 0 as its primary key. Transaction 2 has key PRIMARY2, and a third one key 1. A process that
  * stops is a dead node, and a step that is taken late is a late message.
  */

@@ -1,5 +1,5 @@
 /*
- * Whose cluster map a node follows, as a model for Spin: rule M14 of docs/moving-slots.md.
+ * Whose cluster map a node follows, as a model for Spin: rule M14 of docs/internals/moving-slots.md.
  *
  * Nodes 0 and 1 are the workers of one machine. Node 2 is on another machine, and shares the map's home with node 0. Node 3 is a spare.
  * Leftovers of an earlier cluster send its maps at any time, under any name. Timers are left out: a node may be cut off at any moment,

@@ -1,4 +1,7 @@
-/** Decides which blocks of a survey break an acknowledgement, and names each fault. docs/disks.md defines the names. */
+/**
+ * Decides which blocks of a survey break an acknowledgement, and names each fault. docs/operate/disks.md defines the
+ * names.
+ */
 import { GROUP, Layout, offsetOf } from "./blocks.js";
 import type { Fault, FaultKind, OddBlock, Round, Survey } from "./rounds.js";
 

@@ -1,4 +1,4 @@
-/** Each mutant breaks one rule of docs/transactions.md in the real code. */
+/** Each mutant breaks one rule of docs/internals/transactions.md in the real code. */
 import type { Key } from "../../../../src/base/key.js";
 import type { Loaded } from "../../../../src/executor/transactions/commits.js";
 import { Coordinator, stateAfter } from "../../../../src/executor/transactions/coordinator.js";
