@@ -37,3 +37,17 @@ export const DATABASES_VERSION = 8;
 
 /** Stamps, kinds, pages and the fields of transactions. Any node can meet them in a key of any group. */
 export const TRANSACTIONS_LEVEL = 11;
+
+/** Each version of plogdb, oldest first, with the newest protocol version that it supports. */
+export const RELEASES = [
+  { version: "0.1.0", protocol: 7 },
+  { version: "0.2.0", protocol: 9 },
+  { version: "0.3.0", protocol: 11 },
+  { version: "0.4.0", protocol: 12 },
+] as const;
+
+/** The programs that support a protocol version or level, for messages: "plogdb 0.3.0 or later". */
+export function releasesWith(level: number): string {
+  const first = RELEASES.find(({ protocol }) => protocol >= level);
+  return first === undefined ? `a plogdb with protocol version ${level}` : `plogdb ${first.version} or later`;
+}
