@@ -8,7 +8,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { openStore } from "../dist/api/storage/storage.js";
+import { openStore } from "../dist/kv/storage.js";
 import { emptyLoadedKey, HEADER_BYTES, openNativeStore } from "../dist/storage/index.js";
 import { readBenchOptions } from "./lib/options.mjs";
 

@@ -10,7 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { positiveNumber } from "../scripts/options.mjs";
 import { Cluster, configText } from "../test/support/cluster.mjs";
 import { RespFailure } from "../test/support/resp.mjs";
-import { startDelayProxy } from "./lib/delay-proxy.mjs";
+import { startDelayProxy } from "./lib/clusters/delay-proxy.mjs";
 import { withHome } from "./lib/home.mjs";
 import { readBenchOptions } from "./lib/options.mjs";
 import { medianOf, printResult } from "./lib/table.mjs";

@@ -5,9 +5,9 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { FIO_MISSING, fioVersion } from "../dist/cli/disk/measure/fio.js";
-import { fill } from "../dist/cli/disk/measure/plain.js";
-import { figure, percent } from "../dist/cli/disk/units.js";
+import { FIO_MISSING, fioVersion } from "../dist/tools/disk/measure/fio.js";
+import { fill } from "../dist/tools/disk/measure/plain.js";
+import { figure, percent } from "../dist/tools/disk/units.js";
 import { wholeNumber } from "../scripts/options.mjs";
 import { readBenchOptions } from "./lib/options.mjs";
 

@@ -1,6 +1,6 @@
 // Logs, streams and BullMQ on three real nodes, beside Redis and etcd. bench/README.md explains the points.
-import { comparisonOptions, KEYS, runComparison, VALUE } from "./lib/comparison.mjs";
-import { withLibraryNodes } from "./lib/library-system.mjs";
+import { comparisonOptions, KEYS, runComparison, VALUE } from "./lib/clusters/comparison.mjs";
+import { withLibraryNodes } from "./lib/clusters/library-system.mjs";
 import { measureLoad } from "./lib/load-job.mjs";
 import { readBenchOptions } from "./lib/options.mjs";
 import { anyOf } from "./lib/requests.mjs";

@@ -8,7 +8,7 @@
 import { tmpdir } from "node:os";
 import { Option } from "commander";
 import { npmScript, positiveNumber, wholeNumber } from "../scripts/options.mjs";
-import { etcdVersion } from "./lib/etcd-system.mjs";
+import { etcdVersion } from "./lib/clusters/etcd-system.mjs";
 import { shareOfOne } from "./lib/options.mjs";
 import { measureKills } from "./outage/kill.mjs";
 import { measureSiteOutage } from "./outage/site.mjs";

@@ -7,7 +7,7 @@
 import { tmpdir } from "node:os";
 import { withHome } from "./lib/home.mjs";
 import { fillSystem, runJob } from "./lib/load-job.mjs";
-import { startPlogdb } from "./lib/plogdb-system.mjs";
+import { startPlogdb } from "./lib/clusters/plogdb-system.mjs";
 import { readBenchOptions, shareOfOne } from "./lib/options.mjs";
 import { medianOf, printResult } from "./lib/table.mjs";
 

@@ -8,8 +8,8 @@ import { until } from "../test/support/processes.mjs";
 import { hasRedis } from "../test/support/redis-server.mjs";
 import { withHome } from "./lib/home.mjs";
 import { readBenchOptions } from "./lib/options.mjs";
-import { startPlogdb } from "./lib/plogdb-system.mjs";
-import { startSentinels } from "./lib/sentinel-system.mjs";
+import { startPlogdb } from "./lib/clusters/plogdb-system.mjs";
+import { startSentinels } from "./lib/clusters/sentinel-system.mjs";
 import { longestGap, printTable } from "./lib/table.mjs";
 
 const KILLS = 3;

@@ -12,7 +12,7 @@ import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { withHome } from "./lib/home.mjs";
 import { fillSystem, runJob } from "./lib/load-job.mjs";
-import { startPlogdb } from "./lib/plogdb-system.mjs";
+import { startPlogdb } from "./lib/clusters/plogdb-system.mjs";
 import { readBenchOptions } from "./lib/options.mjs";
 import { medianOf, printResult } from "./lib/table.mjs";
 

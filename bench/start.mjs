@@ -11,7 +11,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { withHome } from "./lib/home.mjs";
 import { runJob } from "./lib/load-job.mjs";
 import { readBenchOptions } from "./lib/options.mjs";
-import { startPlogdb } from "./lib/plogdb-system.mjs";
+import { startPlogdb } from "./lib/clusters/plogdb-system.mjs";
 import { KEY_BYTES, RespConnection } from "./lib/resp-connection.mjs";
 import { medianOf } from "./lib/table.mjs";
 

@@ -2,7 +2,7 @@
 // connection and waits for its reply; the clients are distributed over the nodes. They read and write single keys, or
 // send the `requests` of the job by turns (requests.mjs), which count as writes.
 import { SLOTS, slotOfKey } from "../../dist/base/hash-slot.js";
-import { GrpcConnection } from "./grpc-connection.mjs";
+import { GrpcConnection } from "./clusters/grpc-connection.mjs";
 import { liveKey } from "./live-key.mjs";
 import { serveJob } from "./load-job.mjs";
 import { RespConnection } from "./resp-connection.mjs";

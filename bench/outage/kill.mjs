@@ -5,12 +5,12 @@
 // next node at once, as client libraries do.
 import { resolve as resolvePath } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { startEtcd } from "../lib/etcd-system.mjs";
-import { GrpcConnection } from "../lib/grpc-connection.mjs";
+import { startEtcd } from "../lib/clusters/etcd-system.mjs";
+import { GrpcConnection } from "../lib/clusters/grpc-connection.mjs";
 import { withHome } from "../lib/home.mjs";
 import { liveKey } from "../lib/live-key.mjs";
 import { fillSystem } from "../lib/load-job.mjs";
-import { startPlogdb } from "../lib/plogdb-system.mjs";
+import { startPlogdb } from "../lib/clusters/plogdb-system.mjs";
 import { RespConnection } from "../lib/resp-connection.mjs";
 import { longestGap, medianRow, quantile } from "../lib/table.mjs";
 

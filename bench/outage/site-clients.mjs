@@ -2,7 +2,7 @@
 // them. Each connection has one request in flight, and no request of the measured load is repeated.
 import { setTimeout as sleep } from "node:timers/promises";
 import { parentPort, workerData } from "node:worker_threads";
-import { GrpcConnection } from "../lib/grpc-connection.mjs";
+import { GrpcConnection } from "../lib/clusters/grpc-connection.mjs";
 import { liveKey } from "../lib/live-key.mjs";
 import { RespConnection } from "../lib/resp-connection.mjs";
 

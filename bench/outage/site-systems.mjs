@@ -1,7 +1,7 @@
 // Systems in three sites, each with one copy of a key per site. Both report, without repairing anything, which version
 // of a key the site of the outage holds.
-import { startEtcd } from "../lib/etcd-system.mjs";
-import { startPlogdb } from "../lib/plogdb-system.mjs";
+import { startEtcd } from "../lib/clusters/etcd-system.mjs";
+import { startPlogdb } from "../lib/clusters/plogdb-system.mjs";
 
 export const ZONES = ["a", "b", "c"];
 export const HOSTS = 6;

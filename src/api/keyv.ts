@@ -3,7 +3,7 @@
  *
  * @module plogdb/keyv
  */
-import type { KvStore } from "./storage/storage.js";
+import type { KvStore } from "../kv/storage.js";
 
 /** What Keyv calls. It sets `namespace`. */
 export interface KeyvAdapter {

@@ -10,8 +10,8 @@ import { type AbstractDatabaseOptions, AbstractLevel, type AbstractOpenOptions }
 import { warnOfUnknownOptions } from "../config/known-options.js";
 import { VOLUME_FILE } from "../storage/native/open-native.js";
 import { asBuffer, type LevelRange, LevelIterator, LevelSnapshot, rangeOf, storedKey } from "./level/reads.js";
-import { STORE_NAMES } from "./storage/options.js";
-import { type KvStore, openStore, type Snapshot, StoreError, type StoreOptions } from "./storage/storage.js";
+import { STORE_NAMES } from "../kv/options.js";
+import { type KvStore, openStore, type Snapshot, StoreError, type StoreOptions } from "../kv/storage.js";
 
 /** The options of abstract-level and of `openStore`. The default `size` is 16 GiB; the file grows with its contents. */
 export interface PlogLevelOptions<K, V> extends AbstractDatabaseOptions<K, V>, Partial<Omit<StoreOptions, "path">> {}

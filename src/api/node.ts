@@ -21,19 +21,19 @@ import {
 } from "../values/operation.js";
 import type { Reach } from "../executor/reach.js";
 import type { Kind } from "../values/content.js";
-import type { Admission } from "../server/connection/admission.js";
-import { runAdmitted } from "../server/connection/run-admitted.js";
+import type { Admission } from "../services/common/admission.js";
+import { runAdmitted } from "../services/common/run-admitted.js";
 import { type OpenError } from "../server/index.js";
 import { openEmbedded } from "../server/embedded.js";
-import type { MoveCommand } from "../server/move-slots.js";
-import { ChangeFeed } from "../server/notifications/change-feed.js";
-import { REAL_TIMERS, type Timers } from "../server/notifications/key-waits.js";
-import { ReplyWriter } from "../server/resp/reply-writer.js";
-import type { ServerContext } from "../server/server-context.js";
-import type { Bytes } from "./bytes.js";
+import type { MoveCommand } from "../services/orders/move-slots.js";
+import { ChangeFeed } from "../services/notifications/change-feed.js";
+import { REAL_TIMERS, type Timers } from "../services/notifications/key-waits.js";
+import { ReplyWriter } from "../redis/resp/reply-writer.js";
+import type { ServerContext } from "../server/state/server-context.js";
+import type { Bytes } from "../kv/bytes.js";
 import { asPlogError, closedError, failureError, readError, writeError, wrongTypeError } from "./errors.js";
 import { Logs } from "./logs/logs.js";
-import { warnOfSurplusOptions } from "./no-options.js";
+import { warnOfSurplusOptions } from "../kv/no-options.js";
 import { type NodeOptions, settingsOf } from "./options.js";
 import {
   checkOptions,

@@ -11,7 +11,7 @@ import { NO_PLACEMENT, placementOf } from "../map/placement.js";
 import { DEFAULT_SCRUB_BYTES_PER_SECOND, DEFAULT_SIZE_BYTES, largestValueBytes } from "../config/schema.js";
 import { parseAddress, type Parsed, parseName, parseSize } from "../config/units.js";
 import { DEFAULT_REPAIR } from "../replica/common/options.js";
-import type { NodeSettings } from "../server/replica.js";
+import type { NodeSettings } from "../services/replica.js";
 import { PlogError } from "../base/plog-error.js";
 import { StoreError } from "../storage/errors.js";
 import {
@@ -21,7 +21,7 @@ import {
   SCRUB_NAMES,
   type ScrubSettings,
   scrubOptions,
-} from "./storage/options.js";
+} from "../kv/options.js";
 
 /** A node of the cluster, with more than its address. */
 export interface NodeAddress {

@@ -16,9 +16,9 @@ import { LastingService } from "../sim/lasting-service.js";
 import { wallMsAt } from "../sim/virtual-time.js";
 import { FaultInjector, WEATHER_KINDS, type WeatherKind } from "../sim/fault-injector.js";
 import { type OptionNames, warnOfUnknownOptions } from "../config/known-options.js";
-import { warnOfSurplusOptions } from "./no-options.js";
+import { warnOfSurplusOptions } from "../kv/no-options.js";
 import { PlogNode } from "./node.js";
-import type { Timers } from "../server/notifications/key-waits.js";
+import type { Timers } from "../services/notifications/key-waits.js";
 
 export { PlogError, type PlogErrorCode, type WriteDoubt } from "../base/plog-error.js";
 export type { Bytes, PlogNode, SetOptions, Versioned } from "./node.js";

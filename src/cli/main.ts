@@ -5,17 +5,17 @@
  */
 import { Command, CommanderError, InvalidArgumentError, Option } from "commander";
 import { type FlagValues, SETTINGS } from "../config/index.js";
-import { addBackup } from "./backup/commands.js";
-import { addBench } from "./disk/commands.js";
-import { type ClusterFlags, withClusterOptions, withLogin } from "./cluster-options.js";
-import { errorCodeOf, EXIT, type ExitCode, exitCodeOf, finish } from "./exit.js";
+import { addBackup } from "../tools/transfer/backup/commands.js";
+import { addBench } from "../tools/disk/commands.js";
+import { type ClusterFlags, withClusterOptions, withLogin } from "../tools/common/cluster-options.js";
+import { errorCodeOf, EXIT, type ExitCode, exitCodeOf, finish } from "../tools/common/exit.js";
 import { COMPLETION_HELP, completionScript } from "./completion.js";
 import type { DoctorOptions } from "./doctor/doctor.js";
-import { jsonLine, makeOutput, visible } from "./output.js";
+import { jsonLine, makeOutput, visible } from "../tools/common/output.js";
 import type { CertificateOptions } from "./admin/certificates.js";
-import { addRedis } from "./redis/commands.js";
-import { withoutPasswords } from "./secrets.js";
-import { PLOGDB_VERSION } from "../server/version.js";
+import { addRedis } from "../tools/transfer/redis/commands.js";
+import { withoutPasswords } from "../tools/common/secrets.js";
+import { PLOGDB_VERSION } from "../services/common/version.js";
 
 const EXIT_CODES_HELP =
   "\nExit codes: 0 ok, 1 failed, 2 usage or configuration, 3 data refused (locked, foreign, damaged), 4 I/O";

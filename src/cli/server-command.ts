@@ -9,14 +9,14 @@ import { type Logger, stdTimeFunctions } from "pino";
 import { ConfigError, type FlagValues, formatAddress, loadConfig, type ServerConfig } from "../config/index.js";
 import { checkFiles, OpenError, type RunningServer } from "../server/index.js";
 import { openLog } from "../server/log-output.js";
-import { openRunningNode } from "../server/replica.js";
+import { openRunningNode } from "../services/replica.js";
 import { startServer } from "../server/server.js";
 import { wordsOf } from "../config/settings.js";
 import { workerConfigs } from "../config/workers.js";
 import { checkDirectories } from "./workers/directories.js";
 import { runMachine } from "./workers/machine.js";
-import { EXIT, type ExitCode } from "./exit.js";
-import { exitNow, stopWithStdin, watchStopSignals } from "./stop-signal.js";
+import { EXIT, type ExitCode } from "../tools/common/exit.js";
+import { exitNow, stopWithStdin, watchStopSignals } from "../tools/common/stop-signal.js";
 
 /** `plogdb server --check`: checks the configuration and its certificates, and opens nothing. */
 export function checkServer(config: string, flags: FlagValues): ExitCode {

@@ -39,12 +39,12 @@ function messageOf(text) {
   }
 }
 
-/** @param {string} query @returns {Promise<import("../server/monitoring/cluster-report.js").ClusterReport>} */
+/** @param {string} query @returns {Promise<import("../services/monitoring/cluster-report.js").ClusterReport>} */
 export async function getCluster(query) {
   return await (await request(`v1/cluster${query}`)).json();
 }
 
-/** @returns {Promise<import("../server/monitoring/cluster-report.js").HotKeysReport>} */
+/** @returns {Promise<import("../services/monitoring/cluster-report.js").HotKeysReport>} */
 export async function getHotKeys() {
   return await (await request("v1/hotkeys")).json();
 }
@@ -52,7 +52,7 @@ export async function getHotKeys() {
 /**
  * @param {Uint8Array} key
  * @param {number} database
- * @returns {Promise<import("../server/monitoring/cluster-report.js").PlogReport>}
+ * @returns {Promise<import("../services/monitoring/cluster-report.js").PlogReport>}
  */
 export async function getPlog(key, database) {
   return await (await request(`v1/plog/${percentEncoded(key)}?database=${database}&read`)).json();
@@ -62,7 +62,7 @@ export async function getPlog(key, database) {
  * @param {Uint8Array} key
  * @param {number} database
  * @param {number} from
- * @returns {Promise<import("../server/monitoring/cluster-report.js").ContentsReport>}
+ * @returns {Promise<import("../services/monitoring/cluster-report.js").ContentsReport>}
  */
 export async function getContents(key, database, from) {
   return await (await request(`v1/contents/${percentEncoded(key)}?database=${database}&from=${from}`)).json();
@@ -72,13 +72,13 @@ export async function getContents(key, database, from) {
  * @param {string} match
  * @param {number} database
  * @param {string} cursor
- * @returns {Promise<import("../server/monitoring/cluster-report.js").ScanReport>}
+ * @returns {Promise<import("../services/monitoring/cluster-report.js").ScanReport>}
  */
 export async function getNames(match, database, cursor) {
   return await (await request(`v1/scan?${new URLSearchParams({ match, database: String(database), cursor })}`)).json();
 }
 
-/** @param {import("../server/monitoring/cluster-report.js").EncodedName} name */
+/** @param {import("../services/monitoring/cluster-report.js").EncodedName} name */
 export function bytesOf({ value, encoding }) {
   if (encoding === "utf-8") return new TextEncoder().encode(value);
   return Uint8Array.from(atob(value), (character) => character.charCodeAt(0));

@@ -65,7 +65,7 @@ export function shortName(name) {
   return `${visible(characters.slice(0, SHOWN_CHARACTERS).join(""))}… (${count(name.length)} characters)`;
 }
 
-/** @param {import("../server/monitoring/cluster-report.js").EncodedName} name */
+/** @param {import("../services/monitoring/cluster-report.js").EncodedName} name */
 export function shownName({ value, encoding }) {
   return encoding === "utf-8" ? shortName(value) : `base64 ${shortName(value)}`;
 }

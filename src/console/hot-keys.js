@@ -4,7 +4,7 @@ import { element, find, setText } from "./dom.js";
 import { count, shownName } from "./format.js";
 import { LiveTable } from "./live-table.js";
 
-/** @typedef {import("../server/monitoring/cluster-report.js").EncodedName} EncodedName */
+/** @typedef {import("../services/monitoring/cluster-report.js").EncodedName} EncodedName */
 
 const SHOWN = 12;
 

@@ -3,7 +3,7 @@ import { bytesOf, getContents, RequestError } from "./api.js";
 import { element } from "./dom.js";
 import { bytes, count, plural, visible } from "./format.js";
 
-/** @typedef {import("../server/monitoring/cluster-report.js").ContentsReport} Contents */
+/** @typedef {import("../services/monitoring/cluster-report.js").ContentsReport} Contents */
 /** @typedef {Contents["rows"][number]} Row */
 
 const TYPES = {

@@ -3,7 +3,7 @@ import { bytesOf, getNames, RequestError } from "./api.js";
 import { element, find, setText } from "./dom.js";
 import { count, plural, shownName } from "./format.js";
 
-/** @typedef {import("../server/monitoring/cluster-report.js").EncodedName} EncodedName */
+/** @typedef {import("../services/monitoring/cluster-report.js").EncodedName} EncodedName */
 /** @typedef {{ pattern: string, database: number, cursor: string | null, unshown: EncodedName[] }} Search */
 
 const PAGE_KEYS = 50;

@@ -5,7 +5,7 @@ import { count, shortName } from "./format.js";
 import { showContents } from "./key-contents.js";
 import { LiveTable } from "./live-table.js";
 
-/** @typedef {import("../server/monitoring/cluster-report.js").PlogReport} PlogReport */
+/** @typedef {import("../services/monitoring/cluster-report.js").PlogReport} PlogReport */
 
 const COLUMNS = [
   { title: "Node" },

@@ -2,8 +2,8 @@
  * Computes the load between two reports: operations per second and quantiles of latency. The nodes only count.
  */
 
-/** @typedef {import("../server/monitoring/cluster-report.js").ClusterReport} ClusterReport */
-/** @typedef {import("../server/monitoring/cluster-report.js").Durations} Durations */
+/** @typedef {import("../services/monitoring/cluster-report.js").ClusterReport} ClusterReport */
+/** @typedef {import("../services/monitoring/cluster-report.js").Durations} Durations */
 
 /**
  * @typedef {object} Load

@@ -24,7 +24,7 @@ import {
 } from "./node-tables.js";
 import { summaryOf } from "./summary.js";
 
-/** @typedef {import("../server/monitoring/cluster-report.js").ClusterReport} ClusterReport */
+/** @typedef {import("../services/monitoring/cluster-report.js").ClusterReport} ClusterReport */
 
 const POLL_MS = 2000;
 /** After a longer pause, the history of the nodes fills the gap in the charts. */

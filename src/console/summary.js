@@ -1,7 +1,7 @@
 /** The headline: the state of the whole cluster in one sentence. */
 import { count, plural } from "./format.js";
 
-/** @typedef {import("../server/monitoring/cluster-report.js").ClusterReport} ClusterReport */
+/** @typedef {import("../services/monitoring/cluster-report.js").ClusterReport} ClusterReport */
 
 /** @param {ClusterReport} cluster @returns {{ readonly tone: "good" | "warn" | "bad", readonly text: string }} */
 export function summaryOf(cluster) {

@@ -1,11 +1,11 @@
 /** A server without ports for clients, for `openNode`. To the other nodes, it is a server like them. */
 import type { Logger } from "pino";
 import type { ServerConfig } from "../config/index.js";
-import { certificatesOf } from "./certificates.js";
-import { CommandTable } from "./commands/command-table.js";
-import { limitsFrom } from "./limits.js";
-import { openRunningNode, type NodeSettings, type RunningNode } from "./replica.js";
-import { ServerContext } from "./server-context.js";
+import { certificatesOf } from "../services/monitoring/certificates.js";
+import { CommandTable } from "../redis/plans/command-table.js";
+import { limitsFrom } from "../redis/limits.js";
+import { openRunningNode, type NodeSettings, type RunningNode } from "../services/replica.js";
+import { ServerContext } from "./state/server-context.js";
 import { attachNode } from "./server.js";
 
 interface EmbeddedServer extends Pick<RunningNode, "service" | "failed" | "close"> {

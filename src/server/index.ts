@@ -1,6 +1,6 @@
 /**
  * The server: one node of a cluster behind a Redis port. connection/connection.ts parses the bytes of a client;
- * commands/dispatch.ts finds the handler of a command, which turns its arguments into a plan (commands/plan.ts). There
+ * commands/dispatch.ts finds the handler of a command, which turns its arguments into a plan (calls/plan.ts). There
  * is one file per family of commands. connection/pipeline.ts carries out the plans: it hands operations to the node,
  * and renders the outcomes as replies in the order of the commands. The pipeline creates no promise for an operation.
  * limits.ts has the limits of connections, keys and values. Other limits are defined beside the code that applies them.
@@ -13,16 +13,16 @@
 import { type Logger, pino } from "pino";
 import { CONFIG_NAMES, type ServerConfig } from "../config/index.js";
 import { warnOfUnknownOptions } from "../config/known-options.js";
-import type { ConfigSource } from "./lone-node.js";
-import { OpenError } from "./open-error.js";
-import { openRunningNode } from "./replica.js";
+import type { ConfigSource } from "../services/common/lone-node.js";
+import { OpenError } from "../services/common/open-error.js";
+import { openRunningNode } from "../services/replica.js";
 import { type RunningServer, startServer } from "./server.js";
 
-export type { ConfigSource } from "./lone-node.js";
-export { OpenError } from "./open-error.js";
-export type { NodeFacts } from "./replica.js";
+export type { ConfigSource } from "../services/common/lone-node.js";
+export { OpenError } from "../services/common/open-error.js";
+export type { NodeFacts } from "../services/replica.js";
 export type { RunningServer } from "./server.js";
-export { checkFiles } from "./certificates.js";
+export { checkFiles } from "../services/monitoring/certificates.js";
 
 /**
  * Opens the replica of a configuration and serves it. Rejects with an OpenError; nothing is left open then.

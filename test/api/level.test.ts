@@ -7,7 +7,7 @@ import { Keyv } from "keyv";
 import { expect, it, onTestFinished } from "vitest";
 import { keyvAdapter } from "../../src/api/keyv.js";
 import { PlogLevel } from "../../src/api/level.js";
-import { openStore } from "../../src/api/storage/storage.js";
+import { openStore } from "../../src/kv/storage.js";
 import "../support/built.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 

@@ -3,7 +3,7 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { ConfigError, OpenError, openNode, PlogError, PlogNode } from "../../src/index.js";
 import { settingsOf } from "../../src/api/options.js";
-import { Admission } from "../../src/server/connection/admission.js";
+import { Admission } from "../../src/services/common/admission.js";
 import { freePorts } from "../support/processes.mjs";
 import { freshDisk, memoryOpener } from "../server/memory-replica.js";
 import { NaiveService } from "../server/naive-service.js";

@@ -4,9 +4,9 @@
 import { join } from "node:path";
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { decodeJournal, encodeJournal } from "../../src/api/storage/journal.js";
-import { type KvStore, openStore, type Reader, type Snapshot } from "../../src/api/storage/storage.js";
-import { deletionOf, headerOf, keyOf, putOf } from "../../src/api/storage/values.js";
+import { decodeJournal, encodeJournal } from "../../src/kv/journal.js";
+import { type KvStore, openStore, type Reader, type Snapshot } from "../../src/kv/storage.js";
+import { deletionOf, headerOf, keyOf, putOf } from "../../src/kv/values.js";
 import { LONG } from "../support/cluster.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 

@@ -5,13 +5,7 @@
 import { openSync, readFileSync, writeSync, closeSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import {
-  type KvStore,
-  openStore,
-  StoreError,
-  StoreOpenError,
-  type StoreOptions,
-} from "../../src/api/storage/storage.js";
+import { type KvStore, openStore, StoreError, StoreOpenError, type StoreOptions } from "../../src/kv/storage.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 import { codeOf, text } from "./outcomes.js";
 

@@ -3,10 +3,10 @@
  * with a memory store that fails on request.
  */
 import { describe, expect, it } from "vitest";
-import { KvStore } from "../../src/api/storage/storage.js";
-import { CallBatch } from "../../src/api/storage/call-batch.js";
-import { PresentView } from "../../src/api/storage/views.js";
-import { type Engine, Writer } from "../../src/api/storage/writer.js";
+import { KvStore } from "../../src/kv/storage.js";
+import { CallBatch } from "../../src/kv/call-batch.js";
+import { PresentView } from "../../src/kv/views.js";
+import { type Engine, Writer } from "../../src/kv/writer.js";
 import { userKey } from "../../src/base/key.js";
 import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
 import { type MemoryFaults, type MemoryStore, openMemoryStore } from "../../src/sim/store/memory-store.js";

@@ -14,7 +14,7 @@ import {
   rawKey,
   type Store,
   type StoreOptions,
-} from "../../src/api/storage/storage.js";
+} from "../../src/kv/storage.js";
 import { closed } from "../storage/contract-tools.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 import { codeOf, text } from "./outcomes.js";

@@ -2,11 +2,11 @@
 // one is there. This also holds if the opening that completes it loses power too. Method: the native engine on simulated
 // disks, which lose, tear and reorder what was not flushed.
 import { expect, it } from "vitest";
-import { replayJournal } from "../../src/api/storage/journal.js";
-import { KvStore } from "../../src/api/storage/storage.js";
-import { CallBatch } from "../../src/api/storage/call-batch.js";
-import { PresentView } from "../../src/api/storage/views.js";
-import { Writer } from "../../src/api/storage/writer.js";
+import { replayJournal } from "../../src/kv/journal.js";
+import { KvStore } from "../../src/kv/storage.js";
+import { CallBatch } from "../../src/kv/call-batch.js";
+import { PresentView } from "../../src/kv/views.js";
+import { Writer } from "../../src/kv/writer.js";
 import { StoreOpenError } from "../../src/storage/errors.js";
 import { DEFAULT_MERGE, NO_SCRUB } from "../../src/storage/store.js";
 import { EngineDisk } from "../verification/swarm/engine-disk.js";

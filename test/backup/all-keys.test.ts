@@ -1,8 +1,8 @@
 // Goal: whoever reads all keys of a cluster gets each key once, and none that was deleted before its step was read to the
 // end. Method: a damaged record makes the first reading of a step fail after it has found the key.
 import { expect, it, onTestFinished } from "vitest";
-import { readAllKeys } from "../../src/cli/backup/all-keys.js";
-import { Nodes } from "../../src/cli/backup/nodes.js";
+import { readAllKeys } from "../../src/tools/transfer/backup/all-keys.js";
+import { Nodes } from "../../src/tools/transfer/backup/nodes.js";
 import type { KeyValue } from "../../src/codec/key-value.js";
 import { TestCluster } from "./nodes.js";
 

@@ -4,11 +4,11 @@
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { backupCluster } from "../../src/cli/backup/cluster-backup.js";
+import { backupCluster } from "../../src/tools/transfer/backup/cluster-backup.js";
 import { GroupReader } from "../../src/backup/cluster/group-reader.js";
-import { Nodes } from "../../src/cli/backup/nodes.js";
+import { Nodes } from "../../src/tools/transfer/backup/nodes.js";
 import { RetryLimit } from "../../src/backup/cluster/retry-limit.js";
-import { exportCluster } from "../../src/cli/redis/redis-export.js";
+import { exportCluster } from "../../src/tools/transfer/redis/redis-export.js";
 import { DIGEST_BUCKETS } from "../../src/storage/store.js";
 import { RunningCommand } from "../cli/command.js";
 import { until } from "../support/processes.mjs";

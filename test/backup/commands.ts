@@ -1,7 +1,7 @@
 // `plogdb backup` and `plogdb restore` in this process. Both return their last event.
 import { expect } from "vitest";
-import { backupCluster } from "../../src/cli/backup/cluster-backup.js";
-import { restoreCluster, type RestoreOptions } from "../../src/cli/backup/cluster-restore.js";
+import { backupCluster } from "../../src/tools/transfer/backup/cluster-backup.js";
+import { restoreCluster, type RestoreOptions } from "../../src/tools/transfer/backup/cluster-restore.js";
 import { Printed, type TestCluster } from "./nodes.js";
 
 export async function backup(

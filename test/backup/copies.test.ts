@@ -16,8 +16,8 @@ import { ByteWriter } from "../../src/base/cursor.js";
 import { type Key, userKey } from "../../src/base/key.js";
 import { Random } from "../../src/base/random.js";
 import { writeKeyValue } from "../../src/codec/key-value.js";
-import { IntentNotes } from "../../src/server/backup/intent-notes.js";
-import { itemOf } from "../../src/server/backup/items.js";
+import { IntentNotes } from "../../src/services/backup/intent-notes.js";
+import { itemOf } from "../../src/services/backup/items.js";
 import { decodePage, PageNames, Tree, treeLimits } from "../../src/values/structures/tree.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 

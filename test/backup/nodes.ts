@@ -1,5 +1,5 @@
 // What tests of the commands for backups need: a cluster, and an output that they can read.
-import type { Output } from "../../src/cli/output.js";
+import type { Output } from "../../src/tools/common/output.js";
 
 export { TestCluster } from "../support/test-cluster.js";
 

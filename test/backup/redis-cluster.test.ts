@@ -2,9 +2,9 @@
 // joins meanwhile. Method: three real redis-server processes in cluster mode, and slots that move as redis-cli moves them.
 import { describe, expect, it, onTestFinished } from "vitest";
 import { SLOTS, slotOfKey } from "../../src/base/hash-slot.js";
-import type { ImportOptions } from "../../src/cli/redis/import-target.js";
-import { exportCluster } from "../../src/cli/redis/redis-export.js";
-import { importFromRedis } from "../../src/cli/redis/redis-import.js";
+import type { ImportOptions } from "../../src/tools/transfer/redis/import-target.js";
+import { exportCluster } from "../../src/tools/transfer/redis/redis-export.js";
+import { importFromRedis } from "../../src/tools/transfer/redis/redis-import.js";
 import { freePorts, until } from "../support/processes.mjs";
 import { hasRedis, RedisServer } from "../support/redis-server.mjs";
 import { RespFailure } from "../support/resp.mjs";

@@ -3,8 +3,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { exportCluster } from "../../src/cli/redis/redis-export.js";
-import { importFromRedis } from "../../src/cli/redis/redis-import.js";
+import { exportCluster } from "../../src/tools/transfer/redis/redis-export.js";
+import { importFromRedis } from "../../src/tools/transfer/redis/redis-import.js";
 import { freePort, ServerProcess, until } from "../support/processes.mjs";
 import { hasRedis } from "../support/redis-server.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";

@@ -2,10 +2,10 @@
 // with ordinary commands on both sides.
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { importFromFile } from "../../src/cli/redis/file-import.js";
-import { ImportTarget } from "../../src/cli/redis/import-target.js";
-import { exportCluster } from "../../src/cli/redis/redis-export.js";
-import { importFromRedis } from "../../src/cli/redis/redis-import.js";
+import { importFromFile } from "../../src/tools/transfer/redis/file-import.js";
+import { ImportTarget } from "../../src/tools/transfer/redis/import-target.js";
+import { exportCluster } from "../../src/tools/transfer/redis/redis-export.js";
+import { importFromRedis } from "../../src/tools/transfer/redis/redis-import.js";
 import { hasRedis } from "../support/redis-server.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 import { contentsOf, fillWithAllTypes } from "./contents.js";

@@ -2,11 +2,11 @@
 import { expect, it, onTestFinished, vi } from "vitest";
 import { RetryLimit } from "../../src/backup/cluster/retry-limit.js";
 import { Random } from "../../src/base/random.js";
-import { KeyClient } from "../../src/cli/backup/key-client.js";
-import { Nodes } from "../../src/cli/backup/nodes.js";
-import { CommandWriter } from "../../src/cli/command-writer.js";
-import { Connection } from "../../src/cli/connection.js";
-import { listOf, type Reply, ReplyError, ReplyParser } from "../../src/cli/reply-parser.js";
+import { KeyClient } from "../../src/tools/transfer/backup/key-client.js";
+import { Nodes } from "../../src/tools/transfer/backup/nodes.js";
+import { CommandWriter } from "../../src/tools/common/command-writer.js";
+import { Connection } from "../../src/tools/common/connection.js";
+import { listOf, type Reply, ReplyError, ReplyParser } from "../../src/tools/common/reply-parser.js";
 import { SEED } from "../support/cluster.mjs";
 import { TestCluster } from "./nodes.js";
 

@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { type KvStore, openStore } from "../../src/api/storage/storage.js";
+import { type KvStore, openStore } from "../../src/kv/storage.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 
 async function start(path: string): Promise<KvStore> {

@@ -1,8 +1,8 @@
 // Goal: XADD and XTRIM are replayed in the forms that servers log, also those that clients may not send.
 import { expect, it } from "vitest";
-import { LoggedCommand } from "../../src/cli/redis/aof/command-reader.js";
-import { ReplayedKeys } from "../../src/cli/redis/aof/keyspace.js";
-import { replay } from "../../src/cli/redis/aof/replay.js";
+import { LoggedCommand } from "../../src/tools/transfer/redis/aof/command-reader.js";
+import { ReplayedKeys } from "../../src/tools/transfer/redis/aof/keyspace.js";
+import { replay } from "../../src/tools/transfer/redis/aof/replay.js";
 import { Stream } from "../../src/values/structures/stream.js";
 
 it.each([

@@ -6,7 +6,7 @@ import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { type BackupRequest, UNFINISHED } from "../../src/backup/cluster/calls.js";
 import { Corrections } from "../../src/backup/cluster/corrections.js";
 import { MemberLink } from "../../src/backup/cluster/members.js";
-import { KeyClient } from "../../src/cli/backup/key-client.js";
+import { KeyClient } from "../../src/tools/transfer/backup/key-client.js";
 import { until } from "../support/processes.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 import { backup, restore } from "./commands.js";

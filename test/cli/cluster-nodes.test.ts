@@ -3,7 +3,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { runningCluster } from "../../src/cli/admin/cluster-nodes.js";
+import { runningCluster } from "../../src/tools/common/cluster-nodes.js";
 import { freePorts } from "../support/processes.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 

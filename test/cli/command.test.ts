@@ -5,7 +5,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
 import { hashPassword } from "../../src/config/index.js";
-import { askNode } from "../../src/cli/node-client.js";
+import { askNode } from "../../src/tools/common/node-client.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 import { until } from "../support/processes.mjs";
 import { freeBasePort, isAlive, RunningCommand, runCommand } from "./command.js";

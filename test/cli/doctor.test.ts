@@ -10,7 +10,7 @@ import { planCluster } from "../../src/cli/local/layout.js";
 import { placementOf } from "../../src/map/index.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 import { judgeClock, judgeFiles, judgeMemory, judgeProcessors, judgeSwap } from "../../src/cli/doctor/machine.js";
-import { controlGroupLimits } from "../../src/server/machine-limits.js";
+import { controlGroupLimits } from "../../src/services/common/machine-limits.js";
 
 const GIB = 2 ** 30;
 const LIMITS = "Limit                     Soft Limit           Hard Limit           Units\nMax open files ";

@@ -5,10 +5,10 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
 import { lockDirectory } from "../../src/cli/local/directory-lock.js";
-import { CommandError, EXIT, exitCodeOf } from "../../src/cli/exit.js";
+import { CommandError, EXIT, exitCodeOf } from "../../src/tools/common/exit.js";
 import { planCluster, writeConfigs } from "../../src/cli/local/layout.js";
 import { checkPorts } from "../../src/cli/local/ports.js";
-import { OpenError } from "../../src/server/open-error.js";
+import { OpenError } from "../../src/services/common/open-error.js";
 import { ConfigError, loadConfig } from "../../src/config/index.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 

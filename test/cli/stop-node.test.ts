@@ -5,8 +5,8 @@ import { type AddressInfo, createServer, Socket } from "node:net";
 import { expect, it, onTestFinished } from "vitest";
 import { openStore } from "../../src/api/storage.js";
 import { type Ask, stopNode } from "../../src/cli/admin/stop-node.js";
-import { Connection } from "../../src/cli/connection.js";
-import { askNode } from "../../src/cli/node-client.js";
+import { Connection } from "../../src/tools/common/connection.js";
+import { askNode } from "../../src/tools/common/node-client.js";
 import { startTestServer, userEntry } from "../server/harness.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 

@@ -15,7 +15,7 @@ import {
   withCluster,
 } from "../support/cluster.mjs";
 import { pause } from "../support/processes.mjs";
-import { each, listed, lost, SlotLoad } from "./slot-load.js";
+import { each, listed, lost, SlotLoad } from "./loads/slot-load.js";
 
 const KEYS = Number(process.env["PLOGDB_KEYS"] ?? 20_000);
 /** Ends a run that hangs, also on a busy machine. */

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { type Cluster, LONG, runCommand, withCluster } from "../support/cluster.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
-import { Bank } from "./bank.js";
+import { Bank } from "./loads/bank.js";
 import { Network, whyNoNetwork } from "../support/network.mjs";
 
 const NODES = 6;

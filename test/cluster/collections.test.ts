@@ -9,7 +9,7 @@ import { checkHistory, describeFailures, MAX_CONFIGURATIONS } from "../verificat
 import { type Cluster, type ClusterNode, LONG, SEED, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
 import { Network, whyNoNetwork } from "../support/network.mjs";
-import { nowUs, Workload } from "./workload.js";
+import { nowUs, Workload } from "./loads/workload.js";
 
 const ROUNDS = LONG ? 20 : 2;
 const JUMPS_PER_ROUND = LONG ? 5 : 3;

@@ -5,8 +5,8 @@
 import { describe, expect, it } from "vitest";
 import { type Cluster, type ClusterNode, LONG, withCluster } from "../support/cluster.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
-import { histogram, quantile } from "./histogram.js";
-import { nowUs } from "./workload.js";
+import { histogram, quantile } from "./loads/histogram.js";
+import { nowUs } from "./loads/workload.js";
 
 const KEYS = 150;
 const GAP_BOUND_US = 1_000_000;

@@ -4,7 +4,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { Cluster, type Cluster as Running, runCommand } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
-import { listed, lost, SlotLoad } from "./slot-load.js";
+import { listed, lost, SlotLoad } from "./loads/slot-load.js";
 
 const DRAINED = 0;
 const ID = "n1";

@@ -5,8 +5,8 @@ import { describe, expect, it } from "vitest";
 import { SLOTS } from "../../src/base/hash-slot.js";
 import { checkHistory, describeFailures } from "../verification/swarm/linearizability.js";
 import { LONG, SEED, withCluster } from "../support/cluster.mjs";
-import { lost, SlotLoad } from "./slot-load.js";
-import { NO_COLLECTIONS, Workload } from "./workload.js";
+import { lost, SlotLoad } from "./loads/slot-load.js";
+import { NO_COLLECTIONS, Workload } from "./loads/workload.js";
 
 const ROUNDS = LONG ? 20 : 2;
 const WRITERS = 6;

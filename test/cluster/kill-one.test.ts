@@ -4,7 +4,7 @@
 import { describe, expect, it } from "vitest";
 import { checkHistory, describeFailures } from "../verification/swarm/linearizability.js";
 import { LONG, SEED, withCluster } from "../support/cluster.mjs";
-import { NO_COLLECTIONS, Workload } from "./workload.js";
+import { NO_COLLECTIONS, Workload } from "./loads/workload.js";
 
 const KILLS = LONG ? 24 : 3;
 /** Acknowledged writes before each kill, and before each start. */

@@ -9,8 +9,8 @@ import { parseMap } from "../../src/map/map-text.js";
 import { holderOf, rangeOfSlot } from "../../src/map/cluster-map.js";
 import { type Cluster, type ClusterNode, LONG, runCommand, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
-import { countDuring, Counters, ioredis, orderWithKills } from "./counters.js";
-import { MOVED_WITHIN_MS, order } from "./orders.js";
+import { countDuring, Counters, ioredis, orderWithKills } from "./loads/counters.js";
+import { MOVED_WITHIN_MS, order } from "./loads/orders.js";
 import { startSpare } from "../support/spare.mjs";
 
 /** Does what `cluster add` demands when it refuses: adds the line that its error names to the configuration. */

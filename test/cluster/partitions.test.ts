@@ -7,7 +7,7 @@ import { checkHistory, describeFailures } from "../verification/swarm/linearizab
 import { LONG, SEED, withCluster } from "../support/cluster.mjs";
 import { pause } from "../support/processes.mjs";
 import { Network, whyNoNetwork } from "../support/network.mjs";
-import { NO_COLLECTIONS, Workload } from "./workload.js";
+import { NO_COLLECTIONS, Workload } from "./loads/workload.js";
 
 const SECONDS = LONG ? 10 : 2;
 const WRITES = LONG ? 300 : 50;

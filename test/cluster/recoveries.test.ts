@@ -13,7 +13,7 @@ import { until } from "../support/processes.mjs";
 import { RespFailure } from "../support/resp.mjs";
 import { scatteredOffsets } from "../support/scattered.js";
 import { startSpare } from "../support/spare.mjs";
-import { order } from "./orders.js";
+import { order } from "./loads/orders.js";
 
 const STORAGE = "{ size: 64MiB }";
 const NAMES = Array.from({ length: 60 }, (_, i) => `key:${String(i)}`);

@@ -9,7 +9,7 @@ import { describe, expect, it } from "vitest";
 import { slotOfKey } from "../../src/base/hash-slot.js";
 import { LONG, runCommand, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
-import { CALLERS, listed, lost, SlotLoad } from "./slot-load.js";
+import { CALLERS, listed, lost, SlotLoad } from "./loads/slot-load.js";
 
 const NODES = 6;
 const DEAD = 0;

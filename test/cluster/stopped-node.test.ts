@@ -7,7 +7,7 @@ import { checkHistory, describeFailures } from "../verification/swarm/linearizab
 import { type ClusterNode, LONG, SEED, withCluster } from "../support/cluster.mjs";
 import { pause, until } from "../support/processes.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
-import { NO_COLLECTIONS, Workload } from "./workload.js";
+import { NO_COLLECTIONS, Workload } from "./loads/workload.js";
 
 const STOP_MS = LONG ? 60_000 : 5_000;
 /** Longer than the time limit of a node (3 s) and of the clients. */

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Cluster } from "ioredis";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { openStore } from "../../src/api/storage/storage.js";
+import { openStore } from "../../src/kv/storage.js";
 import { startCommand } from "../support/cluster.mjs";
 import { surfaceOf } from "./surface.mjs";
 import { freePort, killAll, until } from "../support/processes.mjs";

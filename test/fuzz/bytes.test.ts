@@ -18,7 +18,7 @@ import type { RecordWrite } from "../../src/paxos/effects.js";
 import { decodeEntry, type Entry, makeEntry, requestsOf } from "../../src/paxos/entry.js";
 import type { Message } from "../../src/paxos/message.js";
 import { leaderOf } from "../../src/paxos/plog.js";
-import { RespParser } from "../../src/server/resp/resp-parser.js";
+import { RespParser } from "../../src/redis/resp/resp-parser.js";
 import { anyMessage, entryAt, REPLICAS } from "../codec/arbitraries.js";
 import { IGNORED } from "../verification/ignored-frames.js";
 

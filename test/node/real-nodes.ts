@@ -2,7 +2,7 @@
 import { expect } from "vitest";
 import { userKey } from "../../src/base/key.js";
 import { readKey, writeKey } from "../../src/node/promises.js";
-import { type RunningNode } from "../../src/server/replica.js";
+import { type RunningNode } from "../../src/services/replica.js";
 import { until } from "../support/processes.mjs";
 import { TestCluster } from "../support/test-cluster.js";
 import { set } from "../replica/harness.js";

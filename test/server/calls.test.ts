@@ -4,7 +4,7 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { Random } from "../../src/base/random.js";
 import { userKey } from "../../src/base/key.js";
-import { ScriptThread } from "../../src/server/scripts/script-thread.js";
+import { ScriptThread } from "../../src/redis/scripts/script-thread.js";
 import { until } from "../support/processes.mjs";
 import { IGNORE_REPLIES } from "../../src/values/keys.js";
 import { startTestServer } from "./harness.js";

@@ -3,7 +3,7 @@
 // library.
 import { describe, expect, it, onTestFinished } from "vitest";
 import { openNode } from "../../src/api/node.js";
-import { MAX_SUBSCRIPTIONS } from "../../src/server/notifications/subscriptions.js";
+import { MAX_SUBSCRIPTIONS } from "../../src/services/notifications/subscriptions.js";
 import { freePort } from "../support/processes.mjs";
 import type { Reply } from "../support/reply.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";

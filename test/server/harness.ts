@@ -8,7 +8,7 @@ import { hashPassword, parsePasswordHash } from "../../src/config/password.js";
 import { KnownMap } from "../../src/map/known-map.js";
 import { Relay } from "../../src/mesh/relay.js";
 import { SystemClock } from "../../src/node/system-clock.js";
-import { limitsFrom, type ServerLimits } from "../../src/server/limits.js";
+import { limitsFrom, type ServerLimits } from "../../src/redis/limits.js";
 import { ClusterMapService } from "../../src/node/cluster-map-service.js";
 import { type OpenNode, type RunningServer, startServer } from "../../src/server/server.js";
 import { DEFAULT_MERGE, NO_SCRUB } from "../../src/storage/store.js";

@@ -2,8 +2,8 @@
 // Method: real nodes over stores in memory.
 import { pino } from "pino";
 import { describe, expect, it } from "vitest";
-import type { ClusterReport } from "../../src/server/monitoring/cluster-report.js";
-import { ProblemLog } from "../../src/server/monitoring/problem-log.js";
+import type { ClusterReport } from "../../src/services/monitoring/cluster-report.js";
+import { ProblemLog } from "../../src/services/monitoring/problem-log.js";
 import type { RunningServer } from "../../src/server/server.js";
 import { freePort, until } from "../support/processes.mjs";
 import { ask, startHttpNode } from "./http/http-harness.js";

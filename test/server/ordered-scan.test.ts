@@ -2,8 +2,8 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { userKey } from "../../src/base/key.js";
-import { globMatches } from "../../src/server/commands/glob.js";
-import { patternOfPrefix, prefixOfPattern } from "../../src/server/key-prefix.js";
+import { globMatches } from "../../src/base/glob.js";
+import { patternOfPrefix, prefixOfPattern } from "../../src/services/keys/key-prefix.js";
 import { openServers, PATIENT, STORAGE } from "../api/real-nodes.js";
 import type { RespClient } from "../support/resp-client.mjs";
 

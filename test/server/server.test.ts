@@ -5,7 +5,7 @@ import { createServer } from "node:net";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { placementOf } from "../../src/map/index.js";
 import { NodeError } from "../../src/replica/common/node-error.js";
-import { asOpenError, OpenError } from "../../src/server/open-error.js";
+import { asOpenError, OpenError } from "../../src/services/common/open-error.js";
 import { type OpenNode, startServer } from "../../src/server/server.js";
 import { freePort } from "../support/processes.mjs";
 import { RespClient } from "../support/resp-client.mjs";

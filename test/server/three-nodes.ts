@@ -1,6 +1,6 @@
 // Three nodes with the limits of `testConfig`.
 import type { ServerConfig } from "../../src/config/index.js";
-import type { RunningNode } from "../../src/server/replica.js";
+import type { RunningNode } from "../../src/services/replica.js";
 import { TestCluster } from "../support/test-cluster.js";
 import { testConfig } from "./harness.js";
 

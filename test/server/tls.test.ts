@@ -6,7 +6,7 @@ import { connect as connectTcp } from "node:net";
 import { pino } from "pino";
 import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import type { TlsFiles } from "../../src/config/index.js";
-import { OpenError } from "../../src/server/open-error.js";
+import { OpenError } from "../../src/services/common/open-error.js";
 import { startServer } from "../../src/server/server.js";
 import { freshDisk, memoryOpener } from "./memory-replica.js";
 import { canMakeCertificates, Certificates } from "../support/certificates.mjs";

@@ -6,7 +6,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import type { ServerConfig } from "../../src/config/index.js";
 import type { GroupKeys } from "../../src/replica/group-keys.js";
 import type { ClusterMap } from "../../src/map/cluster-map.js";
-import { listenOn } from "../../src/server/listener.js";
+import { listenOn } from "../../src/server/connection/listener.js";
 import { SLOTS } from "../../src/map/index.js";
 import { mapOf } from "../support/map.js";
 import type { RespClient } from "../support/resp-client.mjs";

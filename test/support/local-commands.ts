@@ -3,12 +3,12 @@
 import type { Key } from "../../src/base/key.js";
 import { runCalls } from "../../src/executor/run.js";
 import type { KeyEvent } from "../../src/executor/workspace.js";
-import { CommandRunner } from "../../src/server/calls/command-runner.js";
-import { wrongArity } from "../../src/server/commands/arguments.js";
-import { CommandTable } from "../../src/server/commands/command-table.js";
-import { DATA_COMMANDS } from "../../src/server/commands/data-commands.js";
-import { limitsFrom } from "../../src/server/limits.js";
-import { TextArguments } from "../../src/server/resp/stored-arguments.js";
+import { CommandRunner } from "../../src/redis/calls/command-runner.js";
+import { wrongArity } from "../../src/redis/plans/arguments.js";
+import { CommandTable } from "../../src/redis/plans/command-table.js";
+import { DATA_COMMANDS } from "../../src/redis/commands/data-commands.js";
+import { limitsFrom } from "../../src/redis/limits.js";
+import { TextArguments } from "../../src/redis/resp/stored-arguments.js";
 import type { KeyState } from "../../src/values/content.js";
 import { LimitError } from "../../src/values/errors.js";
 import type { Keyspace } from "../../src/values/keyspace.js";

@@ -89,7 +89,7 @@ describe("imports", () => {
   it("reach every file of src from an entry point", () => {
     const entries = new Set(["src/index.ts", "src/storage/index.ts", "src/api/simulation.ts", "src/cli/main.ts"]);
     // Started as a thread, by its address.
-    entries.add("src/server/scripts/worker.ts");
+    entries.add("src/redis/scripts/worker.ts");
     const imported = new Set(files.flatMap((file) => importsOf(file, files).map((target) => target.path)));
     const lonely = sources.filter((file) => !entries.has(file.path) && !imported.has(file.path));
     expect(lonely.map((file) => `${file.path}: nobody imports it; use it or remove it`)).toEqual([]);

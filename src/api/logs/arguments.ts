@@ -1,7 +1,7 @@
 /** Checks the arguments of `node.logs`, and converts them to the byte strings of the modules below. */
 import { clientBytes, type Key, userKey } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
-import { type Bytes, bytesOf } from "../bytes.js";
+import { type Bytes, bytesOf } from "../../kv/bytes.js";
 import { MAX_KEY_BYTES } from "../node/arguments.js";
 
 /** Indexes and ids have 48 bits. */

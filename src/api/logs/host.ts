@@ -1,7 +1,7 @@
 /** What the logs need of their node, real or simulated. */
 import type { Done, Submit } from "../../executor/logs/log-calls.js";
-import type { ChangeFeed } from "../../server/notifications/change-feed.js";
-import type { Timers } from "../../server/notifications/key-waits.js";
+import type { ChangeFeed } from "../../services/notifications/change-feed.js";
+import type { Timers } from "../../services/notifications/key-waits.js";
 import { callError } from "../errors.js";
 import type { Pages } from "../node/keys.js";
 

@@ -2,8 +2,8 @@
 import { PlogError } from "../../base/plog-error.js";
 import { type Checkpointed, LogCalls, type LogPage, type Snapshot } from "../../executor/logs/log-calls.js";
 import type { Appended } from "../../values/structures/log.js";
-import type { Bytes } from "../bytes.js";
-import { warnOfSurplusOptions } from "../no-options.js";
+import type { Bytes } from "../../kv/bytes.js";
+import { warnOfSurplusOptions } from "../../kv/no-options.js";
 import { checkOptions, signalOf } from "../node/arguments.js";
 import { bufferOf, byteStringOf, keyOf, snapshotOf, wholeOf } from "./arguments.js";
 import { follow } from "./follow.js";

@@ -4,7 +4,7 @@ import { PlogError } from "../../base/plog-error.js";
 import { type OptionNames, warnOfUnknownOptions } from "../../config/known-options.js";
 import { parseName } from "../../config/units.js";
 import { type Condition, KEEP_EXPIRY, NO_EXPIRY } from "../../values/operation.js";
-import { type Bytes, bytesOf } from "../bytes.js";
+import { type Bytes, bytesOf } from "../../kv/bytes.js";
 
 export const MAX_KEY_BYTES = 16 * 1024;
 

@@ -8,7 +8,7 @@ import { NotServed, Outpaced } from "../../backup/cluster/retry-limit.js";
 import { PlogError } from "../../base/plog-error.js";
 import { parseSize } from "../../config/index.js";
 import type { BackupAnswer, BackupRequest } from "../../backup/cluster/calls.js";
-import type { ServerContext } from "../../server/server-context.js";
+import type { ServerContext } from "../../server/state/server-context.js";
 import { type ClusterMap, placedGroups } from "../../map/index.js";
 import { digestOf, holdingGroups, placesOf } from "../../map/places.js";
 import { pathOf } from "./arguments.js";

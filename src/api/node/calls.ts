@@ -3,7 +3,7 @@ import type { Key } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
 import type { Call, CallHandle, CallOutcome } from "../../executor/call.js";
 import type { Reach, ReachedParts } from "../../executor/reach.js";
-import type { Timers } from "../../server/notifications/key-waits.js";
+import type { Timers } from "../../services/notifications/key-waits.js";
 import { callError } from "../errors.js";
 import { KeyTurns } from "./key-turns.js";
 

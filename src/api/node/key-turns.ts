@@ -3,7 +3,7 @@
  * queues for all its keys at once, so no two wait for each other. Safety does not depend on turns.
  */
 import type { Key } from "../../base/key.js";
-import type { Timers } from "../../server/notifications/key-waits.js";
+import type { Timers } from "../../services/notifications/key-waits.js";
 
 /** A turn ends after this time, because its transaction may itself wait for a call that is queued behind it. */
 const TURN_MS = 1000;

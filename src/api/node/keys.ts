@@ -4,13 +4,13 @@ import { clientBytes, type Key, userKey } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
 import type { ReplicaService } from "../../replica/service.js";
 import { hasMajority } from "../../replica/stats/peer-view.js";
-import type { KeyPage } from "../../server/cluster-keys.js";
-import { selectExisting } from "../../server/existing-keys.js";
-import { patternOfPrefix } from "../../server/key-prefix.js";
-import type { Timers } from "../../server/notifications/key-waits.js";
-import { PageUnion } from "../../server/page-union.js";
-import type { ServerContext } from "../../server/server-context.js";
-import type { Bytes } from "../bytes.js";
+import type { KeyPage } from "../../services/keys/cluster-keys.js";
+import { selectExisting } from "../../services/keys/existing-keys.js";
+import { patternOfPrefix } from "../../services/keys/key-prefix.js";
+import type { Timers } from "../../services/notifications/key-waits.js";
+import { PageUnion } from "../../services/keys/page-union.js";
+import type { ServerContext } from "../../server/state/server-context.js";
+import type { Bytes } from "../../kv/bytes.js";
 import { problemError } from "../errors.js";
 
 export interface KeysOptions {

@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { assert } from "../../base/assert.js";
 import { PlogError } from "../../base/plog-error.js";
-import { type MoveCommand, newNodesOf } from "../../server/move-slots.js";
-import type { ServerContext } from "../../server/server-context.js";
+import { type MoveCommand, newNodesOf } from "../../services/orders/move-slots.js";
+import type { ServerContext } from "../../server/state/server-context.js";
 import { moveProgress } from "../../map/move-progress.js";
 
 export interface MoveOptions {

@@ -2,11 +2,11 @@
 import { PlogError } from "../../base/plog-error.js";
 import type { ReplicaService } from "../../replica/service.js";
 import { hasMajority } from "../../replica/stats/peer-view.js";
-import type { Problem } from "../../server/monitoring/cluster-report.js";
-import { problemsOfCluster } from "../../server/monitoring/problems.js";
-import { isReady } from "../../server/monitoring/readiness.js";
-import { replicaStatus } from "../../server/monitoring/replica-status.js";
-import type { ServerContext } from "../../server/server-context.js";
+import type { Problem } from "../../services/monitoring/cluster-report.js";
+import { problemsOfCluster } from "../../services/monitoring/problems.js";
+import { isReady } from "../../services/monitoring/readiness.js";
+import { replicaStatus } from "../../services/monitoring/replica-status.js";
+import type { ServerContext } from "../../server/state/server-context.js";
 import { moveProgress } from "../../map/move-progress.js";
 
 export type { Problem };

@@ -1,9 +1,9 @@
 /** Watches of one key or of a prefix. Each delivers results of strong reads, and reads only when its caller asks. */
 import { type Key, userKey } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
-import type { ChangeFeed } from "../../server/notifications/change-feed.js";
-import type { Timers } from "../../server/notifications/key-waits.js";
-import type { Bytes } from "../bytes.js";
+import type { ChangeFeed } from "../../services/notifications/change-feed.js";
+import type { Timers } from "../../services/notifications/key-waits.js";
+import type { Bytes } from "../../kv/bytes.js";
 import { nameOf } from "./keys.js";
 
 export interface WatchOptions {

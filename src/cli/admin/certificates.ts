@@ -10,8 +10,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { loadConfig, type NodeEntry } from "../../config/index.js";
 import { makeDirectory } from "../../storage/make-directory.js";
-import { CommandError, EXIT, type ExitCode } from "../exit.js";
-import type { Output } from "../output.js";
+import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
+import type { Output } from "../../tools/common/output.js";
 import { machineOf } from "../../base/workers.js";
 
 const AUTHORITY = "ca";

@@ -4,14 +4,14 @@
  */
 import { existsSync, renameSync, statSync } from "node:fs";
 import { formatAddress, hasClientPort, formatSize, loadConfig, type NodeEntry } from "../../config/index.js";
-import type { Findings } from "../../server/monitoring/cluster-report.js";
-import { type JudgedStatus, problemsOfCluster } from "../../server/monitoring/problems.js";
-import { CommandError, EXIT, type ExitCode } from "../exit.js";
-import { type Access, askNode } from "../node-client.js";
-import { type Output, table } from "../output.js";
+import type { Findings } from "../../services/monitoring/cluster-report.js";
+import { type JudgedStatus, problemsOfCluster } from "../../services/monitoring/problems.js";
+import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
+import { type Access, askNode } from "../../tools/common/node-client.js";
+import { type Output, table } from "../../tools/common/output.js";
 import { runServer } from "../server-command.js";
-import { accessOf, type AdminOptions } from "./access.js";
-import { clusterNodes, runningCluster } from "./cluster-nodes.js";
+import { accessOf, type AdminOptions } from "../../tools/common/access.js";
+import { clusterNodes, runningCluster } from "../../tools/common/cluster-nodes.js";
 import { currentMoves } from "./move-progress.js";
 import { type Ask, stopNode } from "./stop-node.js";
 import { moveProgress } from "../../map/move-progress.js";

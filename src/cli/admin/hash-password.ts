@@ -1,6 +1,6 @@
 /** `plogdb hash-password`: reads a password from stdin and prints its hash for a configuration file. */
 import { hashPassword } from "../../config/index.js";
-import { CommandError, EXIT, type ExitCode } from "../exit.js";
+import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
 
 /** The longest argument that a node, like Redis, accepts before the login. */
 const MAX_BYTES = 16 * 1024;

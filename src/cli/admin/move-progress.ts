@@ -1,8 +1,8 @@
 /** Asks the nodes how far the slots have moved between groups, for `plogdb cluster status` and `--wait`. */
 import type { ClusterMap } from "../../map/index.js";
-import { type Access, askNode } from "../node-client.js";
-import type { AdminOptions } from "./access.js";
-import { newestMap, runningCluster } from "./cluster-nodes.js";
+import { type Access, askNode } from "../../tools/common/node-client.js";
+import type { AdminOptions } from "../../tools/common/access.js";
+import { newestMap, runningCluster } from "../../tools/common/cluster-nodes.js";
 import { hasClientPort } from "../../config/index.js";
 
 const STATUS_MS = 5000;

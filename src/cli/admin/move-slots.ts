@@ -5,11 +5,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { listed } from "../../base/listed.js";
 import { formatAddress, hasClientPort } from "../../config/index.js";
-import { CommandError, EXIT, type ExitCode } from "../exit.js";
-import { type Access, askNode } from "../node-client.js";
-import type { Output } from "../output.js";
-import { accessOf, type AdminOptions } from "./access.js";
-import { clusterNodes, newestMap, runningCluster } from "./cluster-nodes.js";
+import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
+import { type Access, askNode } from "../../tools/common/node-client.js";
+import type { Output } from "../../tools/common/output.js";
+import { accessOf, type AdminOptions } from "../../tools/common/access.js";
+import { clusterNodes, newestMap, runningCluster } from "../../tools/common/cluster-nodes.js";
 import { currentMoves } from "./move-progress.js";
 import { moveProgress } from "../../map/move-progress.js";
 

@@ -4,12 +4,12 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { formatAddress, hasClientPort } from "../../config/index.js";
-import { CommandError, EXIT, type ExitCode } from "../exit.js";
-import { askNode } from "../node-client.js";
-import type { Output } from "../output.js";
-import { accessOf, type AdminOptions } from "./access.js";
+import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
+import { askNode } from "../../tools/common/node-client.js";
+import type { Output } from "../../tools/common/output.js";
+import { accessOf, type AdminOptions } from "../../tools/common/access.js";
 import { statusOfMember } from "./cluster-admin.js";
-import { clusterNodes, newestMap } from "./cluster-nodes.js";
+import { clusterNodes, newestMap } from "../../tools/common/cluster-nodes.js";
 import { machineOf, workerId, workerOf } from "../../base/workers.js";
 
 /** Time limit for the reply to the order. The node checks the states of the other nodes before it replies. */

@@ -7,7 +7,7 @@ import { dirname, join, resolve } from "node:path";
 import { type KvStore, openStore } from "../../api/storage.js";
 import { type Durability, formatSize } from "../../config/index.js";
 import { type Finding, note, ok, problem, unknown } from "./finding.js";
-import { readText } from "../../server/machine-limits.js";
+import { readText } from "../../services/common/machine-limits.js";
 
 const MIB = 2 ** 20;
 const TEST_BYTES = 16 * MIB;

@@ -4,9 +4,9 @@
  */
 import { ConfigError, loadConfig, type ServerConfig } from "../../config/index.js";
 import { checkFiles, OpenError } from "../../server/index.js";
-import { accessOf, type AdminOptions } from "../admin/access.js";
-import { EXIT, type ExitCode } from "../exit.js";
-import { type Output, table } from "../output.js";
+import { accessOf, type AdminOptions } from "../../tools/common/access.js";
+import { EXIT, type ExitCode } from "../../tools/common/exit.js";
+import { type Output, table } from "../../tools/common/output.js";
 import { checkDisk } from "./disk.js";
 import { type Finding, note, ok, problem } from "./finding.js";
 import { checkCertificates, checkRunningNode } from "./health.js";

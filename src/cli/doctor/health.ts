@@ -1,9 +1,9 @@
 /** Checks of a configured node: its certificates, and the problems that it reports if it runs. */
 import type { ServerConfig } from "../../config/index.js";
-import { certificatesOf } from "../../server/certificates.js";
-import { expiresSoon, problemsOf, RENEW } from "../../server/monitoring/problems.js";
+import { certificatesOf } from "../../services/monitoring/certificates.js";
+import { expiresSoon, problemsOf, RENEW } from "../../services/monitoring/problems.js";
 import { statusOf } from "../admin/cluster-admin.js";
-import type { Access } from "../node-client.js";
+import type { Access } from "../../tools/common/node-client.js";
 import { type Finding, note, ok, problem, unknown } from "./finding.js";
 
 /** For a configuration whose files are valid now. */

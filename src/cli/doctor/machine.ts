@@ -3,7 +3,7 @@
  * tests can call them without a real machine.
  */
 import { spawnSync } from "node:child_process";
-import { machineLimits, readText } from "../../server/machine-limits.js";
+import { machineLimits, readText } from "../../services/common/machine-limits.js";
 import { formatSize } from "../../config/index.js";
 import { type Finding, note, ok, problem, unknown } from "./finding.js";
 

@@ -6,15 +6,15 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { loadConfig } from "../../config/index.js";
-import { type Answer, askNode, clientTlsOf } from "../node-client.js";
+import { type Answer, askNode, clientTlsOf } from "../../tools/common/node-client.js";
 import { lockDirectory } from "./directory-lock.js";
-import { CommandError, EXIT, type ExitCode } from "../exit.js";
+import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
 import { type LocalNode, planCluster, writeConfigs } from "./layout.js";
 import { describeExit, exitCodeAfter, NodeProcess, type ReadyLine } from "./node-process.js";
-import type { Output } from "../output.js";
+import type { Output } from "../../tools/common/output.js";
 import { checkPorts } from "./ports.js";
 import { printCluster } from "./report.js";
-import { exitNow, type StopSignal, stopWithParent, watchStopSignals } from "../stop-signal.js";
+import { exitNow, type StopSignal, stopWithParent, watchStopSignals } from "../../tools/common/stop-signal.js";
 import { workerConfigs } from "../../config/workers.js";
 
 export interface ClusterUpOptions {

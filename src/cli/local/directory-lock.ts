@@ -6,7 +6,7 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { startOf } from "../../storage/locks.js";
 import { makeDirectory } from "../../storage/make-directory.js";
-import { CommandError, EXIT } from "../exit.js";
+import { CommandError, EXIT } from "../../tools/common/exit.js";
 
 /** Locks the directory and returns the function that unlocks it. Throws CommandError if another command holds it. */
 export function lockDirectory(directory: string): () => void {

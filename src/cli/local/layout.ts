@@ -8,7 +8,7 @@ import { parseDocument } from "yaml";
 import { ConfigError, formatSize, loadConfig, parseConfig, parseSize } from "../../config/index.js";
 import { makeDirectory } from "../../storage/make-directory.js";
 import { placementOfMachines } from "../../map/index.js";
-import { CommandError, EXIT } from "../exit.js";
+import { CommandError, EXIT } from "../../tools/common/exit.js";
 
 const HOST = "127.0.0.1";
 const MAX_NODES = 48;

@@ -6,7 +6,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, fstatSync, openSync, readFileSync, renameSync, statSync } from "node:fs";
 import type { Socket } from "node:net";
 import { fileURLToPath } from "node:url";
-import { EXIT, type ExitCode } from "../exit.js";
+import { EXIT, type ExitCode } from "../../tools/common/exit.js";
 import type { LocalNode } from "./layout.js";
 
 const COMMAND_FILE = fileURLToPath(new URL("../main.js", import.meta.url));

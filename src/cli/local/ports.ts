@@ -3,7 +3,7 @@
  * node.
  */
 import { createServer } from "node:net";
-import { CommandError, EXIT } from "../exit.js";
+import { CommandError, EXIT } from "../../tools/common/exit.js";
 import { type ClusterPlan, portsPerNode } from "./layout.js";
 
 /** Throws a CommandError that names each port in use. */

@@ -6,8 +6,8 @@ import { accessSync, constants } from "node:fs";
 import { delimiter, join } from "node:path";
 import type { ClusterPlan, LocalNode } from "./layout.js";
 import type { ReadyLine } from "./node-process.js";
-import { type Output, table } from "../output.js";
-import { PLOGDB_VERSION } from "../../server/version.js";
+import { type Output, table } from "../../tools/common/output.js";
+import { PLOGDB_VERSION } from "../../services/common/version.js";
 
 export interface ClusterReport {
   readonly plan: ClusterPlan;

@@ -6,7 +6,7 @@ import type { ServerConfig } from "../../config/index.js";
 import { countInDirectory, workerDirectory } from "../../config/workers.js";
 import { makeDirectory } from "../../storage/make-directory.js";
 import { VOLUME_FILE } from "../../storage/native/open-native.js";
-import { CommandError, EXIT } from "../exit.js";
+import { CommandError, EXIT } from "../../tools/common/exit.js";
 
 /** This folder exists until all workers have created their volumes. So an interrupted first start can be repeated. */
 const FIRST_START = "first-start";

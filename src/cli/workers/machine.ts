@@ -8,11 +8,11 @@ import type { Logger } from "pino";
 import { formatAddress, type ServerConfig } from "../../config/index.js";
 import { workerConfigs } from "../../config/workers.js";
 import { ProbeListener } from "../../server/http/probe-port.js";
-import { listenOn, SOCKET_OPTIONS } from "../../server/listener.js";
+import { listenOn, SOCKET_OPTIONS } from "../../server/connection/listener.js";
 import { makeDirectory } from "../../storage/make-directory.js";
-import { CommandError, EXIT, type ExitCode } from "../exit.js";
+import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
 import { describeExit, exitCodeAfter, isCleanExit, ServerProcess } from "../local/node-process.js";
-import { exitNow, stopWithStdin, watchStopSignals } from "../stop-signal.js";
+import { exitNow, stopWithStdin, watchStopSignals } from "../../tools/common/stop-signal.js";
 import { beginStart, completeStart } from "./directories.js";
 
 const PROBE_MS = 1000;

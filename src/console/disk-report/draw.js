@@ -1,7 +1,7 @@
 // Draws the charts in the report of `plogdb bench disk`. The page contains this file, uPlot, and the data of each chart.
 
 /**
- * src/cli/disk/report/charts.ts describes the fields.
+ * src/tools/disk/report/charts.ts describes the fields.
  * @typedef {{ label: string, colour: number, isDashed?: boolean, x: number[], y: (number | null)[] }} Line
  * @typedef {{ title: string, unit: string, names?: string[], isLogarithmic?: boolean, lines: Line[] }} Chart
  */

@@ -4,13 +4,13 @@ import type { Key } from "../../base/key.js";
 import type { Call, Meter, RunThread, Wait } from "../../executor/call.js";
 import { LimitError } from "../../values/errors.js";
 import type { Keyspace } from "../../values/keyspace.js";
-import { wordsFrom } from "../commands/arguments.js";
+import { wordsFrom } from "../../redis/plans/arguments.js";
 import { sendToMonitors } from "../commands/diagnostics.js";
-import type { Part, ProgramPlan } from "../commands/plan.js";
-import type { ScriptTrace } from "../scripts/protocol.js";
-import type { ServerContext } from "../server-context.js";
-import { CommandRunner } from "./command-runner.js";
-import { type PortablePart, type Program, type ProgramResult, runProgram } from "./program.js";
+import type { Part, ProgramPlan } from "./plan.js";
+import type { ScriptTrace } from "../../redis/scripts/protocol.js";
+import type { ServerContext } from "../state/server-context.js";
+import { CommandRunner } from "../../redis/calls/command-runner.js";
+import { type PortablePart, type Program, type ProgramResult, runProgram } from "../../redis/calls/program.js";
 
 /** Below the usual bound of admission, so that one call on many keys does not make all other clients wait. */
 const MAX_OPERATIONS = 128;

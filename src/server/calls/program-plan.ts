@@ -2,13 +2,13 @@
 import { type CallFailure, type CallOutcome, NeedsUpgrade } from "../../executor/call.js";
 import { LimitError } from "../../values/errors.js";
 import { DamagedStructure } from "../../values/structures/tree.js";
-import type { Command } from "../commands/command-table.js";
-import type { Blocking, KeyPlan, Part, ProgramPlan, ServerState } from "../commands/plan.js";
-import { refusal } from "../commands/replies.js";
-import type { ReplyWriter } from "../resp/reply-writer.js";
-import { type Arguments, StoredArguments } from "../resp/stored-arguments.js";
-import { keysOf } from "./command-runner.js";
-import { CallStopped, type CommandReply, type ProgramResult } from "./program.js";
+import type { Command } from "../../redis/plans/command-table.js";
+import type { Blocking, KeyPlan, Part, ProgramPlan, ServerState } from "./plan.js";
+import { refusal } from "../../redis/plans/replies.js";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
+import { type Arguments, StoredArguments } from "../../redis/resp/stored-arguments.js";
+import { keysOf } from "../../redis/calls/command-runner.js";
+import { CallStopped, type CommandReply, type ProgramResult } from "../../redis/calls/program.js";
 
 const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
 const NONE: readonly never[] = [];

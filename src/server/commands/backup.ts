@@ -4,13 +4,13 @@
  */
 import { decodeCall, requestShape } from "../../backup/cluster/calls.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
-import type { Arguments } from "../resp/stored-arguments.js";
-import { cursorAt, digitsAt, NOT_INTEGER, SYNTAX_ERROR } from "./arguments.js";
-import { type Entry as CommandEntry, VARYING } from "./command-entry.js";
-import { itemsOf, OLDER_BACKUP } from "../backup/items.js";
-import { type ErrorPlan, error, type Handler, reply } from "./plan.js";
-import { writeData } from "./reply-data.js";
-import { readRefused } from "./replies.js";
+import type { Arguments } from "../../redis/resp/stored-arguments.js";
+import { cursorAt, digitsAt, NOT_INTEGER, SYNTAX_ERROR } from "../../redis/plans/arguments.js";
+import { type Entry as CommandEntry, VARYING } from "../../redis/plans/command-entry.js";
+import { itemsOf, OLDER_BACKUP } from "../../services/backup/items.js";
+import { type ErrorPlan, error, type Handler, reply } from "../calls/plan.js";
+import { writeData } from "../../redis/plans/reply-data.js";
+import { readRefused } from "../../redis/plans/replies.js";
 
 const NO_MEMBER = error("LOADING this node does not serve the group");
 const BAD_BUCKETS = error("ERR there are 65536 buckets, and the first one must lie before the end");

@@ -1,9 +1,9 @@
 /** CLIENT: name and reply mode of this connection; describing and closing any connection. */
-import type { Client, ClientFacts } from "../connection/client.js";
-import type { Arguments } from "../resp/stored-arguments.js";
-import { BAD_NAME, cString, digitsAt, isPlain, NOT_INTEGER, SYNTAX_ERROR } from "./arguments.js";
-import { ADMIN, ANY_TIME, entries, flags, help, VARYING } from "./command-entry.js";
-import { change, type ErrorPlan, error, type Handler, OK, reply, type ServerFacts } from "./plan.js";
+import type { Client, ClientFacts } from "../state/client.js";
+import type { Arguments } from "../../redis/resp/stored-arguments.js";
+import { BAD_NAME, cString, digitsAt, isPlain, NOT_INTEGER, SYNTAX_ERROR } from "../../redis/plans/arguments.js";
+import { ADMIN, ANY_TIME, entries, flags, help, VARYING } from "../../redis/plans/command-entry.js";
+import { change, type ErrorPlan, error, type Handler, OK, reply, type ServerFacts } from "../calls/plan.js";
 
 /** Reads the name only for the reply, because an earlier command of the same transaction can change it. */
 const getName: Handler = (_args, client) =>

@@ -1,13 +1,13 @@
 /**
- * SCAN, KEYS and DBSIZE over the keys of all nodes (server/cluster-keys.ts), for clients that know a single address in a
+ * SCAN, KEYS and DBSIZE over the keys of all nodes (services/keys/cluster-keys.ts), for clients that know a single address in a
  * cluster of several groups. RANDOMKEY covers all nodes for every client.
  */
 import { setImmediate } from "node:timers/promises";
 import { clientBytes, DATABASES, type Key } from "../../base/key.js";
-import type { ClusterKeys, KeyPage, WantedKeys } from "../cluster-keys.js";
-import type { ClientFacts } from "../connection/client.js";
-import type { ReplyWriter } from "../resp/reply-writer.js";
-import { type AskPlan, error, LOADING, type Plan, type ServerFacts } from "./plan.js";
+import type { ClusterKeys, KeyPage, WantedKeys } from "../../services/keys/cluster-keys.js";
+import type { ClientFacts } from "../state/client.js";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
+import { type AskPlan, error, LOADING, type Plan, type ServerFacts } from "../calls/plan.js";
 import { cursorText } from "./scan-cursor.js";
 
 export const ALL_DATABASES = Array.from({ length: DATABASES }, (_, database) => database);

@@ -13,11 +13,11 @@ import { createHash } from "node:crypto";
 import type { GroupInUse } from "../../node/index.js";
 import { hasMajority, type PeerView } from "../../replica/stats/peer-view.js";
 import { slotOfKey } from "../../map/index.js";
-import type { ClientFacts } from "../connection/client.js";
-import type { Arguments } from "../resp/stored-arguments.js";
-import type { ServerContext } from "../server-context.js";
-import type { Command } from "./command-table.js";
-import { type ErrorPlan, error, type ClusterFacts } from "./plan.js";
+import type { ClientFacts } from "../state/client.js";
+import type { Arguments } from "../../redis/resp/stored-arguments.js";
+import type { ServerContext } from "../state/server-context.js";
+import type { Command } from "../../redis/plans/command-table.js";
+import { type ErrorPlan, error, type ClusterFacts } from "../calls/plan.js";
 
 export interface Member {
   /** 40 hex digits, equal at every node and after every start. */

@@ -6,15 +6,15 @@
 import { slotOfName } from "../../base/hash-slot.js";
 import { databaseOf } from "../../base/key.js";
 import { SLOTS, slotOfKey } from "../../map/index.js";
-import type { Arguments } from "../resp/stored-arguments.js";
-import type { ServerContext } from "../server-context.js";
-import { digitsAt, NOT_INTEGER } from "./arguments.js";
+import type { Arguments } from "../../redis/resp/stored-arguments.js";
+import type { ServerContext } from "../state/server-context.js";
+import { digitsAt, NOT_INTEGER } from "../../redis/plans/arguments.js";
 import { writeKeys } from "./cluster-scan.js";
 import { clusterNodeId, type Member, members, type SlotRange, slotRanges, slotsServed } from "./cluster-view.js";
-import { ANY_TIME, AS_CONNECTION, entries, flags, help, ORDERED, VARYING } from "./command-entry.js";
+import { ANY_TIME, AS_CONNECTION, entries, flags, help, ORDERED, VARYING } from "../../redis/plans/command-entry.js";
 import { refusalOfList } from "./incomplete-lists.js";
-import { type ErrorPlan, error, type Handler, OK, reply } from "./plan.js";
-import { type ReplyData, writeData } from "./reply-data.js";
+import { type ErrorPlan, error, type Handler, OK, reply } from "../calls/plan.js";
+import { type ReplyData, writeData } from "../../redis/plans/reply-data.js";
 import { findKeys } from "./scan.js";
 
 const info = reply((out, context) => {

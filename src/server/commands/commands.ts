@@ -1,14 +1,14 @@
 /** All commands, by family. The dispatcher, COMMAND and docs/reference/commands.md use this list. */
 import { CLIENT_COMMANDS } from "./clients.js";
 import { CLUSTER_COMMANDS } from "./cluster.js";
-import type { CommandSpec } from "./command-table.js";
+import type { CommandSpec } from "../../redis/plans/command-table.js";
 import { CONFIG_COMMANDS } from "./config.js";
 import { CONNECTION_COMMANDS } from "./connection.js";
-import { DATA_COMMANDS } from "./data-commands.js";
+import { DATA_COMMANDS } from "../../redis/commands/data-commands.js";
 import { DIAGNOSTIC_COMMANDS } from "./diagnostics.js";
 import { INTROSPECTION_COMMANDS } from "./introspection.js";
-import { FLUSH_COMMANDS } from "./keys.js";
-import type { Handler } from "./plan.js";
+import { FLUSH_COMMANDS } from "../../redis/commands/keys.js";
+import type { Handler } from "../calls/plan.js";
 import { PUBSUB_COMMANDS } from "./pubsub.js";
 import { REPLICA_COMMANDS } from "./replica.js";
 import { SCAN_COMMANDS } from "./scan.js";

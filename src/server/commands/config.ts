@@ -11,13 +11,13 @@ import {
   type ServerParameters,
 } from "../../config/parameters.js";
 import { isLoopback } from "../../config/units.js";
-import { zeroCounters } from "../monitoring/server-counters.js";
-import type { Arguments } from "../resp/stored-arguments.js";
-import { cString, SYNTAX_ERROR, wordsFrom } from "./arguments.js";
-import { ADMIN, ANY_TIME, entries, flags, help, ON_ALL_NODES } from "./command-entry.js";
-import { globMatches } from "./glob.js";
-import { change, type ErrorPlan, error, type Handler, reply, type ServerState } from "./plan.js";
-import { writeData } from "./reply-data.js";
+import { zeroCounters } from "../state/server-counters.js";
+import type { Arguments } from "../../redis/resp/stored-arguments.js";
+import { cString, SYNTAX_ERROR, wordsFrom } from "../../redis/plans/arguments.js";
+import { ADMIN, ANY_TIME, entries, flags, help, ON_ALL_NODES } from "../../redis/plans/command-entry.js";
+import { globMatches } from "../../base/glob.js";
+import { change, type ErrorPlan, error, type Handler, reply, type ServerState } from "../calls/plan.js";
+import { writeData } from "../../redis/plans/reply-data.js";
 
 const VALUES: Readonly<Record<string, (server: ServerState) => string>> = {
   appendfsync: ({ config }) => (config.storage.durability === "flush" ? "always" : "no"),

@@ -1,13 +1,21 @@
 /** Commands about the connection itself: user, protocol version, and the end. */
-import type { Client, ClientFacts } from "../connection/client.js";
-import type { ReplyWriter } from "../resp/reply-writer.js";
-import type { Arguments } from "../resp/stored-arguments.js";
-import type { User } from "../users.js";
-import { REDIS_VERSION } from "../version.js";
-import { BAD_NAME, cString, digitsAt, isPlain, selectedDatabase, SYNTAX_ERROR, wrongArity } from "./arguments.js";
-import { entries, flags, ORDERED, tips } from "./command-entry.js";
-import { change, type ErrorPlan, error, type Handler, OK, type Plan, reply } from "./plan.js";
-import { writeData } from "./reply-data.js";
+import type { Client, ClientFacts } from "../state/client.js";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
+import type { Arguments } from "../../redis/resp/stored-arguments.js";
+import type { User } from "../state/users.js";
+import { REDIS_VERSION } from "../../services/common/version.js";
+import {
+  BAD_NAME,
+  cString,
+  digitsAt,
+  isPlain,
+  selectedDatabase,
+  SYNTAX_ERROR,
+  wrongArity,
+} from "../../redis/plans/arguments.js";
+import { entries, flags, ORDERED, tips } from "../../redis/plans/command-entry.js";
+import { change, type ErrorPlan, error, type Handler, OK, type Plan, reply } from "../calls/plan.js";
+import { writeData } from "../../redis/plans/reply-data.js";
 
 const NO_PASSWORD = error(
   "ERR AUTH <password> called without any password configured for the default user. " +

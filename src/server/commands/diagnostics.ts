@@ -3,16 +3,26 @@
  * slows clients noticeably.
  */
 import { clientBytes } from "../../base/key.js";
-import type { ClientFacts } from "../connection/client.js";
-import { LATENCY_KINDS } from "../monitoring/latency-events.js";
-import type { SlowEntry } from "../monitoring/slow-log.js";
-import type { Arguments } from "../resp/stored-arguments.js";
-import { cString, digitsAt, NOT_INTEGER, SYNTAX_ERROR, wordsFrom } from "./arguments.js";
-import { ADMIN, ANY_TIME, entries, flags, type Flags, help, ON_ALL_NODES, tips, VARYING } from "./command-entry.js";
-import type { Command } from "./command-table.js";
-import { monitorText } from "./monitor-line.js";
-import { change, error, type Handler, reply, type ServerState } from "./plan.js";
-import { type ReplyData, writeData } from "./reply-data.js";
+import type { ClientFacts } from "../state/client.js";
+import { LATENCY_KINDS } from "../state/latency-events.js";
+import type { SlowEntry } from "../state/slow-log.js";
+import type { Arguments } from "../../redis/resp/stored-arguments.js";
+import { cString, digitsAt, NOT_INTEGER, SYNTAX_ERROR, wordsFrom } from "../../redis/plans/arguments.js";
+import {
+  ADMIN,
+  ANY_TIME,
+  entries,
+  flags,
+  type Flags,
+  help,
+  ON_ALL_NODES,
+  tips,
+  VARYING,
+} from "../../redis/plans/command-entry.js";
+import type { Command } from "../../redis/plans/command-table.js";
+import { monitorText } from "../../redis/plans/monitor-line.js";
+import { change, error, type Handler, reply, type ServerState } from "../calls/plan.js";
+import { type ReplyData, writeData } from "../../redis/plans/reply-data.js";
 
 const USUAL_ENTRIES = 10;
 const USUAL_HOT_KEYS = 16;

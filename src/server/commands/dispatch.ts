@@ -3,16 +3,16 @@
  * too large, if it belongs to another node, or if this node is still loading. The error texts are those of Redis.
  * Between MULTI and EXEC, commands are queued.
  */
-import type { ClientFacts } from "../connection/client.js";
-import type { ServerLimits } from "../limits.js";
-import type { Arguments } from "../resp/stored-arguments.js";
-import type { ServerContext } from "../server-context.js";
-import { mayDo } from "../users.js";
-import { cString, wrongArity } from "./arguments.js";
+import type { ClientFacts } from "../state/client.js";
+import type { ServerLimits } from "../../redis/limits.js";
+import type { Arguments } from "../../redis/resp/stored-arguments.js";
+import type { ServerContext } from "../state/server-context.js";
+import { mayDo } from "../state/users.js";
+import { cString, wrongArity } from "../../redis/plans/arguments.js";
 import { Routing } from "./cluster-view.js";
-import type { Command, CommandTable } from "./command-table.js";
-import { firstKey, lastKey } from "./key-places.js";
-import { change, type ErrorPlan, error, type Handler, LOADING, NO_GROUPS, type Plan } from "./plan.js";
+import type { Command, CommandTable } from "../../redis/plans/command-table.js";
+import { firstKey, lastKey } from "../../redis/plans/key-places.js";
+import { change, type ErrorPlan, error, type Handler, LOADING, NO_GROUPS, type Plan } from "../calls/plan.js";
 import { planExec } from "./exec.js";
 import { queue, runsInTransaction, type TransactionOwner } from "./transactions.js";
 

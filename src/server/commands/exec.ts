@@ -6,8 +6,8 @@ import type { Key } from "../../base/key.js";
 import type { CallOutcome } from "../../executor/call.js";
 import { type Condition, MAX_STEPS, type WriteOutcome } from "../../values/operation.js";
 import { readStepAnswers } from "../../values/steps.js";
-import { keysOf } from "../calls/command-runner.js";
-import type { ProgramResult } from "../calls/program.js";
+import { keysOf } from "../../redis/calls/command-runner.js";
+import type { ProgramResult } from "../../redis/calls/program.js";
 import {
   failureText,
   mayUseAnyKey,
@@ -17,13 +17,13 @@ import {
   showsVersion,
   writeReply,
 } from "../calls/program-plan.js";
-import type { Client, Watch } from "../connection/client.js";
-import type { ReplyWriter } from "../resp/reply-writer.js";
-import type { ServerContext } from "../server-context.js";
+import type { Client, Watch } from "../state/client.js";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
+import type { ServerContext } from "../state/server-context.js";
 import { showMonitors } from "./diagnostics.js";
-import { answerNow, change, error, isKeyPlan, type KeyPlan, type Plan, reply } from "./plan.js";
-import { renderSteps, stepsOf } from "./plan-steps.js";
-import { writeFailure, writeRefused } from "./replies.js";
+import { answerNow, change, error, isKeyPlan, type KeyPlan, type Plan, reply } from "../calls/plan.js";
+import { renderSteps, stepsOf } from "../../redis/plans/plan-steps.js";
+import { writeFailure, writeRefused } from "../../redis/plans/replies.js";
 import { CROSSKEY, NOT_ALLOWED, type Queued, type Transaction, type TransactionOwner } from "./transactions.js";
 
 const BROKEN = error("EXECABORT Transaction discarded because of previous errors.");

@@ -2,7 +2,7 @@
  * Refuses a list of this node's own keys while the node has lost state and not restored it (P29, P31). Such a list
  * could lack any number of keys, and an emptied node would report an empty database.
  */
-import { type ClusterFacts, type ErrorPlan, error } from "./plan.js";
+import { type ClusterFacts, type ErrorPlan, error } from "../calls/plan.js";
 
 const INCOMPLETE = error(
   "LOADING the list could be incomplete, because this node is new or has lost data; " +

@@ -3,16 +3,26 @@
  * Also SHUTDOWN, and DEBUG, which is disabled.
  */
 import { infoText } from "../monitoring/info.js";
-import type { ReplyWriter } from "../resp/reply-writer.js";
-import type { Arguments } from "../resp/stored-arguments.js";
-import type { ServerContext } from "../server-context.js";
-import { SYNTAX_ERROR, wordsFrom } from "./arguments.js";
-import { ADMIN, ANY_TIME, AS_CONNECTION, DANGEROUS, entries, flags, help, tips, VARYING } from "./command-entry.js";
-import type { Command, CommandSpec } from "./command-table.js";
-import { globMatches } from "./glob.js";
-import { areMovable, indexesOf, type KeyPlaces } from "./key-places.js";
-import { change, error, type Handler, reply } from "./plan.js";
-import { type ReplyData, writeData } from "./reply-data.js";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
+import type { Arguments } from "../../redis/resp/stored-arguments.js";
+import type { ServerContext } from "../state/server-context.js";
+import { SYNTAX_ERROR, wordsFrom } from "../../redis/plans/arguments.js";
+import {
+  ADMIN,
+  ANY_TIME,
+  AS_CONNECTION,
+  DANGEROUS,
+  entries,
+  flags,
+  help,
+  tips,
+  VARYING,
+} from "../../redis/plans/command-entry.js";
+import type { Command, CommandSpec } from "../../redis/plans/command-table.js";
+import { globMatches } from "../../base/glob.js";
+import { areMovable, indexesOf, type KeyPlaces } from "../../redis/plans/key-places.js";
+import { change, error, type Handler, reply } from "../calls/plan.js";
+import { type ReplyData, writeData } from "../../redis/plans/reply-data.js";
 
 const info: Handler = (args) => {
   const sections = wordsFrom(args, 1).map((word) => word.toLowerCase());

@@ -1,12 +1,12 @@
 /** PLOG: the state of a key at every replica, which a member of the key's group reports. */
 import type { Key } from "../../base/key.js";
-import type { PlogReport } from "../monitoring/cluster-report.js";
-import { plogReport } from "../monitoring/plog-report.js";
-import type { ReplyWriter } from "../resp/reply-writer.js";
-import { keyAt } from "./arguments.js";
+import type { PlogReport } from "../../services/monitoring/cluster-report.js";
+import { plogReport } from "../../services/monitoring/plog-report.js";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
+import { keyAt } from "../../redis/plans/arguments.js";
 import { coversCluster } from "./cluster-scan.js";
-import type { AskPlan, Handler } from "./plan.js";
-import { writeData } from "./reply-data.js";
+import type { AskPlan, Handler } from "../calls/plan.js";
+import { writeData } from "../../redis/plans/reply-data.js";
 
 export const plog: Handler = (args, client, server) => {
   const key = keyAt(args, 1, client);

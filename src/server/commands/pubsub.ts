@@ -4,16 +4,42 @@
  */
 import { CUT_OFF } from "../../replica/loop/requests.js";
 import type { ReadOutcome } from "../../values/operation.js";
-import type { Client, ClientFacts } from "../connection/client.js";
-import { countHere, type Counts, MAX_NAME_BYTES, type Question } from "../notifications/subscriber-counts.js";
-import { type ChannelKind, MAX_SUBSCRIPTIONS, type SubscriptionKind } from "../notifications/subscriptions.js";
-import type { ReplyWriter } from "../resp/reply-writer.js";
-import { cString, digitsAt, keyAt, NOT_INTEGER, refusedValue, versionAt, wordsFrom } from "./arguments.js";
+import type { Client, ClientFacts } from "../state/client.js";
+import {
+  countHere,
+  type Counts,
+  MAX_NAME_BYTES,
+  type Question,
+} from "../../services/notifications/subscriber-counts.js";
+import {
+  type ChannelKind,
+  MAX_SUBSCRIPTIONS,
+  type SubscriptionKind,
+} from "../../services/notifications/subscriptions.js";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
+import {
+  cString,
+  digitsAt,
+  keyAt,
+  NOT_INTEGER,
+  refusedValue,
+  versionAt,
+  wordsFrom,
+} from "../../redis/plans/arguments.js";
 import { slotRanges } from "./cluster-view.js";
-import { ANY_TIME, entries, flags, type Flags, help, keysAt, oneKey, ORDERED } from "./command-entry.js";
-import { error, type Handler, pushing, reply, type ServerFacts, type ServerState } from "./plan.js";
-import { writeData } from "./reply-data.js";
-import { renderRead } from "./replies.js";
+import {
+  ANY_TIME,
+  entries,
+  flags,
+  type Flags,
+  help,
+  keysAt,
+  oneKey,
+  ORDERED,
+} from "../../redis/plans/command-entry.js";
+import { error, type Handler, pushing, reply, type ServerFacts, type ServerState } from "../calls/plan.js";
+import { writeData } from "../../redis/plans/reply-data.js";
+import { renderRead } from "../../redis/plans/replies.js";
 
 const MAX_WAIT_MS = 3_600_000;
 

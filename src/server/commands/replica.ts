@@ -3,15 +3,15 @@
  * give up data that two replicas have lost (P31), and start a full comparison with the peers (P28). Others change the
  * cluster: they drain and replace nodes, and move slots.
  */
-import type { MoveCommand } from "../move-slots.js";
-import { replicaStatus } from "../monitoring/replica-status.js";
+import type { MoveCommand } from "../../services/orders/move-slots.js";
+import { replicaStatus } from "../../services/monitoring/replica-status.js";
 import { mapText } from "../../map/index.js";
-import type { ReplyWriter } from "../resp/reply-writer.js";
-import type { Arguments } from "../resp/stored-arguments.js";
-import { SYNTAX_ERROR, wordsFrom } from "./arguments.js";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
+import type { Arguments } from "../../redis/resp/stored-arguments.js";
+import { SYNTAX_ERROR, wordsFrom } from "../../redis/plans/arguments.js";
 import { BACKUP_ENTRIES } from "./backup.js";
-import { ADMIN, ANY_TIME, entries, flags, help, VARYING } from "./command-entry.js";
-import { type AskPlan, error, type Handler, LOADING, reply } from "./plan.js";
+import { ADMIN, ANY_TIME, entries, flags, help, VARYING } from "../../redis/plans/command-entry.js";
+import { type AskPlan, error, type Handler, LOADING, reply } from "../calls/plan.js";
 
 const ownStatus = reply((out, server) => {
   const { service } = server;

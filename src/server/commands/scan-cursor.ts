@@ -2,7 +2,7 @@
  * The cursors of SCAN as clients see them. Some clients keep a cursor in a double, which has 53 bits. A cursor of the node
  * has up to 63, but its bits 10 to 25 are zero. The short form leaves them out, and sets bit 10.
  */
-import type { ServerFacts } from "./plan.js";
+import type { ServerFacts } from "../calls/plan.js";
 
 const SHORT = 1n << 10n;
 const LOW = SHORT - 1n;

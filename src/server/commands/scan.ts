@@ -8,21 +8,21 @@
  */
 import { slotOfName } from "../../base/hash-slot.js";
 import { clientBytes, databaseOf, type Key } from "../../base/key.js";
-import type { ClientFacts } from "../connection/client.js";
-import type { ReplyWriter } from "../resp/reply-writer.js";
-import type { Arguments } from "../resp/stored-arguments.js";
-import type { ServerContext } from "../server-context.js";
-import { cursorAt, digitsAt, NOT_INTEGER, SYNTAX_ERROR } from "./arguments.js";
+import type { ClientFacts } from "../state/client.js";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
+import type { Arguments } from "../../redis/resp/stored-arguments.js";
+import type { ServerContext } from "../state/server-context.js";
+import { cursorAt, digitsAt, NOT_INTEGER, SYNTAX_ERROR } from "../../redis/plans/arguments.js";
 import { coversCluster, findInCluster, randomKey, scanCluster, sizeOfCluster, writeKeys } from "./cluster-scan.js";
 import { listedSlots } from "./cluster-view.js";
-import { DANGEROUS, entries, flags, ORDERED, tips } from "./command-entry.js";
-import { globMatches } from "./glob.js";
+import { DANGEROUS, entries, flags, ORDERED, tips } from "../../redis/plans/command-entry.js";
+import { globMatches } from "../../base/glob.js";
 import { refusalOfList } from "./incomplete-lists.js";
-import type { ManyKeys } from "./many-keys.js";
-import { type ErrorPlan, error, type Handler, reply, type ServerFacts } from "./plan.js";
-import { readRefused } from "./replies.js";
+import type { ManyKeys } from "../../redis/plans/many-keys.js";
+import { type ErrorPlan, error, type Handler, reply, type ServerFacts } from "../calls/plan.js";
+import { readRefused } from "../../redis/plans/replies.js";
 import { cursorText, longCursor } from "./scan-cursor.js";
-import { prefixOfPattern } from "../key-prefix.js";
+import { prefixOfPattern } from "../../services/keys/key-prefix.js";
 
 const USUAL_COUNT = 10;
 /** A larger COUNT is reduced to this. */

@@ -1,13 +1,13 @@
-/** EVAL and its forms, and the commands on the cache of scripts. server/scripts runs them. */
-import type { ClientFacts } from "../connection/client.js";
-import type { Arguments } from "../resp/stored-arguments.js";
-import { READ_ONLY } from "../scripts/shebang.js";
-import { shaOf } from "../scripts/script-cache.js";
-import { mayDo } from "../users.js";
-import { digitsAt, keyAt, NOT_INTEGER, wordsFrom } from "./arguments.js";
-import { countedKeys, entries, flags, help, ON_ALL_NODES, tips } from "./command-entry.js";
-import { writeData } from "./reply-data.js";
-import { change, type ErrorPlan, error, type Handler, OK, reply } from "./plan.js";
+/** EVAL and its forms, and the commands on the cache of scripts. redis/scripts runs them. */
+import type { ClientFacts } from "../state/client.js";
+import type { Arguments } from "../../redis/resp/stored-arguments.js";
+import { READ_ONLY } from "../../redis/scripts/shebang.js";
+import { shaOf } from "../../redis/scripts/script-cache.js";
+import { mayDo } from "../state/users.js";
+import { digitsAt, keyAt, NOT_INTEGER, wordsFrom } from "../../redis/plans/arguments.js";
+import { countedKeys, entries, flags, help, ON_ALL_NODES, tips } from "../../redis/plans/command-entry.js";
+import { writeData } from "../../redis/plans/reply-data.js";
+import { change, type ErrorPlan, error, type Handler, OK, reply } from "../calls/plan.js";
 
 const NEGATIVE = error("ERR Number of keys can't be negative");
 const TOO_MANY = error("ERR Number of keys can't be greater than number of args");

@@ -2,16 +2,16 @@
 import type { Key } from "../../base/key.js";
 import { MAX_CALL_BYTES, MAX_CALL_KEYS, tooManyKeys } from "../../executor/limits.js";
 import { bytesOfArguments } from "../calls/program-plan.js";
-import type { Client, Watch } from "../connection/client.js";
-import { type Arguments, StoredArguments } from "../resp/stored-arguments.js";
-import type { ServerContext } from "../server-context.js";
-import { keyAt, keysFrom, selectedDatabase } from "./arguments.js";
+import type { Client, Watch } from "../state/client.js";
+import { type Arguments, StoredArguments } from "../../redis/resp/stored-arguments.js";
+import type { ServerContext } from "../state/server-context.js";
+import { keyAt, keysFrom, selectedDatabase } from "../../redis/plans/arguments.js";
 import { coversCluster } from "./cluster-scan.js";
-import { entries, flags, keysAt, ORDERED } from "./command-entry.js";
-import type { Command } from "./command-table.js";
-import type { ManyKeys } from "./many-keys.js";
-import { change, type ErrorPlan, error, type Handler, type Plan, type Renderer, reply } from "./plan.js";
-import { readRefused } from "./replies.js";
+import { entries, flags, keysAt, ORDERED } from "../../redis/plans/command-entry.js";
+import type { Command } from "../../redis/plans/command-table.js";
+import type { ManyKeys } from "../../redis/plans/many-keys.js";
+import { change, type ErrorPlan, error, type Handler, type Plan, type Renderer, reply } from "../calls/plan.js";
+import { readRefused } from "../../redis/plans/replies.js";
 
 export const CROSSKEY = error(
   "CROSSKEY a transaction can change one key only, until all nodes of the cluster run this release. Nothing is applied",

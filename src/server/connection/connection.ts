@@ -10,18 +10,18 @@
 import { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
 import type { ByteStream } from "../../net/byte-stream.js";
-import type { Command } from "../commands/command-table.js";
+import type { Command } from "../../redis/plans/command-table.js";
 import { showMonitors } from "../commands/diagnostics.js";
 import type { Dispatcher, Session } from "../commands/dispatch.js";
-import { error, type PendingPlan, type Plan } from "../commands/plan.js";
+import { error, type PendingPlan, type Plan } from "../calls/plan.js";
 import { Transaction } from "../commands/transactions.js";
-import { noteSlow } from "../monitoring/slow-log.js";
-import { RespParser } from "../resp/resp-parser.js";
-import type { Flushable, ServerContext } from "../server-context.js";
-import type { User } from "../users.js";
+import { noteSlow } from "../state/slow-log.js";
+import { RespParser } from "../../redis/resp/resp-parser.js";
+import type { Flushable, ServerContext } from "../state/server-context.js";
+import type { User } from "../state/users.js";
 import { Backlog } from "./backlog.js";
-import type { Audience, ReplyMode, Watch } from "./client.js";
-import type { HeldConnection } from "./input-share.js";
+import type { Audience, ReplyMode, Watch } from "../state/client.js";
+import type { HeldConnection } from "../state/input-share.js";
 import { Pipeline, type PipelineOwner } from "./pipeline.js";
 
 /**

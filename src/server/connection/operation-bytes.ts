@@ -1,6 +1,6 @@
 /** Sizes of operations on their way to the node. */
 import type { Operation } from "../../values/operation.js";
-import type { Plan } from "../commands/plan.js";
+import type { Plan } from "../calls/plan.js";
 
 /** Bytes of the values in an operation, including those of its condition. */
 export function valueBytes(operation: Operation): number {

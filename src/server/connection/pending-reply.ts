@@ -4,12 +4,12 @@
  */
 import type { PLogView } from "../../replica/service.js";
 import type { ReadOutcome, WriteOutcome } from "../../values/operation.js";
-import type { Command } from "../commands/command-table.js";
-import type { ManyKeys } from "../commands/many-keys.js";
-import type { PendingPlan } from "../commands/plan.js";
+import type { Command } from "../../redis/plans/command-table.js";
+import type { ManyKeys } from "../../redis/plans/many-keys.js";
+import type { PendingPlan } from "../calls/plan.js";
 import type { CallOutcome } from "../../executor/call.js";
 import type { ProgramCall } from "../calls/program-call.js";
-import type { ProgramResult } from "../calls/program.js";
+import type { ProgramResult } from "../../redis/calls/program.js";
 
 /** Most pending replies of a connection. A power of two, because tags are split with a mask. */
 export const MAX_PENDING = 1024;

@@ -10,8 +10,8 @@ import { type Key, nodeKey } from "../../base/key.js";
 import type { PLogView } from "../../replica/service.js";
 import type { ReplySink } from "../../values/keys.js";
 import type { ReadOutcome, WriteOutcome } from "../../values/operation.js";
-import type { Command } from "../commands/command-table.js";
-import { ManyKeys } from "../commands/many-keys.js";
+import type { Command } from "../../redis/plans/command-table.js";
+import { ManyKeys } from "../../redis/plans/many-keys.js";
 import {
   answerNow,
   error,
@@ -22,18 +22,18 @@ import {
   type Plan,
   type ReadPlan,
   type ProgramPlan,
-} from "../commands/plan.js";
-import type { ReplyWriter } from "../resp/reply-writer.js";
+} from "../calls/plan.js";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import type { CallHandle, CallOutcome } from "../../executor/call.js";
 import type { Executor } from "../../executor/executor.js";
 import { LimitError } from "../../values/errors.js";
 import { ProgramCall } from "../calls/program-call.js";
 import { programOf } from "../calls/program-plan.js";
-import { CallStopped, type ProgramResult } from "../calls/program.js";
-import type { Arguments } from "../resp/stored-arguments.js";
-import type { ServerContext } from "../server-context.js";
-import type { Waiter } from "./admission.js";
-import type { Client } from "./client.js";
+import { CallStopped, type ProgramResult } from "../../redis/calls/program.js";
+import type { Arguments } from "../../redis/resp/stored-arguments.js";
+import type { ServerContext } from "../state/server-context.js";
+import type { Waiter } from "../../services/common/admission.js";
+import type { Client } from "../state/client.js";
 import { CommandOrder } from "./command-order.js";
 import { bytesOfPlan } from "./operation-bytes.js";
 import { isOvertaken, OVERTAKEN, plainValueOf, readAfter } from "./read-after-set.js";

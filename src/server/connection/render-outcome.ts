@@ -1,9 +1,9 @@
 /** Passes the outcome of a plan to its renderer. */
-import type { PendingPlan } from "../commands/plan.js";
-import { LOST_READ, LOST_WRITE } from "../commands/replies.js";
-import type { ReplyWriter } from "../resp/reply-writer.js";
-import type { ServerContext } from "../server-context.js";
-import type { Client } from "./client.js";
+import type { PendingPlan } from "../calls/plan.js";
+import { LOST_READ, LOST_WRITE } from "../../redis/plans/replies.js";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
+import type { ServerContext } from "../state/server-context.js";
+import type { Client } from "../state/client.js";
 import type { PendingReply } from "./pending-reply.js";
 
 export function renderOutcome(

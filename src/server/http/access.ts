@@ -9,8 +9,8 @@
 import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
 import type { Role } from "../../config/index.js";
-import type { ServerContext } from "../server-context.js";
-import { mayDo, type User } from "../users.js";
+import type { ServerContext } from "../state/server-context.js";
+import { mayDo, type User } from "../state/users.js";
 import { HttpError } from "./http-error.js";
 import type { RequestTarget } from "./request-target.js";
 

@@ -16,11 +16,11 @@ import type {
   HotKeysReport,
   PlogReport,
   ScanReport,
-} from "../monitoring/cluster-report.js";
-import type { ClusterQueries } from "../monitoring/cluster-queries.js";
-import { problemsOfCluster } from "../monitoring/problems.js";
-import type { ServerContext } from "../server-context.js";
-import type { User } from "../users.js";
+} from "../../services/monitoring/cluster-report.js";
+import type { ClusterQueries } from "../../services/monitoring/cluster-queries.js";
+import { problemsOfCluster } from "../../services/monitoring/problems.js";
+import type { ServerContext } from "../state/server-context.js";
+import type { User } from "../state/users.js";
 import { checkHost, checkRole, userOf } from "./access.js";
 import { absent, badRequest, HttpError } from "./http-error.js";
 import { encodeValue } from "./json-value.js";

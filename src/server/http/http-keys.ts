@@ -8,7 +8,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Key } from "../../base/key.js";
 import { type Condition, NO_EXPIRY, type Operation } from "../../values/operation.js";
-import type { ServerContext } from "../server-context.js";
+import type { ServerContext } from "../state/server-context.js";
 import { checkHost, checkRole, userOf } from "./access.js";
 import { parseRange } from "./byte-range.js";
 import { absent, badRequest, HttpError, refused, valueTooLarge, wrongType } from "./http-error.js";

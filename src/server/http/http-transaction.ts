@@ -5,7 +5,7 @@ import { type Key, userKey } from "../../base/key.js";
 import { LimitError } from "../../values/errors.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { NO_EXPIRY } from "../../values/operation.js";
-import type { ServerContext } from "../server-context.js";
+import type { ServerContext } from "../state/server-context.js";
 import { checkHost, checkRole, userOf } from "./access.js";
 import { badRequest, HttpError, refused } from "./http-error.js";
 import { encodeValue, isJson, JSON_TYPE } from "./json-value.js";

@@ -8,8 +8,8 @@ import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { Logger } from "pino";
 import type { Address, TlsFiles } from "../../config/index.js";
-import type { ServerLimits } from "../limits.js";
-import { readinessChecks } from "../monitoring/readiness.js";
+import type { ServerLimits } from "../../redis/limits.js";
+import { readinessChecks } from "../../services/monitoring/readiness.js";
 import { userOf } from "./access.js";
 import { CONSOLE_HEADERS, consoleFile, consolePage } from "./console-files.js";
 import { clusterRoute, respondCluster } from "./http-cluster.js";
@@ -21,10 +21,10 @@ import { KEYS_PATH, type RequestTarget, targetOf } from "./request-target.js";
 import { infoText } from "../monitoring/info.js";
 import { AUTHENTICATE, sendError } from "./responses.js";
 import { UnreadOutput } from "./unread-output.js";
-import { listenOn } from "../listener.js";
+import { listenOn } from "../connection/listener.js";
 import { metricsText } from "../monitoring/metrics.js";
-import type { ServerContext } from "../server-context.js";
-import { secureOptions, serverOptions } from "../tls.js";
+import type { ServerContext } from "../state/server-context.js";
+import { secureOptions, serverOptions } from "../../services/common/tls.js";
 
 /** Time to send a whole request, however steadily it arrives. */
 const REQUEST_TIMEOUT_MS = 600_000;

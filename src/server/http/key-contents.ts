@@ -9,7 +9,7 @@ import { MemberSet } from "../../values/structures/set.js";
 import { SortedSet } from "../../values/structures/sorted-set.js";
 import { idText } from "../../values/structures/stream-id.js";
 import { Stream } from "../../values/structures/stream.js";
-import type { ContentsReport } from "../monitoring/cluster-report.js";
+import type { ContentsReport } from "../../services/monitoring/cluster-report.js";
 import { encodeValue } from "./json-value.js";
 
 const PAGE_ROWS = 25;

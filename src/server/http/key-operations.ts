@@ -9,9 +9,9 @@ import { DamagedStructure } from "../../values/structures/tree.js";
 import { readKey, writeKey } from "../../node/promises.js";
 import type { Keys } from "../../values/keys.js";
 import { type Operation, type ReadOutcome, valueBytes, type WriteOutcome } from "../../values/operation.js";
-import { runAdmitted } from "../connection/run-admitted.js";
-import type { Histogram } from "../monitoring/histogram.js";
-import type { ServerContext } from "../server-context.js";
+import { runAdmitted } from "../../services/common/run-admitted.js";
+import type { Histogram } from "../../services/monitoring/histogram.js";
+import type { ServerContext } from "../state/server-context.js";
 import { HttpError, refused, wrongType } from "./http-error.js";
 
 /** The result of a read. `found` is false for an absent key. */

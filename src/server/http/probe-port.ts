@@ -5,7 +5,7 @@
 import { createServer, type Server } from "node:http";
 import type { Logger } from "pino";
 import type { Address } from "../../config/index.js";
-import { listenOn } from "../listener.js";
+import { listenOn } from "../connection/listener.js";
 import { HttpConnections } from "./http-connections.js";
 import { targetOf } from "./request-target.js";
 

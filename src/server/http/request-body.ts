@@ -1,7 +1,7 @@
 /** Receives the body of a request within the server's memory limits. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { finished } from "node:stream";
-import type { ServerContext } from "../server-context.js";
+import type { ServerContext } from "../state/server-context.js";
 import { badRequest, HttpError, valueTooLarge } from "./http-error.js";
 import { isJson, JsonValueReader, MAX_STRUCTURE_CHARACTERS } from "./json-value.js";
 

@@ -1,6 +1,6 @@
 /** Bounds the memory that slow readers hold, and the time for which a client may read nothing. */
 import type { ServerResponse } from "node:http";
-import type { ServerContext } from "../server-context.js";
+import type { ServerContext } from "../state/server-context.js";
 import { HttpError } from "./http-error.js";
 
 /** Smaller answers fit into the buffer of a socket. */

@@ -6,8 +6,8 @@ import { arch, platform, release, totalmem } from "node:os";
 import { DATABASES } from "../../base/key.js";
 import type { NodeStats } from "../../replica/service.js";
 import { countKeys } from "../commands/scan.js";
-import type { ServerContext } from "../server-context.js";
-import { PLOGDB_VERSION, REDIS_VERSION } from "../version.js";
+import type { ServerContext } from "../state/server-context.js";
+import { PLOGDB_VERSION, REDIS_VERSION } from "../../services/common/version.js";
 
 type Fields = readonly (readonly [name: string, value: string | number])[];
 type Section = readonly [title: string, fields: (context: ServerContext) => Fields];

@@ -3,14 +3,14 @@
  * would only copy numbers that exist elsewhere. Nothing is reported per key.
  */
 import { NUMBERS } from "../../node/index.js";
-import type { Histogram } from "./histogram.js";
+import type { Histogram } from "../../services/monitoring/histogram.js";
 import { snakeCase } from "./info.js";
-import { RULES } from "./problems.js";
-import { isReady } from "./readiness.js";
-import { replicaStatus } from "./replica-status.js";
-import type { ServerContext } from "../server-context.js";
-import { PLOGDB_VERSION } from "../version.js";
-import { SERVER_COUNTERS } from "./server-counters.js";
+import { RULES } from "../../services/monitoring/problems.js";
+import { isReady } from "../../services/monitoring/readiness.js";
+import { replicaStatus } from "../../services/monitoring/replica-status.js";
+import type { ServerContext } from "../state/server-context.js";
+import { PLOGDB_VERSION } from "../../services/common/version.js";
+import { SERVER_COUNTERS } from "../state/server-counters.js";
 
 type Kind = "counter" | "gauge";
 

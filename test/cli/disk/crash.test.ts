@@ -13,10 +13,10 @@ import {
   GROUP,
   offsetOf,
   surveyBlocks,
-} from "../../../src/cli/disk/crash/blocks.js";
-import { addLine, type Plan, type Round } from "../../../src/cli/disk/crash/rounds.js";
-import { judgeLog, type Verdict } from "../../../src/cli/disk/crash/verdict.js";
-import { DEFECTS, VolatileDisk } from "../../../src/cli/disk/crash/volatile-disk.js";
+} from "../../../src/tools/disk/crash/blocks.js";
+import { addLine, type Plan, type Round } from "../../../src/tools/disk/crash/rounds.js";
+import { judgeLog, type Verdict } from "../../../src/tools/disk/crash/verdict.js";
+import { DEFECTS, VolatileDisk } from "../../../src/tools/disk/crash/volatile-disk.js";
 import { loopDevicesWork } from "../../storage/loop-device.js";
 import { LONG } from "../../support/cluster.mjs";
 import { until } from "../../support/processes.mjs";

@@ -1,11 +1,11 @@
 // Goal: percentiles, noise and verdict follow from the latencies. Method: the recorder gets latencies on virtual time.
 import { describe, expect, it } from "vitest";
 import { Random } from "../../../src/base/random.js";
-import { Recorder } from "../../../src/cli/disk/measure/recorder.js";
-import type { Facts, Job, Measurement } from "../../../src/cli/disk/measure/results.js";
-import { ETCD } from "../../../src/cli/disk/measure/workloads.js";
-import { findingsOf } from "../../../src/cli/disk/report/findings.js";
-import { differenceOf } from "../../../src/cli/disk/report/statistics.js";
+import { Recorder } from "../../../src/tools/disk/measure/recorder.js";
+import type { Facts, Job, Measurement } from "../../../src/tools/disk/measure/results.js";
+import { ETCD } from "../../../src/tools/disk/measure/workloads.js";
+import { findingsOf } from "../../../src/tools/disk/report/findings.js";
+import { differenceOf } from "../../../src/tools/disk/report/statistics.js";
 
 const JOB: Job = {
   name: "job",

@@ -1,8 +1,8 @@
 // Goal: a job file means what it means to fio, or is refused by name. Method: examples, and generated files.
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { parseJobFile } from "../../../src/cli/disk/measure/job-file.js";
-import { CommandError } from "../../../src/cli/exit.js";
+import { parseJobFile } from "../../../src/tools/disk/measure/job-file.js";
+import { CommandError } from "../../../src/tools/common/exit.js";
 
 const parse = (words: string) => parseJobFile(words.replaceAll(" ", "\r\n"), "a.fio", 1 << 20);
 

@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { openFileLog, readLocalLog } from "../../../src/cli/disk/crash/progress-log.js";
+import { openFileLog, readLocalLog } from "../../../src/tools/disk/crash/progress-log.js";
 import { COMMAND, DIST } from "../../support/built.mjs";
 import { temporaryDirectory } from "../../support/temporary-directory.js";
 
@@ -46,7 +46,7 @@ describe("the progress log", () => {
   it("waits for the reader of a pipe", async () => {
     const lines = 3000; // twice what a pipe holds
     const script = join(directory, "write.mjs");
-    const module = `${DIST}/cli/disk/crash/progress-log.js`;
+    const module = `${DIST}/tools/disk/crash/progress-log.js`;
     writeFileSync(
       script,
       `import { openStdoutLog } from ${JSON.stringify(module)};

@@ -4,10 +4,10 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, trunc
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
 import { openStore } from "../../../src/api/storage.js";
-import { keyOf } from "../../../src/cli/disk/crash/records.js";
-import { addLine, type DataKind, type Round } from "../../../src/cli/disk/crash/rounds.js";
-import { judgeLog, type Verdict } from "../../../src/cli/disk/crash/verdict.js";
-import { inspect } from "../../../src/cli/disk/crash/verify.js";
+import { keyOf } from "../../../src/tools/disk/crash/records.js";
+import { addLine, type DataKind, type Round } from "../../../src/tools/disk/crash/rounds.js";
+import { judgeLog, type Verdict } from "../../../src/tools/disk/crash/verdict.js";
+import { inspect } from "../../../src/tools/disk/crash/verify.js";
 import { until } from "../../support/processes.mjs";
 import { temporaryDirectory } from "../../support/temporary-directory.js";
 import { type Ended, RunningCommand, runCommand } from "../command.js";

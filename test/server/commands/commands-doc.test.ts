@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import { RULES } from "../../../scripts/diff-redis/rules.mjs";
-import type { CommandSpec } from "../../../src/server/commands/command-table.js";
+import type { CommandSpec } from "../../../src/redis/plans/command-table.js";
 import { COMMANDS } from "../../../src/server/commands/commands.js";
 
 const place = (path: string): string => fileURLToPath(new URL(`../../../${path}`, import.meta.url));

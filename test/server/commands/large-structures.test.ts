@@ -3,9 +3,9 @@
 // are checked against what they must approximate or find.
 import { beforeAll, describe, expect, it } from "vitest";
 import { Random } from "../../../src/base/random.js";
-import { contains, coverOf, MAX_LATITUDE, pointOf, scoreOf } from "../../../src/server/commands/geo/geometry.js";
-import { parseDouble } from "../../../src/server/commands/structures/doubles.js";
-import { doubleText } from "../../../src/server/resp/double-text.js";
+import { contains, coverOf, MAX_LATITUDE, pointOf, scoreOf } from "../../../src/redis/commands/geo/geometry.js";
+import { parseDouble } from "../../../src/redis/plans/doubles.js";
+import { doubleText } from "../../../src/redis/resp/double-text.js";
 import { LocalCommands } from "../../support/local-commands.js";
 
 const SIZE = 20_000;

@@ -2,7 +2,7 @@
 // service in memory.
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { Durations } from "../../../src/server/commands/durations.js";
+import { Durations } from "../../../src/redis/plans/durations.js";
 import { startTestServer } from "../harness.js";
 import { bulk, OK } from "../sessions.js";
 

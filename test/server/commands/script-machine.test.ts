@@ -3,12 +3,12 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.js";
-import type { ProgramResult } from "../../../src/server/calls/program.js";
+import type { ProgramResult } from "../../../src/redis/calls/program.js";
 import { treeLimits } from "../../../src/values/structures/tree.js";
-import { limitsFrom } from "../../../src/server/limits.js";
-import type { ScriptCall, Thrown } from "../../../src/server/scripts/protocol.js";
-import { ScriptRuns } from "../../../src/server/scripts/script-runs.js";
-import { NOT_READ_ONLY, READ_ONLY } from "../../../src/server/scripts/shebang.js";
+import { limitsFrom } from "../../../src/redis/limits.js";
+import type { ScriptCall, Thrown } from "../../../src/redis/scripts/protocol.js";
+import { ScriptRuns } from "../../../src/redis/scripts/script-runs.js";
+import { NOT_READ_ONLY, READ_ONLY } from "../../../src/redis/scripts/shebang.js";
 import { testConfig } from "../harness.js";
 
 const MAX_MEMORY_BYTES = 32 * 2 ** 20;

@@ -1,7 +1,7 @@
 // Goal: any node reports the whole cluster over HTTP, as JSON for programs and as a page for browsers, to users who may see
 // it. Method: real nodes over stores in memory.
 import { describe, expect, it } from "vitest";
-import type { ClusterReport, HotKeysReport, PlogReport } from "../../../src/server/monitoring/cluster-report.js";
+import type { ClusterReport, HotKeysReport, PlogReport } from "../../../src/services/monitoring/cluster-report.js";
 import { until } from "../../support/processes.mjs";
 import { userEntry } from "../harness.js";
 import { ask, basicAuth, startHttpNode } from "./http-harness.js";

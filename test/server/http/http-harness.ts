@@ -1,7 +1,7 @@
 // A real node over a store in memory, with its HTTP and its Redis port, and ways to send requests to the former.
 import { connect } from "node:net";
 import type { ServerConfig } from "../../../src/config/index.js";
-import { type ServerLimits } from "../../../src/server/limits.js";
+import { type ServerLimits } from "../../../src/redis/limits.js";
 import { type RunningServer } from "../../../src/server/server.js";
 import type { RespClient } from "../../support/resp-client.mjs";
 import { TestCluster } from "../../support/test-cluster.js";

@@ -2,7 +2,7 @@
 import type { Key } from "../../../base/key.js";
 import type { Keyspace } from "../../../values/keyspace.js";
 import type { ScanStep } from "../../../values/structures/member-hash.js";
-import { type Bytes, bytesOf } from "../../bytes.js";
+import { type Bytes, bytesOf } from "../../../kv/bytes.js";
 
 type Access = "read" | "write";
 /** `step` can run several times, and uses only this key. */

@@ -1,8 +1,8 @@
 /** The calls of the library on a hash. */
 import type { Key } from "../../../base/key.js";
 import { Hash } from "../../../values/structures/hash.js";
-import type { Bytes } from "../../bytes.js";
-import { warnOfSurplusOptions } from "../../no-options.js";
+import type { Bytes } from "../../../kv/bytes.js";
+import { warnOfSurplusOptions } from "../../../kv/no-options.js";
 import { bufferOf, countEach, scanned, textOf, textsOf, type RunOnKey, type Use } from "./common.js";
 import { isInt64 } from "../../../values/int64.js";
 import { deltaOf } from "../arguments.js";

@@ -1,8 +1,8 @@
 /** The calls of the library on a list. */
 import type { Key } from "../../../base/key.js";
 import { type End, List } from "../../../values/structures/list.js";
-import type { Bytes } from "../../bytes.js";
-import { warnOfSurplusOptions } from "../../no-options.js";
+import type { Bytes } from "../../../kv/bytes.js";
+import { warnOfSurplusOptions } from "../../../kv/no-options.js";
 import { bufferOf, spanOf, textsOf, type RunOnKey, type Use } from "./common.js";
 
 /** A sequence of elements under one key. The key exists while it has an element. */

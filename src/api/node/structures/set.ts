@@ -1,8 +1,8 @@
 /** The calls of the library on a set. */
 import type { Key } from "../../../base/key.js";
 import { MemberSet } from "../../../values/structures/set.js";
-import type { Bytes } from "../../bytes.js";
-import { warnOfSurplusOptions } from "../../no-options.js";
+import type { Bytes } from "../../../kv/bytes.js";
+import { warnOfSurplusOptions } from "../../../kv/no-options.js";
 import { bufferOf, countEach, scanned, textOf, textsOf, type RunOnKey, type Use } from "./common.js";
 
 /** Members without an order, under one key. The key exists while it has a member. */

@@ -1,8 +1,8 @@
 /** The calls of the library on a sorted set. */
 import type { Key } from "../../../base/key.js";
 import { type Scored, SortedSet } from "../../../values/structures/sorted-set.js";
-import type { Bytes } from "../../bytes.js";
-import { warnOfSurplusOptions } from "../../no-options.js";
+import type { Bytes } from "../../../kv/bytes.js";
+import { warnOfSurplusOptions } from "../../../kv/no-options.js";
 import { bufferOf, spanOf, textOf, textsOf, type RunOnKey, type Use } from "./common.js";
 import { checkOptions, limitOf } from "../arguments.js";
 

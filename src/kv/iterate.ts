@@ -1,0 +1,140 @@
+/**
+ * Iteration for users of the storage API. It proceeds in steps of bounded size and lets the event loop run between
+ * them. All disk reads of a step run in parallel.
+ */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { type Key, rawKey } from "../base/key.js";
+import type { Store } from "../storage/store.js";
+import { StoreError } from "../storage/errors.js";
+import { expiryOf } from "./expiry.js";
+import type { RangeIterator } from "./range.js";
+import { readRecord, stateOf } from "./reads.js";
+import type { CallBatch } from "./call-batch.js";
+import { infoOf, JOURNAL_KEY, keyBytes, type RecordInfo } from "./values.js";
+
+export interface Entry<Value = Uint8Array> {
+  readonly key: Uint8Array;
+  /** Value of the key's newest record. Null: the record is damaged on the disk. Absent keys have no entry. */
+  readonly value: Value | null;
+  readonly record: RecordInfo | null;
+}
+
+const KEYS_PER_STEP = 512;
+/** Most bytes of values in memory at once. A single value can be larger. */
+const BYTES_PER_GROUP = 4 << 20;
+
+/**
+ * Runs each `next` of the generator as a separate `turn.call`. So closing the store waits only for the `next` in
+ * progress, and the following `next` is rejected with "closed".
+ */
+async function* callByCall<T>(turn: CallBatch, inner: AsyncGenerator<T>): AsyncGenerator<T> {
+  for (;;) {
+    const next = await turn.call(() => inner.next());
+    if (next.done === true) return;
+    yield next.value;
+  }
+}
+
+async function* steps(store: Store): AsyncGenerator<readonly Key[]> {
+  const cursor = store.beginIteration();
+  while (!cursor.done) {
+    const keys: Key[] = [];
+    const nowMs = Date.now();
+    store.iterate(cursor, KEYS_PER_STEP, (key, _position, header) => {
+      if (key !== JOURNAL_KEY && expiryOf(header) > nowMs) keys.push(key);
+    });
+    yield keys;
+    await nextTurn();
+  }
+}
+
+export function iterateKeys(store: Store, turn: CallBatch): AsyncGenerator<Uint8Array> {
+  return callByCall(turn, allKeys(store));
+}
+
+export function iterateEntries(store: Store, turn: CallBatch): AsyncGenerator<Entry> {
+  return callByCall(turn, allEntries(store, turn, steps(store)));
+}
+
+/** The entries of the keys of a range. */
+export function orderedEntries(
+  store: Store,
+  turn: CallBatch,
+  range: RangeIterator<undefined>,
+  { values }: { readonly values: boolean },
+): AsyncGenerator<Entry<Uint8Array | undefined>> {
+  return callByCall<Entry<Uint8Array | undefined>>(
+    turn,
+    values ? allEntries(store, turn, pages(range)) : allRecords(store, pages(range)),
+  );
+}
+
+async function* pages(range: RangeIterator<undefined>): AsyncGenerator<readonly Key[]> {
+  for (let page = await range.nextPage(); page.length > 0; page = await range.nextPage()) {
+    yield page.map(({ key }) => rawKey(Buffer.from(key).toString("latin1")));
+  }
+}
+
+async function* allRecords(store: Store, source: AsyncGenerator<readonly Key[]>): AsyncGenerator<Entry<undefined>> {
+  for await (const keys of source) {
+    for (const key of keys) {
+      const state = stateOf(store, key);
+      if (state !== null)
+        yield { key: keyBytes(key), value: undefined, record: state === "corrupt" ? null : infoOf(state) };
+    }
+  }
+}
+
+async function* allKeys(store: Store): AsyncGenerator<Uint8Array> {
+  for await (const keys of steps(store)) {
+    for (const key of keys) yield keyBytes(key);
+  }
+}
+
+async function* allEntries(
+  store: Store,
+  turn: CallBatch,
+  source: AsyncGenerator<readonly Key[]>,
+): AsyncGenerator<Entry> {
+  for await (const keys of source) {
+    for (const group of groups(keys, store, turn)) {
+      for (const entry of await Promise.all(group)) if (entry !== null) yield entry;
+    }
+  }
+}
+
+/** Starts reading the entries of `keys`, one group at a time. BYTES_PER_GROUP limits the size of a group's values. */
+function* groups(keys: readonly Key[], store: Store, turn: CallBatch): Generator<readonly Promise<Entry | null>[]> {
+  let group: Promise<Entry | null>[] = [];
+  let bytes = 0;
+  for (const key of keys) {
+    const size = sizeOf(key, store);
+    if (group.length > 0 && bytes + size > BYTES_PER_GROUP) {
+      yield group;
+      group = [];
+      bytes = 0;
+    }
+    group.push(entryOf(key, store, turn));
+    bytes += size;
+  }
+  yield group;
+}
+
+function sizeOf(key: Key, store: Store): number {
+  const state = stateOf(store, key);
+  return state === null || state === "corrupt" ? 0 : state.valueBytes;
+}
+
+/** Null: the key was deleted in the meantime. */
+async function entryOf(key: Key, store: Store, turn: CallBatch): Promise<Entry | null> {
+  try {
+    const found = await readRecord(store, turn, key, "newest");
+    if (found === null) return null;
+    const { value, ...record } = found;
+    return { key: keyBytes(key), value, record };
+  } catch (error) {
+    if (error instanceof StoreError && error.code === "corrupt")
+      return { key: keyBytes(key), value: null, record: null };
+    throw error;
+  }
+}

@@ -1,0 +1,126 @@
+/** The reads that snapshots and transactions share, and the snapshot itself. */
+import type { Key } from "../base/key.js";
+import { keysIn, queryOf, type Range, RangeIterator, type RangeOptions, type ValueOf } from "./range.js";
+import { type Bytes, keyOf } from "./values.js";
+import type { MomentView, View } from "./views.js";
+
+export interface StableView extends View {
+  /** Null: the key is absent. */
+  expiresAt(key: Key): Promise<number | null>;
+}
+
+/** Reads that other writers do not disturb. They reject with "closed", "snapshot-too-old" and "corrupt". */
+export class Reader {
+  readonly #view: StableView;
+
+  /** @internal */
+  constructor(view: StableView) {
+    this.#view = view;
+  }
+
+  /**
+   * The value, or null if the key is absent.
+   *
+   * @example
+   * ```js
+   * const [from, to] = await store.transaction((tx) => Promise.all([tx.get("account:1"), tx.get("account:2")]));
+   * ```
+   */
+  async get(key: Bytes): Promise<Uint8Array | null> {
+    return this.#view.get(keyOf(key));
+  }
+
+  /**
+   * Whether the key exists. This reads nothing from the disk.
+   *
+   * @example
+   * ```js
+   * await store.transaction((tx) => tx.has("nothing")); // => false
+   * ```
+   */
+  async has(key: Bytes): Promise<boolean> {
+    return (await this.#view.expiresAt(keyOf(key))) !== null;
+  }
+
+  /**
+   * Keys and values in byte order.
+   *
+   * @example
+   * ```js
+   * const snapshot = store.snapshot();
+   * await store.put("job:1", "mail");
+   * await snapshot.range({ prefix: "job:" }).toArray(); // => []
+   * snapshot.close();
+   * ```
+   */
+  range<const Options extends RangeOptions>(options?: Options): Range<ValueOf<Options>> {
+    return new RangeIterator(this.#view, queryOf("range", options));
+  }
+
+  /**
+   * Keys in byte order.
+   *
+   * @example
+   * ```js
+   * await store.put("cart:7:tea", "1");
+   * await store.transaction(async (tx) => {
+   *   for await (const key of tx.keys({ prefix: "cart:7:" })) tx.delete(key);
+   * });
+   * ```
+   */
+  keys(options?: RangeOptions): AsyncGenerator<Uint8Array> {
+    return keysIn(this.#view, queryOf("keys", options));
+  }
+}
+
+const unreachable = new FinalizationRegistry<MomentView>((moment) => moment.close());
+
+/** The store as it was at one moment. Time stands still in it, so no key expires. */
+export class Snapshot extends Reader {
+  readonly #moment: MomentView;
+
+  /** @internal */
+  constructor(moment: MomentView) {
+    // The snapshot, its iterators and its running reads hold this object. When all are gone, the moment can end.
+    const view: StableView = {
+      check: () => moment.check(),
+      prepare: () => moment.prepare(),
+      page: (span, limit, withValues) => moment.page(span, limit, withValues),
+      get: (key) => moment.get(key).finally(() => view),
+      expiresAt: (key) => moment.expiresAt(key).finally(() => view),
+    };
+    super(view);
+    this.#moment = moment;
+    unreachable.register(view, moment, moment);
+  }
+
+  /**
+   * Frees the memory of the snapshot, and rejects its unfinished reads. The garbage collector does that too, but later.
+   *
+   * @example
+   * ```js
+   * const snapshot = store.snapshot();
+   * try {
+   *   await snapshot.get("greeting");
+   * } finally {
+   *   snapshot.close();
+   * }
+   * ```
+   */
+  close(): void {
+    unreachable.unregister(this.#moment);
+    this.#moment.close();
+  }
+
+  /**
+   * `using` closes at the end of the block.
+   *
+   * @example
+   * ```js
+   * store.snapshot()[Symbol.dispose](); // what `using` calls
+   * ```
+   */
+  [Symbol.dispose](): void {
+    this.close();
+  }
+}

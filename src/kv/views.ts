@@ -1,0 +1,206 @@
+/** What reads see: the present state of the store, or its state at one moment. Ranges work on any view. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { type Key, rawKey } from "../base/key.js";
+import { StoreError, statusError } from "../storage/errors.js";
+import type { KeySpan, Page, PageFilter } from "../storage/native/ordered-pages.js";
+import { EXPIRING_CLASS, expiryOf } from "./expiry.js";
+import { type Earlier, stateAt } from "./history.js";
+import { readRecord, stateOf } from "./reads.js";
+import { entriesIn, overlay } from "./sorted-keys.js";
+import { JOURNAL_CLASS, JOURNAL_KEY, MAX_KEY_BYTES } from "./values.js";
+import type { Writer } from "./writer.js";
+
+export interface View {
+  /** Throws if the view or its store has ended. */
+  check(): void;
+  /** What `page` has to wait for, or null. */
+  prepare(): Promise<unknown> | null;
+  page(span: KeySpan, limit: number, withValues: boolean): Page;
+  get(key: Key): Promise<Uint8Array | null>;
+}
+
+/** Keys that are put in order between two turns of the event loop. */
+const ORDERED_PER_STEP = 4096;
+
+export class PresentView implements View {
+  readonly writer: Writer;
+  /** The keys of the commits that the engine is applying. Reads of them wait, so that they see all of a commit. */
+  committing: { readonly keys: ReadonlySet<Key>; readonly done: Promise<void> } | null = null;
+  #ordering: Promise<void> | null = null;
+  #isOrdered = false;
+
+  constructor(writer: Writer) {
+    this.writer = writer;
+  }
+
+  check(): void {
+    if (this.writer.turn.closed) throw statusError("closed");
+  }
+
+  /** Builds the ordered index. Null: it exists. */
+  order(): Promise<void> | null {
+    return this.#isOrdered ? null : (this.#ordering ??= this.writer.turn.keepOpen(() => this.#buildOrder()));
+  }
+
+  async #buildOrder(): Promise<void> {
+    while (!this.writer.store.buildOrder(ORDERED_PER_STEP)) await nextTurn();
+    this.#isOrdered = true;
+  }
+
+  prepare(): Promise<unknown> | null {
+    return this.order() ?? this.committing?.done ?? null;
+  }
+
+  page(span: KeySpan, limit: number, withValues: boolean, nowMs?: number): Page {
+    const isShown: PageFilter = (bytes, headerClass) => {
+      if (headerClass !== EXPIRING_CLASS && headerClass !== JOURNAL_CLASS) return true;
+      const key = rawKey(bytes.toString("latin1"));
+      const state = stateOf(this.writer.store, key);
+      return (
+        key !== JOURNAL_KEY && state !== null && (state === "corrupt" || expiryOf(state.header) > (nowMs ?? Date.now()))
+      );
+    };
+    return this.writer.store.range(span, limit, withValues, isShown);
+  }
+
+  /** As KvStore.peek. */
+  peek(key: Key): Uint8Array | null | undefined {
+    const { store, mayExpire } = this.writer;
+    if (key.length > MAX_KEY_BYTES) return null;
+    if (this.committing?.keys.has(key) === true) return undefined;
+    const found = mayExpire ? stateOf(store, key) : store.newest(key);
+    if (found === "corrupt") throw statusError("corrupt");
+    if (found === "on-disk") return undefined;
+    if (found === null || found instanceof Uint8Array) return found;
+    return expiryOf(found.header) > Date.now() ? (found.value ?? undefined) : null;
+  }
+
+  get(key: Key): Promise<Uint8Array | null> {
+    return this.writer.turn.keepOpen(async () => {
+      if (this.committing?.keys.has(key) === true) await this.committing.done;
+      return this.read(key, Date.now());
+    });
+  }
+
+  async read(key: Key, nowMs: number): Promise<Uint8Array | null> {
+    const { store, turn } = this.writer;
+    const record = key.length > MAX_KEY_BYTES ? null : await readRecord(store, turn, key, "newest");
+    return record !== null && expiryOf(record.header) > nowMs ? record.value : null;
+  }
+
+  /** Null: the key is absent. */
+  expiresAt(key: Key, nowMs: number): number | null {
+    const state = key.length > MAX_KEY_BYTES ? null : stateOf(this.writer.store, key);
+    if (state === "corrupt") throw statusError("corrupt");
+    const expiresAtMs = state === null ? 0 : expiryOf(state.header);
+    return expiresAtMs > nowMs ? expiresAtMs : null;
+  }
+}
+
+/** The store at one moment: the present, with the earlier states of the keys that were written since. */
+export class MomentView implements View {
+  readonly #present: PresentView;
+  #opening: Promise<void> | null = null;
+  /** 0 until the moment has come. */
+  #moment = 0;
+  #nowMs = 0;
+  #isClosed = false;
+
+  /** "now": the caller has the gate, and no write is under way. */
+  constructor(present: PresentView, when: "now" | "at-rest") {
+    this.#present = present;
+    const { gate, history } = present.writer;
+    const opening = new Promise<void>((resolve) => {
+      const open = (): void => {
+        if (!this.#isClosed) this.#moment = history.open();
+        this.#nowMs = Date.now();
+        // At rest, a commit is unfinished only if the disk has failed in the middle of it.
+        this.#opening = present.committing?.done ?? null;
+        resolve();
+      };
+      if (when === "now") open();
+      else gate.atRest(open);
+    });
+    if (this.#moment === 0) this.#opening = opening;
+  }
+
+  close(): void {
+    if (!this.#isClosed) this.#present.writer.history.close(this.#moment);
+    this.#isClosed = true;
+  }
+
+  check(): void {
+    const { history, turn } = this.#present.writer;
+    if (turn.hasEnded) throw statusError("closed");
+    if (this.#isClosed) throw new StoreError("closed", "the snapshot or transaction has ended");
+    if (this.#moment === 0 || history.isOpen(this.#moment)) return;
+    const text = `more than ${history.maxBytes} bytes of values were replaced since the snapshot or transaction began`;
+    throw new StoreError("snapshot-too-old", `${text}; begin a new one, or raise \`maxSnapshotMemory\``);
+  }
+
+  async #opened(): Promise<void> {
+    while (this.#opening !== null) await this.#opening;
+  }
+
+  prepare(): Promise<unknown> | null {
+    const ordering = this.#present.order();
+    return this.#opening === null ? ordering : Promise.all([ordering, this.#opened()]);
+  }
+
+  page(span: KeySpan, limit: number, withValues: boolean): Page {
+    const page = this.#present.page(span, limit, withValues, this.#nowMs);
+    if (this.#present.writer.history.isPresent(this.#moment)) return page;
+    return overlay(page, span, limit, this.#present.writer.history.states, (states) => {
+      const state = stateAt(states, this.#moment);
+      return state === undefined ? undefined : this.#exists(state);
+    });
+  }
+
+  #exists({ value, expiresAtMs }: Earlier): boolean {
+    return value !== null && expiresAtMs > this.#nowMs;
+  }
+
+  #earlier(key: Key): Earlier | undefined {
+    this.check();
+    return stateAt(this.#present.writer.history.states.get(key), this.#moment);
+  }
+
+  get(key: Key): Promise<Uint8Array | null> {
+    this.check();
+    return this.#present.writer.turn.keepOpen(async () => {
+      await this.#opened();
+      let earlier = this.#earlier(key);
+      if (earlier === undefined) {
+        const reading = this.#present.read(key, this.#nowMs);
+        await Promise.allSettled([reading]);
+        earlier = this.#earlier(key); // the key may have been written during the read
+        if (earlier === undefined) return reading;
+      }
+      const value = this.#exists(earlier) ? await earlier.value : null;
+      if (value instanceof StoreError) throw value;
+      return value?.slice() ?? null;
+    });
+  }
+
+  async expiresAt(key: Key): Promise<number | null> {
+    await this.#opened();
+    const earlier = this.#earlier(key);
+    if (earlier === undefined) return this.#present.expiresAt(key, this.#nowMs);
+    if (earlier.value instanceof StoreError) throw earlier.value;
+    return this.#exists(earlier) ? earlier.expiresAtMs : null;
+  }
+
+  /** True unless it is certain that none of these keys was written since the moment. */
+  hasChanged(keys: Iterable<Key>, spans: readonly KeySpan[]): boolean {
+    const { history } = this.#present.writer;
+    if (!history.isOpen(this.#moment)) return true;
+    if (history.isPresent(this.#moment)) return false;
+    const isLater = (states?: readonly Earlier[]): boolean => (states?.at(-1)?.moment ?? 0) >= this.#moment;
+    for (const key of keys) if (isLater(history.states.get(key))) return true;
+    for (const span of spans) {
+      for (const [key, states] of entriesIn(history.states, span))
+        if (key !== JOURNAL_KEY && isLater(states)) return true;
+    }
+    return false;
+  }
+}

@@ -1,0 +1,114 @@
+/** The path of every write of a store: limits, the gate, the history for snapshots, the engine, and the listeners. */
+import { StoreError } from "../storage/errors.js";
+import type { NativeStore } from "../storage/native/native-store.js";
+import type { Store } from "../storage/store.js";
+import { EXPIRING_CLASS } from "./expiry.js";
+import { History } from "./history.js";
+import { CallBatch } from "./call-batch.js";
+import { JOURNAL_KEY, keyBytes, keyTooLong, type Write } from "./values.js";
+import { WriteGate } from "./write-gate.js";
+
+export type Engine = Store & Pick<NativeStore, "buildOrder" | "range" | "fail">;
+
+export interface Bounds {
+  readonly maxValueBytes: number;
+  readonly maxBatchBytes: number;
+  readonly maxSnapshotBytes: number;
+}
+
+/** A write that has become durable. "expire": the store has deleted an expired key. */
+export interface Change {
+  readonly type: "put" | "delete" | "expire";
+  readonly key: Uint8Array;
+}
+
+export function costOf(writes: readonly Write[]): number {
+  let bytes = 0;
+  for (const { key, value } of writes) bytes += CallBatch.costOf(key, value?.length ?? 0);
+  return bytes;
+}
+
+/** A write that the caller cannot change any more. */
+export function copyOf(write: Write): Write {
+  return { ...write, value: write.value === null ? null : new Uint8Array(write.value) };
+}
+
+export class Writer {
+  readonly store: Engine;
+  readonly turn: CallBatch;
+  readonly bounds: Bounds;
+  readonly gate: WriteGate;
+  readonly history: History;
+  readonly listeners = new Set<(change: Change) => void>();
+  /** False while no key has had an expiry. Reads then need not look at headers. */
+  mayExpire = false;
+  readonly #onExpiring: () => void;
+
+  /** `onExpiring` is called once, when the store has its first key with an expiry. */
+  constructor(store: Engine, turn: CallBatch, bounds: Bounds, onExpiring: (writer: Writer) => void) {
+    this.store = store;
+    this.turn = turn;
+    this.bounds = bounds;
+    this.gate = new WriteGate(turn);
+    this.history = new History(store, turn, bounds.maxSnapshotBytes);
+    this.#onExpiring = () => {
+      this.mayExpire = true;
+      onExpiring(this);
+    };
+    if ((store.stats().keysByClass[EXPIRING_CLASS] ?? 0) > 0) this.#onExpiring();
+  }
+
+  tooLarge({ key, value }: Write): StoreError | null {
+    if (key === JOURNAL_KEY) throw new RangeError("this key is reserved for the store's transactions");
+    const { maxValueBytes } = this.bounds;
+    if (value === null || value.length <= maxValueBytes) return keyTooLong(key);
+    return new StoreError("too-large", `a value has at most ${maxValueBytes} bytes, not ${value.length}`);
+  }
+
+  /** Checks writes of a caller, and passes them to the engine together as soon as the gate allows. */
+  write(writes: readonly Write[], maxBytes = Number.POSITIVE_INFINITY): Promise<void> {
+    const bytes = costOf(writes);
+    let refused: StoreError | null = null;
+    for (const write of writes) refused ??= this.tooLarge(write);
+    if (bytes > maxBytes)
+      refused ??= new StoreError("too-large", `a batch has at most ${maxBytes} bytes, not ${bytes}`);
+    refused ??= this.turn.refusal(bytes);
+    if (refused !== null) return Promise.reject(refused);
+    if (writes.length === 0) return Promise.resolve();
+    if (!this.gate.isShut) return this.apply(writes);
+    const copies = writes.map(copyOf);
+    const { done, release } = this.turn.hold(bytes);
+    this.gate.hold(() => release(this.apply(copies)));
+    return done;
+  }
+
+  /** Passes writes to the engine now. The gate is open, or the caller has it. */
+  apply(writes: readonly Write[], deletion: Change["type"] = "delete"): Promise<void> {
+    const { store, turn, history } = this;
+    let spaceClass = CallBatch.leastClass;
+    for (const { key, value } of writes) {
+      history.keep(key);
+      const own = turn.classOf(key, value === null ? null : value.length);
+      if (own > spaceClass) spaceClass = own;
+    }
+    const done = turn.admit(costOf(writes), spaceClass);
+    for (const { kind, key, position, floor, header, value } of writes) {
+      turn.note(key);
+      if (value !== null) store.put(key, position, floor, header, value);
+      else if (kind === "mark") store.updateHeader(key, position, floor, header);
+      else store.drop(key);
+      if (header[0] === EXPIRING_CLASS && !this.mayExpire) this.#onExpiring();
+    }
+    if (this.listeners.size > 0) turn.afterSuccess(() => this.#announce(writes, deletion));
+    return done;
+  }
+
+  #announce(writes: readonly Write[], deletion: Change["type"]): void {
+    for (const { kind, key } of writes) {
+      if (kind === "mark" || key === JOURNAL_KEY) continue;
+      const change = { type: kind === "put" ? kind : deletion, key: keyBytes(key) };
+      // An exception of a listener is uncaught, and does not make a durable write look failed.
+      for (const listener of this.listeners) queueMicrotask(() => listener(change));
+    }
+  }
+}

@@ -1,0 +1,58 @@
+/** A string as a sequence of bits. Bit 0 is the highest bit of the first byte, and all bits behind the end are 0. */
+import { isInt64 } from "../../../values/int64.js";
+import type { Keyspace } from "../../../values/keyspace.js";
+import { refuse } from "../../plans/words.js";
+
+export const NO_BYTES = new Uint8Array(0);
+
+/** The offset in bits. `text` counts units of `unitBits`. */
+export function bitOffset(text: string, unitBits = 1): number {
+  const offset = isInt64(text) ? Number(text) * unitBits : -1;
+  return offset >= 0 && offset < 2 ** 32 ? offset : refuse("ERR bit offset is not an integer or out of range");
+}
+
+export function bitAt(bytes: Uint8Array, offset: number): number {
+  return ((bytes[Math.floor(offset / 8)] ?? 0) >> (7 - (offset & 7))) & 1;
+}
+
+export function setBit(bytes: Uint8Array, offset: number, bit: number): void {
+  const mask = 128 >> (offset & 7);
+  bytes[offset >>> 3] = ((bytes[offset >>> 3] ?? 0) & ~mask) | (bit * mask);
+}
+
+export function checkLength(bytes: number, { maxValueBytes }: Keyspace): void {
+  if (bytes > maxValueBytes)
+    refuse(`ERR string exceeds maximum allowed size (storage.maxValue is ${maxValueBytes} bytes)`);
+}
+
+/** A copy with at least this many bits. */
+export function widened(bytes: Uint8Array, bits: number, keyspace: Keyspace): Uint8Array {
+  const length = Math.max(bytes.length, Math.ceil(bits / 8));
+  checkLength(length, keyspace);
+  const copy = new Uint8Array(length);
+  copy.set(bytes);
+  return copy;
+}
+
+const ONES = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString(2).replaceAll("0", "").length);
+
+/** From bit `from` to below `to`. */
+export function countOnes(bytes: Uint8Array, from: number, to: number): number {
+  let ones = 0;
+  for (let at = from; at < to; ) {
+    const isWholeByte = (at & 7) === 0 && at + 8 <= to;
+    ones += isWholeByte ? (ONES[bytes[at >>> 3] ?? 0] ?? 0) : bitAt(bytes, at);
+    at += isWholeByte ? 8 : 1;
+  }
+  return ones;
+}
+
+/** The offset of the first such bit from `from` to below `to`, or -1. */
+export function findBit(bytes: Uint8Array, bit: number, from: number, to: number): number {
+  const without = bit === 1 ? 0 : 255;
+  for (let at = from; at < to; at++) {
+    if (bytes[at >>> 3] === without) at |= 7;
+    else if (bitAt(bytes, at) === bit) return at;
+  }
+  return -1;
+}

@@ -1,0 +1,67 @@
+/** PFADD, PFCOUNT and PFMERGE. PFCOUNT only reads: storing its result, as Redis does, would cost more than counting. */
+import type { Key } from "../../../base/key.js";
+import type { Keyspace } from "../../../values/keyspace.js";
+import { allKeys, entries, keysAt, oneKey } from "../../plans/command-entry.js";
+import * as is from "../../plans/traits.js";
+import { command, refuse, run } from "../../plans/words.js";
+import { checkLength } from "./bit-string.js";
+import { Sketch } from "./sketch.js";
+
+function unionOf(keyspace: Keyspace, keys: readonly Key[]): Sketch {
+  const sketch = new Sketch();
+  for (const key of new Set(keys)) {
+    const bytes = keyspace.string(key);
+    const outcome = bytes === null ? "ok" : sketch.merge(bytes);
+    if (outcome === "no-sketch") refuse("WRONGTYPE Key is not a valid HyperLogLog string value.");
+    if (outcome === "damaged") refuse("INVALIDOBJ Corrupted HLL object detected");
+  }
+  return sketch;
+}
+
+function store(keyspace: Keyspace, key: Key, sketch: Sketch): void {
+  const bytes = sketch.encode();
+  checkLength(bytes.length, keyspace);
+  keyspace.setString(key, bytes);
+  keyspace.notify(key, "$", "pfadd");
+}
+
+const pfadd = command((words) => {
+  const key = words.key(1);
+  return run([key], (keyspace, out) => {
+    const sketch = unionOf(keyspace, [key]);
+    let hasChanged = keyspace.kindOf(key) === null;
+    for (const element of words.texts(2)) if (sketch.add(element)) hasChanged = true;
+    if (hasChanged) store(keyspace, key, sketch);
+    out.integer(Number(hasChanged));
+  });
+});
+
+const pfcount = command((words) =>
+  run(words.keys(1), (keyspace, out) => out.integer(unionOf(keyspace, words.keys(1)).estimate())),
+);
+
+const pfmerge = command((words) =>
+  run(words.keys(1), (keyspace, out) => {
+    store(keyspace, words.key(1), unionOf(keyspace, words.keys(1)));
+    out.simple("OK");
+  }),
+);
+
+const MERGED = allKeys(oneKey("RW access insert"), keysAt(2, -1, 1, "RO access"));
+
+export const HYPERLOGLOG_COMMANDS = [
+  ...entries("hyperloglog", is.READS, [
+    [
+      "pfcount",
+      -2,
+      "2.8.9",
+      "Estimates how many different elements were added.",
+      pfcount,
+      keysAt(1, -1, 1, "RO access"),
+    ],
+  ]),
+  ...entries("hyperloglog", is.GROWS_FAST, [
+    ["pfadd", -2, "2.8.9", "Adds elements to the sketch.", pfadd, is.INSERTED],
+  ]),
+  ...entries("hyperloglog", is.GROWS, [["pfmerge", -2, "2.8.9", "Adds other sketches to the first.", pfmerge, MERGED]]),
+];

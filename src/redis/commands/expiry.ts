@@ -1,0 +1,79 @@
+/**
+ * The commands that set and read expiry times. A relative time becomes absolute here, once. Whether a new expiry time
+ * applies (NX, XX, GT, LT) is decided by the replica that proposes the key's next entry.
+ */
+import type { ExpiryRule } from "../../values/operation.js";
+import type { Arguments } from "../resp/stored-arguments.js";
+import {
+  cString,
+  expiryTimeOf,
+  digitsAt,
+  invalidExpire,
+  keyAt,
+  NOT_INTEGER,
+  type TimeForm,
+} from "../plans/arguments.js";
+import { entries, flags, oneKey, VARYING } from "../plans/command-entry.js";
+import { type ErrorPlan, error, type Handler, read, write } from "../../server/calls/plan.js";
+import { renderApplied, renderExpireTime, renderPExpireTime, renderPttl, renderTtl } from "../plans/replies.js";
+import { TIME_FORMS } from "./set-options.js";
+
+function expireCommand(command: string, form: TimeForm): Handler {
+  return (args, client, server) => {
+    const rule = ruleFrom(args, 3);
+    if (typeof rule === "object" && rule !== null) return rule;
+    const digits = digitsAt(args, 2);
+    if (digits === null) return NOT_INTEGER;
+    const expiryMs = expiryTimeOf(digits, form, server);
+    if (expiryMs === null) return invalidExpire(command);
+    if (typeof expiryMs !== "number") return expiryMs;
+    const operation =
+      rule === null ? ({ kind: "expire", expiryMs } as const) : ({ kind: "expire-if", expiryMs, rule } as const);
+    return write(keyAt(args, 1, client), operation, renderApplied);
+  };
+}
+
+/** NX, XX, GT and LT from argument `index` on; null: none of them. */
+function ruleFrom(args: Arguments, index: number): ExpiryRule | null | ErrorPlan {
+  const given = { nx: false, xx: false, gt: false, lt: false };
+  for (let at = index; at < args.argc; at++) {
+    const word = (["nx", "xx", "gt", "lt"] as const).find((name) => args.is(at, name));
+    if (word === undefined) return error(`ERR Unsupported option ${cString(args.latin1(at))}`);
+    given[word] = true;
+  }
+  const { nx, xx, gt, lt } = given;
+  if (nx && (xx || gt || lt)) return error("ERR NX and XX, GT or LT options at the same time are not compatible");
+  if (gt && lt) return error("ERR GT and LT options at the same time are not compatible");
+  if (nx) return "without";
+  if (gt) return "later"; // applies only to keys with an expiry time, so XX changes nothing
+  if (lt) return xx ? "with-sooner" : "sooner";
+  return xx ? "with" : null;
+}
+
+const persist: Handler = (args, client) => write(keyAt(args, 1, client), { kind: "persist" }, renderApplied);
+const expiretime: Handler = (args, client) => read(keyAt(args, 1, client), renderExpireTime);
+const pexpiretime: Handler = (args, client) => read(keyAt(args, 1, client), renderPExpireTime);
+const ttl: Handler = (args, client) => read(keyAt(args, 1, client), renderTtl);
+const pttl: Handler = (args, client) => read(keyAt(args, 1, client), renderPttl);
+
+const { ex, px, exat, pxat } = TIME_FORMS;
+const UPDATED = oneKey("RW update");
+const READ = oneKey("RO access");
+
+const pexpireat = expireCommand("pexpireat", pxat);
+
+export const EXPIRY_COMMANDS = [
+  ...entries("generic", flags("write", "fast"), [
+    ["expire", -3, "1.0.0", "Sets an expiry time in seconds from now.", expireCommand("expire", ex), UPDATED],
+    ["expireat", -3, "1.2.0", "Sets an expiry time in seconds since 1970.", expireCommand("expireat", exat), UPDATED],
+    ["persist", 2, "2.2.0", "Drops the expiry time.", persist, UPDATED],
+    ["pexpire", -3, "2.6.0", "Sets an expiry time in milliseconds from now.", expireCommand("pexpire", px), UPDATED],
+    ["pexpireat", -3, "2.6.0", "Sets an expiry time in milliseconds since 1970.", pexpireat, UPDATED],
+  ]),
+  ...entries("generic", flags("readonly", "fast"), [
+    ["expiretime", 2, "7.0.0", "Returns the expiry time in seconds since 1970.", expiretime, READ],
+    ["pexpiretime", 2, "7.0.0", "Returns the expiry time in milliseconds since 1970.", pexpiretime, READ],
+    ["pttl", 2, "2.6.0", "Returns the milliseconds until the key expires.", pttl, { ...READ, ...VARYING }],
+    ["ttl", 2, "1.0.0", "Returns the seconds until the key expires.", ttl, { ...READ, ...VARYING }],
+  ]),
+];

@@ -1,0 +1,297 @@
+/**
+ * Commands on string values. Each becomes one operation, or one per key. The replica that proposes the key's next entry
+ * evaluates the operation on the latest value.
+ */
+import { exactText, parseLongDouble } from "../../values/long-double.js";
+import { xxh3 } from "../../values/xxh3.js";
+import { type Condition, KEEP_EXPIRY, NO_EXPIRY, type Operation } from "../../values/operation.js";
+import type { ClientFacts } from "../../server/state/client.js";
+import type { Arguments } from "../resp/stored-arguments.js";
+import {
+  digitsAt,
+  keyAt,
+  keysFrom,
+  NOT_INTEGER,
+  refusedValue,
+  type TimeForm,
+  versionAt,
+  wrongArity,
+} from "../plans/arguments.js";
+import { entries, flags, keysAt, oneKey, tips } from "../plans/command-entry.js";
+import {
+  call,
+  type ErrorPlan,
+  error,
+  type Handler,
+  type Plan,
+  read,
+  type ServerFacts,
+  write,
+} from "../../server/calls/plan.js";
+import {
+  NOT_FLOAT,
+  renderApplied,
+  renderLength,
+  renderManyOk,
+  renderManyValues,
+  renderNumber,
+  renderNumberAsText,
+  renderOldValue,
+  renderRead,
+  renderSet,
+  renderValue,
+  renderVersion,
+  renderVersioned,
+} from "../plans/replies.js";
+import { IF_ABSENT, type Options, positiveExpiry, readOptions, TIME_FORMS, UNCONDITIONAL } from "./set-options.js";
+
+const get: Handler = (args, client) => read(keyAt(args, 1, client), renderValue);
+const strlen: Handler = (args, client) => read(keyAt(args, 1, client), renderLength);
+const vget: Handler = (args, client) => read(keyAt(args, 1, client), renderVersioned);
+
+const mget: Handler = (args, client) => ({
+  kind: "read-many",
+  keys: keysFrom(args, 1, 1, client),
+  keeping: "values",
+  render: renderManyValues,
+});
+
+const renderDigest = renderRead((out, { found, value }) => {
+  if (found) out.text(xxh3(value));
+  else out.null();
+});
+
+const digest: Handler = (args, client) => read(keyAt(args, 1, client), renderDigest);
+
+const EMPTY = new Uint8Array(0);
+
+const getrange: Handler = (args, client) => {
+  const [from, to] = [digitsAt(args, 2), digitsAt(args, 3)];
+  if (from === null || to === null) return NOT_INTEGER;
+  const [first, last] = [Number(from), Number(to)];
+  // Two different 64-bit integers can round to the same number. In that case they are compared as BigInts.
+  const isBackwards = first < 0 && last < 0 && (first > last || (first === last && BigInt(from) > BigInt(to)));
+  return read(
+    keyAt(args, 1, client),
+    renderRead((out, { value }) => out.bulk(isBackwards ? EMPTY : rangeOf(value, first, last))),
+  );
+};
+
+/** Both ends are included; negative ones count from the end. */
+function rangeOf(value: Uint8Array, first: number, last: number): Uint8Array {
+  const from = Math.max(0, first < 0 ? value.length + first : first);
+  const to = Math.min(value.length - 1, Math.max(0, last < 0 ? value.length + last : last));
+  return from > to ? EMPTY : value.subarray(from, to + 1);
+}
+
+// ---- numbers
+
+function add(args: Arguments, client: ClientFacts, delta: string): Plan {
+  return write(keyAt(args, 1, client), { kind: "add", delta }, renderNumber);
+}
+
+const incr: Handler = (args, client) => add(args, client, "1");
+const decr: Handler = (args, client) => add(args, client, "-1");
+
+const incrby: Handler = (args, client) => {
+  const delta = digitsAt(args, 2);
+  return delta === null ? NOT_INTEGER : add(args, client, delta);
+};
+
+const MIN_INT64_DIGITS = "-9223372036854775808";
+
+const decrby: Handler = (args, client) => {
+  const delta = digitsAt(args, 2);
+  if (delta === null) return NOT_INTEGER;
+  if (delta === MIN_INT64_DIGITS) return error("ERR decrement would overflow");
+  if (delta === "0") return add(args, client, delta);
+  return add(args, client, delta.startsWith("-") ? delta.slice(1) : `-${delta}`);
+};
+
+const incrbyfloat: Handler = (args, client, { limits }) => {
+  const delta = parseLongDouble(args.latin1(2));
+  if (delta === null) return NOT_FLOAT;
+  const maxBytes = limits.maxValueBytes;
+  return write(keyAt(args, 1, client), { kind: "add-float", delta: exactText(delta), maxBytes }, renderNumberAsText);
+};
+
+// ---- SET and its forms
+
+function setOperation(value: Uint8Array, expiryMs: number, condition: Condition, returnOld: boolean): Operation {
+  return { kind: "set", value, expiryMs, condition, returnOld };
+}
+
+const set: Handler = (args, client, server) => {
+  const refused = refusedValue(args, 2, server);
+  if (refused !== null) return refused;
+  const value = args.bytes(2);
+  if (args.argc === 3)
+    return write(keyAt(args, 1, client), setOperation(value, NO_EXPIRY, UNCONDITIONAL, false), renderSet);
+  const options = readOptions(args, 3, "set");
+  if ("kind" in options) return options;
+  const expiryMs = expiryOfSet(args, options, server);
+  if (typeof expiryMs !== "number") return expiryMs;
+  const { condition, returnOld } = options;
+  const operation = setOperation(value, expiryMs, condition ?? UNCONDITIONAL, returnOld);
+  return write(keyAt(args, 1, client), operation, returnOld ? renderOldValue : renderSet);
+};
+
+function expiryOfSet(args: Arguments, { deadline, timeIndex }: Options, server: ServerFacts): number | ErrorPlan {
+  if (deadline === "keep") return KEEP_EXPIRY;
+  if (deadline === null || deadline === "drop") return NO_EXPIRY;
+  return positiveExpiry(args, timeIndex, TIME_FORMS[deadline], "set", server);
+}
+
+const setnx: Handler = (args, client, server) =>
+  refusedValue(args, 2, server) ??
+  write(keyAt(args, 1, client), setOperation(args.bytes(2), NO_EXPIRY, IF_ABSENT, false), renderApplied);
+
+const getset: Handler = (args, client, server) =>
+  refusedValue(args, 2, server) ??
+  write(keyAt(args, 1, client), setOperation(args.bytes(2), NO_EXPIRY, UNCONDITIONAL, true), renderOldValue);
+
+function setWithTime(command: string, form: TimeForm): Handler {
+  return (args, client, server) => {
+    const refused = refusedValue(args, 3, server);
+    if (refused !== null) return refused;
+    const expiryMs = positiveExpiry(args, 2, form, command, server);
+    if (typeof expiryMs !== "number") return expiryMs;
+    return write(keyAt(args, 1, client), setOperation(args.bytes(3), expiryMs, UNCONDITIONAL, false), renderSet);
+  };
+}
+
+/** VSET key value version: version 0 = the key must not exist. It drops an expiry time, as SET does. */
+const vset: Handler = (args, client, server) => {
+  const refused = refusedValue(args, 2, server);
+  if (refused !== null) return refused;
+  const version = versionAt(args, 3);
+  if (version === null) return NOT_INTEGER;
+  const operation = setOperation(args.bytes(2), NO_EXPIRY, { kind: "version", version }, false);
+  return write(keyAt(args, 1, client), operation, renderVersion);
+};
+
+const getex: Handler = (args, client, server) => {
+  const key = keyAt(args, 1, client);
+  const options = readOptions(args, 2, "getex");
+  if ("kind" in options) return options;
+  const { deadline, timeIndex } = options;
+  if (deadline === null || deadline === "keep") return read(key, renderValue);
+  const expiryMs =
+    deadline === "drop" ? NO_EXPIRY : positiveExpiry(args, timeIndex, TIME_FORMS[deadline], "getex", server);
+  if (typeof expiryMs === "number") return write(key, { kind: "touch", expiryMs }, renderOldValue);
+  // As Redis: an invalid time is an error only if the key exists.
+  return read(
+    key,
+    renderRead((out, { found }) => {
+      if (found) out.error(expiryMs.text);
+      else out.null();
+    }),
+  );
+};
+
+const append: Handler = (args, client, server) =>
+  refusedValue(args, 2, server) ??
+  write(
+    keyAt(args, 1, client),
+    { kind: "append", value: args.bytes(2), maxBytes: server.limits.maxValueBytes },
+    renderNumber,
+  );
+
+const setrange: Handler = (args, client, server) => {
+  const refused = refusedValue(args, 3, server);
+  if (refused !== null) return refused;
+  const digits = digitsAt(args, 2);
+  if (digits === null) return NOT_INTEGER;
+  if (digits.startsWith("-")) return error("ERR offset is out of range");
+  const maxBytes = server.limits.maxValueBytes;
+  const offset = Math.min(Number(digits), maxBytes + 1);
+  return write(keyAt(args, 1, client), { kind: "set-range", offset, value: args.bytes(3), maxBytes }, renderNumber);
+};
+
+/** The values of MSET and MSETNX as operations. */
+function pairs(
+  args: Arguments,
+  command: string,
+  condition: Condition,
+  server: ServerFacts,
+): readonly Operation[] | ErrorPlan {
+  if (args.argc % 2 === 0) return wrongArity(command);
+  const operations: Operation[] = [];
+  for (let index = 2; index < args.argc; index += 2) {
+    const refused = refusedValue(args, index, server);
+    if (refused !== null) return refused;
+    operations.push(setOperation(args.bytes(index), NO_EXPIRY, condition, false));
+  }
+  return operations;
+}
+
+const mset: Handler = (args, client, server) => {
+  const operations = pairs(args, "mset", UNCONDITIONAL, server);
+  if ("kind" in operations) return operations;
+  return { kind: "write-many", keys: keysFrom(args, 1, 2, client), operations, render: renderManyOk };
+};
+
+const msetnx: Handler = (args, client, server) => {
+  const operations = pairs(args, "msetnx", IF_ABSENT, server);
+  if ("kind" in operations) return operations;
+  const keys = keysFrom(args, 1, 2, client);
+  const [key, last] = [keyAt(args, 1, client), operations.at(-1)];
+  if (last !== undefined && keys.every((other) => other === key)) return write(key, last, renderApplied);
+  const values = keys.map((one, at) => [one, args.bytes(2 + 2 * at)] as const);
+  return call(keys, (keyspace, out) => {
+    const isSet = keys.every((one) => keyspace.kindOf(one) === null);
+    if (isSet) for (const [one, value] of values) keyspace.setString(one, value);
+    out.integer(isSet ? 1 : 0);
+  });
+};
+
+const READ = oneKey("RO access");
+const COUNTED = oneKey("RW access update");
+const UPDATED = oneKey("RW update");
+const OVERWRITTEN = oneKey("OW update");
+const ALL_READ = { ...keysAt(1, -1, 1, "RO access"), ...tips("request_policy:multi_shard") };
+const ALL_OVERWRITTEN = {
+  ...keysAt(1, -1, 2, "OW update"),
+  ...tips("request_policy:multi_shard", "response_policy:all_succeeded"),
+};
+const ALL_INSERTED = keysAt(1, -1, 2, "OW insert");
+
+const psetex = setWithTime("psetex", TIME_FORMS.px);
+const setex = setWithTime("setex", TIME_FORMS.ex);
+const SET_KEY = oneKey("RW access update variable_flags");
+
+export const STRING_COMMANDS = [
+  ...entries("string", flags("readonly", "fast"), [
+    ["digest", 2, "8.4.0", "Returns the value's digest (XXH3).", digest, READ],
+    ["get", 2, "1.0.0", "Returns the value.", get, READ],
+    ["mget", -2, "1.0.0", "Returns the values of several keys.", mget, ALL_READ],
+    ["strlen", 2, "2.2.0", "Returns the length of the value.", strlen, oneKey("RO")],
+    ["vget", 2, "0.1.0", "Returns version and value.", vget, READ],
+  ]),
+  ...entries("string", flags("readonly"), [
+    ["getrange", 4, "2.4.0", "Returns a part of the value.", getrange, READ],
+    ["substr", 4, "1.0.0", "The former name of GETRANGE.", getrange, READ],
+  ]),
+  ...entries("string", flags("write", "fast"), [
+    ["getex", -2, "6.2.0", "Returns the value and sets or drops its expiry time.", getex, COUNTED],
+  ]),
+  ...entries("string", flags("write", "denyoom", "fast"), [
+    ["append", 3, "2.0.0", "Appends to the value.", append, oneKey("RW insert")],
+    ["decr", 2, "1.0.0", "Subtracts one from the number.", decr, COUNTED],
+    ["decrby", 3, "1.0.0", "Subtracts from the number.", decrby, COUNTED],
+    ["getset", 3, "1.0.0", "Sets the value and returns the old one.", getset, COUNTED],
+    ["incr", 2, "1.0.0", "Adds one to the number.", incr, COUNTED],
+    ["incrby", 3, "1.0.0", "Adds to the number.", incrby, COUNTED],
+    ["incrbyfloat", 3, "2.6.0", "Adds to the floating point number.", incrbyfloat, COUNTED],
+    ["setnx", 3, "1.0.0", "Sets the value if the key does not exist.", setnx, oneKey("OW insert")],
+    ["vset", 4, "0.1.0", "Sets the value if the key has the given version.", vset, UPDATED],
+  ]),
+  ...entries("string", flags("write", "denyoom"), [
+    ["mset", -3, "1.0.1", "Sets the values of several keys.", mset, ALL_OVERWRITTEN],
+    ["msetnx", -3, "1.0.1", "Sets the values if none of the keys exists.", msetnx, ALL_INSERTED],
+    ["psetex", 4, "2.6.0", "Sets the value with an expiry time in milliseconds.", psetex, OVERWRITTEN],
+    ["set", -3, "1.0.0", "Sets the value, with conditions and an expiry time.", set, SET_KEY],
+    ["setex", 4, "2.0.0", "Sets the value with an expiry time in seconds.", setex, OVERWRITTEN],
+    ["setrange", 4, "2.2.0", "Overwrites a part of the value.", setrange, UPDATED],
+  ]),
+];

@@ -1,0 +1,69 @@
+/** The four data types as commands reach them: how a key is opened, stored into, and how its changes are announced. */
+import type { Key } from "../../../base/key.js";
+import type { StructureKind } from "../../../values/content.js";
+import type { Keyspace } from "../../../values/keyspace.js";
+import { Hash } from "../../../values/structures/hash.js";
+import { List } from "../../../values/structures/list.js";
+import { MemberSet } from "../../../values/structures/set.js";
+import { SortedSet } from "../../../values/structures/sorted-set.js";
+import type { Tree } from "../../../values/structures/tree.js";
+import type { ReplyWriter } from "../../resp/reply-writer.js";
+import type { Plan } from "../../../server/calls/plan.js";
+import { run, type Words } from "../../plans/words.js";
+import { checkChanges } from "../../plans/work-limits.js";
+
+export type Notify = (event: string) => void;
+
+export class DataType<Structure> {
+  readonly kind: StructureKind;
+  readonly #eventClass: string;
+  readonly #view: new (
+    tree: Tree,
+  ) => Structure;
+
+  constructor(kind: StructureKind, eventClass: string, view: new (tree: Tree) => Structure) {
+    this.kind = kind;
+    this.#eventClass = eventClass;
+    this.#view = view;
+  }
+
+  /** An absent key is an empty structure. Throws WrongKind. */
+  open(keyspace: Keyspace, key: Key): Structure {
+    return new this.#view(keyspace.tree(key, this.kind));
+  }
+
+  notify(keyspace: Keyspace, key: Key, event: string): void {
+    keyspace.notify(key, this.#eventClass, event);
+  }
+
+  /** The plan of a command whose only key is its first argument. */
+  plan(words: Words, body: (structure: Structure, out: ReplyWriter, notify: Notify, keyspace: Keyspace) => void): Plan {
+    const key = words.key(1);
+    return run([key], (keyspace, out) =>
+      body(this.open(keyspace, key), out, (event) => this.notify(keyspace, key, event), keyspace),
+    );
+  }
+
+  /** Replaces any value of the key by the items, or deletes it if there are none. Returns their number. */
+  store<Item>(
+    keyspace: Keyspace,
+    key: Key,
+    event: string,
+    items: readonly Item[],
+    add: (to: Structure, item: Item) => void,
+  ): number {
+    checkChanges(items.length, "SADD, ZADD or RPUSH with parts of the result");
+    if (items.length === 0) keyspace.delete(key);
+    else {
+      const structure = new this.#view(keyspace.create(key, this.kind));
+      for (const item of items) add(structure, item);
+      this.notify(keyspace, key, event);
+    }
+    return items.length;
+  }
+}
+
+export const HASH = new DataType("hash", "h", Hash);
+export const LIST = new DataType("list", "l", List);
+export const SET = new DataType("set", "s", MemberSet);
+export const ZSET = new DataType("zset", "z", SortedSet);

@@ -1,0 +1,54 @@
+/**
+ * HSCAN, SSCAN and ZSCAN. A cursor is a hash of a name, so it is valid at every node and across any changes. As in
+ * Redis, a compact structure is returned in one step.
+ */
+import type { ScanStep } from "../../../values/structures/member-hash.js";
+import { cursorAt } from "../../plans/arguments.js";
+import { globMatches } from "../../../base/glob.js";
+import type { Handler } from "../../../server/calls/plan.js";
+import type { DataType } from "./data-types.js";
+import { writeItems } from "./shapes.js";
+import { command, refuse, SYNTAX, type Words } from "../../plans/words.js";
+
+const USUAL = { pattern: "*", count: 10 };
+/** A larger COUNT is reduced to this. */
+const MAX_COUNT = 10_000;
+
+interface Scannable<Item> {
+  readonly size: number;
+  isCompact(): boolean;
+  scan(cursor: number, count: number): ScanStep<Item>;
+}
+
+function optionsOf(words: Words): typeof USUAL {
+  let { pattern, count } = USUAL;
+  for (let at = 3; at < words.length; at += 2) {
+    if (words.oneOf(at, ["match", "count"]) === "match") pattern = words.text(at + 1);
+    else count = Math.min(MAX_COUNT, words.integer(at + 1));
+    if (count < 1) refuse(SYNTAX);
+  }
+  return { pattern, count };
+}
+
+export function scanning<Item, Structure extends Scannable<Item>>(
+  type: DataType<Structure>,
+  whole: (structure: Structure) => readonly Item[],
+  textsOf: (item: Item) => readonly [name: string, value?: string],
+): Handler {
+  const from = (cursor: number): Handler =>
+    command((words) =>
+      type.plan(words, (structure, out) => {
+        const { pattern, count } = structure.size === 0 ? USUAL : optionsOf(words);
+        const step =
+          cursor === 0 && structure.isCompact() ? { items: whole(structure), cursor } : structure.scan(cursor, count);
+        const matching = step.items.map(textsOf).filter(([name]) => pattern === "*" || globMatches(pattern, name));
+        out.array(2);
+        out.latin1(String(step.cursor));
+        writeItems(out, matching.flat());
+      }),
+    );
+  return (args, client, server) => {
+    const cursor = cursorAt(args, 2);
+    return typeof cursor === "bigint" ? from(Number(cursor))(args, client, server) : cursor;
+  };
+}

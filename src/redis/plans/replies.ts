@@ -1,0 +1,225 @@
+/**
+ * Renderers of outcomes, one per form of reply. The three outcomes of a write stay distinct: OK; certainly not applied,
+ * with the reason's code as prefix; unknown (-UNKNOWN).
+ */
+import { unreachable } from "../../base/assert.js";
+import type { FailReason, ReadOutcome, RefuseCode, WriteOutcome } from "../../values/operation.js";
+import { NO_EXPIRY, resultBytes } from "../../values/operation.js";
+import { WrongKind } from "../../values/errors.js";
+import type { ReplyWriter } from "../resp/reply-writer.js";
+import { NOT_INTEGER } from "./arguments.js";
+import type { ManyKeys } from "./many-keys.js";
+import { error, type Renderer, type ServerState } from "../../server/calls/plan.js";
+
+type ReadOk = Extract<ReadOutcome, { status: "ok" }>;
+
+const WRONG_TYPE = `WRONGTYPE ${new WrongKind().message}`;
+export const NOT_FLOAT = error("ERR value is not a valid float");
+
+/** In place of an outcome that did not arrive in a readable form. */
+export const LOST_READ: ReadOutcome = { status: "refused", code: "FAILED", message: "the answer was lost" };
+export const LOST_WRITE: WriteOutcome = { status: "unknown", message: "the outcome was lost" };
+
+/** Clients act on the prefix of an error. FAILED (the disk failed) becomes the general prefix ERR. */
+export function refusal(code: RefuseCode, message: string): string {
+  return `${code === "FAILED" ? "ERR" : code} ${message}`;
+}
+
+/** True: an error was written. */
+export function writeRefused(out: ReplyWriter, outcome: WriteOutcome): boolean {
+  if (outcome.status === "not-applied") out.error(refusal(outcome.code, outcome.message));
+  else if (outcome.status === "unknown") out.error(`UNKNOWN ${outcome.message}`);
+  else if (outcome.status === "failed" && outcome.reason === "wrong-kind") out.error(WRONG_TYPE);
+  else return false;
+  return true;
+}
+
+export function writeFailure(out: ReplyWriter, reason: FailReason, { limits }: ServerState): void {
+  switch (reason) {
+    case "not-integer":
+      out.error(NOT_INTEGER.text);
+      return;
+    case "overflow":
+      out.error("ERR increment or decrement would overflow");
+      return;
+    case "too-large":
+      out.error(`ERR string exceeds maximum allowed size (storage.maxValue is ${limits.maxValueBytes} bytes)`);
+      return;
+    case "wrong-kind":
+      out.error(WRONG_TYPE);
+      return;
+    case "not-float":
+      out.error(NOT_FLOAT.text);
+      return;
+    case "not-finite":
+      out.error("ERR increment would produce NaN or Infinity");
+      return;
+    case "exists":
+    case "absent":
+    case "version":
+    case "value":
+    case "deadline":
+    case "unchanged":
+    case "no-deadline":
+    case "not-due":
+    case "locked":
+    case "committed":
+    case "aborted":
+    case "over":
+      out.null();
+      return;
+    default:
+      unreachable(reason);
+  }
+}
+
+/** +OK, or null when the condition did not hold. */
+export const renderSet: Renderer<WriteOutcome> = (out, outcome, _client, server) => {
+  if (writeRefused(out, outcome)) return;
+  if (outcome.status === "ok") out.simple("OK");
+  else if (outcome.status === "failed") writeFailure(out, outcome.reason, server);
+};
+
+/** The old value or null, whether the condition held or not. */
+export function renderOldValue(out: ReplyWriter, outcome: WriteOutcome): void {
+  if (writeRefused(out, outcome)) return;
+  const bytes = outcome.status === "ok" || outcome.status === "failed" ? resultBytes(outcome.result) : null;
+  if (bytes === null) out.null();
+  else out.bulk(bytes);
+}
+
+/** 1 when applied, 0 when the condition did not hold. */
+export function renderApplied(out: ReplyWriter, outcome: WriteOutcome): void {
+  if (!writeRefused(out, outcome)) out.integer(outcome.status === "ok" ? 1 : 0);
+}
+
+/** The integer that the operation returns. */
+export const renderNumber: Renderer<WriteOutcome> = (out, outcome, _client, server) => {
+  if (writeRefused(out, outcome)) return;
+  const { status } = outcome;
+  if (status === "failed" && outcome.reason !== "unchanged") writeFailure(out, outcome.reason, server);
+  else if ((status === "ok" || status === "failed") && typeof outcome.result === "number") out.integer(outcome.result);
+  else if (outcome.status === "ok" && typeof outcome.result === "string") out.integerDigits(outcome.result);
+  else out.integer(0);
+};
+
+/** The number that the operation returns, as a bulk string. */
+export const renderNumberAsText: Renderer<WriteOutcome> = (out, outcome, _client, server) => {
+  if (outcome.status === "failed") writeFailure(out, outcome.reason, server);
+  else renderOldValue(out, outcome);
+};
+
+/** VSET: the new version, or null when the version differs. */
+export function renderVersion(out: ReplyWriter, outcome: WriteOutcome): void {
+  if (writeRefused(out, outcome)) return;
+  if (outcome.status === "ok") out.integer(outcome.version);
+  else out.null();
+}
+
+/** True: an error was written. */
+function manyFailed(out: ReplyWriter, { keys, unknown, refused, applied }: ManyKeys): boolean {
+  const first = unknown ?? refused;
+  if (first === null) return false;
+  if (unknown !== null || applied > 0) {
+    const why = "message" in first ? first.message : "";
+    const counts = `${applied} of ${keys.length}`;
+    out.error(`UNKNOWN ${counts} keys were changed, the others were not or their outcome is unknown: ${why}`);
+  } else {
+    writeRefused(out, first);
+  }
+  return true;
+}
+
+/** MSET. */
+export function renderManyOk(out: ReplyWriter, many: ManyKeys): void {
+  if (!manyFailed(out, many)) out.simple("OK");
+}
+
+/** DEL: the number of keys that existed. */
+export function renderManySum(out: ReplyWriter, many: ManyKeys): void {
+  if (!manyFailed(out, many)) out.integer(many.sum);
+}
+
+type WriteRead = (out: ReplyWriter, read: ReadOk, server: ServerState) => void;
+
+/** A renderer for reads of a string. A structure is answered with an error. */
+export function renderRead(write: WriteRead): Renderer<ReadOutcome> {
+  return renderAnyRead((out, read, server) => {
+    if (read.kind === "string") write(out, read, server);
+    else out.error(WRONG_TYPE);
+  });
+}
+
+/** A renderer for reads that succeeded; a refused one is answered with its error. */
+function renderAnyRead(write: WriteRead): Renderer<ReadOutcome> {
+  return (out, outcome, _client, server) => {
+    if (outcome.status === "ok") write(out, outcome, server);
+    else out.error(refusal(outcome.code, outcome.message));
+  };
+}
+
+export const renderValue = renderRead((out, { found, value }) => {
+  if (found) out.bulk(value);
+  else out.null();
+});
+
+export const renderLength = renderRead((out, { value }) => out.integer(value.length));
+
+export const renderType = renderAnyRead((out, { found, kind }) => out.simple(found ? kind : "none"));
+
+/** -2: no such key; -1: no expiry time. */
+function renderExpiry(answer: (expiryMs: number, server: ServerState) => number): Renderer<ReadOutcome> {
+  return renderAnyRead((out, { found, expiryMs }, server) => {
+    if (!found) out.integer(-2);
+    else out.integer(expiryMs === NO_EXPIRY ? -1 : answer(expiryMs, server));
+  });
+}
+
+function remainingMs(expiryMs: number, server: ServerState): number {
+  return Math.max(0, expiryMs - server.now().wallMs);
+}
+
+function inSeconds(ms: number): number {
+  return Math.floor((ms + 500) / 1000);
+}
+
+export const renderTtl = renderExpiry((expiryMs, server) => inSeconds(remainingMs(expiryMs, server)));
+export const renderPttl = renderExpiry(remainingMs);
+export const renderExpireTime = renderExpiry(inSeconds);
+export const renderPExpireTime = renderExpiry((expiryMs) => expiryMs);
+
+/** VGET: [version, value], or null. */
+export const renderVersioned = renderRead((out, { found, version, value }) => {
+  if (!found) {
+    out.nullArray();
+    return;
+  }
+  out.array(2);
+  out.integer(version);
+  out.bulk(value);
+});
+
+/** True: one of the reads was refused, and the error is written. */
+export function readRefused(out: ReplyWriter, { refusedRead }: ManyKeys): boolean {
+  if (refusedRead?.status !== "refused") return false;
+  out.error(refusal(refusedRead.code, refusedRead.message));
+  return true;
+}
+
+/** MGET. */
+export function renderManyValues(out: ReplyWriter, many: ManyKeys): void {
+  if (readRefused(out, many)) return;
+  out.array(many.reads.length);
+  for (const read of many.reads) {
+    if (read?.status === "ok" && read.found && read.kind === "string") out.bulk(read.value);
+    else out.null();
+  }
+}
+
+/** EXISTS: a key that is named twice counts twice. */
+export function renderManyFound(out: ReplyWriter, many: ManyKeys): void {
+  if (readRefused(out, many)) return;
+  let found = 0;
+  for (const read of many.reads) if (read?.status === "ok" && read.found) found++;
+  out.integer(found);
+}

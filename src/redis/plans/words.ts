@@ -1,0 +1,138 @@
+/**
+ * The arguments of a command on structures, as byte strings that stay valid during its runs. An invalid argument throws
+ * a refusal, which becomes the reply. Redis checks some arguments only after it has looked at the key; such a command
+ * reads them within its run.
+ */
+import { databaseKey, type Key } from "../../base/key.js";
+import { isInt64 } from "../../values/int64.js";
+import type { Keyspace } from "../../values/keyspace.js";
+import type { ReplyWriter } from "../resp/reply-writer.js";
+import type { Arguments } from "../resp/stored-arguments.js";
+import { NOT_INTEGER, SYNTAX_ERROR } from "./arguments.js";
+import { call, type CallPlan, error, type Handler, type Plan, type ServerFacts } from "../../server/calls/plan.js";
+import { parseDouble } from "./doubles.js";
+
+export const SYNTAX = SYNTAX_ERROR.text;
+export const NOT_POSITIVE = "ERR value is out of range, must be positive";
+export const NO_NUMKEYS = "ERR numkeys should be greater than 0";
+export const NOT_A_FLOAT = "ERR value is not a valid float";
+
+class Refusal extends Error {}
+
+/** Ends the command with this error reply. It must come before the first change and the first byte of a reply. */
+export function refuse(text: string): never {
+  throw new Refusal(text);
+}
+
+function textOfRefusal(thrown: unknown): string {
+  if (thrown instanceof Refusal) return thrown.message;
+  throw thrown;
+}
+
+export function command(plan: (words: Words, server: ServerFacts) => Plan): Handler {
+  return (args, client, server) => {
+    try {
+      return plan(new Words(args, client.database), server);
+    } catch (thrown) {
+      return error(textOfRefusal(thrown));
+    }
+  };
+}
+
+/** A call that may `refuse`. */
+export function run(keys: readonly Key[], body: (keyspace: Keyspace, out: ReplyWriter) => void): CallPlan {
+  return call(keys, (keyspace, out) => {
+    try {
+      body(keyspace, out);
+    } catch (thrown) {
+      out.error(textOfRefusal(thrown));
+    }
+  });
+}
+
+export class Words {
+  readonly database: number;
+  readonly #all: string[] = [];
+
+  constructor(args: Arguments, database: number) {
+    this.database = database;
+    for (let index = 0; index < args.argc; index++) this.#all.push(args.latin1(index));
+  }
+
+  /** The name of the command counts. */
+  get length(): number {
+    return this.#all.length;
+  }
+
+  /** An argument that is missing is a syntax error. */
+  text(index: number): string {
+    return this.#all[index] ?? refuse(SYNTAX);
+  }
+
+  texts(from: number, to = this.length): string[] {
+    return this.#all.slice(from, to);
+  }
+
+  /** In lower case. */
+  option(index: number): string {
+    return this.text(index).toLowerCase();
+  }
+
+  oneOf<const Option extends string>(index: number, options: readonly Option[]): Option {
+    const word = this.option(index);
+    return options.find((option) => option === word) ?? refuse(SYNTAX);
+  }
+
+  /** True if the command ends with this option at `index`, false if it ends before. */
+  endsWith(index: number, option: string): boolean {
+    if (this.length <= index) return false;
+    return (this.length === index + 1 && this.option(index) === option) || refuse(SYNTAX);
+  }
+
+  key(index: number): Key {
+    return databaseKey(this.database, this.text(index));
+  }
+
+  keys(from: number, to = this.length): Key[] {
+    return this.texts(from, to).map((name) => databaseKey(this.database, name));
+  }
+
+  bigInteger(index: number): bigint {
+    return BigInt(this.#digits(index, NOT_INTEGER.text));
+  }
+
+  /** A 64-bit integer. It is rounded beyond 2^53, which no count or index reaches. */
+  integer(index: number, refusal = NOT_INTEGER.text): number {
+    return Number(this.#digits(index, refusal));
+  }
+
+  atLeast(least: number, index: number, refusal: string): number {
+    const value = this.integer(index, refusal);
+    return value >= least ? value : refuse(refusal);
+  }
+
+  /** An integer whose negation has 64 bits too. */
+  negatable(index: number): number {
+    if (this.text(index) !== "-9223372036854775808") return this.integer(index);
+    return refuse("ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807");
+  }
+
+  double(index: number, refusal = NOT_A_FLOAT): number {
+    return parseDouble(this.text(index)) ?? refuse(refusal);
+  }
+
+  #digits(index: number, refusal: string): string {
+    const text = this.text(index);
+    return isInt64(text) ? text : refuse(refusal);
+  }
+}
+
+/** A half-open range of ranks within a structure. */
+export type Span = readonly [from: number, to: number];
+
+/** The ranks from `first` to `last`. Both are included, and negative ones count from the end. */
+export function spanOf(first: number, last: number, size: number): Span {
+  const from = Math.max(0, first < 0 ? size + first : first);
+  const to = Math.min(size, (last < 0 ? size + last : last) + 1);
+  return from < to ? [from, to] : [0, 0];
+}

@@ -1,0 +1,155 @@
+/** Runs the commands of one script on the keys of its run. Nothing is sent to the node. */
+import { databaseKey, type Key } from "../../base/key.js";
+import type { Now } from "../../replica/service.js";
+import { LimitError } from "../../values/errors.js";
+import type { Keyspace } from "../../values/keyspace.js";
+import { PAGE_MISS } from "../../values/structures/tree.js";
+import type { CommandReply } from "../calls/program.js";
+import { CommandRunner, keysOf } from "../calls/command-runner.js";
+import { showsVersion } from "../../server/calls/program-plan.js";
+import { databaseAt } from "../plans/arguments.js";
+import { type Command, CommandTable } from "../plans/command-table.js";
+import { DATA_COMMANDS } from "../commands/data-commands.js";
+import type { Handler } from "../../server/calls/plan.js";
+import type { ServerLimits } from "../limits.js";
+import { type Arguments, TextArguments } from "../resp/stored-arguments.js";
+import type { ScriptCall, WorkerSettings } from "./protocol.js";
+import { TraceRecorder } from "./script-trace.js";
+
+const UNKNOWN = "ERR Unknown Redis command called from script";
+const WRONG_ARITY = "ERR Wrong number of args calling Redis command from script";
+const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
+
+/** The commands without a key that scripts can call, with their numbers of arguments. */
+const WITHOUT_KEY = new Map(
+  Object.entries({ time: [1], ping: [1, 2], echo: [2], select: [2], publish: [3], spublish: [3] }),
+);
+
+/** A script ends after this many commands in a row have missed only pages that were missed before. */
+const MAX_FRUITLESS_MISSES = 64;
+
+/** What all scripts of a thread share. */
+export class ScriptEnvironment {
+  readonly names: ReadonlySet<string>;
+  readonly runner = new CommandRunner(() => this.limits);
+  limits: ServerLimits;
+  /** Of the present run. */
+  now: Now = { wallMs: 0, refusal: null };
+  misses = 0;
+  stopsAtMiss = false;
+  readonly #table = new CommandTable<Handler>(DATA_COMMANDS);
+
+  constructor({ limits, commands }: WorkerSettings) {
+    this.names = new Set(commands);
+    this.limits = limits;
+  }
+
+  find(args: Arguments): Command<Handler> | null {
+    const command = this.#table.find(args, 0);
+    return command === null || command.subcommands === null || args.argc < 2
+      ? command
+      : command.subcommands.find(args, 1);
+  }
+}
+
+export class ScriptCommands {
+  readonly trace: TraceRecorder;
+  /** Why the script must end. If it catches the error of that command, its next command throws this. */
+  stop: { readonly error: unknown } | null = null;
+  readonly #environment: ScriptEnvironment;
+  readonly #keyspace: Keyspace;
+  readonly #writeRefusal: string | null;
+  readonly #onlyKey: Key;
+  #database: number;
+  #fruitless = 0;
+  #publishedBytes = 0;
+
+  constructor(environment: ScriptEnvironment, keyspace: Keyspace, call: ScriptCall, writeRefusal: string | null) {
+    this.trace = new TraceRecorder(call);
+    this.#environment = environment;
+    this.#keyspace = keyspace;
+    this.#writeRefusal = writeRefusal;
+    this.#database = call.database;
+    this.#onlyKey = databaseKey(call.database, call.keys[0] ?? "");
+  }
+
+  run(words: readonly string[], options: { readonly resp3: boolean }): CommandReply {
+    if (this.stop !== null) throw this.stop.error;
+    const args = new TextArguments(words);
+    const command = this.#environment.find(args);
+    const name = command?.spec.name ?? args.latin1(0).toLowerCase();
+    const refusal = this.#refusal(command, name, args.argc);
+    if (refusal !== null) {
+      this.trace.onRejected(refusal === UNKNOWN ? null : name, refusal);
+      return { error: refusal };
+    }
+    const { misses } = this.#environment;
+    try {
+      const reply = command === null ? this.#runWithoutKey(name, args) : this.#runOnKeys(command, args, options);
+      this.trace.onCalled(name, args, this.#database, typeof reply === "string" ? null : reply.error);
+      return reply;
+    } catch (error) {
+      // After a missed page the run is void. The script goes on with a null, to find more pages for the next run (C8).
+      this.#fruitless = this.#environment.misses > misses ? 0 : this.#fruitless + 1;
+      const goesOn = error === PAGE_MISS && !this.#environment.stopsAtMiss && this.#fruitless < MAX_FRUITLESS_MISSES;
+      if (!goesOn) this.stop = { error };
+      return "$-1\r\n";
+    }
+  }
+
+  #refusal(command: Command | null, name: string, argc: number): string | null {
+    const takes = command?.takes(argc) ?? WITHOUT_KEY.get(name)?.includes(argc);
+    if (takes === undefined) return this.#environment.names.has(name) ? NOT_ALLOWED : UNKNOWN;
+    if (!takes) return WRONG_ARITY;
+    if (command === null) return name.endsWith("publish") ? this.#writeRefusal : null;
+    const { flags } = command.spec;
+    if (showsVersion(command) || flags.includes("no_multi")) return NOT_ALLOWED;
+    return flags.includes("write") ? this.#writeRefusal : null;
+  }
+
+  #runWithoutKey(name: string, args: Arguments): CommandReply {
+    const { nowMs } = this.#keyspace;
+    if (name === "time") return `*2\r\n${bulk(String(Math.floor(nowMs / 1000)))}${bulk(String((nowMs % 1000) * 1000))}`;
+    if (name === "select") return this.#select(args);
+    if (name === "publish" || name === "spublish") return this.#publish(name, args.latin1(1), args.latin1(2));
+    return args.argc === 1 ? "+PONG\r\n" : bulk(args.latin1(1));
+  }
+
+  #select(args: Arguments): CommandReply {
+    const database = databaseAt(args, 1);
+    if (typeof database !== "number") return { error: database.text };
+    this.#database = database;
+    return "+OK\r\n";
+  }
+
+  /** The message leaves after the commit, so the number of its receivers is not known. */
+  #publish(command: "publish" | "spublish", channel: string, message: string): CommandReply {
+    const { maxValueBytes, maxOutputBytes } = this.#environment.limits;
+    const longest = Math.max(channel.length, message.length);
+    if (longest > maxValueBytes)
+      return { error: `ERR value is too long (${longest} bytes; the limit is ${maxValueBytes})` };
+    this.#keyspace.hold(channel.length + message.length);
+    this.#publishedBytes += channel.length + message.length;
+    if (this.#publishedBytes > maxOutputBytes) {
+      throw new LimitError(`the messages of the script are too large (limits.maxOutput is ${maxOutputBytes} bytes)`);
+    }
+    this.trace.usesOtherKeys = true;
+    this.trace.messages.push([command, channel, message]);
+    return ":0\r\n";
+  }
+
+  #runOnKeys(command: Command<Handler>, args: Arguments, options: { readonly resp3: boolean }): CommandReply {
+    const { runner, now, limits } = this.#environment;
+    const plan = runner.plan(command, args, this.#database, now);
+    for (const key of keysOf(plan)) {
+      if (key.length - 1 > limits.maxKeyBytes)
+        return { error: `ERR key is too long (the limit is ${limits.maxKeyBytes} bytes)` };
+      if (key !== this.#onlyKey) this.trace.usesOtherKeys = true;
+    }
+    return runner.run(plan, this.#keyspace, options);
+  }
+}
+
+function bulk(text: string): string {
+  return `$${text.length}\r\n${text}\r\n`;
+}

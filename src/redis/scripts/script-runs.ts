@@ -1,0 +1,114 @@
+/** Runs batches of programs in the thread for scripts. The thread has a cache of pages of its own. */
+import { assert } from "../../base/assert.js";
+import type { Key } from "../../base/key.js";
+import { Guesses } from "../../executor/guesses.js";
+import { type RunResult, runCalls } from "../../executor/run.js";
+import { LimitError } from "../../values/errors.js";
+import type { Keyspace } from "../../values/keyspace.js";
+import { decodePage, type Page, PageCache, PageNames } from "../../values/structures/tree.js";
+import { type PortablePart, type Program, type ProgramResult, runProgram } from "../calls/program.js";
+import { thrownText } from "../../server/calls/program-plan.js";
+import { TextArguments } from "../resp/stored-arguments.js";
+import { HAS_MISSED, ownBytes, type Run, RUN_INDEX, type Thrown, type WorkerSettings } from "./protocol.js";
+import { ScriptEnvironment } from "./script-commands.js";
+import { ScriptMachine } from "./script-machine.js";
+
+const CACHE_BYTES = 32 * 1024 * 1024;
+/** After this time no further run of a message begins. So each run has nearly the whole time limit. */
+const MESSAGE_MS = 5;
+
+export type ProgramRun = Run<Program<PortablePart>>;
+
+export class ScriptRuns {
+  readonly #settings: WorkerSettings;
+  readonly #environment: ScriptEnvironment;
+  readonly #machine: ScriptMachine;
+  readonly #cache = new PageCache(CACHE_BYTES);
+  readonly #guesses = new Guesses();
+  readonly #names: PageNames;
+
+  constructor(settings: WorkerSettings) {
+    this.#settings = settings;
+    this.#environment = new ScriptEnvironment(settings);
+    this.#machine = new ScriptMachine(settings, this.#environment);
+    this.#names = new PageNames(settings.pageSeed);
+  }
+
+  /** The results of the first runs, at least of one. */
+  runFirst(all: readonly ProgramRun[]): readonly RunResult[] {
+    const { progress } = this.#settings;
+    const untilMs = performance.now() + MESSAGE_MS;
+    const results: RunResult[] = [];
+    for (const run of all) {
+      Atomics.store(progress, RUN_INDEX, results.length);
+      Atomics.store(progress, HAS_MISSED, 0);
+      results.push(this.run(run));
+      if (performance.now() > untilMs) break;
+    }
+    return results;
+  }
+
+  run({ input, limits, pages, programs, clockRefusal }: ProgramRun): RunResult {
+    const environment = this.#environment;
+    const maxValueBytes = Math.min(input.maxValueBytes, this.#settings.limits.maxValueBytes);
+    if (environment.limits.maxValueBytes !== maxValueBytes)
+      environment.limits = { ...environment.limits, maxValueBytes };
+    environment.now = { wallMs: input.nowMs, refusal: clockRefusal };
+    environment.stopsAtMiss = input.stopsAtMiss;
+    const parts = {
+      pages: { get: (name: Key) => this.#page(name, pages) },
+      names: this.#names,
+      limits,
+      guesses: this.#guesses,
+      onMiss: this.#onMiss,
+    };
+    const result = runCalls(input, parts, programs.length, (at, keyspace) => this.#runProgram(programs[at], keyspace));
+    for (const { name, bytes } of result.pages) this.#cache.set(name, decodePage(bytes));
+    const sent = portable(result);
+    this.#guesses.learn(input.states, sent);
+    return sent;
+  }
+
+  readonly #onMiss = (): void => {
+    this.#environment.misses++;
+    Atomics.store(this.#settings.progress, HAS_MISSED, 1);
+  };
+
+  #page(name: Key, sent: ProgramRun["pages"]): Page | undefined {
+    const cached = this.#cache.get(name);
+    const bytes = cached === undefined ? sent.get(name) : undefined;
+    if (bytes === undefined) return cached;
+    const page = decodePage(bytes);
+    this.#cache.set(name, page);
+    return page;
+  }
+
+  #runProgram(program: Program<PortablePart> | undefined, keyspace: Keyspace): ProgramResult {
+    assert(program !== undefined, "a run has a program for each call");
+    const environment = this.#environment;
+    const { runner, limits, now } = environment;
+    return runProgram(program, keyspace, limits.maxOutputBytes, (part, traces) => {
+      if ("error" in part) return part;
+      if ("script" in part) return this.#machine.run(part.script, keyspace, traces);
+      const args = new TextArguments(part.words);
+      const command = environment.find(args);
+      assert(command !== null, "only data commands become parts of programs");
+      return runner.run(runner.plan(command, args, part.database, now), keyspace, program);
+    });
+  }
+}
+
+function portable(result: RunResult): RunResult {
+  for (const [key, { next, call }] of result.changes) {
+    if (next !== null) result.changes.set(key, { next: { ...next, value: ownBytes(next.value) }, call });
+  }
+  return {
+    ...result,
+    pages: result.pages.map(({ name, bytes }) => ({ name, bytes: ownBytes(bytes) })),
+    calls: result.calls.map((call) => (call.isThrown ? { ...call, value: thrownOf(call.value) } : call)),
+  };
+}
+
+function thrownOf(error: unknown): Thrown {
+  return error instanceof LimitError ? { limit: error.message } : { reply: thrownText(error) };
+}

@@ -1,0 +1,263 @@
+/**
+ * Plans: what a command does, as data. A handler is a function from arguments to a plan; it reads the state of client
+ * and server, and changes nothing. The pipeline carries out each plan once, and keeps the order of the plans on each
+ * key. It either answers at once, or hands operations to the node and renders the outcome. Only a plan of the kind
+ * "change" and the renderer of an outcome may alter state, and neither of them can start an operation.
+ */
+import type { Key } from "../../base/key.js";
+import type { KeyLists, NodeReports, Now, PLogView } from "../../replica/service.js";
+import type { Operation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
+import type { Keyspace } from "../../values/keyspace.js";
+import type { CallOutcome } from "../../executor/call.js";
+import type { Program, ProgramResult } from "../../redis/calls/program.js";
+import type { Client, ClientFacts } from "../state/client.js";
+import type { ServerLimits } from "../../redis/limits.js";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
+import type { Arguments } from "../../redis/resp/stored-arguments.js";
+import type { ScriptCall } from "../../redis/scripts/protocol.js";
+import type { AttachedNode, ServerContext } from "../state/server-context.js";
+import type { Users } from "../state/users.js";
+import type { ManyKeys } from "../../redis/plans/many-keys.js";
+
+/** What a handler may see of the server. */
+export interface ServerFacts {
+  readonly limits: ServerLimits;
+  /** For commands whose plan depends on the other nodes; null in a script. */
+  readonly cluster: ClusterFacts | null;
+  readonly users: Pick<Users, "areConfigured" | "has">;
+  /** The index of the keys that this node holds; null during recovery. */
+  readonly service: (KeyLists & NodeReports) | null;
+  /** The time from which expiry times count. */
+  now(): Now;
+}
+
+/** The nodes of the cluster and their state. */
+export type ClusterFacts = Pick<ServerContext, "config" | "layout" | "node" | "port" | "service">;
+
+/** What a plan of the kind "change" may alter: everything but keys. */
+export type ServerState = Omit<ServerContext, "service">;
+
+export type Handler = (args: Arguments, client: ClientFacts, server: ServerFacts) => Plan;
+
+/**
+ * Writes the reply once the outcome is known, in the order of the commands; runs exactly once. It must not read the
+ * arguments: by then they are those of a later command.
+ */
+export type Renderer<Outcome> = (out: ReplyWriter, outcome: Outcome, client: Client, server: ServerState) => void;
+
+export interface ErrorPlan {
+  readonly kind: "error";
+  readonly text: string;
+}
+
+/** Answers without the node. */
+export type ImmediatePlan =
+  | ErrorPlan
+  | { readonly kind: "reply"; readonly render: (out: ReplyWriter, server: ServerContext) => void }
+  /** Alters the connection or the server, and replies. `isPush`: with messages, which CLIENT REPLY does not suppress. */
+  | { readonly kind: "change"; readonly apply: Apply; readonly isPush: boolean };
+
+type Apply = (out: ReplyWriter, client: Client, server: ServerState) => void;
+
+export interface ReadPlan {
+  readonly kind: "read";
+  readonly key: Key;
+  readonly render: Renderer<ReadOutcome>;
+}
+
+export interface WritePlan {
+  readonly kind: "write";
+  readonly key: Key;
+  readonly operation: Operation;
+  readonly render: Renderer<WriteOutcome>;
+  /** True if the renderer alters the connection. Later commands of the client then wait for this reply. */
+  readonly isBarrier: boolean;
+}
+
+/** Reads of several keys, one reply. The executor makes them atomic, within its limits. */
+export interface ReadManyPlan {
+  readonly kind: "read-many";
+  readonly keys: readonly Key[];
+  /** "existence": values are dropped as they arrive. */
+  readonly keeping: "values" | "existence";
+  /** The renderer needs the stamps, and alters the connection. So the reads are independent, and later commands wait. */
+  readonly isWatch?: boolean;
+  readonly render: Renderer<ManyKeys>;
+}
+
+/** One operation per key, one reply. The executor makes them atomic, within its limits. */
+export interface WriteManyPlan {
+  readonly kind: "write-many";
+  readonly keys: readonly Key[];
+  readonly operations: readonly Operation[];
+  readonly render: Renderer<ManyKeys>;
+}
+
+/** Asks every replica for its state of a key. */
+export interface InspectPlan {
+  readonly kind: "inspect";
+  readonly key: Key;
+  readonly render: Renderer<readonly PLogView[]>;
+}
+
+type Answer = (text: string) => void;
+
+/** A request that is answered later, but does not count as load of the node. So it is never refused as -BUSY. */
+export interface AskPlan {
+  readonly kind: "ask";
+  /** If true, later commands of the client wait for this reply. */
+  readonly isBarrier?: boolean;
+  /**
+   * Replaces `begin` in a transaction, where no command can wait: carries out the command and replies at once. A plan
+   * without `atOnce` is refused in a transaction.
+   */
+  readonly atOnce?: (out: ReplyWriter, server: ServerState) => void;
+  readonly begin: (answer: Answer, node: AttachedNode, server: ServerState) => void;
+  readonly render: Renderer<string>;
+}
+
+/** Checks a password. The result decides which commands the client may run, so all its later commands wait. */
+export interface AuthenticatePlan {
+  readonly kind: "authenticate";
+  readonly begin: (answer: Answer, server: ServerState) => void;
+  readonly render: Renderer<string>;
+}
+
+/** Waits for an event, at most as long as the client asked; null: none came. The wait does not count as latency. */
+export interface WaitPlan {
+  readonly kind: "wait";
+  readonly begin: (answer: (outcome: ReadOutcome | null) => void, server: ServerState, isWanted: () => boolean) => void;
+  readonly render: Renderer<ReadOutcome | null>;
+}
+
+export interface ScriptPlan {
+  readonly kind: "script";
+  readonly keys: readonly Key[];
+  /** The text, unless the client has sent its SHA-1. */
+  readonly given: Uint8Array | null;
+  readonly call: Omit<ScriptCall, "text" | "isMonitored">;
+}
+
+/** A command that the executor runs. `run` is pure, and checks everything before its first change and its first byte. */
+export interface CallPlan {
+  readonly kind: "call";
+  readonly keys: readonly Key[];
+  /** A blocking command returns a text instead of replying. It then waits, and its later runs get the text as `note`. */
+  readonly run: (keyspace: Keyspace, out: ReplyWriter, note: string | null) => unknown;
+  readonly blocking: Blocking | null;
+  /** The run may read other keys than `keys`, so it keeps its place among all commands of its connection. */
+  readonly usesAnyKey?: boolean;
+}
+
+export interface Blocking {
+  /** 0 = no timeout. */
+  readonly timeoutMs: number;
+  readonly onTimeout: (out: ReplyWriter) => void;
+  /** Replaces `onTimeout` in a transaction or script, where nothing blocks. */
+  readonly atOnce?: (out: ReplyWriter) => void;
+}
+
+/** A plan that can be a part of a program. */
+export type KeyPlan = ReadPlan | WritePlan | ReadManyPlan | WriteManyPlan | CallPlan | ScriptPlan;
+
+const KEY_PLANS: ReadonlySet<Plan["kind"]> = new Set(["read", "write", "read-many", "write-many", "call", "script"]);
+
+export function isKeyPlan(plan: Plan): plan is KeyPlan {
+  if (plan.kind === "write") return plan.operation.kind !== "steps";
+  return plan.kind === "read-many" ? plan.isWatch !== true : KEY_PLANS.has(plan.kind);
+}
+
+export type Part =
+  | { readonly plan: KeyPlan; readonly args: Arguments; readonly database: number }
+  | { readonly script: ScriptCall }
+  | { readonly error: string };
+
+/** One call of the executor. Handlers do not return it: EXEC and the pipeline make it of their plans. */
+export interface ProgramPlan extends Pick<Program<Part>, "parts" | "watches" | "versioned"> {
+  readonly kind: "program";
+  readonly keys: readonly Key[];
+  readonly access: "read" | "write";
+  /** The size of its arguments. */
+  readonly bytes: number;
+  /** It keeps its order with all commands of the connection, as a script must that may use other keys than `keys`. */
+  readonly usesAnyKey: boolean;
+  /** If true, later commands of the client wait for this reply. */
+  readonly isBarrier: boolean;
+  /** Null: it does not block. */
+  readonly timeoutMs: number | null;
+  /** The same command key by key, for the case that it is too large for a transaction. */
+  readonly series: ReadManyPlan | WriteManyPlan | null;
+  /** Called when its commands have taken effect, also if the client has gone. */
+  readonly onExecuted?: () => void;
+  readonly render: Renderer<CallOutcome<ProgramResult>>;
+}
+
+/** Answers later. */
+export type PendingPlan =
+  | ReadPlan
+  | WritePlan
+  | ReadManyPlan
+  | WriteManyPlan
+  | InspectPlan
+  | AskPlan
+  | AuthenticatePlan
+  | WaitPlan
+  | ProgramPlan;
+
+export type Plan = ImmediatePlan | PendingPlan | CallPlan | ScriptPlan;
+
+export function error(text: string): ErrorPlan {
+  return { kind: "error", text };
+}
+
+export function reply(render: (out: ReplyWriter, server: ServerContext) => void): Plan {
+  return { kind: "reply", render };
+}
+
+export function change(apply: Apply): Plan {
+  return { kind: "change", apply, isPush: false };
+}
+
+export function pushing(apply: Apply): Plan {
+  return { kind: "change", apply, isPush: true };
+}
+
+export function read(key: Key, render: Renderer<ReadOutcome>): Plan {
+  return { kind: "read", key, render };
+}
+
+export function write(key: Key, operation: Operation, render: Renderer<WriteOutcome>): Plan {
+  return { kind: "write", key, operation, render, isBarrier: false };
+}
+
+export function call(keys: readonly Key[], run: (keyspace: Keyspace, out: ReplyWriter) => void): CallPlan {
+  return { kind: "call", keys, run, blocking: null };
+}
+
+export function blockingCall(
+  keys: readonly Key[],
+  blocking: Blocking,
+  run: (keyspace: Keyspace, out: ReplyWriter, note: string | null) => string | undefined,
+): CallPlan {
+  return { kind: "call", keys, run, blocking };
+}
+
+export const LOADING = error("LOADING the node is recovering its data");
+export const NO_GROUPS = error(
+  "LOADING the node has joined the cluster and waits for the cluster map, which names the holders of all keys",
+);
+
+export const OK = reply((out) => out.simple("OK"));
+
+export function answerNow(out: ReplyWriter, plan: ImmediatePlan, client: Client, server: ServerContext): void {
+  switch (plan.kind) {
+    case "error":
+      out.error(plan.text);
+      return;
+    case "reply":
+      plan.render(out, server);
+      return;
+    case "change":
+      plan.apply(out, client, server);
+  }
+}

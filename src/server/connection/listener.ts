@@ -1,0 +1,203 @@
+/**
+ * Accepts connections on the RESP ports, up to the limit, and closes stalled ones. connection.ts handles what a
+ * connection sends.
+ */
+import { createServer, type Server, type Socket } from "node:net";
+import { createServer as createTlsServer, type Server as TlsServer } from "node:tls";
+import type { Logger } from "pino";
+import type { Address, TlsFiles } from "../../config/index.js";
+import { formatAddress } from "../../config/index.js";
+import { ByteStream } from "../../net/byte-stream.js";
+import type { Dispatcher } from "../commands/dispatch.js";
+import type { Audience } from "../state/client.js";
+import { Connection } from "./connection.js";
+import { listenError } from "../../services/common/open-error.js";
+import type { ServerContext } from "../state/server-context.js";
+import { secureOptions, serverOptions } from "../../services/common/tls.js";
+
+const BACKLOG = 1024;
+const MAX_HANDSHAKES = 256;
+const CHECK_MS = 1000;
+export const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 300_000 } as const;
+/** When the server stops, unfinished requests get this much time beyond their own timeout. */
+const CLOSE_GRACE_MS = 1000;
+/** When the server stops, it waits only briefly for clients that keep their side open. */
+const CLOSING_CHECK_MS = 50;
+const CLOSING_LINGER_MS = 300;
+
+/** One of the node's ports for clients. */
+interface ClientPort {
+  readonly audience: Audience;
+  readonly address: Address;
+  /** The configuration key of the port, for error messages. */
+  readonly key: string;
+  readonly server: Server;
+  readonly secure: TlsServer | null;
+}
+
+export class RespListener {
+  readonly #context: ServerContext;
+  readonly #dispatcher: Dispatcher;
+  readonly #log: Logger;
+  readonly #ports: readonly ClientPort[];
+  /** The TCP sockets of TLS clients, including those in a handshake. */
+  readonly #secured = new Set<Socket>();
+  readonly #connections = new Set<Connection>();
+  #timer: NodeJS.Timeout | null = null;
+  #nextId = 1;
+  #onEmpty: (() => void) | null = null;
+
+  constructor(context: ServerContext, dispatcher: Dispatcher, log: Logger) {
+    this.#context = context;
+    this.#dispatcher = dispatcher;
+    this.#log = log;
+    const { listen, nodes, nodeId } = context.config;
+    const port = nodes.find(({ id }) => id === nodeId)?.clusterClientPort;
+    this.#ports =
+      port === undefined
+        ? [this.#portFor("any", listen, "listen")]
+        : [
+            this.#portFor("single", listen, "listen"),
+            this.#portFor("cluster", { host: listen.host, port }, `nodes.${nodeId}.clusterClientPort`),
+          ];
+  }
+
+  #portFor(audience: Audience, address: Address, key: string): ClientPort {
+    const context = this.#context;
+    const { tls } = context.config;
+    if (tls === null) {
+      const server = createServer({ ...SOCKET_OPTIONS, allowHalfOpen: true, pauseOnConnect: true });
+      server.on("connection", (socket) => this.#accept(ByteStream.accept(socket), audience));
+      return { audience, address, key, server, secure: null };
+    }
+    const secure = createTlsServer({ ...SOCKET_OPTIONS, ...serverOptions("tls", tls) });
+    secure.on("connection", (socket: Socket) => {
+      this.#secured.add(socket);
+      socket.once("close", () => this.#secured.delete(socket));
+    });
+    secure.on("secureConnection", (socket) => {
+      // Only now. Otherwise a client that leaves during the handshake would keep its descriptor until the timeout.
+      socket.allowHalfOpen = true;
+      this.#accept(ByteStream.over(socket), audience);
+    });
+    secure.on("tlsClientError", (error, socket) => {
+      context.counters.failedHandshakes++;
+      this.#log.debug({ client: socket.remoteAddress }, `a TLS handshake with a client failed: ${error.message}`);
+      socket.destroy();
+    });
+    // This limit includes clients that are still in their TLS handshake. They do not count towards `maxClients` yet.
+    secure.maxConnections = context.limits.maxClients + MAX_HANDSHAKES;
+    return { audience, address, key, server: secure, secure };
+  }
+
+  /** Serves a connection that another process has accepted, as if it had come to the port `listen`. */
+  adopt(socket: Socket): void {
+    const [port] = this.#ports;
+    if (port?.server.listening !== true || this.#secured.size >= this.#context.limits.maxClients + MAX_HANDSHAKES) {
+      socket.destroy();
+      return;
+    }
+    socket.allowHalfOpen = port.secure === null;
+    port.server.emit("connection", socket);
+  }
+
+  /** Uses new certificates for future connections. Throws an OpenError. */
+  renewCertificates(files: TlsFiles): void {
+    for (const { secure } of this.#ports) secure?.setSecureContext(secureOptions("tls", files));
+  }
+
+  /** Closes connections whose user has been removed or changed. */
+  closeRevoked(): void {
+    const { users } = this.#context;
+    for (const connection of this.#connections) {
+      const { user } = connection;
+      if (user !== null && users.find(user.name) !== user) connection.destroy();
+    }
+  }
+
+  /**
+   * Resolves with the addresses in use: first the configured one for clients, then that for cluster clients, if there is
+   * one. Rejects with an OpenError, and then listens nowhere.
+   */
+  async listen(): Promise<readonly Address[]> {
+    const used: Address[] = [];
+    try {
+      for (const { server, address, key } of this.#ports) {
+        used.push({ host: address.host, port: await listenOn(server, address, key) });
+        server.on("error", (error) => this.#log.error({ err: error }, `accepting connections: ${error.message}`));
+      }
+    } catch (error) {
+      for (const { server } of this.#ports) server.close();
+      throw error;
+    }
+    this.#checkConnectionsEvery(CHECK_MS, this.#context.limits.lingerMs);
+    return used;
+  }
+
+  #checkConnectionsEvery(periodMs: number, lingerMs: number): void {
+    if (this.#timer !== null) clearInterval(this.#timer);
+    this.#timer = setInterval(() => {
+      this.#context.hotKeys.fade(performance.now());
+      const nowMs = Date.now();
+      this.#context.rates.update(this.#context.counters, nowMs);
+      for (const connection of this.#connections) connection.closeIfStalled(nowMs, lingerMs);
+    }, periodMs);
+    this.#timer.unref();
+  }
+
+  #accept(stream: ByteStream, audience: Audience): void {
+    const { socket } = stream;
+    const context = this.#context;
+    context.counters.connections++;
+    if (this.#connections.size >= context.limits.maxClients) {
+      context.counters.rejectedConnections++;
+      socket.on("error", () => undefined); // the connection is rejected, so errors do not matter
+      socket.end("-ERR max number of clients reached\r\n");
+      socket.destroySoon();
+      return;
+    }
+    const connection = new Connection(this.#nextId++, audience, stream, context, this.#dispatcher, (gone) => {
+      this.#connections.delete(gone);
+      context.clients.delete(gone);
+      context.monitors.delete(gone);
+      context.feed.subscriptions.forget(gone);
+      if (this.#connections.size === 0) this.#onEmpty?.();
+    });
+    this.#connections.add(connection);
+    context.clients.add(connection);
+  }
+
+  /** Stops accepting connections and commands, completes the accepted ones, then closes everything. */
+  async close(): Promise<void> {
+    this.#checkConnectionsEvery(CLOSING_CHECK_MS, CLOSING_LINGER_MS);
+    const closed = this.#ports.map(({ server }) => new Promise<void>((resolve) => server.close(() => resolve())));
+    const empty = new Promise<void>((resolve) => {
+      this.#onEmpty = resolve;
+      if (this.#connections.size === 0) resolve();
+    });
+    for (const connection of [...this.#connections]) connection.end();
+    const graceMs = this.#context.config.timeouts.requestMs + CLOSE_GRACE_MS;
+    const forcedEnd = setTimeout(() => {
+      for (const connection of this.#connections) connection.destroy();
+    }, graceMs);
+    await empty;
+    clearTimeout(forcedEnd);
+    if (this.#timer !== null) clearInterval(this.#timer);
+    // Only handshakes are left, and their clients may never complete them.
+    for (const socket of this.#secured) socket.destroy();
+    await Promise.all(closed);
+  }
+}
+
+/** Resolves with the port in use. Rejects with an OpenError that names the configuration key. */
+export function listenOn(server: Server, address: Address, key: string): Promise<number> {
+  return new Promise((resolve, reject) => {
+    const failed = (error: Error): void => reject(listenError(`${key}: ${formatAddress(address)}`, error));
+    server.once("error", failed);
+    server.listen({ host: address.host, port: address.port, backlog: BACKLOG }, () => {
+      server.off("error", failed);
+      const bound = server.address();
+      resolve(typeof bound === "object" && bound !== null ? bound.port : address.port);
+    });
+  });
+}

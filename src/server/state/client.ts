@@ -1,0 +1,85 @@
+/**
+ * A connection as commands see it, in two views. The code that makes a plan gets the read-only `ClientFacts`. The code
+ * that executes a plan gets the `Client`, but no access to the node.
+ */
+import type { Key } from "../../base/key.js";
+import type { User } from "./users.js";
+
+/** CLIENT REPLY: "skip" becomes "skipping" for the next command, and "on" after it. */
+export type ReplyMode = "on" | "off" | "skip" | "skipping";
+
+/**
+ * The clients that a port is for. "cluster": cluster clients, which know all nodes and ask each for its part of the
+ * keys. "single": clients that know a single address; the node answers them for the whole cluster. "any": the node has
+ * one port, and cannot tell the two apart.
+ */
+export type Audience = "any" | "single" | "cluster";
+
+/** The keys of WATCH. */
+export interface Watch {
+  /** `version` is 0 for an absent key. */
+  readonly keys: Map<Key, { readonly version: number; readonly stamp: number }>;
+  /** Of their names. */
+  bytes: number;
+  readonly hasFailed: boolean;
+}
+
+export interface ClientFacts {
+  readonly id: number;
+  readonly audience: Audience;
+  /**
+   * The client can follow redirections: it uses the port for cluster clients, or has sent a command that only cluster
+   * clients send.
+   */
+  readonly knowsCluster: boolean;
+  /** True after HELLO 3. */
+  readonly resp3: boolean;
+  readonly name: string;
+  readonly libName: string;
+  readonly libVersion: string;
+  readonly lastCommand: string;
+  /** The selected database (SELECT). */
+  readonly database: number;
+  /** Null: not authenticated; then only AUTH, HELLO, QUIT and RESET run. */
+  readonly user: User | null;
+  readonly watch: Watch | null;
+  /** Commands queued since MULTI; null outside of a transaction. */
+  readonly queuedCommands: number | null;
+  /** Number of subscribed channels and patterns. */
+  readonly subscriptions: number;
+  readonly patterns: number;
+  readonly shardChannels: number;
+  readonly isMonitor: boolean;
+  /** A blocking command has found nothing, and waits. */
+  readonly isBlocked: boolean;
+  readonly remoteAddress: string;
+  readonly localAddress: string;
+  readonly connectedAtMs: number;
+  readonly lastInputMs: number;
+  /** Bytes of commands that are not complete. */
+  readonly pendingInputBytes: number;
+  readonly pendingOutputBytes: number;
+  readonly pendingReplies: number;
+}
+
+export interface Client extends ClientFacts {
+  resp3: boolean;
+  replyMode: ReplyMode;
+  name: string;
+  libName: string;
+  libVersion: string;
+  database: number;
+  watch: Watch | null;
+  authenticateAs(user: User | null): void;
+  beginTransaction(): void;
+  /** Drops the queued commands and the watched keys. */
+  endTransaction(): void;
+  /** Sends a message that is not a reply. False: too much output is pending, and the message was dropped. */
+  push(bytes: Uint8Array): boolean;
+  /** Ends a blocking command as its timeout does, or with an error. */
+  unblock(reply: "timeout" | "error"): void;
+  /** Reads no further command, answers the pending ones, then closes. */
+  quit(): void;
+  /** Closes at once. */
+  destroy(): void;
+}

@@ -1,0 +1,89 @@
+/**
+ * SLOWLOG: the newest slow commands, in limited number. An entry contains the command's name and keys, but no values.
+ */
+import { clientBytes, type Key } from "../../base/key.js";
+import { MAX_SLOW_ENTRIES } from "../../config/parameters.js";
+import type { Command } from "../../redis/plans/command-table.js";
+import type { ClientFacts } from "./client.js";
+import type { Settings } from "./settings.js";
+import type { LatencyEvents } from "./latency-events.js";
+
+export interface SlowEntry {
+  readonly id: number;
+  readonly atSeconds: number;
+  readonly durationUs: number;
+  readonly words: readonly string[];
+  readonly address: string;
+  readonly clientName: string;
+}
+
+const SHOWN_KEYS = 8;
+const SHOWN_CHARACTERS = 128;
+const SHOWN_NAME = 64;
+
+export class SlowLog {
+  /**
+   * Oldest first. Old entries are dropped in batches, which keeps `add` cheap: under overload, it runs for most
+   * commands.
+   */
+  #entries: SlowEntry[] = [];
+  #nextId = 0;
+  #most = 0;
+
+  /** Newest first. */
+  get entries(): readonly SlowEntry[] {
+    return this.#entries.slice(-this.#most).toReversed();
+  }
+
+  add(entry: Omit<SlowEntry, "id">, most: number): void {
+    const { atSeconds, durationUs, words, address, clientName } = entry;
+    this.#entries.push({ id: this.#nextId++, atSeconds, durationUs, words, address, clientName });
+    this.#most = Math.min(most, MAX_SLOW_ENTRIES);
+    if (this.#entries.length >= 2 * this.#most) this.trim(most);
+  }
+
+  trim(most: number): void {
+    this.#most = Math.min(most, MAX_SLOW_ENTRIES);
+    this.#entries = this.#most === 0 ? [] : this.#entries.slice(-this.#most);
+  }
+}
+
+interface SlowObservers {
+  readonly settings: Settings;
+  readonly slowLog: SlowLog;
+  readonly latencyEvents: LatencyEvents;
+}
+
+/** Records a slow reply to `client`. */
+export function noteSlow(
+  { settings, slowLog, latencyEvents }: SlowObservers,
+  client: ClientFacts,
+  command: Command,
+  keys: readonly Key[],
+  durationUs: number,
+): void {
+  const atSeconds = Math.floor(Date.now() / 1000);
+  const { latencyThresholdMs } = settings;
+  const durationMs = Math.floor(durationUs / 1000);
+  if (latencyThresholdMs > 0 && durationMs >= latencyThresholdMs) latencyEvents.add("command", atSeconds, durationMs);
+  if (settings.slowLogEntries === 0 || command.spec.flags.includes("skip_slowlog")) return;
+  const { name } = command.spec;
+  const words = name.includes("|") ? name.split("|") : [name];
+  addKeys(words, keys);
+  const clientName = startOf(client.name, SHOWN_NAME);
+  slowLog.add({ atSeconds, durationUs, words, address: client.remoteAddress, clientName }, settings.slowLogEntries);
+}
+
+/** The first characters of a text, as a copy: a slice would keep all of it in memory, for example a large key. */
+function startOf(text: string, characters: number): string {
+  return text.length <= characters ? text : Buffer.from(text.slice(0, characters), "latin1").toString("latin1");
+}
+
+function addKeys(words: string[], keys: readonly Key[]): void {
+  for (const key of keys.length > SHOWN_KEYS ? keys.slice(0, SHOWN_KEYS) : keys) {
+    const text = clientBytes(key);
+    const more = text.length - SHOWN_CHARACTERS;
+    words.push(more > 0 ? `${startOf(text, SHOWN_CHARACTERS)}... (${more} more bytes)` : text);
+  }
+  if (keys.length > SHOWN_KEYS) words.push(`... (${keys.length - SHOWN_KEYS} more keys)`);
+}

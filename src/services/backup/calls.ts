@@ -1,0 +1,129 @@
+/** Serves the requests of backups and restores (backup/cluster/calls.ts), from the command line and from other nodes. */
+import { randomUUID } from "node:crypto";
+import {
+  answerShape,
+  type BackupAnswer,
+  type BackupRequest,
+  decodeCall,
+  encodeCall,
+  type RequestOf,
+  requestShape,
+  type ShortAnswer,
+} from "../../backup/cluster/calls.js";
+import { FORMAT } from "../../backup/manifest.js";
+import { ByteWriter } from "../../base/cursor.js";
+import type { Key } from "../../base/key.js";
+import { writeKeyValue } from "../../codec/key-value.js";
+import type { LoadedPage } from "../../executor/pages/pages.js";
+import type { Loaded } from "../../executor/transactions/commits.js";
+import type { ReadOutcome } from "../../values/operation.js";
+import type { ClusterKeysHost } from "../keys/cluster-keys.js";
+import { readEach } from "../keys/existing-keys.js";
+import { encodeMessage } from "../common/node-message.js";
+import { IntentNotes } from "./intent-notes.js";
+import { itemOf, itemsOf, OLDER_BACKUP } from "./items.js";
+import { StructureWrites, type WriteHost } from "./structure-writes.js";
+
+const SILENCE_MS = 3000;
+/** An answer ends with the key or page that reaches this size. */
+const ANSWER_BYTES = 512 << 10;
+const NO_MEMBER = { problem: "LOADING this node does not serve the group" };
+
+type Host = Pick<ClusterKeysHost, "service" | "calls" | "admission" | "layout" | "nodeId"> &
+  WriteHost & { readonly mapVersion: () => number };
+
+export class BackupCalls {
+  readonly #host: Host;
+  readonly #process = randomUUID();
+  readonly #notes = new IntentNotes();
+  readonly #writes: StructureWrites;
+
+  constructor(host: Host) {
+    this.#host = host;
+    this.#writes = new StructureWrites(host);
+    host.calls.serve("backup", requestShape, (request) => this.serve(request));
+  }
+
+  /** Null: the member does not answer. */
+  async ask(member: string, request: BackupRequest): Promise<BackupAnswer | null> {
+    const answer = await (member === this.#host.nodeId ? this.serve(request) : this.#askOther(member, request));
+    return answer === undefined ? null : decodeCall(answerShape, answer);
+  }
+
+  async serve(request: BackupRequest, given: Uint8Array = new Uint8Array(0)): Promise<Buffer> {
+    const { bytes, ...head } = await this.#answer(request, given);
+    return encodeCall({ ...head, process: this.#process, mapVersion: this.#host.mapVersion(), format: FORMAT }, bytes);
+  }
+
+  #askOther(member: string, request: BackupRequest): Promise<Uint8Array | undefined> {
+    return new Promise((resolve) => {
+      this.#host.calls.ask("backup", [member], encodeMessage(request), SILENCE_MS, (all) => resolve(all.get(member)));
+    });
+  }
+
+  #answer(request: BackupRequest, bytes: Uint8Array): ShortAnswer | Promise<ShortAnswer> {
+    switch (request.call) {
+      case "buckets":
+        return this.#buckets(request);
+      case "read":
+        return this.#read(request.keys);
+      case "pages":
+        return this.#pages(request.keys);
+      case "write":
+        return this.#writes.write(request, bytes);
+      case "intents": {
+        const held = this.#host.service.groupKeys(request.group);
+        return held === null ? NO_MEMBER : this.#notes.report(held, request);
+      }
+      case "pause":
+        this.#host.commits.delay(request.ms);
+        return {};
+      case "end":
+        this.#notes.end(request.session);
+        return {};
+    }
+  }
+
+  async #buckets({ group, first, end, page, format }: RequestOf<"buckets">): Promise<ShortAnswer> {
+    const { service, admission, layout } = this.#host;
+    const held = service.groupKeys(group);
+    if (held === null) return NO_MEMBER;
+    if (page === null) return { isComplete: held.isComplete, bytes: held.digests(first, end - first) };
+    const { keys: stored, next, damaged } = held.page(first, end, BigInt(page.cursor), page.isCurrent, page.isLarge);
+    // After slots have moved, their old group still stores their keys for a while. These keys are left out.
+    const keys = stored.filter(({ key }) => layout.groupOf(key) === group);
+    const unknown = keys.filter(({ entry }) => entry === null).map(({ key }) => key);
+    const { wallMs } = service.now();
+    const reads: ReadOutcome[] = [];
+    const problem = await readEach(service, admission, unknown, (at, outcome) => {
+      reads[at] = outcome;
+    });
+    if (problem !== null) return { problem };
+    const { count, bytes, hasStructures } = itemsOf(keys, reads, wallMs);
+    return hasStructures && format === 1 ? { problem: OLDER_BACKUP } : { next: String(next), count, damaged, bytes };
+  }
+
+  async #read(keys: readonly Key[]): Promise<ShortAnswer> {
+    const all = await new Promise<readonly Loaded[]>((resolve) => this.#host.commits.load(keys, "strong", resolve));
+    const out = new ByteWriter();
+    for (const [at, key] of keys.entries()) {
+      const loaded = all[at];
+      if (loaded === undefined || out.length >= ANSWER_BYTES) break;
+      if (loaded.status === "refused") return { problem: `${loaded.code} ${loaded.message}` };
+      writeKeyValue(out, itemOf(key, 0, loaded.stamp, loaded.content));
+    }
+    return { bytes: out.view() };
+  }
+
+  async #pages(names: readonly Key[]): Promise<ShortAnswer> {
+    const pages = await new Promise<readonly LoadedPage[]>((resolve) =>
+      this.#host.pages.load(names, resolve, ANSWER_BYTES),
+    );
+    const out = new ByteWriter();
+    for (const page of pages) {
+      if (page !== null && "code" in page) return { problem: `${page.code} ${page.message}` };
+      if (out.length < ANSWER_BYTES) out.blob(page ?? new Uint8Array(0));
+    }
+    return { bytes: out.view() };
+  }
+}

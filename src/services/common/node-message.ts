@@ -1,0 +1,18 @@
+/** Messages between the servers of nodes, as JSON. */
+import { z } from "zod";
+import { isUserKey, type Key, rawKey } from "../../base/key.js";
+
+export const keyShape = z.custom<Key>((key) => typeof key === "string" && isUserKey(rawKey(key)));
+
+export function encodeMessage(message: unknown): Uint8Array {
+  return Buffer.from(JSON.stringify(message));
+}
+
+/** Null: the message does not have this shape. It comes from a peer, so nothing is taken for granted. */
+export function decodeMessage<Message>(shape: z.ZodType<Message>, bytes: Uint8Array): Message | null {
+  try {
+    return shape.safeParse(JSON.parse(Buffer.from(bytes).toString())).data ?? null;
+  } catch {
+    return null;
+  }
+}

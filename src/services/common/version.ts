@@ -1,0 +1,15 @@
+/** The versions that the server reports. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { z } from "zod";
+import { PACKAGE_ROOT } from "../../storage/package-root.js";
+
+/** The Redis version whose replies the server imitates. Clients use it to choose their commands. */
+export const REDIS_VERSION = "7.2.0";
+
+const packageFile = z.object({ version: z.string() });
+
+/** Version of the package. */
+export const PLOGDB_VERSION: string = packageFile.parse(
+  JSON.parse(readFileSync(join(PACKAGE_ROOT, "package.json"), "utf8")),
+).version;

@@ -1,0 +1,143 @@
+/**
+ * Asks all nodes for their reports, hot keys and state of one key, and answers other nodes that ask. Nothing runs unless a
+ * request arrives. Nodes that do not answer in time are missing from the results.
+ */
+import { z } from "zod";
+import { clientBytes, databaseOf, isUserKey, type Key, rawKey } from "../../base/key.js";
+import type { KnownMap } from "../../node/index.js";
+import type { KeyService } from "../../replica/service.js";
+import { slotOfName } from "../../map/index.js";
+import type { CallKind, NodeCalls } from "../common/node-calls.js";
+import { encodeMessage, keyShape } from "../common/node-message.js";
+import type { LoadSample, NodeReport, PlogReport } from "./cluster-report.js";
+import type { HotKey, HotKeys } from "./hot-keys.js";
+import { plogReport } from "./plog-report.js";
+
+/** A node that reports nothing for this long is not waited for. */
+const SILENCE_MS = 1000;
+/**
+ * The time limit for PLOG. It is longer, because the node that is asked waits up to half a second for the other
+ * replicas.
+ */
+const INSPECT_SILENCE_MS = 1500;
+/** The nodes' reports are cached for this long, so that several open consoles share them. */
+const FRESH_MS = 500;
+/** The request for a report with the history of the load. Older releases ignore it. */
+const WITH_HISTORY = 1;
+const MAX_HOT_KEYS = 20;
+/** One node reports at most this many bytes of names of hot keys. */
+const MAX_NAME_BYTES = 64 * 1024;
+
+// Nodes of other releases may report more or less, so only the parts that this node needs are checked.
+const reportShape = z.custom<NodeReport>((answer) => z.object({ node: z.string() }).safeParse(answer).success);
+const plogShape = z.custom<PlogReport>(
+  (answer) => z.object({ replicas: z.array(z.unknown()) }).safeParse(answer).success,
+);
+const hotKeysShape = z.array(z.object({ key: keyShape, count: z.number(), excess: z.number() })).readonly();
+
+export interface QueryHost {
+  readonly calls: NodeCalls;
+  readonly service: KeyService;
+  readonly hotKeys: HotKeys;
+  readonly layout: KnownMap;
+  readonly nodeId: string;
+  readonly report: () => NodeReport;
+  readonly load: { readonly samples: readonly LoadSample[] };
+}
+
+/** By node; nodes without an answer are missing. */
+export type Reports = ReadonlyMap<string, NodeReport>;
+
+export class ClusterQueries {
+  readonly #host: QueryHost;
+  #reports: Promise<Reports> | null = null;
+
+  constructor(host: QueryHost) {
+    this.#host = host;
+    const { calls, service, report } = host;
+    calls.handle("report", (request, { answer }) =>
+      answer(encodeMessage(request[0] === WITH_HISTORY ? this.#ownHistory() : report())),
+    );
+    calls.handle("hot-keys", (_request, { answer }) => answer(encodeMessage(this.#ownHotKeys())));
+    calls.handle("verify", (_request, { answer }) => {
+      service.verifyNow(() => undefined);
+      answer(encodeMessage(true));
+    });
+    calls.handle("plog", (request, { answer }) => {
+      const key = rawKey(Buffer.from(request).toString("latin1"));
+      if (!isUserKey(key)) return;
+      service.inspect(key, (views) => answer(encodeMessage(plogReport(views))));
+    });
+  }
+
+  reports(): Promise<Reports> {
+    this.#reports ??= this.#askAll("report", reportShape, this.#host.report).finally(() => {
+      setTimeout(() => {
+        this.#reports = null;
+      }, FRESH_MS).unref();
+    });
+    return this.#reports;
+  }
+
+  reportsWithHistory(): Promise<Reports> {
+    return this.#askAll("report", reportShape, () => this.#ownHistory(), Uint8Array.of(WITH_HISTORY));
+  }
+
+  #ownHistory(): NodeReport {
+    return { ...this.#host.report(), history: this.#host.load.samples };
+  }
+
+  /** The most used keys of all nodes together. */
+  async hotKeys(): Promise<readonly HotKey[]> {
+    const reports = await this.#askAll("hot-keys", hotKeysShape, () => this.#ownHotKeys());
+    const all = new Map<Key, HotKey>();
+    for (const hot of [...reports.values()].flat()) {
+      const { count, excess } = all.get(hot.key) ?? { count: 0, excess: 0 };
+      all.set(hot.key, { key: hot.key, count: count + hot.count, excess: excess + hot.excess });
+    }
+    return [...all.values()].toSorted((a, b) => b.count - a.count).slice(0, MAX_HOT_KEYS);
+  }
+
+  /** Starts a comparison of all data at every node that answers. Returns these nodes. */
+  async verify(): Promise<readonly string[]> {
+    const started = await this.#askAll("verify", z.literal(true), () => {
+      this.#host.service.verifyNow(() => undefined);
+      return true;
+    });
+    return [...started.keys()].toSorted();
+  }
+
+  /** Every replica's state of a key. Null: no node that holds the key answers. */
+  async plog(key: Key): Promise<PlogReport | null> {
+    const { calls, layout, nodeId, service } = this.#host;
+    const members = layout.bySlot[slotOfName(key)]?.members ?? [];
+    if (members.includes(nodeId)) {
+      return new Promise((resolve) => service.inspect(key, (views) => resolve(plogReport(views))));
+    }
+    const request = Buffer.from(key, "latin1");
+    for (const member of members) {
+      const [report] = (await calls.query("plog", [member], request, plogShape, INSPECT_SILENCE_MS)).values();
+      if (report !== undefined) return report;
+    }
+    return null;
+  }
+
+  #ownHotKeys(): readonly HotKey[] {
+    let bytes = 0;
+    return this.#host.hotKeys
+      .top(MAX_HOT_KEYS)
+      .filter(({ key }) => databaseOf(key) >= 0 && (bytes += clientBytes(key).length) <= MAX_NAME_BYTES);
+  }
+
+  async #askAll<Answer>(
+    kind: CallKind,
+    shape: z.ZodType<Answer>,
+    own: () => Answer,
+    request = new Uint8Array(0),
+  ): Promise<ReadonlyMap<string, Answer>> {
+    const { calls, layout, nodeId } = this.#host;
+    const others = layout.memberIds.filter((id) => id !== nodeId);
+    const answers = await calls.query(kind, others, request, shape, SILENCE_MS);
+    return new Map([[nodeId, own()], ...answers]);
+  }
+}

@@ -1,0 +1,106 @@
+/** The state of this node's replica, for people, tools and `plogdb cluster status`. */
+import { type GroupStats, needsDecision, type PeerView } from "../../node/index.js";
+import type { ReplicaService } from "../../replica/service.js";
+import { hasMajority } from "../../replica/stats/peer-view.js";
+import type { ClusterMapService } from "../../node/cluster-map-service.js";
+import type { ServerContext } from "../../server/state/server-context.js";
+import type { GroupReport, NodeCondition } from "./cluster-report.js";
+import { problemsOf } from "./problems.js";
+
+/** The growth of an emptier store says little about its future. */
+const TELLING_SHARE = 0.5;
+
+export type OwnStatus = NodeCondition & Required<Pick<NodeCondition, "problems" | "groups">>;
+
+type Surroundings = Pick<ServerContext, "node" | "certificates" | "memoryLimitBytes" | "logFailure">;
+
+export function replicaStatus(context: Surroundings, service: ReplicaService): OwnStatus {
+  const status = {
+    ...statusOfData(service, context.node?.map ?? null),
+    groups: service.groupStats().map(groupReport),
+    certificates: context.certificates,
+    memory: { usedBytes: residentBytes(), limitBytes: context.memoryLimitBytes },
+    logFailure: context.logFailure(),
+  };
+  return { ...status, problems: problemsOf(status, Date.now()) };
+}
+
+function residentBytes(): number {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    return process.resourceUsage().maxRSS * 1024; // no descriptor is left to read /proc with
+  }
+}
+
+export function groupReport({ group, stats: { peers } }: GroupStats): GroupReport {
+  const having = (role: PeerView["role"]): string[] =>
+    peers.filter((peer) => peer.role === role).map((peer) => peer.nodeId);
+  return {
+    group,
+    hasMajority: hasMajority(peers),
+    voters: having("voter"),
+    learners: having("learner"),
+    silent: having("silent"),
+  };
+}
+
+function statusOfData(service: ReplicaService, map: ClusterMapService | null): NodeCondition {
+  const stats = service.stats();
+  const { nodeId, sweepFound } = stats;
+  const isFilling = stats.liveBytes >= TELLING_SHARE * stats.bytesTotal && Number.isFinite(stats.secondsToFull);
+  return {
+    node: nodeId,
+    replica: stats.replica,
+    state: stats.state,
+    mode: stats.mode,
+    mapVersion: map?.map.version ?? 0,
+    drained: map?.isDrained(nodeId) === true,
+    movesWaitFor: map?.movesWaitFor ?? "",
+    waitingFor: stats.waitingFor,
+    loss: {
+      number: stats.loss,
+      open: stats.lossOpen,
+      restoring: stats.restoring,
+      reason: stats.lossReason,
+      unfenced: stats.unfenced,
+      keysRestored: stats.keysRestored,
+      needsDecision: needsDecision(sweepFound),
+    },
+    keys: service.countKeys(),
+    learners: sweepFound.learners,
+    undecided: { level1: stats.undecidedLevel1, level2: stats.undecidedLevel2, level3: sweepFound.undecided },
+    catchUp: { backlog: stats.catchUpBacklog, ageMs: stats.catchUpAgeTicks, keysFetched: stats.keysFetched },
+    verification: {
+      passes: stats.sweepPasses,
+      bucketsDone: stats.sweepBucketsDone,
+      sinceMs: stats.sweepSinceTicks,
+      found: sweepFound,
+    },
+    deadKeys: {
+      waiting: stats.deadKeys,
+      sinceMs: stats.deadKeysSinceTicks,
+      problem: stats.deadKeysProblem,
+      forgotten: stats.forgottenKeys,
+    },
+    scrub: { passes: stats.scrubPasses, bytes: stats.scrubBytes, damagedRecords: stats.damagedRecords },
+    corruptKeys: stats.corruptKeys,
+    space: {
+      usedBytes: stats.bytesUsed,
+      capacityBytes: stats.bytesTotal,
+      allocatedBytes: stats.bytesAllocated,
+      limitBytes: stats.bytesLimit,
+      level: stats.spaceLevel,
+      secondsToFull: isFilling ? stats.secondsToFull : null,
+    },
+    cutOff: stats.isCutOff,
+    clockAheadMs: stats.clockAheadMs,
+    transactions: {
+      intents: stats.intents,
+      oldestIntentMs: stats.oldestIntentMs,
+      commits: stats.commits,
+      conflicts: stats.commitConflicts,
+    },
+    peers: stats.peers.map(({ nodeId: node, state, detail }) => ({ node, state, detail })),
+  };
+}

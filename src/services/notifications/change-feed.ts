@@ -1,0 +1,172 @@
+/**
+ * Reports changes of keys, as this node learns of them, to subscribers (Redis keyspace notifications) and to
+ * key-waits.ts.
+ *
+ * Commands on structures announce events of their own (command-events.ts).
+ * All others name the kind of change, not the command. "set": the key has a new string. "del": the key was deleted or has
+ * expired. An event "expired" precedes either of these if the previous value expired. "new" can precede a "set", and
+ * "expire" or "persist" can follow it. Each change is reported at most once.
+ * If several changes of a key arrive together, only the latest is reported.
+ *
+ * A node can have one port for all clients, or two (Audience in server/state/client.ts). Depending on its port, a
+ * subscriber gets the changes of these keys:
+ * - "any": the keys that this node holds;
+ * - "single": all keys of the cluster;
+ * - "cluster": the keys that this node lists for cluster clients, as in a Redis Cluster.
+ */
+import { clientBytes, databaseOf, type Key } from "../../base/key.js";
+import { hasEventClass } from "../../config/parameters.js";
+import { CREATED, EXPIRY_DROPPED, EXPIRY_SET, STRUCTURE } from "../../replica/loop/change-details.js";
+import type { ServedKeys } from "../../replica/service.js";
+import type { KeyEvent } from "../../executor/workspace.js";
+import type { Client } from "../../server/state/client.js";
+import { KeyWaits, type Timers } from "./key-waits.js";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
+import { type ChannelKind, Subscriptions } from "./subscriptions.js";
+
+interface FeedHost {
+  /** Used only to encode messages, because one can be published in the middle of a reply. */
+  readonly scratch: ReplyWriter;
+  /** A subscriber read too slowly and missed a message. */
+  onMissed(): void;
+}
+
+type Receives = (client: Client) => boolean;
+
+export class ChangeFeed {
+  readonly subscriptions = new Subscriptions(() => this.onInterest());
+  /** Called when subscribers or events are added. */
+  onInterest: () => void = () => undefined;
+  /** Called for each change that this node learns of. */
+  onChange: (key: Key, live: boolean, expired: boolean, details: number) => void = () => undefined;
+  /** True if SCAN at this node lists the key for cluster clients. */
+  isListed: (key: Key) => boolean = () => true;
+  /** True while the executor of this node may still announce an event of the key. */
+  isCommitting: (key: Key) => boolean = () => false;
+  #holds: (key: Key) => boolean = () => true;
+  #classes = "";
+  /** Null until the node is open. */
+  waits: KeyWaits | null = null;
+  readonly #followers = new Set<(key: Key) => void>();
+  readonly #host: FeedHost;
+
+  constructor(host: FeedHost) {
+    this.#host = host;
+  }
+
+  /** `classes`: the value of notify-keyspace-events. */
+  enable(classes: string): void {
+    this.#classes = classes;
+    this.onInterest();
+  }
+
+  /** Reports changed keys of the whole cluster to a caller in this process. Returns the function that ends this. */
+  follow(onKey: (key: Key) => void): () => void {
+    this.#followers.add(onKey);
+    if (this.#followers.size === 1) this.onInterest();
+    return () => this.#followers.delete(onKey);
+  }
+
+  /** Some subscriber wants the changes of all keys, wherever they are held. */
+  get wantsAllChanges(): boolean {
+    if (this.#followers.size > 0) return true;
+    return this.#isEnabled() && this.subscriptions.has((client) => client.audience === "single");
+  }
+
+  get wantsEvents(): boolean {
+    return !this.subscriptions.isEmpty && this.#isEnabled();
+  }
+
+  onCommandEvents(events: readonly KeyEvent[]): void {
+    for (const [key, eventClass, event] of events) {
+      const isFor: Receives = ({ audience }) =>
+        audience === "single" || (this.#holds(key) && (audience === "any" || this.isListed(key)));
+      this.#publishEvent(key, eventClass, event, isFor);
+    }
+  }
+
+  #isEnabled(): boolean {
+    return this.#classes.includes("K") || this.#classes.includes("E");
+  }
+
+  attach(service: ServedKeys, timers?: Timers): void {
+    const waits = new KeyWaits(service, timers);
+    this.waits = waits;
+    this.#holds = (key) => service.holds(key);
+    service.listen((key, version, live, expired, details = 0) => {
+      waits.onChange(key, version, live);
+      this.onChange(key, live, expired, details);
+      if (this.#followers.size > 0) for (const onKey of this.#followers) onKey(key);
+      if (!this.wantsEvents) return;
+      const isListed = this.isListed(key);
+      const isFor: Receives = ({ audience }) => audience !== "cluster" || isListed;
+      // The event of the command that has emptied a structure comes before "del".
+      if (!live && this.isCommitting(key)) process.nextTick(() => this.#notify(key, live, expired, details, isFor));
+      else this.#notify(key, live, expired, details, isFor);
+    });
+  }
+
+  /** Another node reports a change of a key that this one does not hold. */
+  onRemoteChange(key: Key, live: boolean, expired: boolean, details: number): void {
+    for (const onKey of this.#followers) onKey(key);
+    this.#notify(key, live, expired, details, ({ audience }) => audience === "single");
+  }
+
+  /** Ends all waits as if they had timed out, and allows no new ones. */
+  close(): void {
+    this.waits?.close();
+    this.waits = null;
+  }
+
+  #notify(key: Key, live: boolean, expired: boolean, details: number, isFor: Receives): void {
+    if (expired) this.#publishEvent(key, "x", "expired", isFor);
+    if ((details & CREATED) !== 0) this.#publishEvent(key, "n", "new", isFor);
+    if (!live) this.#publishEvent(key, "g", "del", isFor);
+    else if ((details & STRUCTURE) === 0) this.#publishEvent(key, "$", "set", isFor);
+    if ((details & EXPIRY_SET) !== 0) this.#publishEvent(key, "g", "expire", isFor);
+    if ((details & EXPIRY_DROPPED) !== 0) this.#publishEvent(key, "g", "persist", isFor);
+  }
+
+  /** `eventClass`: the letter in notify-keyspace-events that enables the event. */
+  #publishEvent(key: Key, eventClass: string, event: string, isFor: Receives): void {
+    const classes = this.#classes;
+    if (!hasEventClass(classes, eventClass)) return;
+    const name = clientBytes(key);
+    const database = databaseOf(key);
+    if (classes.includes("K")) this.publish(`__keyspace@${database}__:${name}`, Buffer.from(event, "latin1"), isFor);
+    if (classes.includes("E")) this.publish(`__keyevent@${database}__:${event}`, Buffer.from(name, "latin1"), isFor);
+  }
+
+  /** Sends a message to the subscribers at this node. Returns their number. Names have one character per byte. */
+  publish(channel: string, message: Uint8Array, isFor: Receives = () => true, to: ChannelKind = "channel"): number {
+    let receivers = 0;
+    // Encoded once for all subscribers of the same kind: a message can be large.
+    const encoded = new Map<string, Uint8Array>();
+    this.subscriptions.forEachReceiver(to, channel, (client, pattern) => {
+      if (!isFor(client)) return;
+      const kind = `${client.resp3 ? "3" : "2"}${pattern === null ? "" : `:${pattern}`}`;
+      const bytes = encoded.get(kind) ?? this.#messageFor(client, to, pattern, channel, message);
+      encoded.set(kind, bytes);
+      receivers++;
+      if (!client.push(bytes)) this.#host.onMissed();
+    });
+    return receivers;
+  }
+
+  #messageFor(
+    client: Client,
+    to: ChannelKind,
+    pattern: string | null,
+    channel: string,
+    message: Uint8Array,
+  ): Uint8Array {
+    const { scratch } = this.#host;
+    scratch.resp3 = client.resp3;
+    const names =
+      pattern === null ? [to === "shard" ? "smessage" : "message", channel] : ["pmessage", pattern, channel];
+    scratch.push(names.length + 1);
+    for (const name of names) scratch.bulk(Buffer.from(name, "latin1"));
+    scratch.bulk(message);
+    return scratch.take();
+  }
+}

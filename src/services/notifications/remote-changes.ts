@@ -1,0 +1,212 @@
+/**
+ * Changes of keys that this node does not hold, for subscribers that know a single address. While this node has such
+ * subscribers, it asks one member of each other group to send the changes of that group's keys. This request is a
+ * *watch*. A watch expires unless it is renewed, so a node that dies or loses its subscribers costs nothing. As with
+ * all notifications, changes can be missed when nodes or connections fail, but none is reported twice.
+ *
+ * For blocked clients, a watch names only the keys that they wait for (C22).
+ */
+import { z } from "zod";
+import { slotOfName } from "../../base/hash-slot.js";
+import type { Key } from "../../base/key.js";
+import type { KnownMap } from "../../node/index.js";
+import type { Executor } from "../../executor/executor.js";
+import type { NodeCalls } from "../common/node-calls.js";
+import { decodeMessage, encodeMessage, keyShape } from "../common/node-message.js";
+import type { ChangeFeed } from "./change-feed.js";
+
+const RENEW_MS = 1000;
+const WATCH_MS = 3000;
+const KEYS_PER_WATCH = 64;
+const SILENCE_MS = 1000;
+/** Limit for the bytes of key names that wait to be sent to one node. Further changes are dropped. */
+const MAX_WAITING_BYTES = 1 << 20;
+
+/** `live` and `expired` as in ChangeListener. */
+const changeShape = z.tuple([/* key */ keyShape, /* live */ z.boolean(), /* expired */ z.boolean()]);
+type Change = z.infer<typeof changeShape>;
+
+/** The request of a node for the changes of one group, or of some of its keys. */
+const watchShape = z.object({ node: z.string(), group: z.int(), keys: z.array(keyShape).optional() });
+/** `details` has one number per change. It is a list of its own, because earlier releases refuse a longer tuple. */
+const reportShape = watchShape.extend({ changes: z.array(changeShape), details: z.array(z.int()).optional() });
+type ChangeReport = z.infer<typeof reportShape>;
+
+interface Watcher {
+  /** The end of the watch of all keys, and of the watches of single keys. */
+  untilMs: number;
+  readonly keys: Map<Key, number>;
+  changes: Change[];
+  details: number[];
+  waitingBytes: number;
+}
+
+export interface RemoteChangesHost {
+  readonly calls: NodeCalls;
+  readonly feed: ChangeFeed;
+  readonly executor: Pick<Executor, "onWatched" | "watchedKeys" | "check">;
+  readonly layout: KnownMap;
+  readonly nodeId: string;
+  /** The number of hops to a node. */
+  readonly distanceTo: (nodeId: string) => number;
+}
+
+export class RemoteChanges {
+  readonly #host: RemoteChangesHost;
+  /** For each group that this node is not a member of: its members, the nearest first. The first one is asked. */
+  readonly #sources = new Map<number, string[]>();
+  /** By group and node. */
+  readonly #watchers = new Map<number, Map<string, Watcher>>();
+  /** The keys that were named in a watch since the last renewal. */
+  readonly #named = new Set<Key>();
+  #timer: NodeJS.Timeout | null = null;
+  #isScheduled = false;
+
+  constructor(host: RemoteChangesHost) {
+    this.#host = host;
+    const { calls, feed, layout, executor } = host;
+    this.#findSources();
+    layout.onChange(() => {
+      this.#findSources();
+      this.watchAll();
+    });
+    calls.handle("watch", (request, { answer }) => {
+      const watch = decodeMessage(watchShape, request);
+      if (watch === null) return;
+      this.#addWatcher(watch);
+      answer(encodeMessage(true));
+    });
+    calls.handle("changes", (request, { answer }) => {
+      const report = decodeMessage(reportShape, request);
+      if (report !== null && this.#sources.get(report.group)?.[0] === report.node) {
+        for (const [at, change] of report.changes.entries()) feed.onRemoteChange(...change, report.details?.[at] ?? 0);
+      }
+      for (const [key] of report?.changes ?? []) executor.check(key);
+      answer(encodeMessage(true));
+    });
+    executor.onWatched = (key) => this.#watchKeys([key], () => executor.check(key));
+  }
+
+  #findSources(): void {
+    const { layout, nodeId, distanceTo } = this.#host;
+    this.#sources.clear();
+    for (const { number, members } of layout.groups) {
+      if (members.includes(nodeId)) continue;
+      this.#sources.set(
+        number,
+        members.toSorted((a, b) => distanceTo(a) - distanceTo(b)),
+      );
+    }
+  }
+
+  /** This node has learned of a change. */
+  onChange(key: Key, live: boolean, expired: boolean, details: number): void {
+    if (this.#watchers.size === 0) return;
+    const nowMs = performance.now();
+    for (const watcher of this.#watchers.get(this.#groupOf(key))?.values() ?? []) {
+      const isWatched = nowMs <= watcher.untilMs || nowMs <= (watcher.keys.get(key) ?? 0);
+      if (!isWatched || watcher.waitingBytes > MAX_WAITING_BYTES) continue;
+      watcher.changes.push([key, live, expired]);
+      watcher.details.push(details);
+      watcher.waitingBytes += key.length;
+      this.#sendSoon();
+    }
+  }
+
+  /** Watches all other groups, and renews the watches periodically while subscribers want their changes. */
+  watchAll(): void {
+    if (this.#timer !== null) clearTimeout(this.#timer);
+    this.#timer = null;
+    this.#named.clear();
+    this.#dropExpired();
+    const { feed, executor } = this.#host;
+    if (feed.wantsAllChanges) for (const group of this.#sources.keys()) this.#watch({ group }, () => undefined);
+    this.#watchKeys(executor.watchedKeys, () => undefined);
+    if (this.#watchers.size > 0) this.#renewLater();
+  }
+
+  #renewLater(): void {
+    this.#timer ??= setTimeout(() => this.watchAll(), RENEW_MS).unref();
+  }
+
+  #groupOf(key: Key): number {
+    return this.#host.layout.bySlot[slotOfName(key)]?.number ?? -1;
+  }
+
+  /** Changes before `onBegun` are not reported. */
+  #watchKeys(all: readonly Key[], onBegun: () => void): void {
+    const unnamed = all.filter((key) => !this.#named.has(key)).map((key) => ({ key, group: this.#groupOf(key) }));
+    for (const group of this.#sources.keys()) {
+      const keys = unnamed.filter((one) => one.group === group).map(({ key }) => key);
+      for (const key of keys) this.#named.add(key);
+      while (keys.length > 0) this.#watch({ group, keys: keys.splice(-KEYS_PER_WATCH) }, onBegun);
+    }
+  }
+
+  #watch(what: Omit<z.infer<typeof watchShape>, "node">, onBegun: () => void, tries = 0): void {
+    const members = this.#sources.get(what.group) ?? [];
+    const [member] = members;
+    if (member === undefined || tries === members.length) return;
+    const { calls, nodeId } = this.#host;
+    this.#renewLater();
+    calls.ask("watch", [member], encodeMessage({ node: nodeId, ...what }), SILENCE_MS, (answers) => {
+      if ((answers.get(member)?.length ?? 0) > 0) onBegun();
+      else {
+        // Another watch may have moved on already.
+        if (members[0] === member) members.push(...members.splice(0, 1));
+        this.#watch(what, onBegun, tries + 1);
+      }
+    });
+  }
+
+  #addWatcher({ node, group, keys }: z.infer<typeof watchShape>): void {
+    const watchers = this.#watchers.get(group) ?? new Map<string, Watcher>();
+    const watcher: Watcher = watchers.get(node) ?? {
+      untilMs: 0,
+      keys: new Map(),
+      changes: [],
+      details: [],
+      waitingBytes: 0,
+    };
+    this.#watchers.set(group, watchers.set(node, watcher));
+    const untilMs = performance.now() + WATCH_MS;
+    if (keys === undefined) watcher.untilMs = untilMs;
+    else for (const key of keys) watcher.keys.set(key, untilMs);
+    this.#renewLater();
+  }
+
+  #dropExpired(): void {
+    const nowMs = performance.now();
+    for (const [group, watchers] of this.#watchers) {
+      for (const [node, { untilMs, keys }] of watchers) {
+        for (const [key, endMs] of keys) if (nowMs > endMs) keys.delete(key);
+        if (nowMs > untilMs && keys.size === 0) watchers.delete(node);
+      }
+      if (watchers.size === 0) this.#watchers.delete(group);
+    }
+  }
+
+  #sendSoon(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    setImmediate(() => {
+      this.#isScheduled = false;
+      this.#send();
+    });
+  }
+
+  #send(): void {
+    const { calls, nodeId } = this.#host;
+    for (const [group, watchers] of this.#watchers) {
+      for (const [node, watcher] of watchers) {
+        if (watcher.changes.length > 0) {
+          const report: ChangeReport = { node: nodeId, group, changes: watcher.changes, details: watcher.details };
+          calls.ask("changes", [node], encodeMessage(report), SILENCE_MS, () => undefined);
+        }
+        watcher.changes = [];
+        watcher.details = [];
+        watcher.waitingBytes = 0;
+      }
+    }
+  }
+}

@@ -1,0 +1,99 @@
+/** The channels and patterns that clients subscribe to with SUBSCRIBE, SSUBSCRIBE and PSUBSCRIBE. */
+import type { Client } from "../../server/state/client.js";
+import { globMatches } from "../../base/glob.js";
+
+/** Most channels and patterns of one client. */
+export const MAX_SUBSCRIPTIONS = 1024;
+
+/** Sharded channels are separate from other channels of the same name, and no pattern matches them. */
+export type ChannelKind = "channel" | "shard";
+export type SubscriptionKind = ChannelKind | "pattern";
+
+type Names = Readonly<Record<SubscriptionKind, Set<string>>>;
+
+export class Subscriptions {
+  readonly #names = new Map<Client, Names>();
+  readonly #clients: Readonly<Record<SubscriptionKind, Map<string, Set<Client>>>> = {
+    channel: new Map(),
+    shard: new Map(),
+    pattern: new Map(),
+  };
+
+  readonly #onAdded: () => void;
+
+  constructor(onAdded: () => void) {
+    this.#onAdded = onAdded;
+  }
+
+  has(isWanted: (client: Client) => boolean): boolean {
+    for (const client of this.#names.keys()) if (isWanted(client)) return true;
+    return false;
+  }
+
+  get isEmpty(): boolean {
+    return this.#names.size === 0;
+  }
+
+  get clients(): number {
+    return this.#names.size;
+  }
+
+  /** Number of channels and patterns of one client. */
+  count(client: Client): number {
+    const names = this.#names.size === 0 ? undefined : this.#names.get(client);
+    return names === undefined ? 0 : names.channel.size + names.shard.size + names.pattern.size;
+  }
+
+  namesOf(client: Client, kind: SubscriptionKind): readonly string[] {
+    return [...(this.#names.get(client)?.[kind] ?? [])];
+  }
+
+  /** False: the client has reached MAX_SUBSCRIPTIONS. */
+  add(client: Client, kind: SubscriptionKind, name: string): boolean {
+    const names: Names = this.#names.get(client) ?? { channel: new Set(), shard: new Set(), pattern: new Set() };
+    if (names[kind].has(name)) return true;
+    if (this.count(client) >= MAX_SUBSCRIPTIONS) return false;
+    this.#names.set(client, names);
+    names[kind].add(name);
+    const all = this.#clients[kind];
+    const clients = all.get(name) ?? new Set<Client>();
+    all.set(name, clients.add(client));
+    this.#onAdded();
+    return true;
+  }
+
+  remove(client: Client, kind: SubscriptionKind, name: string): void {
+    if (this.#names.get(client)?.[kind].delete(name) !== true) return;
+    if (this.count(client) === 0) this.#names.delete(client);
+    const all = this.#clients[kind];
+    const clients = all.get(name);
+    clients?.delete(client);
+    if (clients?.size === 0) all.delete(name);
+  }
+
+  /** Removes all subscriptions of the client. */
+  forget(client: Client): void {
+    for (const kind of ["channel", "shard", "pattern"] as const) {
+      for (const name of this.namesOf(client, kind)) this.remove(client, kind, name);
+    }
+  }
+
+  /** The channels or patterns that have subscribers. */
+  names(kind: SubscriptionKind, glob?: string): readonly string[] {
+    return [...this.#clients[kind].keys()].filter((name) => glob === undefined || globMatches(glob, name));
+  }
+
+  subscribers(kind: SubscriptionKind, name: string): number {
+    return this.#clients[kind].get(name)?.size ?? 0;
+  }
+
+  /** Calls `send` for each subscriber of the channel, and again for each pattern of theirs that matches it. */
+  forEachReceiver(kind: ChannelKind, channel: string, send: (client: Client, pattern: string | null) => void): void {
+    for (const client of this.#clients[kind].get(channel) ?? []) send(client, null);
+    if (kind === "shard") return;
+    for (const [pattern, clients] of this.#clients.pattern) {
+      if (!globMatches(pattern, channel)) continue;
+      for (const client of clients) send(client, pattern);
+    }
+  }
+}

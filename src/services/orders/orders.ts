@@ -1,0 +1,77 @@
+/** Brings an order that changes the cluster to a node that holds the cluster map. Only such a node can carry it out. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { z } from "zod";
+import type { KnownMap } from "../../node/index.js";
+import { mapHolders } from "../../map/index.js";
+import { type MoveCommand, moveCommandShape, newNodesOf, orderMoves, type OrderParts } from "./move-slots.js";
+import type { NodeCalls } from "../common/node-calls.js";
+import { encodeMessage } from "../common/node-message.js";
+import { replaceMachine } from "./replace-machine.js";
+
+const SILENCE_MS = 2000;
+const POLL_MS = 200;
+
+const resultShape = z.union([
+  // `lacksNode`: a new node is not connected to this holder. It may be connected to another one.
+  z.object({ refusal: z.string(), lacksNode: z.boolean().optional() }),
+  // The cluster map contains the order from this version on.
+  z.object({ version: z.int() }),
+]);
+type OrderResult = z.infer<typeof resultShape>;
+
+type Parts = OrderParts & { readonly layout: KnownMap };
+
+function lacksNode(result: OrderResult): boolean {
+  return "refusal" in result && result.lacksNode === true;
+}
+
+export class Orders {
+  readonly #context: Parts;
+  readonly #calls: NodeCalls;
+  #isClosed = false;
+
+  constructor(context: Parts, calls: NodeCalls) {
+    this.#context = context;
+    this.#calls = calls;
+    calls.serve("order", moveCommandShape, (command) => this.#carryOut(command));
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  /** `connectMs`: how long to wait for new nodes that have not connected yet. An order can be given twice without harm. */
+  async give(command: MoveCommand, connectMs = 0): Promise<OrderResult> {
+    for (const untilMs = performance.now() + connectMs; ; ) {
+      const result = await this.#askHolders(command);
+      if (!lacksNode(result) || performance.now() >= untilMs) return result;
+      await sleep(POLL_MS);
+    }
+  }
+
+  /** Until the cluster first changes, a new node knows only the nodes that its `join` names. So each holder is tried. */
+  async #askHolders(command: MoveCommand): Promise<OrderResult> {
+    const { map, config, layout } = this.#context;
+    const { nodeId } = config;
+    const holders = map.map.groups.length === 0 ? [] : mapHolders(map.map);
+    const isHolder = holders.includes(nodeId);
+    if (!isHolder && !layout.isMember(nodeId)) return { refusal: `${nodeId} holds no keys: ask a node that does` };
+    let result = isHolder && !this.#isClosed ? await this.#carryOut(command) : null;
+    for (const holder of holders.filter((id) => id !== nodeId)) {
+      if (this.#isClosed || (result !== null && !lacksNode(result))) break;
+      const answers = await this.#calls.query("order", [holder], encodeMessage(command), resultShape, SILENCE_MS);
+      result = answers.get(holder) ?? result;
+    }
+    return result ?? { refusal: `no answer from ${holders.join(", ")}, which hold the cluster map: repeat the order` };
+  }
+
+  async #carryOut(command: MoveCommand): Promise<OrderResult> {
+    const context = this.#context;
+    const known = [...context.layout.memberIds, ...context.spares().map(({ id }) => id)];
+    const refusal = await (command.kind === "replace"
+      ? replaceMachine(context, command.node, command.by)
+      : orderMoves(context, command));
+    if (refusal === null) return { version: context.map.map.version };
+    return { refusal, lacksNode: newNodesOf(command).some((id) => !known.includes(id)) };
+  }
+}

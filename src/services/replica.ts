@@ -1,0 +1,188 @@
+/**
+ * Opens this node's replica, for the server and for `openNode`. Adapts src/node to these callers: settings become its
+ * options, its callback becomes a promise, its errors become OpenErrors, and its events become log lines.
+ */
+import { randomBytes } from "node:crypto";
+import { setTimeout } from "node:timers/promises";
+import type { Logger } from "pino";
+import type { Clock } from "../base/clock.js";
+import { RECORD_HASH_OFFSET } from "../codec/record.js";
+import { largestValueIn, type PeerTlsFiles, type ServerConfig } from "../config/index.js";
+import { sendWith } from "../net/byte-stream.js";
+import { loadAddon } from "../storage/native/addon.js";
+import { TcpSockets } from "../net/tcp-sockets.js";
+import {
+  type KeyService,
+  type KnownMap,
+  type Machine,
+  type NodeEvents,
+  type OpenedGroups,
+  openGroups,
+  type Relay,
+  SystemClock,
+} from "../node/index.js";
+import type { MapNode } from "../map/cluster-map.js";
+import type { ClusterMapService } from "../node/cluster-map-service.js";
+import type { Node } from "../node/node.js";
+import { openNativeStore } from "../storage/native/open-native.js";
+import { PAGE_SEED_BYTES } from "../values/structures/page-names.js";
+import { asOpenError, OpenError } from "./common/open-error.js";
+import { peerTlsOf } from "./common/tls.js";
+
+/** The parts of a configuration that a replica needs. */
+export type NodeSettings = Pick<
+  ServerConfig,
+  | "clusterId"
+  | "nodeId"
+  | "data"
+  | "peer"
+  | "nodes"
+  | "join"
+  | "placement"
+  | "storage"
+  | "repair"
+  | "fastPath"
+  | "collection"
+  | "timeouts"
+  | "peerTls"
+>;
+
+/** Properties of an opened node, for ready lines and logs. */
+export type NodeFacts = Readonly<Record<string, string | number | boolean | null>>;
+
+/** A replica that has recovered its data and listens for its peers. */
+export interface RunningNode {
+  readonly service: KeyService & Pick<Node, "executor" | "commits" | "pages">;
+  readonly map: ClusterMapService;
+  /** The nodes and groups of the cluster, as of the newest map. */
+  readonly layout: KnownMap;
+  /** Nodes without a group that are connected to this one. */
+  readonly spares: () => readonly MapNode[];
+  /** Messages to the servers of other nodes. */
+  readonly relay: Relay;
+  readonly facts: NodeFacts;
+  /** The largest value that all stores take; less than configured if one was created with a small size. */
+  readonly maxValueBytes: number;
+  readonly storeLimits?: OpenedGroups["limits"];
+  /** Resolves if the node stops because of an error. */
+  readonly failed: Promise<OpenError>;
+  /** Uses new certificates for future connections with other nodes. Throws an OpenError. */
+  renewCertificates(files: PeerTlsFiles): void;
+  close(): Promise<void>;
+}
+
+/** `storage.maxValue` limits the clients of this node. From other nodes, the store takes all that its extents allow. */
+const MAX_ENTRY_BYTES = 16 << 20;
+const ORDERED_PER_STEP = 20_000;
+/** The longest wait for the comparison of clocks. It exceeds the pause between two attempts to connect to a peer. */
+const MOST_CLOCK_WAIT_MS = 600;
+const CLOCK_POLL_MS = 5;
+
+/** `overrides` replaces parts of the real machine, for example the store. */
+export async function openRunningNode(
+  settings: NodeSettings,
+  log: Logger,
+  overrides: Partial<Machine> = {},
+): Promise<RunningNode> {
+  let fail: (error: OpenError) => void = () => undefined;
+  const failed = new Promise<OpenError>((resolve) => {
+    fail = resolve;
+  });
+  const { clusterId, nodeId, nodes, placement, join = [], repair, collection = {}, timeouts, peerTls } = settings;
+  if (!nodes.some(({ id }) => id === nodeId)) throw new OpenError("CONFIG", `node ${nodeId} is not one of the nodes`);
+  const events = eventsTo(log, fail);
+  const options = {
+    ...{ clusterId, nodeId, nodes, placement, join, repair, collection, ...timeouts, events, log },
+    fastPath: settings.fastPath ?? true,
+    maxValueBytes: (extentBytes: number) => Math.min(settings.storage.maxValueBytes, largestValueIn(extentBytes)),
+    pageSeed: randomBytes(PAGE_SEED_BYTES),
+  };
+  const clock = new SystemClock();
+  const sockets = new TcpSockets(settings.peer, peerTls === null ? null : peerTlsOf(peerTls));
+  const seed = Math.floor(Math.random() * 0x1_0000_0000);
+  const machine = { clock, sockets, seed, openStore: storeOpener(settings, clock), ...overrides };
+  const opened = await new Promise<OpenedGroups | Error>((resolve) => openGroups(options, machine, resolve));
+  if (opened instanceof Error) throw asOpenError(opened);
+  if (overrides.openStore === undefined) sendWith(loadAddon().send); // the store has loaded the engine
+  const { node: service, map, layout, relay } = opened;
+  await awaitClusterTime(service);
+  return {
+    service,
+    map,
+    layout,
+    spares: opened.spares,
+    relay,
+    facts: factsOf(opened),
+    get maxValueBytes() {
+      return service.maxValueBytes;
+    },
+    storeLimits: opened.limits,
+    failed,
+    renewCertificates: (files) => sockets.renewCertificates(peerTlsOf(files)),
+    close: () => new Promise((resolve) => opened.close(resolve)),
+  };
+}
+
+/**
+ * Commands that set expiry times are refused until the clocks of a majority have been compared. If the other nodes run,
+ * the comparison takes some milliseconds. The node waits for it before it serves, so clients see no such refusal.
+ */
+async function awaitClusterTime(service: KeyService): Promise<void> {
+  for (let waitedMs = 0; waitedMs < MOST_CLOCK_WAIT_MS && service.now().refusal !== null; waitedMs += CLOCK_POLL_MS)
+    await setTimeout(CLOCK_POLL_MS);
+}
+
+function storeOpener({ nodeId, data, storage }: NodeSettings, clock: Clock): Machine["openStore"] {
+  const options = {
+    nodeId,
+    digestOffset: RECORD_HASH_OFFSET,
+    volumes: data,
+    sizeBytes: storage.sizeBytes,
+    keepsSize: storage.keepsSize ?? false,
+    preallocate: storage.preallocate ?? false,
+    durability: storage.durability,
+    cacheBytes: storage.cacheBytes,
+    maxValueBytes: MAX_ENTRY_BYTES,
+    merge: storage.merge,
+    scrub: storage.scrub,
+  };
+  return (sink, done) => {
+    openNativeStore(options, sink, (error, store) => {
+      const order = (): void => {
+        if (storage.ordered === true && store?.buildOrder(ORDERED_PER_STEP) === false) clock.after(1, order);
+        else done(store ?? error ?? new OpenError("IO", "the store did not open"));
+      };
+      order();
+    });
+  };
+}
+
+function eventsTo(log: Logger, fail: (error: OpenError) => void): NodeEvents {
+  return {
+    onBootstrapped: () => log.info("the node takes part in the cluster"),
+    onFatal: (error) => {
+      log.fatal({ code: error.code }, error.message);
+      const converted = asOpenError(error);
+      fail(converted instanceof OpenError ? converted : new OpenError("IO", error.message, error));
+    },
+    onAlarm: (text) => log.error({ alarm: true }, text),
+    onWarning: (text) => log.warn(text),
+    onPeer: (text) => log.info(text),
+  };
+}
+
+function factsOf({ store }: OpenedGroups): NodeFacts {
+  const { facts } = store;
+  const modes = new Set(facts.volumes.map((volume) => volume.ioMode));
+  return {
+    storageId: facts.storageId,
+    fresh: facts.fresh,
+    ioMode: [...modes].join(","),
+    durability: facts.durability,
+    volumes: facts.volumes.map((volume) => volume.path).join(","),
+    bytes: facts.volumes.reduce((sum, volume) => sum + volume.bytes, 0),
+    recoveredKeys: facts.recoveredKeys,
+    recoveryMs: facts.recoveryMs,
+    flushUs: store.stats().flushUs,
+  };
+}

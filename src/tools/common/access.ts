@@ -1,0 +1,21 @@
+/** How the commands of operators find the nodes of a running cluster, and authenticate. */
+import { loadConfig } from "../../config/index.js";
+import { CommandError, EXIT } from "./exit.js";
+import { type Access, type ClientCertificate, clientTlsOf } from "./node-client.js";
+import { readPasswordFile } from "./secrets.js";
+
+/** Options with which the commands find the nodes and authenticate. */
+export interface AdminOptions extends ClientCertificate {
+  readonly config: string;
+  readonly user?: string;
+  readonly passwordFile?: string;
+}
+
+export function accessOf(options: AdminOptions): Access {
+  const { config, user, passwordFile } = options;
+  const tls = clientTlsOf(loadConfig(config, process.env, {}), options);
+  if (user === undefined && passwordFile === undefined) return { user: null, password: "", tls };
+  if (passwordFile === undefined) throw new CommandError(EXIT.usage, "--user needs --password-file");
+  const password = readPasswordFile("--password-file", passwordFile);
+  return { user: user ?? "default", password, tls };
+}

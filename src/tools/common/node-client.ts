@@ -1,0 +1,120 @@
+/** Sends one RESP command to one node and returns the reply as text, for the commands of operators. */
+import { readFileSync } from "node:fs";
+import { connect, type Socket } from "node:net";
+import { connect as connectTls, type SecureContext } from "node:tls";
+import { type Address, formatAddress, type ServerConfig } from "../../config/index.js";
+import type { Word } from "./command-writer.js";
+import { Connection, ConnectionLost } from "./connection.js";
+import { CommandError, errorCodeOf, EXIT } from "./exit.js";
+import { type Reply, ReplyError } from "./reply-parser.js";
+import { readSecretFile, secureContextOf } from "./secrets.js";
+
+export type Answer =
+  | { readonly kind: "text"; readonly text: string }
+  /** The node replied with an error. */
+  | { readonly kind: "error"; readonly text: string }
+  /** There was no reply in time, or no connection. */
+  | { readonly kind: "silent"; readonly text: string };
+
+/** Paths of PEM files, for nodes that ask for a certificate. */
+export interface ClientCertificate {
+  readonly clientCert?: string;
+  readonly clientKey?: string;
+}
+
+/** User name and password, and the certificates if the port uses TLS. A null user skips authentication. */
+export interface Access {
+  readonly user: string | null;
+  /** One character per byte. */
+  readonly password: string;
+  readonly tls: SecureContext | null;
+}
+
+const NO_ACCESS: Access = { user: null, password: "", tls: null };
+
+/** Trusts the certificate of the configured node, and every authority that its configuration trusts. */
+export function clientTlsOf(
+  { tls, peerTls }: Pick<ServerConfig, "tls" | "peerTls">,
+  { clientCert, clientKey }: ClientCertificate = {},
+): SecureContext | null {
+  if (clientKey !== undefined && clientCert === undefined)
+    throw new CommandError(EXIT.usage, "--client-key needs --client-cert");
+  if (tls === null) {
+    if (clientCert === undefined) return null;
+    throw new CommandError(EXIT.usage, "--client-cert needs a configuration with tls");
+  }
+  const trusted = [tls.cert, tls.ca ?? null, tls.clientCa, peerTls?.ca ?? null].filter((path) => path !== null);
+  const own =
+    clientCert === undefined
+      ? certificateOfNode(tls)
+      : {
+          cert: readSecretFile("--client-cert", clientCert),
+          key: readSecretFile("--client-key", clientKey ?? clientCert),
+        };
+  return secureContextOf({ ...own, ca: trusted.map((path) => readFileSync(path)), minVersion: "TLSv1.3" });
+}
+
+/** Often only the node's own user can read its key. Other users need none, unless the node asks for a certificate. */
+function certificateOfNode({ cert, key, clientCa }: NonNullable<ServerConfig["tls"]>): { cert?: Buffer; key?: Buffer } {
+  try {
+    return { cert: readFileSync(cert), key: readFileSync(key) };
+  } catch (error) {
+    if (clientCa === null) return {};
+    const text = `the nodes ask for a certificate, and ${cert} or its key cannot be read (${errorCodeOf(error)})`;
+    throw new CommandError(EXIT.usage, `${text}: name your own with --client-cert and --client-key`);
+  }
+}
+
+/**
+ * Connects to a node. The host name is not checked against the certificate: certificates made by hand often have none.
+ */
+export function dial({ host, port }: Address, tls: SecureContext | null): Socket {
+  if (tls === null) return connect({ port, host });
+  return connectTls({ host, port, secureContext: tls, checkServerIdentity: () => undefined });
+}
+
+/** The first command on a connection. */
+export function loginOf({ user, password }: Access): readonly Word[] {
+  return user === null ? ["PING"] : ["AUTH", Buffer.from(user), password];
+}
+
+/** While a command takes longer than this, the node must answer PING within this time. */
+const ALIVE_MS = 5000;
+const PING_EVERY_MS = 2000;
+
+export async function askNode(
+  address: Address,
+  words: readonly string[],
+  timeoutMs: number,
+  access: Access = NO_ACCESS,
+): Promise<Answer> {
+  const connection = new Connection(dial(address, access.tls), formatAddress(address));
+  const timer = setTimeout(() => connection.close(`no reply within ${timeoutMs} ms`), timeoutMs);
+  const ping = async (): Promise<void> => {
+    const { kind, text } = await askNode(address, ["PING"], ALIVE_MS, access);
+    if (kind === "silent") connection.close(`PING: ${text}`);
+  };
+  const pings = timeoutMs > ALIVE_MS ? setInterval(() => void ping(), PING_EVERY_MS) : undefined;
+  try {
+    if (access.user !== null) await connection.call(...loginOf(access));
+    const reply = await connection.call(...words.map((word) => Buffer.from(word)));
+    return { kind: "text", text: textOf(reply) };
+  } catch (error) {
+    if (error instanceof ReplyError) return { kind: "error", text: utf8Of(error.message) };
+    if (error instanceof ConnectionLost) return { kind: "silent", text: error.why };
+    throw error;
+  } finally {
+    clearTimeout(timer);
+    clearInterval(pings);
+    connection.close();
+  }
+}
+
+function textOf(reply: Reply): string {
+  if (typeof reply === "string") return utf8Of(reply);
+  return Buffer.isBuffer(reply) ? reply.toString() : String(reply ?? "");
+}
+
+function utf8Of(latin1: string): string {
+  return Buffer.from(latin1, "latin1").toString();
+}

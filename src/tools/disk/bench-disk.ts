@@ -1,0 +1,122 @@
+/**
+ * `plogdb bench disk`: takes the steps of a run on all disks, and hands the results to the reports. `measure/` produces
+ * the figures, `report/` judges and shows them, and `crash/` has the tests of durability.
+ */
+import { writeFileSync } from "node:fs";
+import { availableParallelism, hostname, release } from "node:os";
+import { PLOGDB_VERSION } from "../../services/common/version.js";
+import { EXIT, type ExitCode, exitCodeOf } from "../common/exit.js";
+import { type Output, visible } from "../common/output.js";
+import { exitNow, type StopSignal, watchStopSignals } from "../common/stop-signal.js";
+import type { Run } from "./measure/results.js";
+import { type SetupFlags, setUp } from "./measure/setup.js";
+import { type Step, stepsOf } from "./measure/steps.js";
+import { TestedDisk } from "./measure/tested-disk.js";
+import { Progress } from "./progress.js";
+import { printEvents } from "./report/events.js";
+import { FIO_JSON_START, fioJsonOf } from "./report/fio-json.js";
+import { PAGE_START, pageOf } from "./report/page.js";
+import { printRun } from "./report/terminal.js";
+import { checkResultFile } from "./target.js";
+import { byteSize } from "./units.js";
+
+export interface BenchDiskFlags extends SetupFlags {
+  readonly seed: number;
+  readonly report?: string;
+  readonly output?: string;
+  readonly outputFormat?: "normal" | "json";
+}
+
+const REDRAW_MS = 250;
+/** From this share of a step on, its speed replaces the estimate of its time. */
+const TELLING_SHARE = 0.02;
+
+export async function benchDisk(flags: BenchDiskFlags, given: Output): Promise<ExitCode> {
+  const printsFioJson = flags.outputFormat === "json" && flags.output === undefined;
+  const output: Output = printsFioJson ? { ...given, line: () => undefined } : given;
+  if (flags.report !== undefined) checkResultFile("--report", flags.report, PAGE_START, flags);
+  if (flags.output !== undefined) checkResultFile("--output", flags.output, FIO_JSON_START, flags);
+  const { targets, size, workload, tools, fio } = setUp(flags);
+  const stop = watchStopSignals(exitNow);
+  const startedAt = new Date().toISOString();
+  const disks = targets.map((target) => new TestedDisk(target, size));
+  const steps = stepsOf(workload, tools);
+  const where = targets.map(({ path }) => path).join(", ");
+  output.line(
+    `measuring ${byteSize(size)} of ${where} with ${tools.join(", ")}: about ${Math.ceil(secondsOf(steps))} s`,
+  );
+  const code = await takeSteps(steps, disks, flags.seed, stop);
+  await Promise.all(disks.map((disk) => disk.close()));
+  const run: Run = {
+    version: PLOGDB_VERSION,
+    startedAt,
+    command: ["plogdb", ...process.argv.slice(2)].join(" "),
+    machine: `${hostname()}, Linux ${release()}, ${availableParallelism()} cores`,
+    fio,
+    bytes: size,
+    interrupted: stop.isWanted(),
+    disks: disks.map(({ result }) => result),
+  };
+  printRun(run, output);
+  printEvents(run, disks[0]?.ioMode, output);
+  if (printsFioJson) process.stdout.write(fioJsonOf(run));
+  for (const [file, textOf] of [
+    [flags.output, fioJsonOf],
+    [flags.report, pageOf],
+  ] as const) {
+    if (file === undefined) continue;
+    writeFileSync(file, textOf(run));
+    output.line(`saved in ${file}`);
+  }
+  if (targets.some(({ kind }) => kind === "device")) output.line(`erasing the ${byteSize(size)} of test data`);
+  return run.interrupted ? EXIT.failed : code;
+}
+
+function secondsOf(steps: readonly Step[]): number {
+  return steps.reduce((sum, { seconds }) => sum + seconds, 0);
+}
+
+/** A disk that fails takes no further steps, and the others continue. */
+async function takeSteps(
+  steps: readonly Step[],
+  disks: readonly TestedDisk[],
+  seed: number,
+  stop: StopSignal,
+): Promise<ExitCode> {
+  const progress = new Progress(1);
+  const start = performance.now();
+  let code: ExitCode = EXIT.ok;
+  for (const [number, step] of steps.entries()) {
+    if (stop.isWanted()) break;
+    const healthy = disks.filter(({ result }) => result.error === undefined);
+    const shares = healthy.map(() => 0);
+    const begun = performance.now();
+    const timer = setInterval(() => {
+      const [now, share] = [performance.now(), Math.min(1, ...shares)];
+      const spent = (now - begun) / 1000;
+      const left =
+        Math.max(0, (share < TELLING_SHARE ? step.seconds : spent / share) - spent) +
+        secondsOf(steps.slice(number + 1));
+      progress.show(step.label, (now - start) / (now - start + left * 1000), left);
+    }, REDRAW_MS);
+    const take = async (disk: TestedDisk, i: number): Promise<void> => {
+      try {
+        await step.run(disk, {
+          seed: seed + number,
+          isStopped: stop.isWanted,
+          onProgress: (share) => void (shares[i] = share),
+        });
+      } catch (error) {
+        if (stop.isWanted()) return; // a step that was cut short can fail for that reason
+        disk.result.error = `${step.label}: ${error instanceof Error ? error.message : String(error)}`;
+        code = exitCodeOf(error);
+        progress.clear();
+        process.stderr.write(`plogdb: ${visible(`${disk.result.path}: ${disk.result.error}`)}\n`);
+      }
+    };
+    await Promise.all(healthy.map(take));
+    clearInterval(timer);
+  }
+  progress.clear();
+  return code;
+}

@@ -1,0 +1,111 @@
+/** The real file or device behind the blocks of the crash test: locked, and accessed without the page cache. */
+import {
+  closeSync,
+  constants,
+  existsSync,
+  fdatasyncSync,
+  fstatSync,
+  fsyncSync,
+  openSync,
+  readSync,
+  writeSync,
+} from "node:fs";
+import { join } from "node:path";
+import { formatSize } from "../../../config/index.js";
+import { loadAddon } from "../../../storage/native/addon.js";
+import { CommandError, EXIT } from "../../common/exit.js";
+import { hasCode, isBlockDevice, openDirect, usage } from "../target.js";
+import {
+  BLOCK_BYTES,
+  blockWriter,
+  CHUNK_BLOCKS,
+  type Disk,
+  formatBlocks,
+  MAX_SLOTS,
+  readLabel,
+  surveyBlocks,
+} from "./blocks.js";
+import type { Place, Survey, Writer, WriterOptions } from "./rounds.js";
+
+declare const WebAssembly: { Memory: new (pages: { initial: number }) => { readonly buffer: ArrayBuffer } };
+
+const WASM_PAGE_BYTES = 65_536;
+const UNREADABLE = 0xff;
+/** Direct I/O needs an aligned address. Of JavaScript's buffers, only the memory of WebAssembly has one. */
+let aligned: Buffer | undefined;
+
+class BlockFile implements Disk {
+  readonly fd: number;
+  readonly direct: boolean;
+  readonly #buffer: Buffer;
+
+  constructor(path: string, flags: number) {
+    aligned ??= Buffer.from(new WebAssembly.Memory({ initial: (CHUNK_BLOCKS * BLOCK_BYTES) / WASM_PAGE_BYTES }).buffer);
+    this.#buffer = aligned;
+    ({ fd: this.fd, direct: this.direct } = openDirect(path, flags));
+    if (!loadAddon().tryLock(this.fd)) throw new CommandError(EXIT.data, `${path} is in use; stop the writer first`);
+  }
+
+  /** Blocks beyond the end read as zeros, and unreadable ones as garbage. */
+  read(offset: number, into: Buffer): void {
+    try {
+      this.#buffer.copy(into.fill(0), 0, 0, readSync(this.fd, this.#buffer, 0, into.length, offset));
+    } catch (error) {
+      if (!hasCode(error, "EIO", "ENODATA")) throw error;
+      if (into.length === BLOCK_BYTES) into.fill(UNREADABLE);
+      else
+        for (let at = 0; at < into.length; at += BLOCK_BYTES)
+          this.read(offset + at, into.subarray(at, at + BLOCK_BYTES));
+    }
+  }
+
+  write(offset: number, data: Buffer): void {
+    data.copy(this.#buffer);
+    for (let at = 0; at < data.length; ) at += writeSync(this.fd, this.#buffer, at, data.length - at, offset + at);
+  }
+
+  flush(): void {
+    fdatasyncSync(this.fd);
+  }
+}
+
+function pathOf(dir: string): string {
+  return isBlockDevice(dir) ? dir : join(dir, "blocks.dat");
+}
+
+/** Changes nothing on the disk. A text says why there are no blocks. */
+export function inspectBlocks({ dir }: Place): Survey | string {
+  const path = pathOf(dir);
+  if (!existsSync(path)) return `there is no ${path}`;
+  const file = new BlockFile(path, constants.O_RDONLY);
+  try {
+    const label = readLabel(file);
+    return label === null || label.slots === 0 ? `${path} has lost its first block` : surveyBlocks(file, label);
+  } finally {
+    closeSync(file.fd);
+  }
+}
+
+export function openBlockWriter({ dir, size, durability, destroy }: WriterOptions): Writer {
+  if (size > MAX_SLOTS * BLOCK_BYTES)
+    usage(`--size: the blocks can have at most ${formatSize(MAX_SLOTS * BLOCK_BYTES)}`);
+  const path = pathOf(dir);
+  const file = new BlockFile(path, constants.O_RDWR | constants.O_CREAT);
+  if (durability === "device" && !file.direct) usage(`--durability device needs direct I/O, which ${dir} refuses`);
+  let label = readLabel(file);
+  if (label === null && fstatSync(file.fd).size > 0 && destroy !== true)
+    usage(`${path} holds other data; add --destroy to overwrite it`);
+  if (label === null || label.slots === 0) label = formatBlocks(file, size);
+  if (path !== dir) {
+    const folder = openSync(dir, "r");
+    fsyncSync(folder);
+    closeSync(folder);
+  }
+  return {
+    ...blockWriter(file, label, durability),
+    close() {
+      closeSync(file.fd);
+      return Promise.resolve();
+    },
+  };
+}

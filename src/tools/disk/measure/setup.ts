@@ -1,0 +1,156 @@
+/** Decides what a run measures, where, and with which tools. It refuses all that it can before anything is written. */
+import { closeSync, constants, existsSync, readFileSync, realpathSync, statfsSync, statSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+import { formatSize } from "../../../config/index.js";
+import { loadAddon } from "../../../storage/native/addon.js";
+import { LAYOUT } from "../../../storage/native/layout.js";
+import { CommandError, EXIT } from "../../common/exit.js";
+import { checkTarget, type Consent, isBlockDevice, isDeviceName, openTarget, usage } from "../target.js";
+import { FIO_MISSING, fioVersion } from "./fio.js";
+import { parseJobFile } from "./job-file.js";
+import { MAX_BUFFER_BYTES, MAX_CALLERS, type PlainJob, spanOf } from "./jobs.js";
+import { type Tool, TOOLS } from "./results.js";
+import type { Target } from "./tested-disk.js";
+import { type Workload, type WorkloadFlags, workloadOf } from "./workloads.js";
+
+export interface SetupFlags extends WorkloadFlags, Consent {
+  readonly dir?: readonly string[];
+  readonly size: number;
+  readonly job?: string;
+  readonly tools?: readonly Tool[];
+  readonly simulate?: string;
+}
+
+export interface Setup {
+  readonly targets: readonly Target[];
+  readonly size: number;
+  readonly workload: Workload;
+  readonly tools: readonly Tool[];
+  readonly fio: string | null;
+}
+
+const MIB = 2 ** 20;
+/** Of the free space of a file system. */
+const MAX_SPACE_SHARE = 0.4;
+const MAX_SIMULATED_BYTES = 4096 * MIB;
+const MAX_JOB_FILE_BYTES = MIB;
+/** A smaller store reserves too much of its space to be filled to 80 %. */
+const LEAST_STEADY_BYTES = 64 * MIB;
+
+export function setUp(flags: SetupFlags): Setup {
+  if (flags.seconds === 0) usage("--seconds: a measurement needs at least 1");
+  const { targets, size, workload } = flags.job === undefined ? fromFlags(flags) : fromJobFile(flags.job, flags);
+  const places = targets.map(({ path }) => (existsSync(path) ? realpathSync(path) : resolve(path)));
+  if (new Set(places).size < places.length) usage("--dir: one place is named twice");
+  for (const { kind, path } of targets) if (kind === "device" || kind === "directory") checkTarget(path, size, flags);
+  const { tools, fio } = toolsOf(flags, workload);
+  checkLimits(workload, size, tools);
+  return { targets, size, workload, tools, fio };
+}
+
+function targetOf(path: string): Target {
+  return { path, kind: isBlockDevice(path) ? "device" : "directory" };
+}
+
+function existingAbove(path: string): string {
+  return existsSync(path) ? path : existingAbove(dirname(resolve(path)));
+}
+
+/** The space that every target can give. Directories on one file system share theirs. */
+function spaceOf(targets: readonly Target[]): number {
+  const folders = targets.filter(({ kind }) => kind === "directory").map(({ path }) => existingAbove(path));
+  const spaces = folders.map((folder) => {
+    const { bavail, bsize, blocks } = statfsSync(folder);
+    const sharers = folders.filter((other) => statSync(other).dev === statSync(folder).dev).length;
+    return blocks === 0 ? Infinity : Math.floor((bavail * bsize * MAX_SPACE_SHARE) / sharers / MIB) * MIB;
+  });
+  return Math.min(...spaces);
+}
+
+function tooLittleSpace(bytes: number): never {
+  throw new CommandError(
+    EXIT.io,
+    `the benchmark needs ${formatSize(bytes)}, and takes at most ${MAX_SPACE_SHARE * 100} % of the free space`,
+  );
+}
+
+function fromFlags(flags: SetupFlags): Omit<Setup, "tools" | "fio"> {
+  const isSimulated = flags.simulate !== undefined;
+  if (isSimulated && flags.size > MAX_SIMULATED_BYTES)
+    usage(`--size: the simulated disk is in memory, and takes at most ${formatSize(MAX_SIMULATED_BYTES)}`);
+  const targets: Target[] = isSimulated
+    ? [{ path: "simulated mechanical disk", kind: "simulated" }]
+    : (flags.dir ?? ["."]).map(targetOf);
+  const size = Math.min(flags.size, spaceOf(targets));
+  if (size < LAYOUT.minVolumeBytes) tooLittleSpace(LAYOUT.minVolumeBytes);
+  return { targets, size, workload: workloadOf(flags, size) };
+}
+
+/** An existing file or device that the job names, or else the directory for a temporary one. */
+function placeOf({ options: { directory = ".", filename } = {} }: PlainJob): string {
+  const path = resolve(directory, filename ?? ".");
+  return filename === undefined || existsSync(path) || isDeviceName(path) ? path : dirname(path);
+}
+
+function fromJobFile(file: string, flags: SetupFlags): Omit<Setup, "tools" | "fio"> {
+  if (!existsSync(file)) usage(`there is no job file ${file}`);
+  const facts = statSync(file);
+  if (!(facts.isFile() || facts.isFIFO()) || facts.size > MAX_JOB_FILE_BYTES) {
+    usage(`${file} is no job file of at most ${formatSize(MAX_JOB_FILE_BYTES)}; name a disk with --dir`);
+  }
+  const plain = parseJobFile(readFileSync(file, "utf8"), file, flags.size);
+  const jobs = plain.flat();
+  const named = [...new Set(jobs.map(placeOf))];
+  if (flags.dir === undefined && named.length > 1)
+    usage(`${file}: directory and filename lead to several places; name the disks with --dir`);
+  const writes = jobs.some(({ readShare }) => readShare < 1);
+  const span = Math.max(...jobs.map(spanOf));
+  const targets = (flags.dir ?? named).map((path): Target => {
+    const isFile = statSync(path, { throwIfNoEntry: false })?.isFile() === true;
+    if (isFile && writes) checkOverwriting(path, flags);
+    if (isFile && statSync(path).size < span) usage(`${path} is smaller than the job's size of ${formatSize(span)}`);
+    return isFile || (isBlockDevice(path) && !writes) ? { path, kind: "as-is" } : targetOf(path);
+  });
+  const needed = Math.max(...plain.map((group) => group.reduce((sum, job) => sum + spanOf(job), 0)));
+  if (needed > spaceOf(targets)) tooLittleSpace(needed);
+  return { targets, size: span, workload: { plain, engine: [] } };
+}
+
+function checkOverwriting(file: string, { destroy }: Consent): void {
+  if (destroy !== true) usage(`${file} exists, and the job would overwrite it: add --destroy`);
+  const fd = openTarget(file, constants.O_RDWR);
+  const isFree = loadAddon().tryLock(fd);
+  closeSync(fd);
+  if (!isFree) throw new CommandError(EXIT.data, `${file} is in use; nothing was written`);
+}
+
+/** By default, fio runs beside our own workloads at full speed. At a fixed rate, its latencies would omit the waiting. */
+function toolsOf(flags: SetupFlags, { engine, mergeRates }: Workload): Pick<Setup, "tools" | "fio"> {
+  const possible = TOOLS.filter((tool) => (tool === "engine" ? engine.length > 0 : flags.simulate === undefined));
+  const wantsFio =
+    flags.tools?.includes("fio") ?? (flags.job ?? flags.rate ?? flags.simulate ?? mergeRates) === undefined;
+  const fio = wantsFio ? fioVersion() : null;
+  const tools = flags.tools ?? possible.filter((tool) => tool !== "fio" || fio !== null);
+  if (tools.length === 0 || tools.some((tool) => !possible.includes(tool))) {
+    usage("the simulated disk runs only the engine; job files and --preset etcd run only fio and plain");
+  }
+  if (tools.includes("fio") && fio === null) throw new CommandError(EXIT.failed, FIO_MISSING);
+  return { tools, fio };
+}
+
+function checkLimits({ plain, engine, mergeRates }: Workload, size: number, tools: readonly Tool[]): void {
+  const need = (bytes: number, what: string): void => {
+    if (size < bytes) usage(`${what} needs a --size of ${formatSize(bytes)} or more; this run has ${formatSize(size)}`);
+  };
+  if (mergeRates !== undefined) need(LEAST_STEADY_BYTES, "--steady");
+  for (const { bytes } of engine)
+    need(Math.ceil(bytes / 1024) * 1024 * (tools.includes("engine") ? 256 : 8), `a value of ${formatSize(bytes)}`);
+  for (const job of plain.flat()) need(spanOf(job), job.name);
+  for (const group of [...plain, ...engine.map((job) => [job])]) {
+    if (group.reduce((sum, job) => sum + job.callers, 0) > MAX_CALLERS)
+      usage(`at most ${MAX_CALLERS} callers can run at once`);
+    if (group.reduce((sum, job) => sum + job.callers * job.bytes, 0) > MAX_BUFFER_BYTES) {
+      usage(`the blocks or values of all callers can have at most ${formatSize(MAX_BUFFER_BYTES)} together`);
+    }
+  }
+}

@@ -1,0 +1,55 @@
+/** The short form of the report. */
+import { type Output, table } from "../../common/output.js";
+import type { DiskResult, Measurement, Run } from "../measure/results.js";
+import { findingsOf, headlineOf } from "./findings.js";
+import { meanOf, type Metric, partsOf } from "./statistics.js";
+import { byJob, FIGURES_HEAD, figureRows, MERGE_HEAD, mergeRows } from "./tables.js";
+
+const BARS = "▁▂▃▄▅▆▇█";
+const SPARK_COLUMNS = 10;
+
+/** From zero to the highest value. */
+function sparkline({ timeline }: Measurement, metric: Metric): string {
+  const values = partsOf(timeline, SPARK_COLUMNS).map((part) => meanOf(part, metric));
+  const top = Math.max(...values);
+  return top > 0 ? values.map((value) => BARS[Math.round((value / top) * (BARS.length - 1))]).join("") : "";
+}
+
+function printFigures({ measurements }: DiskResult, output: Output): void {
+  const titles = new Map<number, string>();
+  const rows: string[][] = [];
+  for (const [name, own] of byJob(measurements)) {
+    titles.set(rows.length, name);
+    for (const one of own) {
+      rows.push(
+        ...figureRows(one).map((row, i) => [
+          ...row,
+          ...(i === 0 ? [sparkline(one, "rate"), sparkline(one, "p99")] : []),
+        ]),
+      );
+    }
+  }
+  const [head = "", ...lines] = table([[...FIGURES_HEAD, "ops/s →", "p99 →"], ...rows]);
+  output.line(output.dim(`  ${head}`));
+  for (const [i, line] of lines.entries()) {
+    const title = titles.get(i);
+    if (title !== undefined) output.line(output.bold(title));
+    output.line(`  ${line}`.trimEnd());
+  }
+}
+
+export function printRun(run: Run, output: Output): void {
+  for (const disk of run.disks) {
+    const { kind, details } = disk.facts;
+    const facts = ["device", "model", "capacity", "write cache", "file system"].flatMap((name) => details[name] ?? []);
+    output.line("");
+    output.line(`${output.bold(disk.path)}: ${[kind, ...facts].join(", ")}`);
+    if (disk.measurements.length > 0) printFigures(disk, output);
+    const merge = mergeRows(disk);
+    if (merge.length > 0) for (const line of ["", ...table([MERGE_HEAD, ...merge])]) output.line(line);
+  }
+  const findings = findingsOf(run);
+  output.line("");
+  output.line(output.bold(`Verdict: ${headlineOf(findings)}`));
+  for (const line of table(findings.map(({ level, text }) => [`  ${level}`, text]))) output.line(line);
+}

@@ -1,0 +1,124 @@
+/** The places to which the disk tools write, and the guards that protect other data there. */
+import {
+  accessSync,
+  closeSync,
+  constants,
+  existsSync,
+  fsyncSync,
+  mkdtempSync,
+  openSync,
+  readSync,
+  realpathSync,
+  rmSync,
+  type Stats,
+  statSync,
+  writeSync,
+} from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { formatSize } from "../../config/index.js";
+import { makeDirectory } from "../../storage/make-directory.js";
+import { CommandError, EXIT } from "../common/exit.js";
+
+export interface Consent {
+  readonly destroy?: boolean;
+}
+
+const HEAD_BYTES = 4096;
+const FILL_BYTES = 1 << 20;
+
+export function hasCode(error: unknown, ...codes: readonly string[]): boolean {
+  return error instanceof Error && "code" in error && codes.includes(String(error.code));
+}
+
+export function usage(message: string): never {
+  throw new CommandError(EXIT.usage, message);
+}
+
+export function isBlockDevice(path: string): boolean {
+  return statSync(path, { throwIfNoEntry: false })?.isBlockDevice() === true;
+}
+
+/** A mistyped device must not become a directory: /dev is in memory, and would look like a very fast disk. */
+export function isDeviceName(path: string): boolean {
+  return /^\/dev\/(?!shm\/)/.test(resolve(path));
+}
+
+/** Refuses all but a directory, present or not, and an unused block device of this size that may be overwritten. */
+export function checkTarget(path: string, bytes: number, { destroy }: Consent): void {
+  const facts = statSync(path, { throwIfNoEntry: false });
+  if (facts === undefined && isDeviceName(path)) usage(`there is no device ${path}`);
+  if (facts === undefined || facts.isDirectory()) return;
+  if (!facts.isBlockDevice()) usage(`--dir ${path}: use a directory or a block device`);
+  if (destroy !== true) usage(`${path} is a block device; everything on it would be lost: add --destroy`);
+  const fd = openTarget(path, constants.O_RDWR);
+  try {
+    if (readSync(fd, Buffer.alloc(1), 0, 1, bytes - 1) !== 1)
+      usage(`${path} is smaller than --size ${formatSize(bytes)}`);
+  } finally {
+    closeSync(fd);
+  }
+}
+
+/** Opens a file, or claims a block device. */
+export function openTarget(path: string, flags: number): number {
+  try {
+    return openSync(path, isBlockDevice(path) ? (flags & ~constants.O_CREAT) | constants.O_EXCL : flags, 0o600);
+  } catch (error) {
+    if (!hasCode(error, "EBUSY")) throw error;
+    throw new CommandError(EXIT.data, `${path} is in use (mounted, swap or RAID); nothing was written`);
+  }
+}
+
+/** Opens for direct I/O, unless the file system refuses that. */
+export function openDirect(path: string, flags: number): { readonly fd: number; readonly direct: boolean } {
+  try {
+    return { fd: openTarget(path, flags | constants.O_DIRECT), direct: true };
+  } catch (error) {
+    if (!hasCode(error, "EINVAL")) throw error;
+    return { fd: openTarget(path, flags), direct: false };
+  }
+}
+
+/** Creates a directory that is deleted at the end of the process, unless SIGKILL ends it. */
+export function temporaryIn(dir: string): string {
+  makeDirectory(dir);
+  const home = mkdtempSync(join(dir, "plogdb-bench-disk-"));
+  process.once("exit", () => rmSync(home, { recursive: true, force: true, maxRetries: 3 }));
+  return home;
+}
+
+/**
+ * Refuses a file for results before the work begins, if it cannot be written or holds other data. `ours` matches the
+ * beginning of an earlier result.
+ */
+export function checkResultFile(flag: string, path: string, ours: RegExp, { destroy }: Consent): void {
+  const facts = statSync(path, { throwIfNoEntry: false });
+  if (facts?.isDirectory() === true || facts?.isBlockDevice() === true) usage(`${flag} ${path}: name a file`);
+  if (!existsSync(dirname(path))) usage(`${flag} ${path}: there is no directory ${dirname(path)}`);
+  accessSync(facts === undefined ? dirname(path) : path, constants.W_OK);
+  if (facts === undefined || facts.size === 0 || destroy === true) return;
+  const fd = openSync(path, "r");
+  const head = Buffer.alloc(HEAD_BYTES);
+  readSync(fd, head);
+  closeSync(fd);
+  if (!ours.test(head.toString())) usage(`${flag} ${path} holds other data; name another file`);
+}
+
+/** The folder in /sys of the whole disk behind a file or device. Null: there is none, as for tmpfs. */
+export function diskOf(facts: Stats): string | null {
+  const number = facts.isBlockDevice() ? facts.rdev : facts.dev;
+  const link = `/sys/dev/block/${(number >>> 8) & 0xfff}:${(number & 0xff) | ((number >>> 12) & 0xfff00)}`;
+  if (!existsSync(link)) return null;
+  return existsSync(join(link, "partition")) ? dirname(realpathSync(link)) : realpathSync(link);
+}
+
+/** Zeros the used part of a device at the end of the process. A node would refuse a device with the test's data. */
+export function wipeAtExit(device: string, bytes: number): void {
+  process.once("exit", () => {
+    const fd = openSync(device, "r+");
+    const zeros = Buffer.alloc(FILL_BYTES);
+    for (let at = 0; at < bytes; ) at += writeSync(fd, zeros, 0, Math.min(FILL_BYTES, bytes - at), at);
+    fsyncSync(fd);
+    closeSync(fd);
+  });
+}

@@ -1,0 +1,277 @@
+/**
+ * Sends commands on keys to a cluster: each to a node that holds the key, and to another one if that node refuses or
+ * fails. So a command can take effect twice, and callers send only commands for which that is harmless.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { BackupAnswer, BackupRequest } from "../../../backup/cluster/calls.js";
+import type { KeyValue } from "../../../codec/key-value.js";
+import { slotOfName } from "../../../base/hash-slot.js";
+import { databaseKey, DATABASES, type Key } from "../../../base/key.js";
+import { groupedBy } from "../../../base/lists.js";
+import { GENESIS } from "../../../paxos/entry.js";
+import { leaderOf } from "../../../paxos/plog.js";
+import type { Word } from "../../common/command-writer.js";
+import { type Group, groupBySlot } from "../../../map/index.js";
+import { CommandError, EXIT } from "../../common/exit.js";
+import type { Connection } from "../../common/connection.js";
+import { askNode, type Nodes, transientProblem } from "./nodes.js";
+import { type Reply, ReplyError } from "../../common/reply-parser.js";
+import { NotServed, RetryLimit } from "../../../backup/cluster/retry-limit.js";
+
+const RETRY_MS = 300;
+/** Resumed calls are removed from `#waiting` together, when this many have accumulated. */
+const KEPT_WAITING = 1000;
+/**
+ * Bounds of the limit on concurrent commands. The limit falls when nodes refuse commands, and rises with each reply.
+ */
+const MOST_ACTIVE = 2048;
+const LEAST_ACTIVE = 16;
+/**
+ * Errors that indicate overload, after which fewer commands are sent. After any other error, the node is avoided for a
+ * while.
+ */
+const OVERLOAD: ReadonlySet<string> = new Set(["BUSY", "UNKNOWN"]);
+/** A node that has failed is used again after this time, or if all members of the group have failed. */
+const AVOID_MS = 2000;
+const FEW_TASKS = 16;
+/** `callEach` sends series of commands. They mostly wait in the node's input, so several count as one concurrent command. */
+const SERIES_COMMANDS = 256;
+const COMMANDS_AS_ONE = 8;
+
+type Place = Pick<KeyValue, "database" | "key">;
+
+/** Keeps a series of requests at one node, as long as that node works. */
+interface Route {
+  node: string | null;
+}
+
+/** The cluster works, and refuses this one key or value. */
+export class KeyRefused extends CommandError {}
+
+export class KeyClient {
+  readonly #nodes: Nodes;
+  readonly #groups: readonly Group[];
+  readonly #onProblem: (problem: string) => void;
+  /** By number of the group. */
+  readonly #limits: RetryLimit[] = [];
+  /** Ends all calls, after one of them has given up. */
+  #failure: NotServed | null = null;
+  /** By node and database. */
+  readonly #connections = new Map<string, Connection[]>();
+  /** When each node failed last. */
+  readonly #failedMs = new Map<string, number>();
+  /** Changes with each command while all members of a group fail, so that each of them is tried. */
+  #turn = 0;
+  #hasProblem = false;
+  #active = 0;
+  #mostActive = 256;
+  #reducedMs = 0;
+  readonly #waiting: (() => void)[] = [];
+  /**
+   * Calls before this index of `#waiting` have been resumed. Removing them one by one would cost more than the calls
+   * themselves.
+   */
+  #firstWaiting = 0;
+  /** The last task of each queue of `amongFew`. */
+  readonly #tasks: Promise<unknown>[] = [];
+
+  /** `onProblem` gets the reason while commands are repeated, and "" when they succeed again. */
+  constructor(nodes: Nodes, onProblem: (problem: string) => void) {
+    this.#nodes = nodes;
+    this.#groups = groupBySlot(nodes.placement);
+    this.#onProblem = onProblem;
+  }
+
+  /**
+   * `key` and all other strings have one character per byte (Latin-1). WRONGTYPE is returned as a reply. Throws a
+   * CommandError or NotServed.
+   */
+  call(database: number, key: string, name: string, ...rest: readonly (string | Uint8Array)[]): Promise<Reply> {
+    return this.#send({ database, key }, 1, (connection) => connection.call(name, key, ...rest).catch(acceptWrongType));
+  }
+
+  /**
+   * Sends one command for each of many different keys, in no order. `onReply` gets each final reply once, also an ERR. Throws
+   * like `call`.
+   */
+  async callEach<T extends Place>(
+    items: readonly T[],
+    wordsOf: (item: T) => readonly Word[],
+    onReply: (item: T, reply: Reply) => void,
+  ): Promise<void> {
+    const sendSeries = async (left: readonly T[]): Promise<void> => {
+      if (left[0] === undefined) return;
+      let most = left.length;
+      await this.#send(left[0], Math.ceil(left.length / COMMANDS_AS_ONE), async (connection, limit) => {
+        while (left.length > 0) {
+          const replies = await connection.callAll(left.slice(0, most).map(wordsOf));
+          left = left.filter((item, at) => {
+            const reply = replies[at];
+            if (reply === undefined || isFailure(reply)) return true;
+            onReply(item, reply);
+            return false;
+          });
+          if (!replies.every(isFailure)) limit.onSuccess();
+          const failure = replies.find(isFailure);
+          if (failure === undefined) continue;
+          if (OVERLOAD.has(failure.code)) most = Math.max(COMMANDS_AS_ONE, most >> 1);
+          throw failure;
+        }
+      });
+    };
+    const sent: Promise<void>[] = [];
+    for (const all of groupedBy(items, (item) => this.#wayOf(item)).values()) {
+      for (let at = 0; at < all.length; at += SERIES_COMMANDS)
+        sent.push(sendSeries(all.slice(at, at + SERIES_COMMANDS)));
+    }
+    await Promise.all(sent);
+  }
+
+  /** The same number for keys with the same group, first leader and database. */
+  #wayOf({ database, key }: Place): number {
+    const name = databaseKey(database, key);
+    const { number, members } = this.#groupOf(name);
+    return (number * this.#nodes.entries.length + leaderOf(name, GENESIS, members.length)) * DATABASES + database;
+  }
+
+  #groupOf(name: Key): Group {
+    const group = this.#groups[slotOfName(name)];
+    if (group === undefined) throw new Error("every slot has a group");
+    return group;
+  }
+
+  /** Like `call`, for a request that concerns the key or its pages. */
+  ask(about: Place, request: BackupRequest, bytes?: Uint8Array, route?: Route): Promise<BackupAnswer> {
+    return this.#send(about, 1, (connection) => askNode(connection, request, bytes), route);
+  }
+
+  /** Runs a task that needs much memory, when few such tasks run. */
+  amongFew<T>(task: () => Promise<T>): Promise<T> {
+    const before = this.#tasks.length < FEW_TASKS ? undefined : this.#tasks.shift();
+    const result = Promise.resolve(before).then(task, task);
+    this.#tasks.push(result);
+    return result;
+  }
+
+  /** `run` counts as `weight` concurrent commands. */
+  async #send<T>(
+    { database, key }: Place,
+    weight: number,
+    run: (to: Connection, limit: RetryLimit) => Promise<T>,
+    route?: Route,
+  ): Promise<T> {
+    const name = databaseKey(database, key);
+    const limit = (this.#limits[this.#groupOf(name).number] ??= new RetryLimit());
+    for (;;) {
+      while (this.#active >= this.#mostActive) {
+        await new Promise<void>((resolve) => this.#waiting.push(resolve));
+      }
+      const kept = route?.node ?? null;
+      const node = kept === null || this.#hasFailed(kept) ? this.#nodeFor(name) : kept;
+      if (route !== undefined) route.node = node;
+      this.#active += weight;
+      let mustPause = true;
+      try {
+        if (this.#failure !== null) throw this.#failure;
+        const connection = this.#connected(node, database) ?? (await this.#connect(node, database));
+        const reply = await run(connection, limit);
+        limit.onSuccess();
+        this.#onReply(weight);
+        return reply;
+      } catch (error) {
+        if (error instanceof ReplyError && error.code === "ERR") throw new KeyRefused(EXIT.failed, error.message);
+        this.#noteProblem(transientProblem(error), limit);
+        if (error instanceof ReplyError && OVERLOAD.has(error.code)) this.#sendFewer();
+        else {
+          this.#failedMs.set(node, performance.now());
+          mustPause = this.#hasFailed(this.#nodeFor(name));
+        }
+      } finally {
+        this.#active -= weight;
+        this.#resume();
+      }
+      if (mustPause) await sleep(RETRY_MS);
+    }
+  }
+
+  #resume(): void {
+    const waiting = this.#waiting;
+    for (let free = this.#mostActive - this.#active; free >= 1; free--) {
+      const resume = waiting[this.#firstWaiting];
+      if (resume === undefined) break;
+      this.#firstWaiting++;
+      resume();
+    }
+    if (this.#firstWaiting < waiting.length && this.#firstWaiting < KEPT_WAITING) return;
+    waiting.splice(0, this.#firstWaiting);
+    this.#firstWaiting = 0;
+  }
+
+  #onReply(weight: number): void {
+    if (this.#mostActive < MOST_ACTIVE) this.#mostActive += weight / this.#mostActive;
+    if (this.#hasProblem) this.#onProblem("");
+    this.#hasProblem = false;
+  }
+
+  #noteProblem(problem: string, limit: RetryLimit): void {
+    this.#onProblem(problem);
+    this.#hasProblem = true;
+    try {
+      limit.onFailure(problem);
+    } catch (error) {
+      if (error instanceof NotServed) this.#failure = error;
+      throw error;
+    }
+  }
+
+  /** Halves the limit on concurrent commands, at most once per RETRY_MS, because one overload causes many refusals. */
+  #sendFewer(): void {
+    const nowMs = performance.now();
+    if (nowMs - this.#reducedMs < RETRY_MS) return;
+    this.#reducedMs = nowMs;
+    this.#mostActive = Math.max(LEAST_ACTIVE, this.#mostActive / 2);
+  }
+
+  #hasFailed(node: string): boolean {
+    return performance.now() - (this.#failedMs.get(node) ?? -AVOID_MS) < AVOID_MS;
+  }
+
+  /**
+   * Keys are spread over the members of their group that have not failed recently. While none has, a new key goes to its
+   * leader, which saves a message (P7).
+   */
+  #nodeFor(name: Key): string {
+    const { members } = this.#groupOf(name);
+    const able = members.filter((id) => !this.#hasFailed(id));
+    const from = able.length > 0 ? able : members;
+    const id = from[(leaderOf(name, GENESIS, from.length) + (able.length > 0 ? 0 : ++this.#turn)) % from.length];
+    if (id === undefined) throw new Error("a group has members");
+    return id;
+  }
+
+  /** Returns the open connection, or null. It is synchronous, which saves a promise in most calls. */
+  #connected(node: string, database: number): Connection | null {
+    const connection = this.#connections.get(node)?.[database];
+    return connection === undefined || connection.isLost ? null : connection;
+  }
+
+  async #connect(node: string, database: number): Promise<Connection> {
+    const connection = await this.#nodes.connect(node, `database ${database}`, async (opened) => {
+      if (database !== 0) await opened.call("SELECT", String(database));
+    });
+    const ofNode = this.#connections.get(node) ?? [];
+    ofNode[database] = connection;
+    this.#connections.set(node, ofNode);
+    return connection;
+  }
+}
+
+/** True for an error that concerns the node or the cluster, and not the command. */
+function isFailure(reply: Reply): reply is ReplyError {
+  return reply instanceof ReplyError && reply.code !== "ERR";
+}
+
+function acceptWrongType(error: unknown): ReplyError {
+  if (error instanceof ReplyError && error.code === "WRONGTYPE") return error;
+  throw error;
+}

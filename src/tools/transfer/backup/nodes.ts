@@ -1,0 +1,198 @@
+/**
+ * Connections to the nodes of a cluster, made when they are needed. After a failed attempt to connect, further attempts
+ * to that node fail at once for a moment, so that the callers do not each wait for the same failure.
+ */
+import {
+  answerShape,
+  type BackupAnswer,
+  type BackupRequest,
+  decodeCall,
+  encodeCall,
+  type RequestOf,
+} from "../../../backup/cluster/calls.js";
+import { formatAddress, hasClientPort, loadConfig, type NodeEntry } from "../../../config/index.js";
+import type { Group, Placement } from "../../../map/index.js";
+import { type AdminOptions, accessOf } from "../../common/access.js";
+import { currentPlaces, type RunningCluster, runningCluster } from "../../common/cluster-nodes.js";
+import { CommandError, EXIT } from "../../common/exit.js";
+import { type Access, dial, loginOf } from "../../common/node-client.js";
+import { Connection, ConnectionLost, ConnectionPool } from "../../common/connection.js";
+import { Pace } from "../../../backup/cluster/pace.js";
+import { listOf, ReplyError } from "../../common/reply-parser.js";
+import { MemberLink, NotNow, Refused, unexpected } from "../../../backup/cluster/members.js";
+import { placesOf } from "../../../map/places.js";
+
+const AVOIDED_MS = 1000;
+/** Every node accepts arguments of this size. */
+const PIECE_BYTES = 64 << 10;
+
+/** Codes of transient refusals. Any other error of a node ends the command. */
+const TRANSIENT = new Set(["BUSY", "CORRUPT", "FAILED", "LOADING", "NOQUORUM", "UNKNOWN", "ELSEWHERE"]);
+
+/** Returns the text of the error if a retry can succeed, at this node or another one. Throws any other error. */
+export function transientProblem(error: unknown): string {
+  if (error instanceof ConnectionLost) return error.message;
+  if (error instanceof ReplyError && TRANSIENT.has(error.code)) return error.message;
+  if (isUnknownCommand(error)) {
+    throw new CommandError(EXIT.failed, "a node runs an older release, which cannot do this: upgrade all nodes first");
+  }
+  throw error instanceof ReplyError ? new CommandError(EXIT.failed, error.message) : error;
+}
+
+function rethrow(error: unknown): never {
+  const problem = transientProblem(error);
+  throw error instanceof ReplyError ? new Refused(problem) : new NotNow(problem);
+}
+
+function isUnknownCommand(error: unknown): boolean {
+  return error instanceof ReplyError && /unknown subcommand/i.test(error.message);
+}
+
+/** Rejects like `Connection.call`, also if the answer has a problem. */
+export async function askNode(
+  connection: Connection,
+  request: BackupRequest,
+  bytes?: Uint8Array,
+): Promise<BackupAnswer> {
+  const all = encodeCall(request, bytes);
+  const length = Math.ceil(all.length / PIECE_BYTES);
+  const pieces = Array.from({ length }, (_, at) => all.subarray(at * PIECE_BYTES, (at + 1) * PIECE_BYTES));
+  const reply = await connection.call("REPLICA", "BACKUP", ...pieces);
+  const answer = Buffer.isBuffer(reply) ? decodeCall(answerShape, reply) : null;
+  if (answer === null) throw unexpected();
+  if (answer.problem !== undefined) throw new ReplyError(answer.problem);
+  return answer;
+}
+
+/** For a node that knows only backup format 1. */
+async function askOlderNode(
+  connection: Connection,
+  { group, first, end, page }: RequestOf<"buckets">,
+): Promise<BackupAnswer> {
+  const place = [group, first, end].map(String);
+  const words = page === null ? ["DIGESTS", ...place] : ["EXPORT", ...place, page.cursor];
+  if (page?.isCurrent === true) words.push("CURRENT");
+  const reply = listOf(await connection.call("REPLICA", ...words));
+  const [[lead, count, damaged], bytes] = [reply, reply.at(-1)];
+  const { data } = answerShape.safeParse(
+    page === null ? { isComplete: lead === 1 } : { next: String(lead), count, damaged },
+  );
+  if (data === undefined || !Buffer.isBuffer(bytes)) throw unexpected();
+  return { ...data, bytes };
+}
+
+function linkOver(connection: Connection): MemberLink {
+  return new MemberLink(async (request) => {
+    try {
+      return await askNode(connection, request);
+    } catch (error) {
+      if (request.call !== "buckets" || !isUnknownCommand(error)) rethrow(error);
+      return await askOlderNode(connection, request).catch(rethrow);
+    }
+  });
+}
+
+export class Nodes {
+  readonly entries: readonly NodeEntry[];
+  readonly placement: Placement;
+  /** The groups that hold slots, each once. */
+  readonly groups: readonly Group[];
+  readonly clusterId: string;
+  /** Longest value that the nodes take. */
+  readonly maxValueBytes: number;
+  /** False: readers of all keys may take all the time of the nodes. */
+  sparesClients = true;
+  readonly #access: Access;
+  readonly #connections = new ConnectionPool();
+  readonly #links = new WeakMap<Connection, MemberLink>();
+  readonly #paces = new Map<string, Pace>();
+  readonly #avoided = new Map<string, { readonly untilMs: number; readonly error: unknown }>();
+
+  /** Use `of`. */
+  private constructor(options: AdminOptions, access: Access, { nodes, placement, groups }: RunningCluster) {
+    const { clusterId, storage } = loadConfig(options.config, process.env, {});
+    this.maxValueBytes = storage.maxValueBytes;
+    this.entries = nodes;
+    this.placement = placement;
+    this.groups = groups;
+    this.clusterId = clusterId;
+    this.#access = access;
+  }
+
+  /** The nodes of the running cluster that the configuration belongs to. */
+  static async of(options: AdminOptions): Promise<Nodes> {
+    const access = accessOf(options);
+    const cluster = await runningCluster(options, access);
+    if (cluster.placement.groups.length > 0) return new Nodes(options, access, cluster);
+    const text = `${options.config} is the configuration of a node without keys: name that of another node`;
+    throw new CommandError(EXIT.usage, text);
+  }
+
+  /** Each `purpose` has a connection of its own. `prepare` runs on a new connection. */
+  connect(id: string, purpose = "", prepare?: (to: Connection) => Promise<unknown>): Promise<Connection> {
+    return this.#connections.get(`${id} ${purpose}`, async () => {
+      const avoided = this.#avoided.get(id);
+      if (avoided !== undefined && performance.now() < avoided.untilMs) throw avoided.error;
+      const entry = this.entries.find((node) => node.id === id);
+      if (entry === undefined) throw new Error("a group consists of nodes of the cluster");
+      if (!hasClientPort(entry)) throw new ConnectionLost(id, "runs inside a program, and has no Redis port");
+      try {
+        const { client } = entry;
+        const to = dial(client, this.#access.tls);
+        const connection = await Connection.over(to, formatAddress(client), loginOf(this.#access));
+        await prepare?.(connection);
+        return connection;
+      } catch (error) {
+        this.#avoided.set(id, { untilMs: performance.now() + AVOIDED_MS, error });
+        throw error;
+      }
+    });
+  }
+
+  async link(id: string, purpose: string): Promise<MemberLink> {
+    const connection = await this.connect(id, purpose).catch(rethrow);
+    const link = this.#links.get(connection) ?? linkOver(connection);
+    this.#links.set(connection, link);
+    return link;
+  }
+
+  /** The Pace of the node. All workers that read pages from the node share it. */
+  pace(id: string): Pace {
+    const pace = this.#paces.get(id) ?? new Pace({ sparesClients: this.sparesClients });
+    this.#paces.set(id, pace);
+    return pace;
+  }
+
+  /** Reads all keys with `read`. Rejects if a key can have changed its group meanwhile. */
+  async whileSlotsStay(read: () => Promise<void>): Promise<void> {
+    const places = placesOf(this.placement.groups);
+    const areKept = async (): Promise<boolean> => (await currentPlaces(this.entries, this.#access)) === places;
+    if (await areKept()) {
+      await read();
+      if (await areKept()) return;
+    }
+    const fix = "run plogdb cluster moves pause, and then this command again";
+    throw new CommandError(EXIT.failed, `slots have moved to other nodes meanwhile: ${fix}`);
+  }
+
+  /** Sum of the keys that each node holds, and the number of nodes that have answered. */
+  async countKeys(): Promise<{ readonly keys: number; readonly nodes: number }> {
+    let [keys, nodes] = [0, 0];
+    for (const { id } of this.entries) {
+      try {
+        const connection = await this.connect(id);
+        const status: unknown = JSON.parse(String(await connection.call("REPLICA", "STATUS")));
+        if (typeof status !== "object" || status === null || !("keys" in status)) continue;
+        keys += Number(status.keys);
+        nodes++;
+      } catch (error) {
+        transientProblem(error);
+      }
+    }
+    return { keys, nodes };
+  }
+
+  close(): Promise<void> {
+    return this.#connections.close();
+  }
+}

@@ -1,0 +1,52 @@
+/** The subcommands `import` and `export`, and their options. */
+import type { Command } from "commander";
+import { type ClusterFlags, withClusterOptions } from "../../common/cluster-options.js";
+import { finish } from "../../common/exit.js";
+import { makeOutput } from "../../common/output.js";
+import { isRedisAddress, type RedisFlags } from "./address.js";
+
+interface ImportFlags extends ClusterFlags, RedisFlags {
+  readonly once?: boolean;
+  readonly verify?: boolean;
+}
+
+interface ExportFlags extends ClusterFlags, RedisFlags {
+  readonly to: string;
+}
+
+export function addRedis(program: Command): void {
+  withRedisOptions(program.command("import <source>"))
+    .description(
+      "copy all keys of a Redis or Valkey server (redis://HOST:PORT), an RDB file, or an append-only file or directory into a running cluster; overwrites keys",
+    )
+    .option("--once", "copy everything once, and do not follow changes")
+    .option("--verify", "compare both sides completely at the end")
+    .action(async (from: string, flags: ImportFlags) => {
+      const options = { ...flags, from, isOnce: flags.once === true, isVerified: flags.verify === true };
+      const output = makeOutput(flags);
+      if (isRedisAddress(from)) {
+        const { importFromRedis } = await import("./redis-import.js");
+        finish(await importFromRedis(options, output));
+      } else {
+        const { importFromFile } = await import("./file-import.js");
+        finish(await importFromFile(options, output));
+      }
+    });
+  withRedisOptions(program.command("export"))
+    .description("copy all keys of a running cluster to a Redis server, or into a file for redis-cli --pipe")
+    .requiredOption("--to <target>", "redis://HOST:PORT, or a new file")
+    .action(async (flags: ExportFlags) => {
+      const { exportCluster } = await import("./redis-export.js");
+      finish(await exportCluster(flags, makeOutput(flags)));
+    });
+}
+
+function withRedisOptions(command: Command): Command {
+  return withClusterOptions(command)
+    .option("--redis-password-file <file>", "file with the password for Redis (default: the variable REDISCLI_AUTH)")
+    .option("--tls", "connect to Redis with TLS, as rediss:// and the next four options do")
+    .option("--cacert <file>", "authority that signed the certificate of Redis (default: the public authorities)")
+    .option("--cert <file>", "client certificate for Redis")
+    .option("--key <file>", "private key of that certificate (default: in the same file)")
+    .option("--sni <name>", "name in the certificate of Redis (default: the host of the address)");
+}

@@ -1,0 +1,115 @@
+/** The cluster as the target of an import: which keys it can hold, and what has become of the keys written to it. */
+import { UNFINISHED } from "../../../backup/cluster/calls.js";
+import { DATABASES } from "../../../base/key.js";
+import type { AdminOptions } from "../../common/access.js";
+import { type KeyClient, KeyRefused } from "../backup/key-client.js";
+import { setCommand, writeStructure } from "../backup/key-writer.js";
+import { EXIT } from "../../common/exit.js";
+import type { Output } from "../../common/output.js";
+import { ReplyError } from "../../common/reply-parser.js";
+import type { RedisFlags } from "./address.js";
+import { KeySet } from "./key-set.js";
+import { sizeOf, type SourceKey, STRUCTURE_TOO_LARGE, structureItemOf, type StructureKey } from "./source-key.js";
+import { type KeyPlace, Tally } from "./tally.js";
+
+export interface ImportOptions extends AdminOptions, RedisFlags {
+  readonly from: string;
+  /** Does not follow changes. */
+  readonly isOnce: boolean;
+  /** Compares both sides. */
+  readonly isVerified: boolean;
+}
+
+const MAX_KEY_BYTES = 16 * 1024;
+/** Redis counts expiry times in 64 bits, and a cluster in 53. */
+const LAST_EXPIRY_MS = Number.MAX_SAFE_INTEGER;
+/** Larger structures are built one at a time. */
+const LARGE_BYTES = 64 << 10;
+
+export const TOO_LARGE = "value above storage.maxValue";
+
+/** Why a cluster cannot hold this key. Null: it can. */
+export function whyNoPlace({ database, key }: KeyPlace): string | null {
+  if (database >= DATABASES) return `database above ${DATABASES - 1}`;
+  return key.length > MAX_KEY_BYTES ? "key above 16 KiB" : null;
+}
+
+/** The nearest expiry time that a cluster can hold. It is never 0, which means no expiry time. */
+export function expiryTimeOf(ms: number): number {
+  return Math.min(LAST_EXPIRY_MS, Math.max(1, ms));
+}
+
+export class ImportTarget {
+  readonly #client: KeyClient;
+  readonly #shortened = new Tally();
+  readonly #simplified = new Tally();
+  readonly #simplifiedKeys = new KeySet();
+  #lastLarge: Promise<void> = Promise.resolve();
+  /** Keys that should have been copied, and were refused by one of the two sides. They make the import fail. */
+  readonly refused = new Tally();
+  /** The keys that this import has written. All others belong to someone else. */
+  readonly written = new KeySet();
+  keys = 0;
+  bytes = 0;
+
+  constructor(client: KeyClient) {
+    this.#client = client;
+  }
+
+  /** The keys must be different. */
+  async write(items: readonly SourceKey[]): Promise<void> {
+    const strings = this.#client.callEach(
+      items.filter((item) => item.kind === "string"),
+      (item) => setCommand(item, "replace"),
+      (item, reply) => {
+        if (reply instanceof ReplyError) this.refused.add(reply.message, item);
+        else this.#onWritten(item);
+      },
+    );
+    const structures = items.filter((item) => item.kind !== "string").map((item) => this.#tryStructure(item));
+    await Promise.all([strings, ...structures]);
+  }
+
+  async #tryStructure(item: StructureKey): Promise<void> {
+    const write = (): Promise<void> => this.#writeStructure(item);
+    try {
+      await (item.bytes < LARGE_BYTES ? write() : (this.#lastLarge = this.#lastLarge.then(write, write)));
+      this.#onWritten(item);
+    } catch (error) {
+      if (!(error instanceof KeyRefused)) throw error;
+      this.refused.add(error.message, item);
+      await this.#client.call(item.database, item.key, "DELIFEQ", UNFINISHED);
+    }
+  }
+
+  #onWritten(item: SourceKey): void {
+    if (item.expiryMs === LAST_EXPIRY_MS) this.#shortened.add("to the latest possible, in the year 287396", item);
+    this.written.add(item.database, item.key);
+    this.keys++;
+    this.bytes += sizeOf(item);
+  }
+
+  async #writeStructure(item: StructureKey): Promise<void> {
+    const structure = item.load();
+    if (structure.isTooLarge) throw new KeyRefused(EXIT.failed, STRUCTURE_TOO_LARGE);
+    await writeStructure(
+      this.#client,
+      structureItemOf(item, () => structure),
+      "replace",
+    );
+    const losses = structure.fieldExpiries.size > 0 ? ["single fields no longer expire"] : [...structure.losses];
+    if (losses.length === 0 || this.#simplifiedKeys.has(item.database, item.key)) return;
+    this.#simplifiedKeys.add(item.database, item.key);
+    this.#simplified.add(losses.join("; "), item);
+  }
+
+  async remove(place: KeyPlace): Promise<void> {
+    if (whyNoPlace(place) === null) await this.#client.call(place.database, place.key, "DEL");
+  }
+
+  report(output: Output): void {
+    this.#shortened.report(output, "shortened", "deadline");
+    this.#simplified.report(output, "simplified");
+    this.refused.report(output, "refused");
+  }
+}

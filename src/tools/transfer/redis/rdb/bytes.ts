@@ -1,0 +1,250 @@
+/**
+ * Reads the basic elements of an RDB file: lengths, strings with their encodings, and the checksum at the end. It reads
+ * the file in pieces, so memory is bounded by the longest string that is not skipped.
+ */
+import { CommandError, EXIT } from "../../../common/exit.js";
+
+const CHUNK_BYTES = 1 << 20;
+
+/** Special encodings of a string, in place of its length. */
+const INT8 = 0;
+const INT16 = 1;
+const INT32 = 2;
+const LZF = 3;
+/** Three bytes of LZF stand for at most 264 bytes. */
+const MAX_LZF_GROWTH = 88;
+
+/** Lookup table for CRC-64 (Jones polynomial, reflected), split into the low and the high 32 bits of each entry. */
+const CRC_LOW = new Uint32Array(256);
+const CRC_HIGH = new Uint32Array(256);
+for (let byte = 0; byte < 256; byte++) {
+  let crc = BigInt(byte);
+  for (let bit = 0; bit < 8; bit++) crc = (crc & 1n) === 1n ? (crc >> 1n) ^ 0x95ac_9329_ac4b_c9b5n : crc >> 1n;
+  CRC_LOW[byte] = Number(crc & 0xffff_ffffn);
+  CRC_HIGH[byte] = Number(crc >> 32n);
+}
+
+/** A file, or bytes in memory. */
+export interface ByteSource {
+  /** For messages. */
+  readonly name: string;
+  readonly size: number;
+  /** Fills the beginning of `into`, and returns the number of bytes. */
+  read(into: Buffer, position: number): number;
+}
+
+export function sourceOfBytes(name: string, bytes: Buffer): ByteSource {
+  return { name, size: bytes.length, read: (into, position) => bytes.copy(into, 0, position) };
+}
+
+export class RdbBytes {
+  readonly #source: ByteSource;
+  #buffer = Buffer.alloc(0);
+  #at = 0;
+  #crcLow = 0;
+  #crcHigh = 0;
+  /** Bytes read so far. */
+  position: number;
+
+  constructor(source: ByteSource, position = 0) {
+    this.#source = source;
+    this.position = position;
+  }
+
+  get remaining(): number {
+    return this.#source.size - this.position;
+  }
+
+  damaged(why: string): CommandError {
+    return new CommandError(EXIT.data, `${this.#source.name}: ${why} at byte ${this.position}`);
+  }
+
+  /** Returns the next bytes. They stay valid after later calls. */
+  take(count: number): Buffer {
+    const at = this.#pass(count);
+    return this.#buffer.subarray(at, at + count);
+  }
+
+  skip(count: number): void {
+    for (let left = count; left > 0; ) {
+      const part = Math.min(left, CHUNK_BYTES);
+      this.#pass(part);
+      left -= part;
+    }
+  }
+
+  /** The text before the next CR LF, for the commands that can follow a snapshot. Null: there is none within `most` bytes. */
+  line(most: number): string | null {
+    const count = Math.min(most, this.remaining);
+    if (count > this.#buffer.length - this.#at) this.#fill(count);
+    const [buffer, at] = [this.#buffer, this.#at];
+    const end = buffer.indexOf(0x0d, at);
+    if (end < 0 || end + 2 > at + count || buffer[end + 1] !== 0x0a) return null;
+    this.#at = end + 2;
+    this.position += this.#at - at;
+    return buffer.toString("latin1", at, end);
+  }
+
+  #fill(count: number): void {
+    // Checked first, so that a damaged length cannot cause a huge allocation.
+    if (count > this.remaining) throw this.damaged("the file is cut off");
+    const rest = this.#buffer.subarray(this.#at);
+    const grown = Buffer.allocUnsafeSlow(Math.max(count, Math.min(this.remaining, rest.length + CHUNK_BYTES)));
+    rest.copy(grown);
+    let length = rest.length;
+    while (length < count) {
+      const read = this.#source.read(grown.subarray(length), this.position + length);
+      if (read === 0) throw this.damaged("the file is cut off");
+      length += read;
+    }
+    this.#buffer = grown.subarray(0, length);
+    this.#at = 0;
+  }
+
+  /** Adds the next bytes to the checksum, and returns where they begin in the buffer. */
+  #pass(count: number): number {
+    if (count > this.#buffer.length - this.#at) this.#fill(count);
+    const bytes = this.#buffer;
+    const at = this.#at;
+    let low = this.#crcLow;
+    let high = this.#crcHigh;
+    for (let i = at; i < at + count; i++) {
+      const index = (low ^ (bytes[i] ?? 0)) & 0xff;
+      low = ((low >>> 8) | (high << 24)) ^ (CRC_LOW[index] ?? 0);
+      high = (high >>> 8) ^ (CRC_HIGH[index] ?? 0);
+    }
+    this.#crcLow = low;
+    this.#crcHigh = high;
+    this.position += count;
+    this.#at += count;
+    return at;
+  }
+
+  /**
+   * Reads the stored checksum, and compares it with the CRC of all bytes before it. A stored zero means no checksum.
+   */
+  checksum(): void {
+    const [low, high] = [this.#crcLow >>> 0, this.#crcHigh >>> 0];
+    const stored = this.take(8);
+    const [storedLow, storedHigh] = [stored.readUInt32LE(0), stored.readUInt32LE(4)];
+    if (storedLow === 0 && storedHigh === 0) return;
+    if (low !== storedLow || high !== storedHigh) throw this.damaged("the checksum of the file is wrong");
+  }
+
+  u8(): number {
+    const at = this.#pass(1);
+    return this.#buffer[at] ?? 0;
+  }
+
+  /** A length, or -1 - N for the special encoding N. */
+  #lengthOrEncoding(): number {
+    const first = this.u8();
+    switch (first >> 6) {
+      case 0:
+        return first;
+      case 1:
+        return ((first & 0x3f) << 8) | this.u8();
+      case 2:
+        if (first === 0x80) return this.take(4).readUInt32BE();
+        if (first === 0x81) return Number(this.take(8).readBigUInt64BE());
+        throw this.damaged("a length has an unknown form");
+      default:
+        return -1 - (first & 0x3f);
+    }
+  }
+
+  length(): number {
+    const length = this.#lengthOrEncoding();
+    if (length < 0) throw this.damaged("a length is missing");
+    return length;
+  }
+
+  /** A length with all its 64 bits. */
+  uint64(): bigint {
+    const length = this.length();
+    return Number.isSafeInteger(length) ? BigInt(length) : this.#buffer.readBigUInt64BE(this.#at - 8);
+  }
+
+  skipLengths(count: number): void {
+    for (let left = count; left > 0; left--) this.length();
+  }
+
+  /** Reads a count, and calls `read` that often. */
+  each(read: () => void): void {
+    for (let left = this.length(); left > 0; left--) read();
+  }
+
+  timeMs(): number {
+    return Number(this.take(8).readBigInt64LE());
+  }
+
+  /** A string with one character per byte. */
+  text(): string {
+    return this.string().toString("latin1");
+  }
+
+  /** The elements in a string. `read` is a function of packed.ts. */
+  packed(read: (bytes: Buffer) => string[] | null): string[] {
+    const elements = read(this.string());
+    if (elements === null) throw this.damaged("a collection is damaged");
+    return elements;
+  }
+
+  string(): Buffer {
+    const length = this.#lengthOrEncoding();
+    if (length >= 0) return this.take(length);
+    switch (-1 - length) {
+      case INT8:
+        return Buffer.from(String(this.take(1).readInt8()));
+      case INT16:
+        return Buffer.from(String(this.take(2).readInt16LE()));
+      case INT32:
+        return Buffer.from(String(this.take(4).readInt32LE()));
+      case LZF: {
+        const packed = this.length();
+        const size = this.length();
+        const bytes = unpack(this.take(packed), size);
+        if (bytes === null) throw this.damaged("a compressed string is damaged");
+        return bytes;
+      }
+      default:
+        throw this.damaged("a string has an unknown form");
+    }
+  }
+
+  skipString(): void {
+    const length = this.#lengthOrEncoding();
+    if (length >= 0) this.skip(length);
+    else if (-1 - length === LZF) {
+      const packed = this.length();
+      this.length();
+      this.skip(packed);
+    } else if (-1 - length <= INT32) this.skip(2 ** (-1 - length));
+    else throw this.damaged("a string has an unknown form");
+  }
+}
+
+/** LZF: literal runs, and references to earlier output. Null: the input is damaged. */
+function unpack(input: Buffer, size: number): Buffer | null {
+  if (size > input.length * MAX_LZF_GROWTH) return null;
+  const output = Buffer.alloc(size);
+  let [from, to] = [0, 0];
+  while (from < input.length) {
+    const control = input[from++] ?? 0;
+    if (control < 32) {
+      const count = control + 1;
+      if (from + count > input.length || to + count > size) return null;
+      input.copy(output, to, from, from + count);
+      from += count;
+      to += count;
+      continue;
+    }
+    let count = control >> 5;
+    if (count === 7) count += input[from++] ?? 0;
+    count += 2;
+    let back = to - ((control & 0x1f) << 8) - (input[from++] ?? 0) - 1;
+    if (back < 0 || to + count > size) return null;
+    while (count-- > 0) output[to++] = output[back++] ?? 0; // source and target can overlap
+  }
+  return to === size ? output : null;
+}

@@ -1,0 +1,122 @@
+/**
+ * Reads the keys of an RDB file, with their databases and expiry times. Types that a cluster lacks are skipped and
+ * counted. Unknown types end the reading, because nothing says how long they are.
+ */
+import { CommandError } from "../../../common/exit.js";
+import { expiryTimeOf } from "../import-target.js";
+import { type ByteSource, RdbBytes, sourceOfBytes } from "./bytes.js";
+import { type Dialect, TYPES, readStructure, skipModule, skipModuleParts } from "./types.js";
+import { type SourceKey, sourceKeyOf } from "../source-key.js";
+import { type KeyPlace, Tally } from "../tally.js";
+
+/** A key, or the name of one that is left out. `why` is usually the name of its type. */
+export type FileItem = SourceKey | (KeyPlace & { readonly why: string; readonly expiryMs: number });
+
+const MAGIC_BYTES = 9;
+const STRING = 0;
+/** The first version of Valkey's own format. */
+const VALKEY_VERSION = 80;
+
+/** Only in files of Redis. */
+const KEY_METADATA = 243;
+const SLOT_INFO = 244;
+const FUNCTION = 245;
+const MODULE_AUX = 247;
+const IDLE = 248;
+const FREQUENCY = 249;
+const AUX = 250;
+const RESIZE = 251;
+const EXPIRY_MS = 252;
+const EXPIRY_SECONDS = 253;
+const SELECT = 254;
+const END = 255;
+
+export function beginsWithSnapshot(source: ByteSource): boolean {
+  const magic = Buffer.alloc(MAGIC_BYTES);
+  source.read(magic, 0);
+  return /^(REDIS\d{4}|VALKEY\d{3})$/.test(magic.toString("latin1"));
+}
+
+/**
+ * Yields all keys, and leaves `bytes` at the end of the snapshot. `skipped` counts contents that are no keys. Throws a
+ * CommandError if the snapshot is damaged or of an unknown form.
+ */
+export function* itemsOfRdb(bytes: RdbBytes, skipped = new Tally()): Generator<FileItem> {
+  const version = Number(bytes.take(MAGIC_BYTES).toString("latin1").replace(/^\D+/, ""));
+  const dialect = dialectOf(version);
+  let [database, expiryMs] = [0, 0];
+  for (let type = bytes.u8(); type !== END; type = bytes.u8()) {
+    if (type === SELECT) database = bytes.length();
+    else if (type === EXPIRY_MS) expiryMs = expiryTimeOf(bytes.timeMs());
+    else if (type === EXPIRY_SECONDS) expiryMs = expiryTimeOf(bytes.take(4).readInt32LE() * 1000);
+    else if (!skipNote(bytes, type, dialect, skipped)) {
+      const other = TYPES[dialect][type];
+      if (type !== STRING && other === undefined) {
+        throw bytes.damaged(`type ${type} is unknown (import from the running server instead)`);
+      }
+      const place = { database, key: bytes.text(), expiryMs };
+      if (other === undefined) yield sourceKeyOf(place, bytes.string());
+      else if ("kind" in other) yield sourceKeyOf(place, readStructure(bytes, other));
+      else {
+        other.skip(bytes);
+        yield { ...place, why: other.why };
+      }
+      expiryMs = 0;
+    }
+  }
+  if (version >= 5) bytes.checksum();
+}
+
+function dialectOf(version: number): Dialect {
+  return version >= VALKEY_VERSION ? "valkey" : "redis";
+}
+
+/** Skips an entry that is no key. Returns false if `type` begins a key. */
+function skipNote(bytes: RdbBytes, type: number, dialect: Dialect, skipped: Tally): boolean {
+  if (type === AUX) {
+    bytes.skipString();
+    bytes.skipString();
+  } else if (type === FUNCTION) {
+    bytes.skipString();
+    skipped.add("library of functions");
+  } else if (type === FREQUENCY) bytes.skip(1);
+  else if (type === IDLE) bytes.length();
+  else if (type === RESIZE) bytes.skipLengths(2);
+  else if (type === SLOT_INFO) bytes.skipLengths(3);
+  else if (type === MODULE_AUX) {
+    skipModule(bytes);
+    skipped.add("data of a module");
+  } else if (type === KEY_METADATA && dialect === "redis") {
+    for (let left = bytes.length(); left > 0; left--) {
+      bytes.skip(4); // the name of the class
+      skipModuleParts(bytes);
+    }
+    skipped.add("data of a module");
+  } else return false;
+  return true;
+}
+
+/** The key with the value in a result of DUMP. Null: the type is unknown. */
+export function itemOfDump(place: KeyPlace & { readonly expiryMs: number }, dump: Buffer): FileItem | null {
+  const open = (): RdbBytes => new RdbBytes(sourceOfBytes("a value of DUMP", dump), 1);
+  if (dump[0] === STRING) return sourceKeyOf(place, open().string());
+  // A dump ends with a version of two bytes and a checksum of eight.
+  const type = TYPES[dialectOf(dump.at(-10) ?? 0)][dump[0] ?? -1];
+  if (type === undefined) return null;
+  if ("why" in type) return { ...place, why: type.why };
+  return { ...place, kind: type.kind, bytes: dump.length, load: () => readStructure(open(), type) };
+}
+
+/** The selected database of the stream that follows a snapshot, from the snapshot's first bytes. Null: they name none. */
+export function streamDatabaseOf(head: Buffer): number | null {
+  const bytes = new RdbBytes(sourceOfBytes("the snapshot", head), MAGIC_BYTES);
+  try {
+    while (bytes.u8() === AUX) {
+      const [name, value] = [bytes.string().toString(), bytes.string().toString()];
+      if (name === "repl-stream-db") return /^\d+$/.test(value) ? Number(value) : null;
+    }
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+  }
+  return null;
+}

@@ -1,0 +1,44 @@
+/** Counts what a transfer has not copied as it was, by reason, and remembers one key of each reason for the report. */
+import type { KeyValue } from "../../../codec/key-value.js";
+import { counted, type Output } from "../../common/output.js";
+
+/** Errors of servers can differ for each key. Further reasons are counted together. */
+const MOST_REASONS = 50;
+const SHOWN_KEY_BYTES = 60;
+
+export type KeyPlace = Pick<KeyValue, "database" | "key">;
+
+export class Tally {
+  readonly #reasons = new Map<string, { count: number; readonly example: string }>();
+  total = 0;
+
+  add(reason: string, place?: KeyPlace): void {
+    const why = this.#reasons.size < MOST_REASONS || this.#reasons.has(reason) ? reason : "other reasons";
+    const entry = this.#reasons.get(why) ?? { count: 0, example: place === undefined ? "" : exampleOf(place) };
+    this.#reasons.set(why, entry);
+    entry.count++;
+    this.total++;
+  }
+
+  get counts(): Readonly<Record<string, number>> {
+    return Object.fromEntries([...this.#reasons].map(([why, { count }]) => [why, count]));
+  }
+
+  /** Prints a line for each reason: `left out: 2 keys (list), such as "queue"`. */
+  print(output: Output, title: string, noun = "key"): void {
+    for (const [why, { count, example }] of this.#reasons) {
+      output.line(`${title}: ${counted(count, noun)} (${why})${example}`);
+    }
+  }
+
+  /** Like `print`, with an event of that name if anything was counted. */
+  report(output: Output, event: string, noun = "key"): void {
+    if (this.total > 0) output.event(event, { count: this.total, reasons: this.counts });
+    this.print(output, event, noun);
+  }
+}
+
+function exampleOf({ database, key }: KeyPlace): string {
+  const name = JSON.stringify(Buffer.from(key.slice(0, SHOWN_KEY_BYTES), "latin1").toString());
+  return `, such as ${name}${key.length > SHOWN_KEY_BYTES ? "..." : ""}${database === 0 ? "" : ` in database ${database}`}`;
+}

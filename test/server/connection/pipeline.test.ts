@@ -1,0 +1,467 @@
+// Goal: replies have the order of the commands, pipelined commands on one key take effect in that order, and every
+// bound holds. Method: a service that answers in random order and reads at random moments, or holds its answers back.
+import fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import { startTestServer, userEntry } from "../harness.js";
+import type { NaiveService } from "../naive-service.js";
+import { bulk, OK } from "../sessions.js";
+import type { Reply } from "../../support/reply.js";
+
+const BUSY = { error: "BUSY too many requests are under way, try again later" };
+
+/** The replies of a single-threaded Redis. */
+class Model {
+  readonly #values = new Map<string, string>();
+
+  run([name = "", ...args]: readonly string[]): Reply {
+    const [key = "", value = ""] = args;
+    switch (name) {
+      case "SET":
+        this.#values.set(key, value);
+        return OK;
+      case "GET":
+        return this.#get(key);
+      case "APPEND":
+        this.#values.set(key, (this.#values.get(key) ?? "") + value);
+        return this.#values.get(key)?.length ?? 0;
+      case "DEL":
+        return args.filter((one) => this.#values.delete(one)).length;
+      case "MGET":
+        return args.map((one) => this.#get(one));
+      case "MSET":
+        for (let i = 0; i < args.length; i += 2) this.#values.set(args[i] ?? "", args[i + 1] ?? "");
+        return OK;
+      case "DBSIZE":
+        return this.#values.size;
+      default:
+        return { simple: "PONG" };
+    }
+  }
+
+  #get(key: string): Reply {
+    const value = this.#values.get(key);
+    return value === undefined ? null : bulk(value);
+  }
+}
+
+const key = fc.constantFrom("a", "b", "c");
+const value = fc.stringMatching(/^[a-z]{1,4}$/);
+const command: fc.Arbitrary<string[]> = fc.oneof(
+  fc.tuple(fc.constant("SET"), key, value),
+  fc.tuple(fc.constant("GET"), key),
+  fc.tuple(fc.constant("APPEND"), key, value),
+  fc.tuple(fc.constant("DEL"), key, key).filter(([, one, two]) => one !== two),
+  fc.tuple(fc.constant("MGET"), key, key),
+  fc.tuple(fc.constant("MSET"), key, value, key, value),
+  fc.tuple(fc.constant("DBSIZE")),
+  fc.tuple(fc.constant("PING")),
+);
+
+const REFUSED = "REFUSED";
+const FULL = { error: "DISKFULL no space" };
+const refuseMarked: NaiveService["forceWrite"] = (_key, operation) =>
+  operation.kind === "set" && Buffer.from(operation.value).toString() === REFUSED
+    ? { status: "not-applied", code: "DISKFULL", message: "no space" }
+    : undefined;
+
+describe("a pipeline", () => {
+  it("answers as if its commands ran one after the other, whatever order the node answers in", async () => {
+    const run = fc.asyncProperty(fc.array(command, { maxLength: 60 }), fc.integer(), async (commands, seed) => {
+      const { client, server } = await startTestServer({}, {}, seed);
+      const model = new Model();
+      client.send(...commands);
+      expect(await client.receiveMany(commands.length)).toEqual(commands.map((args) => model.run(args)));
+      client.close();
+      await server.close();
+    });
+    await fc.assert(run, { numRuns: 60 });
+  });
+
+  it("runs commands on different keys concurrently", async () => {
+    const { client, service } = await startTestServer();
+    service.held = true;
+    client.send(...Array.from({ length: 100 }, (_, index) => ["SET", `k${index}`, "v"]), ["PING"]);
+    await expect.poll(() => service.pending).toBe(100);
+    service.release();
+    const replies = await client.receiveMany(101);
+    expect(replies).toEqual([...Array.from({ length: 100 }, () => OK), { simple: "PONG" }]);
+  });
+
+  it("uses one read for the reads of a key that arrive together", async () => {
+    const { client, service } = await startTestServer();
+    client.send(["SET", "a", "1"], ["PING"]);
+    await client.receiveMany(2);
+    client.send(...Array.from({ length: 16 }, () => ["GET", "a"]));
+    expect(await client.receiveMany(16)).toEqual(Array.from({ length: 16 }, () => bulk("1")));
+    expect(service.reads).toBeLessThanOrEqual(2);
+  });
+
+  it("answers a read from the SET before it, so that later SETs need not wait", async () => {
+    const { client, service } = await startTestServer();
+    service.held = true;
+    client.send(["SET", "a", "1"], ["GET", "a"], ["TTL", "a"], ["SET", "a", "22"], ["STRLEN", "a"], ["VGET", "a"]);
+    await expect.poll(() => service.pending).toBe(2);
+    service.release();
+    const replies = await client.receiveMany(6);
+    expect(service.reads).toBe(0);
+    expect(replies).toEqual([OK, bulk("1"), -1, OK, 2, await client.ask("VGET", "a")]);
+  });
+
+  it("commits reads and writes that take turns on one key together", async () => {
+    const { client, service } = await startTestServer();
+    const counts = Array.from({ length: 50 }, (_, at) => at + 1);
+    client.send(
+      ...counts.flatMap(() => [
+        ["INCR", "a"],
+        ["GET", "a"],
+      ]),
+    );
+    expect(await client.receiveMany(100)).toEqual(counts.flatMap((count) => [count, bulk(String(count))]));
+    expect(service.writes + service.reads).toBeLessThan(15);
+  });
+
+  it("reads the key behind a SET with a condition or an expiry time", async () => {
+    const { client } = await startTestServer();
+    client.send(["SET", "a", "1", "XX"], ["GET", "a"], ["SET", "b", "1", "PXAT", "1"], ["GET", "b"]);
+    expect(await client.receiveMany(4)).toEqual([null, null, OK, null]);
+  });
+
+  it("reads the old value behind a refused SET", async () => {
+    const { client, service } = await startTestServer();
+    await client.ask("SET", "a", "old");
+    service.forceWrite = refuseMarked;
+    client.send(["SET", "a", REFUSED], ["GET", "a"], ["MGET", "a", "a"]);
+    expect(await client.receiveMany(3)).toEqual([FULL, bulk("old"), [bulk("old"), bulk("old")]]);
+  });
+
+  it("never shows a read the value of a refused SET or of a later command", async () => {
+    const seen = { answered: 0, overtaken: 0 };
+    const refusedPair = key.map((one) => [
+      ["SET", one, REFUSED],
+      ["GET", one],
+    ]);
+    const parts = fc.array(fc.oneof(refusedPair, fc.array(command, { maxLength: 3 })), { maxLength: 20 });
+    const run = fc.asyncProperty(parts, fc.integer(), async (some, seed) => {
+      const { client, server, service } = await startTestServer({}, {}, seed);
+      // Without transactions, no SET joins a call of the executor, where it could not be refused alone.
+      service.hasTransactions = false;
+      service.forceWrite = refuseMarked;
+      const [model, commands, isRefused] = [new Model(), some.flat(), new Set<string | undefined>()];
+      client.send(...commands);
+      const replies = await client.receiveMany(commands.length);
+      for (const [at, args] of commands.entries()) {
+        if (args[2] === REFUSED) isRefused.add(args[1]);
+        const isLate = args[0] === "GET" && isRefused.has(args[1]);
+        const isOvertaken = isLate && JSON.stringify(replies[at]).includes("BUSY the SET before this read failed");
+        if (isLate) seen[isOvertaken ? "overtaken" : "answered"]++;
+        if (!isOvertaken) expect(replies[at]).toEqual(args[2] === REFUSED ? FULL : model.run(args));
+      }
+      client.close();
+      await server.close();
+    });
+    await fc.assert(run, { numRuns: 60, seed: 1 });
+    expect(seen.overtaken).toBeGreaterThan(0);
+    expect(seen.answered).toBeGreaterThan(seen.overtaken);
+  });
+
+  it("answers thousands of commands", async () => {
+    const { client, service } = await startTestServer();
+    const count = 5000;
+    client.send(...Array.from({ length: count }, (_, index) => ["SET", `k${index}`, "v"]));
+    const replies = await client.receiveMany(count);
+    expect(replies.every((reply) => JSON.stringify(reply) === JSON.stringify(OK))).toBe(true);
+    expect(service.maxPending).toBeLessThanOrEqual(1024);
+  });
+
+  it("is slowed down and not closed when its replies exceed the output bound", async () => {
+    const { client } = await startTestServer({}, { softOutputBytes: 10_000 });
+    await client.ask("SET", "big", "x".repeat(50_000));
+    client.send(
+      ...Array.from({ length: 200 }, () => ["GET", "big"]),
+      ...Array.from({ length: 200 }, () => ["COMMAND"]),
+    );
+    const replies = await client.receiveMany(400);
+    expect(replies.slice(0, 200).every((reply) => JSON.stringify(reply).length > 50_000)).toBe(true);
+    expect(replies.slice(200).every((reply) => Array.isArray(reply))).toBe(true);
+  });
+
+  it("is answered completely after the client has ended its side", async () => {
+    const { client } = await startTestServer();
+    client.send(["SET", "a", "1"], ["GET", "a"]);
+    client.socket.end();
+    expect(await client.receiveMany(3)).toEqual([OK, bulk("1"), undefined]);
+  });
+
+  it("takes a long command right behind AUTH", async () => {
+    const { client } = await startTestServer({ users: [await userEntry("app", "write", "secret")] });
+    const long = "x".repeat(20_000);
+    client.send(["AUTH", "app", "secret"], ["SET", "a", long], ["GET", "a"]);
+    expect(await client.receiveMany(3)).toEqual([OK, OK, bulk(long)]);
+  });
+
+  it("ends with QUIT", async () => {
+    const { client } = await startTestServer();
+    client.send(["SET", "a", "1"], ["QUIT"], ["PING"]);
+    expect(await client.receiveMany(3)).toEqual([OK, OK, undefined]);
+  });
+
+  it("omits the replies that CLIENT REPLY switches off", async () => {
+    const { client } = await startTestServer();
+    client.send(["CLIENT", "REPLY", "SKIP"], ["SET", "a", "1"], ["GET", "a"]);
+    expect(await client.receive()).toEqual(bulk("1"));
+    client.send(["CLIENT", "REPLY", "OFF"], ["PING"], ["GET", "a"], ["CLIENT", "REPLY", "ON"], ["PING"]);
+    expect(await client.receiveMany(2)).toEqual([OK, { simple: "PONG" }]);
+  });
+});
+
+describe("outcomes", () => {
+  const message = "forced by the test";
+
+  it.each(["NOQUORUM", "BUSY", "DISKFULL", "CORRUPT", "LOADING"] as const)(
+    "%s is the prefix of its error",
+    async (code) => {
+      const { client, service } = await startTestServer();
+      service.forceWrite = () => ({ status: "not-applied", code, message });
+      service.forceRead = () => ({ status: "refused", code, message });
+      const error = { error: `${code} ${message}` };
+      for (const args of [
+        ["SET", "a", "1"],
+        ["INCR", "a"],
+        ["DEL", "a"],
+        ["DEL", "a", "b"],
+        ["MSET", "a", "1"],
+      ]) {
+        expect(await client.ask(...args)).toEqual(error);
+      }
+      for (const args of [
+        ["GET", "a"],
+        ["MGET", "a", "b"],
+        ["EXISTS", "a"],
+        ["TTL", "a"],
+        ["VGET", "a"],
+      ]) {
+        expect(await client.ask(...args)).toEqual(error);
+      }
+    },
+  );
+
+  it("FAILED has no prefix of its own", async () => {
+    const { client, service } = await startTestServer();
+    service.forceWrite = () => ({ status: "not-applied", code: "FAILED", message });
+    service.forceRead = () => ({ status: "refused", code: "FAILED", message });
+    for (const words of [
+      ["SET", "a", "1"],
+      ["GET", "a"],
+      ["MGET", "a", "b"],
+      ["WATCH", "a"],
+    ]) {
+      expect(await client.ask(...words)).toEqual({ error: `ERR ${message}` });
+    }
+  });
+
+  it("a write of unknown outcome is answered UNKNOWN, never OK and never another error", async () => {
+    const { client, service } = await startTestServer();
+    service.forceWrite = () => ({ status: "unknown", message });
+    for (const args of [
+      ["SET", "a", "1"],
+      ["SET", "a", "1", "NX"],
+      ["INCR", "a"],
+      ["EXPIRE", "a", "1"],
+      ["VSET", "a", "1", "0"],
+    ]) {
+      expect(await client.ask(...args)).toEqual({ error: `UNKNOWN ${message}` });
+    }
+  });
+
+  it("an MSET or DEL that goes key by key and is partly applied is answered UNKNOWN", async () => {
+    const { client, service } = await startTestServer();
+    service.hasTransactions = false;
+    await client.ask("MSET", "a", "1", "b", "1", "c", "1");
+    service.forceWrite = (key) => (key === "ub" ? { status: "not-applied", code: "NOQUORUM", message } : undefined);
+    for (const args of [
+      ["MSET", "a", "2", "b", "2"],
+      ["DEL", "c", "b"],
+    ]) {
+      expect(JSON.stringify(await client.ask(...args))).toMatch(/^\{"error":"UNKNOWN 1 of 2 keys/);
+    }
+    expect(await client.ask("MSET", "b", "2")).toEqual({ error: `NOQUORUM ${message}` });
+  });
+});
+
+describe("bounds", () => {
+  it("commands beyond the total wait for their turn and are never refused", async () => {
+    const { connect, service } = await startTestServer({}, { maxInFlight: 10 });
+    const clients = Array.from({ length: 50 }, () => connect());
+    service.held = true;
+    for (const [number, client] of clients.entries()) {
+      client.send(...Array.from({ length: 16 }, (_, index) => ["SET", `k${number}-${index}`, "v"]));
+    }
+    await expect.poll(() => service.pending).toBe(10);
+    service.release();
+    for (const client of clients) expect(await client.receiveMany(16)).toEqual(Array.from({ length: 16 }, () => OK));
+    expect(service.maxPending).toBe(10);
+    expect(JSON.stringify(await connect().ask("INFO", "plogdb"))).toContain("requests_refused_busy:0");
+  });
+
+  it("at the total, reads, transactions, commands on many keys and on one key wait too", async () => {
+    const { connect, service } = await startTestServer({}, { maxInFlight: 1 });
+    const [first, client] = [connect(), connect()];
+    service.held = true;
+    first.send(["SET", "x", "1"]);
+    await expect.poll(() => service.pending).toBe(1);
+    client.send(["MSET", "a", "1", "b", "2"], ["MGET", "a", "b"], ["GET", "a"], ["MULTI"], ["INCR", "a"], ["EXEC"]);
+    client.socket.end();
+    await expect.poll(async () => JSON.stringify(await connect().ask("INFO", "plogdb"))).toContain("clients_waiting:1");
+    service.release();
+    const expected = [OK, [bulk("1"), bulk("2")], bulk("1"), OK, { simple: "QUEUED" }, [2], undefined];
+    expect(await client.receiveMany(7)).toEqual(expected);
+  });
+
+  it("a node that completes nothing refuses commands after the timeout of a request", async () => {
+    const { connect, service } = await startTestServer({ timeouts: { requestMs: 200 } }, { maxInFlight: 1 });
+    const [client, other, operator] = [connect(), connect(), connect()];
+    service.held = true;
+    client.send(["SET", "a", "1"]);
+    await expect.poll(() => service.pending).toBe(1);
+    other.send(["SET", "b", "1"], ["GET", "b"], ["MSET", "b", "1"], ["PING"]);
+    expect(await operator.ask("REPLICA", "VERIFY")).not.toHaveProperty("error");
+    expect(JSON.stringify(await operator.ask("REPLICA", "STATUS"))).toContain("serving");
+    expect(await other.receiveMany(4)).toEqual([BUSY, BUSY, BUSY, { simple: "PONG" }]);
+    service.release();
+    expect(await client.receiveMany(1)).toEqual([OK]);
+    expect(await other.ask("SET", "b", "1")).toEqual(OK);
+  });
+
+  it.each([
+    ["SET", "b", "v", "IFEQ"],
+    ["SET", "b", "v", "IFNE"],
+    ["DELEX", "b", "IFEQ"],
+    ["DELIFEQ", "b"],
+    ["SET", "b"],
+  ])("values beyond the total of bytes wait, those of conditions too: %s %s %s %s", async (...words) => {
+    const { client, service } = await startTestServer({}, { maxInFlightBytes: 1000 });
+    service.held = true;
+    client.send(["SET", "a", "x".repeat(600)], [...words, "x".repeat(600)], ["SET", "c", "x".repeat(2000)]);
+    await expect.poll(() => service.pending).toBe(1);
+    service.release();
+    const replies = await client.receiveMany(3);
+    expect(JSON.stringify(replies)).not.toContain("error");
+    expect(service.maxPending).toBe(1);
+  });
+
+  it.each([
+    [false, 50],
+    [true, 256],
+  ])("a command on many keys has a bounded number of operations at the node (atomic: %s)", async (isAtomic, most) => {
+    const { client, service } = await startTestServer({}, { maxInFlight: 50 });
+    service.hasTransactions = isAtomic;
+    const pairs = Array.from({ length: 2000 }, (_, index) => [`k${index}`, "v"]).flat();
+    expect(await client.ask("MSET", ...pairs)).toEqual(OK);
+    expect(service.maxPending).toBeLessThanOrEqual(most);
+    expect(await client.ask("DBSIZE")).toBe(2000);
+  });
+
+  it("keys and values beyond their bounds are refused, and the connection stays open", async () => {
+    const { client } = await startTestServer({}, { maxKeyBytes: 1024 });
+    const tooLong = { error: "ERR key is too long (1025 bytes; the limit is 1024)" };
+    expect(await client.ask("SET", "k".repeat(1025), "v")).toEqual(tooLong);
+    expect(await client.ask("GET", "k".repeat(1025))).toEqual(tooLong);
+    client.raw("*4\r\n$5\r\nSETEX\r\n$1\r\na\r\n$1048577\r\n");
+    expect(JSON.stringify(await client.receive())).toMatch(/1048577 bytes is too large .*1048576 by storage.maxValue/);
+    client.raw(`${"x".repeat((1 << 20) + 1)}\r\n$1\r\nv\r\n`);
+    expect(await client.ask("SET", "a", "x".repeat((1 << 20) + 1))).toHaveProperty("error");
+    expect(await client.ask("SET", "a", "x".repeat(1 << 20))).toEqual(OK);
+    expect(await client.ask("APPEND", "a", "y")).toEqual({
+      error: "ERR string exceeds maximum allowed size (storage.maxValue is 1048576 bytes)",
+    });
+    expect(await client.ask("STRLEN", "a")).toBe(1 << 20);
+  });
+
+  it("a protocol error is reported behind earlier replies, and closes the connection", async () => {
+    const { client } = await startTestServer();
+    client.send(["SET", "a", "1"]);
+    client.raw("*1\r\n!bad\r\n");
+    expect(await client.receiveMany(3)).toEqual([
+      OK,
+      { error: "ERR Protocol error: expected '$', got '!'" },
+      undefined,
+    ]);
+  });
+
+  it("a browser gets an error, and the connection closes", async () => {
+    const { client } = await startTestServer();
+    client.raw("POST / HTTP/1.1\r\nHost: x\r\n\r\n");
+    expect(await client.receiveMany(2)).toEqual([{ error: "ERR Protocol error: this is not an HTTP port" }, undefined]);
+  });
+
+  it("connections beyond the bound are refused", async () => {
+    const { connect } = await startTestServer({}, { maxClients: 1 });
+    expect(await connect().ask("PING")).toEqual({ simple: "PONG" });
+    expect(await connect().receiveMany(2)).toEqual([{ error: "ERR max number of clients reached" }, undefined]);
+  });
+
+  it("incomplete commands beyond the total close their connection", async () => {
+    const { client } = await startTestServer({}, { maxPartialBytes: 10_000 });
+    client.raw(`*2\r\n$4\r\nECHO\r\n$50000\r\n${"x".repeat(20_000)}`);
+    expect(await client.receiveMany(2)).toEqual([
+      { error: "ERR Protocol error: too many unfinished commands on this server" },
+      undefined,
+    ]);
+  });
+
+  it("pending replies beyond the bound close their connection", async () => {
+    const { connect, client, service } = await startTestServer({}, { maxOutputBytes: 200_000 });
+    await client.ask("SET", "a", "x".repeat(100_000));
+    service.held = true;
+    client.send(...Array.from({ length: 50 }, () => ["GET", "a"]));
+    await expect.poll(() => service.pending).toBe(1);
+    service.release();
+    await client.untilEnded();
+    expect(await connect().ask("PING")).toEqual({ simple: "PONG" });
+  });
+
+  it("operations of a closed connection leave the total when the node answers them", async () => {
+    const { connect, client, service } = await startTestServer({}, { maxInFlight: 20 });
+    service.held = true;
+    client.send(...Array.from({ length: 10 }, (_, index) => ["SET", `k${index}`, "v"]), ["MGET", "x", "y", "z"]);
+    await expect.poll(() => service.pending).toBe(13);
+    client.socket.resetAndDestroy();
+    const other = connect();
+    await expect.poll(async () => JSON.stringify(await other.ask("INFO", "clients"))).toContain("connected_clients:1");
+    expect(JSON.stringify(await other.ask("INFO", "plogdb"))).toContain("requests_in_flight:13");
+    service.release();
+    await expect.poll(async () => JSON.stringify(await other.ask("INFO", "plogdb"))).toContain("requests_in_flight:0");
+  });
+
+  it("a connection without a first command is closed after the timeout", async () => {
+    const { connect } = await startTestServer({}, { handshakeMs: 1 });
+    await connect().untilEnded();
+  });
+});
+
+describe("closing", () => {
+  it("answers all commands that have arrived, including waiting ones", async () => {
+    const { client, server, service } = await startTestServer({}, { maxInFlight: 2 });
+    service.held = true;
+    client.send(...Array.from({ length: 20 }, (_, index) => ["APPEND", `k${index % 3}`, "x"]), ["GET", "k0"]);
+    await expect.poll(() => service.pending).toBe(2);
+    const closed = server.close();
+    service.release();
+    const lengths = Array.from({ length: 20 }, (_, index) => 1 + Math.floor(index / 3));
+    expect(await client.receiveMany(22)).toEqual([...lengths, bulk("x".repeat(7)), undefined]);
+    client.close();
+    await closed;
+  });
+
+  it("answers pending commands and accepts no further ones", async () => {
+    const { client, server, service } = await startTestServer();
+    service.held = true;
+    client.send(["SET", "a", "1"]);
+    await expect.poll(() => service.pending).toBe(1);
+    const closed = server.close();
+    service.release();
+    expect(await client.receiveMany(2)).toEqual([OK, undefined]);
+    client.close();
+    await closed;
+  });
+});

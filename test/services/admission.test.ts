@@ -1,0 +1,200 @@
+// Goal: an overloaded node gets only as much work as it can complete in time, and waiting clients take turns. Client
+// input leaves time in the event loop for other work. Method: arrivals and answers on virtual time, and iterations of
+// the real loop.
+import { describe, expect, it } from "vitest";
+import { Admission, type Waiter } from "../../src/services/common/admission.js";
+import { Backlog } from "../../src/server/connection/backlog.js";
+import { InputShare } from "../../src/server/state/input-share.js";
+
+const MOST = 16_384;
+const REQUEST_MS = 3000;
+const STEP_US = 1000;
+
+interface Run {
+  /** Waiting times of the operations answered in the second half, in ms. */
+  readonly longestMs: number;
+  readonly perSecond: number;
+  /** Arrivals beyond the bound. */
+  readonly beyond: number;
+  readonly bound: number;
+}
+
+/** Simulates arrivals and answers, per millisecond. `answer` gets the number of pending operations. */
+function run(
+  admission: Admission,
+  seconds: number,
+  arrive: number,
+  answer: (inFlight: number, ms: number) => number,
+): Run {
+  const queue: number[] = [];
+  let [longestMs, answered, beyond] = [0, 0, 0];
+  for (let ms = 0; ms < seconds * 1000; ms++) {
+    admission.adapt((ms + 1) * STEP_US);
+    for (let i = 0; i < arrive; i++) {
+      if (admission.inFlight >= admission.bound) beyond++;
+      else {
+        admission.begin();
+        queue.push(ms);
+      }
+    }
+    for (const since of queue.splice(0, answer(queue.length, ms))) {
+      admission.end();
+      if (ms < seconds * 500) continue;
+      answered++;
+      longestMs = Math.max(longestMs, ms - since);
+    }
+  }
+  return { longestMs, perSecond: answered / (seconds / 2), beyond, bound: admission.bound };
+}
+
+function admissionOf(most: number, maxBytes = 1000, nowUs = () => 0): Admission {
+  return new Admission({ most, requestMs: REQUEST_MS, maxBytes, nowUs });
+}
+
+describe("the bound of operations at the node", () => {
+  it("is what the node can complete in time, under four times the load", () => {
+    const { longestMs, perSecond, beyond } = run(admissionOf(MOST), 10, 20, () => 5);
+    expect(perSecond).toBe(5000);
+    expect(longestMs).toBeLessThan(REQUEST_MS / 20);
+    expect(beyond).toBeGreaterThan(140_000);
+  });
+
+  it("rises while more operations at once raise the throughput", () => {
+    const everyTwentyMs = (inFlight: number, ms: number): number => (ms % 20 === 0 ? inFlight : 0);
+    const { perSecond, bound } = run(admissionOf(MOST), 10, 400, everyTwentyMs);
+    expect(bound).toBeGreaterThan(4000);
+    expect(perSecond).toBeGreaterThan(200_000);
+  });
+
+  it("stays under low load, however slow the answers are", () => {
+    const { beyond, bound } = run(admissionOf(MOST), 10, 1, (inFlight) => (inFlight > 100 ? 1 : 0));
+    expect(beyond).toBe(0);
+    expect(bound).toBe(256);
+  });
+
+  it("falls for a node that answers nothing, and is restored soon after", () => {
+    const admission = admissionOf(MOST);
+    const bounds: number[] = [];
+    const { bound } = run(admission, 6, 10, (inFlight, ms) => {
+      if (ms === 2000) bounds.push(admission.bound);
+      return ms < 2000 ? 0 : inFlight;
+    });
+    expect(bounds[0]).toBeLessThan(100);
+    expect(bound).toBeGreaterThanOrEqual(256);
+  });
+
+  it("never exceeds the configured one", () => {
+    expect(admissionOf(10).bound).toBe(10);
+    expect(run(admissionOf(50), 2, 400, (inFlight) => inFlight).bound).toBe(50);
+  });
+});
+
+describe("clients beyond the bound", () => {
+  /** A client with `count` commands of `bytes` each; `log` gets its name for each that begins. */
+  function client(admission: Admission, name: string, count: number, log: string[], bytes = 0): Waiter {
+    let left = count;
+    const waiter = {
+      onAdmitted: (): void => {
+        for (; left > 0 && admission.admits(waiter, bytes); left--) {
+          admission.begin();
+          admission.addBytes(bytes);
+          log.push(name);
+        }
+      },
+      expire: () => void log.push(`${name} expired`),
+    };
+    return waiter;
+  }
+  const turns = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
+  it("take turns: one with a single command does not wait for the long pipelines of others", async () => {
+    const admission = admissionOf(1);
+    const log: string[] = [];
+    for (const [name, count] of [
+      ["a", 100],
+      ["b", 100],
+      ["c", 1],
+    ] as const)
+      client(admission, name, count, log).onAdmitted();
+    while (!log.includes("c")) {
+      admission.end();
+      await turns();
+    }
+    expect(log.length).toBeLessThanOrEqual(10);
+    while (log.length < 201) {
+      admission.end();
+      await turns();
+    }
+    expect(admission.waiting).toBe(0);
+    expect(log.filter((name) => name === "a")).toHaveLength(100);
+  });
+
+  it("wait in order, so a large value is not overtaken forever by small ones", async () => {
+    const admission = admissionOf(100, 1000);
+    const log: string[] = [];
+    client(admission, "a", 1, log, 600).onAdmitted();
+    client(admission, "large", 1, log, 5000).onAdmitted();
+    client(admission, "small", 1, log, 10).onAdmitted();
+    await turns();
+    expect(log).toEqual(["a"]);
+    admission.end();
+    admission.removeBytes(600);
+    await turns();
+    expect(log).toEqual(["a", "large"]);
+    admission.removeBytes(5000);
+    await turns();
+    expect(log).toEqual(["a", "large", "small"]);
+  });
+
+  it("are refused when a node completes nothing for the time of a request", async () => {
+    let nowUs = 0;
+    const admission = admissionOf(1, 1000, () => nowUs);
+    const log: string[] = [];
+    client(admission, "a", 1, log).onAdmitted();
+    client(admission, "b", 1, log).onAdmitted();
+    nowUs = REQUEST_MS * 1000;
+    await expect.poll(() => log).toEqual(["a", "b expired"]);
+    expect(admission.waiting).toBe(0);
+  });
+
+  it("are refused only if they flood the node together with many others", () => {
+    const [soonUs, laterUs] = [1000, REQUEST_MS * 1000];
+    const isStale = (inputAtUs: number, clients: number): boolean => {
+      const backlog = new Backlog(REQUEST_MS);
+      backlog.begin(1);
+      backlog.onInput(inputAtUs);
+      return backlog.isStale(laterUs, clients);
+    };
+    expect(isStale(laterUs, 1000)).toBe(true);
+    expect(isStale(soonUs, 1000), "waits for its replies").toBe(false);
+    expect(isStale(laterUs, 10), "a few long pipelines").toBe(false);
+  });
+});
+
+describe("input of clients", () => {
+  it("gets a few milliseconds per iteration of the event loop, in the order of arrival", async () => {
+    let nowUs = 1;
+    const share = new InputShare(() => nowUs);
+    const log: string[] = [];
+    const connection = (name: string) => ({
+      release: (): void => {
+        log.push(name);
+        nowUs += 3000;
+      },
+    });
+    for (const name of ["a", "b", "c", "d", "e", "f", "g"]) {
+      const one = connection(name);
+      if (share.take(one, nowUs)) one.release();
+    }
+    expect(log, "3 ms each, 4 ms a round").toEqual(["a", "b"]);
+    const rounds: string[] = [];
+    while (log.length < 7) {
+      const before = log.length;
+      await new Promise((resolve) => setImmediate(resolve));
+      rounds.push(log.slice(before).join(""));
+    }
+    expect(rounds.filter((round) => round !== "")).toEqual(["cd", "ef", "g"]);
+    await new Promise((resolve) => setImmediate(resolve));
+    expect(share.take(connection("h"), nowUs), "a new round").toBe(true);
+  });
+});

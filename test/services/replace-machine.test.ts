@@ -1,0 +1,79 @@
+// Goal: a machine is replaced only when its data are safe at all other members, and each refusal says what to do. Method: the
+// function, with reports of nodes that do not exist.
+import { describe, expect, it } from "vitest";
+import { replaceMachine } from "../../src/services/orders/replace-machine.js";
+import type { NodeReport } from "../../src/services/monitoring/cluster-report.js";
+import { type ClusterMap, firstMap, type MapNode, withReplacement } from "../../src/map/index.js";
+
+const address = { host: "h", port: 1 };
+const nodeOf = (id: string): MapNode => ({ id, peer: address, client: address, zone: id });
+const MEMBERS = ["n1", "n2", "n3"];
+const MAP = firstMap({ groups: [{ number: 0, space: 0, members: MEMBERS, first: 0, last: 16_383 }], digest: 0 });
+
+type Parts = Parameters<typeof replaceMachine>[0];
+
+/** `modes`: of the nodes that answer. "old": a voter of a release that knows no replacements. */
+function parts(modes: Readonly<Record<string, string>>, map: ClusterMap = MAP): { parts: Parts; orders: string[] } {
+  const orders: string[] = [];
+  const reports = new Map(
+    Object.entries(modes).map(([node, mode]) => [
+      node,
+      {
+        node,
+        mode: mode === "old" ? "voter" : mode,
+        loss: { restoring: mode === "learner" },
+        ...(mode === "old" ? {} : { followsMap: true }),
+      } as NodeReport,
+    ]),
+  );
+  const service = {
+    map,
+    replace: (node: string, by: MapNode, done: (map: unknown) => void) => {
+      orders.push(`${node} by ${by.id}`);
+      done(map);
+    },
+  };
+  const fakes = {
+    map: service,
+    queries: { reports: () => Promise.resolve(reports) },
+    slotSizes: { whyTooSmall: () => Promise.resolve(null) },
+    spares: () => [nodeOf("n4")],
+  };
+  return { parts: fakes as unknown as Parameters<typeof replaceMachine>[0], orders };
+}
+
+describe("the order to replace a machine", () => {
+  it("is given when all others vote, whatever the old machine does", async () => {
+    const { parts: all, orders } = parts({ n1: "voter", n2: "voter" });
+    expect(await replaceMachine(all, "n3", "n4")).toBe(null);
+    expect(orders).toEqual(["n3 by n4"]);
+  });
+
+  it("is refused when another member is away or restores data", async () => {
+    const away = parts({ n1: "voter", n3: "voter" });
+    expect(await replaceMachine(away.parts, "n3", "n4")).toContain("n2 is not reached");
+    const restoring = parts({ n1: "learner", n2: "voter" });
+    expect(await replaceMachine(restoring.parts, "n3", "n4")).toContain("n1 does not vote for every key yet");
+    expect([...away.orders, ...restoring.orders]).toEqual([]);
+  });
+
+  it("is refused while another member runs a release that would refuse the new machine", async () => {
+    const { parts: all, orders } = parts({ n1: "voter", n2: "old" });
+    expect(await replaceMachine(all, "n3", "n4")).toContain("n2 runs an older release");
+    expect(orders).toEqual([]);
+  });
+
+  it("is refused for a new machine that does not run", async () => {
+    const { parts: all } = parts({ n1: "voter", n2: "voter" });
+    expect(await replaceMachine(all, "n3", "n5")).toContain('start it with "join"');
+  });
+
+  it("may be repeated while it is carried out", async () => {
+    const ordered = withReplacement(MAP, { nodes: MEMBERS.map(nodeOf), placement: { digest: 0 } }, "n3", nodeOf("n4"));
+    if (typeof ordered === "string") throw new Error(ordered);
+    expect(await replaceMachine(parts({}, ordered).parts, "n3", "n4")).toBe(null);
+    const away = parts({ n1: "voter" }, ordered);
+    expect(await replaceMachine(away.parts, "n3", "n3"), "an order can be withdrawn at any time").toBe(null);
+    expect(away.orders).toEqual(["n3 by n3"]);
+  });
+});
