@@ -28,7 +28,6 @@ import { openEmbedded } from "../server/embedded.js";
 import type { MoveCommand } from "../services/orders/move-slots.js";
 import { ChangeFeed } from "../services/notifications/change-feed.js";
 import { REAL_TIMERS, type Timers } from "../services/notifications/key-waits.js";
-import { ReplyWriter } from "../redis/resp/reply-writer.js";
 import type { ServerContext } from "../server/state/server-context.js";
 import type { Bytes } from "../kv/bytes.js";
 import { asPlogError, closedError, failureError, readError, writeError, wrongTypeError } from "./errors.js";
@@ -516,7 +515,7 @@ export class PlogNode {
 
   #changes(): ChangeFeed {
     if (this.#feed === null) {
-      this.#feed = new ChangeFeed({ scratch: new ReplyWriter(), onMissed: () => undefined });
+      this.#feed = new ChangeFeed();
       this.#feed.attach(this.#service, this.#timers);
     }
     return this.#feed;

@@ -3,10 +3,10 @@
  * commands/dispatch.ts finds the handler of a command, which turns its arguments into a plan (calls/plan.ts). There
  * is one file per family of commands. connection/pipeline.ts carries out the plans: it hands operations to the node,
  * and renders the outcomes as replies in the order of the commands. The pipeline creates no promise for an operation.
- * limits.ts has the limits of connections, keys and values. Other limits are defined beside the code that applies them.
+ * redis/limits.ts has the limits of connections, keys and values. Other limits are defined beside the code that applies them.
  *
  * Clients can rely on this: `-UNKNOWN` means that the outcome of a write is unknown; every other error means that it
- * was not applied and never will be. MSET and DEL are not atomic across keys; MULTI to EXEC is atomic, on one key.
+ * was not applied and never will be. MSET, DEL and MULTI to EXEC are atomic over any keys, within the limits of a transaction.
  *
  * The tables of docs/reference/commands.md follow the list of commands.
  */

@@ -7,7 +7,7 @@ import { slotOfName } from "../base/hash-slot.js";
 import { type Address, formatAddress, type ServerConfig } from "../config/index.js";
 import { LeavingNodes } from "../node/index.js";
 import type { KeyService } from "../replica/service.js";
-import { listedSlots } from "./commands/cluster-view.js";
+import { listedSlots } from "./state/cluster-view.js";
 import { CommandTable } from "../redis/plans/command-table.js";
 import { COMMANDS } from "./commands/commands.js";
 import { Dispatcher } from "./commands/dispatch.js";

@@ -2,7 +2,7 @@
 // sessions against a server over a service in memory, whose layout the test changes as a newer cluster map does.
 import { expect, it } from "vitest";
 import type { ClusterMap, MapNode } from "../../src/map/cluster-map.js";
-import { clusterNodeId } from "../../src/server/commands/cluster-view.js";
+import { clusterNodeId } from "../../src/server/state/cluster-view.js";
 import { SLOTS } from "../../src/map/index.js";
 import { mapOf } from "../support/map.js";
 import { until } from "../support/processes.mjs";

@@ -49,7 +49,7 @@ export class LocalCommands {
     const command = first?.subcommands?.find(args, 1) ?? first;
     if (command === null) throw new Error(`no data command: ${args.latin1(0)}`);
     if (!command.takes(args.argc)) return `-${wrongArity(command.spec.name).text}\r\n`;
-    const plan = this.#runner.plan(command, args, 0, { wallMs: this.nowMs, refusal: null });
+    const plan = this.#runner.plan(command, args, { database: 0 }, { wallMs: this.nowMs, refusal: null });
     try {
       const reply = this.call((keyspace) => this.#runner.run(plan, keyspace, { resp3: this.resp3 }));
       return typeof reply === "string" ? reply : `-${reply.error}\r\n`;

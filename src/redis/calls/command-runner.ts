@@ -3,10 +3,11 @@ import type { Key } from "../../base/key.js";
 import type { Now } from "../../replica/service.js";
 import { WrongKind } from "../../values/errors.js";
 import type { Keyspace } from "../../values/keyspace.js";
-import type { Command } from "../plans/command-table.js";
-import type { Handler, Plan, ServerFacts, ServerState } from "../../server/calls/plan.js";
+import { DATA_COMMANDS } from "../commands/data-commands.js";
+import { wrongArity } from "../plans/arguments.js";
+import { type Command, CommandTable } from "../plans/command-table.js";
+import type { DataHandler, DataPlan, StepPlan, DatabaseOwner } from "../plans/data-plan.js";
 import { renderSteps, stepsOf } from "../plans/plan-steps.js";
-import type { Client } from "../../server/state/client.js";
 import type { ServerLimits } from "../limits.js";
 import { ReplyWriter, replyTooLarge } from "../resp/reply-writer.js";
 import type { Arguments } from "../resp/stored-arguments.js";
@@ -18,10 +19,14 @@ export interface RunOptions {
   readonly note?: string | null | undefined;
 }
 
-const NO_USERS = { areConfigured: false, has: () => false };
-const NOT_ON_KEYS = "ERR Command not allowed inside a transaction";
+let dataCommands: CommandTable<DataHandler> | undefined;
 
-export function keysOf(plan: Plan): readonly Key[] {
+/** The commands on data, for callers without a server. */
+export function dataCommandTable(): CommandTable<DataHandler> {
+  return (dataCommands ??= new CommandTable(DATA_COMMANDS));
+}
+
+export function keysOf(plan: DataPlan | { readonly keys: readonly Key[] }): readonly Key[] {
   return "keys" in plan ? plan.keys : "key" in plan ? [plan.key] : [];
 }
 
@@ -34,22 +39,22 @@ export class CommandRunner {
   }
 
   /** Plans one of DATA_COMMANDS without a connection. The caller has checked the number of arguments. */
-  plan({ spec }: Command<Handler>, args: Arguments, database: number, now: Now): Plan {
-    // Of client and server, these handlers and their renderers use only the database, the limits and the clock.
-    const facts = { limits: this.#limits(), users: NO_USERS, cluster: null, now: () => now } as unknown as ServerFacts;
-    return spec.handler?.(args, { database } as Client, facts) ?? { kind: "error", text: NOT_ON_KEYS };
+  plan({ spec }: Command<DataHandler>, args: Arguments, client: DatabaseOwner, now: Now): DataPlan {
+    return spec.handler?.(args, client, { limits: this.#limits(), now: () => now }) ?? wrongArity(spec.name);
   }
 
   /** Throws what ends a whole call: a missing page, or a limit. */
-  run(plan: Plan, keyspace: Keyspace, options: RunOptions & { readonly note?: undefined }): CommandReply;
-  run(plan: Plan, keyspace: Keyspace, options: RunOptions): CommandReply | Blocked;
-  run(plan: Plan, keyspace: Keyspace, { resp3, note }: RunOptions): CommandReply | Blocked {
+  run(plan: DataPlan, keyspace: Keyspace, options: RunOptions & { readonly note?: undefined }): CommandReply;
+  run(plan: DataPlan, keyspace: Keyspace, options: RunOptions): CommandReply | Blocked;
+  run(plan: DataPlan, keyspace: Keyspace, { resp3, note }: RunOptions): CommandReply | Blocked {
     const out = this.#out;
     out.resp3 = resp3;
     out.maxBytes = this.#limits().maxOutputBytes;
     keyspace.endCommand();
     try {
-      if (plan.kind !== "call") this.#runSteps(plan, keyspace);
+      if (plan.kind === "error") out.error(plan.text);
+      else if (plan.kind === "reply") plan.render(out, { commands: dataCommandTable() });
+      else if (plan.kind !== "call") this.#runSteps(plan, keyspace);
       else {
         const next = plan.run(keyspace, out, note ?? null);
         if (plan.blocking !== null && typeof next === "string") {
@@ -67,13 +72,10 @@ export class CommandRunner {
     }
   }
 
-  #runSteps(plan: Plan, keyspace: Keyspace): void {
-    const out = this.#out;
+  #runSteps(plan: StepPlan, keyspace: Keyspace): void {
     const keys = keysOf(plan);
-    const server = { limits: this.#limits(), now: () => ({ wallMs: keyspace.nowMs, refusal: null }) } as ServerState;
+    const facts = { limits: this.#limits(), now: () => ({ wallMs: keyspace.nowMs, refusal: null }) };
     const answers = stepsOf(plan).map((step, at) => keyspace.apply(keys[at] as Key, step));
-    if (plan.kind === "error") out.error(plan.text);
-    else if (plan.kind === "reply") plan.render(out, server as Parameters<typeof plan.render>[1]);
-    else if (!renderSteps(out, plan, answers, 0, {} as Client, server)) out.error(NOT_ON_KEYS);
+    renderSteps(this.#out, plan, answers, 0, facts);
   }
 }

@@ -3,10 +3,13 @@
  * scripts of an EXEC. Programs and their results are plain data, so they also run in the thread for scripts.
  */
 import type { Key } from "../../base/key.js";
+import { NeedsUpgrade } from "../../executor/call.js";
+import { LimitError } from "../../values/errors.js";
 import type { Keyspace } from "../../values/keyspace.js";
-import { PAGE_MISS } from "../../values/structures/tree.js";
+import { PAGE_MISS, DamagedStructure } from "../../values/structures/tree.js";
+import type { Command } from "../plans/command-table.js";
 import { replyTooLarge } from "../resp/reply-writer.js";
-import type { ScriptCall, ScriptTrace } from "../scripts/protocol.js";
+import type { ScriptCall, ScriptTrace } from "./script-call.js";
 
 /** Encoded, with one character per byte. Errors stay apart, because they are counted. */
 export type CommandReply = string | { readonly error: string };
@@ -73,4 +76,16 @@ export function runProgram<Part>(
   }
   keyspace.hold(replyBytes);
   return { replies, blocked: null, traces, replyBytes };
+}
+
+export function showsVersion({ spec }: Command): boolean {
+  return spec.name === "vget" || spec.name === "vset";
+}
+
+export function thrownText(error: unknown): string {
+  if (error instanceof CallStopped) return error.message;
+  if (error instanceof NeedsUpgrade) return `CROSSKEY ${error.message}`;
+  if (error instanceof LimitError) return `ERR ${error.message}; nothing was changed`;
+  if (error instanceof DamagedStructure) return `CORRUPT ${error.message}; nothing was changed`;
+  return `ERR internal error, nothing was changed: ${String(error)}`;
 }

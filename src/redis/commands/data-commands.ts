@@ -1,4 +1,5 @@
 /** The commands that need nothing but keys. They run alike at the node, in a transaction and in the thread for scripts. */
+import type { DataHandler } from "../plans/data-plan.js";
 import { BITMAP_COMMANDS } from "./bits/bitmaps.js";
 import { HYPERLOGLOG_COMMANDS } from "./bits/hyperloglog.js";
 import { LCS_COMMANDS } from "./bits/lcs.js";
@@ -7,7 +8,6 @@ import { EXPIRY_COMMANDS } from "./expiry.js";
 import { GEO_COMMANDS } from "./geo/geo.js";
 import { KEY_COPY_COMMANDS } from "./key-copies.js";
 import { KEY_COMMANDS } from "./keys.js";
-import type { Handler } from "../../server/calls/plan.js";
 import { STREAM_COMMANDS } from "./streams/index.js";
 import { STRING_COMMANDS } from "./strings.js";
 import { ALGEBRA_COMMANDS } from "./structures/algebra-commands.js";
@@ -19,7 +19,7 @@ import { SORT_COMMANDS } from "./structures/sort.js";
 import { SORTED_RANGE_COMMANDS } from "./structures/sorted-ranges.js";
 import { SORTED_SET_COMMANDS } from "./structures/sorted-sets.js";
 
-export const DATA_COMMANDS: readonly CommandSpec<Handler>[] = [
+export const DATA_COMMANDS: readonly CommandSpec<DataHandler>[] = [
   ...KEY_COMMANDS,
   ...KEY_COPY_COMMANDS,
   ...STREAM_COMMANDS,

@@ -3,6 +3,7 @@
  * applies (NX, XX, GT, LT) is decided by the replica that proposes the key's next entry.
  */
 import type { ExpiryRule } from "../../values/operation.js";
+import { type ErrorPlan, error, read, write, type DataHandler } from "../plans/data-plan.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import {
   cString,
@@ -14,17 +15,16 @@ import {
   type TimeForm,
 } from "../plans/arguments.js";
 import { entries, flags, oneKey, VARYING } from "../plans/command-entry.js";
-import { type ErrorPlan, error, type Handler, read, write } from "../../server/calls/plan.js";
 import { renderApplied, renderExpireTime, renderPExpireTime, renderPttl, renderTtl } from "../plans/replies.js";
 import { TIME_FORMS } from "./set-options.js";
 
-function expireCommand(command: string, form: TimeForm): Handler {
-  return (args, client, server) => {
+function expireCommand(command: string, form: TimeForm): DataHandler {
+  return (args, client, facts) => {
     const rule = ruleFrom(args, 3);
     if (typeof rule === "object" && rule !== null) return rule;
     const digits = digitsAt(args, 2);
     if (digits === null) return NOT_INTEGER;
-    const expiryMs = expiryTimeOf(digits, form, server);
+    const expiryMs = expiryTimeOf(digits, form, facts);
     if (expiryMs === null) return invalidExpire(command);
     if (typeof expiryMs !== "number") return expiryMs;
     const operation =
@@ -50,11 +50,11 @@ function ruleFrom(args: Arguments, index: number): ExpiryRule | null | ErrorPlan
   return xx ? "with" : null;
 }
 
-const persist: Handler = (args, client) => write(keyAt(args, 1, client), { kind: "persist" }, renderApplied);
-const expiretime: Handler = (args, client) => read(keyAt(args, 1, client), renderExpireTime);
-const pexpiretime: Handler = (args, client) => read(keyAt(args, 1, client), renderPExpireTime);
-const ttl: Handler = (args, client) => read(keyAt(args, 1, client), renderTtl);
-const pttl: Handler = (args, client) => read(keyAt(args, 1, client), renderPttl);
+const persist: DataHandler = (args, client) => write(keyAt(args, 1, client), { kind: "persist" }, renderApplied);
+const expiretime: DataHandler = (args, client) => read(keyAt(args, 1, client), renderExpireTime);
+const pexpiretime: DataHandler = (args, client) => read(keyAt(args, 1, client), renderPExpireTime);
+const ttl: DataHandler = (args, client) => read(keyAt(args, 1, client), renderTtl);
+const pttl: DataHandler = (args, client) => read(keyAt(args, 1, client), renderPttl);
 
 const { ex, px, exat, pxat } = TIME_FORMS;
 const UPDATED = oneKey("RW update");

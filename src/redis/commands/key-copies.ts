@@ -1,11 +1,11 @@
 /** Commands that give the value of one key to another one. A structure is copied element by element. */
 import { databaseAt, keyAt, SYNTAX_ERROR } from "../plans/arguments.js";
 import { allKeys, entries, flags, oneKey } from "../plans/command-entry.js";
-import { call, error, type Handler } from "../../server/calls/plan.js";
+import { call, error, type DataHandler } from "../plans/data-plan.js";
 
 const SAME_KEY = error("ERR source and destination objects are the same");
 
-function rename(existing: "replaced" | "kept"): Handler {
+function rename(existing: "replaced" | "kept"): DataHandler {
   return (args, client) => {
     const [from, to] = [keyAt(args, 1, client), keyAt(args, 2, client)];
     return call([from, to], (keyspace, out) => {
@@ -27,7 +27,7 @@ function rename(existing: "replaced" | "kept"): Handler {
 }
 
 /** COPY source destination [DB number] [REPLACE]. */
-const copy: Handler = (args, client) => {
+const copy: DataHandler = (args, client) => {
   let { database } = client;
   let replaces = false;
   for (let at = 3; at < args.argc; at++) {
@@ -50,7 +50,7 @@ const copy: Handler = (args, client) => {
   });
 };
 
-const move: Handler = (args, client) => {
+const move: DataHandler = (args, client) => {
   const database = databaseAt(args, 2);
   if (typeof database !== "number") return database;
   const [from, to] = [keyAt(args, 1, client), keyAt(args, 1, { database })];

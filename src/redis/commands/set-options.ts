@@ -3,9 +3,9 @@
  * time is checked only after all options are parsed.
  */
 import type { Condition } from "../../values/operation.js";
+import { type ErrorPlan, error, type DataFacts } from "../plans/data-plan.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import { expiryTimeOf, digitsAt, invalidExpire, NOT_INTEGER, SYNTAX_ERROR, type TimeForm } from "../plans/arguments.js";
-import { type ErrorPlan, error, type ServerFacts } from "../../server/calls/plan.js";
 
 export const UNCONDITIONAL: Condition = { kind: "none" };
 export const IF_ABSENT: Condition = { kind: "absent" };
@@ -102,10 +102,10 @@ export function positiveExpiry(
   index: number,
   form: TimeForm,
   command: string,
-  server: Pick<ServerFacts, "now">,
+  facts: Pick<DataFacts, "now">,
 ): number | ErrorPlan {
   const digits = digitsAt(args, index);
   if (digits === null) return NOT_INTEGER;
   const isPositive = digits !== "0" && !digits.startsWith("-");
-  return (isPositive ? expiryTimeOf(digits, form, server) : null) ?? invalidExpire(command);
+  return (isPositive ? expiryTimeOf(digits, form, facts) : null) ?? invalidExpire(command);
 }

@@ -5,7 +5,17 @@
 import { exactText, parseLongDouble } from "../../values/long-double.js";
 import { xxh3 } from "../../values/xxh3.js";
 import { type Condition, KEEP_EXPIRY, NO_EXPIRY, type Operation } from "../../values/operation.js";
-import type { ClientFacts } from "../../server/state/client.js";
+import {
+  call,
+  type ErrorPlan,
+  error,
+  read,
+  write,
+  type DataPlan,
+  type DataFacts,
+  type DatabaseOwner,
+  type DataHandler,
+} from "../plans/data-plan.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import {
   digitsAt,
@@ -18,16 +28,6 @@ import {
   wrongArity,
 } from "../plans/arguments.js";
 import { entries, flags, keysAt, oneKey, tips } from "../plans/command-entry.js";
-import {
-  call,
-  type ErrorPlan,
-  error,
-  type Handler,
-  type Plan,
-  read,
-  type ServerFacts,
-  write,
-} from "../../server/calls/plan.js";
 import {
   NOT_FLOAT,
   renderApplied,
@@ -45,11 +45,11 @@ import {
 } from "../plans/replies.js";
 import { IF_ABSENT, type Options, positiveExpiry, readOptions, TIME_FORMS, UNCONDITIONAL } from "./set-options.js";
 
-const get: Handler = (args, client) => read(keyAt(args, 1, client), renderValue);
-const strlen: Handler = (args, client) => read(keyAt(args, 1, client), renderLength);
-const vget: Handler = (args, client) => read(keyAt(args, 1, client), renderVersioned);
+const get: DataHandler = (args, client) => read(keyAt(args, 1, client), renderValue);
+const strlen: DataHandler = (args, client) => read(keyAt(args, 1, client), renderLength);
+const vget: DataHandler = (args, client) => read(keyAt(args, 1, client), renderVersioned);
 
-const mget: Handler = (args, client) => ({
+const mget: DataHandler = (args, client) => ({
   kind: "read-many",
   keys: keysFrom(args, 1, 1, client),
   keeping: "values",
@@ -61,11 +61,11 @@ const renderDigest = renderRead((out, { found, value }) => {
   else out.null();
 });
 
-const digest: Handler = (args, client) => read(keyAt(args, 1, client), renderDigest);
+const digest: DataHandler = (args, client) => read(keyAt(args, 1, client), renderDigest);
 
 const EMPTY = new Uint8Array(0);
 
-const getrange: Handler = (args, client) => {
+const getrange: DataHandler = (args, client) => {
   const [from, to] = [digitsAt(args, 2), digitsAt(args, 3)];
   if (from === null || to === null) return NOT_INTEGER;
   const [first, last] = [Number(from), Number(to)];
@@ -86,21 +86,21 @@ function rangeOf(value: Uint8Array, first: number, last: number): Uint8Array {
 
 // ---- numbers
 
-function add(args: Arguments, client: ClientFacts, delta: string): Plan {
+function add(args: Arguments, client: DatabaseOwner, delta: string): DataPlan {
   return write(keyAt(args, 1, client), { kind: "add", delta }, renderNumber);
 }
 
-const incr: Handler = (args, client) => add(args, client, "1");
-const decr: Handler = (args, client) => add(args, client, "-1");
+const incr: DataHandler = (args, client) => add(args, client, "1");
+const decr: DataHandler = (args, client) => add(args, client, "-1");
 
-const incrby: Handler = (args, client) => {
+const incrby: DataHandler = (args, client) => {
   const delta = digitsAt(args, 2);
   return delta === null ? NOT_INTEGER : add(args, client, delta);
 };
 
 const MIN_INT64_DIGITS = "-9223372036854775808";
 
-const decrby: Handler = (args, client) => {
+const decrby: DataHandler = (args, client) => {
   const delta = digitsAt(args, 2);
   if (delta === null) return NOT_INTEGER;
   if (delta === MIN_INT64_DIGITS) return error("ERR decrement would overflow");
@@ -108,7 +108,7 @@ const decrby: Handler = (args, client) => {
   return add(args, client, delta.startsWith("-") ? delta.slice(1) : `-${delta}`);
 };
 
-const incrbyfloat: Handler = (args, client, { limits }) => {
+const incrbyfloat: DataHandler = (args, client, { limits }) => {
   const delta = parseLongDouble(args.latin1(2));
   if (delta === null) return NOT_FLOAT;
   const maxBytes = limits.maxValueBytes;
@@ -121,48 +121,48 @@ function setOperation(value: Uint8Array, expiryMs: number, condition: Condition,
   return { kind: "set", value, expiryMs, condition, returnOld };
 }
 
-const set: Handler = (args, client, server) => {
-  const refused = refusedValue(args, 2, server);
+const set: DataHandler = (args, client, facts) => {
+  const refused = refusedValue(args, 2, facts);
   if (refused !== null) return refused;
   const value = args.bytes(2);
   if (args.argc === 3)
     return write(keyAt(args, 1, client), setOperation(value, NO_EXPIRY, UNCONDITIONAL, false), renderSet);
   const options = readOptions(args, 3, "set");
   if ("kind" in options) return options;
-  const expiryMs = expiryOfSet(args, options, server);
+  const expiryMs = expiryOfSet(args, options, facts);
   if (typeof expiryMs !== "number") return expiryMs;
   const { condition, returnOld } = options;
   const operation = setOperation(value, expiryMs, condition ?? UNCONDITIONAL, returnOld);
   return write(keyAt(args, 1, client), operation, returnOld ? renderOldValue : renderSet);
 };
 
-function expiryOfSet(args: Arguments, { deadline, timeIndex }: Options, server: ServerFacts): number | ErrorPlan {
+function expiryOfSet(args: Arguments, { deadline, timeIndex }: Options, facts: DataFacts): number | ErrorPlan {
   if (deadline === "keep") return KEEP_EXPIRY;
   if (deadline === null || deadline === "drop") return NO_EXPIRY;
-  return positiveExpiry(args, timeIndex, TIME_FORMS[deadline], "set", server);
+  return positiveExpiry(args, timeIndex, TIME_FORMS[deadline], "set", facts);
 }
 
-const setnx: Handler = (args, client, server) =>
-  refusedValue(args, 2, server) ??
+const setnx: DataHandler = (args, client, facts) =>
+  refusedValue(args, 2, facts) ??
   write(keyAt(args, 1, client), setOperation(args.bytes(2), NO_EXPIRY, IF_ABSENT, false), renderApplied);
 
-const getset: Handler = (args, client, server) =>
-  refusedValue(args, 2, server) ??
+const getset: DataHandler = (args, client, facts) =>
+  refusedValue(args, 2, facts) ??
   write(keyAt(args, 1, client), setOperation(args.bytes(2), NO_EXPIRY, UNCONDITIONAL, true), renderOldValue);
 
-function setWithTime(command: string, form: TimeForm): Handler {
-  return (args, client, server) => {
-    const refused = refusedValue(args, 3, server);
+function setWithTime(command: string, form: TimeForm): DataHandler {
+  return (args, client, facts) => {
+    const refused = refusedValue(args, 3, facts);
     if (refused !== null) return refused;
-    const expiryMs = positiveExpiry(args, 2, form, command, server);
+    const expiryMs = positiveExpiry(args, 2, form, command, facts);
     if (typeof expiryMs !== "number") return expiryMs;
     return write(keyAt(args, 1, client), setOperation(args.bytes(3), expiryMs, UNCONDITIONAL, false), renderSet);
   };
 }
 
 /** VSET key value version: version 0 = the key must not exist. It drops an expiry time, as SET does. */
-const vset: Handler = (args, client, server) => {
-  const refused = refusedValue(args, 2, server);
+const vset: DataHandler = (args, client, facts) => {
+  const refused = refusedValue(args, 2, facts);
   if (refused !== null) return refused;
   const version = versionAt(args, 3);
   if (version === null) return NOT_INTEGER;
@@ -170,14 +170,14 @@ const vset: Handler = (args, client, server) => {
   return write(keyAt(args, 1, client), operation, renderVersion);
 };
 
-const getex: Handler = (args, client, server) => {
+const getex: DataHandler = (args, client, facts) => {
   const key = keyAt(args, 1, client);
   const options = readOptions(args, 2, "getex");
   if ("kind" in options) return options;
   const { deadline, timeIndex } = options;
   if (deadline === null || deadline === "keep") return read(key, renderValue);
   const expiryMs =
-    deadline === "drop" ? NO_EXPIRY : positiveExpiry(args, timeIndex, TIME_FORMS[deadline], "getex", server);
+    deadline === "drop" ? NO_EXPIRY : positiveExpiry(args, timeIndex, TIME_FORMS[deadline], "getex", facts);
   if (typeof expiryMs === "number") return write(key, { kind: "touch", expiryMs }, renderOldValue);
   // As Redis: an invalid time is an error only if the key exists.
   return read(
@@ -189,21 +189,21 @@ const getex: Handler = (args, client, server) => {
   );
 };
 
-const append: Handler = (args, client, server) =>
-  refusedValue(args, 2, server) ??
+const append: DataHandler = (args, client, facts) =>
+  refusedValue(args, 2, facts) ??
   write(
     keyAt(args, 1, client),
-    { kind: "append", value: args.bytes(2), maxBytes: server.limits.maxValueBytes },
+    { kind: "append", value: args.bytes(2), maxBytes: facts.limits.maxValueBytes },
     renderNumber,
   );
 
-const setrange: Handler = (args, client, server) => {
-  const refused = refusedValue(args, 3, server);
+const setrange: DataHandler = (args, client, facts) => {
+  const refused = refusedValue(args, 3, facts);
   if (refused !== null) return refused;
   const digits = digitsAt(args, 2);
   if (digits === null) return NOT_INTEGER;
   if (digits.startsWith("-")) return error("ERR offset is out of range");
-  const maxBytes = server.limits.maxValueBytes;
+  const maxBytes = facts.limits.maxValueBytes;
   const offset = Math.min(Number(digits), maxBytes + 1);
   return write(keyAt(args, 1, client), { kind: "set-range", offset, value: args.bytes(3), maxBytes }, renderNumber);
 };
@@ -213,26 +213,26 @@ function pairs(
   args: Arguments,
   command: string,
   condition: Condition,
-  server: ServerFacts,
+  facts: DataFacts,
 ): readonly Operation[] | ErrorPlan {
   if (args.argc % 2 === 0) return wrongArity(command);
   const operations: Operation[] = [];
   for (let index = 2; index < args.argc; index += 2) {
-    const refused = refusedValue(args, index, server);
+    const refused = refusedValue(args, index, facts);
     if (refused !== null) return refused;
     operations.push(setOperation(args.bytes(index), NO_EXPIRY, condition, false));
   }
   return operations;
 }
 
-const mset: Handler = (args, client, server) => {
-  const operations = pairs(args, "mset", UNCONDITIONAL, server);
+const mset: DataHandler = (args, client, facts) => {
+  const operations = pairs(args, "mset", UNCONDITIONAL, facts);
   if ("kind" in operations) return operations;
   return { kind: "write-many", keys: keysFrom(args, 1, 2, client), operations, render: renderManyOk };
 };
 
-const msetnx: Handler = (args, client, server) => {
-  const operations = pairs(args, "msetnx", IF_ABSENT, server);
+const msetnx: DataHandler = (args, client, facts) => {
+  const operations = pairs(args, "msetnx", IF_ABSENT, facts);
   if ("kind" in operations) return operations;
   const keys = keysFrom(args, 1, 2, client);
   const [key, last] = [keyAt(args, 1, client), operations.at(-1)];

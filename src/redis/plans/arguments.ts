@@ -3,12 +3,10 @@
  * invalid argument yields an ErrorPlan, which the handler returns.
  */
 import { DATABASES, databaseKey, databaseNamespace, type Key, rawKey } from "../../base/key.js";
-import { DATABASES_VERSION } from "../../base/levels.js";
 import type { Now } from "../../replica/service.js";
 import { isInt64 } from "../../values/int64.js";
-import type { ClientFacts } from "../../server/state/client.js";
 import type { Arguments } from "../resp/stored-arguments.js";
-import { type ErrorPlan, error, LOADING, type ServerFacts } from "../../server/calls/plan.js";
+import { type ErrorPlan, error, type DatabaseOwner, type DataFacts } from "./data-plan.js";
 
 export const NOT_INTEGER = error("ERR value is not an integer or out of range");
 const BEYOND_INT = error("ERR value is out of range, value must between -2147483648 and 2147483647");
@@ -20,16 +18,11 @@ const MAX_INT64 = 2n ** 63n - 1n;
 const SAFE_DIGITS = 15;
 const MAX_INTEGER_BYTES = 20;
 
-/** The client whose database contains the keys. */
-export type DatabaseOwner = Pick<ClientFacts, "database">;
-
 /** The key at `index` in the client's database. The dispatcher has checked its length. */
 export function keyAt(args: Arguments, index: number, { database }: DatabaseOwner): Key {
   if (args.prefixed === undefined) return databaseKey(database, args.latin1(index));
   return rawKey(args.prefixed(databaseNamespace(database), index));
 }
-
-const OLDER_NODES = error("ERR databases other than 0 can be selected once all nodes run this release");
 
 export function databaseAt(args: Arguments, index: number): number | ErrorPlan {
   const digits = digitsAt(args, index);
@@ -37,14 +30,6 @@ export function databaseAt(args: Arguments, index: number): number | ErrorPlan {
   const database = Number(digits);
   if (database !== (database | 0)) return BEYOND_INT;
   return database < 0 || database >= DATABASES ? error("ERR DB index is out of range") : database;
-}
-
-/** The database that SELECT names, or why it cannot be selected. */
-export function selectedDatabase(args: Arguments, { service }: Pick<ServerFacts, "service">): number | ErrorPlan {
-  const database = databaseAt(args, 1);
-  if (typeof database !== "number" || database === 0) return database;
-  if (service === null) return LOADING;
-  return service.stats().protocolVersion < DATABASES_VERSION ? OLDER_NODES : database;
 }
 
 /** The keys at `first`, `first + step` and so on. */
@@ -55,7 +40,7 @@ export function keysFrom(args: Arguments, first: number, step: number, client: D
 }
 
 /** Null: the value at `index` is within its bound. */
-export function refusedValue(args: Arguments, index: number, { limits }: ServerFacts): ErrorPlan | null {
+export function refusedValue(args: Arguments, index: number, { limits }: DataFacts): ErrorPlan | null {
   const { maxValueBytes } = limits;
   const bytes = args.bytesOf(index);
   if (bytes <= maxValueBytes) return null;
@@ -99,12 +84,8 @@ const EPOCH: Now = { wallMs: 0, refusal: null };
  * time overflows 64 bits, which Redis refuses too. A relative time counts from the time of the cluster, not from the
  * clock of this machine.
  */
-export function expiryTimeOf(
-  digits: string,
-  form: TimeForm,
-  server: Pick<ServerFacts, "now">,
-): number | ErrorPlan | null {
-  const { wallMs: base, refusal } = form.from === "now" ? server.now() : EPOCH;
+export function expiryTimeOf(digits: string, form: TimeForm, facts: Pick<DataFacts, "now">): number | ErrorPlan | null {
+  const { wallMs: base, refusal } = form.from === "now" ? facts.now() : EPOCH;
   if (refusal !== null) return error(`NOQUORUM ${refusal}`);
   if (digits.length < SAFE_DIGITS - 3) return Math.max(1, Number(digits) * form.unitMs + base);
   const amount = BigInt(digits);

@@ -3,28 +3,28 @@
  * that share them.
  */
 import type { CommandFlag, CommandSpec } from "./command-table.js";
-import { type Handler, reply } from "../../server/calls/plan.js";
+import type { DataHandler, HelpPlan } from "./data-plan.js";
 
 export type Flags = readonly CommandFlag[];
-type Traits = Partial<
-  Pick<CommandSpec<Handler>, "keys" | "tips" | "categories" | "subcommands" | "isOrdered" | "role">
+type Traits<Run> = Partial<
+  Pick<CommandSpec<Run>, "keys" | "tips" | "categories" | "subcommands" | "isOrdered" | "role">
 >;
 
 /** `since` is the version that introduced the command: of Redis, or of plogdb for its own commands. */
-export type Entry = readonly [
+export type Entry<Run = DataHandler> = readonly [
   name: string,
   arity: number,
   since: string,
   summary: string,
-  handler: Handler | null,
-  traits?: Traits,
+  handler: Run | null,
+  traits?: Traits<Run>,
 ];
 
-export function entries(
+export function entries<Run = DataHandler>(
   group: CommandSpec["group"],
   flags: Flags,
-  all: readonly Entry[],
-): readonly CommandSpec<Handler>[] {
+  all: readonly Entry<NoInfer<Run>>[],
+): readonly CommandSpec<Run>[] {
   return all.map(([name, arity, since, summary, handler, traits]) => ({
     name,
     arity,
@@ -82,13 +82,13 @@ export const AS_CONNECTION = { categories: ["@connection"] };
 export const DANGEROUS = { categories: ["@dangerous"] };
 
 /** The HELP subcommand of `container`, which is a command with subcommands, such as CLIENT. */
-export function help(container: string, since: string, traits: Traits = {}): Entry {
+export function help(container: string, since: string, traits: Traits<DataHandler> = {}): Entry {
   const title = container.toUpperCase();
-  const plan = reply((out, { commands }) => {
+  const render: HelpPlan["render"] = (out, { commands }) => {
     const all = commands.byName(container)?.subcommands?.all ?? [];
     out.array(all.length + 1);
     out.simple(`${title} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`);
     for (const { spec } of all) out.simple(`${spec.name.slice(container.length + 1).toUpperCase()}: ${spec.summary}`);
-  });
-  return [`${container}|help`, 2, since, "Lists the subcommands.", () => plan, traits];
+  };
+  return [`${container}|help`, 2, since, "Lists the subcommands.", () => ({ kind: "reply", render }), traits];
 }

@@ -152,6 +152,13 @@ export class CommandTable<Run = unknown> {
     return this.#index.find(args, index);
   }
 
+  /** The command that begins at argument `start`, or its subcommand if it has some and one is named. Null: unknown. */
+  resolve(args: Arguments, start = 0): Command<Run> | null {
+    const command = this.#index.find(args, start);
+    if (command === null || command.subcommands === null || args.argc < start + 2) return command;
+    return command.subcommands.find(args, start + 1);
+  }
+
   /** By a name such as "get" or "client|id", in lower case. */
   byName(name: string): Command<Run> | null {
     const bar = name.indexOf("|");

@@ -5,15 +5,13 @@
 import { assert } from "../../base/assert.js";
 import type { ReadOutcome, Step, WriteOutcome } from "../../values/operation.js";
 import type { StepAnswer } from "../../values/steps.js";
-import type { Client } from "../../server/state/client.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
+import type { ReadManyPlan, WriteManyPlan, DataFacts, StepPlan } from "./data-plan.js";
 import { ManyKeys } from "./many-keys.js";
-import type { Plan, ReadManyPlan, ServerState, WriteManyPlan } from "../../server/calls/plan.js";
 import { LOST_READ, LOST_WRITE } from "./replies.js";
 import { NO_FIELDS } from "../../values/transaction-fields.js";
 
-/** The steps of a plan. A plan that uses no key has none. */
-export function stepsOf(plan: Plan): readonly Step[] {
+export function stepsOf(plan: StepPlan): readonly Step[] {
   switch (plan.kind) {
     case "read":
       return [{ kind: "read" }];
@@ -23,8 +21,6 @@ export function stepsOf(plan: Plan): readonly Step[] {
       return [asStep(plan.operation)];
     case "write-many":
       return plan.operations.map(asStep);
-    default:
-      return [];
   }
 }
 
@@ -33,28 +29,24 @@ function asStep(operation: WriteManyPlan["operations"][number]): Step {
   return operation;
 }
 
-/** Writes the reply of a plan that consists of steps. False: it is another plan, and nothing was written. */
+/** Writes the reply of a plan that consists of steps. */
 export function renderSteps(
   out: ReplyWriter,
-  plan: Plan,
+  plan: StepPlan,
   answers: readonly StepAnswer[],
   position: number,
-  client: Client,
-  server: ServerState,
-): boolean {
+  facts: DataFacts,
+): void {
   switch (plan.kind) {
     case "read":
-      plan.render(out, readOutcome(answers[0], position), client, server);
-      return true;
+      plan.render(out, readOutcome(answers[0], position), facts);
+      return;
     case "write":
-      plan.render(out, writeOutcome(answers[0], position), client, server);
-      return true;
+      plan.render(out, writeOutcome(answers[0], position), facts);
+      return;
     case "read-many":
     case "write-many":
-      plan.render(out, manyOutcome(plan, answers, position), client, server);
-      return true;
-    default:
-      return false;
+      plan.render(out, manyOutcome(plan, answers, position), facts);
   }
 }
 

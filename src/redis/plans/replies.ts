@@ -8,8 +8,8 @@ import { NO_EXPIRY, resultBytes } from "../../values/operation.js";
 import { WrongKind } from "../../values/errors.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
 import { NOT_INTEGER } from "./arguments.js";
+import { error, type DataRenderer, type DataFacts } from "./data-plan.js";
 import type { ManyKeys } from "./many-keys.js";
-import { error, type Renderer, type ServerState } from "../../server/calls/plan.js";
 
 type ReadOk = Extract<ReadOutcome, { status: "ok" }>;
 
@@ -34,7 +34,7 @@ export function writeRefused(out: ReplyWriter, outcome: WriteOutcome): boolean {
   return true;
 }
 
-export function writeFailure(out: ReplyWriter, reason: FailReason, { limits }: ServerState): void {
+export function writeFailure(out: ReplyWriter, reason: FailReason, { limits }: DataFacts): void {
   switch (reason) {
     case "not-integer":
       out.error(NOT_INTEGER.text);
@@ -74,10 +74,10 @@ export function writeFailure(out: ReplyWriter, reason: FailReason, { limits }: S
 }
 
 /** +OK, or null when the condition did not hold. */
-export const renderSet: Renderer<WriteOutcome> = (out, outcome, _client, server) => {
+export const renderSet: DataRenderer<WriteOutcome> = (out, outcome, facts) => {
   if (writeRefused(out, outcome)) return;
   if (outcome.status === "ok") out.simple("OK");
-  else if (outcome.status === "failed") writeFailure(out, outcome.reason, server);
+  else if (outcome.status === "failed") writeFailure(out, outcome.reason, facts);
 };
 
 /** The old value or null, whether the condition held or not. */
@@ -94,18 +94,18 @@ export function renderApplied(out: ReplyWriter, outcome: WriteOutcome): void {
 }
 
 /** The integer that the operation returns. */
-export const renderNumber: Renderer<WriteOutcome> = (out, outcome, _client, server) => {
+export const renderNumber: DataRenderer<WriteOutcome> = (out, outcome, facts) => {
   if (writeRefused(out, outcome)) return;
   const { status } = outcome;
-  if (status === "failed" && outcome.reason !== "unchanged") writeFailure(out, outcome.reason, server);
+  if (status === "failed" && outcome.reason !== "unchanged") writeFailure(out, outcome.reason, facts);
   else if ((status === "ok" || status === "failed") && typeof outcome.result === "number") out.integer(outcome.result);
   else if (outcome.status === "ok" && typeof outcome.result === "string") out.integerDigits(outcome.result);
   else out.integer(0);
 };
 
 /** The number that the operation returns, as a bulk string. */
-export const renderNumberAsText: Renderer<WriteOutcome> = (out, outcome, _client, server) => {
-  if (outcome.status === "failed") writeFailure(out, outcome.reason, server);
+export const renderNumberAsText: DataRenderer<WriteOutcome> = (out, outcome, facts) => {
+  if (outcome.status === "failed") writeFailure(out, outcome.reason, facts);
   else renderOldValue(out, outcome);
 };
 
@@ -140,20 +140,20 @@ export function renderManySum(out: ReplyWriter, many: ManyKeys): void {
   if (!manyFailed(out, many)) out.integer(many.sum);
 }
 
-type WriteRead = (out: ReplyWriter, read: ReadOk, server: ServerState) => void;
+type WriteRead = (out: ReplyWriter, read: ReadOk, facts: DataFacts) => void;
 
 /** A renderer for reads of a string. A structure is answered with an error. */
-export function renderRead(write: WriteRead): Renderer<ReadOutcome> {
-  return renderAnyRead((out, read, server) => {
-    if (read.kind === "string") write(out, read, server);
+export function renderRead(write: WriteRead): DataRenderer<ReadOutcome> {
+  return renderAnyRead((out, read, facts) => {
+    if (read.kind === "string") write(out, read, facts);
     else out.error(WRONG_TYPE);
   });
 }
 
 /** A renderer for reads that succeeded; a refused one is answered with its error. */
-function renderAnyRead(write: WriteRead): Renderer<ReadOutcome> {
-  return (out, outcome, _client, server) => {
-    if (outcome.status === "ok") write(out, outcome, server);
+function renderAnyRead(write: WriteRead): DataRenderer<ReadOutcome> {
+  return (out, outcome, facts) => {
+    if (outcome.status === "ok") write(out, outcome, facts);
     else out.error(refusal(outcome.code, outcome.message));
   };
 }
@@ -168,22 +168,22 @@ export const renderLength = renderRead((out, { value }) => out.integer(value.len
 export const renderType = renderAnyRead((out, { found, kind }) => out.simple(found ? kind : "none"));
 
 /** -2: no such key; -1: no expiry time. */
-function renderExpiry(answer: (expiryMs: number, server: ServerState) => number): Renderer<ReadOutcome> {
-  return renderAnyRead((out, { found, expiryMs }, server) => {
+function renderExpiry(answer: (expiryMs: number, facts: DataFacts) => number): DataRenderer<ReadOutcome> {
+  return renderAnyRead((out, { found, expiryMs }, facts) => {
     if (!found) out.integer(-2);
-    else out.integer(expiryMs === NO_EXPIRY ? -1 : answer(expiryMs, server));
+    else out.integer(expiryMs === NO_EXPIRY ? -1 : answer(expiryMs, facts));
   });
 }
 
-function remainingMs(expiryMs: number, server: ServerState): number {
-  return Math.max(0, expiryMs - server.now().wallMs);
+function remainingMs(expiryMs: number, facts: DataFacts): number {
+  return Math.max(0, expiryMs - facts.now().wallMs);
 }
 
 function inSeconds(ms: number): number {
   return Math.floor((ms + 500) / 1000);
 }
 
-export const renderTtl = renderExpiry((expiryMs, server) => inSeconds(remainingMs(expiryMs, server)));
+export const renderTtl = renderExpiry((expiryMs, facts) => inSeconds(remainingMs(expiryMs, facts)));
 export const renderPttl = renderExpiry(remainingMs);
 export const renderExpireTime = renderExpiry(inSeconds);
 export const renderPExpireTime = renderExpiry((expiryMs) => expiryMs);

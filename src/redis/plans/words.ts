@@ -9,7 +9,15 @@ import type { Keyspace } from "../../values/keyspace.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import { NOT_INTEGER, SYNTAX_ERROR } from "./arguments.js";
-import { call, type CallPlan, error, type Handler, type Plan, type ServerFacts } from "../../server/calls/plan.js";
+import {
+  call,
+  type CallPlan,
+  error,
+  type DataHandler,
+  type DataFacts,
+  type DataPlan,
+  type DatabaseOwner,
+} from "./data-plan.js";
 import { parseDouble } from "./doubles.js";
 
 export const SYNTAX = SYNTAX_ERROR.text;
@@ -29,10 +37,10 @@ function textOfRefusal(thrown: unknown): string {
   throw thrown;
 }
 
-export function command(plan: (words: Words, server: ServerFacts) => Plan): Handler {
-  return (args, client, server) => {
+export function command(plan: (words: Words, facts: DataFacts, client: DatabaseOwner) => DataPlan): DataHandler {
+  return (args, client, facts) => {
     try {
-      return plan(new Words(args, client.database), server);
+      return plan(new Words(args, client.database), facts, client);
     } catch (thrown) {
       return error(textOfRefusal(thrown));
     }

@@ -1,9 +1,10 @@
 /** The table `redis` of scripts. */
 import { assert } from "../../base/assert.js";
+import type { ScriptCall } from "../calls/script-call.js";
 import { doubleText } from "../resp/double-text.js";
 import type { Library, LuaStack } from "./lua/stack.js";
 import { pushNamed, pushReply } from "./lua-values.js";
-import type { ScriptCall, WorkerSettings } from "./protocol.js";
+import type { WorkerSettings } from "./protocol.js";
 import { shaOf } from "./script-cache.js";
 import type { ScriptCommands } from "./script-commands.js";
 

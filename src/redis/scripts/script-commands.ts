@@ -4,16 +4,15 @@ import type { Now } from "../../replica/service.js";
 import { LimitError } from "../../values/errors.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { PAGE_MISS } from "../../values/structures/tree.js";
-import type { CommandReply } from "../calls/program.js";
-import { CommandRunner, keysOf } from "../calls/command-runner.js";
-import { showsVersion } from "../../server/calls/program-plan.js";
+import { type CommandReply, showsVersion } from "../calls/program.js";
+import { CommandRunner, keysOf, dataCommandTable } from "../calls/command-runner.js";
+import type { ScriptCall } from "../calls/script-call.js";
 import { databaseAt } from "../plans/arguments.js";
-import { type Command, CommandTable } from "../plans/command-table.js";
-import { DATA_COMMANDS } from "../commands/data-commands.js";
-import type { Handler } from "../../server/calls/plan.js";
+import type { Command } from "../plans/command-table.js";
 import type { ServerLimits } from "../limits.js";
+import type { DataHandler } from "../plans/data-plan.js";
 import { type Arguments, TextArguments } from "../resp/stored-arguments.js";
-import type { ScriptCall, WorkerSettings } from "./protocol.js";
+import type { WorkerSettings } from "./protocol.js";
 import { TraceRecorder } from "./script-trace.js";
 
 const UNKNOWN = "ERR Unknown Redis command called from script";
@@ -37,18 +36,11 @@ export class ScriptEnvironment {
   now: Now = { wallMs: 0, refusal: null };
   misses = 0;
   stopsAtMiss = false;
-  readonly #table = new CommandTable<Handler>(DATA_COMMANDS);
+  readonly commands = dataCommandTable();
 
   constructor({ limits, commands }: WorkerSettings) {
     this.names = new Set(commands);
     this.limits = limits;
-  }
-
-  find(args: Arguments): Command<Handler> | null {
-    const command = this.#table.find(args, 0);
-    return command === null || command.subcommands === null || args.argc < 2
-      ? command
-      : command.subcommands.find(args, 1);
   }
 }
 
@@ -76,7 +68,7 @@ export class ScriptCommands {
   run(words: readonly string[], options: { readonly resp3: boolean }): CommandReply {
     if (this.stop !== null) throw this.stop.error;
     const args = new TextArguments(words);
-    const command = this.#environment.find(args);
+    const command = this.#environment.commands.resolve(args);
     const name = command?.spec.name ?? args.latin1(0).toLowerCase();
     const refusal = this.#refusal(command, name, args.argc);
     if (refusal !== null) {
@@ -138,9 +130,9 @@ export class ScriptCommands {
     return ":0\r\n";
   }
 
-  #runOnKeys(command: Command<Handler>, args: Arguments, options: { readonly resp3: boolean }): CommandReply {
+  #runOnKeys(command: Command<DataHandler>, args: Arguments, options: { readonly resp3: boolean }): CommandReply {
     const { runner, now, limits } = this.#environment;
-    const plan = runner.plan(command, args, this.#database, now);
+    const plan = runner.plan(command, args, { database: this.#database, isScript: true }, now);
     for (const key of keysOf(plan)) {
       if (key.length - 1 > limits.maxKeyBytes)
         return { error: `ERR key is too long (the limit is ${limits.maxKeyBytes} bytes)` };

@@ -1,12 +1,13 @@
 /** Runs one script on the keys of a run, and turns its result into a reply. */
 import type { Keyspace } from "../../values/keyspace.js";
 import { CallStopped, type CommandReply } from "../calls/program.js";
+import type { ScriptCall, ScriptTrace } from "../calls/script-call.js";
 import { ReplyWriter } from "../resp/reply-writer.js";
 import { LuaBroken } from "./lua/runtime.js";
 import { Sandbox } from "./lua/sandbox.js";
 import type { LuaStack } from "./lua/stack.js";
 import { isErrorOfCommand, takeText, ValueWriter } from "./lua-values.js";
-import type { ScriptCall, ScriptTrace, WorkerSettings } from "./protocol.js";
+import type { WorkerSettings } from "./protocol.js";
 import { RedisLibrary } from "./redis-library.js";
 import { ScriptCommands, type ScriptEnvironment } from "./script-commands.js";
 import { NOT_READ_ONLY, READ_ONLY, readShebang } from "./shebang.js";

@@ -6,8 +6,7 @@ import { type RunResult, runCalls } from "../../executor/run.js";
 import { LimitError } from "../../values/errors.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { decodePage, type Page, PageCache, PageNames } from "../../values/structures/tree.js";
-import { type PortablePart, type Program, type ProgramResult, runProgram } from "../calls/program.js";
-import { thrownText } from "../../server/calls/program-plan.js";
+import { type PortablePart, type Program, type ProgramResult, runProgram, thrownText } from "../calls/program.js";
 import { TextArguments } from "../resp/stored-arguments.js";
 import { HAS_MISSED, ownBytes, type Run, RUN_INDEX, type Thrown, type WorkerSettings } from "./protocol.js";
 import { ScriptEnvironment } from "./script-commands.js";
@@ -91,9 +90,9 @@ export class ScriptRuns {
       if ("error" in part) return part;
       if ("script" in part) return this.#machine.run(part.script, keyspace, traces);
       const args = new TextArguments(part.words);
-      const command = environment.find(args);
+      const command = environment.commands.resolve(args);
       assert(command !== null, "only data commands become parts of programs");
-      return runner.run(runner.plan(command, args, part.database, now), keyspace, program);
+      return runner.run(runner.plan(command, args, part, now), keyspace, program);
     });
   }
 }

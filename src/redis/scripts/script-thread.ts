@@ -10,15 +10,8 @@ import type { Now } from "../../replica/service.js";
 import { LimitError } from "../../values/errors.js";
 import { PAGE_SEED_BYTES } from "../../values/structures/page-names.js";
 import { CallStopped } from "../calls/program.js";
-import {
-  HAS_MISSED,
-  ownBytes,
-  type Run,
-  RUN_INDEX,
-  type ScriptLine,
-  type Thrown,
-  type WorkerSettings,
-} from "./protocol.js";
+import type { ScriptLine } from "../calls/script-call.js";
+import { HAS_MISSED, ownBytes, type Run, RUN_INDEX, type Thrown, type WorkerSettings } from "./protocol.js";
 import { ScriptCache } from "./script-cache.js";
 
 /** Limit of the processor time of a run. */

@@ -2,10 +2,10 @@
  * Records what a script does for INFO, MONITOR, the log and subscribers. The trace travels with the reply, so a script that
  * runs several times has these effects once.
  */
+import type { CommandCounts, ScriptCall, ScriptLine, ScriptMessage, ScriptTrace } from "../calls/script-call.js";
 import { monitorText } from "../plans/monitor-line.js";
 import { errorCode } from "../resp/reply-writer.js";
 import type { Arguments } from "../resp/stored-arguments.js";
-import type { CommandCounts, ScriptCall, ScriptLine, ScriptMessage, ScriptTrace } from "./protocol.js";
 
 /** MONITOR misses further commands of the script. */
 const MAX_SHOWN = 1000;

@@ -2,53 +2,49 @@
  * Plans: what a command does, as data. A handler is a function from arguments to a plan; it reads the state of client
  * and server, and changes nothing. The pipeline carries out each plan once, and keeps the order of the plans on each
  * key. It either answers at once, or hands operations to the node and renders the outcome. Only a plan of the kind
- * "change" and the renderer of an outcome may alter state, and neither of them can start an operation.
+ * "change" and the renderer of an outcome may alter state, and neither of them can start an operation. The
+ * plans of commands on data are in redis/plans/data-plan.ts.
  */
 import type { Key } from "../../base/key.js";
-import type { KeyLists, NodeReports, Now, PLogView } from "../../replica/service.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
-import type { Keyspace } from "../../values/keyspace.js";
+import type { ScriptCall } from "../../redis/calls/script-call.js";
+import { entries } from "../../redis/plans/command-entry.js";
+import {
+  type ErrorPlan,
+  type ReadManyPlan,
+  type WriteManyPlan,
+  type CallPlan,
+  error,
+  type DataFacts,
+  type StepPlan,
+} from "../../redis/plans/data-plan.js";
+import type { KeyLists, NodeReports, PLogView } from "../../replica/service.js";
+import type { ReadOutcome } from "../../values/operation.js";
 import type { CallOutcome } from "../../executor/call.js";
 import type { Program, ProgramResult } from "../../redis/calls/program.js";
 import type { Client, ClientFacts } from "../state/client.js";
-import type { ServerLimits } from "../../redis/limits.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import type { ScriptCall } from "../../redis/scripts/protocol.js";
+import type { ClusterFacts } from "../state/cluster-view.js";
 import type { AttachedNode, ServerContext } from "../state/server-context.js";
 import type { Users } from "../state/users.js";
 import type { ManyKeys } from "../../redis/plans/many-keys.js";
 
 /** What a handler may see of the server. */
-export interface ServerFacts {
-  readonly limits: ServerLimits;
-  /** For commands whose plan depends on the other nodes; null in a script. */
-  readonly cluster: ClusterFacts | null;
+export interface ServerFacts extends DataFacts {
+  /** For commands whose plan depends on the other nodes. */
+  readonly cluster: ClusterFacts;
   readonly users: Pick<Users, "areConfigured" | "has">;
   /** The index of the keys that this node holds; null during recovery. */
   readonly service: (KeyLists & NodeReports) | null;
-  /** The time from which expiry times count. */
-  now(): Now;
 }
-
-/** The nodes of the cluster and their state. */
-export type ClusterFacts = Pick<ServerContext, "config" | "layout" | "node" | "port" | "service">;
 
 /** What a plan of the kind "change" may alter: everything but keys. */
 export type ServerState = Omit<ServerContext, "service">;
 
 export type Handler = (args: Arguments, client: ClientFacts, server: ServerFacts) => Plan;
 
-/**
- * Writes the reply once the outcome is known, in the order of the commands; runs exactly once. It must not read the
- * arguments: by then they are those of a later command.
- */
-export type Renderer<Outcome> = (out: ReplyWriter, outcome: Outcome, client: Client, server: ServerState) => void;
-
-export interface ErrorPlan {
-  readonly kind: "error";
-  readonly text: string;
-}
+/** A DataRenderer that may alter the server and the connection. */
+export type Renderer<Outcome> = (out: ReplyWriter, outcome: Outcome, server: ServerState, client: Client) => void;
 
 /** Answers without the node. */
 export type ImmediatePlan =
@@ -59,37 +55,9 @@ export type ImmediatePlan =
 
 type Apply = (out: ReplyWriter, client: Client, server: ServerState) => void;
 
-export interface ReadPlan {
-  readonly kind: "read";
-  readonly key: Key;
-  readonly render: Renderer<ReadOutcome>;
-}
-
-export interface WritePlan {
-  readonly kind: "write";
-  readonly key: Key;
-  readonly operation: Operation;
-  readonly render: Renderer<WriteOutcome>;
-  /** True if the renderer alters the connection. Later commands of the client then wait for this reply. */
-  readonly isBarrier: boolean;
-}
-
-/** Reads of several keys, one reply. The executor makes them atomic, within its limits. */
-export interface ReadManyPlan {
-  readonly kind: "read-many";
-  readonly keys: readonly Key[];
-  /** "existence": values are dropped as they arrive. */
-  readonly keeping: "values" | "existence";
-  /** The renderer needs the stamps, and alters the connection. So the reads are independent, and later commands wait. */
-  readonly isWatch?: boolean;
-  readonly render: Renderer<ManyKeys>;
-}
-
-/** One operation per key, one reply. The executor makes them atomic, within its limits. */
-export interface WriteManyPlan {
-  readonly kind: "write-many";
-  readonly keys: readonly Key[];
-  readonly operations: readonly Operation[];
+/** WATCH needs the stamps, and alters the connection. So its reads are independent, and later commands wait. */
+export interface WatchPlan extends Omit<ReadManyPlan, "isWatch" | "render"> {
+  readonly isWatch: true;
   readonly render: Renderer<ManyKeys>;
 }
 
@@ -138,27 +106,8 @@ export interface ScriptPlan {
   readonly call: Omit<ScriptCall, "text" | "isMonitored">;
 }
 
-/** A command that the executor runs. `run` is pure, and checks everything before its first change and its first byte. */
-export interface CallPlan {
-  readonly kind: "call";
-  readonly keys: readonly Key[];
-  /** A blocking command returns a text instead of replying. It then waits, and its later runs get the text as `note`. */
-  readonly run: (keyspace: Keyspace, out: ReplyWriter, note: string | null) => unknown;
-  readonly blocking: Blocking | null;
-  /** The run may read other keys than `keys`, so it keeps its place among all commands of its connection. */
-  readonly usesAnyKey?: boolean;
-}
-
-export interface Blocking {
-  /** 0 = no timeout. */
-  readonly timeoutMs: number;
-  readonly onTimeout: (out: ReplyWriter) => void;
-  /** Replaces `onTimeout` in a transaction or script, where nothing blocks. */
-  readonly atOnce?: (out: ReplyWriter) => void;
-}
-
 /** A plan that can be a part of a program. */
-export type KeyPlan = ReadPlan | WritePlan | ReadManyPlan | WriteManyPlan | CallPlan | ScriptPlan;
+export type KeyPlan = StepPlan | CallPlan | ScriptPlan;
 
 const KEY_PLANS: ReadonlySet<Plan["kind"]> = new Set(["read", "write", "read-many", "write-many", "call", "script"]);
 
@@ -167,8 +116,12 @@ export function isKeyPlan(plan: Plan): plan is KeyPlan {
   return plan.kind === "read-many" ? plan.isWatch !== true : KEY_PLANS.has(plan.kind);
 }
 
+export function isStepPlan(plan: KeyPlan): plan is StepPlan {
+  return plan.kind !== "call" && plan.kind !== "script";
+}
+
 export type Part =
-  | { readonly plan: KeyPlan; readonly args: Arguments; readonly database: number }
+  | { readonly plan: StepPlan | CallPlan; readonly args: Arguments; readonly database: number }
   | { readonly script: ScriptCall }
   | { readonly error: string };
 
@@ -193,22 +146,9 @@ export interface ProgramPlan extends Pick<Program<Part>, "parts" | "watches" | "
 }
 
 /** Answers later. */
-export type PendingPlan =
-  | ReadPlan
-  | WritePlan
-  | ReadManyPlan
-  | WriteManyPlan
-  | InspectPlan
-  | AskPlan
-  | AuthenticatePlan
-  | WaitPlan
-  | ProgramPlan;
+export type PendingPlan = StepPlan | WatchPlan | InspectPlan | AskPlan | AuthenticatePlan | WaitPlan | ProgramPlan;
 
 export type Plan = ImmediatePlan | PendingPlan | CallPlan | ScriptPlan;
-
-export function error(text: string): ErrorPlan {
-  return { kind: "error", text };
-}
 
 export function reply(render: (out: ReplyWriter, server: ServerContext) => void): Plan {
   return { kind: "reply", render };
@@ -220,26 +160,6 @@ export function change(apply: Apply): Plan {
 
 export function pushing(apply: Apply): Plan {
   return { kind: "change", apply, isPush: true };
-}
-
-export function read(key: Key, render: Renderer<ReadOutcome>): Plan {
-  return { kind: "read", key, render };
-}
-
-export function write(key: Key, operation: Operation, render: Renderer<WriteOutcome>): Plan {
-  return { kind: "write", key, operation, render, isBarrier: false };
-}
-
-export function call(keys: readonly Key[], run: (keyspace: Keyspace, out: ReplyWriter) => void): CallPlan {
-  return { kind: "call", keys, run, blocking: null };
-}
-
-export function blockingCall(
-  keys: readonly Key[],
-  blocking: Blocking,
-  run: (keyspace: Keyspace, out: ReplyWriter, note: string | null) => string | undefined,
-): CallPlan {
-  return { kind: "call", keys, run, blocking };
 }
 
 export const LOADING = error("LOADING the node is recovering its data");
@@ -261,3 +181,6 @@ export function answerNow(out: ReplyWriter, plan: ImmediatePlan, client: Client,
       plan.apply(out, client, server);
   }
 }
+
+/** Declares commands that need more than keys. */
+export const serverEntries = entries<Handler>;

@@ -2,12 +2,12 @@
 import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import type { Call, Meter, RunThread, Wait } from "../../executor/call.js";
+import type { ScriptTrace } from "../../redis/calls/script-call.js";
 import { LimitError } from "../../values/errors.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { wordsFrom } from "../../redis/plans/arguments.js";
-import { sendToMonitors } from "../commands/diagnostics.js";
+import { sendToMonitors } from "../state/monitors.js";
 import type { Part, ProgramPlan } from "./plan.js";
-import type { ScriptTrace } from "../../redis/scripts/protocol.js";
 import type { ServerContext } from "../state/server-context.js";
 import { CommandRunner } from "../../redis/calls/command-runner.js";
 import { type PortablePart, type Program, type ProgramResult, runProgram } from "../../redis/calls/program.js";

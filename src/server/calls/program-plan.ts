@@ -1,14 +1,13 @@
 /** Turns the plans of commands into the plan of a program, and the outcome of a program into a reply. */
-import { type CallFailure, type CallOutcome, NeedsUpgrade } from "../../executor/call.js";
-import { LimitError } from "../../values/errors.js";
-import { DamagedStructure } from "../../values/structures/tree.js";
+import type { CallFailure, CallOutcome } from "../../executor/call.js";
+import type { Blocking } from "../../redis/plans/data-plan.js";
 import type { Command } from "../../redis/plans/command-table.js";
-import type { Blocking, KeyPlan, Part, ProgramPlan, ServerState } from "./plan.js";
+import type { KeyPlan, Part, ProgramPlan, ServerState } from "./plan.js";
 import { refusal } from "../../redis/plans/replies.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import { type Arguments, StoredArguments } from "../../redis/resp/stored-arguments.js";
 import { keysOf } from "../../redis/calls/command-runner.js";
-import { CallStopped, type CommandReply, type ProgramResult } from "../../redis/calls/program.js";
+import { type CommandReply, type ProgramResult, showsVersion, thrownText } from "../../redis/calls/program.js";
 
 const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
 const NONE: readonly never[] = [];
@@ -38,10 +37,6 @@ export function mayWrite({ plan, command }: Planned): boolean {
 export function mayUseAnyKey({ plan }: Planned, { scripts }: ProgramHost): boolean {
   if (plan.kind === "call") return plan.usesAnyKey === true;
   return plan.kind === "script" && !(plan.keys.length === 1 && scripts.cache.keepsToItsKeys(plan.call.sha));
-}
-
-export function showsVersion({ spec }: Command): boolean {
-  return spec.name === "vget" || spec.name === "vset";
 }
 
 export function bytesOfArguments(args: Arguments): number {
@@ -86,12 +81,4 @@ export function writeReply(out: ReplyWriter, reply: CommandReply | undefined): v
 export function failureText(failure: CallFailure): string {
   if (failure.status === "unknown") return `UNKNOWN ${failure.message}`;
   return failure.status === "thrown" ? thrownText(failure.error) : refusal(failure.code, failure.message);
-}
-
-export function thrownText(error: unknown): string {
-  if (error instanceof CallStopped) return error.message;
-  if (error instanceof NeedsUpgrade) return `CROSSKEY ${error.message}`;
-  if (error instanceof LimitError) return `ERR ${error.message}; nothing was changed`;
-  if (error instanceof DamagedStructure) return `CORRUPT ${error.message}; nothing was changed`;
-  return `ERR internal error, nothing was changed: ${String(error)}`;
 }

@@ -3,12 +3,15 @@
  * Their releases with backup format 1 send REPLICA DIGESTS and REPLICA EXPORT instead.
  */
 import { decodeCall, requestShape } from "../../backup/cluster/calls.js";
+import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
+import type { ManyKeys } from "../../redis/plans/many-keys.js";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import { cursorAt, digitsAt, NOT_INTEGER, SYNTAX_ERROR } from "../../redis/plans/arguments.js";
 import { type Entry as CommandEntry, VARYING } from "../../redis/plans/command-entry.js";
 import { itemsOf, OLDER_BACKUP } from "../../services/backup/items.js";
-import { type ErrorPlan, error, type Handler, reply } from "../calls/plan.js";
+import { type Handler, reply } from "../calls/plan.js";
 import { writeData } from "../../redis/plans/reply-data.js";
 import { readRefused } from "../../redis/plans/replies.js";
 
@@ -50,13 +53,13 @@ const exportKeys: Handler = (args, _client, server) => {
   const page = service?.groupKeys(group)?.page(first, end, cursor, isCurrent);
   if (page === undefined) return NO_MEMBER;
   // After slots have moved, their old group still stores their keys for a while. These keys are left out.
-  const keys = page.keys.filter(({ key }) => server.cluster?.layout.groupOf(key) === group);
+  const keys = page.keys.filter(({ key }) => server.cluster.layout.groupOf(key) === group);
   const { wallMs } = server.now();
   return {
     kind: "read-many",
     keys: keys.filter(({ entry }) => entry === null).map(({ key }) => key),
     keeping: "values",
-    render: (out, many) => {
+    render: (out: ReplyWriter, many: ManyKeys) => {
       if (readRefused(out, many)) return;
       const { count, bytes, hasStructures } = itemsOf(keys, many.reads, wallMs);
       if (hasStructures) out.error(OLDER_BACKUP);
@@ -79,7 +82,7 @@ const backup: Handler = (args) => {
   };
 };
 
-export const BACKUP_ENTRIES: readonly CommandEntry[] = [
+export const BACKUP_ENTRIES: readonly CommandEntry<Handler>[] = [
   ["replica|backup", -3, "0.1.0", "Serves a request of a backup, restore, import or export.", backup, VARYING],
   ["replica|digests", 5, "0.1.0", "Returns the digests of a group's hash buckets, for backups.", digests, VARYING],
   ["replica|export", -6, "0.1.0", "Returns keys of a group with their values, for backups.", exportKeys, VARYING],

@@ -1,9 +1,10 @@
 /** CLIENT: name and reply mode of this connection; describing and closing any connection. */
+import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
 import type { Client, ClientFacts } from "../state/client.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import { BAD_NAME, cString, digitsAt, isPlain, NOT_INTEGER, SYNTAX_ERROR } from "../../redis/plans/arguments.js";
-import { ADMIN, ANY_TIME, entries, flags, help, VARYING } from "../../redis/plans/command-entry.js";
-import { change, type ErrorPlan, error, type Handler, OK, reply, type ServerFacts } from "../calls/plan.js";
+import { ADMIN, ANY_TIME, flags, help, VARYING } from "../../redis/plans/command-entry.js";
+import { change, type Handler, OK, reply, type ServerFacts, serverEntries } from "../calls/plan.js";
 
 /** Reads the name only for the reply, because an earlier command of the same transaction can change it. */
 const getName: Handler = (_args, client) =>
@@ -188,7 +189,7 @@ const unblock: Handler = (args) => {
 };
 
 const CLIENT = [
-  ...entries("connection", flags("noscript", "loading", "stale"), [
+  ...serverEntries("connection", flags("noscript", "loading", "stale"), [
     ["client|getname", 2, "2.6.9", "Returns the name of the connection.", getName],
     ["client|id", 2, "5.0.0", "Returns the number of the connection.", getId],
     ["client|info", 2, "6.2.0", "Describes the connection.", info, VARYING],
@@ -197,15 +198,15 @@ const CLIENT = [
     ["client|setname", 3, "2.6.9", "Names the connection.", setName],
     ["client|no-touch", 3, "7.2.0", "Accepted without effect: no access times are kept.", switchNothing],
   ]),
-  ...entries("connection", ADMIN, [
+  ...serverEntries("connection", ADMIN, [
     ["client|kill", -3, "2.4.0", "Closes connections.", kill],
     ["client|list", -2, "2.4.0", "Describes the open connections.", list, VARYING],
     ["client|unblock", -3, "5.0.0", "Ends the blocking command of a connection at this node.", unblock],
     ["client|no-evict", 3, "7.0.0", "Accepted without effect: no connection is ever evicted.", switchNothing],
   ]),
-  ...entries("connection", ANY_TIME, [help("client", "5.0.0")]),
+  ...serverEntries("connection", ANY_TIME, [help("client", "5.0.0")]),
 ];
 
-export const CLIENT_COMMANDS = entries("connection", flags(), [
+export const CLIENT_COMMANDS = serverEntries("connection", flags(), [
   ["client", -2, "2.4.0", "Commands about client connections.", null, { subcommands: CLIENT }],
 ]);

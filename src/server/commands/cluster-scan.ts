@@ -4,10 +4,11 @@
  */
 import { setImmediate } from "node:timers/promises";
 import { clientBytes, DATABASES, type Key } from "../../base/key.js";
+import { error } from "../../redis/plans/data-plan.js";
 import type { ClusterKeys, KeyPage, WantedKeys } from "../../services/keys/cluster-keys.js";
 import type { ClientFacts } from "../state/client.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
-import { type AskPlan, error, LOADING, type Plan, type ServerFacts } from "../calls/plan.js";
+import { type AskPlan, LOADING, type Plan, type ServerFacts } from "../calls/plan.js";
 import { cursorText } from "./scan-cursor.js";
 
 export const ALL_DATABASES = Array.from({ length: DATABASES }, (_, database) => database);
@@ -17,7 +18,6 @@ export const ALL_DATABASES = Array.from({ length: DATABASES }, (_, database) => 
  * itself (listedSlots).
  */
 export function coversCluster({ audience }: ClientFacts, { cluster }: ServerFacts): boolean {
-  if (cluster === null) return false;
   const { layout, config } = cluster;
   // A node without a group has no keys of its own, so it lists the whole cluster for every client.
   return (audience === "single" && layout.groups.length > 1) || !layout.isMember(config.nodeId);

@@ -6,9 +6,10 @@ import { CONFIG_COMMANDS } from "./config.js";
 import { CONNECTION_COMMANDS } from "./connection.js";
 import { DATA_COMMANDS } from "../../redis/commands/data-commands.js";
 import { DIAGNOSTIC_COMMANDS } from "./diagnostics.js";
+import { FLUSH_COMMANDS } from "./flush.js";
 import { INTROSPECTION_COMMANDS } from "./introspection.js";
-import { FLUSH_COMMANDS } from "../../redis/commands/keys.js";
 import type { Handler } from "../calls/plan.js";
+import { PLOG_COMMANDS } from "./plog.js";
 import { PUBSUB_COMMANDS } from "./pubsub.js";
 import { REPLICA_COMMANDS } from "./replica.js";
 import { SCAN_COMMANDS } from "./scan.js";
@@ -21,6 +22,7 @@ export const COMMANDS: readonly CommandSpec<Handler>[] = [
   ...TRANSACTION_COMMANDS,
   ...SCRIPTING_COMMANDS,
   ...DATA_COMMANDS,
+  ...PLOG_COMMANDS,
   ...FLUSH_COMMANDS,
   ...SCAN_COMMANDS,
   ...PUBSUB_COMMANDS,

@@ -1,4 +1,6 @@
 /** Commands about the connection itself: user, protocol version, and the end. */
+import { DATABASES_VERSION } from "../../base/levels.js";
+import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
 import type { Client, ClientFacts } from "../state/client.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
@@ -9,12 +11,12 @@ import {
   cString,
   digitsAt,
   isPlain,
-  selectedDatabase,
   SYNTAX_ERROR,
   wrongArity,
+  databaseAt,
 } from "../../redis/plans/arguments.js";
-import { entries, flags, ORDERED, tips } from "../../redis/plans/command-entry.js";
-import { change, type ErrorPlan, error, type Handler, OK, type Plan, reply } from "../calls/plan.js";
+import { flags, ORDERED, tips } from "../../redis/plans/command-entry.js";
+import { change, type Handler, OK, type Plan, reply, LOADING, type ServerFacts, serverEntries } from "../calls/plan.js";
 import { writeData } from "../../redis/plans/reply-data.js";
 
 const NO_PASSWORD = error(
@@ -68,7 +70,7 @@ function authenticate(name: string, password: string, welcome: (out: ReplyWriter
         answer(verdict);
       });
     },
-    render: (out, verdict, client, { users }) => {
+    render: (out, verdict, { users }, client) => {
       if (verdict === "busy") out.error("BUSY too many passwords are being checked; try again");
       // The configuration may have changed since the check: then `find` returns another user, or none.
       else if (verdict === "wrong" || user === null || users.find(name) !== user) out.error(WRONG_PASSWORD.text);
@@ -167,17 +169,27 @@ const reset = change((out, client, { users, monitors, feed }) => {
 const ON_ALL_SHARDS = tips("request_policy:all_shards", "response_policy:all_succeeded");
 
 export const CONNECTION_COMMANDS = [
-  ...entries("connection", flags("noscript", "loading", "stale", "fast", "no_auth", "allow_busy"), [
+  ...serverEntries("connection", flags("noscript", "loading", "stale", "fast", "no_auth", "allow_busy"), [
     ["auth", -2, "1.0.0", "Authenticates the connection.", auth, ORDERED],
     ["hello", -1, "6.0.0", "Selects RESP2 or RESP3, and can authenticate.", hello, ORDERED],
     ["quit", -1, "1.0.0", "Closes the connection.", () => quit],
     ["reset", 1, "6.2.0", "Returns the connection to its initial state.", () => reset, ORDERED],
   ]),
-  ...entries("connection", flags("loading", "stale", "fast"), [
+  ...serverEntries("connection", flags("loading", "stale", "fast"), [
     ["echo", 2, "1.0.0", "Returns its argument.", echo],
     ["select", 2, "1.0.0", "Selects the database, 0 to 15.", select],
   ]),
-  ...entries("connection", flags("fast"), [
+  ...serverEntries("connection", flags("fast"), [
     ["ping", -1, "1.0.0", "Returns PONG, or its argument.", ping, ON_ALL_SHARDS],
   ]),
 ];
+
+const OLDER_NODES = error("ERR databases other than 0 can be selected once all nodes run this release");
+
+/** The database that SELECT names, or why it cannot be selected. */
+export function selectedDatabase(args: Arguments, { service }: Pick<ServerFacts, "service">): number | ErrorPlan {
+  const database = databaseAt(args, 1);
+  if (typeof database !== "number" || database === 0) return database;
+  if (service === null) return LOADING;
+  return service.stats().protocolVersion < DATABASES_VERSION ? OLDER_NODES : database;
+}

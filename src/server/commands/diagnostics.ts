@@ -3,15 +3,13 @@
  * slows clients noticeably.
  */
 import { clientBytes } from "../../base/key.js";
-import type { ClientFacts } from "../state/client.js";
+import { error } from "../../redis/plans/data-plan.js";
 import { LATENCY_KINDS } from "../state/latency-events.js";
 import type { SlowEntry } from "../state/slow-log.js";
-import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import { cString, digitsAt, NOT_INTEGER, SYNTAX_ERROR, wordsFrom } from "../../redis/plans/arguments.js";
 import {
   ADMIN,
   ANY_TIME,
-  entries,
   flags,
   type Flags,
   help,
@@ -19,9 +17,7 @@ import {
   tips,
   VARYING,
 } from "../../redis/plans/command-entry.js";
-import type { Command } from "../../redis/plans/command-table.js";
-import { monitorText } from "../../redis/plans/monitor-line.js";
-import { change, error, type Handler, reply, type ServerState } from "../calls/plan.js";
+import { change, type Handler, reply, serverEntries } from "../calls/plan.js";
 import { type ReplyData, writeData } from "../../redis/plans/reply-data.js";
 
 const USUAL_ENTRIES = 10;
@@ -98,24 +94,6 @@ const monitor = change((out, client, { monitors }) => {
   out.simple("OK");
 });
 
-/** Shows a command to the monitors, unless it is for operators or can contain a password. */
-export function showMonitors(client: ClientFacts, args: Arguments, command: Command, server: ServerState): void {
-  const { flags, name } = command.spec;
-  if (flags.includes("admin") || name === "auth" || name === "hello") return;
-  sendToMonitors(server, client.database, client.remoteAddress, monitorText(args));
-}
-
-/** A monitor that reads too slowly misses lines, which are counted. */
-export function sendToMonitors(
-  { monitors, counters }: ServerState,
-  database: number,
-  from: string,
-  text: string,
-): void {
-  const line = Buffer.from(`+${(Date.now() / 1000).toFixed(6)} [${database} ${from}] ${text}\r\n`, "latin1");
-  for (const one of monitors) if (!one.push(line)) counters.monitorLinesDropped++;
-}
-
 const ADMIN_ANYWHERE: Flags = ["admin", "loading", "stale"];
 
 const OF_EVERY_NODE = tips("nondeterministic_output", "request_policy:all_nodes", "response_policy:special");
@@ -123,32 +101,32 @@ const SLOWLOG_OF_NODES = tips("request_policy:all_nodes", "nondeterministic_outp
 const SUM_OF_NODES = tips("request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output");
 
 const SLOWLOG = [
-  ...entries("server", ADMIN_ANYWHERE, [
+  ...serverEntries("server", ADMIN_ANYWHERE, [
     ["slowlog|get", -2, "2.2.12", "Returns the latest slow commands.", getSlowLog, SLOWLOG_OF_NODES],
     ["slowlog|len", 2, "2.2.12", "Returns the length of the slow log.", () => slowLogLength, SUM_OF_NODES],
     ["slowlog|reset", 2, "2.2.12", "Clears the slow log.", () => resetSlowLog, ON_ALL_NODES],
   ]),
-  ...entries("server", ANY_TIME, [help("slowlog", "6.2.0")]),
+  ...serverEntries("server", ANY_TIME, [help("slowlog", "6.2.0")]),
 ];
 
 const LATENCY = [
-  ...entries("server", ADMIN, [
+  ...serverEntries("server", ADMIN, [
     ["latency|history", 3, "2.8.13", "Returns the latency events of one kind.", latencyHistory, OF_EVERY_NODE],
     ["latency|latest", 2, "2.8.13", "Returns the latest latency event of every kind.", () => latest, OF_EVERY_NODE],
     ["latency|reset", -2, "2.8.13", "Clears latency events.", resetLatency, ON_ALL_NODES],
   ]),
-  ...entries("server", ANY_TIME, [help("latency", "2.8.13")]),
+  ...serverEntries("server", ANY_TIME, [help("latency", "2.8.13")]),
 ];
 
 export const DIAGNOSTIC_COMMANDS = [
-  ...entries("server", flags(), [
+  ...serverEntries("server", flags(), [
     ["latency", -2, "2.8.13", "Commands about latency events.", null, { subcommands: LATENCY }],
     ["slowlog", -2, "2.2.12", "Commands about slow commands.", null, { subcommands: SLOWLOG }],
   ]),
-  ...entries("server", ADMIN, [
+  ...serverEntries("server", ADMIN, [
     ["hotkeys", -1, "0.1.0", "Returns the most used keys of this node, with approximate counts.", hotkeys, VARYING],
   ]),
-  ...entries("server", flags(...ADMIN, "no_multi"), [
+  ...serverEntries("server", flags(...ADMIN, "no_multi"), [
     ["monitor", 1, "1.0.0", "Streams the received commands.", () => monitor],
   ]),
 ];

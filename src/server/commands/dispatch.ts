@@ -3,16 +3,17 @@
  * too large, if it belongs to another node, or if this node is still loading. The error texts are those of Redis.
  * Between MULTI and EXEC, commands are queued.
  */
+import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
 import type { ClientFacts } from "../state/client.js";
 import type { ServerLimits } from "../../redis/limits.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import type { ServerContext } from "../state/server-context.js";
 import { mayDo } from "../state/users.js";
 import { cString, wrongArity } from "../../redis/plans/arguments.js";
-import { Routing } from "./cluster-view.js";
+import { Routing } from "../state/cluster-view.js";
 import type { Command, CommandTable } from "../../redis/plans/command-table.js";
 import { firstKey, lastKey } from "../../redis/plans/key-places.js";
-import { change, type ErrorPlan, error, type Handler, LOADING, NO_GROUPS, type Plan } from "../calls/plan.js";
+import { change, type Handler, LOADING, NO_GROUPS, type Plan } from "../calls/plan.js";
 import { planExec } from "./exec.js";
 import { queue, runsInTransaction, type TransactionOwner } from "./transactions.js";
 
@@ -59,7 +60,7 @@ export class Dispatcher {
   plan(session: Session, args: Arguments, isSettled: boolean): Plan | null {
     const context = this.#context;
     session.command = null;
-    const command = this.#find(args);
+    const command = this.#commands.resolve(args);
     if (command === null) return refuse(session, null, this.#unknown(session, args));
     session.lastCommand = command.spec.name;
     const refused = this.#refusal(session, args, command);
@@ -78,13 +79,6 @@ export class Dispatcher {
     }
     session.command = command;
     return spec.handler?.(args, session, context) ?? wrongArity(spec.name);
-  }
-
-  /** The command, or its subcommand. */
-  #find(args: Arguments): Command<Handler> | null {
-    const command = this.#commands.find(args, 0);
-    if (command === null || command.subcommands === null || args.argc < 2) return command;
-    return command.subcommands.find(args, 1);
   }
 
   #refusal(client: Session & ClientFacts, args: Arguments, command: Command): ErrorPlan | null {

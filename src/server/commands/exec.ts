@@ -4,24 +4,17 @@
  */
 import type { Key } from "../../base/key.js";
 import type { CallOutcome } from "../../executor/call.js";
+import { error } from "../../redis/plans/data-plan.js";
 import { type Condition, MAX_STEPS, type WriteOutcome } from "../../values/operation.js";
 import { readStepAnswers } from "../../values/steps.js";
 import { keysOf } from "../../redis/calls/command-runner.js";
-import type { ProgramResult } from "../../redis/calls/program.js";
-import {
-  failureText,
-  mayUseAnyKey,
-  mayWrite,
-  partOf,
-  type Planned,
-  showsVersion,
-  writeReply,
-} from "../calls/program-plan.js";
+import { type ProgramResult, showsVersion } from "../../redis/calls/program.js";
+import { failureText, mayUseAnyKey, mayWrite, partOf, type Planned, writeReply } from "../calls/program-plan.js";
 import type { Client, Watch } from "../state/client.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
+import { showMonitors } from "../state/monitors.js";
 import type { ServerContext } from "../state/server-context.js";
-import { showMonitors } from "./diagnostics.js";
-import { answerNow, change, error, isKeyPlan, type KeyPlan, type Plan, reply } from "../calls/plan.js";
+import { answerNow, change, isKeyPlan, type KeyPlan, type Plan, reply, isStepPlan } from "../calls/plan.js";
 import { renderSteps, stepsOf } from "../../redis/plans/plan-steps.js";
 import { writeFailure, writeRefused } from "../../redis/plans/replies.js";
 import { CROSSKEY, NOT_ALLOWED, type Queued, type Transaction, type TransactionOwner } from "./transactions.js";
@@ -100,9 +93,10 @@ class Execution {
   }
 
   #asSteps(key: Key, watch: Watch | null, isBarrier: boolean): Plan | null {
-    if (this.#onKeys.some(({ plan }) => plan.kind === "call" || plan.kind === "script")) return null;
+    const plans = this.#onKeys.map(({ plan }) => plan);
+    if (!plans.every(isStepPlan)) return null;
     const { limits, node } = this.#context;
-    const steps = this.#onKeys.flatMap(({ plan }) => stepsOf(plan));
+    const steps = plans.flatMap(stepsOf);
     const version = watch?.keys.get(key)?.version;
     // Only its stamp shows whether an absent key was created and deleted again (C1).
     if (steps.length > MAX_STEPS || (version === 0 && node?.executor.isEnabled === true)) return null;
@@ -152,7 +146,7 @@ class Execution {
     this.#renderAll(out, (plan) => {
       const own = answers.slice(next, next + keysOf(plan).length);
       next += own.length;
-      renderSteps(out, plan, own, outcome.status === "ok" ? outcome.position : 0, this.#client, this.#context);
+      if (isStepPlan(plan)) renderSteps(out, plan, own, outcome.status === "ok" ? outcome.position : 0, this.#context);
     });
   }
 

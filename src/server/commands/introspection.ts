@@ -2,6 +2,7 @@
  * What the server is and can do: INFO, TIME, and COMMAND, from which clients learn the positions of a command's keys.
  * Also SHUTDOWN, and DEBUG, which is disabled.
  */
+import { error } from "../../redis/plans/data-plan.js";
 import { infoText } from "../monitoring/info.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
@@ -12,7 +13,6 @@ import {
   ANY_TIME,
   AS_CONNECTION,
   DANGEROUS,
-  entries,
   flags,
   help,
   tips,
@@ -21,7 +21,7 @@ import {
 import type { Command, CommandSpec } from "../../redis/plans/command-table.js";
 import { globMatches } from "../../base/glob.js";
 import { areMovable, indexesOf, type KeyPlaces } from "../../redis/plans/key-places.js";
-import { change, error, type Handler, reply } from "../calls/plan.js";
+import { change, type Handler, reply, serverEntries } from "../calls/plan.js";
 import { type ReplyData, writeData } from "../../redis/plans/reply-data.js";
 
 const info: Handler = (args) => {
@@ -110,9 +110,7 @@ const docs: Handler = (args) =>
 function getKeys(withAccess: boolean): Handler {
   return (args) =>
     reply((out, { commands }) => {
-      const found = commands.find(args, 2);
-      const within = found?.subcommands ?? null;
-      const command = within === null || args.argc < 4 ? found : within.find(args, 3);
+      const command = commands.resolve(args, 2);
       if (command === null) out.error("ERR Invalid command specified");
       else if (command.spec.keys.length === 0) out.error("ERR The command has no key arguments");
       else if (!command.takes(args.argc - 2)) out.error("ERR Invalid number of arguments specified for command");
@@ -229,7 +227,7 @@ const INFO = {
   ...tips("nondeterministic_output", "request_policy:all_shards", "response_policy:special"),
 };
 
-const COMMAND = entries("server", ANY_TIME, [
+const COMMAND = serverEntries("server", ANY_TIME, [
   ["command|count", 2, "2.8.13", "Returns how many commands there are.", () => count, AS_CONNECTION],
   ["command|docs", -2, "7.0.0", "Describes the purpose of commands.", docs, LISTED],
   ["command|getkeys", -3, "2.8.13", "Returns the keys in a full command.", getKeys(false), AS_CONNECTION],
@@ -240,15 +238,15 @@ const COMMAND = entries("server", ANY_TIME, [
 ]);
 
 export const INTROSPECTION_COMMANDS = [
-  ...entries("server", ANY_TIME, [
+  ...serverEntries("server", ANY_TIME, [
     ["command", -1, "2.8.13", "Describes all commands.", () => describeAll, { subcommands: COMMAND, ...LISTED }],
     ["info", -1, "1.0.0", "Returns facts and counters of the server.", info, INFO],
   ]),
-  ...entries("server", flags("loading", "stale", "fast"), [
+  ...serverEntries("server", flags("loading", "stale", "fast"), [
     ["time", 1, "2.6.0", "Returns the server's time.", () => time, VARYING],
   ]),
-  ...entries("server", ADMIN, [["debug", -2, "1.0.0", "Refused.", () => debug]]),
-  ...entries("server", flags(...ADMIN, "no_multi", "allow_busy"), [
+  ...serverEntries("server", ADMIN, [["debug", -2, "1.0.0", "Refused.", () => debug]]),
+  ...serverEntries("server", flags(...ADMIN, "no_multi", "allow_busy"), [
     ["shutdown", -1, "1.0.0", "Answers pending commands and stops the node.", shutdown],
   ]),
 ];

@@ -1,16 +1,17 @@
 /** PLOG: the state of a key at every replica, which a member of the key's group reports. */
 import type { Key } from "../../base/key.js";
+import { flags, oneKey } from "../../redis/plans/command-entry.js";
 import type { PlogReport } from "../../services/monitoring/cluster-report.js";
 import { plogReport } from "../../services/monitoring/plog-report.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import { keyAt } from "../../redis/plans/arguments.js";
 import { coversCluster } from "./cluster-scan.js";
-import type { AskPlan, Handler } from "../calls/plan.js";
+import { type AskPlan, type Handler, serverEntries } from "../calls/plan.js";
 import { writeData } from "../../redis/plans/reply-data.js";
 
-export const plog: Handler = (args, client, server) => {
+const plog: Handler = (args, client, server) => {
   const key = keyAt(args, 1, client);
-  const isElsewhere = coversCluster(client, server) && server.cluster?.service?.holds(key) === false;
+  const isElsewhere = coversCluster(client, server) && server.cluster.service?.holds(key) === false;
   if (isElsewhere) return plogOfOthers(key);
   return { kind: "inspect", key, render: (out, views) => writeReport(out, plogReport(views)) };
 };
@@ -45,3 +46,7 @@ function writeReport(out: ReplyWriter, { replicas }: PlogReport): void {
   }));
   writeData(out, listed);
 }
+
+export const PLOG_COMMANDS = serverEntries("generic", flags("readonly", "no_multi"), [
+  ["plog", 2, "0.1.0", "Returns every replica's state of a key.", plog, oneKey("RO")],
+]);

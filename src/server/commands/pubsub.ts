@@ -2,6 +2,7 @@
  * PUBLISH, SUBSCRIBE and their relatives, for messages of clients and keyspace notifications, and VWAIT, which waits for a
  * change of one key.
  */
+import { error } from "../../redis/plans/data-plan.js";
 import { CUT_OFF } from "../../replica/loop/requests.js";
 import type { ReadOutcome } from "../../values/operation.js";
 import type { Client, ClientFacts } from "../state/client.js";
@@ -26,18 +27,9 @@ import {
   versionAt,
   wordsFrom,
 } from "../../redis/plans/arguments.js";
-import { slotRanges } from "./cluster-view.js";
-import {
-  ANY_TIME,
-  entries,
-  flags,
-  type Flags,
-  help,
-  keysAt,
-  oneKey,
-  ORDERED,
-} from "../../redis/plans/command-entry.js";
-import { error, type Handler, pushing, reply, type ServerFacts, type ServerState } from "../calls/plan.js";
+import { slotRanges } from "../state/cluster-view.js";
+import { ANY_TIME, flags, type Flags, help, keysAt, oneKey, ORDERED } from "../../redis/plans/command-entry.js";
+import { type Handler, pushing, reply, type ServerFacts, type ServerState, serverEntries } from "../calls/plan.js";
 import { writeData } from "../../redis/plans/reply-data.js";
 import { renderRead } from "../../redis/plans/replies.js";
 
@@ -82,7 +74,7 @@ function publishing(kind: ChannelKind): Handler {
   return (args, _client, server) => {
     const refused = refusedValue(args, 2, server);
     if (refused !== null) return refused;
-    if (server.cluster?.service?.isCutOff === true) return error(`${CUT_OFF.code} ${CUT_OFF.message}`);
+    if (server.cluster.service?.isCutOff === true) return error(`${CUT_OFF.code} ${CUT_OFF.message}`);
     const [channel, message] = [args.latin1(1), Buffer.from(args.bytes(2))];
     return {
       kind: "ask",
@@ -102,7 +94,7 @@ const publish = publishing("channel");
  * of a cluster always answers for all nodes, and its replicas for none.
  */
 function scopeOf({ audience, knowsCluster }: ClientFacts, { cluster, service }: ServerFacts): "all" | "own" | "none" {
-  if (cluster === null || service === null) return "own";
+  if (service === null) return "own";
   if (!knowsCluster) return "all";
   if (audience === "cluster" || cluster.layout.groups.length !== 1) return "own";
   return slotRanges(cluster)[0]?.members[0]?.isSelf === true ? "all" : "none";
@@ -183,9 +175,9 @@ const vwait: Handler = (args, client) => {
       if (waits === null || waits.isFull) answer(TOO_MANY_WAITS);
       else waits.add(key, version, timeoutMs, isWanted, answer);
     },
-    render: (out, outcome, client, server) => {
+    render: (out, outcome, server) => {
       if (outcome === null) out.nullArray();
-      else renderChanged(out, outcome, client, server);
+      else renderChanged(out, outcome, server);
     },
   };
 };
@@ -203,14 +195,14 @@ const renderChanged = renderRead((out, { found, version, value }) =>
 const SUBSCRIBING: Flags = ["pubsub", "noscript", "loading", "stale", "no_multi"];
 
 const PUBSUB = [
-  ...entries("pubsub", flags("pubsub", "loading", "stale"), [
+  ...serverEntries("pubsub", flags("pubsub", "loading", "stale"), [
     ["pubsub|channels", -2, "2.8.0", "Lists the channels with subscribers by name.", channels],
     ["pubsub|numpat", 2, "2.8.0", "Counts the patterns with subscribers.", numpat],
     ["pubsub|numsub", -2, "2.8.0", "Counts the subscribers of channels.", numsub],
     ["pubsub|shardchannels", -2, "7.0.0", "Lists the sharded channels with subscribers.", shardChannels],
     ["pubsub|shardnumsub", -2, "7.0.0", "Counts the subscribers of sharded channels.", shardNumsub],
   ]),
-  ...entries("pubsub", ANY_TIME, [help("pubsub", "6.2.0")]),
+  ...serverEntries("pubsub", ANY_TIME, [help("pubsub", "6.2.0")]),
 ];
 
 const WRITING = { role: "write" } as const;
@@ -219,7 +211,7 @@ const SHARDS = { ...ORDERED, ...keysAt(1, -1, 1, "not_key") };
 const AWAITED = { ...oneKey("RO access"), ...ORDERED };
 
 export const PUBSUB_COMMANDS = [
-  ...entries("pubsub", SUBSCRIBING, [
+  ...serverEntries("pubsub", SUBSCRIBING, [
     ["psubscribe", -2, "2.0.0", "Subscribes to channels by pattern.", subscribe("pattern", "psubscribe"), ORDERED],
     ["punsubscribe", -1, "2.0.0", "Cancels PSUBSCRIBE.", unsubscribe("pattern", "punsubscribe"), ORDERED],
     ["ssubscribe", -2, "7.0.0", "Subscribes to sharded channels.", subscribe("shard", "ssubscribe"), SHARDS],
@@ -227,14 +219,14 @@ export const PUBSUB_COMMANDS = [
     ["subscribe", -2, "2.0.0", "Subscribes to channels by name.", subscribe("channel", "subscribe"), ORDERED],
     ["unsubscribe", -1, "2.0.0", "Cancels SUBSCRIBE.", unsubscribe("channel", "unsubscribe"), ORDERED],
   ]),
-  ...entries("pubsub", flags("pubsub", "loading", "stale", "fast"), [
+  ...serverEntries("pubsub", flags("pubsub", "loading", "stale", "fast"), [
     ["publish", 3, "2.0.0", "Sends a message to the subscribers of a channel at all nodes.", publish, WRITING],
     ["spublish", 3, "7.0.0", "Sends a message to a sharded channel.", publishing("shard"), TO_SHARD],
   ]),
-  ...entries("pubsub", flags(), [
+  ...serverEntries("pubsub", flags(), [
     ["pubsub", -2, "2.8.0", "Commands about subscriptions.", null, { subcommands: PUBSUB }],
   ]),
-  ...entries("string", flags("readonly", "blocking", "no_multi"), [
+  ...serverEntries("string", flags("readonly", "blocking", "no_multi"), [
     ["vwait", 4, "0.1.0", "Waits until the version of the key differs from the given one.", vwait, AWAITED],
   ]),
 ];

@@ -3,6 +3,7 @@
  * give up data that two replicas have lost (P31), and start a full comparison with the peers (P28). Others change the
  * cluster: they drain and replace nodes, and move slots.
  */
+import { error } from "../../redis/plans/data-plan.js";
 import type { MoveCommand } from "../../services/orders/move-slots.js";
 import { replicaStatus } from "../../services/monitoring/replica-status.js";
 import { mapText } from "../../map/index.js";
@@ -10,8 +11,8 @@ import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import { SYNTAX_ERROR, wordsFrom } from "../../redis/plans/arguments.js";
 import { BACKUP_ENTRIES } from "./backup.js";
-import { ADMIN, ANY_TIME, entries, flags, help, VARYING } from "../../redis/plans/command-entry.js";
-import { type AskPlan, error, type Handler, LOADING, reply } from "../calls/plan.js";
+import { ADMIN, ANY_TIME, flags, help, VARYING } from "../../redis/plans/command-entry.js";
+import { type AskPlan, type Handler, LOADING, reply, serverEntries } from "../calls/plan.js";
 
 const ownStatus = reply((out, server) => {
   const { service } = server;
@@ -143,7 +144,7 @@ const moves: Handler = (args) => {
 };
 
 const REPLICA = [
-  ...entries("server", flags(...ADMIN, "no_multi"), [
+  ...serverEntries("server", flags(...ADMIN, "no_multi"), [
     [
       "replica|accept-loss",
       2,
@@ -160,9 +161,9 @@ const REPLICA = [
     ["replica|verify", 2, "0.1.0", "Compares all data with the other replicas now.", () => verify, VARYING],
     ...BACKUP_ENTRIES,
   ]),
-  ...entries("server", ANY_TIME, [help("replica", "0.1.0")]),
+  ...serverEntries("server", ANY_TIME, [help("replica", "0.1.0")]),
 ];
 
-export const REPLICA_COMMANDS = entries("server", flags(), [
+export const REPLICA_COMMANDS = serverEntries("server", flags(), [
   ["replica", -2, "0.1.0", "Commands about this replica.", null, { subcommands: REPLICA }],
 ]);

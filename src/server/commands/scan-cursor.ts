@@ -10,7 +10,7 @@ const UNUSED = (1n << 26n) - SHORT;
 
 /** A client may continue at any node, and earlier releases know only the long form. */
 export function cursorText(cursor: bigint, { cluster }: Pick<ServerFacts, "cluster">): string {
-  return String(cluster?.node?.executor.isEnabled === true ? shortCursor(cursor) : cursor);
+  return String(cluster.node?.executor.isEnabled === true ? shortCursor(cursor) : cursor);
 }
 
 export function shortCursor(cursor: bigint): bigint {

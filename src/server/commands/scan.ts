@@ -8,18 +8,19 @@
  */
 import { slotOfName } from "../../base/hash-slot.js";
 import { clientBytes, databaseOf, type Key } from "../../base/key.js";
+import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
 import type { ClientFacts } from "../state/client.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import type { ServerContext } from "../state/server-context.js";
+import { countKeys } from "../state/key-counts.js";
 import { cursorAt, digitsAt, NOT_INTEGER, SYNTAX_ERROR } from "../../redis/plans/arguments.js";
 import { coversCluster, findInCluster, randomKey, scanCluster, sizeOfCluster, writeKeys } from "./cluster-scan.js";
-import { listedSlots } from "./cluster-view.js";
-import { DANGEROUS, entries, flags, ORDERED, tips } from "../../redis/plans/command-entry.js";
+import { listedSlots } from "../state/cluster-view.js";
+import { DANGEROUS, flags, ORDERED, tips } from "../../redis/plans/command-entry.js";
 import { globMatches } from "../../base/glob.js";
 import { refusalOfList } from "./incomplete-lists.js";
 import type { ManyKeys } from "../../redis/plans/many-keys.js";
-import { type ErrorPlan, error, type Handler, reply, type ServerFacts } from "../calls/plan.js";
+import { type Handler, reply, type ServerFacts, serverEntries } from "../calls/plan.js";
 import { readRefused } from "../../redis/plans/replies.js";
 import { cursorText, longCursor } from "./scan-cursor.js";
 import { prefixOfPattern } from "../../services/keys/key-prefix.js";
@@ -44,37 +45,6 @@ const dbsize: Handler = (_args, client, facts) => {
   if (coversCluster(client, facts)) return sizeOfCluster(database);
   return reply((out, server) => out.integer(countKeys(server, database)));
 };
-
-/**
- * Key counts by database, cached until the present callback of the event loop ends. They stay correct that long,
- * because no write is answered meanwhile.
- */
-const counted = new WeakMap<ServerContext, Map<number, number>>();
-
-/** The number of stored keys in the slots that this node lists. Pipelined commands share one count. */
-export function countKeys(server: ServerContext, database: number): number {
-  let counts = counted.get(server);
-  if (counts === undefined) {
-    counts = new Map();
-    counted.set(server, counts);
-    process.nextTick(() => counted.delete(server));
-  }
-  const keys = counts.get(database) ?? sumOfSlots(server, database);
-  counts.set(database, keys);
-  return keys;
-}
-
-function sumOfSlots(server: ServerContext, database: number): number {
-  const bySlot = server.service?.countBySlot(database);
-  if (bySlot === undefined) return 0;
-  const listed = listedSlots(server);
-  let keys = 0;
-  // A loop with a counter is several times faster here than an iterator.
-  for (let slot = 0; slot < bySlot.length; slot++) {
-    if (listed === null || listed[slot] === true) keys += bySlot[slot] ?? 0;
-  }
-  return keys;
-}
 
 /** Selects the keys that SCAN of this node lists. */
 function listedKeys(server: ServerFacts, { database }: ClientFacts): (key: Key) => boolean {
@@ -117,7 +87,7 @@ const scan: Handler = (args, client, server) => {
     kind: "read-many",
     keys,
     keeping: "existence",
-    render: (out, many) => {
+    render: (out: ReplyWriter, many: ManyKeys) => {
       if (readRefused(out, many)) return;
       out.array(2);
       out.text(cursorText(next ?? 0n, server));
@@ -193,7 +163,7 @@ const keys: Handler = (args, client, server) => {
     kind: "read-many",
     keys: found,
     keeping: "existence",
-    render: (out, many) => {
+    render: (out: ReplyWriter, many: ManyKeys) => {
       if (!readRefused(out, many)) writeFound(out, many);
     },
   };
@@ -212,12 +182,12 @@ const SCANNED = { ...tips("nondeterministic_output", "request_policy:special"), 
 const COUNTED = { categories: ["@keyspace"], ...SUM_OF_SHARDS, ...ORDERED };
 
 export const SCAN_COMMANDS = [
-  ...entries("generic", flags("readonly", "no_multi"), [
+  ...serverEntries("generic", flags("readonly", "no_multi"), [
     ["keys", 2, "1.0.0", "Returns the keys that match a pattern; refused at a node with many keys.", keys, OF_SHARDS],
     ["randomkey", 1, "1.0.0", "Returns a random key of the database.", randomkey, ANY_SHARD],
     ["scan", -2, "2.8.0", "Iterates over the keys of the database.", scan, SCANNED],
   ]),
-  ...entries("server", flags("readonly", "fast"), [
+  ...serverEntries("server", flags("readonly", "fast"), [
     ["dbsize", 1, "1.0.0", "Returns the number of keys in the database.", dbsize, COUNTED],
   ]),
 ];

@@ -1,13 +1,14 @@
 /** EVAL and its forms, and the commands on the cache of scripts. redis/scripts runs them. */
+import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
 import type { ClientFacts } from "../state/client.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import { READ_ONLY } from "../../redis/scripts/shebang.js";
 import { shaOf } from "../../redis/scripts/script-cache.js";
 import { mayDo } from "../state/users.js";
 import { digitsAt, keyAt, NOT_INTEGER, wordsFrom } from "../../redis/plans/arguments.js";
-import { countedKeys, entries, flags, help, ON_ALL_NODES, tips } from "../../redis/plans/command-entry.js";
+import { countedKeys, flags, help, ON_ALL_NODES, tips } from "../../redis/plans/command-entry.js";
 import { writeData } from "../../redis/plans/reply-data.js";
-import { change, type ErrorPlan, error, type Handler, OK, reply } from "../calls/plan.js";
+import { change, type Handler, OK, reply, serverEntries } from "../calls/plan.js";
 
 const NEGATIVE = error("ERR Number of keys can't be negative");
 const TOO_MANY = error("ERR Number of keys can't be greater than number of args");
@@ -94,18 +95,18 @@ const IN_ONE_SHARD = tips("request_policy:all_shards", "response_policy:one_succ
 const kill: Handler = () => NONE_RUNNING;
 
 const SCRIPT = [
-  ...entries("scripting", flags("noscript"), [
+  ...serverEntries("scripting", flags("noscript"), [
     ["script|exists", -3, "2.6.0", "Returns which scripts are in the cache of this node.", exists, IN_ALL_SHARDS],
     ["script|debug", 3, "3.2.0", "Refused, except for NO.", (args) => (args.is(2, "no") ? OK : NO_DEBUGGER)],
     ["script|flush", -2, "2.6.0", "Makes this node forget all scripts.", flush, { ...ON_ALL_NODES, role: "write" }],
   ]),
-  ...entries("scripting", flags("noscript", "stale"), [
+  ...serverEntries("scripting", flags("noscript", "stale"), [
     ["script|load", 3, "2.6.0", "Stores a script at this node and returns its SHA-1.", load, ON_ALL_NODES],
   ]),
-  ...entries("scripting", flags("noscript", "allow_busy"), [
+  ...serverEntries("scripting", flags("noscript", "allow_busy"), [
     ["script|kill", 2, "2.6.0", "Never needed: a script that takes too long is stopped.", kill, IN_ONE_SHARD],
   ]),
-  ...entries("scripting", flags("loading", "stale"), [help("script", "5.0.0")]),
+  ...serverEntries("scripting", flags("loading", "stale"), [help("script", "5.0.0")]),
 ];
 
 const evalsha = evaluation(false, true);
@@ -113,13 +114,15 @@ const evalshaRo = evaluation(true, true);
 const CALLS = ["noscript", "stale", "skip_monitor", "no_mandatory_keys", "movablekeys"] as const;
 
 export const SCRIPTING_COMMANDS = [
-  ...entries("scripting", CALLS, [
+  ...serverEntries("scripting", CALLS, [
     ["eval", -3, "2.6.0", "Runs a Lua script as one atomic change.", evaluation(false, false), CHANGED],
     ["evalsha", -3, "2.6.0", "Runs the script with this SHA-1 from the cache of this node.", evalsha, CHANGED],
   ]),
-  ...entries("scripting", flags("readonly", ...CALLS), [
+  ...serverEntries("scripting", flags("readonly", ...CALLS), [
     ["eval_ro", -3, "7.0.0", "Runs a Lua script that only reads.", evaluation(true, false), READ],
     ["evalsha_ro", -3, "7.0.0", "The same as EVALSHA, for a script that only reads.", evalshaRo, READ],
   ]),
-  ...entries("scripting", flags(), [["script", -2, "2.6.0", "Commands about scripts.", null, { subcommands: SCRIPT }]]),
+  ...serverEntries("scripting", flags(), [
+    ["script", -2, "2.6.0", "Commands about scripts.", null, { subcommands: SCRIPT }],
+  ]),
 ];

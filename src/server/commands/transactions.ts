@@ -1,17 +1,19 @@
 /** MULTI, DISCARD, WATCH and UNWATCH, and the queue of commands that EXEC runs (exec.ts). */
 import type { Key } from "../../base/key.js";
 import { MAX_CALL_BYTES, MAX_CALL_KEYS, tooManyKeys } from "../../executor/limits.js";
+import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
 import { bytesOfArguments } from "../calls/program-plan.js";
 import type { Client, Watch } from "../state/client.js";
 import { type Arguments, StoredArguments } from "../../redis/resp/stored-arguments.js";
 import type { ServerContext } from "../state/server-context.js";
-import { keyAt, keysFrom, selectedDatabase } from "../../redis/plans/arguments.js";
+import { keyAt, keysFrom } from "../../redis/plans/arguments.js";
 import { coversCluster } from "./cluster-scan.js";
-import { entries, flags, keysAt, ORDERED } from "../../redis/plans/command-entry.js";
+import { flags, keysAt, ORDERED } from "../../redis/plans/command-entry.js";
 import type { Command } from "../../redis/plans/command-table.js";
 import type { ManyKeys } from "../../redis/plans/many-keys.js";
-import { change, type ErrorPlan, error, type Handler, type Plan, type Renderer, reply } from "../calls/plan.js";
+import { change, type Handler, type Plan, type Renderer, reply, serverEntries } from "../calls/plan.js";
 import { readRefused } from "../../redis/plans/replies.js";
+import { selectedDatabase } from "./connection.js";
 
 export const CROSSKEY = error(
   "CROSSKEY a transaction can change one key only, until all nodes of the cluster run this release. Nothing is applied",
@@ -143,7 +145,7 @@ const WATCHES_TOO_MUCH = change((out, client) => {
   out.error(`ERR ${tooManyKeys().message}, whose names may have ${MAX_WATCHED_BYTES} bytes`);
 });
 
-const renderWatch: Renderer<ManyKeys> = (out, many, client) => {
+const renderWatch: Renderer<ManyKeys> = (out, many, _server, client) => {
   if (readRefused(out, many)) {
     failWatch(client);
     return;
@@ -171,13 +173,13 @@ const watch: Handler = (args, client) => {
 const WATCHED = { ...keysAt(1, -1, 1, "RO"), ...ORDERED };
 
 export const TRANSACTION_COMMANDS = [
-  ...entries("transactions", flags("noscript", "loading", "stale", "fast", "allow_busy"), [
+  ...serverEntries("transactions", flags("noscript", "loading", "stale", "fast", "allow_busy"), [
     ["discard", 1, "2.0.0", "Drops the transaction.", discard],
     ["multi", 1, "1.2.0", "Starts a transaction.", multi],
     ["unwatch", 1, "2.2.0", "Stops watching.", () => forgetWatch, ORDERED],
     ["watch", -2, "2.2.0", "Makes the next EXEC fail if one of the keys changes before it.", watch, WATCHED],
   ]),
-  ...entries("transactions", flags("noscript", "loading", "stale", "skip_slowlog"), [
+  ...serverEntries("transactions", flags("noscript", "loading", "stale", "skip_slowlog"), [
     ["exec", 1, "1.2.0", "Executes the queued commands as one atomic change.", () => error("ERR EXEC without MULTI")],
   ]),
 ];

@@ -11,17 +11,20 @@ import { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
 import type { ByteStream } from "../../net/byte-stream.js";
 import type { Command } from "../../redis/plans/command-table.js";
-import { showMonitors } from "../commands/diagnostics.js";
+import { error } from "../../redis/plans/data-plan.js";
+import type { Audience, Delivery } from "../../services/notifications/subscriptions.js";
 import type { Dispatcher, Session } from "../commands/dispatch.js";
-import { error, type PendingPlan, type Plan } from "../calls/plan.js";
+import type { PendingPlan, Plan } from "../calls/plan.js";
 import { Transaction } from "../commands/transactions.js";
+import { showMonitors } from "../state/monitors.js";
 import { noteSlow } from "../state/slow-log.js";
 import { RespParser } from "../../redis/resp/resp-parser.js";
 import type { Flushable, ServerContext } from "../state/server-context.js";
 import type { User } from "../state/users.js";
 import { Backlog } from "./backlog.js";
-import type { Audience, ReplyMode, Watch } from "../state/client.js";
+import type { ReplyMode, Watch } from "../state/client.js";
 import type { HeldConnection } from "../state/input-share.js";
+import { encodeMessage } from "./messages.js";
 import { Pipeline, type PipelineOwner } from "./pipeline.js";
 
 /**
@@ -199,6 +202,10 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     this.#pipeline.appendReady(bytes);
     this.#schedule();
     return true;
+  }
+
+  deliver(delivery: Delivery): void {
+    if (!this.push(encodeMessage(delivery, this))) this.#context.counters.notificationsMissed++;
   }
 
   // ---- input

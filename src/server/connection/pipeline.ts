@@ -7,6 +7,7 @@
  */
 import { assert } from "../../base/assert.js";
 import { type Key, nodeKey } from "../../base/key.js";
+import { error, type ReadPlan } from "../../redis/plans/data-plan.js";
 import type { PLogView } from "../../replica/service.js";
 import type { ReplySink } from "../../values/keys.js";
 import type { ReadOutcome, WriteOutcome } from "../../values/operation.js";
@@ -14,13 +15,11 @@ import type { Command } from "../../redis/plans/command-table.js";
 import { ManyKeys } from "../../redis/plans/many-keys.js";
 import {
   answerNow,
-  error,
   type ImmediatePlan,
   isKeyPlan,
   LOADING,
   type PendingPlan,
   type Plan,
-  type ReadPlan,
   type ProgramPlan,
 } from "../calls/plan.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";

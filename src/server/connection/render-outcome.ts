@@ -15,26 +15,26 @@ export function renderOutcome(
 ): void {
   switch (plan.kind) {
     case "read":
-      plan.render(out, pending.read ?? LOST_READ, client, server);
+      plan.render(out, pending.read ?? LOST_READ, server);
       return;
     case "write":
-      plan.render(out, pending.write ?? LOST_WRITE, client, server);
+      plan.render(out, pending.write ?? LOST_WRITE, server);
       return;
     case "read-many":
     case "write-many":
-      if (pending.many !== null) plan.render(out, pending.many, client, server);
+      if (pending.many !== null) plan.render(out, pending.many, server, client);
       return;
     case "inspect":
-      plan.render(out, pending.views, client, server);
+      plan.render(out, pending.views, server, client);
       return;
     case "program":
-      if (pending.program !== null) plan.render(out, pending.program, client, server);
+      if (pending.program !== null) plan.render(out, pending.program, server, client);
       return;
     case "ask":
     case "authenticate":
-      plan.render(out, pending.text, client, server);
+      plan.render(out, pending.text, server, client);
       return;
     case "wait":
-      plan.render(out, pending.read, client, server);
+      plan.render(out, pending.read, server, client);
   }
 }

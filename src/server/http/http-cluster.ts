@@ -9,7 +9,7 @@ import { formatAddress, type Role } from "../../config/index.js";
 import { mapAfter, readKey } from "../../node/promises.js";
 import { SLOTS } from "../../map/index.js";
 import { MapError } from "../../node/cluster-map-service.js";
-import { members, slotsServed } from "../commands/cluster-view.js";
+import { members, slotsServed } from "../state/cluster-view.js";
 import type {
   ClusterReport,
   ContentsReport,

@@ -5,7 +5,7 @@
 import { arch, platform, release, totalmem } from "node:os";
 import { DATABASES } from "../../base/key.js";
 import type { NodeStats } from "../../replica/service.js";
-import { countKeys } from "../commands/scan.js";
+import { countKeys } from "../state/key-counts.js";
 import type { ServerContext } from "../state/server-context.js";
 import { PLOGDB_VERSION, REDIS_VERSION } from "../../services/common/version.js";
 

@@ -3,17 +3,11 @@
  * that executes a plan gets the `Client`, but no access to the node.
  */
 import type { Key } from "../../base/key.js";
+import type { Subscriber, Audience } from "../../services/notifications/subscriptions.js";
 import type { User } from "./users.js";
 
 /** CLIENT REPLY: "skip" becomes "skipping" for the next command, and "on" after it. */
 export type ReplyMode = "on" | "off" | "skip" | "skipping";
-
-/**
- * The clients that a port is for. "cluster": cluster clients, which know all nodes and ask each for its part of the
- * keys. "single": clients that know a single address; the node answers them for the whole cluster. "any": the node has
- * one port, and cannot tell the two apart.
- */
-export type Audience = "any" | "single" | "cluster";
 
 /** The keys of WATCH. */
 export interface Watch {
@@ -62,7 +56,7 @@ export interface ClientFacts {
   readonly pendingReplies: number;
 }
 
-export interface Client extends ClientFacts {
+export interface Client extends ClientFacts, Subscriber {
   resp3: boolean;
   replyMode: ReplyMode;
   name: string;

@@ -117,12 +117,7 @@ export class ServerContext {
     this.commands = commands;
     this.settings = new Settings(limits, config.parameters);
     this.users = new Users(config.users);
-    this.feed = new ChangeFeed({
-      scratch: new ReplyWriter(),
-      onMissed: () => {
-        this.counters.notificationsMissed++;
-      },
-    });
+    this.feed = new ChangeFeed();
     this.feed.enable(this.settings.parameters["notify-keyspace-events"]);
     this.admission = new Admission({
       most: limits.maxInFlight,

@@ -8,7 +8,7 @@
  * "expire" or "persist" can follow it. Each change is reported at most once.
  * If several changes of a key arrive together, only the latest is reported.
  *
- * A node can have one port for all clients, or two (Audience in server/state/client.ts). Depending on its port, a
+ * A node can have one port for all clients, or two (Audience in subscriptions.ts). Depending on its port, a
  * subscriber gets the changes of these keys:
  * - "any": the keys that this node holds;
  * - "single": all keys of the cluster;
@@ -19,19 +19,10 @@ import { hasEventClass } from "../../config/parameters.js";
 import { CREATED, EXPIRY_DROPPED, EXPIRY_SET, STRUCTURE } from "../../replica/loop/change-details.js";
 import type { ServedKeys } from "../../replica/service.js";
 import type { KeyEvent } from "../../executor/workspace.js";
-import type { Client } from "../../server/state/client.js";
 import { KeyWaits, type Timers } from "./key-waits.js";
-import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
-import { type ChannelKind, Subscriptions } from "./subscriptions.js";
+import { type ChannelKind, Subscriptions, type Delivery, type Subscriber } from "./subscriptions.js";
 
-interface FeedHost {
-  /** Used only to encode messages, because one can be published in the middle of a reply. */
-  readonly scratch: ReplyWriter;
-  /** A subscriber read too slowly and missed a message. */
-  onMissed(): void;
-}
-
-type Receives = (client: Client) => boolean;
+type Receives = (client: Subscriber) => boolean;
 
 export class ChangeFeed {
   readonly subscriptions = new Subscriptions(() => this.onInterest());
@@ -48,11 +39,6 @@ export class ChangeFeed {
   /** Null until the node is open. */
   waits: KeyWaits | null = null;
   readonly #followers = new Set<(key: Key) => void>();
-  readonly #host: FeedHost;
-
-  constructor(host: FeedHost) {
-    this.#host = host;
-  }
 
   /** `classes`: the value of notify-keyspace-events. */
   enable(classes: string): void {
@@ -140,33 +126,13 @@ export class ChangeFeed {
   /** Sends a message to the subscribers at this node. Returns their number. Names have one character per byte. */
   publish(channel: string, message: Uint8Array, isFor: Receives = () => true, to: ChannelKind = "channel"): number {
     let receivers = 0;
-    // Encoded once for all subscribers of the same kind: a message can be large.
-    const encoded = new Map<string, Uint8Array>();
+    let delivery: Delivery | undefined;
     this.subscriptions.forEachReceiver(to, channel, (client, pattern) => {
       if (!isFor(client)) return;
-      const kind = `${client.resp3 ? "3" : "2"}${pattern === null ? "" : `:${pattern}`}`;
-      const bytes = encoded.get(kind) ?? this.#messageFor(client, to, pattern, channel, message);
-      encoded.set(kind, bytes);
+      if (delivery?.pattern !== pattern) delivery = { kind: to, pattern, channel, message, encodings: [] };
       receivers++;
-      if (!client.push(bytes)) this.#host.onMissed();
+      client.deliver(delivery);
     });
     return receivers;
-  }
-
-  #messageFor(
-    client: Client,
-    to: ChannelKind,
-    pattern: string | null,
-    channel: string,
-    message: Uint8Array,
-  ): Uint8Array {
-    const { scratch } = this.#host;
-    scratch.resp3 = client.resp3;
-    const names =
-      pattern === null ? [to === "shard" ? "smessage" : "message", channel] : ["pmessage", pattern, channel];
-    scratch.push(names.length + 1);
-    for (const name of names) scratch.bulk(Buffer.from(name, "latin1"));
-    scratch.bulk(message);
-    return scratch.take();
   }
 }

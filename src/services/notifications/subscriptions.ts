@@ -1,5 +1,4 @@
 /** The channels and patterns that clients subscribe to with SUBSCRIBE, SSUBSCRIBE and PSUBSCRIBE. */
-import type { Client } from "../../server/state/client.js";
 import { globMatches } from "../../base/glob.js";
 
 /** Most channels and patterns of one client. */
@@ -9,11 +8,34 @@ export const MAX_SUBSCRIPTIONS = 1024;
 export type ChannelKind = "channel" | "shard";
 export type SubscriptionKind = ChannelKind | "pattern";
 
+/**
+ * The clients that a port is for. "cluster": cluster clients, which know all nodes and ask each for its part of the
+ * keys. "single": clients that know a single address; the node answers them for the whole cluster. "any": the node has
+ * one port, and cannot tell the two apart.
+ */
+export type Audience = "any" | "single" | "cluster";
+
+/** A published message, as all subscribers of one channel or pattern get it. Names have one character per byte. */
+export interface Delivery {
+  readonly kind: ChannelKind;
+  /** Null: for the subscribers of the channel itself. */
+  readonly pattern: string | null;
+  readonly channel: string;
+  readonly message: Uint8Array;
+  /** Subscribers share their encodings here, because a message can be large. */
+  readonly encodings: Uint8Array[];
+}
+
+export interface Subscriber {
+  readonly audience: Audience;
+  deliver(delivery: Delivery): void;
+}
+
 type Names = Readonly<Record<SubscriptionKind, Set<string>>>;
 
 export class Subscriptions {
-  readonly #names = new Map<Client, Names>();
-  readonly #clients: Readonly<Record<SubscriptionKind, Map<string, Set<Client>>>> = {
+  readonly #names = new Map<Subscriber, Names>();
+  readonly #clients: Readonly<Record<SubscriptionKind, Map<string, Set<Subscriber>>>> = {
     channel: new Map(),
     shard: new Map(),
     pattern: new Map(),
@@ -25,7 +47,7 @@ export class Subscriptions {
     this.#onAdded = onAdded;
   }
 
-  has(isWanted: (client: Client) => boolean): boolean {
+  has(isWanted: (client: Subscriber) => boolean): boolean {
     for (const client of this.#names.keys()) if (isWanted(client)) return true;
     return false;
   }
@@ -39,30 +61,30 @@ export class Subscriptions {
   }
 
   /** Number of channels and patterns of one client. */
-  count(client: Client): number {
+  count(client: Subscriber): number {
     const names = this.#names.size === 0 ? undefined : this.#names.get(client);
     return names === undefined ? 0 : names.channel.size + names.shard.size + names.pattern.size;
   }
 
-  namesOf(client: Client, kind: SubscriptionKind): readonly string[] {
+  namesOf(client: Subscriber, kind: SubscriptionKind): readonly string[] {
     return [...(this.#names.get(client)?.[kind] ?? [])];
   }
 
   /** False: the client has reached MAX_SUBSCRIPTIONS. */
-  add(client: Client, kind: SubscriptionKind, name: string): boolean {
+  add(client: Subscriber, kind: SubscriptionKind, name: string): boolean {
     const names: Names = this.#names.get(client) ?? { channel: new Set(), shard: new Set(), pattern: new Set() };
     if (names[kind].has(name)) return true;
     if (this.count(client) >= MAX_SUBSCRIPTIONS) return false;
     this.#names.set(client, names);
     names[kind].add(name);
     const all = this.#clients[kind];
-    const clients = all.get(name) ?? new Set<Client>();
+    const clients = all.get(name) ?? new Set<Subscriber>();
     all.set(name, clients.add(client));
     this.#onAdded();
     return true;
   }
 
-  remove(client: Client, kind: SubscriptionKind, name: string): void {
+  remove(client: Subscriber, kind: SubscriptionKind, name: string): void {
     if (this.#names.get(client)?.[kind].delete(name) !== true) return;
     if (this.count(client) === 0) this.#names.delete(client);
     const all = this.#clients[kind];
@@ -72,7 +94,7 @@ export class Subscriptions {
   }
 
   /** Removes all subscriptions of the client. */
-  forget(client: Client): void {
+  forget(client: Subscriber): void {
     for (const kind of ["channel", "shard", "pattern"] as const) {
       for (const name of this.namesOf(client, kind)) this.remove(client, kind, name);
     }
@@ -88,7 +110,11 @@ export class Subscriptions {
   }
 
   /** Calls `send` for each subscriber of the channel, and again for each pattern of theirs that matches it. */
-  forEachReceiver(kind: ChannelKind, channel: string, send: (client: Client, pattern: string | null) => void): void {
+  forEachReceiver(
+    kind: ChannelKind,
+    channel: string,
+    send: (client: Subscriber, pattern: string | null) => void,
+  ): void {
     for (const client of this.#clients[kind].get(channel) ?? []) send(client, null);
     if (kind === "shard") return;
     for (const [pattern, clients] of this.#clients.pattern) {

@@ -3,7 +3,7 @@
 // themselves.
 import { describe, expect, it } from "vitest";
 import { hasMajority } from "../../../src/replica/stats/peer-view.js";
-import { clusterNodeId, type Member, sharesOf, type SlotRange } from "../../../src/server/commands/cluster-view.js";
+import { clusterNodeId, type Member, sharesOf, type SlotRange } from "../../../src/server/state/cluster-view.js";
 import { databaseKey, userKey } from "../../../src/base/key.js";
 import { SLOTS, slotOfKey, slotOfName } from "../../../src/map/index.js";
 import { startTestServer } from "../harness.js";

@@ -58,6 +58,7 @@ const SESSIONS: Sessions = {
     ["GET a", { simple: "QUEUED" }],
     ["EXEC", [8, 9, bulk("9")]],
   ],
+  "a script can list subcommands": [["EVAL return(#redis.call('xinfo','help')) 0", 5]],
   "a read-only script cannot write": [
     ["EVAL_RO return(redis.call('get',KEYS[1])) 1 a", null],
     [

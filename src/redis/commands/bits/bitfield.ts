@@ -1,5 +1,5 @@
 /** BITFIELD and BITFIELD_RO: integers of any width at any bit of a string. */
-import type { Handler } from "../../../server/calls/plan.js";
+import type { DataHandler } from "../../plans/data-plan.js";
 import { command, refuse, run, SYNTAX, type Words } from "../../plans/words.js";
 import { bitAt, bitOffset, NO_BYTES, setBit, widened } from "./bit-string.js";
 
@@ -70,7 +70,7 @@ function nextValue(access: Access, old: bigint): bigint | null {
   return exact > highest ? highest : wrapped(access, highest + 1n);
 }
 
-export function bitfield(mode: "read" | "write"): Handler {
+export function bitfield(mode: "read" | "write"): DataHandler {
   return command((words) => {
     const key = words.key(1);
     const accesses = accessesOf(words);

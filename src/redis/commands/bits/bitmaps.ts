@@ -1,14 +1,14 @@
 /** Commands on the bits of strings. A change writes the whole string. */
 import { NO_EXPIRY } from "../../../values/operation.js";
 import { allKeys, entries, keysAt, oneKey } from "../../plans/command-entry.js";
-import type { Plan } from "../../../server/calls/plan.js";
 import * as is from "../../plans/traits.js";
+import type { DataPlan } from "../../plans/data-plan.js";
 import { command, refuse, run, type Span, spanOf, SYNTAX, type Words } from "../../plans/words.js";
 import { checkBytes } from "../../plans/work-limits.js";
 import { bitAt, bitOffset, countOnes, findBit, NO_BYTES, setBit, widened } from "./bit-string.js";
 import { bitfield } from "./bitfield.js";
 
-function measuring(words: Words, ifAbsent: number, measure: (bytes: Uint8Array) => number): Plan {
+function measuring(words: Words, ifAbsent: number, measure: (bytes: Uint8Array) => number): DataPlan {
   const key = words.key(1);
   return run([key], (keyspace, out) => {
     const bytes = keyspace.string(key);

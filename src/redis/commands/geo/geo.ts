@@ -2,9 +2,9 @@
 import type { Key } from "../../../base/key.js";
 import { chunksOf, readEach } from "../../../values/structures/elements.js";
 import type { Scored, SortedSet } from "../../../values/structures/sorted-set.js";
+import type { DataHandler } from "../../plans/data-plan.js";
 import type { ReplyWriter } from "../../resp/reply-writer.js";
 import { allKeys, entries, flags, keysBehind } from "../../plans/command-entry.js";
-import type { Handler } from "../../../server/calls/plan.js";
 import { ZSET } from "../structures/data-types.js";
 import { writeItem, writeItems } from "../structures/shapes.js";
 import { addOptions, addPlan, scoresOf, storeScored } from "../structures/sorted-sets.js";
@@ -124,7 +124,7 @@ function targetsOf(words: Words, form: Form, maxKeyBytes: number): Key[] {
   return last === 0 ? [] : [words.key(last)];
 }
 
-function searching(form: Form): Handler {
+function searching(form: Form): DataHandler {
   const event = form.centre === null ? "geosearchstore" : "georadiusstore";
   return command((words, { limits }) => {
     const key = words.key(form.centre === null && form.stores ? 2 : 1);
@@ -139,8 +139,8 @@ function searching(form: Form): Handler {
   });
 }
 
-const reading = (centre: Form["centre"]): Handler => searching({ centre, stores: false });
-const storing = (centre: Form["centre"]): Handler => searching({ centre, stores: true });
+const reading = (centre: Form["centre"]): DataHandler => searching({ centre, stores: false });
+const storing = (centre: Form["centre"]): DataHandler => searching({ centre, stores: true });
 const storedFrom = (first: number) =>
   allKeys(is.READ, ...["store", "storedist"].map((option) => keysBehind(option, first, "one", "OW update")));
 

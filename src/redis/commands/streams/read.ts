@@ -6,9 +6,9 @@ import { clientBytes, databaseKey, type Key } from "../../../base/key.js";
 import type { Keyspace } from "../../../values/keyspace.js";
 import type { ConsumerGroup } from "../../../values/structures/stream-group.js";
 import { ID_BYTES, idAt, idBytes, idText, MAX_ID, type StreamId } from "../../../values/structures/stream-id.js";
+import { blockingCall, call, error, type DataHandler, type DataPlan } from "../../plans/data-plan.js";
 import type { ReplyWriter } from "../../resp/reply-writer.js";
 import { wordsFrom } from "../../plans/arguments.js";
-import { blockingCall, call, error, type Handler, type Plan } from "../../../server/calls/plan.js";
 import { checkPending, ReplySize } from "./limits.js";
 import { entryReply, NULL_ARRAY, type Reply, refusalText, refuse, StreamKey, writeReply } from "./stream-call.js";
 import { amountOf, groupOf, idOf, integerOf, readOptions, refuseSyntax } from "./words.js";
@@ -36,7 +36,7 @@ interface Found {
   note: string;
 }
 
-export function reading(name: Name): Handler {
+export function reading(name: Name): DataHandler {
   return (args, { database }) => {
     try {
       return planOf(requestOf(name, wordsFrom(args, 1), database));
@@ -84,7 +84,7 @@ function timeoutOf(word: string): number {
   return ms > MAX_TIMEOUT_MS ? refuse("ERR timeout is out of range") : Number(ms);
 }
 
-function planOf(request: Request): Plan {
+function planOf(request: Request): DataPlan {
   const { keys, timeoutMs, member } = request;
   const run = (keyspace: Keyspace, out: ReplyWriter, note: string | null): string | undefined => {
     try {

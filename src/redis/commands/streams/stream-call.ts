@@ -8,9 +8,9 @@ import type { Keyspace } from "../../../values/keyspace.js";
 import { Stream, type StreamEntry } from "../../../values/structures/stream.js";
 import type { ConsumerGroup } from "../../../values/structures/stream-group.js";
 import { idText } from "../../../values/structures/stream-id.js";
+import { call, type DataHandler } from "../../plans/data-plan.js";
 import type { ReplyWriter } from "../../resp/reply-writer.js";
 import { keyAt, wordsFrom } from "../../plans/arguments.js";
-import { call, type Handler } from "../../../server/calls/plan.js";
 
 /** Its message is the error reply. */
 export class Refusal extends Error {}
@@ -100,7 +100,7 @@ export class StreamKey {
 /** `words`: the arguments behind the key. `name`: the word before the key, as the client wrote it. */
 export type StreamCommand = (at: StreamKey, words: readonly string[], name: string) => Reply;
 
-export function onStream(command: StreamCommand, keyIndex = 1): Handler {
+export function onStream(command: StreamCommand, keyIndex = 1): DataHandler {
   return (args, client) => {
     const key = keyAt(args, keyIndex, client);
     const [name, words] = [args.latin1(keyIndex - 1), wordsFrom(args, keyIndex + 1)];

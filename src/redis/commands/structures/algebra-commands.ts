@@ -3,7 +3,7 @@ import type { Key } from "../../../base/key.js";
 import type { Keyspace } from "../../../values/keyspace.js";
 import { inShownOrder } from "../../../values/structures/set.js";
 import { allKeys, countedKeys, entries, flags, keysAt } from "../../plans/command-entry.js";
-import type { Handler } from "../../../server/calls/plan.js";
+import type { DataHandler } from "../../plans/data-plan.js";
 import {
   type Aggregate,
   AGGREGATES,
@@ -33,7 +33,7 @@ function anySetsAt(keyspace: Keyspace, keys: readonly Key[]): Operand[] {
   );
 }
 
-function ofSets(combine: Combination, result: Result): Handler {
+function ofSets(combine: Combination, result: Result): DataHandler {
   return command((words) =>
     run(words.keys(1), (keyspace, out) => {
       const operands = setsAt(keyspace, words.keys(result === "store" ? 2 : 1));
@@ -93,7 +93,7 @@ function optionsFrom(words: Words, first: number, allowed: readonly string[], op
 
 const NO_WEIGHT = "ERR weight value is not a float";
 
-function ofSortedSets(combine: Combination, result: Result): Handler {
+function ofSortedSets(combine: Combination, result: Result): DataHandler {
   const countAt = result === "store" ? 2 : 1;
   const allowed = combine === difference ? [] : ["weights", "aggregate"];
   if (result === "reply") allowed.push("withscores");

@@ -7,8 +7,8 @@ import { List } from "../../../values/structures/list.js";
 import { MemberSet } from "../../../values/structures/set.js";
 import { SortedSet } from "../../../values/structures/sorted-set.js";
 import type { Tree } from "../../../values/structures/tree.js";
+import type { DataPlan } from "../../plans/data-plan.js";
 import type { ReplyWriter } from "../../resp/reply-writer.js";
-import type { Plan } from "../../../server/calls/plan.js";
 import { run, type Words } from "../../plans/words.js";
 import { checkChanges } from "../../plans/work-limits.js";
 
@@ -37,7 +37,10 @@ export class DataType<Structure> {
   }
 
   /** The plan of a command whose only key is its first argument. */
-  plan(words: Words, body: (structure: Structure, out: ReplyWriter, notify: Notify, keyspace: Keyspace) => void): Plan {
+  plan(
+    words: Words,
+    body: (structure: Structure, out: ReplyWriter, notify: Notify, keyspace: Keyspace) => void,
+  ): DataPlan {
     const key = words.key(1);
     return run([key], (keyspace, out) =>
       body(this.open(keyspace, key), out, (event) => this.notify(keyspace, key, event), keyspace),

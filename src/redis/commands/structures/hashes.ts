@@ -2,10 +2,10 @@
 import { fitsInt64, isInt64 } from "../../../values/int64.js";
 import { addLongDoubles, formatLongDouble, parseLongDouble } from "../../../values/long-double.js";
 import type { Field, Hash } from "../../../values/structures/hash.js";
+import type { DataHandler } from "../../plans/data-plan.js";
 import type { ReplyWriter } from "../../resp/reply-writer.js";
 import { wrongArity } from "../../plans/arguments.js";
 import { entries } from "../../plans/command-entry.js";
-import type { Handler } from "../../../server/calls/plan.js";
 import { HASH } from "./data-types.js";
 import { randomPairs } from "./sampling.js";
 import { scanning } from "./scanning.js";
@@ -14,7 +14,7 @@ import * as is from "../../plans/traits.js";
 import { command, NOT_A_FLOAT, refuse } from "../../plans/words.js";
 import { checkElements } from "../../plans/work-limits.js";
 
-function setting(answer: (out: ReplyWriter, added: number) => void): Handler {
+function setting(answer: (out: ReplyWriter, added: number) => void): DataHandler {
   return command((words) => {
     if (words.length % 2 === 1) return wrongArity(words.option(0));
     const fields = words.texts(2).filter((_, at) => at % 2 === 0);
@@ -74,7 +74,7 @@ const hincrbyfloat = command((words) => {
   });
 });
 
-function ofField(answer: (out: ReplyWriter, value: string | undefined) => void): Handler {
+function ofField(answer: (out: ReplyWriter, value: string | undefined) => void): DataHandler {
   return command((words) => HASH.plan(words, (hash, out) => answer(out, hash.get(words.text(2)))));
 }
 
@@ -97,7 +97,7 @@ function fieldsOf(hash: Hash): Field[] {
   return hash.entries();
 }
 
-function column(index: 0 | 1): Handler {
+function column(index: 0 | 1): DataHandler {
   return command((words) =>
     HASH.plan(words, (hash, out) => {
       const texts = fieldsOf(hash).map((field) => field[index]);

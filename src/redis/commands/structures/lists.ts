@@ -2,7 +2,7 @@
 import type { End, List } from "../../../values/structures/list.js";
 import { wrongArity } from "../../plans/arguments.js";
 import { countedKeys, entries, flags } from "../../plans/command-entry.js";
-import type { Handler, Plan } from "../../../server/calls/plan.js";
+import type { DataHandler, DataPlan } from "../../plans/data-plan.js";
 import { LIST, type Notify } from "./data-types.js";
 import { blockingPop, fromFirst, multiplePop, type Popping, popPlan, timeoutMsAt } from "./popping.js";
 import { writeIntegers, writeItem, writeItems } from "./shapes.js";
@@ -14,7 +14,7 @@ const ENDS: readonly End[] = ["left", "right"];
 const PUSH_EVENTS = { left: "lpush", right: "rpush" };
 const POP_EVENTS = { left: "lpop", right: "rpop" };
 
-function pushing(end: End, onto: "any" | "existing"): Handler {
+function pushing(end: End, onto: "any" | "existing"): DataHandler {
   return command((words) =>
     LIST.plan(words, (list, out, notify) => {
       if (onto === "any" || list.size > 0) {
@@ -37,7 +37,7 @@ const POPS: Popping<List, End, string> = { type: LIST, ends: ENDS, pop, write: w
 const lmpop = multiplePop(POPS, "at-once");
 const blmpop = multiplePop(POPS, "blocking");
 
-function popping(end: End): Handler {
+function popping(end: End): DataHandler {
   return command((words) => {
     if (words.length > 3) return wrongArity(words.option(0));
     const count = words.length === 3 ? words.atLeast(0, 2, NOT_POSITIVE) : null;
@@ -49,7 +49,7 @@ function popping(end: End): Handler {
   });
 }
 
-function move(words: Words, from: End, to: End, timeoutMs: number | null): Plan {
+function move(words: Words, from: End, to: End, timeoutMs: number | null): DataPlan {
   const targetKey = words.key(2);
   const attempt = fromFirst(LIST, [words.key(1)], (source, sourceKey, keyspace, out) => {
     const target = LIST.open(keyspace, targetKey);

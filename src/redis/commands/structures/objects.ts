@@ -8,9 +8,9 @@ import { isInt64 } from "../../../values/int64.js";
 import type { Keyspace } from "../../../values/keyspace.js";
 import { toByteString } from "../../../values/structures/byte-string.js";
 import { areFewAnd, readEach } from "../../../values/structures/elements.js";
+import type { DataPlan } from "../../plans/data-plan.js";
 import type { ReplyWriter } from "../../resp/reply-writer.js";
 import { ANY_TIME, entries, flags, help, oneKey, VARYING } from "../../plans/command-entry.js";
-import type { Plan } from "../../../server/calls/plan.js";
 import { HASH, LIST, SET, ZSET } from "./data-types.js";
 import * as is from "../../plans/traits.js";
 import { command, refuse, run, SYNTAX, type Words } from "../../plans/words.js";
@@ -23,7 +23,7 @@ const USUAL_SAMPLES = 16;
 /** SAMPLES 0, and any larger number, mean this. */
 const MAX_SAMPLES = 1024;
 
-function ofValue(words: Words, answer: (out: ReplyWriter, keyspace: Keyspace, key: Key, kind: Kind) => void): Plan {
+function ofValue(words: Words, answer: (out: ReplyWriter, keyspace: Keyspace, key: Key, kind: Kind) => void): DataPlan {
   const key = words.key(2);
   return run([key], (keyspace, out) => {
     const kind = keyspace.kindOf(key);

@@ -1,8 +1,8 @@
 /** Pops from the first of several keys that has elements, at once or blocking (C21). For lists and sorted sets. */
 import { clientBytes, type Key } from "../../../base/key.js";
 import type { Keyspace } from "../../../values/keyspace.js";
+import { blockingCall, type DataHandler, type DataPlan } from "../../plans/data-plan.js";
 import type { ReplyWriter } from "../../resp/reply-writer.js";
-import { blockingCall, type Handler, type Plan } from "../../../server/calls/plan.js";
 import type { DataType, Notify } from "./data-types.js";
 import { type Item, writeItems } from "./shapes.js";
 import { command, NO_NUMKEYS, refuse, run, SYNTAX, type Words } from "../../plans/words.js";
@@ -26,7 +26,12 @@ export function timeoutMsAt(words: Words, index: number): number {
 const nullArray = (out: ReplyWriter): void => out.nullArray();
 
 /** `timeoutMs` is null for a command that does not block. `atOnce` writes its reply if there is nothing to pop. */
-export function popPlan(keys: readonly Key[], timeoutMs: number | null, attempt: Attempt, atOnce = nullArray): Plan {
+export function popPlan(
+  keys: readonly Key[],
+  timeoutMs: number | null,
+  attempt: Attempt,
+  atOnce = nullArray,
+): DataPlan {
   if (timeoutMs === null) {
     return run(keys, (keyspace, out) => {
       if (!attempt(keyspace, out, false)) atOnce(out);
@@ -54,7 +59,7 @@ export function fromFirst<Structure>(
 export function blockingPop<Structure, End, Popped extends Item | readonly Item[]>(
   { type, pop }: Popping<Structure, End, Popped>,
   end: End,
-): Handler {
+): DataHandler {
   return command((words) => {
     const keys = words.keys(1, -1);
     const attempt = fromFirst(type, keys, (structure, key, keyspace, out) => {
@@ -69,7 +74,7 @@ export function blockingPop<Structure, End, Popped extends Item | readonly Item[
 export function multiplePop<Structure, End extends string, Popped>(
   { type, ends, pop, write }: Popping<Structure, End, Popped>,
   mode: "at-once" | "blocking",
-): Handler {
+): DataHandler {
   const first = mode === "blocking" ? 3 : 2;
   return command((words) => {
     const endAt = first + words.atLeast(1, first - 1, NO_NUMKEYS);

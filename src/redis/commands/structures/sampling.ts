@@ -1,7 +1,7 @@
 /** Random elements of a structure. They are drawn by rank, so all are equally likely and only their pages are read. */
 import type { Keyspace } from "../../../values/keyspace.js";
 import { type Ranked, readEach } from "../../../values/structures/elements.js";
-import type { Handler } from "../../../server/calls/plan.js";
+import type { DataHandler } from "../../plans/data-plan.js";
 import type { DataType } from "./data-types.js";
 import { type Pair, writeItem, writePairs } from "./shapes.js";
 import { command, refuse } from "../../plans/words.js";
@@ -38,7 +38,7 @@ export function sample<Item>(all: Ranked<Item>, count: number, keyspace: Keyspac
 }
 
 /** HRANDFIELD and ZRANDMEMBER: key [count [option]]. */
-export function randomPairs(type: DataType<Ranked<Pair>>, option: string): Handler {
+export function randomPairs(type: DataType<Ranked<Pair>>, option: string): DataHandler {
   return command((words) => {
     const count = words.length > 2 ? words.negatable(2) : null;
     const withValues = words.endsWith(3, option);

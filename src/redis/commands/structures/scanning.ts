@@ -5,7 +5,7 @@
 import type { ScanStep } from "../../../values/structures/member-hash.js";
 import { cursorAt } from "../../plans/arguments.js";
 import { globMatches } from "../../../base/glob.js";
-import type { Handler } from "../../../server/calls/plan.js";
+import type { DataHandler } from "../../plans/data-plan.js";
 import type { DataType } from "./data-types.js";
 import { writeItems } from "./shapes.js";
 import { command, refuse, SYNTAX, type Words } from "../../plans/words.js";
@@ -34,8 +34,8 @@ export function scanning<Item, Structure extends Scannable<Item>>(
   type: DataType<Structure>,
   whole: (structure: Structure) => readonly Item[],
   textsOf: (item: Item) => readonly [name: string, value?: string],
-): Handler {
-  const from = (cursor: number): Handler =>
+): DataHandler {
+  const from = (cursor: number): DataHandler =>
     command((words) =>
       type.plan(words, (structure, out) => {
         const { pattern, count } = structure.size === 0 ? USUAL : optionsOf(words);
@@ -47,8 +47,8 @@ export function scanning<Item, Structure extends Scannable<Item>>(
         writeItems(out, matching.flat());
       }),
     );
-  return (args, client, server) => {
+  return (args, client, facts) => {
     const cursor = cursorAt(args, 2);
-    return typeof cursor === "bigint" ? from(Number(cursor))(args, client, server) : cursor;
+    return typeof cursor === "bigint" ? from(Number(cursor))(args, client, facts) : cursor;
   };
 }

@@ -1,7 +1,7 @@
 /** Commands on sets, except those that combine sets (algebra-commands.ts). */
 import type { MemberSet } from "../../../values/structures/set.js";
 import { entries, VARYING } from "../../plans/command-entry.js";
-import type { Handler } from "../../../server/calls/plan.js";
+import type { DataHandler } from "../../plans/data-plan.js";
 import { SET } from "./data-types.js";
 import { sample } from "./sampling.js";
 import { scanning } from "./scanning.js";
@@ -10,7 +10,7 @@ import * as is from "../../plans/traits.js";
 import { command, NOT_POSITIVE, refuse, run, SYNTAX } from "../../plans/words.js";
 import { checkChanges, checkElements, SMALLER_COUNT } from "../../plans/work-limits.js";
 
-function changing(change: "add" | "delete", event: string): Handler {
+function changing(change: "add" | "delete", event: string): DataHandler {
   return command((words) =>
     SET.plan(words, (set, out, notify) => {
       const members = words.texts(2);

@@ -3,11 +3,11 @@ import { databaseKey, type Key } from "../../../base/key.js";
 import type { Keyspace } from "../../../values/keyspace.js";
 import { toByteString } from "../../../values/structures/byte-string.js";
 import { type Ranked, readEach } from "../../../values/structures/elements.js";
+import type { DataHandler } from "../../plans/data-plan.js";
 import type { Arguments } from "../../resp/stored-arguments.js";
 import { cString } from "../../plans/arguments.js";
 import { entries, flags } from "../../plans/command-entry.js";
 import type { KeyPlaces } from "../../plans/key-places.js";
-import type { Handler } from "../../../server/calls/plan.js";
 import { HASH, LIST, SET, ZSET } from "./data-types.js";
 import { leniently, parseDouble } from "../../plans/doubles.js";
 import { compare, writeItems } from "./shapes.js";
@@ -127,14 +127,14 @@ function forSet(options: Options, isInScript: boolean): Options {
   return { ...options, isDescending: false };
 }
 
-function sorting(access: "read" | "write"): Handler {
-  return command((words, { limits, cluster }) => {
+function sorting(access: "read" | "write"): DataHandler {
+  return command((words, { limits }, { isScript = false }) => {
     const key = words.key(1);
     const given = optionsOf(words, access);
     const { target, gets } = given;
     const plan = run(target === null ? [key] : [key, target], (keyspace, out) => {
       const all = elementsAt(keyspace, key);
-      const options = keyspace.kindOf(key) === "set" ? forSet(given, cluster === null) : given;
+      const options = keyspace.kindOf(key) === "set" ? forSet(given, isScript) : given;
       const lookUp = lookUpIn(keyspace, words.database, limits.maxKeyBytes);
       const elements = options.isSorted ? sorted(all, options, lookUp) : unsorted(all, options);
       checkElements(elements.length * gets.length, "LIMIT");

@@ -5,7 +5,7 @@
 import type { Direction } from "../../../values/structures/elements.js";
 import type { Scored, Side, SortedSet } from "../../../values/structures/sorted-set.js";
 import { entries } from "../../plans/command-entry.js";
-import type { Handler } from "../../../server/calls/plan.js";
+import type { DataHandler } from "../../plans/data-plan.js";
 import { ZSET } from "./data-types.js";
 import { parseBound } from "../../plans/doubles.js";
 import { writePairs } from "./shapes.js";
@@ -89,15 +89,15 @@ function limited(set: SortedSet, [from, to]: Span, direction: Direction, offset:
   return set.range(to - offset - length, to - offset).reverse();
 }
 
-function reading(form: Form): Handler {
+function reading(form: Form): DataHandler {
   return command((words) => {
     const { select, withScores } = queryAt(words, 2, form);
     return ZSET.plan(words, (set, out) => writePairs(out, select(set), withScores));
   });
 }
 
-const forward = (by: By): Handler => reading({ by, direction: "forward" });
-const backward = (by: By): Handler => reading({ by, direction: "backward" });
+const forward = (by: By): DataHandler => reading({ by, direction: "forward" });
+const backward = (by: By): DataHandler => reading({ by, direction: "backward" });
 
 const zrangestore = command((words) => {
   const { select } = queryAt(words, 3, { withScores: false });
@@ -106,7 +106,7 @@ const zrangestore = command((words) => {
   });
 });
 
-function counting(by: By): Handler {
+function counting(by: By): DataHandler {
   return command((words) => {
     const range = rangeAt(words, 2, by, "forward");
     return ZSET.plan(words, (set, out) => {
@@ -116,7 +116,7 @@ function counting(by: By): Handler {
   });
 }
 
-function removing(by: By): Handler {
+function removing(by: By): DataHandler {
   return command((words) => {
     const range = rangeAt(words, 2, by, "forward");
     return ZSET.plan(words, (set, out, notify, keyspace) => {

@@ -3,10 +3,10 @@ import type { Key } from "../../../base/key.js";
 import type { Keyspace } from "../../../values/keyspace.js";
 import type { Direction } from "../../../values/structures/elements.js";
 import type { Scored, SortedSet } from "../../../values/structures/sorted-set.js";
+import type { DataHandler, DataPlan } from "../../plans/data-plan.js";
 import { doubleText } from "../../resp/double-text.js";
 import { wrongArity } from "../../plans/arguments.js";
 import { countedKeys, entries, flags } from "../../plans/command-entry.js";
-import type { Handler, Plan } from "../../../server/calls/plan.js";
 import { type Notify, ZSET } from "./data-types.js";
 import { blockingPop, multiplePop, type Popping } from "./popping.js";
 import { randomPairs } from "./sampling.js";
@@ -45,7 +45,7 @@ function nextScore(old: number | undefined, given: number, options: ReadonlySet<
   return (options.has("gt") && score <= old) || (options.has("lt") && score >= old) ? undefined : score;
 }
 
-export function addPlan(words: Words, members: readonly Scored[], options: ReadonlySet<AddOption>): Plan {
+export function addPlan(words: Words, members: readonly Scored[], options: ReadonlySet<AddOption>): DataPlan {
   return ZSET.plan(words, (set, out, notify) => {
     set.needToChange(members.map(([member]) => member));
     const before = set.size;
@@ -64,7 +64,7 @@ export function addPlan(words: Words, members: readonly Scored[], options: Reado
   });
 }
 
-function adding(implied: AddOption | null): Handler {
+function adding(implied: AddOption | null): DataHandler {
   return command((words) => {
     const { options, first } = addOptions(words, ADD_OPTIONS);
     if (implied !== null) options.add(implied);
@@ -105,7 +105,7 @@ const zscan = scanning(
   ([member, score]) => [member, doubleText(score)],
 );
 
-function ranking(direction: Direction): Handler {
+function ranking(direction: Direction): DataHandler {
   return command((words) => {
     if (words.length > 4) return wrongArity(words.option(0));
     const withScore = words.endsWith(3, "withscore");
@@ -134,7 +134,7 @@ const POPS: Popping<SortedSet, End, Scored> = { type: ZSET, ends: ["min", "max"]
 const zmpop = multiplePop(POPS, "at-once");
 const bzmpop = multiplePop(POPS, "blocking");
 
-function popping(end: End): Handler {
+function popping(end: End): DataHandler {
   return command((words) => {
     if (words.length > 3) refuse(SYNTAX);
     const count = words.length === 3 ? words.atLeast(0, 2, NOT_POSITIVE) : null;

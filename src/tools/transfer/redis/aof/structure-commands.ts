@@ -3,9 +3,7 @@
  * added is translated first. If that is not possible, the key is left out.
  */
 import { clientBytes, type Key } from "../../../../base/key.js";
-import { CommandRunner } from "../../../../redis/calls/command-runner.js";
-import { CommandTable } from "../../../../redis/plans/command-table.js";
-import { DATA_COMMANDS } from "../../../../redis/commands/data-commands.js";
+import { CommandRunner, dataCommandTable } from "../../../../redis/calls/command-runner.js";
 import { limitsFrom } from "../../../../redis/limits.js";
 import { StoredArguments } from "../../../../redis/resp/stored-arguments.js";
 import type { Kind, StructureKind } from "../../../../values/content.js";
@@ -49,7 +47,6 @@ const LIMITS = limitsFrom({
   storage: { maxValueBytes: REDIS_VALUE_BYTES },
   limits: { maxClients: 1, maxPending: 1, maxOutputBytes: REDIS_VALUE_BYTES },
 });
-const TABLE = new CommandTable(DATA_COMMANDS);
 const RUNNER = new CommandRunner(() => LIMITS);
 
 export function isStructureCommand(name: string): boolean {
@@ -153,11 +150,11 @@ function noteFieldExpiries({ fieldExpiries }: SourceStructure, command: LoggedCo
 
 function run(space: ReplayedKeys, words: readonly Buffer[]): void {
   const [args, keys] = [new StoredArguments(words), new CommandKeys(space)];
-  const first = TABLE.find(args, 0) ?? unused();
-  const command = first.subcommands?.find(args, 1) ?? first;
+  const command = dataCommandTable().resolve(args);
+  if (command === null) throw new BadCommand("has an unknown subcommand");
   if (!command.takes(args.argc)) throw new BadCommand("has a wrong number of arguments");
   try {
-    const reply = RUNNER.run(RUNNER.plan(command, args, 0, { wallMs: keys.nowMs, refusal: null }), keys, {
+    const reply = RUNNER.run(RUNNER.plan(command, args, { database: 0 }, { wallMs: keys.nowMs, refusal: null }), keys, {
       resp3: false,
     });
     if (typeof reply !== "string") throw new BadCommand(`fails (${reply.error})`);

@@ -11,13 +11,13 @@
  */
 import { createHash } from "node:crypto";
 import type { GroupInUse } from "../../node/index.js";
+import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
 import { hasMajority, type PeerView } from "../../replica/stats/peer-view.js";
 import { slotOfKey } from "../../map/index.js";
-import type { ClientFacts } from "../state/client.js";
+import type { ClientFacts } from "./client.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import type { ServerContext } from "../state/server-context.js";
+import type { ServerContext } from "./server-context.js";
 import type { Command } from "../../redis/plans/command-table.js";
-import { type ErrorPlan, error, type ClusterFacts } from "../calls/plan.js";
 
 export interface Member {
   /** 40 hex digits, equal at every node and after every start. */
@@ -189,8 +189,8 @@ function recentRanges(context: ClusterFacts): RecentRanges {
  * For each slot, whether this node lists the slot's keys. Null: the node lists all keys that it holds, as a replica
  * does in Redis.
  */
-export function listedSlots(context: ClusterFacts | null): readonly boolean[] | null {
-  return context === null || context.layout.groups.length === 1 ? null : recentRanges(context).own;
+export function listedSlots(context: ClusterFacts): readonly boolean[] | null {
+  return context.layout.groups.length === 1 ? null : recentRanges(context).own;
 }
 
 export interface RoutedClient extends Pick<ClientFacts, "audience" | "watch"> {
@@ -252,3 +252,6 @@ export class Routing {
     return to === undefined ? null : error(`MOVED ${first} ${to.host}:${to.port}`);
   }
 }
+
+/** The nodes of the cluster and their state. */
+export type ClusterFacts = Pick<ServerContext, "config" | "layout" | "node" | "port" | "service">;

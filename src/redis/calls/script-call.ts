@@ -1,0 +1,47 @@
+/** A script as a part of a program: its arguments, and what it reports besides its reply. */
+import type { Role } from "../../config/index.js";
+
+/** A script with its arguments. */
+export interface ScriptCall {
+  /** The client's database, which contains the keys that the script names. */
+  readonly database: number;
+  readonly text: Uint8Array;
+  /** The SHA-1 of the text, for errors. */
+  readonly sha: string;
+  readonly keys: readonly string[];
+  readonly args: readonly string[];
+  /** The error that writing commands get; null: they are allowed. */
+  readonly writeRefusal: string | null;
+  readonly role: Role;
+  /** Some client has sent MONITOR. */
+  readonly isMonitored: boolean;
+  /** The client uses RESP3. */
+  readonly resp3: boolean;
+  /** Compiles the script without running it. */
+  readonly isLoad: boolean;
+}
+
+export type CommandCounts = [name: string, calls: number, rejected: number, failed: number];
+
+export type ScriptMessage = readonly [command: "publish" | "spublish", channel: string, message: string];
+
+/** From redis.log. */
+export interface ScriptLine {
+  readonly level: number;
+  readonly text: string;
+}
+
+/** What a script has done besides changing keys. */
+export interface ScriptTrace {
+  readonly sha: string;
+  readonly end: "ran" | "compiled" | "invalid";
+  /** Others than the first of KEYS. A channel counts as one, because messages keep their order too. */
+  readonly usesOtherKeys: boolean;
+  readonly commands: readonly CommandCounts[];
+  /** The number of their errors, by code. */
+  readonly errors: Readonly<Record<string, number>>;
+  /** As MONITOR shows them. */
+  readonly shown: readonly (readonly [database: number, text: string])[];
+  readonly messages: readonly ScriptMessage[];
+  readonly lines: readonly ScriptLine[];
+}

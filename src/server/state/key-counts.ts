@@ -1,0 +1,34 @@
+/** The number of keys that DBSIZE and INFO show for this node. */
+import { listedSlots } from "./cluster-view.js";
+import type { ServerContext } from "./server-context.js";
+
+/**
+ * Key counts by database, cached until the present callback of the event loop ends. They stay correct that long,
+ * because no write is answered meanwhile.
+ */
+const counted = new WeakMap<ServerContext, Map<number, number>>();
+
+/** The number of stored keys in the slots that this node lists. Pipelined commands share one count. */
+export function countKeys(server: ServerContext, database: number): number {
+  let counts = counted.get(server);
+  if (counts === undefined) {
+    counts = new Map();
+    counted.set(server, counts);
+    process.nextTick(() => counted.delete(server));
+  }
+  const keys = counts.get(database) ?? sumOfSlots(server, database);
+  counts.set(database, keys);
+  return keys;
+}
+
+function sumOfSlots(server: ServerContext, database: number): number {
+  const bySlot = server.service?.countBySlot(database);
+  if (bySlot === undefined) return 0;
+  const listed = listedSlots(server);
+  let keys = 0;
+  // A loop with a counter is several times faster here than an iterator.
+  for (let slot = 0; slot < bySlot.length; slot++) {
+    if (listed === null || listed[slot] === true) keys += bySlot[slot] ?? 0;
+  }
+  return keys;
+}
