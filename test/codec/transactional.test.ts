@@ -95,7 +95,7 @@ describe("an entry", () => {
       "010102ac020700a7020101010309000701",
       "AgQCAQIAAAAAAAAAAQAAAAACAwAAAAAAAAEAAAAAAgMAAAAAAAAAAHsUSWGjshcABQAAAAAAAAAAAAAAAAAAAA==",
     ],
-  ])("of %s has the bytes and the header that 122f03d writes", (_name, fields, bytes, header) => {
+  ])("of %s has the bytes and the header that 0.2.0 writes", (_name, fields, bytes, header) => {
     expect(Buffer.from(entryOf(fields).bytes).toString("hex")).toBe(bytes);
     expect(headerOf(entryOf(fields)).toString("base64")).toBe(header);
   });

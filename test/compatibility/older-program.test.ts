@@ -11,7 +11,7 @@ import { emptyLoadedKey } from "../../src/storage/loaded-key.js";
 import { runUntil, set, startedWithOldReplica, write } from "../replica/harness.js";
 import { directoryOfFile } from "../support/temporary-directory.js";
 
-const RELEASE = "bf82c18";
+const RELEASE = "0.1.0";
 const ARCHIVE = fileURLToPath(new URL(`released/${RELEASE}-identity.tar.gz`, import.meta.url));
 
 interface ReleasedModule {

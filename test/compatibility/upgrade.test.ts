@@ -46,7 +46,7 @@ function stepsFor(count: number, last: readonly number[]): Step[] {
 const STORAGE = "{ size: 64MiB, durability: flush }";
 const PATIENT = "timeouts: { requestMs: 20000 }";
 /** This release forgets no keys, moves no slots, and serves only the keys of its own groups. */
-const FIRST_RELEASE = "bf82c18";
+const FIRST_RELEASE = "0.1.0";
 const CALLERS = 6;
 /** Acknowledged writes before and after each restart. */
 const WRITES = LONG ? 200 : 25;
