@@ -3,13 +3,16 @@
 // write-volumes.mjs created them.
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Cluster } from "ioredis";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, describe, expect, it, onTestFinished } from "vitest";
 import { openStore } from "../../src/kv/storage.js";
-import { startCommand } from "../support/cluster.mjs";
+import { PROTOCOL_VERSION, RELEASES } from "../../src/base/levels.js";
+import { openNode } from "../../src/index.js";
+import { Cluster as Nodes, runCommand, startCommand } from "../support/cluster.mjs";
+import { intentsOf, logNodeOptions, PATIENT, readCounts, readLogs, readStructures, storageFor } from "./contents.mjs";
 import { surfaceOf } from "./surface.mjs";
 import { freePort, killAll, until } from "../support/processes.mjs";
 import { directoryOfFile } from "../support/temporary-directory.js";
@@ -25,6 +28,13 @@ interface Release {
     /** Key, version, hash of the value (null: absent), expiry in ms since 1970 (-1: none, -2: absent). */
     readonly keys: readonly (readonly [string, number, string | null, number])[];
   }[];
+  /** Version 0.3.0 and later; see contents.mjs. */
+  readonly structures?: readonly {
+    readonly workers: number;
+    readonly replies: object;
+    readonly acknowledged: readonly number[];
+  }[];
+  readonly logs?: object;
   readonly surface: Surface;
 }
 
@@ -53,6 +63,16 @@ function hashOf(value: Uint8Array | null): string {
 function isHook(kind: string, name: string): boolean {
   return kind === "scripts" && name === "install";
 }
+
+/** That of this checkout. It takes a process for each command, so all releases share it. */
+let surface: Promise<Surface> | undefined;
+
+it("the list of releases ends with this program, and all earlier ones are recorded", async () => {
+  const versions = RELEASES.map(({ version }) => version);
+  expect((await runCommand(["--version"], work)).stdout.trim()).toBe(versions.at(-1));
+  expect(RELEASES.at(-1)?.protocol).toBeGreaterThanOrEqual(PROTOCOL_VERSION);
+  expect(releases).toEqual(expect.arrayContaining(versions.slice(0, -1)));
+});
 
 describe.each(releases)("data and programs of %s", (name) => {
   const release = JSON.parse(readFileSync(join(RELEASED, `${name}.json`), "utf8")) as Release;
@@ -113,16 +133,50 @@ describe.each(releases)("data and programs of %s", (name) => {
     });
   }
 
-  describe("names that users rely on", () => {
-    let surface: Surface = {};
-    beforeAll(async () => {
-      surface = await surfaceOf(ROOT);
-    }); // a process per command for its flags, and one node
+  for (const { workers, replies, acknowledged } of release.structures ?? []) {
+    it(`structures and unfinished transactions of ${workers} workers per machine are whole`, {
+      tags: "slow",
+    }, async () => {
+      const folder = unpack(`${name}-structures-${workers}`);
+      const cluster = await Nodes.plan({ workers, storage: storageFor(workers), extra: PATIENT });
+      onTestFinished(() => cluster.destroy());
+      for (const { plan } of cluster.nodes) renameSync(join(folder, plan.id), plan.dataDir);
+      // A node without a majority cannot end its intents.
+      cluster.node(0).spawn();
+      await until("the node finds its intents", async () => (await intentsOf(cluster.node(0))) > 0);
+      await cluster.startAll();
+      await cluster.allServing();
+      for (const node of cluster.nodes) expect(await readStructures(node)).toEqual(replies);
+      for (const [writer, least] of acknowledged.entries()) {
+        const counts = await readCounts(cluster.node(writer % 3), writer);
+        expect([least, least + 1].map((count) => [count, count, count])).toContainEqual(counts);
+      }
+      for (const node of cluster.nodes) await until("all intents end", async () => (await intentsOf(node)) === 0);
 
-    it.each(Object.keys(release.surface))("%s all exist", (kind) => {
-      const present = new Set(surface[kind]);
-      const missing = release.surface[kind]?.filter((one) => !present.has(one) && !isHook(kind, one));
-      expect(missing).toEqual([]);
+      expect(await cluster.node(1).ask(["HSET", "hash:large", "new", "field"])).toBe(1);
+      expect(await cluster.node(2).ask(["DEL", "list:large", "stream:large"])).toBe(2);
+      const restore = await runCommand(
+        ["restore", "--config", "n1.yaml", "--from", join(folder, "backup"), "--replace"],
+        cluster.dir,
+      );
+      expect(restore.exitCode, restore.stderr).toBe(0);
+      expect(await readStructures(cluster.node(0))).toEqual(replies);
     });
+  }
+
+  if (release.logs !== undefined) {
+    it("logs keep their entries, snapshots and request ids", async () => {
+      const node = await openNode(await logNodeOptions(unpack(`${name}-logs`)));
+      onTestFinished(() => node.close());
+      expect(await readLogs(node)).toEqual(release.logs);
+      expect(await node.logs.append("long", "again", { requestId: "request-150" })).toBe(150);
+      expect(await node.logs.append("long", "new")).toBe(201);
+    });
+  }
+
+  it.each(Object.keys(release.surface))("all names of its %s exist", { tags: "slow" }, async (kind) => {
+    const present = new Set((await (surface ??= surfaceOf(ROOT)))[kind]);
+    const missing = release.surface[kind]?.filter((one) => !present.has(one) && !isHook(kind, one));
+    expect(missing).toEqual([]);
   });
 });

@@ -1,34 +1,51 @@
-// Lists the names on which programs, scripts and configurations rely: exports, commands, fields of INFO, metrics,
-// settings, flags and npm scripts. write-volumes.mjs stores the list of a release, and released.test.ts compares later
-// versions with it.
-import { spawn, spawnSync } from "node:child_process";
+// Lists the names on which programs, scripts and configurations rely: exports, types, commands, fields of INFO,
+// metrics, settings, flags and npm scripts. write-volumes.mjs stores the list of a release, and released.test.ts
+// compares later versions with it.
+import { execFileSync, spawn } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import ts from "typescript";
 import { freePorts } from "../support/processes.mjs";
 
-const COMMANDS = [
-  [],
-  ["server"],
-  ["verify"],
-  ["hash-password"],
-  ["cluster"],
-  ...["up", "status", "drain", "learner", "replace", "accept-loss"].map((name) => ["cluster", name]),
-  ["bench", "disk"],
-];
+/**
+ * The command `words` with its flags, and the same for each command that its --help lists.
+ * @param {string} root
+ * @param {string[]} words
+ * @returns {string[]}
+ */
+function flagsOf(root, words = []) {
+  const main = join(root, "dist/cli/main.js");
+  const help = execFileSync(process.execPath, [main, ...words, "--help"], { encoding: "utf8" });
+  // A line that continues a description is indented further.
+  const flags = (help.match(/(?<=^ {2})-[\w-]+(?:, -[\w-]+)*/gm) ?? []).flatMap((names) => names.split(", "));
+  const commands = /^Commands:\n(?: .*\n)+/m.exec(help)?.[0].match(/(?<=^ {2})[a-z][\w-]*/gm) ?? [];
+  return [
+    ...flags.map((flag) => [...words, flag].join(" ")),
+    ...commands.filter((name) => name !== "help").flatMap((name) => flagsOf(root, [...words, name])),
+  ];
+}
 
-/** Long flags of each command of the command line. @param {string} root */
-function flagsOf(root) {
-  return COMMANDS.flatMap((words) => {
-    const help = spawnSync(process.execPath, [join(root, "dist/cli/main.js"), ...words, "--help"], {
-      encoding: "utf8",
-    });
-    return [...new Set(help.stdout.match(/(?<=^ +(?:-\w, )?)--[a-z][\w-]*/gm) ?? [])].map((flag) =>
-      [...words, flag].join(" "),
-    );
-  });
+/** Exported types and their public properties, which include all options. @param {string} root */
+function typesOf(root) {
+  const { exports } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+  const entries = Object.entries(exports).map(([entry, { types }]) => ({ entry, file: join(root, types) }));
+  const options = { module: ts.ModuleKind.NodeNext, lib: ["lib.es2023.d.ts"], types: [] };
+  const program = ts.createProgram(
+    entries.map(({ file }) => file),
+    options,
+  );
+  const checker = program.getTypeChecker();
+  const isOwn = ({ name, declarations }) =>
+    /^[a-z]/i.test(name) && declarations?.some((one) => one.getSourceFile().fileName.startsWith(join(root, "dist")));
+  return entries.flatMap(({ entry, file }) =>
+    checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(file))).flatMap((symbol) => {
+      const properties = checker.getDeclaredTypeOfSymbol(symbol).getProperties().filter(isOwn);
+      return ["", ...properties.map(({ name }) => `.${name}`)].map((end) => `${entry} ${symbol.name}${end}`);
+    }),
+  );
 }
 
 /** @param {string} root */
@@ -74,7 +91,7 @@ async function askNode(root) {
     return {
       info: info.filter((line) => line.includes(":")).map((line) => line.slice(0, line.indexOf(":"))),
       settings: settings.filter((_, index) => index % 2 === 0),
-      commands: commands.map(([name, arity]) => `${name} ${arity}`),
+      commands: commands.flatMap((command) => [command, ...command[9]]).map(([name, arity]) => `${name} ${arity}`),
       metrics: metrics
         .split("\n")
         .filter((line) => line.startsWith("# TYPE"))
@@ -96,6 +113,7 @@ export async function surfaceOf(root) {
   const { scripts } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
   return {
     exports: await exportsOf(root),
+    types: typesOf(root),
     flags: flagsOf(root),
     scripts: Object.keys(scripts),
     ...(await askNode(root)),

@@ -1,19 +1,21 @@
 // Writes the data against which released.test.ts tests later versions. Run it once in the checkout of a release, after
 // `npm ci`: node test/compatibility/write-volumes.mjs NAME. It writes released/NAME-*.tar.gz: the volumes of closed and
 // of killed processes, and the compiled program for upgrade.test.ts. released/NAME.json lists the content of the volumes
-// and all names on which users rely. With `--program` it writes only the program.
+// and all names on which users rely. With `--program` it writes only the program, and with `--names` only the names.
 import { spawn, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { copyFileSync, cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { freePort } from "../support/processes.mjs";
+import { writeLogs, writeStructures } from "./contents.mjs";
 import { surfaceOf } from "./surface.mjs";
 
 const [name, only] = process.argv.slice(2);
-if (name === undefined || !/^[\w.-]+$/.test(name) || (only !== undefined && only !== "--program")) {
-  console.error("usage: node test/compatibility/write-volumes.mjs NAME [--program]");
+if (name === undefined || !/^[\w.-]+$/.test(name) || (only !== undefined && !["--program", "--names"].includes(only))) {
+  console.error("usage: node test/compatibility/write-volumes.mjs NAME [--program | --names]");
   process.exit(2);
 }
 const root = resolve(".");
@@ -25,7 +27,7 @@ const YEAR_2200_MS = 7_258_118_400_000;
 
 function pack(folder, file) {
   const options = ["--exclude=*.log", "--use-compress-program=gzip -9", "--sparse", "--owner=0", "--group=0"];
-  const tar = spawnSync("tar", ["-C", join(work, folder), "-cf", join(released, file), ...options, "."], {
+  const tar = spawnSync("tar", ["-C", resolve(work, folder), "-cf", join(released, file), ...options, "."], {
     stdio: ["ignore", "inherit", "inherit"],
   });
   if (tar.status !== 0) throw new Error(`tar ended with ${tar.status}`);
@@ -81,7 +83,7 @@ async function writeStore(end) {
 /** Starts a cluster on this machine, fills it, and kills every process at once. */
 async function writeCluster(nodes) {
   const dir = join(work, `cluster-${nodes}`);
-  const port = 21000 + nodes * 300;
+  const port = await freePort();
   const args = ["cluster", "up", "--nodes", nodes, "--dir", dir, "--base-port", port, "--size", "16MiB", "--json"].map(
     String,
   );
@@ -139,21 +141,31 @@ function packProgram() {
   pack("program", `${name}-program-${process.arch}.tar.gz`);
 }
 
-mkdirSync(released, { recursive: true });
-packProgram();
-if (only !== undefined) {
-  rmSync(work, { recursive: true, force: true });
-  process.exit(0);
+/** Returns what the volumes contain. */
+async function writeVolumes() {
+  const closed = await writeStore("await store.close();");
+  pack("store", `${name}-store-closed.tar.gz`);
+  const killed = await writeStore(
+    'await new Promise((next) => setTimeout(next, 50)); store.put("late", "1"); process.kill(process.pid, "SIGKILL");',
+  );
+  pack("store", `${name}-store-killed.tar.gz`);
+  const clusters = [await writeCluster(3), await writeCluster(6)];
+  const structures = [];
+  for (const workers of [1, 2]) {
+    const keep = (folder) => pack(folder, `${name}-structures-${workers}.tar.gz`);
+    structures.push(await writeStructures(join(root, "dist/cli/main.js"), workers, keep));
+  }
+  const { openNode } = await import(pathToFileURL(join(root, "dist/index.js")).href);
+  const logs = await writeLogs(openNode, join(work, "logs"));
+  pack("logs", `${name}-logs.tar.gz`);
+  return { closed, killed, clusters, structures, logs };
 }
-const closed = await writeStore("await store.close();");
-pack("store", `${name}-store-closed.tar.gz`);
-const killed = await writeStore(
-  'await new Promise((next) => setTimeout(next, 50)); store.put("late", "1"); process.kill(process.pid, "SIGKILL");',
-);
-pack("store", `${name}-store-killed.tar.gz`);
-const clusters = [await writeCluster(3), await writeCluster(6)];
-writeFileSync(
-  join(released, `${name}.json`),
-  `${JSON.stringify({ closed, killed, clusters, surface: await surfaceOf(root) })}\n`,
-);
+
+mkdirSync(released, { recursive: true });
+if (only !== "--names") packProgram();
+if (only !== "--program") {
+  const file = join(released, `${name}.json`);
+  const contents = only === "--names" ? JSON.parse(readFileSync(file, "utf8")) : await writeVolumes();
+  writeFileSync(file, `${JSON.stringify({ ...contents, surface: await surfaceOf(root) })}\n`);
+}
 rmSync(work, { recursive: true, force: true });
