@@ -71,7 +71,7 @@ export class KeyView {
   }
 
   /** @param {Uint8Array} key @param {number} database @param {PlogReport} report */
-  #view(key, database, { replicas, read = { refusal: "the node runs an older release" } }) {
+  #view(key, database, { replicas, read = { refusal: "this needs plogdb 0.3.0 or later at the node" } }) {
     const name = new TextDecoder().decode(key);
     const newest = Math.max(0, ...replicas.map(({ chosenIndex }) => chosenIndex ?? 0));
     const table = new LiveTable("State on every replica", COLUMNS);

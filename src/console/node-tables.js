@@ -31,6 +31,7 @@ export const NODE_COLUMNS = [
   { title: "Memory", number: true },
   { title: "CPU", number: true, help: "100 % is one whole processor" },
   { title: "Uptime", number: true },
+  { title: "Version" },
   { title: "Redis port" },
   { title: "" },
 ];
@@ -56,7 +57,10 @@ export function nodeRows({ nodes, user }, loads) {
           ];
     const [verb, name] = drained ? ["Use again", `Use ${id} again`] : ["Drain", `Drain ${id}: clients use it last`];
     const action = user.role === "admin" ? { text: verb, button: name } : "";
-    return { id, cells: [id, zone, stateOf(node), ...numbers, { text: client, tone: "quiet" }, action] };
+    return {
+      id,
+      cells: [id, zone, stateOf(node), ...numbers, report?.version ?? "", { text: client, tone: "quiet" }, action],
+    };
   });
 }
 

@@ -1,4 +1,5 @@
 /** What callers give to the executor, and what they get back. */
+import { releasesWith, TRANSACTIONS_LEVEL } from "../base/levels.js";
 import type { Key } from "../base/key.js";
 import type { Keyspace } from "../values/keyspace.js";
 import type { RefuseCode } from "../values/operation.js";
@@ -62,7 +63,9 @@ export interface CallHandle {
 /** Thrown for a call that an older release could not follow. */
 export class NeedsUpgrade extends Error {
   constructor() {
-    super("several keys and structures need this release on all nodes of the cluster; nothing was changed");
+    super(
+      `several keys and structures need ${releasesWith(TRANSACTIONS_LEVEL)} on all nodes of the cluster; nothing was changed`,
+    );
   }
 }
 

@@ -7,7 +7,7 @@ import { ByteReader, ByteWriter } from "../base/cursor.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import type { PeerAddress } from "./options.js";
 import type { Hello } from "./transport.js";
-import { OLDEST_PROTOCOL_VERSION } from "../base/levels.js";
+import { OLDEST_PROTOCOL_VERSION, releasesWith } from "../base/levels.js";
 
 /**
  * Version of the Hello's encoding. Programs that support only protocol version 7 accept no other number here. So the
@@ -96,7 +96,7 @@ export function judgeVersion(theirs: Hello, required: number): string | null {
   const { nodeId, protocolVersion } = theirs;
   if (protocolVersion >= required) return null;
   const found = `node ${quote(nodeId)} has protocol version ${protocolVersion}`;
-  return `${found}, but its group has changed to version ${required}: start the newer release of plogdb there`;
+  return `${found}, but its group has changed to version ${required}: start ${releasesWith(required)} there`;
 }
 
 /**

@@ -13,7 +13,7 @@ import type { GroupTransport, PeerPort } from "./peer-port.js";
 import { Refusals } from "./refusals.js";
 import type { DialledAddress } from "./sockets.js";
 import type { Hello } from "./transport.js";
-import { PROTOCOL_VERSION } from "../base/levels.js";
+import { PROTOCOL_VERSION, releasesWith } from "../base/levels.js";
 
 /** The group number in the Hello of these connections. No group has this number. */
 const NO_GROUP = 0xffff_ffff;
@@ -50,8 +50,6 @@ interface Target {
   failures: number;
 }
 
-const TOO_OLD = "the node runs an older release than the cluster; upgrade it";
-
 export class NodeLinks implements GroupTransport {
   readonly group = NO_GROUP;
   readonly peerCount = MAX_PEERS;
@@ -83,7 +81,8 @@ export class NodeLinks implements GroupTransport {
   start(listening: (error: Error | null) => void): void {
     this.#heart = every(this.#port.clock, this.#port.limits.keepaliveMs, () => {
       for (const link of this.#links) {
-        if (link.greeting !== null && this.#isTooOld(link.greeting.hello)) link.cut(TOO_OLD);
+        const refusal = link.greeting === null ? null : this.#judgeVersion(link.greeting.hello);
+        if (refusal !== null) link.cut(refusal);
         else link.beat();
       }
     });
@@ -168,11 +167,12 @@ export class NodeLinks implements GroupTransport {
       return `cluster id ${JSON.stringify(hello.clusterId.slice(0, 64))}, expected ${JSON.stringify(clusterId)}`;
     if (hello.group !== NO_GROUP) return `group ${hello.group} has no replica here`;
     if (hello.nodeId === nodeId) return `this node is ${nodeId} too; each node needs its own id`;
-    return this.#isTooOld(hello) ? TOO_OLD : link.wire.judge(hello);
+    return this.#judgeVersion(hello) ?? link.wire.judge(hello);
   }
 
-  #isTooOld({ protocolVersion }: Hello): boolean {
-    return protocolVersion < (this.#options.leastVersion?.() ?? 0);
+  #judgeVersion({ protocolVersion }: Hello): string | null {
+    const least = this.#options.leastVersion?.() ?? 0;
+    return protocolVersion < least ? `the cluster needs ${releasesWith(least)}; upgrade the node` : null;
   }
 
   adopt(link: Link): void {

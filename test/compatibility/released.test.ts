@@ -176,7 +176,9 @@ describe.each(releases)("data and programs of %s", (name) => {
 
   it.each(Object.keys(release.surface))("all names of its %s exist", { tags: "slow" }, async (kind) => {
     const present = new Set((await (surface ??= surfaceOf(ROOT)))[kind]);
-    const missing = release.surface[kind]?.filter((one) => !present.has(one) && !isHook(kind, one));
+    // A command of arity N may have gained optional arguments, which makes its arity -N.
+    const exists = (one: string): boolean => present.has(one) || present.has(one.replace(/ (?=\d+$)/, " -"));
+    const missing = release.surface[kind]?.filter((one) => !exists(one) && !isHook(kind, one));
     expect(missing).toEqual([]);
   });
 });

@@ -9,13 +9,13 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import { slotOfKey } from "../../src/base/hash-slot.js";
-import { NEWEST_LEVEL } from "../../src/base/levels.js";
+import { NEWEST_LEVEL, RELEASES, TRANSACTIONS_LEVEL } from "../../src/base/levels.js";
 import { Bank } from "../cluster/loads/bank.js";
 import { order } from "../cluster/loads/orders.js";
 import { listed, lost, SlotLoad } from "../cluster/loads/slot-load.js";
 import { nowUs, Workload } from "../cluster/loads/workload.js";
 import { COMMAND } from "../support/built.mjs";
-import { Cluster, type ClusterNode, LONG, SEED, withCluster } from "../support/cluster.mjs";
+import { Cluster, type ClusterNode, LONG, runCommand, SEED, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
 import { startSpare } from "../support/spare.mjs";
 import { checkHistory, describeFailures, MAX_CONFIGURATIONS } from "../verification/swarm/linearizability.js";
@@ -53,6 +53,10 @@ const WRITES = LONG ? 200 : 25;
 /** Each node looks for dead keys all the time. The first release does not know the option. */
 const COLLECTION = "collection: { passSeconds: 1 }\n";
 const DEAD = Array.from({ length: 50 }, (_, i) => `dead:${i}`);
+
+function supports(name: string, level: number): boolean {
+  return RELEASES.some(({ version, protocol }) => version === name && protocol >= level);
+}
 
 /** Returns the command of the release. Its packages are those of this checkout. */
 function unpackProgram(name: string): string {
@@ -96,7 +100,7 @@ async function deleteKeys(cluster: Cluster): Promise<void> {
   client.close();
 }
 
-/** What the nodes of this release report. */
+/** What the upgraded nodes report. */
 async function infos(cluster: Cluster): Promise<ReadonlyMap<string, string>[]> {
   return Promise.all(cluster.nodes.filter(({ command }) => command === COMMAND).map((node) => node.info()));
 }
@@ -142,8 +146,18 @@ async function expectOneKeyOnly(node: ClusterNode): Promise<void> {
   expect(await node.ask(["MSET", "{early}c", "2", "{early}d", "2"])).toBe("OK");
 }
 
+/** Also those of the releases that all print 0.1.0. */
+async function expectVersionsShown(cluster: Cluster, name: string): Promise<void> {
+  const { stdout } = await runCommand(["cluster", "status", "--config", cluster.node(0).plan.configFile], cluster.dir);
+  const newest = RELEASES.at(-1)?.version;
+  for (const { plan, command } of cluster.nodes) {
+    expect(stdout).toMatch(new RegExp(`^${plan.id} .* ${command === COMMAND ? newest : name}$`, "m"));
+  }
+  expect(stdout).toContain(`The nodes run several releases: ${name}, ${newest}.`);
+}
+
 /** `oldKey` was written by the older release. The list needs pages. */
-async function expectTransactionsAndStructures(cluster: Cluster, oldKey: string): Promise<void> {
+async function expectStructures(cluster: Cluster, oldKey: string): Promise<void> {
   const elements = Array.from({ length: 300 }, (_, i) => String(i).padEnd(100));
   expect(await cluster.node(0).ask(["RPUSH", "list", ...elements])).toBe(elements.length);
   const script = "return redis.call('HSET', KEYS[2], 'field', redis.call('GETDEL', KEYS[1]))";
@@ -153,10 +167,6 @@ async function expectTransactionsAndStructures(cluster: Cluster, oldKey: string)
     expect(await node.insist(["HGET", "hash", "field"])).toBe(`value of ${oldKey}`);
     expect(await node.insist(["GET", oldKey])).toBeNull();
   }
-  const bank = await Bank.open(cluster);
-  await bank.works(WRITES);
-  await bank.stop();
-  await bank.expectBooks(cluster.node(2));
 }
 
 /** Moves slots to new nodes, which run the program of the first one. Returns the cluster with them. */
@@ -173,6 +183,7 @@ async function upgrade(cluster: Cluster, name: string, written: Map<string, stri
   const isOneGroup = cluster.nodes.length === 3;
   const bySlot = await listed(cluster, 0);
   const workload = new Workload(cluster, { clients: 6, counters: 4, registers: 12, seed: SEED, pinned: true }).start();
+  let bank = supports(name, TRANSACTIONS_LEVEL) ? await Bank.open(cluster) : null;
   if (isOneGroup) await deleteKeys(cluster);
   // Each group leaves the level of the first release by itself (P34). The third zone has a member of every group.
   const last = name === FIRST_RELEASE && !isOneGroup ? [2, 5] : [cluster.nodes.length - 1];
@@ -181,7 +192,9 @@ async function upgrade(cluster: Cluster, name: string, written: Map<string, stri
   for (const [step, [index, to]] of steps.entries()) {
     if (step === steps.length - 1) {
       const holders = bySlot[slotOfKey(Buffer.from("early"))] ?? [];
-      await expectOneKeyOnly(cluster.node(holders.find((node) => node !== index) ?? 0));
+      if (bank === null) await expectOneKeyOnly(cluster.node(holders.find((node) => node !== index) ?? 0));
+      else await bank.works(WRITES);
+      await expectVersionsShown(cluster, name);
       if (name === FIRST_RELEASE && isOneGroup) {
         await expectDeadKeysKept(cluster);
         forgettingFrom = nowUs(); // no version may jump before the last step (F18)
@@ -195,6 +208,10 @@ async function upgrade(cluster: Cluster, name: string, written: Map<string, stri
   );
   await workload.further(WRITES);
   await workload.stop();
+  bank ??= await Bank.open(cluster);
+  await bank.works(WRITES);
+  await bank.stop();
+  await bank.expectBooks(cluster.node(2));
   if (isOneGroup) {
     if (name !== FIRST_RELEASE) await deleteKeys(cluster); // earlier processes have forgotten the first ones
     await expectDeadKeysForgotten(cluster);
@@ -208,25 +225,40 @@ describe.each(releases)("a cluster of %s", { tags: "slow", timeout: 900_000 }, (
   const canMove = name !== FIRST_RELEASE;
 
   // Six nodes have moved slots: before the upgrade if the release can do that, and else after it.
-  it.each(LONG ? [3, 6] : [canMove ? 6 : 3])("with %d nodes is upgraded node by node under load", async (count) => {
-    const old = unpackProgram(name);
-    await withCluster({ nodes: canMove ? 3 : count, command: old, storage: STORAGE, extra: PATIENT }, async (first) => {
-      const before = new SlotLoad(first, await listed(first, 0), -1, CALLERS).start();
-      await before.further(4 * WRITES);
-      await before.stop();
-      const written = before.acknowledged;
-      let cluster = count === 6 && canMove ? await grow(first, ["a", "b", "c"]) : first;
-      await upgrade(cluster, name, written);
-      if (count === 6 && !canMove) cluster = await grow(first, ["a"]);
-      expect(await lost(cluster, await listed(cluster, 0), written)).toEqual([]);
-      await expectTransactionsAndStructures(cluster, [...written.keys()][0] ?? "");
+  it.each(LONG ? [3, 6] : [name === "0.2.0" ? 6 : 3])(
+    "with %d nodes is upgraded node by node under load",
+    async (count) => {
+      const old = unpackProgram(name);
+      await withCluster(
+        { nodes: canMove ? 3 : count, command: old, storage: STORAGE, extra: PATIENT },
+        async (first) => {
+          const before = new SlotLoad(first, await listed(first, 0), -1, CALLERS).start();
+          await before.further(4 * WRITES);
+          await before.stop();
+          const written = before.acknowledged;
+          let cluster = count === 6 && canMove ? await grow(first, ["a", "b", "c"]) : first;
+          await upgrade(cluster, name, written);
+          if (count === 6 && !canMove) cluster = await grow(first, ["a"]);
+          expect(await lost(cluster, await listed(cluster, 0), written)).toEqual([]);
+          const [oldKey = ""] = written.keys();
+          await expectStructures(cluster, oldKey);
+          written.delete(oldKey);
 
-      const node = cluster.node(0);
-      await node.process?.end("SIGTERM");
-      useProgram(node, old);
-      const refused = node.spawn();
-      await until("the older release refuses the data", () => !refused.running);
-      expect([refused.exitCode, refused.stderr]).toEqual([3, expect.stringMatching(/newer (release of )?plogdb/)]);
-    });
-  });
+          const node = cluster.node(0);
+          await node.process?.end("SIGTERM");
+          useProgram(node, old);
+          if (supports(name, NEWEST_LEVEL)) {
+            // No stored format has changed, so the way back stays open.
+            await node.start();
+            expect(await node.insist(["LLEN", "list"])).toBe(300);
+            expect(await lost(cluster, await listed(cluster, 0), written)).toEqual([]);
+            return;
+          }
+          const refused = node.spawn();
+          await until("the older release refuses the data", () => !refused.running);
+          expect([refused.exitCode, refused.stderr]).toEqual([3, expect.stringMatching(/newer (release of )?plogdb/)]);
+        },
+      );
+    },
+  );
 });

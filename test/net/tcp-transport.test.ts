@@ -262,7 +262,7 @@ describe("a node is refused, and both sides report the reason, when", () => {
     low.transport.requireVersion(8);
     const high = await start(1, { 0: low.port }, { hello: { protocolVersion: 7 } });
     expect(await low.sink.event("refused")).toContain("protocol version 7, but its group has changed to version 8");
-    expect(await high.sink.event("refused 0")).toContain("start the newer release of plogdb there");
+    expect(await high.sink.event("refused 0")).toMatch(/start plogdb 0\.\d\.0 or later there/);
   });
 
   it("another node answers at the address", async () => {

@@ -68,7 +68,7 @@ describe("a database", () => {
   it("other than 0 can be used only when all nodes support databases", async () => {
     const { client, service } = await startTestServer();
     service.protocolVersion = 7;
-    expect(JSON.stringify(await client.ask("SELECT", "1"))).toContain("once all nodes run this release");
+    expect(JSON.stringify(await client.ask("SELECT", "1"))).toContain("once all nodes run plogdb 0.2.0 or later");
     expect(await client.ask("SELECT", "0")).toEqual(OK);
     service.protocolVersion = 8;
     expect(await client.ask("SELECT", "1")).toEqual(OK);

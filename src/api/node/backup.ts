@@ -1,5 +1,6 @@
 /** The backup of `plogdb backup`, made by a node. It reads the members over its connections to them. */
 import { resolve } from "node:path";
+import { releasesWith, TRANSACTIONS_LEVEL } from "../../base/levels.js";
 import { BackupError } from "../../backup/backup-error.js";
 import { type BackupSource, ClusterBackup } from "../../backup/cluster/cluster-backup.js";
 import { MemberLink, NotNow } from "../../backup/cluster/members.js";
@@ -82,7 +83,7 @@ function sourceOf(server: ServerContext, signal: AbortSignal): BackupSource {
   const ask = async (id: string, request: BackupRequest): Promise<BackupAnswer> => {
     signal.throwIfAborted();
     const answer = (await server.node?.backups.ask(id, request)) ?? null;
-    if (answer === null) throw new NotNow("is not reached, or runs an older release");
+    if (answer === null) throw new NotNow(`is not reached, or does not run ${releasesWith(TRANSACTIONS_LEVEL)}`);
     mapVersion = Math.max(mapVersion, answer.mapVersion);
     return answer;
   };

@@ -5,7 +5,7 @@
 import { existsSync, renameSync, statSync } from "node:fs";
 import { formatAddress, hasClientPort, formatSize, loadConfig, type NodeEntry } from "../../config/index.js";
 import type { Findings } from "../../services/monitoring/cluster-report.js";
-import { type JudgedStatus, problemsOfCluster } from "../../services/monitoring/problems.js";
+import { type JudgedStatus, problemsOfCluster, versionOf } from "../../services/monitoring/problems.js";
 import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
 import { type Access, askNode } from "../../tools/common/node-client.js";
 import { type Output, table } from "../../tools/common/output.js";
@@ -80,7 +80,14 @@ export async function clusterStatus(options: AdminOptions, output: Output): Prom
   ]);
   for (const one of all) {
     if (!one.reached) output.event("node", { node: one.node, address: one.address, reached: false, why: one.why });
-    else output.event("node", { ...one.status, node: one.node, address: one.address, reached: true });
+    else
+      output.event("node", {
+        ...one.status,
+        version: versionOf(one.status),
+        node: one.node,
+        address: one.address,
+        reached: true,
+      });
   }
   const head = [
     "node",
@@ -94,6 +101,7 @@ export async function clusterStatus(options: AdminOptions, output: Output): Prom
     "found",
     "scrub",
     "disk",
+    "version",
     "",
   ];
   for (const line of table([head, ...all.map(rowOf)])) output.line(line);
@@ -118,7 +126,7 @@ function reportMoves(now: Awaited<ReturnType<typeof currentMoves>>, output: Outp
 }
 
 function rowOf(one: NodeStatus): string[] {
-  if (!one.reached) return [one.node, one.address, "not reached", "", "", "", "", "", "", "", "", one.why];
+  if (!one.reached) return [one.node, one.address, "not reached", "", "", "", "", "", "", "", "", "", one.why];
   const { status } = one;
   const { level1, level2, level3 } = status.undecided;
   const { found, sinceMs } = status.verification;
@@ -134,6 +142,7 @@ function rowOf(one: NodeStatus): string[] {
     `${String(found.behind)} behind, ${String(found.diverged)} diverged`,
     `${String(status.scrub.passes)} passes, ${String(status.scrub.damagedRecords)} damaged`,
     status.space === undefined ? "" : `${rounded(status.space.allocatedBytes)} of ${rounded(status.space.limitBytes)}`,
+    versionOf(status),
     status.state === "serving" ? "" : status.state,
   ];
 }

@@ -1,4 +1,5 @@
 /** The `Commits` of a node. It connects the parts of this folder, and picks the cheapest way to confirm a batch (T1). */
+import { releasesWith, TRANSACTIONS_LEVEL } from "../../base/levels.js";
 import type { Key } from "../../base/key.js";
 import { TransactionFigures } from "../../replica/common/transaction-figures.js";
 import type { Operation, ReadOutcome } from "../../values/operation.js";
@@ -18,7 +19,7 @@ const MAX_DELAY_MS = 1000;
 const OLDER_NODES: CommitOutcome = {
   status: "not-applied",
   code: "LOADING",
-  message: "a node of the cluster may still run an older release; nothing was changed",
+  message: `not all nodes are known to run ${releasesWith(TRANSACTIONS_LEVEL)}; nothing was changed`,
 };
 
 const FIGURE_OF = {

@@ -1,4 +1,5 @@
 /** Why dead keys wait, in words for operators. */
+import { COLLECTION_LEVEL, releasesWith } from "../../base/levels.js";
 import type { AttemptResult } from "./collector.js";
 
 /** `node`: the one that caused the failure, or "" if none did in particular. */
@@ -17,7 +18,7 @@ export function describeFailure(result: Exclude<AttemptResult, "collected">, nod
     case "lost":
       return `${who} restores or compares its data`;
     case "level":
-      return `${who} runs an older release`;
+      return `${who} waits until all nodes run ${releasesWith(COLLECTION_LEVEL)}`;
   }
 }
 

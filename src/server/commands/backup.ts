@@ -83,7 +83,7 @@ const backup: Handler = (args) => {
 };
 
 export const BACKUP_ENTRIES: readonly CommandEntry<Handler>[] = [
-  ["replica|backup", -3, "0.1.0", "Serves a request of a backup, restore, import or export.", backup, VARYING],
-  ["replica|digests", 5, "0.1.0", "Returns the digests of a group's hash buckets, for backups.", digests, VARYING],
-  ["replica|export", -6, "0.1.0", "Returns keys of a group with their values, for backups.", exportKeys, VARYING],
+  ["replica|backup", -3, "0.3.0", "Serves a request of a backup, restore, import or export.", backup, VARYING],
+  ["replica|digests", 5, "0.2.0", "Returns the digests of a group's hash buckets, for backups.", digests, VARYING],
+  ["replica|export", -6, "0.2.0", "Returns keys of a group with their values, for backups.", exportKeys, VARYING],
 ];

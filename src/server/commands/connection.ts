@@ -1,5 +1,5 @@
 /** Commands about the connection itself: user, protocol version, and the end. */
-import { DATABASES_VERSION } from "../../base/levels.js";
+import { DATABASES_VERSION, releasesWith } from "../../base/levels.js";
 import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
 import type { Client, ClientFacts } from "../state/client.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
@@ -184,7 +184,9 @@ export const CONNECTION_COMMANDS = [
   ]),
 ];
 
-const OLDER_NODES = error("ERR databases other than 0 can be selected once all nodes run this release");
+const OLDER_NODES = error(
+  `ERR databases other than 0 can be selected once all nodes run ${releasesWith(DATABASES_VERSION)}`,
+);
 
 /** The database that SELECT names, or why it cannot be selected. */
 export function selectedDatabase(args: Arguments, { service }: Pick<ServerFacts, "service">): number | ErrorPlan {

@@ -1,4 +1,5 @@
 /** MULTI, DISCARD, WATCH and UNWATCH, and the queue of commands that EXEC runs (exec.ts). */
+import { releasesWith, TRANSACTIONS_LEVEL } from "../../base/levels.js";
 import type { Key } from "../../base/key.js";
 import { MAX_CALL_BYTES, MAX_CALL_KEYS, tooManyKeys } from "../../executor/limits.js";
 import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
@@ -16,7 +17,7 @@ import { readRefused } from "../../redis/plans/replies.js";
 import { selectedDatabase } from "./connection.js";
 
 export const CROSSKEY = error(
-  "CROSSKEY a transaction can change one key only, until all nodes of the cluster run this release. Nothing is applied",
+  `CROSSKEY a transaction can change one key only, until all nodes of the cluster run ${releasesWith(TRANSACTIONS_LEVEL)}. Nothing is applied`,
 );
 export const NOT_ALLOWED = error("ERR Command not allowed inside a transaction");
 const QUEUED = reply((out) => out.simple("QUEUED"));

@@ -1,4 +1,5 @@
 /** Encodes a page of keys as the items of a backup. */
+import { releasesWith, TRANSACTIONS_LEVEL } from "../../base/levels.js";
 import { ByteWriter } from "../../base/cursor.js";
 import { clientBytes, databaseOf, type Key } from "../../base/key.js";
 import { type KeyValue, writeKeyValue } from "../../codec/key-value.js";
@@ -7,7 +8,7 @@ import type { Entry } from "../../paxos/entry.js";
 import type { Content } from "../../values/content.js";
 import type { ReadOutcome } from "../../values/operation.js";
 
-export const OLDER_BACKUP = "ERR the cluster has keys that are no strings: use the release that its nodes run";
+export const OLDER_BACKUP = `ERR the cluster has keys that are no strings: use ${releasesWith(TRANSACTIONS_LEVEL)}`;
 
 const ABSENT = { kind: "absent", expiryMs: 0, value: new Uint8Array(0) } as const;
 

@@ -3,6 +3,7 @@
  * to. The last one commits the root, on condition that the key has not changed since the first (C16). So clients never see
  * a part of the structure. After any failure the caller begins again with the first part.
  */
+import { releasesWith, TRANSACTIONS_LEVEL } from "../../base/levels.js";
 import { type RequestOf, type ShortAnswer, UNFINISHED } from "../../backup/cluster/calls.js";
 import { type Part, readPart } from "../../backup/structure-parts.js";
 import type { Key } from "../../base/key.js";
@@ -89,7 +90,8 @@ export class StructureWrites {
 
   async #begin({ key, replaces }: RequestOf<"write">, { isLast }: Part): Promise<Session> {
     const { commits } = this.#host;
-    if (!commits.isEnabled) throw refused({ code: "LOADING", message: "structures need this release at all nodes" });
+    if (!commits.isEnabled)
+      throw refused({ code: "LOADING", message: `structures need ${releasesWith(TRANSACTIONS_LEVEL)} at all nodes` });
     if (this.#sessions.size >= MOST_SESSIONS)
       throw refused({ code: "BUSY", message: "too many restores are under way" });
     const [base] = await new Promise<readonly Loaded[]>((resolve) => commits.load([key], "strong", resolve));

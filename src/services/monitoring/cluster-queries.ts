@@ -10,6 +10,7 @@ import { slotOfName } from "../../map/index.js";
 import type { CallKind, NodeCalls } from "../common/node-calls.js";
 import { encodeMessage, keyShape } from "../common/node-message.js";
 import type { LoadSample, NodeReport, PlogReport } from "./cluster-report.js";
+import { versionOf } from "./problems.js";
 import type { HotKey, HotKeys } from "./hot-keys.js";
 import { plogReport } from "./plog-report.js";
 
@@ -29,7 +30,9 @@ const MAX_HOT_KEYS = 20;
 const MAX_NAME_BYTES = 64 * 1024;
 
 // Nodes of other releases may report more or less, so only the parts that this node needs are checked.
-const reportShape = z.custom<NodeReport>((answer) => z.object({ node: z.string() }).safeParse(answer).success);
+const reportShape = z
+  .custom<NodeReport>((answer) => z.object({ node: z.string() }).safeParse(answer).success)
+  .transform((report): NodeReport => ({ ...report, version: versionOf(report) }));
 const plogShape = z.custom<PlogReport>(
   (answer) => z.object({ replicas: z.array(z.unknown()) }).safeParse(answer).success,
 );

@@ -95,6 +95,8 @@ export interface NodeCondition {
   /** Why the log cannot be written, null = it can. */
   readonly logFailure?: string | null;
   readonly problems?: readonly Problem[];
+  /** Of plogdb. Read it with `versionOf`, which also knows the releases before 0.4.0. */
+  readonly version?: string;
 }
 
 /** What the last pass of verification found. */

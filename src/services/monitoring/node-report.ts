@@ -1,6 +1,5 @@
 /** What this node reports about itself to the console: its replica, its load and its disk. Computed on request only. */
 import type { ServerContext } from "../../server/state/server-context.js";
-import { PLOGDB_VERSION } from "../common/version.js";
 import type { NodeReport } from "./cluster-report.js";
 import { durationsOf } from "./load-history.js";
 import { replicaStatus } from "./replica-status.js";
@@ -11,7 +10,6 @@ export function nodeReport(context: ServerContext, service: KeyService): NodeRep
   const stats = service.stats();
   return {
     ...replicaStatus(context, service),
-    version: PLOGDB_VERSION,
     followsMap: true,
     movesSlots: true,
     uptimeMs: Date.now() - context.startedAtMs,

@@ -9,6 +9,13 @@ import type { CertificateReport, Problem, NodeCondition } from "./cluster-report
 type Later = "deadKeys" | "space" | "clockAheadMs";
 export type JudgedStatus = Omit<NodeCondition, Later> & Partial<Pick<NodeCondition, Later>>;
 
+/** The first three releases all call themselves 0.1.0, but each reports fields that the one before it lacks. */
+export function versionOf({ version = "0.1.0", problems, deadKeys }: JudgedStatus): string {
+  if (version !== "0.1.0") return version;
+  if (problems !== undefined) return "0.3.0";
+  return deadKeys === undefined ? "0.1.0" : "0.2.0";
+}
+
 /** A remedy is also a label of the metric, so it names no node and no number. */
 interface Rule extends Omit<Problem, "text"> {
   /** Describes the problem. Null: the node does not have it. */
@@ -226,7 +233,7 @@ export function problemsOf(status: JudgedStatus, nowMs: number): Problem[] {
 interface JudgedNode {
   readonly id: string;
   /** Null: the node did not answer. */
-  readonly report: (JudgedStatus & { readonly version?: string }) | null;
+  readonly report: JudgedStatus | null;
 }
 
 const SEVERITIES: readonly Problem["severity"][] = ["critical", "warning", "note"];
@@ -244,10 +251,15 @@ export function problemsOfCluster(nodes: readonly JudgedNode[], nowMs: number): 
     const remedy = "Start what is missing, or replace it before more nodes fail. Its log says why it has ended.";
     found.unshift({ kind: "node-missing", severity: "warning", text, remedy });
   }
-  const versions = [...new Set(reports.flatMap(({ version }) => version ?? []))].toSorted();
+  const versions = [...new Set(reports.map(versionOf))].toSorted();
   if (versions.length > 1) {
     const text = `The nodes run several releases: ${versions.join(", ")}.`;
-    found.push({ kind: "releases", severity: "note", text, remedy: "Finish the upgrade." });
+    found.push({
+      kind: "releases",
+      severity: "note",
+      text,
+      remedy: "Finish the upgrade: see docs/operate/upgrade.md.",
+    });
   }
   const place = (problem: Problem): number => RULES.findIndex(({ kind }) => kind === problem.kind);
   return found.toSorted(

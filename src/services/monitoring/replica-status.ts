@@ -4,19 +4,21 @@ import type { ReplicaService } from "../../replica/service.js";
 import { hasMajority } from "../../replica/stats/peer-view.js";
 import type { ClusterMapService } from "../../node/cluster-map-service.js";
 import type { ServerContext } from "../../server/state/server-context.js";
+import { PLOGDB_VERSION } from "../common/version.js";
 import type { GroupReport, NodeCondition } from "./cluster-report.js";
 import { problemsOf } from "./problems.js";
 
 /** The growth of an emptier store says little about its future. */
 const TELLING_SHARE = 0.5;
 
-export type OwnStatus = NodeCondition & Required<Pick<NodeCondition, "problems" | "groups">>;
+export type OwnStatus = NodeCondition & Required<Pick<NodeCondition, "problems" | "groups" | "version">>;
 
 type Surroundings = Pick<ServerContext, "node" | "certificates" | "memoryLimitBytes" | "logFailure">;
 
 export function replicaStatus(context: Surroundings, service: ReplicaService): OwnStatus {
   const status = {
     ...statusOfData(service, context.node?.map ?? null),
+    version: PLOGDB_VERSION,
     groups: service.groupStats().map(groupReport),
     certificates: context.certificates,
     memory: { usedBytes: residentBytes(), limitBytes: context.memoryLimitBytes },

@@ -5,6 +5,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { z } from "zod";
+import { MOVES_LEVEL, releasesWith } from "../../base/levels.js";
 import type { ServerConfig } from "../../config/index.js";
 import type { ClusterMapService } from "../../node/cluster-map-service.js";
 import type { ClusterMap, MapNode } from "../../map/index.js";
@@ -155,7 +156,8 @@ function unpreparedNode(map: ClusterMap, reports: ReadonlyMap<string, NodeReport
     const report = reports.get(id);
     if (report === undefined)
       return `${id} is not reached: before slots move for the first time, all nodes must run; start it, or use plogdb cluster replace`;
-    if (report.movesSlots !== true) return `${id} runs an older release, which cannot move slots: upgrade it first`;
+    if (report.movesSlots !== true)
+      return `${id} runs an older release, which cannot move slots: upgrade it to ${releasesWith(MOVES_LEVEL)}`;
   }
   return null;
 }

@@ -2,6 +2,7 @@
  * Orders that a new node takes the place of another one (P33). All other members must vote for every key, because the new
  * node gets its data only from them.
  */
+import { MOVES_LEVEL, releasesWith } from "../../base/levels.js";
 import { machineOf } from "../../base/workers.js";
 import type { MapNode } from "../../map/index.js";
 import { mapAfter } from "../../node/promises.js";
@@ -51,5 +52,7 @@ function problemOf(report: NodeReport | undefined): string | null {
   const whenAllVote = "a machine can be replaced when all others vote";
   if (report === undefined) return `is not reached: ${whenAllVote}`;
   if (report.mode !== "voter" || report.loss.restoring) return `does not vote for every key yet: ${whenAllVote}`;
-  return report.followsMap === true ? null : "runs an older release, which would refuse the new node: upgrade it first";
+  return report.followsMap === true
+    ? null
+    : `runs an older release, which would refuse the new node: upgrade it to ${releasesWith(MOVES_LEVEL)}`;
 }

@@ -5,6 +5,7 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { z } from "zod";
+import { MOVES_LEVEL, releasesWith } from "../../base/levels.js";
 import type { Key } from "../../base/key.js";
 import type { KnownMap, OpenedGroups } from "../../node/index.js";
 import type { KeyService } from "../../replica/service.js";
@@ -80,7 +81,7 @@ export class SlotSizes {
     );
     for (const [id, found] of answers) {
       if (found === null)
-        return `${id} did not report the size of its keys: try again when all nodes vote for every key and run this release`;
+        return `${id} did not report the size of its keys: try again when all nodes vote for every key and run ${releasesWith(MOVES_LEVEL)}`;
       for (const [slot, bytes] of found) sizes[slot] = bytes;
     }
     return sizes;

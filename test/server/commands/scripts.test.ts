@@ -174,7 +174,9 @@ describe("scripts on one key", () => {
     const { client, service } = await startTestServer();
     service.hasTransactions = false;
     const second = "redis.call('SET', KEYS[1], 1) return redis.call('SET', KEYS[2], 1)";
-    expect(await client.ask("EVAL", second, "2", "a", "b")).toEqual(errorLike(/^CROSSKEY .*this release on all nodes/));
+    expect(await client.ask("EVAL", second, "2", "a", "b")).toEqual(
+      errorLike(/^CROSSKEY .*plogdb 0\.3\.0 or later on all nodes/),
+    );
     expect(await client.ask("EVAL", INCR, "2", "c", "b")).toBe(1);
     expect(await client.ask("EXISTS", "a", "b")).toBe(0);
   });

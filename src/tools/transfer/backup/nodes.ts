@@ -2,6 +2,7 @@
  * Connections to the nodes of a cluster, made when they are needed. After a failed attempt to connect, further attempts
  * to that node fail at once for a moment, so that the callers do not each wait for the same failure.
  */
+import { releasesWith, TRANSACTIONS_LEVEL } from "../../../base/levels.js";
 import {
   answerShape,
   type BackupAnswer,
@@ -34,7 +35,7 @@ export function transientProblem(error: unknown): string {
   if (error instanceof ConnectionLost) return error.message;
   if (error instanceof ReplyError && TRANSIENT.has(error.code)) return error.message;
   if (isUnknownCommand(error)) {
-    throw new CommandError(EXIT.failed, "a node runs an older release, which cannot do this: upgrade all nodes first");
+    throw new CommandError(EXIT.failed, `this needs ${releasesWith(TRANSACTIONS_LEVEL)}: upgrade all nodes first`);
   }
   throw error instanceof ReplyError ? new CommandError(EXIT.failed, error.message) : error;
 }
