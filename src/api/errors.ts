@@ -2,10 +2,10 @@
 import { unreachable } from "../base/assert.js";
 import { PlogError, type WriteDoubt } from "../base/plog-error.js";
 import { type CallFailure, NeedsUpgrade } from "../executor/call.js";
+import { OpenError } from "../services/common/open-error.js";
 import { LimitError, WrongKind } from "../values/errors.js";
 import { DamagedStructure } from "../values/structures/tree.js";
 import type { FailReason, ReadOutcome, WriteOutcome } from "../values/operation.js";
-import { OpenError } from "../server/index.js";
 
 type NotOk = Extract<WriteOutcome, { status: "not-applied" | "unknown" }>;
 

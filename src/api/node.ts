@@ -11,6 +11,7 @@ import { PlogError } from "../base/plog-error.js";
 import type { ReplicaService } from "../replica/service.js";
 import type { NodeStats, PLogView } from "../node/index.js";
 import { readKey, writeKey } from "../node/promises.js";
+import type { Services } from "../services/services.js";
 import {
   type Condition,
   NO_EXPIRY,
@@ -19,20 +20,14 @@ import {
   valueBytes,
   type WriteOutcome,
 } from "../values/operation.js";
-import type { Reach } from "../executor/reach.js";
 import type { Kind } from "../values/content.js";
-import type { Admission } from "../services/common/admission.js";
 import { runAdmitted } from "../services/common/run-admitted.js";
-import { type OpenError } from "../server/index.js";
-import { openEmbedded } from "../server/embedded.js";
 import type { MoveCommand } from "../services/orders/move-slots.js";
-import { ChangeFeed } from "../services/notifications/change-feed.js";
-import { REAL_TIMERS, type Timers } from "../services/notifications/key-waits.js";
-import type { ServerContext } from "../server/state/server-context.js";
 import type { Bytes } from "../kv/bytes.js";
 import { asPlogError, closedError, failureError, readError, writeError, wrongTypeError } from "./errors.js";
 import { Logs } from "./logs/logs.js";
 import { warnOfSurplusOptions } from "../kv/no-options.js";
+import { MAX_PENDING, type ServingNode, openServing } from "./node/serving.js";
 import { type NodeOptions, settingsOf } from "./options.js";
 import {
   checkOptions,
@@ -53,9 +48,9 @@ import {
   signalOf,
 } from "./node/arguments.js";
 import { backUp, type NodeBackupOptions, type NodeBackupResult } from "./node/backup.js";
-import { type KeyList, keyList, type KeysOptions, type Pages, pagesOfCluster, pagesOfReplicas } from "./node/keys.js";
+import { type KeyList, keyList, type KeysOptions, type Pages, pagesOfCluster } from "./node/keys.js";
 import { awaitOrder, giveOrder, type MoveOptions } from "./node/members.js";
-import { type NodeStatus, statusOfCluster, statusOfReplica } from "./node/status.js";
+import { type NodeStatus, statusOfCluster } from "./node/status.js";
 import { ExecutorCalls } from "./node/calls.js";
 import type { RunOnKey } from "./node/structures/common.js";
 import { NodeHash } from "./node/structures/hash.js";
@@ -76,27 +71,9 @@ export interface Versioned {
   readonly expiresAtMs: number | undefined;
 }
 
-/** Most unanswered calls of one node. Further calls are rejected with BUSY. */
-const MAX_PENDING = 16_384;
 const TRANSACTION_MS = 10_000;
 
 type WriteAnswer = Extract<WriteOutcome, { status: "ok" | "failed" }>;
-
-/** A running replica, real or simulated. */
-interface ServingNode {
-  readonly service: ReplicaService;
-  /** Resolves if the replica stops because of an error. */
-  readonly failed: Promise<OpenError>;
-  /** Absent in simulations. */
-  readonly server?: ServerContext;
-  /** In simulations: all nodes of the cluster. */
-  readonly replicas?: readonly ReplicaService[];
-  /** Default: the executor of `server`. */
-  readonly reach?: Reach;
-  /** Default: real time. */
-  readonly timers?: Timers;
-  close(): Promise<void>;
-}
 
 type ReadAnswer = Extract<ReadOutcome, { readonly status: "ok" }>;
 
@@ -107,13 +84,9 @@ export class PlogNode {
   readonly #service: ReplicaService;
   readonly #replica: ServingNode;
   readonly #maxValueBytes: () => number;
-  /** Limits the number of concurrent requests; further ones wait. Null in simulations. */
-  readonly #admission: Admission | null;
   /** Number of unanswered calls. */
   #pending = 0;
   #onIdle: (() => void) | null = null;
-  #feed: ChangeFeed | null;
-  readonly #timers: Timers;
   readonly #calls: ExecutorCalls;
   readonly #onKey: RunOnKey = (key, access, step) => this.#calls.onKey(key, access, step);
   /** Ends the calls that have no time limit. */
@@ -122,17 +95,14 @@ export class PlogNode {
   #closing: Promise<void> | null = null;
 
   /** @internal */
-  constructor(replica: ServingNode, maxValueBytes: number | (() => number), admission: Admission | null = null) {
+  constructor(replica: ServingNode) {
     this.#replica = replica;
     this.#service = replica.service;
-    this.#maxValueBytes = typeof maxValueBytes === "number" ? () => maxValueBytes : maxValueBytes;
-    this.#admission = admission;
-    this.#feed = replica.server?.feed ?? null;
-    this.#timers = replica.timers ?? REAL_TIMERS;
-    const parts = replica.server?.node ?? null;
+    const { reach, clock, feed } = replica;
+    this.#maxValueBytes = replica.maxValueBytes;
     this.#calls = new ExecutorCalls({
-      reach: replica.reach ?? ((begin, done) => (parts === null ? done("down") : begin(parts, done))),
-      timers: this.#timers,
+      reach,
+      clock,
       maxValueBytes: this.#maxValueBytes,
       admit: async (access, run) => {
         this.#admit(access === "write" ? "not-applied" : undefined);
@@ -141,10 +111,10 @@ export class PlogNode {
     });
     this.logs = new Logs({
       submit: this.#calls.submit,
-      timers: this.#timers,
+      clock,
       closed: this.#closed.signal,
       maxValueBytes: this.#maxValueBytes,
-      changes: () => this.#changes(),
+      changes: () => feed,
       pages: (prefix) => this.#pages(prefix),
     });
     setMaxListeners(0, this.#closed.signal);
@@ -422,7 +392,7 @@ export class PlogNode {
 
   async #waitForChange(inner: Key, version: number, signal?: AbortSignal): Promise<Versioned | null> {
     this.#admit(undefined);
-    const { waits } = this.#changes();
+    const { waits } = this.#replica.feed;
     if (waits === null) throw closedError();
     for (;;) {
       if (signal?.aborted === true) throw invalid("the wait was aborted");
@@ -456,10 +426,8 @@ export class PlogNode {
   }
 
   #pages(prefix: string): Pages {
-    const { server, service, replicas = [service] } = this.#replica;
-    const pages =
-      server === undefined ? pagesOfReplicas(service, replicas, this.#timers, prefix) : pagesOfCluster(server, prefix);
-    return (cursor) => this.#runLong(undefined, () => pages(cursor));
+    const pages = pagesOfCluster(prefix);
+    return (cursor) => this.#runLong("keys", undefined, (services) => pages(services, cursor));
   }
 
   /**
@@ -504,21 +472,13 @@ export class PlogNode {
 
   #watchHost(): WatchHost {
     return {
-      feed: this.#changes(),
-      timers: this.#timers,
+      feed: this.#replica.feed,
+      clock: this.#replica.clock,
       closed: this.#closed.signal,
       whyUninformed: () => this.#failure ?? whyUninformed(this.#replica),
       read: (key) => this.#read(key).then((outcome) => (outcome.found ? versionedOf(outcome) : null)),
       waitForChange: (key, version, signal) => this.#waitForChange(key, version, signal),
     };
-  }
-
-  #changes(): ChangeFeed {
-    if (this.#feed === null) {
-      this.#feed = new ChangeFeed();
-      this.#feed.attach(this.#service, this.#timers);
-    }
-    return this.#feed;
   }
 
   /**
@@ -531,10 +491,7 @@ export class PlogNode {
    * ```
    */
   status(): Promise<NodeStatus> {
-    const { server, service } = this.#replica;
-    return this.#runLong(undefined, () =>
-      server === undefined ? Promise.resolve(statusOfReplica(service)) : statusOfCluster(server, service),
-    );
+    return this.#runLong("status", undefined, statusOfCluster);
   }
 
   /**
@@ -552,8 +509,9 @@ export class PlogNode {
    */
   async backup(directory: string, options: NodeBackupOptions = {}): Promise<NodeBackupResult> {
     checkOptions("backup", options, { since: true, rate: true, signal: true });
-    const server = this.#serverFor("backup");
-    return this.#runLong(signalOf(options.signal), (signal) => backUp(server, directory, options, signal));
+    return this.#runLong("backup", signalOf(options.signal), (services, signal) =>
+      backUp(services, directory, options, signal),
+    );
   }
 
   /**
@@ -599,25 +557,23 @@ export class PlogNode {
   #order(call: string, command: MoveCommand, options: MoveOptions): Promise<void> {
     checkOptions(call, options, { wait: true, signal: true });
     const waits = flagOf("wait", options.wait);
-    const server = this.#serverFor(call);
-    return this.#runLong(signalOf(options.signal), async (signal) => {
-      const version = await giveOrder(server, command);
-      if (waits) await awaitOrder(server, command, version, signal);
+    return this.#runLong(call, signalOf(options.signal), async (services, signal) => {
+      const version = await giveOrder(services, command);
+      if (waits) await awaitOrder(services, command, version, signal);
     });
   }
 
-  #serverFor(call: string): ServerContext {
-    if (this.#replica.server === undefined) throw new PlogError("INVALID", `a simulated node has no ${call}`);
-    return this.#replica.server;
-  }
-
   /** Runs a call of many steps. Its signal is aborted by `given` and by `close`, which waits for the call's end. */
-  async #runLong<T>(given: AbortSignal | undefined, run: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  async #runLong<T>(
+    call: string,
+    given: AbortSignal | undefined,
+    run: (services: Services, signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
     this.#admit(undefined);
     given?.throwIfAborted();
     const ended = abortedBy(this.#closed.signal, given);
     try {
-      return await this.#count(run(ended.signal));
+      return await this.#count(this.#replica.withServices(call, (services) => run(services, ended.signal)));
     } catch (error) {
       throw ended.signal.aborted ? ended.signal.reason : error;
     } finally {
@@ -666,7 +622,7 @@ export class PlogNode {
     if (this.#closing === null) {
       this.#closing = this.#idle().then(() => this.#replica.close());
       this.#closed.abort(closedError());
-      this.#feed?.close();
+      this.#replica.feed.close();
     }
     return this.#closing;
   }
@@ -703,7 +659,7 @@ export class PlogNode {
 
   async #run<T>(bytes: number, doubt: "not-applied" | undefined, run: () => Promise<T>): Promise<T> {
     this.#admit(doubt);
-    const outcome = await this.#count(this.#admission === null ? run() : runAdmitted(this.#admission, bytes, run));
+    const outcome = await this.#count(runAdmitted(this.#replica.admission, bytes, run));
     if (outcome === null) throw new PlogError("BUSY", "the node has too many requests under way", doubt);
     return outcome;
   }
@@ -761,10 +717,9 @@ warnOfSurplusOptions(PlogNode.prototype, {
 });
 
 /** Why the node learns of no changes now, or null. */
-function whyUninformed({ service, server }: ServingNode): PlogError | null {
-  if (service.isCutOff) return new PlogError("NOQUORUM", "the node is cut off from the majority");
-  const holdsKeys = server?.layout.isMember(server.config.nodeId) ?? service.groupKeys(0) !== null;
-  return holdsKeys ? null : new PlogError("LOADING", "the node serves no keys, so it learns of no changes");
+function whyUninformed(node: ServingNode): PlogError | null {
+  if (node.service.isCutOff) return new PlogError("NOQUORUM", "the node is cut off from the majority");
+  return node.holdsKeys() ? null : new PlogError("LOADING", "the node serves no keys, so it learns of no changes");
 }
 
 /** Copies the value, because the entry's bytes may still be needed for messages to peers. */
@@ -788,9 +743,7 @@ function versionedOf({ kind, value, version, expiryMs }: ReadAnswer): Versioned 
 export async function openNode(options: NodeOptions): Promise<PlogNode> {
   const settings = settingsOf(options);
   try {
-    const replica = await openEmbedded(settings, MAX_PENDING, options.log ?? pino({ level: "silent" }));
-    const { server } = replica;
-    return new PlogNode(replica, () => server.limits.maxValueBytes, server.admission);
+    return new PlogNode(await openServing(settings, options.log ?? pino({ level: "silent" })));
   } catch (error) {
     throw asPlogError(error);
   }

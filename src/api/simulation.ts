@@ -12,13 +12,12 @@ import { setImmediate } from "node:timers/promises";
 import { Random } from "../base/random.js";
 import { DEFAULT_LIMITS } from "../net/options.js";
 import { HARDWARE, type Host, REQUEST_MS, SimulatedNodes } from "../sim/nodes.js";
-import { LastingService } from "../sim/lasting-service.js";
 import { wallMsAt } from "../sim/virtual-time.js";
 import { FaultInjector, WEATHER_KINDS, type WeatherKind } from "../sim/fault-injector.js";
 import { type OptionNames, warnOfUnknownOptions } from "../config/known-options.js";
 import { warnOfSurplusOptions } from "../kv/no-options.js";
 import { PlogNode } from "./node.js";
-import type { Timers } from "../services/notifications/key-waits.js";
+import { SimulatedNode } from "./node/simulated.js";
 
 export { PlogError, type PlogErrorCode, type WriteDoubt } from "../base/plog-error.js";
 export type { Bytes, PlogNode, SetOptions, Versioned } from "./node.js";
@@ -101,7 +100,7 @@ export class Simulation {
   readonly #cluster: SimulatedNodes;
   readonly #faultInjector: FaultInjector | null;
   readonly #random: Random;
-  readonly #services: readonly LastingService[];
+  readonly #serving: readonly SimulatedNode[];
   readonly #startMs: number;
   #isAwaited = false;
   /** The nodes n1, n2 and so on. A node that is not running rejects calls with LOADING. */
@@ -126,8 +125,8 @@ export class Simulation {
       mostFlushUs,
       wallSkewMs: clockSkewMs,
       watch: {
-        onKilled: (host) => this.#services[this.#cluster.hosts.indexOf(host)]?.lose(),
-        onOpened: (host) => this.#services[this.#cluster.hosts.indexOf(host)]?.onOpened(),
+        onKilled: (host) => this.#serving[this.#cluster.hosts.indexOf(host)]?.onKilled(),
+        onOpened: (host) => this.#serving[this.#cluster.hosts.indexOf(host)]?.onOpened(),
       },
     });
     const { faults = WEATHER_KINDS, faultEveryMs = FAULT_EVERY_MS } = options;
@@ -137,19 +136,10 @@ export class Simulation {
     const wake = (): void => {
       this.#isAwaited = true;
     };
-    this.#services = this.#cluster.hosts.map((host) => new LastingService(this.#cluster, host, wake));
-    const { time } = this.#cluster;
-    const timers: Timers = {
-      nowMs: () => time.nowUs / 1000,
-      after: (delayMs, run) =>
-        time.after(delayMs * 1000, () => {
-          run();
-          wake();
-        }),
-    };
-    this.nodes = this.#services.map(
-      (service) => new PlogNode(runningOf(service, this.#services, timers), MAX_VALUE_BYTES),
-    );
+    const random = new Random(seed ^ 0x73657276);
+    const around = { cluster: this.#cluster, random, requestMs, maxValueBytes: TUNING.maxValueBytes, wake };
+    this.#serving = this.#cluster.hosts.map((host) => new SimulatedNode(around, host));
+    this.nodes = this.#serving.map((node) => new PlogNode(node));
   }
 
   /**
@@ -303,7 +293,7 @@ export class Simulation {
     if (!this.#cluster.runUntil(() => this.#cluster.isServing, this.#startMs))
       throw new Error("the simulated cluster did not start");
     // A service returns its last statistics while its node is down, so they are read once now.
-    for (const service of this.#services) service.stats();
+    for (const { service } of this.#serving) service.stats();
     const { time } = this.#cluster;
     const beganUs = time.nowUs;
     this.#faultInjector?.begin();
@@ -322,7 +312,8 @@ export class Simulation {
         );
       }
       this.#isAwaited = false;
-      time.runUntil(time.nowUs + SLICE_MS * 1000, () => this.#isAwaited);
+      if (this.#serving.some((node) => node.usesServices)) time.runNext();
+      else time.runUntil(time.nowUs + SLICE_MS * 1000, () => this.#isAwaited);
     }
     this.#faultInjector?.end();
     const ms = (time.nowUs - beganUs) / 1000;
@@ -350,18 +341,6 @@ warnOfSurplusOptions(Simulation.prototype, {
 
 /** One year. */
 const MAX_MS = 365 * 86_400_000;
-
-function runningOf(service: LastingService, replicas: readonly LastingService[], timers: Timers) {
-  const reach = service.reach.bind(service);
-  return {
-    service,
-    replicas,
-    timers,
-    reach,
-    failed: new Promise<never>(() => undefined),
-    close: () => Promise.resolve(),
-  };
-}
 
 /**
  * Runs `scenario` with a simulated cluster. Rejects with the scenario's error, or if the scenario exceeds `limitMs` of

@@ -5,8 +5,7 @@
 import type { Logger } from "pino";
 import { slotOfName } from "../base/hash-slot.js";
 import { type Address, formatAddress, type ServerConfig } from "../config/index.js";
-import { LeavingNodes } from "../node/index.js";
-import type { KeyService } from "../replica/service.js";
+import { openServices, type ServedNode, followLargestValue } from "../services/services.js";
 import { listedSlots } from "./state/cluster-view.js";
 import { CommandTable } from "../redis/plans/command-table.js";
 import { COMMANDS } from "./commands/commands.js";
@@ -17,34 +16,14 @@ import { RespListener } from "./connection/listener.js";
 import type { ConfigSource } from "../services/common/lone-node.js";
 import type { OpenError } from "../services/common/open-error.js";
 import type { NodeFacts, RunningNode } from "../services/replica.js";
-import { type AttachedNode, ServerContext } from "./state/server-context.js";
-import { SlotSizes } from "../services/orders/slot-sizes.js";
+import { ServerContext } from "./state/server-context.js";
 import { certificatesOf, checkRenewal } from "../services/monitoring/certificates.js";
 import { ProbeListener } from "./http/probe-port.js";
 import { failureOf } from "./log-output.js";
-import { watchHealth } from "../services/monitoring/health-watch.js";
-import { ClusterKeys } from "../services/keys/cluster-keys.js";
-import { Flush } from "../services/keys/flush.js";
-import { NodeCalls } from "../services/common/node-calls.js";
-import { ClusterQueries } from "../services/monitoring/cluster-queries.js";
-import { nodeReport } from "../services/monitoring/node-report.js";
-import { CommandEvents } from "../services/notifications/command-events.js";
-import { RemoteChanges } from "../services/notifications/remote-changes.js";
-import { Publisher } from "../services/notifications/publisher.js";
-import { whyNeeded } from "../services/orders/replace-machine.js";
-import { BackupCalls } from "../services/backup/calls.js";
-import { Orders } from "../services/orders/orders.js";
 import { isReady } from "../services/monitoring/readiness.js";
 
 /** The parts of a replica that a server uses. */
-export type OpenNode = Pick<
-  RunningNode,
-  "layout" | "spares" | "map" | "relay" | "facts" | "failed" | "renewCertificates" | "close"
-> & {
-  readonly service: KeyService & Pick<AttachedNode, "executor" | "commits" | "pages">;
-  readonly maxValueBytes?: number;
-  readonly storeLimits?: RunningNode["storeLimits"];
-};
+export type OpenNode = ServedNode & Pick<RunningNode, "facts" | "failed" | "renewCertificates" | "close">;
 
 /** Opens the replica of a configuration. Rejects with an OpenError. */
 export type NodeOpener = (config: ServerConfig, log: Logger) => Promise<OpenNode>;
@@ -111,8 +90,8 @@ export async function startServer(
   const resp = new RespListener(context, new Dispatcher(context, commands), log);
   const http = config.http === null ? null : new HttpListener(context, log);
   const probes = probesOf(context, log);
-  context.certificates = certificatesOf(config);
-  context.logFailure = () => failureOf(log);
+  context.vitals.certificates = certificatesOf(config);
+  context.vitals.logFailure = () => failureOf(log);
   const [client = config.listen, clusterClients = null] = await resp.listen();
   context.port = client.port;
   let httpAddress: Address | null = null;
@@ -145,7 +124,7 @@ export async function startServer(
     shutdownAsked,
     adopt: (socket) => resp.adopt(socket),
     reload: ({ users, tls, httpTls, peerTls }) => {
-      context.certificates = checkRenewal(config, { ...config, tls, httpTls, peerTls });
+      context.vitals.certificates = checkRenewal(config, { ...config, tls, httpTls, peerTls });
       if (peerTls !== null) replica.renewCertificates(peerTls);
       if (tls !== null) resp.renewCertificates(tls);
       if (httpTls !== null) http?.renewCertificates(httpTls);
@@ -157,30 +136,29 @@ export async function startServer(
   };
 }
 
-/**
- * Starts all parts of a server that need no port for clients. A node inside a program runs only these. Returns the
- * function that ends them.
- */
-export function attachNode(context: ServerContext, replica: OpenNode, log: Logger): () => void {
-  followLargestValue(context, replica, log);
-  context.feed.attach(replica.service);
+/** Ends the recovery: commands reach the node from now on. Returns the function that ends its services. */
+export function attachNode(context: ServerContext, replica: ServedNode, log: Logger): () => void {
+  const { config, source, admission, feed, vitals, clock } = context;
+  followLargestValue(replica, context.limits.maxValueBytes, log, (maxValueBytes) => {
+    context.limits = { ...context.limits, maxValueBytes };
+  });
   context.layout = replica.layout;
-  const calls = new NodeCalls(replica.relay);
-  const node = (context.node = connectServers(context, replica, calls));
-  const endWatch = watchHealth(context, replica.service, log);
+  feed.attach(replica.service, clock);
+  // In a cluster of several groups, the port of a subscriber decides which keys it is notified of.
+  feed.isListed = (key) => listedSlots(context)?.[slotOfName(key)] !== false;
+  const { requestMs } = config.timeouts;
+  const onCutOff = (): void => closeSubscribers(context, log);
+  const services = openServices(replica, { config, source, requestMs, admission, feed, vitals, log, onCutOff });
+  context.node = services;
   return () => {
-    endWatch();
-    context.feed.close(); // clients that wait for changes would delay the end
-    node.flush.close();
-    node.clusterKeys.close();
-    node.orders.close();
-    calls.close();
+    feed.close(); // clients that wait for changes would delay the end
+    services.close();
   };
 }
 
 function probesOf(context: ServerContext, log: Logger): ProbeListener {
   const onRejected = (): number => context.counters.rejectedConnections++;
-  return new ProbeListener({ address: context.config.probes, isReady: () => isReady(context), onRejected }, log);
+  return new ProbeListener({ address: context.config.probes, isReady: () => isReady(context.node), onRejected }, log);
 }
 
 function logScripts({ scripts }: ServerContext, log: Logger): void {
@@ -190,70 +168,9 @@ function logScripts({ scripts }: ServerContext, log: Logger): void {
   };
 }
 
-/**
- * A store keeps the extent size that it was created with. So the limit for values can be lower than the configured one,
- * and changes when nodes join or leave.
- */
-function followLargestValue(context: ServerContext, replica: OpenNode, log: Logger): void {
-  const configured = context.limits.maxValueBytes;
-  const apply = (): void => {
-    const maxValueBytes = Math.min(configured, replica.maxValueBytes ?? configured);
-    if (maxValueBytes < context.limits.maxValueBytes) {
-      log.warn(
-        { maxValueBytes },
-        "values are limited by the first size of a node's store; see storage.maxValue in the docs",
-      );
-    }
-    context.limits = { ...context.limits, maxValueBytes };
-  };
-  apply();
-  if (replica.storeLimits !== undefined) replica.storeLimits.onChange = apply;
-}
-
-/** Sets up the features that involve the servers of the other nodes. */
-function connectServers(context: ServerContext, open: OpenNode, calls: NodeCalls): AttachedNode {
-  const { relay, service, layout, map, spares, storeLimits } = open;
-  const { config, source, admission, hotKeys, load } = context;
-  const { nodeId } = config;
-  const { executor, commits, pages } = service;
-  const parts = { service, calls, admission, layout, nodeId };
-  const findHolders = (): readonly string[] => layout.ranges.flatMap(({ group }) => layout.membersOf(group));
-  const distanceTo = relay.distanceTo.bind(relay);
-  connectFeed(context, service, calls, distanceTo);
-  const queries = new ClusterQueries({ ...parts, hotKeys, load, report: () => nodeReport(context, service) });
-  const slotSizes = new SlotSizes({ ...parts, storeLimits });
-  map.whyNeeded = (node, done) => void whyNeeded({ map, queries }, node).then(done);
-  return {
-    ...{ service, map, spares, queries, slotSizes },
-    ...{ executor, commits, pages },
-    leaving: new LeavingNodes({ layout, findHolders, nowMs: () => performance.now() }),
-    // A machine that was replaced can still have subscribers.
-    publisher: new Publisher(context.feed, calls, () => layout.nodeIds.filter((id) => id !== nodeId)),
-    flush: new Flush(parts),
-    clusterKeys: new ClusterKeys({ ...parts, requestMs: config.timeouts.requestMs, distanceTo }),
-    orders: new Orders({ config, source, layout, map, spares, queries, slotSizes }, calls),
-    backups: new BackupCalls({ ...parts, commits, pages, mapVersion: () => map.map.version }),
-  };
-}
-
-/** In a cluster of several groups, the port of a subscriber decides which keys it is notified of. */
-function connectFeed(
-  context: ServerContext,
-  { executor }: OpenNode["service"],
-  calls: NodeCalls,
-  distanceTo: (nodeId: string) => number,
-): void {
-  const { feed, layout, config } = context;
-  const parts = { calls, feed, executor, nodeId: config.nodeId };
-  const changes = new RemoteChanges({ ...parts, layout, distanceTo });
-  const events = new CommandEvents({ ...parts, others: () => layout.nodeIds.filter((id) => id !== config.nodeId) });
-  feed.onInterest = () => {
-    changes.watchAll();
-    events.onInterest();
-  };
-  feed.onInterest();
-  feed.isCommitting = (key) => executor.isBusy(key);
-  feed.onChange = changes.onChange.bind(changes);
-  layout.onChange(() => feed.waits?.onLayout());
-  feed.isListed = (key) => listedSlots(context)?.[slotOfName(key)] !== false;
+/** Client libraries answer a closed connection by subscribing again. They do not expect an error without a command. */
+function closeSubscribers({ clients }: ServerContext, log: Logger): void {
+  const subscribers = [...clients].filter(({ subscriptions }) => subscriptions > 0);
+  for (const client of subscribers) client.destroy();
+  if (subscribers.length > 0) log.debug({ subscribers: subscribers.length }, "closed subscribers: the node is cut off");
 }

@@ -32,6 +32,11 @@ export class VirtualTime {
     };
   }
 
+  /** Runs the events of the next microsecond that has any. */
+  runNext(): void {
+    this.runUntil(this.#heap[0]?.atUs ?? this.nowUs + 1);
+  }
+
   /** Runs events until `nowUs` reaches `untilUs` or `stop` returns true. */
   runUntil(untilUs: number, stop: () => boolean = () => false): void {
     while (!stop()) {
@@ -55,12 +60,12 @@ export interface ClockOptions {
 /** The clock of one process. Its ticks start at 1. */
 export class VirtualClock implements Clock {
   readonly #time: VirtualTime;
-  readonly #gate: ProcessSwitch;
+  readonly #gate: Pick<ProcessSwitch, "enter">;
   readonly #startUs: number;
   readonly #rate: number;
   #wallOffsetMs: number;
 
-  constructor(time: VirtualTime, gate: ProcessSwitch, options: ClockOptions) {
+  constructor(time: VirtualTime, gate: Pick<ProcessSwitch, "enter">, options: ClockOptions) {
     this.#time = time;
     this.#gate = gate;
     this.#startUs = time.nowUs;

@@ -1,9 +1,12 @@
 // Goal: the promise API reports the result of every call: values, versions, failed conditions, and errors with code and
 // outcome. Method: three real nodes in this process with memory stores, and forced outcomes for rare cases.
 import { describe, expect, it, onTestFinished } from "vitest";
+import { serve } from "../../src/api/node/serving.js";
 import { ConfigError, OpenError, openNode, PlogError, PlogNode } from "../../src/index.js";
 import { settingsOf } from "../../src/api/options.js";
+import { SystemClock } from "../../src/node/system-clock.js";
 import { Admission } from "../../src/services/common/admission.js";
+import { naiveServing, silent } from "../server/harness.js";
 import { freePorts } from "../support/processes.mjs";
 import { freshDisk, memoryOpener } from "../server/memory-replica.js";
 import { NaiveService } from "../server/naive-service.js";
@@ -14,7 +17,7 @@ async function openThree(): Promise<readonly [PlogNode, PlogNode, PlogNode]> {
   const nodes = Object.fromEntries(ports.map((port, index) => [`n${index + 1}`, `127.0.0.1:${port}`]));
   const open = async (node: string): Promise<PlogNode> => {
     const settings = settingsOf({ cluster: "test", node, data: "/nowhere", nodes });
-    return new PlogNode(await memoryOpener(freshDisk(Number(node.slice(1))))(settings), settings.storage.maxValueBytes);
+    return new PlogNode(serve(await memoryOpener(freshDisk(Number(node.slice(1))))(settings), settings, silent));
   };
   const three = await Promise.all([open("n1"), open("n2"), open("n3")]);
   onTestFinished(async () => {
@@ -98,11 +101,7 @@ describe("three nodes", () => {
 describe("errors", () => {
   function forced(): { node: PlogNode; service: NaiveService } {
     const service = new NaiveService();
-    const settings = settingsOf({ cluster: "test", node: "n1", data: "x", nodes: { n1: "127.0.0.1:1" } });
-    const never = new Promise<never>(() => undefined);
-    const replica = { service, facts: {}, failed: never, close: () => Promise.resolve() };
-    // PlogNode uses only the service of a node.
-    return { node: new PlogNode(replica, settings.storage.maxValueBytes), service };
+    return { node: new PlogNode(naiveServing(service)), service };
   }
 
   it("tell whether a write was applied", async () => {
@@ -117,9 +116,8 @@ describe("errors", () => {
 
   it("do not result from many concurrent calls: those above the limit wait, in order", async () => {
     const service = new NaiveService();
-    const admission = new Admission({ most: 10, requestMs: 3000, nowUs: () => performance.now() * 1000 });
-    const replica = { service, failed: new Promise<never>(() => undefined), close: () => Promise.resolve() };
-    const node = new PlogNode(replica, 1000, admission);
+    const admission = new Admission({ most: 10, requestMs: 3000, clock: new SystemClock() });
+    const node = new PlogNode({ ...naiveServing(service), admission });
     const versions = await Promise.all(Array.from({ length: 1000 }, (_, i) => node.set("k", String(i))));
     expect(versions).toEqual(Array.from({ length: 1000 }, (_, i) => i + 1));
     expect(service.maxPending).toBe(10);

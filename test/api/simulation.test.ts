@@ -179,3 +179,29 @@ describe("simulated connections", () => {
     expect(result).toBe(1n);
   });
 });
+
+describe("the services of simulated nodes", () => {
+  const listAndReport = (seed: number) =>
+    simulate({ seed, faultEveryMs: 100 }, async (sim) => {
+      const seen: unknown[] = [];
+      const written: string[] = [];
+      const codeOf = (error: unknown): string => (error instanceof PlogError ? error.code : expect.fail(String(error)));
+      const work = sim.nodes.map(async (node, at) => {
+        for (let round = 0; round < 15; round++) {
+          await node.set(`${at}:${round}`, "v").then(() => written.push(`${at}:${round}`), codeOf);
+          const before = [...written];
+          const keys = await node.keys().toArray().catch(codeOf);
+          if (typeof keys !== "string") expect(keys.map(String)).toEqual(expect.arrayContaining(before));
+          seen.push(keys, await node.status().catch(codeOf));
+          await sim.sleep(sim.random(100));
+        }
+      });
+      await Promise.all(work);
+      expect(seen.filter(Array.isArray).length).toBeGreaterThan(5);
+      return seen;
+    });
+
+  it.each([1, 2, 3])("list every acknowledged key under faults, and repeat seed %i", async (seed) => {
+    expect(await listAndReport(seed)).toEqual(await listAndReport(seed));
+  });
+});

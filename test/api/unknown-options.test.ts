@@ -6,8 +6,7 @@ import { settingsOf } from "../../src/api/options.js";
 import { simulate } from "../../src/api/simulation.js";
 import { openNativeStore, openStore } from "../../src/api/storage.js";
 import { loadConfig, openServer } from "../../src/index.js";
-import { testConfig } from "../server/harness.js";
-import { NaiveService } from "../server/naive-service.js";
+import { testConfig, naiveServing } from "../server/harness.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 
 let warnings: string[] = [];
@@ -24,11 +23,6 @@ afterEach(() => {
 });
 
 const node = { cluster: "c", node: "n1", data: "d", nodes: { n1: "127.0.0.1:1" } };
-const replica = {
-  service: new NaiveService(),
-  failed: new Promise<never>(() => undefined),
-  close: () => Promise.resolve(),
-};
 /** An invalid address, so that no server opens. */
 const NO_PORT = { host: "127.0.0.1", port: -1 };
 const noPath = { path: "", size: "64MiB" };
@@ -57,11 +51,11 @@ it.each<[string, () => unknown, string]>([
     () => settingsOf({ ...node, storage: { scrub: { speed: 1 } } } as never),
     "storage.scrub.speed, and it has no effect; the options are rate",
   ],
-  ["set", () => new PlogNode(replica, 100).set("k", "v", { expiresAt: 1 } as never), "did you mean expiresAtMs?"],
-  ["set", () => new PlogNode(replica, 100).set("k", "v", "EX" as never), "that is a string"],
+  ["set", () => new PlogNode(naiveServing()).set("k", "v", { expiresAt: 1 } as never), "did you mean expiresAtMs?"],
+  ["set", () => new PlogNode(naiveServing()).set("k", "v", "EX" as never), "that is a string"],
   [
     "compareAndSet",
-    () => call(new PlogNode(replica, 100), "compareAndSet", "k", "v", 0, { expiresAtMs: 1 }),
+    () => call(new PlogNode(naiveServing()), "compareAndSet", "k", "v", 0, { expiresAtMs: 1 }),
     "has no options",
   ],
   ["keys", () => callStore("keys", { prefx: "a" }), "did you mean prefix?"],
@@ -91,7 +85,7 @@ it.each<[string, () => unknown, string]>([
 });
 
 it("a correct call warns of nothing, and one in a loop warns once", async () => {
-  const facade = new PlogNode(replica, 100);
+  const facade = new PlogNode(naiveServing());
   settingsOf({ ...node, storage: { size: "64MiB", merge: { rate: 1 } }, repair: { verifySeconds: 1 } });
   await Promise.all(["a", "b"].map(facade.get.bind(facade)));
   await expect(facade.set("k", "v", { when: "nx" } as never)).rejects.toMatchObject({ code: "INVALID" });

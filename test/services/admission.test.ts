@@ -2,6 +2,7 @@
 // input leaves time in the event loop for other work. Method: arrivals and answers on virtual time, and iterations of
 // the real loop.
 import { describe, expect, it } from "vitest";
+import { SystemClock } from "../../src/node/system-clock.js";
 import { Admission, type Waiter } from "../../src/services/common/admission.js";
 import { Backlog } from "../../src/server/connection/backlog.js";
 import { InputShare } from "../../src/server/state/input-share.js";
@@ -48,7 +49,12 @@ function run(
 }
 
 function admissionOf(most: number, maxBytes = 1000, nowUs = () => 0): Admission {
-  return new Admission({ most, requestMs: REQUEST_MS, maxBytes, nowUs });
+  return new Admission({
+    most,
+    requestMs: REQUEST_MS,
+    maxBytes,
+    clock: Object.assign(new SystemClock(), { microseconds: nowUs }),
+  });
 }
 
 describe("the bound of operations at the node", () => {

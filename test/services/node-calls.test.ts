@@ -22,7 +22,7 @@ function pair(): { readonly asking: NodeCalls; readonly answering: NodeCalls } {
       },
     });
   }
-  const [asking, answering] = relays.map((relay) => new NodeCalls(relay, CLOCK));
+  const [asking, answering] = relays.map((relay) => new NodeCalls(relay, CLOCK, Math.random));
   if (asking === undefined || answering === undefined) throw new Error("there are two nodes");
   return { asking, answering };
 }

@@ -6,6 +6,7 @@ import { type Key, userKey } from "../../src/base/key.js";
 import { KnownMap } from "../../src/map/known-map.js";
 import { Relay } from "../../src/mesh/relay.js";
 import { writeKey } from "../../src/node/promises.js";
+import { SystemClock } from "../../src/node/system-clock.js";
 import type { KeyService } from "../../src/replica/service.js";
 import { NO_EXPIRY } from "../../src/values/operation.js";
 import { NodeCalls } from "../../src/services/common/node-calls.js";
@@ -14,6 +15,8 @@ import { placementOf } from "../../src/map/index.js";
 import { until } from "../support/processes.mjs";
 import { testConfig } from "../server/harness.js";
 import { freshDisk, memoryOpener } from "../server/memory-replica.js";
+
+const clock = new SystemClock();
 
 it("counts live keys with their values", async () => {
   const { service, relay, layout, close } = await memoryOpener(freshDisk(1))(testConfig());
@@ -34,7 +37,13 @@ it("counts live keys with their values", async () => {
     } as const;
     await until("the node writes", async () => (await writeKey(service, userKey(name), operation)).status === "ok");
   }
-  const sizes = await new SlotSizes({ calls: new NodeCalls(relay), service, layout, nodeId: "n1" }).ofAll();
+  const sizes = await new SlotSizes({
+    calls: new NodeCalls(relay, clock, Math.random),
+    clock,
+    service,
+    layout,
+    nodeId: "n1",
+  }).ofAll();
   if (typeof sizes === "string") throw new Error(sizes);
   const at = (name: string): number => sizes[slotOfName(userKey(name))] ?? 0;
   // Each record has some bytes of its own.
@@ -74,7 +83,13 @@ function pair(isComplete: boolean): SlotSizes {
       },
     };
     const service = { isReachable: () => true, groupKeys: () => keys } as unknown as KeyService;
-    return new SlotSizes({ calls: new NodeCalls(relay), service, layout, nodeId: ids[at] ?? "" });
+    return new SlotSizes({
+      calls: new NodeCalls(relay, clock, Math.random),
+      clock,
+      service,
+      layout,
+      nodeId: ids[at] ?? "",
+    });
   });
   const [first] = made;
   if (first === undefined) throw new Error("there are two nodes");

@@ -52,26 +52,13 @@ const HIDDEN: Readonly<Record<string, readonly string[]>> = {
   services: ["sim"],
   redis: ["map", "mesh", "router", "node", "sim"],
   server: ["sim"],
+  api: ["redis"],
   tools: ["sim"],
   cli: ["sim"],
 };
 
 /** Files that lower folders still import. */
-const MISPLACED = new Set([
-  "src/cli/doctor/disk.ts",
-  "src/redis/resp/reply-writer.ts",
-  "src/redis/scripts/protocol.ts",
-  "src/server/calls/plan.ts",
-  "src/server/calls/program-plan.ts",
-  "src/server/commands/cluster-scan.ts",
-  "src/server/commands/diagnostics.ts",
-  "src/server/commands/plog.ts",
-  "src/server/commands/scan.ts",
-  "src/server/embedded.ts",
-  "src/server/index.ts",
-  "src/server/state/client.ts",
-  "src/server/state/server-context.ts",
-]);
+const MISPLACED = new Set(["src/cli/doctor/disk.ts"]);
 
 function placeOf(path: string, folder: string): { readonly part: string; readonly row: number } {
   const rows = ORDERS[folder] ?? [];

@@ -1,13 +1,13 @@
 /** What the logs need of their node, real or simulated. */
+import type { Clock } from "../../base/clock.js";
 import type { Done, Submit } from "../../executor/logs/log-calls.js";
 import type { ChangeFeed } from "../../services/notifications/change-feed.js";
-import type { Timers } from "../../services/notifications/key-waits.js";
 import { callError } from "../errors.js";
 import type { Pages } from "../node/keys.js";
 
 export interface LogHost {
   readonly submit: Submit;
-  readonly timers: Timers;
+  readonly clock: Clock;
   /** Aborted when the node is closed. */
   readonly closed: AbortSignal;
   maxValueBytes(): number;

@@ -47,12 +47,12 @@ export function startMachine(host: LogHost, options: StateMachineOptions, logs: 
   const isFollowed = (key: Key): boolean =>
     logs === "one" ? key === prefix : key.startsWith(prefix) && isUtf8(bufferOf(key));
   const application = new Application(options, ended.signal);
-  const { timers } = host;
+  const { clock } = host;
   const follower = new Follower({
     ...pace,
     calls: new LogCalls(host.submit),
     database: application.database(),
-    clock: { tick: () => timers.nowMs(), after: (ms, run) => timers.after(ms, run) },
+    clock,
     list: logs === "one" ? (_, done) => done({ keys: [prefix], next: 0n }) : listing(host, prefix, isFollowed),
     onFailure: (key, failure) => {
       const isNoLog = failure.status === "thrown" && failure.error instanceof WrongKind;

@@ -9,9 +9,9 @@ import { NotServed, Outpaced } from "../../backup/cluster/retry-limit.js";
 import { PlogError } from "../../base/plog-error.js";
 import { parseSize } from "../../config/index.js";
 import type { BackupAnswer, BackupRequest } from "../../backup/cluster/calls.js";
-import type { ServerContext } from "../../server/state/server-context.js";
 import { type ClusterMap, placedGroups } from "../../map/index.js";
 import { digestOf, holdingGroups, placesOf } from "../../map/places.js";
+import type { Services } from "../../services/services.js";
 import { pathOf } from "./arguments.js";
 
 export interface NodeBackupOptions {
@@ -36,7 +36,7 @@ export interface NodeBackupResult {
 const WORKERS = 3;
 
 export async function backUp(
-  server: ServerContext,
+  services: Services,
   directory: string,
   options: NodeBackupOptions,
   signal: AbortSignal,
@@ -45,7 +45,7 @@ export async function backUp(
   const since = options.since === undefined ? undefined : resolve(pathOf("since", options.since));
   const settings = { to, since, rate: rateOf(options.rate), workers: WORKERS, signal, onProblem: () => undefined };
   try {
-    const backup = await ClusterBackup.create(sourceOf(server, signal), settings);
+    const backup = await ClusterBackup.create(sourceOf(services, signal), settings);
     const { keys, unreadable } = await backup.run();
     return { keys, keysRead: backup.writer.items, unreadable };
   } catch (error) {
@@ -69,10 +69,9 @@ function converted(error: unknown): unknown {
   return error instanceof Error && "syscall" in error ? new PlogError("IO", error.message, undefined, error) : error;
 }
 
-function sourceOf(server: ServerContext, signal: AbortSignal): BackupSource {
-  const { config, layout } = server;
-  const map = server.node?.map;
-  if (map === undefined || !layout.isMember(config.nodeId)) {
+function sourceOf(services: Services, signal: AbortSignal): BackupSource {
+  const { config, layout, map, backups } = services;
+  if (!layout.isMember(config.nodeId)) {
     throw new PlogError("LOADING", "this node holds no keys: make the backup at a node that does");
   }
   const places = restingPlaces(map.map);
@@ -82,7 +81,7 @@ function sourceOf(server: ServerContext, signal: AbortSignal): BackupSource {
   let mapVersion = 0;
   const ask = async (id: string, request: BackupRequest): Promise<BackupAnswer> => {
     signal.throwIfAborted();
-    const answer = (await server.node?.backups.ask(id, request)) ?? null;
+    const answer = await backups.ask(id, request);
     if (answer === null) throw new NotNow(`is not reached, or does not run ${releasesWith(TRANSACTIONS_LEVEL)}`);
     mapVersion = Math.max(mapVersion, answer.mapVersion);
     return answer;

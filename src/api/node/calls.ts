@@ -1,9 +1,9 @@
 /** The way of a node's calls to its executor, in a real node and in a simulated one. */
+import type { Clock } from "../../base/clock.js";
 import type { Key } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
 import type { Call, CallHandle, CallOutcome } from "../../executor/call.js";
 import type { Reach, ReachedParts } from "../../executor/reach.js";
-import type { Timers } from "../../services/notifications/key-waits.js";
 import { callError } from "../errors.js";
 import { KeyTurns } from "./key-turns.js";
 
@@ -12,7 +12,7 @@ const DIED = { status: "unknown", message: "the node died before it answered" } 
 
 export interface CallsHost {
   readonly reach: Reach;
-  readonly timers: Timers;
+  readonly clock: Clock;
   /** Throws a PlogError if the node takes no more calls. Otherwise the node stays open until `run` ends. */
   readonly admit: <T>(access: Call["access"], run: () => Promise<T>) => Promise<T>;
   readonly maxValueBytes: () => number;
@@ -24,7 +24,7 @@ export class ExecutorCalls {
 
   constructor(host: CallsHost) {
     this.host = host;
-    this.turns = new KeyTurns(host.timers);
+    this.turns = new KeyTurns(host.clock);
   }
 
   /** Like `Executor.submit`. */

@@ -2,19 +2,19 @@
  * Lets the transactions of one node take turns on contested keys. A claim (C4) keeps only other nodes away. A transaction
  * queues for all its keys at once, so no two wait for each other. Safety does not depend on turns.
  */
+import type { Clock } from "../../base/clock.js";
 import type { Key } from "../../base/key.js";
-import type { Timers } from "../../services/notifications/key-waits.js";
 
 /** A turn ends after this time, because its transaction may itself wait for a call that is queued behind it. */
 const TURN_MS = 1000;
 
 export class KeyTurns {
-  readonly #timers: Timers;
+  readonly #clock: Clock;
   /** For each reserved key: what happens when its last turn ends. */
   readonly #followers = new Map<Key, (() => void)[]>();
 
-  constructor(timers: Timers) {
-    this.#timers = timers;
+  constructor(clock: Clock) {
+    this.#clock = clock;
   }
 
   isReserved(key: Key): boolean {
@@ -36,7 +36,7 @@ export class KeyTurns {
       for (const key of keys) if (this.#followers.get(key) === followers) this.#followers.delete(key);
       for (const follow of followers.splice(0)) follow();
     };
-    const timer = this.#timers.after(TURN_MS, end);
+    const timer = this.#clock.after(TURN_MS, end);
     try {
       return await run();
     } finally {

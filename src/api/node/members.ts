@@ -1,10 +1,9 @@
 /** Changes the members of a cluster, as `plogdb cluster add`, `remove` and `replace` do. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { assert } from "../../base/assert.js";
 import { PlogError } from "../../base/plog-error.js";
 import { type MoveCommand, newNodesOf } from "../../services/orders/move-slots.js";
-import type { ServerContext } from "../../server/state/server-context.js";
 import { moveProgress } from "../../map/move-progress.js";
+import type { Services } from "../../services/services.js";
 
 export interface MoveOptions {
   /** Resolves when all keys have moved, however long that takes. Default: when the cluster has stored the order. */
@@ -18,27 +17,26 @@ const POLL_MS = 100;
 const CONNECT_MS = 3000;
 
 /** Returns the version of the cluster map that contains the order. */
-export async function giveOrder({ node }: ServerContext, command: MoveCommand): Promise<number> {
-  assert(node !== null, "an open node takes orders");
+export async function giveOrder(node: Services, command: MoveCommand): Promise<number> {
   const result = await node.orders.give(command, CONNECT_MS);
   if ("refusal" in result) throw new PlogError("REFUSED", result.refusal);
   return result.version;
 }
 
 export async function awaitOrder(
-  server: ServerContext,
+  node: Services,
   command: MoveCommand,
   version: number,
   signal: AbortSignal,
 ): Promise<void> {
-  while (!(await isCarriedOut(server, command, version))) await sleep(POLL_MS, undefined, { signal });
+  while (!(await isCarriedOut(node, command, version))) await sleep(POLL_MS, undefined, { signal });
 }
 
-async function isCarriedOut({ node, layout }: ServerContext, command: MoveCommand, version: number): Promise<boolean> {
-  if (node === null || node.map.map.version < version || !moveProgress(node.map.map).isDone) return false;
+async function isCarriedOut(node: Services, command: MoveCommand, version: number): Promise<boolean> {
+  if (node.map.map.version < version || !moveProgress(node.map.map).isDone) return false;
   const added = newNodesOf(command);
   const removed = command.kind === "remove" ? command.nodes : [];
-  if (added.some((id) => !layout.isMember(id)) || removed.some((id) => layout.isMember(id))) {
+  if (added.some((id) => !node.layout.isMember(id)) || removed.some((id) => node.layout.isMember(id))) {
     throw new PlogError("REFUSED", "a later order has called this one off");
   }
   const reports = await node.queries.reports();

@@ -1,13 +1,10 @@
 /** The state of a node and its cluster, from the reports that `plogdb cluster status` and the console show. */
-import { PlogError } from "../../base/plog-error.js";
-import type { ReplicaService } from "../../replica/service.js";
-import { hasMajority } from "../../replica/stats/peer-view.js";
 import type { Problem } from "../../services/monitoring/cluster-report.js";
 import { problemsOfCluster } from "../../services/monitoring/problems.js";
 import { isReady } from "../../services/monitoring/readiness.js";
 import { replicaStatus } from "../../services/monitoring/replica-status.js";
-import type { ServerContext } from "../../server/state/server-context.js";
 import { moveProgress } from "../../map/move-progress.js";
+import type { Services } from "../../services/services.js";
 
 export type { Problem };
 
@@ -36,39 +33,27 @@ export interface NodeStatus {
   readonly problems: readonly Problem[];
 }
 
-export async function statusOfCluster(server: ServerContext, service: ReplicaService): Promise<NodeStatus> {
-  const { config, layout, node } = server;
-  const reports = await node?.queries.reports();
+export async function statusOfCluster(node: Services): Promise<NodeStatus> {
+  const { config, layout, service, clock } = node;
+  const reports = await node.queries.reports();
   const canAsk = layout.nodeIds.includes(config.nodeId);
   const nodes = layout.nodes
     .filter(({ id }) => canAsk && layout.isMember(id))
-    .map(({ id, zone }) => ({ id, zone, report: reports?.get(id) ?? null }));
+    .map(({ id, zone }) => ({ id, zone, report: reports.get(id) ?? null }));
   const waitsFor = nodes.map(({ report }) => report?.movesWaitFor ?? "").find((text) => text !== "");
-  const progress = node === null || nodes.length === 0 ? null : moveProgress(node.map.map, waitsFor);
+  const progress = nodes.length === 0 ? null : moveProgress(node.map.map, waitsFor);
   return {
     cluster: config.clusterId,
     node: config.nodeId,
     zone: config.nodes.find(({ id }) => id === config.nodeId)?.zone ?? config.nodeId,
-    ready: isReady(server),
+    ready: isReady(node),
     keys: service.countKeys(),
     members: nodes.map(({ id, zone, report }) => {
       if (report === null) return { node: id, zone, role: "silent" };
       return { node: id, zone, role: report.mode === "voter" && !report.loss.open ? "voter" : "learner" };
     }),
-    spares: node?.spares().map(({ id }) => id) ?? [],
+    spares: node.spares().map(({ id }) => id),
     moves: progress === null || progress.isDone ? null : { slotsLeft: progress.slotsLeft, text: progress.text },
-    problems: nodes.length > 0 ? problemsOfCluster(nodes, Date.now()) : replicaStatus(server, service).problems,
+    problems: nodes.length > 0 ? problemsOfCluster(nodes, clock.wallMs()) : replicaStatus(node).problems,
   };
-}
-
-const NO_MACHINE = { node: null, certificates: [], memoryLimitBytes: Number.POSITIVE_INFINITY, logFailure: () => null };
-
-/** For a simulated node. It has only its own view. */
-export function statusOfReplica(service: ReplicaService): NodeStatus {
-  if (service.groupKeys(0) === null) throw new PlogError("LOADING", "the node does not serve");
-  const { clusterId, nodeId, peers } = service.stats();
-  const { keys, problems } = replicaStatus(NO_MACHINE, service);
-  const members = peers.map(({ nodeId: node, role }) => ({ node, zone: node, role }));
-  const ready = hasMajority(peers);
-  return { cluster: clusterId, node: nodeId, zone: nodeId, ready, keys, members, spares: [], moves: null, problems };
 }

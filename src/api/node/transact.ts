@@ -20,18 +20,18 @@ type Body<Result> = (transaction: NodeTransaction) => Promise<Result> | Result;
 type Ending<Result> = { readonly result: Result } | { readonly lost: readonly Key[] };
 
 export async function transact<Result>(calls: ExecutorCalls, body: Body<Result>, timeoutMs: number): Promise<Result> {
-  const { timers } = calls.host;
-  const beganMs = timers.nowMs();
+  const { clock } = calls.host;
+  const beganMs = clock.tick();
   const contested = new Set<Key>();
   let claimMs = LEAST_CLAIM_MS;
   const attempt = async (): Promise<Ending<Result>> => {
-    const sinceMs = timers.nowMs();
+    const sinceMs = clock.tick();
     const ending = await new Run(calls, contested).end(body);
-    claimMs = Math.min(MOST_CLAIM_MS, 2 * Math.max(claimMs, Math.ceil(timers.nowMs() - sinceMs)));
+    claimMs = Math.min(MOST_CLAIM_MS, 2 * Math.max(claimMs, Math.ceil(clock.tick() - sinceMs)));
     return ending;
   };
   const attemptWithClaims = async (keys: readonly Key[]): Promise<Ending<Result>> => {
-    const ageMs = Math.floor(timers.nowMs() - beganMs);
+    const ageMs = Math.floor(clock.tick() - beganMs);
     if (ageMs > timeoutMs) {
       throw new PlogError(
         "BUSY",

@@ -1,8 +1,8 @@
 /** Watches of one key or of a prefix. Each delivers results of strong reads, and reads only when its caller asks. */
+import type { Clock } from "../../base/clock.js";
 import { type Key, userKey } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
 import type { ChangeFeed } from "../../services/notifications/change-feed.js";
-import type { Timers } from "../../services/notifications/key-waits.js";
 import type { Bytes } from "../../kv/bytes.js";
 import { nameOf } from "./keys.js";
 
@@ -43,7 +43,7 @@ type Found = Omit<KeyState, "key"> | null;
 
 export interface WatchHost {
   readonly feed: ChangeFeed;
-  readonly timers: Timers;
+  readonly clock: Clock;
   /** Aborted when the node is closed. */
   readonly closed: AbortSignal;
   /** Why the node learns of no changes now, or null. */
@@ -165,10 +165,10 @@ class ChangedKeys {
     });
     const check = (): void => {
       const failure = host.whyUninformed();
-      if (failure === null) timer = host.timers.after(CHECK_MS, check);
+      if (failure === null) timer = host.clock.after(CHECK_MS, check);
       else this.#stop(failure);
     };
-    let timer = host.timers.after(CHECK_MS, check);
+    let timer = host.clock.after(CHECK_MS, check);
     this.#release = () => {
       unfollow();
       timer.cancel();

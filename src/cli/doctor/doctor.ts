@@ -3,7 +3,8 @@
  * judges the machine and a directory with the defaults.
  */
 import { ConfigError, loadConfig, type ServerConfig } from "../../config/index.js";
-import { checkFiles, OpenError } from "../../server/index.js";
+import { checkFiles } from "../../server/index.js";
+import { OpenError } from "../../services/common/open-error.js";
 import { accessOf, type AdminOptions } from "../../tools/common/access.js";
 import { EXIT, type ExitCode } from "../../tools/common/exit.js";
 import { type Output, table } from "../../tools/common/output.js";

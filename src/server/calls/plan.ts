@@ -18,6 +18,7 @@ import {
   type StepPlan,
 } from "../../redis/plans/data-plan.js";
 import type { KeyLists, NodeReports, PLogView } from "../../replica/service.js";
+import type { Services } from "../../services/services.js";
 import type { ReadOutcome } from "../../values/operation.js";
 import type { CallOutcome } from "../../executor/call.js";
 import type { Program, ProgramResult } from "../../redis/calls/program.js";
@@ -25,7 +26,7 @@ import type { Client, ClientFacts } from "../state/client.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import type { ClusterFacts } from "../state/cluster-view.js";
-import type { AttachedNode, ServerContext } from "../state/server-context.js";
+import type { ServerContext } from "../state/server-context.js";
 import type { Users } from "../state/users.js";
 import type { ManyKeys } from "../../redis/plans/many-keys.js";
 
@@ -80,7 +81,7 @@ export interface AskPlan {
    * without `atOnce` is refused in a transaction.
    */
   readonly atOnce?: (out: ReplyWriter, server: ServerState) => void;
-  readonly begin: (answer: Answer, node: AttachedNode, server: ServerState) => void;
+  readonly begin: (answer: Answer, node: Services, server: ServerState) => void;
   readonly render: Renderer<string>;
 }
 

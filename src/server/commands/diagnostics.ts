@@ -79,7 +79,7 @@ const hotkeys: Handler = (args) => {
   const most = hasCount ? Number(digitsAt(args, 2) ?? 0) : USUAL_HOT_KEYS;
   if (most < 1) return NOT_INTEGER;
   return reply((out, context) => {
-    const top = context.hotKeys.top(most);
+    const top = context.vitals.hotKeys.top(most);
     const listed = top.map(({ key, count, excess }) => [Buffer.from(clientBytes(key), "latin1"), count, excess]);
     writeData(out, listed);
   });

@@ -14,10 +14,9 @@ import { BACKUP_ENTRIES } from "./backup.js";
 import { ADMIN, ANY_TIME, flags, help, VARYING } from "../../redis/plans/command-entry.js";
 import { type AskPlan, type Handler, LOADING, reply, serverEntries } from "../calls/plan.js";
 
-const ownStatus = reply((out, server) => {
-  const { service } = server;
-  if (service === null) out.error(LOADING.text);
-  else out.verbatim(JSON.stringify(replicaStatus(server, service)));
+const ownStatus = reply((out, { node }) => {
+  if (node === null) out.error(LOADING.text);
+  else out.verbatim(JSON.stringify(replicaStatus(node)));
 });
 
 /** With the name of another member, this node asks that member. */

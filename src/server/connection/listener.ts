@@ -137,7 +137,7 @@ export class RespListener {
   #checkConnectionsEvery(periodMs: number, lingerMs: number): void {
     if (this.#timer !== null) clearInterval(this.#timer);
     this.#timer = setInterval(() => {
-      this.#context.hotKeys.fade(performance.now());
+      this.#context.vitals.hotKeys.fade(performance.now());
       const nowMs = Date.now();
       this.#context.rates.update(this.#context.counters, nowMs);
       for (const connection of this.#connections) connection.closeIfStalled(nowMs, lingerMs);

@@ -271,7 +271,7 @@ export class Pipeline implements ReplySink, Waiter {
     const latest = this.#order.latest(plan.key);
     if (latest?.batch !== this.batch || latest.isLate) return false;
     if (latest.plan?.kind !== "read" && plainValueOf(latest) === null) return false;
-    this.#context.hotKeys.note(plan.key);
+    this.#context.vitals.hotKeys.note(plan.key);
     const pending = this.#append(plan);
     pending.follower = latest.follower;
     latest.follower = pending;
@@ -306,7 +306,7 @@ export class Pipeline implements ReplySink, Waiter {
   }
 
   #follow(pending: PendingReply, key: Key): void {
-    if (pending.plan?.kind !== "inspect") this.#context.hotKeys.note(key);
+    if (pending.plan?.kind !== "inspect") this.#context.vitals.hotKeys.note(key);
     this.#order.follow(pending, key);
   }
 
@@ -596,7 +596,7 @@ export class Pipeline implements ReplySink, Waiter {
     if (command !== null && target.errors > errors) command.failed++;
     if (plan.kind === "wait" || pending.call?.wait !== undefined) return;
     const isWrite = pending.call?.access === "write" || plan.kind === "write" || plan.kind === "write-many";
-    (isWrite ? context.writeLatency : context.readLatency).record(durationUs);
+    (isWrite ? context.vitals.writeLatency : context.vitals.readLatency).record(durationUs);
     if (command === null) return;
     command.addDuration(durationUs, context.settings.parameters);
     if (durationUs >= context.settings.slowerThanUs) this.#owner.onSlow(plan, command, durationUs);

@@ -272,7 +272,7 @@ const WRONG_METHOD = plain(405, "only GET and HEAD\n");
 
 /** Returns 200 if the node can serve clients. ?verbose lists the result of each check. */
 function readiness(context: ServerContext, verbose: boolean): Answer {
-  const all = readinessChecks(context);
+  const all = readinessChecks(context.node);
   const ready = all.every((check) => check.ok);
   const lines = all.map((check) => `[${check.ok ? "+" : "-"}] ${check.name}: ${check.detail}\n`);
   return plain(ready ? 200 : 503, `${verbose ? lines.join("") : ""}${ready ? "ready" : "not ready"}\n`);

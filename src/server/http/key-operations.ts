@@ -28,8 +28,8 @@ export class KeyOperations {
 
   /** Rejects with an HttpError if the node cannot answer. */
   async read(key: Key): Promise<ReadResult> {
-    const { counters, readLatency } = this.#context;
-    const outcome = await this.#run([key], 0, readLatency, (service) => readKey(service, key));
+    const { counters, vitals } = this.#context;
+    const outcome = await this.#run([key], 0, vitals.readLatency, (service) => readKey(service, key));
     if (outcome.status === "refused") throw refused(outcome);
     if (outcome.found) counters.readHits++;
     else counters.readMisses++;
@@ -39,7 +39,7 @@ export class KeyOperations {
   /** Rejects with an HttpError if the write was rejected, or if its outcome is unknown. */
   async write(key: Key, operation: Operation): Promise<WriteResult> {
     const bytes = valueBytes(operation);
-    const { writeLatency } = this.#context;
+    const { writeLatency } = this.#context.vitals;
     const outcome = await this.#run([key], bytes, writeLatency, (service) => writeKey(service, key, operation));
     if (outcome.status === "unknown") throw new HttpError(504, "UNKNOWN", outcome.message, "unknown");
     if (outcome.status === "not-applied") throw refused(outcome);
@@ -48,12 +48,12 @@ export class KeyOperations {
 
   /** Runs a call at the executor. Rejects with an HttpError. */
   async call<Result>(call: Call<Result>): Promise<Result> {
-    const { node, readLatency, writeLatency } = this.#context;
+    const { node, vitals } = this.#context;
     const submit = () => new Promise<CallOutcome<Result>>((resolve) => node?.executor.submit(call, resolve));
     const outcome = await this.#run(
       call.keys,
       call.bytes ?? 0,
-      call.access === "read" ? readLatency : writeLatency,
+      call.access === "read" ? vitals.readLatency : vitals.writeLatency,
       submit,
     );
     if (outcome.status === "ok") return outcome.result;
@@ -76,12 +76,12 @@ export class KeyOperations {
     latency: Histogram,
     run: (service: Keys) => Promise<T>,
   ): Promise<T> {
-    const { service, admission, counters, hotKeys } = this.#context;
+    const { service, admission, counters, vitals } = this.#context;
     if (service === null) throw recovering();
     const sinceUs = this.#context.nowUs();
     admission.adapt(sinceUs);
     const outcome = await runAdmitted(admission, bytes, () => {
-      for (const key of keys) hotKeys.note(key);
+      for (const key of keys) vitals.hotKeys.note(key);
       return run(service);
     });
     if (outcome === null) {

@@ -47,7 +47,7 @@ export function infoText(context: ServerContext, names: readonly string[]): stri
 }
 
 function uptimeSeconds(context: ServerContext): number {
-  return Math.floor((Date.now() - context.startedAtMs) / 1000);
+  return Math.floor((Date.now() - context.vitals.startedAtMs) / 1000);
 }
 
 function serverFields(context: ServerContext): Fields {
@@ -119,7 +119,7 @@ function persistenceFields(context: ServerContext): Fields {
     ["async_loading", 0],
     ["rdb_changes_since_last_save", 0],
     ["rdb_bgsave_in_progress", 0],
-    ["rdb_last_save_time", Math.floor(context.startedAtMs / 1000)],
+    ["rdb_last_save_time", Math.floor(context.vitals.startedAtMs / 1000)],
     ["rdb_last_bgsave_status", "ok"],
     ["rdb_last_bgsave_time_sec", -1],
     ["rdb_current_bgsave_time_sec", -1],
@@ -251,8 +251,8 @@ function plogdbFields(context: ServerContext): Fields {
     ["requests_in_flight", context.admission.inFlight],
     ["requests_in_flight_bound", context.admission.bound],
     ["requests_refused_busy", context.counters.busy],
-    ["read_p99_us", context.readLatency.quantileUs(0.99)],
-    ["write_p99_us", context.writeLatency.quantileUs(0.99)],
+    ["read_p99_us", context.vitals.readLatency.quantileUs(0.99)],
+    ["write_p99_us", context.vitals.writeLatency.quantileUs(0.99)],
     ["clients_waiting", context.admission.waiting],
   ];
 }

@@ -69,8 +69,8 @@ function serverMetrics(page: Page, context: ServerContext): void {
   for (const { spec, calls } of commands.withSubcommands) {
     if (calls > 0) page.labelled("plogdb_commands_total", { command: spec.name }, calls);
   }
-  page.histogram("plogdb_read_seconds", "Seconds from a read's arrival to its reply.", context.readLatency);
-  page.histogram("plogdb_write_seconds", "Seconds from a write's arrival to its reply.", context.writeLatency);
+  page.histogram("plogdb_read_seconds", "Seconds from a read's arrival to its reply.", context.vitals.readLatency);
+  page.histogram("plogdb_write_seconds", "Seconds from a write's arrival to its reply.", context.vitals.writeLatency);
 }
 
 function nodeMetrics(page: Page, context: ServerContext): void {
@@ -111,9 +111,10 @@ function nodeMetrics(page: Page, context: ServerContext): void {
 }
 
 function healthMetrics(page: Page, context: ServerContext): void {
-  const { service, certificates, memoryLimitBytes } = context;
-  page.one("plogdb_ready", "gauge", "1 while /readyz answers 200.", isReady(context) ? 1 : 0);
-  const present = service === null ? [] : replicaStatus(context, service).problems.map(({ kind }) => kind);
+  const { node, vitals } = context;
+  const { certificates, platform } = vitals;
+  page.one("plogdb_ready", "gauge", "1 while /readyz answers 200.", isReady(context.node) ? 1 : 0);
+  const present = node === null ? [] : replicaStatus(node).problems.map(({ kind }) => kind);
   page.head("plogdb_problem", "gauge", "1 while the node has this problem.");
   for (const { kind, severity, remedy } of RULES) {
     page.labelled("plogdb_problem", { kind, severity, remedy }, present.includes(kind) ? 1 : 0);
@@ -122,7 +123,12 @@ function healthMetrics(page: Page, context: ServerContext): void {
   for (const { setting, validUntilMs } of certificates) {
     page.labelled("plogdb_certificate_expiry_timestamp_seconds", { setting }, validUntilMs / 1000);
   }
-  page.one("plogdb_memory_limit_bytes", "gauge", "Bytes of memory of the machine or control group.", memoryLimitBytes);
+  page.one(
+    "plogdb_memory_limit_bytes",
+    "gauge",
+    "Bytes of memory of the machine or control group.",
+    platform.memoryLimitBytes,
+  );
 }
 
 function processMetrics(page: Page): void {

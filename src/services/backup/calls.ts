@@ -35,11 +35,12 @@ type Host = Pick<ClusterKeysHost, "service" | "calls" | "admission" | "layout" |
 export class BackupCalls {
   readonly #host: Host;
   readonly #process = randomUUID();
-  readonly #notes = new IntentNotes();
+  readonly #notes: IntentNotes;
   readonly #writes: StructureWrites;
 
   constructor(host: Host) {
     this.#host = host;
+    this.#notes = new IntentNotes(host.clock);
     this.#writes = new StructureWrites(host);
     host.calls.serve("backup", requestShape, (request) => this.serve(request));
   }

@@ -3,6 +3,7 @@
  * memory. If it is dropped, the backup relies on the other members, or begins again.
  */
 import type { RequestOf, ShortAnswer } from "../../backup/cluster/calls.js";
+import type { Clock, TimerHandle } from "../../base/clock.js";
 import { isUserKey, type Key } from "../../base/key.js";
 import type { GroupKeys } from "../../replica/group-keys.js";
 
@@ -18,7 +19,7 @@ type Source = Pick<GroupKeys, "isComplete" | "pinned">;
 interface Session {
   readonly source: Source;
   readonly unwatch: () => void;
-  readonly timer: NodeJS.Timeout;
+  timer: TimerHandle;
   round: number;
   /** The keys of that round. They stay until the next one, because answers can be lost. */
   reported: readonly Key[];
@@ -28,6 +29,11 @@ interface Session {
 
 export class IntentNotes {
   readonly #sessions = new Map<string, Session>();
+  readonly #clock: Clock;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
 
   report(source: Source, { session: id, round, from }: RequestOf<"intents">): ShortAnswer {
     if (round === 0 || !source.isComplete) this.end(id);
@@ -35,7 +41,8 @@ export class IntentNotes {
     if (round === 0) return this.#begin(id, source);
     const session = this.#sessions.get(id);
     if (session?.source.pinned !== source.pinned) return { status: "lost" };
-    session.timer.refresh();
+    session.timer.cancel();
+    session.timer = this.#clock.after(IDLE_MS, () => this.end(id));
     if (round === session.round + 1) {
       session.reported = [...session.noted].filter(isUserKey);
       session.noted = source.pinned.list();
@@ -52,7 +59,7 @@ export class IntentNotes {
   end(id: string): void {
     const session = this.#sessions.get(id);
     session?.unwatch();
-    clearTimeout(session?.timer);
+    session?.timer.cancel();
     this.#sessions.delete(id);
   }
 
@@ -64,7 +71,7 @@ export class IntentNotes {
       session.notedBytes += BYTES_PER_NOTE + key.length;
       if (session.notedBytes > MOST_NOTED_BYTES) this.end(id);
     });
-    const timer = setTimeout(() => this.end(id), IDLE_MS).unref();
+    const timer = this.#clock.after(IDLE_MS, () => this.end(id));
     const noted = source.pinned.list();
     const session: Session = { source, unwatch, timer, round: 0, reported: [], noted, notedBytes: 0 };
     this.#sessions.set(id, session);

@@ -6,6 +6,7 @@
 import { releasesWith, TRANSACTIONS_LEVEL } from "../../base/levels.js";
 import { type RequestOf, type ShortAnswer, UNFINISHED } from "../../backup/cluster/calls.js";
 import { type Part, readPart } from "../../backup/structure-parts.js";
+import type { Clock, TimerHandle } from "../../base/clock.js";
 import type { Key } from "../../base/key.js";
 import type { LoadedPage, PageRefusal } from "../../executor/pages/pages.js";
 import type { ReachedParts } from "../../executor/reach.js";
@@ -20,7 +21,7 @@ const LOST: ShortAnswer = { status: "lost" };
 /** The stamp of an absent key rises whenever dead keys are collected (C1). That of this value stays. */
 const PLACEHOLDER: Content = { kind: "string", value: Buffer.from(UNFINISHED), expiryMs: 0 };
 
-export type WriteHost = Pick<ReachedParts, "commits" | "pages">;
+export type WriteHost = Pick<ReachedParts, "commits" | "pages"> & { readonly clock: Clock };
 
 interface Session {
   readonly key: Key;
@@ -29,7 +30,7 @@ interface Session {
   root: Uint8Array | null;
   parts: number;
   lastKey: string | null;
-  timer?: NodeJS.Timeout;
+  timer?: TimerHandle;
 }
 
 /** Ends a session with this answer. */
@@ -65,7 +66,7 @@ export class StructureWrites {
       const value = await this.#add(session, part);
       if (part.isLast) await this.#commit(session, { kind: request.kind, value, expiryMs: request.expiryMs });
       else {
-        session.timer = setTimeout(() => this.#discard(this.#take(request.session)), IDLE_MS).unref();
+        session.timer = this.#host.clock.after(IDLE_MS, () => this.#discard(this.#take(request.session)));
         this.#sessions.set(request.session, session);
       }
       return {};
@@ -79,7 +80,7 @@ export class StructureWrites {
 
   #take(id: string): Session | undefined {
     const session = this.#sessions.get(id);
-    clearTimeout(session?.timer);
+    session?.timer?.cancel();
     this.#sessions.delete(id);
     return session;
   }

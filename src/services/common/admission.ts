@@ -8,6 +8,7 @@
  * Clients take turns in the order in which they began to wait (round robin), a few operations each. So a client with
  * one command waits for one short turn of each other client, however many commands they have pipelined.
  */
+import { type Clock, every, type TimerHandle } from "../../base/clock.js";
 
 /** The part of a request's timeout that it may spend in the queue. */
 const QUEUE_SHARE = 1 / 30;
@@ -60,8 +61,7 @@ export interface AdmissionOptions {
   readonly requestMs: number;
   /** Bound for the bytes of values at the node. */
   readonly maxBytes?: number;
-  /** Microseconds on a monotonic clock. */
-  readonly nowUs: () => number;
+  readonly clock: Clock;
 }
 
 export class Admission {
@@ -79,7 +79,7 @@ export class Admission {
   #turnOf: Waiter | null = null;
   #turnLeft = 0;
   #isScheduled = false;
-  #timer: NodeJS.Timeout | null = null;
+  #timer: TimerHandle | null = null;
   #completed = 0;
   #peak = 0;
   #windowUs = 0;
@@ -114,8 +114,8 @@ export class Admission {
   admits(waiter: Waiter, bytes = 0): boolean {
     const isNext = this.#turnOf === waiter ? this.#turnLeft > 0 : this.#waiting.size === 0;
     if (isNext && this.#fits(bytes)) return true;
-    if (!this.#waiting.has(waiter)) this.#waiting.set(waiter, { bytes, sinceUs: this.#options.nowUs() });
-    this.#timer ??= setInterval(this.#expire, EXPIRY_CHECK_MS).unref();
+    if (!this.#waiting.has(waiter)) this.#waiting.set(waiter, { bytes, sinceUs: this.#options.clock.microseconds() });
+    this.#timer ??= every(this.#options.clock, EXPIRY_CHECK_MS, this.#expire);
     return false;
   }
 
@@ -161,13 +161,13 @@ export class Admission {
   }
 
   readonly #giveTurns = (): void => {
-    const startUs = this.#options.nowUs();
+    const startUs = this.#options.clock.microseconds();
     this.adapt(startUs);
     for (const [waiter, { bytes }] of this.#waiting) {
       // The first one in the queue blocks the others, or a large value would wait forever.
       if (!this.#fits(bytes)) break;
-      if (this.#options.nowUs() - startUs > SHARE_US) {
-        setImmediate(this.#giveTurns);
+      if (this.#options.clock.microseconds() - startUs > SHARE_US) {
+        this.#options.clock.defer(this.#giveTurns);
         return;
       }
       this.#waiting.delete(waiter);
@@ -180,8 +180,8 @@ export class Admission {
   };
 
   readonly #expire = (): void => {
-    const { nowUs, requestMs } = this.#options;
-    const oldestUs = nowUs() - requestMs * 1000;
+    const { clock, requestMs } = this.#options;
+    const oldestUs = clock.microseconds() - requestMs * 1000;
     for (const [waiter, { sinceUs }] of this.#waiting) {
       if (sinceUs > oldestUs) break;
       this.#waiting.delete(waiter);
@@ -189,7 +189,7 @@ export class Admission {
     }
     this.#schedule();
     if (this.#waiting.size > 0 || this.#timer === null) return;
-    clearInterval(this.#timer);
+    this.#timer.cancel();
     this.#timer = null;
   };
 

@@ -3,9 +3,9 @@
  * needs longer for its answer reports progress.
  */
 import type { z } from "zod";
-import type { Clock } from "../../base/clock.js";
+import { type Clock, every } from "../../base/clock.js";
 import { Calls } from "../../mesh/calls.js";
-import { type Relay, SystemClock } from "../../node/index.js";
+import type { Relay } from "../../node/index.js";
 import { decodeMessage, encodeMessage } from "./node-message.js";
 
 /** Part of the wire format: append only. */
@@ -58,12 +58,14 @@ export type CallHandler = (request: Uint8Array, answering: Answering) => void;
 export type Answers = ReadonlyMap<string, Uint8Array>;
 
 export class NodeCalls {
+  readonly #clock: Clock;
   readonly #relay: Relay;
   readonly #handlers = new Map<CallKind, CallHandler>();
   readonly #calls: Calls<Uint8Array>;
 
-  constructor(relay: Relay, clock: Clock = new SystemClock()) {
-    this.#calls = new Calls(clock, Math.floor(Math.random() * 2 ** 40));
+  constructor(relay: Relay, clock: Clock, random: () => number) {
+    this.#clock = clock;
+    this.#calls = new Calls(clock, Math.floor(random() * 2 ** 40));
     this.#relay = relay;
     relay.listen("servers", (from, bytes) => this.#receive(from, bytes));
   }
@@ -116,9 +118,9 @@ export class NodeCalls {
     this.handle(kind, (bytes, { progress, answer }) => {
       const request = decodeMessage(shape, bytes);
       if (request === null) return;
-      const timer = setInterval(progress, PROGRESS_MS);
+      const timer = every(this.#clock, PROGRESS_MS, progress);
       void run(request).then((result) => {
-        clearInterval(timer);
+        timer.cancel();
         answer(result instanceof Uint8Array ? result : encodeMessage(result));
       });
     });

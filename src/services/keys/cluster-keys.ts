@@ -10,8 +10,8 @@
  * While slots move between groups, a listing can miss keys of those slots, or return them twice. Slots nearly always
  * move to a group that was added later, and later groups are listed later, so misses are rare.
  */
-import { setTimeout } from "node:timers/promises";
 import { z } from "zod";
+import type { Clock } from "../../base/clock.js";
 import { databaseOf, type Key } from "../../base/key.js";
 import type { KnownMap } from "../../node/index.js";
 import type { KeyService } from "../../replica/service.js";
@@ -19,6 +19,7 @@ import { NO_NAMESPACE } from "../../storage/namespace.js";
 import { PLACE_UNIT } from "../../storage/store.js";
 import { globMatches } from "../../base/glob.js";
 import type { Admission } from "../common/admission.js";
+import { sleep } from "../common/timers.js";
 import { selectExisting } from "./existing-keys.js";
 import type { NodeCalls } from "../common/node-calls.js";
 import { encodeMessage, keyShape } from "../common/node-message.js";
@@ -108,6 +109,8 @@ export interface KeyPage {
 export interface ClusterKeysHost {
   readonly service: KeyService;
   readonly calls: NodeCalls;
+  readonly clock: Clock;
+  readonly random: () => number;
   readonly admission: Admission;
   readonly layout: KnownMap;
   readonly nodeId: string;
@@ -157,10 +160,10 @@ export class ClusterKeys {
   /** A random place in a random group. */
   randomCursor(): bigint {
     const groups = this.#groups();
-    const group = groups[Math.floor(Math.random() * groups.length)];
+    const group = groups[Math.floor(this.#host.random() * groups.length)];
     if (group === undefined) return 0n;
     const places = this.#host.layout.group(group.number)?.space === NO_NAMESPACE ? TOPS * HIGH : HIGH;
-    return packPlace((places >> 32n) * BigInt(Math.floor(Math.random() * 2 ** 32))) + BigInt(group.place);
+    return packPlace((places >> 32n) * BigInt(Math.floor(this.#host.random() * 2 ** 32))) + BigInt(group.place);
   }
 
   /** True if the page before this cursor has listed its groups completely. */
@@ -210,7 +213,7 @@ export class ClusterKeys {
     const { requestMs, service, nodeId, layout, distanceTo } = this.#host;
     // The nearest member is asked first, as it is for operations on the group's keys.
     const members = layout.membersOf(order.group).toSorted((a, b) => distanceTo(a) - distanceTo(b));
-    const untilMs = performance.now() + requestMs;
+    const untilMs = this.#host.clock.tick() + requestMs;
     let problem = `NOQUORUM no answer from ${members.join(", ")}, which hold a part of the keys`;
     const answers = new Map<string, Expected>();
     do {
@@ -225,8 +228,8 @@ export class ClusterKeys {
         if (expected.success) answers.set(member, expected.data);
         problem = refusedShape.safeParse(answer).data?.problem ?? problem;
       }
-      await setTimeout(RETRY_MS);
-    } while (performance.now() <= untilMs && !service.isCutOff);
+      await sleep(this.#host.clock, RETRY_MS);
+    } while (this.#host.clock.tick() <= untilMs && !service.isCutOff);
     return problem;
   }
 

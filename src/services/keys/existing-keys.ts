@@ -15,7 +15,7 @@ const WINDOW = 16;
 /** With a `type`, only the keys that hold this kind of value. */
 export async function selectExisting(
   service: Keys,
-  admission: Admission | null,
+  admission: Admission,
   keys: readonly Key[],
   type: string | null = null,
 ): Promise<Existing> {
@@ -29,7 +29,7 @@ export async function selectExisting(
 /** Makes a strong read of each key. Returns the text of the first error, or null. */
 export async function readEach(
   service: Keys,
-  admission: Admission | null,
+  admission: Admission,
   keys: readonly Key[],
   onRead: (at: number, outcome: Extract<ReadOutcome, { status: "ok" }>) => void,
 ): Promise<string | null> {
@@ -38,7 +38,7 @@ export async function readEach(
   const readAll = async (): Promise<void> => {
     for (const [at, key] of left) {
       const read = (): Promise<ReadOutcome> => readKey(service, key);
-      const outcome = await (admission === null ? read() : runAdmitted(admission, 0, read));
+      const outcome = await runAdmitted(admission, 0, read);
       if (outcome === null) problem ??= "BUSY too many requests are under way, try again later";
       else if (outcome.status === "refused") problem ??= `${outcome.code} ${outcome.message}`;
       else onRead(at, outcome);

@@ -5,14 +5,15 @@
  * removes all keys that it holds. The nodes work in two steps. First each node removes only its share of the keys,
  * which avoids contention. Then each node removes all keys that it still holds.
  */
-import { setTimeout } from "node:timers/promises";
 import { z } from "zod";
+import type { Clock } from "../../base/clock.js";
 import { slotOfName } from "../../base/hash-slot.js";
 import { DATABASES, databaseOf, type Key } from "../../base/key.js";
 import type { KnownMap } from "../../node/index.js";
 import { CUT_OFF } from "../../replica/loop/requests.js";
 import type { KeyService } from "../../replica/service.js";
 import type { Admission } from "../common/admission.js";
+import { sleep } from "../common/timers.js";
 import { KeyRemoval } from "./key-removal.js";
 import type { NodeCalls } from "../common/node-calls.js";
 import { encodeMessage } from "../common/node-message.js";
@@ -56,6 +57,7 @@ type Report = z.infer<typeof reportShape>;
 export interface FlushHost {
   readonly service: KeyService;
   readonly calls: NodeCalls;
+  readonly clock: Clock;
   readonly admission: Admission;
   readonly layout: KnownMap;
   readonly nodeId: string;
@@ -95,7 +97,7 @@ export class Flush {
   async #run(databases: readonly number[]): Promise<string | null> {
     const { layout, nodeId, service } = this.#host;
     if (service.isCutOff) return `${nodeId}: ${CUT_OFF.code} ${CUT_OFF.message}`;
-    const untilMs = performance.now() + MAJORITY_WITHIN_MS;
+    const untilMs = this.#host.clock.tick() + MAJORITY_WITHIN_MS;
     const reachable = this.#reachable();
     const shares = await this.#order({ databases, among: reachable }, reachable);
     const problem = shares.get(nodeId)?.problem ?? null;
@@ -104,9 +106,10 @@ export class Flush {
       const map = layout.routesVersion;
       const reports = await this.#order({ databases, among: null }, this.#reachable());
       const missing = this.#missing(reports, map);
-      const isFinal = performance.now() > untilMs || [...reports.values()].some((report) => report.problem !== null);
+      const isFinal =
+        this.#host.clock.tick() > untilMs || [...reports.values()].some((report) => report.problem !== null);
       if (missing === null || isFinal) return missing;
-      await setTimeout(REPEAT_MS);
+      await sleep(this.#host.clock, REPEAT_MS);
     }
   }
 
@@ -148,7 +151,9 @@ export class Flush {
     const owners = among === null ? null : ownersOf(layout, among);
     const isWanted = (key: Key): boolean =>
       databases.includes(databaseOf(key)) && (owners === null || owners[slotOfName(key)] === nodeId);
-    const problem = await new KeyRemoval(service, admission, this.#closing.signal).removeAll(isWanted);
+    const problem = await new KeyRemoval(service, admission, this.#host.clock, this.#closing.signal).removeAll(
+      isWanted,
+    );
     if (among === null && problem === null) await this.#untilUncounted(databases);
     const after = this.#completeGroups();
     const groups = problem === null ? before.filter((group) => after.includes(group)) : [];
@@ -161,7 +166,7 @@ export class Flush {
     const hasKeys = (database: number): boolean =>
       service.countKeys() > 0 && service.countBySlot(database).some((keys) => keys > 0);
     for (let counts = 0; counts < MOST_COUNTS && !this.#closing.signal.aborted && databases.some(hasKeys); counts++) {
-      await setTimeout(COUNT_EVERY_MS);
+      await sleep(this.#host.clock, COUNT_EVERY_MS);
     }
   }
 

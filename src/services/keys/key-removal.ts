@@ -3,12 +3,13 @@
  * is removed only in the version that was read: a removal of unknown outcome can take effect late, and must not hit a
  * value that was written since.
  */
-import { setImmediate, setTimeout } from "node:timers/promises";
+import type { Clock } from "../../base/clock.js";
 import type { Key } from "../../base/key.js";
 import { readKey, writeKey } from "../../node/promises.js";
 import type { KeyService } from "../../replica/service.js";
 import type { Admission } from "../common/admission.js";
 import { runAdmitted } from "../common/run-admitted.js";
+import { nextTurn, sleep } from "../common/timers.js";
 
 /**
  * The most keys in progress at once. Each read brings a value into memory, so with large values WINDOW_BYTES lowers the
@@ -27,16 +28,19 @@ const GIVE_UP_MS = 30_000;
 export class KeyRemoval {
   readonly #service: KeyService;
   readonly #admission: Admission;
+  readonly #clock: Clock;
   readonly #closing: AbortSignal;
   #active = 0;
   /** The maximum size of the recent values. It decays with each read. */
   #largest = 0;
-  #progressMs = performance.now();
+  #progressMs: number;
   #problem: string | null = null;
 
-  constructor(service: KeyService, admission: Admission, closing: AbortSignal) {
+  constructor(service: KeyService, admission: Admission, clock: Clock, closing: AbortSignal) {
     this.#service = service;
     this.#admission = admission;
+    this.#clock = clock;
+    this.#progressMs = clock.tick();
     this.#closing = closing;
   }
 
@@ -49,7 +53,7 @@ export class KeyRemoval {
         if (isWanted(key)) keys.push(key);
       });
       await Promise.all(Array.from({ length: this.#window() }, () => this.#removeEach(keys)));
-      await setImmediate();
+      await nextTurn(this.#clock);
     } while (cursor !== 0n && this.#failure() === null);
     return this.#failure();
   }
@@ -77,10 +81,10 @@ export class KeyRemoval {
   }
 
   async #remove(key: Key): Promise<void> {
-    const sinceMs = performance.now();
+    const sinceMs = this.#clock.tick();
     for (;;) {
       const problem = await runAdmitted(this.#admission, 0, () => this.#tryToRemove(key));
-      const nowMs = performance.now();
+      const nowMs = this.#clock.tick();
       if (problem === "") {
         this.#progressMs = nowMs;
         return;
@@ -89,7 +93,7 @@ export class KeyRemoval {
         this.#problem ??= problem ?? "BUSY too many requests are under way";
       }
       if (this.#failure() !== null) return;
-      await setTimeout(RETRY_MS);
+      await sleep(this.#clock, RETRY_MS);
     }
   }
 

@@ -3,6 +3,7 @@
  * request arrives. Nodes that do not answer in time are missing from the results.
  */
 import { z } from "zod";
+import type { Clock } from "../../base/clock.js";
 import { clientBytes, databaseOf, isUserKey, type Key, rawKey } from "../../base/key.js";
 import type { KnownMap } from "../../node/index.js";
 import type { KeyService } from "../../replica/service.js";
@@ -40,6 +41,7 @@ const hotKeysShape = z.array(z.object({ key: keyShape, count: z.number(), excess
 
 export interface QueryHost {
   readonly calls: NodeCalls;
+  readonly clock: Clock;
   readonly service: KeyService;
   readonly hotKeys: HotKeys;
   readonly layout: KnownMap;
@@ -75,9 +77,9 @@ export class ClusterQueries {
 
   reports(): Promise<Reports> {
     this.#reports ??= this.#askAll("report", reportShape, this.#host.report).finally(() => {
-      setTimeout(() => {
+      this.#host.clock.after(FRESH_MS, () => {
         this.#reports = null;
-      }, FRESH_MS).unref();
+      });
     });
     return this.#reports;
   }

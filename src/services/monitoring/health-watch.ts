@@ -1,33 +1,33 @@
-/** Examines a running node once per second: logs its problems, notes its load, and sends clients away while it is cut off. */
+/** Examines a running node once per second: logs its problems, notes its load, and tells when it is cut off. */
 import type { Logger } from "pino";
-import type { KeyService } from "../../replica/service.js";
-import type { ServerContext } from "../../server/state/server-context.js";
+import { every, type TimerHandle } from "../../base/clock.js";
 import { ProblemLog } from "./problem-log.js";
 import { replicaStatus } from "./replica-status.js";
+import type { ReportedNode } from "./vitals.js";
 
 const CHECK_MS = 1000;
 
-/** Returns the function that ends the watch. */
-export function watchHealth(context: ServerContext, service: KeyService, log: Logger): () => void {
+export interface HealthListener {
+  /** The node is cut off in a further group. */
+  readonly onGroupCutOff: () => void;
+  /** Called at every check while the node is cut off in all groups. */
+  readonly onCutOff?: (() => void) | undefined;
+}
+
+export function watchHealth(node: ReportedNode, listener: HealthListener, log: Logger): TimerHandle {
+  const { service, vitals } = node;
+  const { platform } = vitals;
   const problemLog = new ProblemLog(log);
   let cutOffGroups = 0;
   const check = (): void => {
-    context.load.update(Date.now() - context.startedAtMs, context.readLatency, context.writeLatency);
-    const { problems, cutOff } = replicaStatus(context, service);
-    problemLog.update(problems, performance.now());
+    vitals.load.update(platform, vitals.uptimeMs, vitals.readLatency, vitals.writeLatency);
+    const { problems, cutOff } = replicaStatus(node);
+    problemLog.update(problems, platform.clock.tick());
     const count = cutOff === true ? service.groupStats().filter(({ stats }) => stats.isCutOff).length : 0;
-    if (count > cutOffGroups) context.feed.waits?.readAll(); // a refused read ends the waits for its key
+    if (count > cutOffGroups) listener.onGroupCutOff();
     cutOffGroups = count;
-    if (service.isCutOff) closeSubscribers(context, log);
+    if (service.isCutOff) listener.onCutOff?.();
   };
   check();
-  const timer = setInterval(check, CHECK_MS).unref();
-  return () => clearInterval(timer);
-}
-
-/** Client libraries answer a closed connection by subscribing again. They do not expect an error without a command. */
-function closeSubscribers({ clients }: ServerContext, log: Logger): void {
-  const subscribers = [...clients].filter(({ subscriptions }) => subscriptions > 0);
-  for (const client of subscribers) client.destroy();
-  if (subscribers.length > 0) log.debug({ subscribers: subscribers.length }, "closed subscribers: the node is cut off");
+  return every(platform.clock, CHECK_MS, check);
 }

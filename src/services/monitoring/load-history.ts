@@ -1,4 +1,5 @@
 /** The load of the last five minutes, so that the console's charts do not begin empty. */
+import type { Platform } from "../common/platform.js";
 import type { Durations, LoadSample } from "./cluster-report.js";
 import type { Histogram } from "./histogram.js";
 
@@ -13,10 +14,9 @@ export class LoadHistory {
   #processorMs = 0;
 
   /** Called about once per second. */
-  update(uptimeMs: number, reads: Histogram, writes: Histogram): void {
-    const { user, system } = process.cpuUsage();
-    const [atMs, processorMs] = [performance.now(), (user + system) / 1000];
-    this.processorLoad = (processorMs - this.#processorMs) / Math.max(1, atMs - this.#atMs);
+  update(platform: Platform, uptimeMs: number, reads: Histogram, writes: Histogram): void {
+    const [atMs, processorMs] = [platform.clock.tick(), platform.processorMs()];
+    if (this.#atMs > 0) this.processorLoad = (processorMs - this.#processorMs) / Math.max(1, atMs - this.#atMs);
     [this.#atMs, this.#processorMs] = [atMs, processorMs];
     const last = this.samples.at(-1);
     if (last !== undefined && Math.floor(uptimeMs / SAMPLE_MS) === Math.floor(last.uptimeMs / SAMPLE_MS)) return;

@@ -1,24 +1,23 @@
 /** What this node reports about itself to the console: its replica, its load and its disk. Computed on request only. */
-import type { ServerContext } from "../../server/state/server-context.js";
 import type { NodeReport } from "./cluster-report.js";
 import { durationsOf } from "./load-history.js";
 import { replicaStatus } from "./replica-status.js";
-import type { KeyService } from "../../replica/service.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
+import type { ReportedNode } from "./vitals.js";
 
-export function nodeReport(context: ServerContext, service: KeyService): NodeReport {
+export function nodeReport(node: ReportedNode): NodeReport {
+  const { service, vitals } = node;
   const stats = service.stats();
   return {
-    ...replicaStatus(context, service),
+    ...replicaStatus(node),
     followsMap: true,
     movesSlots: true,
-    uptimeMs: Date.now() - context.startedAtMs,
-    processorLoad: context.load.processorLoad,
-    clients: context.clients.size,
-    refusedBusy: context.counters.busy,
+    uptimeMs: vitals.uptimeMs,
+    processorLoad: vitals.load.processorLoad,
+    ...vitals.countClients(),
     bucketsTotal: DIGEST_BUCKETS * service.groupStats().length,
-    reads: durationsOf(context.readLatency),
-    writes: durationsOf(context.writeLatency),
+    reads: durationsOf(vitals.readLatency),
+    writes: durationsOf(vitals.writeLatency),
     disk: {
       spaceLevel: stats.spaceLevel,
       totalBytes: stats.bytesTotal,

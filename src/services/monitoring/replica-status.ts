@@ -3,36 +3,27 @@ import { type GroupStats, needsDecision, type PeerView } from "../../node/index.
 import type { ReplicaService } from "../../replica/service.js";
 import { hasMajority } from "../../replica/stats/peer-view.js";
 import type { ClusterMapService } from "../../node/cluster-map-service.js";
-import type { ServerContext } from "../../server/state/server-context.js";
 import { PLOGDB_VERSION } from "../common/version.js";
 import type { GroupReport, NodeCondition } from "./cluster-report.js";
 import { problemsOf } from "./problems.js";
+import type { ReportedNode } from "./vitals.js";
 
 /** The growth of an emptier store says little about its future. */
 const TELLING_SHARE = 0.5;
 
 export type OwnStatus = NodeCondition & Required<Pick<NodeCondition, "problems" | "groups" | "version">>;
 
-type Surroundings = Pick<ServerContext, "node" | "certificates" | "memoryLimitBytes" | "logFailure">;
-
-export function replicaStatus(context: Surroundings, service: ReplicaService): OwnStatus {
+export function replicaStatus({ service, map, vitals }: ReportedNode): OwnStatus {
+  const { clock, residentBytes, memoryLimitBytes } = vitals.platform;
   const status = {
-    ...statusOfData(service, context.node?.map ?? null),
+    ...statusOfData(service, map),
     version: PLOGDB_VERSION,
     groups: service.groupStats().map(groupReport),
-    certificates: context.certificates,
-    memory: { usedBytes: residentBytes(), limitBytes: context.memoryLimitBytes },
-    logFailure: context.logFailure(),
+    certificates: vitals.certificates,
+    memory: { usedBytes: residentBytes(), limitBytes: memoryLimitBytes },
+    logFailure: vitals.logFailure(),
   };
-  return { ...status, problems: problemsOf(status, Date.now()) };
-}
-
-function residentBytes(): number {
-  try {
-    return process.memoryUsage.rss();
-  } catch {
-    return process.resourceUsage().maxRSS * 1024; // no descriptor is left to read /proc with
-  }
+  return { ...status, problems: problemsOf(status, clock.wallMs()) };
 }
 
 export function groupReport({ group, stats: { peers } }: GroupStats): GroupReport {
@@ -47,7 +38,7 @@ export function groupReport({ group, stats: { peers } }: GroupStats): GroupRepor
   };
 }
 
-function statusOfData(service: ReplicaService, map: ClusterMapService | null): NodeCondition {
+function statusOfData(service: ReplicaService, map: ClusterMapService): NodeCondition {
   const stats = service.stats();
   const { nodeId, sweepFound } = stats;
   const isFilling = stats.liveBytes >= TELLING_SHARE * stats.bytesTotal && Number.isFinite(stats.secondsToFull);
@@ -56,9 +47,9 @@ function statusOfData(service: ReplicaService, map: ClusterMapService | null): N
     replica: stats.replica,
     state: stats.state,
     mode: stats.mode,
-    mapVersion: map?.map.version ?? 0,
-    drained: map?.isDrained(nodeId) === true,
-    movesWaitFor: map?.movesWaitFor ?? "",
+    mapVersion: map.map.version,
+    drained: map.isDrained(nodeId),
+    movesWaitFor: map.movesWaitFor,
     waitingFor: stats.waitingFor,
     loss: {
       number: stats.loss,

@@ -14,12 +14,13 @@
  * - "single": all keys of the cluster;
  * - "cluster": the keys that this node lists for cluster clients, as in a Redis Cluster.
  */
+import type { Clock } from "../../base/clock.js";
 import { clientBytes, databaseOf, type Key } from "../../base/key.js";
 import { hasEventClass } from "../../config/parameters.js";
 import { CREATED, EXPIRY_DROPPED, EXPIRY_SET, STRUCTURE } from "../../replica/loop/change-details.js";
 import type { ServedKeys } from "../../replica/service.js";
 import type { KeyEvent } from "../../executor/workspace.js";
-import { KeyWaits, type Timers } from "./key-waits.js";
+import { KeyWaits } from "./key-waits.js";
 import { type ChannelKind, Subscriptions, type Delivery, type Subscriber } from "./subscriptions.js";
 
 type Receives = (client: Subscriber) => boolean;
@@ -75,8 +76,8 @@ export class ChangeFeed {
     return this.#classes.includes("K") || this.#classes.includes("E");
   }
 
-  attach(service: ServedKeys, timers?: Timers): void {
-    const waits = new KeyWaits(service, timers);
+  attach(service: ServedKeys, clock: Clock): void {
+    const waits = new KeyWaits(service, clock);
     this.waits = waits;
     this.#holds = (key) => service.holds(key);
     service.listen((key, version, live, expired, details = 0) => {

@@ -3,6 +3,7 @@
  * to the nodes that have asked for them. Such a request expires unless it is renewed.
  */
 import { z } from "zod";
+import type { Clock, TimerHandle } from "../../base/clock.js";
 import type { Executor } from "../../executor/executor.js";
 import type { KeyEvent } from "../../executor/workspace.js";
 import type { NodeCalls } from "../common/node-calls.js";
@@ -17,6 +18,7 @@ const eventsShape = z.array(z.tuple([keyShape, z.string(), z.string()]));
 
 export interface CommandEventsHost {
   readonly calls: NodeCalls;
+  readonly clock: Clock;
   readonly feed: ChangeFeed;
   readonly executor: Executor;
   readonly nodeId: string;
@@ -27,14 +29,14 @@ export class CommandEvents {
   readonly #host: CommandEventsHost;
   /** The nodes that want events, each with the end of its request. */
   readonly #receivers = new Map<string, number>();
-  #timer: NodeJS.Timeout | null = null;
+  #timer: TimerHandle | null = null;
 
   constructor(host: CommandEventsHost) {
     this.#host = host;
     host.calls.handle("watch-events", (request, { answer }) => {
       const node = decodeMessage(z.string(), request);
       if (node === null || !host.others().includes(node)) return;
-      this.#receivers.set(node, performance.now() + REQUEST_MS);
+      this.#receivers.set(node, this.#host.clock.tick() + REQUEST_MS);
       host.executor.onEvents = this.#send;
       answer(encodeMessage(true));
     });
@@ -51,16 +53,16 @@ export class CommandEvents {
     executor.onEvents = this.#send;
     if (this.#timer !== null) return;
     if (executor.isEnabled) calls.ask("watch-events", others(), encodeMessage(nodeId), RENEW_MS, () => undefined);
-    this.#timer = setTimeout(() => {
+    this.#timer = this.#host.clock.after(RENEW_MS, () => {
       this.#timer = null;
       this.onInterest();
-    }, RENEW_MS).unref();
+    });
   }
 
   readonly #send = (events: readonly KeyEvent[]): void => {
     const { calls, feed, executor } = this.#host;
     feed.onCommandEvents(events);
-    for (const [node, untilMs] of this.#receivers) if (performance.now() > untilMs) this.#receivers.delete(node);
+    for (const [node, untilMs] of this.#receivers) if (this.#host.clock.tick() > untilMs) this.#receivers.delete(node);
     const nodes = [...this.#receivers.keys()];
     if (nodes.length === 0 && !feed.wantsEvents) executor.onEvents = null;
     for (let from = 0; nodes.length > 0 && from < events.length; from += EVENTS_PER_MESSAGE) {

@@ -9,7 +9,7 @@ import type { Key } from "../../base/key.js";
 import type { ServedKeys } from "../../replica/service.js";
 import type { ReplySink } from "../../values/keys.js";
 import { NO_EXPIRY, type ReadOutcome } from "../../values/operation.js";
-import type { TimerHandle } from "../../base/clock.js";
+import type { TimerHandle, Clock } from "../../base/clock.js";
 
 /** Most waits at one node. */
 const MAX_WAITS = 10_000;
@@ -22,20 +22,6 @@ const POLL_MS = 10_000;
 const POLL_ELSEWHERE_MS = 250;
 /** Clocks differ, so the key is read this long after its deadline. */
 const EXPIRY_SLACK_MS = 20;
-
-/** Monotonic time. A simulation has its own. */
-export interface Timers {
-  nowMs(): number;
-  after(delayMs: number, run: () => void): TimerHandle;
-}
-
-export const REAL_TIMERS: Timers = {
-  nowMs: () => performance.now(),
-  after: (delayMs, run) => {
-    const timer = setTimeout(run, delayMs);
-    return { cancel: () => clearTimeout(timer) };
-  },
-};
 
 type Answer = Extract<ReadOutcome, { status: "ok" }>;
 
@@ -67,14 +53,14 @@ interface Watched {
 
 export class KeyWaits implements ReplySink {
   readonly #service: ServedKeys;
-  readonly #timers: Timers;
+  readonly #clock: Clock;
   readonly #byKey = new Map<Key, Watched>();
   readonly #reads = new Map<number, Watched>();
   #waiting = 0;
   #lastTag = 0;
 
-  constructor(service: ServedKeys, timers = REAL_TIMERS) {
-    this.#timers = timers;
+  constructor(service: ServedKeys, clock: Clock) {
+    this.#clock = clock;
     this.#service = service;
   }
 
@@ -97,7 +83,7 @@ export class KeyWaits implements ReplySink {
     isWanted: () => boolean,
     done: (outcome: WaitOutcome) => void,
   ): Wait {
-    const wait: Wait = { key, version, untilMs: this.#timers.nowMs() + timeoutMs, isWanted, done };
+    const wait: Wait = { key, version, untilMs: this.#clock.microseconds() / 1000 + timeoutMs, isWanted, done };
     let watched = this.#byKey.get(key);
     if (watched === undefined) {
       watched = { key, waits: new Set(), reading: null, readAgain: false, timer: null };
@@ -149,7 +135,7 @@ export class KeyWaits implements ReplySink {
     if (watched === undefined) return;
     const waits = watched.reading ?? new Set();
     watched.reading = null;
-    const nowMs = this.#timers.nowMs();
+    const nowMs = this.#clock.microseconds() / 1000;
     for (const wait of waits) {
       if (!wait.isWanted()) this.#end(wait);
       else if (outcome.status === "refused" || versionOf(outcome) !== wait.version) this.#finish(wait, outcome);
@@ -185,12 +171,12 @@ export class KeyWaits implements ReplySink {
 
   /** Schedules the next read: at the first timeout, at the key's deadline or after the polling interval. */
   #scheduleRead(watched: Watched, { found, expiryMs }: Answer): void {
-    const nowMs = this.#timers.nowMs();
+    const nowMs = this.#clock.microseconds() / 1000;
     let delayMs = this.#service.holds(watched.key) ? POLL_MS : POLL_ELSEWHERE_MS;
     for (const { untilMs } of watched.waits) delayMs = Math.min(delayMs, untilMs - nowMs);
     if (found && expiryMs !== NO_EXPIRY)
       delayMs = Math.min(delayMs, expiryMs - this.#service.now().wallMs + EXPIRY_SLACK_MS);
-    watched.timer = this.#timers.after(Math.max(1, delayMs), () => {
+    watched.timer = this.#clock.after(Math.max(1, delayMs), () => {
       watched.timer = null;
       for (const wait of [...watched.waits]) if (!wait.isWanted()) this.#end(wait);
       if (watched.waits.size > 0) this.#read(watched);

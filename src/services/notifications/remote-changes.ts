@@ -7,6 +7,7 @@
  * For blocked clients, a watch names only the keys that they wait for (C22).
  */
 import { z } from "zod";
+import type { Clock, TimerHandle } from "../../base/clock.js";
 import { slotOfName } from "../../base/hash-slot.js";
 import type { Key } from "../../base/key.js";
 import type { KnownMap } from "../../node/index.js";
@@ -43,6 +44,7 @@ interface Watcher {
 
 export interface RemoteChangesHost {
   readonly calls: NodeCalls;
+  readonly clock: Clock;
   readonly feed: ChangeFeed;
   readonly executor: Pick<Executor, "onWatched" | "watchedKeys" | "check">;
   readonly layout: KnownMap;
@@ -59,7 +61,7 @@ export class RemoteChanges {
   readonly #watchers = new Map<number, Map<string, Watcher>>();
   /** The keys that were named in a watch since the last renewal. */
   readonly #named = new Set<Key>();
-  #timer: NodeJS.Timeout | null = null;
+  #timer: TimerHandle | null = null;
   #isScheduled = false;
 
   constructor(host: RemoteChangesHost) {
@@ -102,7 +104,7 @@ export class RemoteChanges {
   /** This node has learned of a change. */
   onChange(key: Key, live: boolean, expired: boolean, details: number): void {
     if (this.#watchers.size === 0) return;
-    const nowMs = performance.now();
+    const nowMs = this.#host.clock.tick();
     for (const watcher of this.#watchers.get(this.#groupOf(key))?.values() ?? []) {
       const isWatched = nowMs <= watcher.untilMs || nowMs <= (watcher.keys.get(key) ?? 0);
       if (!isWatched || watcher.waitingBytes > MAX_WAITING_BYTES) continue;
@@ -115,7 +117,7 @@ export class RemoteChanges {
 
   /** Watches all other groups, and renews the watches periodically while subscribers want their changes. */
   watchAll(): void {
-    if (this.#timer !== null) clearTimeout(this.#timer);
+    this.#timer?.cancel();
     this.#timer = null;
     this.#named.clear();
     this.#dropExpired();
@@ -126,7 +128,7 @@ export class RemoteChanges {
   }
 
   #renewLater(): void {
-    this.#timer ??= setTimeout(() => this.watchAll(), RENEW_MS).unref();
+    this.#timer ??= this.#host.clock.after(RENEW_MS, () => this.watchAll());
   }
 
   #groupOf(key: Key): number {
@@ -169,14 +171,14 @@ export class RemoteChanges {
       waitingBytes: 0,
     };
     this.#watchers.set(group, watchers.set(node, watcher));
-    const untilMs = performance.now() + WATCH_MS;
+    const untilMs = this.#host.clock.tick() + WATCH_MS;
     if (keys === undefined) watcher.untilMs = untilMs;
     else for (const key of keys) watcher.keys.set(key, untilMs);
     this.#renewLater();
   }
 
   #dropExpired(): void {
-    const nowMs = performance.now();
+    const nowMs = this.#host.clock.tick();
     for (const [group, watchers] of this.#watchers) {
       for (const [node, { untilMs, keys }] of watchers) {
         for (const [key, endMs] of keys) if (nowMs > endMs) keys.delete(key);
@@ -189,7 +191,7 @@ export class RemoteChanges {
   #sendSoon(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    setImmediate(() => {
+    this.#host.clock.defer(() => {
       this.#isScheduled = false;
       this.#send();
     });

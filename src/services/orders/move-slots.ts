@@ -7,6 +7,7 @@ import { randomBytes } from "node:crypto";
 import { z } from "zod";
 import { MOVES_LEVEL, releasesWith } from "../../base/levels.js";
 import type { ServerConfig } from "../../config/index.js";
+import type { ConfiguredCluster } from "../../map/replacement.js";
 import type { ClusterMapService } from "../../node/cluster-map-service.js";
 import type { ClusterMap, MapNode } from "../../map/index.js";
 import {
@@ -43,13 +44,13 @@ export const moveCommandShape = z.discriminatedUnion("kind", [
 ]);
 export type MoveCommand = z.infer<typeof moveCommandShape>;
 
-/** The parts of a server that an order needs. */
+/** The parts of a node that an order needs. */
 export interface OrderParts {
   readonly map: ClusterMapService;
   readonly queries: ClusterQueries;
   readonly slotSizes: SlotSizes;
   readonly spares: () => readonly MapNode[];
-  readonly config: ServerConfig;
+  readonly config: Pick<ServerConfig, "nodeId" | "join" | "peer"> & ConfiguredCluster;
   readonly source: ConfigSource | null;
 }
 

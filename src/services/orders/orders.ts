@@ -1,8 +1,9 @@
 /** Brings an order that changes the cluster to a node that holds the cluster map. Only such a node can carry it out. */
-import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
+import type { Clock } from "../../base/clock.js";
 import type { KnownMap } from "../../node/index.js";
 import { mapHolders } from "../../map/index.js";
+import { sleep } from "../common/timers.js";
 import { type MoveCommand, moveCommandShape, newNodesOf, orderMoves, type OrderParts } from "./move-slots.js";
 import type { NodeCalls } from "../common/node-calls.js";
 import { encodeMessage } from "../common/node-message.js";
@@ -19,7 +20,7 @@ const resultShape = z.union([
 ]);
 type OrderResult = z.infer<typeof resultShape>;
 
-type Parts = OrderParts & { readonly layout: KnownMap };
+type Parts = OrderParts & { readonly layout: KnownMap; readonly clock: Clock };
 
 function lacksNode(result: OrderResult): boolean {
   return "refusal" in result && result.lacksNode === true;
@@ -42,10 +43,10 @@ export class Orders {
 
   /** `connectMs`: how long to wait for new nodes that have not connected yet. An order can be given twice without harm. */
   async give(command: MoveCommand, connectMs = 0): Promise<OrderResult> {
-    for (const untilMs = performance.now() + connectMs; ; ) {
+    for (const untilMs = this.#context.clock.tick() + connectMs; ; ) {
       const result = await this.#askHolders(command);
-      if (!lacksNode(result) || performance.now() >= untilMs) return result;
-      await sleep(POLL_MS);
+      if (!lacksNode(result) || this.#context.clock.tick() >= untilMs) return result;
+      await sleep(this.#context.clock, POLL_MS);
     }
   }
 

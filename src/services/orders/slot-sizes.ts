@@ -3,15 +3,16 @@
  * into the store of a new node. For each group, one member examines all keys of the group.
  * It takes a few keys at a time, so that its clients are not delayed.
  */
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { z } from "zod";
 import { MOVES_LEVEL, releasesWith } from "../../base/levels.js";
+import type { Clock } from "../../base/clock.js";
 import type { Key } from "../../base/key.js";
 import type { KnownMap, OpenedGroups } from "../../node/index.js";
 import type { KeyService } from "../../replica/service.js";
 import { SLOTS, slotOfName } from "../../map/index.js";
 import type { NodeCalls } from "../common/node-calls.js";
 import { encodeMessage } from "../common/node-message.js";
+import { nextTurn } from "../common/timers.js";
 
 const KEYS_PER_STEP = 500;
 const SILENCE_MS = 5000;
@@ -35,6 +36,7 @@ const EXTENTS_PER_VOLUME = 64;
 export interface SlotSizesParts {
   readonly storeLimits?: OpenedGroups["limits"] | undefined;
   readonly calls: NodeCalls;
+  readonly clock: Clock;
   readonly service: KeyService;
   readonly layout: KnownMap;
   readonly nodeId: string;
@@ -106,7 +108,7 @@ export class SlotSizes {
         const keys = this.#parts.service.groupKeys(group);
         if (keys?.isComplete !== true) return null;
         place = keys.measure(place, KEYS_PER_STEP, add).next;
-        await nextTurn();
+        await nextTurn(this.#parts.clock);
       }
     }
     return [...sizes].flatMap((bytes, slot) => (bytes === 0 ? [] : [[slot, bytes]]));

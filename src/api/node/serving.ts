@@ -1,0 +1,77 @@
+/** What a PlogNode runs on, and the real form of it. simulated.ts has the other one. */
+import type { Logger } from "pino";
+import type { Clock } from "../../base/clock.js";
+import type { Reach } from "../../executor/reach.js";
+import type { ReplicaService } from "../../replica/service.js";
+import { Admission } from "../../services/common/admission.js";
+import type { OpenError } from "../../services/common/open-error.js";
+import { realPlatform } from "../../services/common/platform.js";
+import { certificatesOf } from "../../services/monitoring/certificates.js";
+import type { CertificateReport } from "../../services/monitoring/cluster-report.js";
+import { Vitals } from "../../services/monitoring/vitals.js";
+import { ChangeFeed } from "../../services/notifications/change-feed.js";
+import { type NodeSettings, openRunningNode, type RunningNode } from "../../services/replica.js";
+import { openServices, type ServedNode, followLargestValue, type Services } from "../../services/services.js";
+
+/** Most unanswered calls of one node. Further calls are rejected with BUSY. */
+export const MAX_PENDING = 16_384;
+/** Most bytes of values in unfinished writes. Further writes wait. */
+const MAX_WRITING_BYTES = 256 << 20;
+
+export interface ServingNode {
+  readonly service: ReplicaService;
+  readonly clock: Clock;
+  readonly feed: ChangeFeed;
+  /** Limits the number of concurrent requests; further ones wait. */
+  readonly admission: Admission;
+  readonly reach: Reach;
+  readonly maxValueBytes: () => number;
+  /** Resolves if the replica stops because of an error. */
+  readonly failed: Promise<OpenError>;
+  holdsKeys(): boolean;
+  /** Runs the method `call` of PlogNode on the services of the node's present process. */
+  withServices<T>(call: string, run: (services: Services) => Promise<T>): Promise<T>;
+  close(): Promise<void>;
+}
+
+/** Rejects with an OpenError, and leaves nothing open then. */
+export async function openServing(config: NodeSettings, log: Logger): Promise<ServingNode> {
+  const certificates = certificatesOf({ tls: null, httpTls: null, peerTls: config.peerTls });
+  return serve(await openRunningNode(config, log), config, log, certificates);
+}
+
+export function serve(
+  node: ServedNode & Pick<RunningNode, "failed" | "close">,
+  config: NodeSettings,
+  log: Logger,
+  certificates: readonly CertificateReport[] = [],
+): ServingNode {
+  const { service, failed, layout } = node;
+  const { requestMs } = config.timeouts;
+  let { maxValueBytes } = config.storage;
+  followLargestValue(node, maxValueBytes, log, (bytes) => {
+    maxValueBytes = bytes;
+  });
+  const vitals = new Vitals(realPlatform());
+  vitals.certificates = certificates;
+  const { clock } = vitals.platform;
+  const admission = admissionOf(clock, requestMs);
+  const feed = new ChangeFeed();
+  feed.attach(service, clock);
+  const services = openServices(node, { config, source: null, requestMs, admission, feed, vitals, log });
+  return {
+    ...{ service, clock, feed, admission, failed },
+    reach: (begin, done) => begin(services, done),
+    maxValueBytes: () => maxValueBytes,
+    holdsKeys: () => layout.isMember(config.nodeId),
+    withServices: (_call, run) => run(services),
+    close: () => {
+      services.close();
+      return node.close();
+    },
+  };
+}
+
+export function admissionOf(clock: Clock, requestMs: number): Admission {
+  return new Admission({ most: MAX_PENDING, requestMs, maxBytes: MAX_WRITING_BYTES, clock });
+}

@@ -1,0 +1,116 @@
+/** What a PlogNode runs on in a simulation. It outlives the processes of its machine, each of which has its own services. */
+import { pino } from "pino";
+import { assert } from "../../base/assert.js";
+import type { Clock } from "../../base/clock.js";
+import { PlogError } from "../../base/plog-error.js";
+import type { Random } from "../../base/random.js";
+import type { Reach } from "../../executor/reach.js";
+import type { Admission } from "../../services/common/admission.js";
+import { simulatedPlatform } from "../../services/common/platform.js";
+import { Vitals } from "../../services/monitoring/vitals.js";
+import { openServices, type Services } from "../../services/services.js";
+import { LastingService } from "../../sim/lasting-service.js";
+import type { Host, SimulatedNodes } from "../../sim/nodes.js";
+import { ChangeFeed } from "../../services/notifications/change-feed.js";
+import { sleep } from "../../services/common/timers.js";
+import { VirtualClock } from "../../sim/virtual-time.js";
+import { admissionOf, type ServingNode } from "./serving.js";
+
+export interface SimulatedSurroundings {
+  readonly cluster: SimulatedNodes;
+  readonly random: Random;
+  readonly requestMs: number;
+  readonly maxValueBytes: () => number;
+  /** Lets promises continue before the next event. */
+  readonly wake: () => void;
+}
+
+const RETRY_MS = 50;
+const log = pino({ level: "silent" });
+
+export class SimulatedNode implements ServingNode {
+  readonly service: LastingService;
+  readonly clock: Clock;
+  readonly feed = new ChangeFeed();
+  readonly admission: Admission;
+  readonly reach: Reach;
+  readonly maxValueBytes: () => number;
+  readonly failed = new Promise<never>(() => undefined);
+  readonly #around: SimulatedSurroundings;
+  readonly #host: Host;
+  #services: Services | null = null;
+  #calls = 0;
+
+  constructor(around: SimulatedSurroundings, host: Host) {
+    const { cluster, requestMs, wake } = around;
+    this.#around = around;
+    this.#host = host;
+    this.service = new LastingService(cluster, host, wake);
+    this.reach = this.service.reach;
+    this.maxValueBytes = around.maxValueBytes;
+    // The timers of the application also run while the node is stopped or dead.
+    const enter = (run: () => void): void => {
+      run();
+      wake();
+    };
+    this.clock = new VirtualClock(cluster.time, { enter }, { wallOffsetMs: 0 });
+    this.admission = admissionOf(this.clock, requestMs);
+    this.feed.attach(this.service, this.clock);
+  }
+
+  /** While this is true, any event at any node can settle a promise of the services. */
+  get usesServices(): boolean {
+    return this.#calls > 0;
+  }
+
+  onOpened(): void {
+    const { id, self, process } = this.#host;
+    const opened = process?.opened ?? null;
+    assert(process !== null && opened !== null, "the node is open");
+    const { cluster, random, requestMs } = this.#around;
+    const config = { ...cluster.configured, clusterId: opened.node.stats().clusterId, nodeId: id, peer: self.peer };
+    const vitals = new Vitals(simulatedPlatform(process.clock, random));
+    const admission = admissionOf(process.clock, requestMs);
+    const settings = { config, source: null, requestMs, admission, feed: this.feed, vitals, log };
+    this.service.onOpened();
+    this.#services = openServices({ ...opened, service: opened.node }, settings);
+  }
+
+  onKilled(): void {
+    this.service.lose();
+    this.#services = null;
+  }
+
+  holdsKeys(): boolean {
+    return this.service.groupKeys(0) !== null;
+  }
+
+  async withServices<T>(call: string, run: (services: Services) => Promise<T>): Promise<T> {
+    if (call !== "keys" && call !== "status") throw new PlogError("INVALID", `a simulated node has no ${call}`);
+    // A listing waits for a node that starts.
+    const untilMs = this.clock.tick() + (call === "keys" ? this.#around.requestMs : 0);
+    for (;;) {
+      this.#calls++;
+      const answer = await this.#inProcess(run);
+      this.#calls--;
+      if (typeof answer !== "string") return answer.settled;
+      if (this.clock.tick() >= untilMs) throw new PlogError("LOADING", "the node does not serve");
+      await sleep(this.clock, RETRY_MS);
+    }
+  }
+
+  #inProcess<T>(run: (services: Services) => Promise<T>): Promise<{ settled: Promise<T> } | "down" | "died"> {
+    return new Promise((resolve) => {
+      this.reach<{ settled: Promise<T> }>((_parts, done) => {
+        assert(this.#services !== null, "an open node has services");
+        const settled = run(this.#services);
+        const end = (): void => done({ settled });
+        settled.then(end, end);
+      }, resolve);
+    });
+  }
+
+  close(): Promise<void> {
+    return Promise.resolve();
+  }
+}

@@ -1,0 +1,44 @@
+/** The time, random numbers and measurements that the services take from their process. */
+import type { Clock } from "../../base/clock.js";
+import type { Random } from "../../base/random.js";
+import { SystemClock } from "../../node/system-clock.js";
+import { machineLimits } from "./machine-limits.js";
+
+/** All that differs between a real process and a simulated one. */
+export interface Platform {
+  readonly clock: Clock;
+  /** From 0 to below 1. */
+  readonly random: () => number;
+  readonly memoryLimitBytes: number;
+  readonly residentBytes: () => number;
+  readonly processorMs: () => number;
+}
+
+export function realPlatform(): Platform {
+  const memoryLimitBytes = machineLimits().memoryBytes;
+  return { clock: new SystemClock(), random: Math.random, memoryLimitBytes, residentBytes, processorMs };
+}
+
+/** It uses no memory and no processor, so that a seed repeats its reports. */
+export function simulatedPlatform(clock: Clock, random: Random): Platform {
+  return {
+    clock,
+    random: () => random.next32() / 2 ** 32,
+    memoryLimitBytes: Number.MAX_SAFE_INTEGER,
+    residentBytes: () => 0,
+    processorMs: () => 0,
+  };
+}
+
+function processorMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1000;
+}
+
+function residentBytes(): number {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    return process.resourceUsage().maxRSS * 1024; // no descriptor is left to read /proc with
+  }
+}

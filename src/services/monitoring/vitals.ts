@@ -1,0 +1,43 @@
+/** What a node reports about its process. Some of it is known, and counted, before the node is open. */
+import { Random } from "../../base/random.js";
+import type { KnownMap } from "../../map/known-map.js";
+import type { ClusterMapService } from "../../node/cluster-map-service.js";
+import type { KeyService } from "../../replica/service.js";
+import type { Platform } from "../common/platform.js";
+import type { CertificateReport, NodeReport } from "./cluster-report.js";
+import { Histogram } from "./histogram.js";
+import { HotKeys } from "./hot-keys.js";
+import { LoadHistory } from "./load-history.js";
+
+export class Vitals {
+  readonly platform: Platform;
+  readonly startedAtMs: number;
+  readonly readLatency = new Histogram();
+  readonly writeLatency = new Histogram();
+  readonly load = new LoadHistory();
+  readonly hotKeys: HotKeys;
+  /** The certificates in use. */
+  certificates: readonly CertificateReport[] = [];
+  /** Why the log cannot be written, null = it can. */
+  logFailure: () => string | null = () => null;
+  /** A node inside a program has no clients. */
+  countClients = (): Pick<NodeReport, "clients" | "refusedBusy"> => ({ clients: 0, refusedBusy: 0 });
+
+  constructor(platform: Platform) {
+    this.platform = platform;
+    this.startedAtMs = platform.clock.wallMs();
+    this.hotKeys = new HotKeys(new Random(Math.floor(platform.random() * 2 ** 32)));
+  }
+
+  get uptimeMs(): number {
+    return this.platform.clock.wallMs() - this.startedAtMs;
+  }
+}
+
+/** The services from which the reports of a node are made. */
+export interface ReportedNode {
+  readonly service: KeyService;
+  readonly map: ClusterMapService;
+  readonly layout: KnownMap;
+  readonly vitals: Vitals;
+}

@@ -1,0 +1,148 @@
+/**
+ * What nodes do together, beyond single keys: listing, flushing, orders, reports, backups and messages. A server, a node inside
+ * a program and a simulated node run the same services, so each answers the others alike. They know neither RESP nor HTTP.
+ */
+import type { Logger } from "pino";
+import type { Clock } from "../base/clock.js";
+import type { ReachedParts } from "../executor/reach.js";
+import type { MapNode } from "../map/cluster-map.js";
+import type { ConfiguredCluster } from "../map/replacement.js";
+import { LeavingNodes } from "../node/index.js";
+import type { KeyService } from "../replica/service.js";
+import { BackupCalls } from "./backup/calls.js";
+import type { Admission } from "./common/admission.js";
+import type { ConfigSource } from "./common/lone-node.js";
+import { NodeCalls } from "./common/node-calls.js";
+import { clockUntil } from "./common/timers.js";
+import { ClusterKeys } from "./keys/cluster-keys.js";
+import { Flush } from "./keys/flush.js";
+import { ClusterQueries } from "./monitoring/cluster-queries.js";
+import { watchHealth } from "./monitoring/health-watch.js";
+import { nodeReport } from "./monitoring/node-report.js";
+import type { ReportedNode, Vitals } from "./monitoring/vitals.js";
+import type { ChangeFeed } from "./notifications/change-feed.js";
+import { CommandEvents, type CommandEventsHost } from "./notifications/command-events.js";
+import { Publisher } from "./notifications/publisher.js";
+import { type RemoteChangesHost, RemoteChanges } from "./notifications/remote-changes.js";
+import { Orders } from "./orders/orders.js";
+import { whyNeeded } from "./orders/replace-machine.js";
+import { SlotSizes } from "./orders/slot-sizes.js";
+import type { NodeSettings, RunningNode } from "./replica.js";
+
+/** The parts of an open node that the services use. */
+export interface ServedNode extends Pick<RunningNode, "layout" | "spares" | "map" | "relay"> {
+  readonly service: KeyService & ReachedParts;
+  readonly maxValueBytes?: number;
+  readonly storeLimits?: RunningNode["storeLimits"];
+}
+
+export interface ServiceSettings {
+  readonly config: Pick<NodeSettings, "clusterId" | "nodeId" | "placement" | "join" | "peer"> & ConfiguredCluster;
+  /** Null: a program has started the node. */
+  readonly source: ConfigSource | null;
+  readonly requestMs: number;
+  readonly admission: Admission;
+  /** Its owner attaches it to the node and closes it, because its subscribers can outlive the node. */
+  readonly feed: ChangeFeed;
+  readonly vitals: Vitals;
+  readonly log: Logger;
+  /** Called once per second while the node is cut off. */
+  readonly onCutOff?: () => void;
+}
+
+export interface Services extends ReachedParts, ReportedNode {
+  readonly config: ServiceSettings["config"];
+  readonly clock: Clock;
+  /** Running nodes without keys, which can replace others. */
+  readonly spares: () => readonly MapNode[];
+  readonly leaving: LeavingNodes;
+  readonly publisher: Publisher;
+  readonly flush: Flush;
+  readonly clusterKeys: ClusterKeys;
+  readonly queries: ClusterQueries;
+  readonly orders: Orders;
+  readonly backups: BackupCalls;
+  readonly slotSizes: SlotSizes;
+  /** Ends the requests in progress. The node stays open. */
+  close(): void;
+}
+
+export function openServices(node: ServedNode, settings: ServiceSettings): Services {
+  const { relay, service, layout, map, spares, storeLimits } = node;
+  const { config, source, requestMs, admission, feed, vitals, onCutOff } = settings;
+  const { clock, random } = vitals.platform;
+  const { executor, commits, pages } = service;
+  const { nodeId } = config;
+  const closed = new AbortController();
+  const calls = new NodeCalls(relay, clock, random);
+  const parts = { service, calls, admission, layout, nodeId, clock, distanceTo: relay.distanceTo.bind(relay) };
+  const background = { ...parts, clock: clockUntil(clock, closed.signal) };
+  const reported = { service, map, layout, vitals };
+  const findHolders = (): readonly string[] => layout.ranges.flatMap(({ group }) => layout.membersOf(group));
+  // A machine that was replaced can still have subscribers.
+  const others = (): readonly string[] => layout.nodeIds.filter((id) => id !== nodeId);
+  connectFeed({ ...background, feed, executor, others });
+  const { hotKeys, load } = vitals;
+  const queries = new ClusterQueries({ ...background, hotKeys, load, report: () => nodeReport(reported) });
+  const slotSizes = new SlotSizes({ ...parts, storeLimits });
+  map.whyNeeded = (id, done) => void whyNeeded({ map, queries }, id).then(done);
+  const flush = new Flush(parts);
+  const clusterKeys = new ClusterKeys({ ...parts, requestMs, random });
+  const orders = new Orders({ config, source, layout, map, spares, queries, slotSizes, clock }, calls);
+  // A refused read ends the waits for its key.
+  const health = watchHealth(reported, { onGroupCutOff: () => feed.waits?.readAll(), onCutOff }, settings.log);
+  return {
+    ...reported,
+    ...{ config, clock, spares, executor, commits, pages },
+    ...{ queries, slotSizes, flush, clusterKeys, orders },
+    leaving: new LeavingNodes({ layout, findHolders, nowMs: () => clock.tick() }),
+    publisher: new Publisher(feed, calls, others),
+    backups: new BackupCalls({ ...background, commits, pages, mapVersion: () => map.map.version }),
+    close() {
+      health.cancel();
+      closed.abort();
+      for (const part of [flush, clusterKeys, orders, calls]) part.close();
+    },
+  };
+}
+
+/** Lets the feed learn of changes at other nodes, and those nodes of the changes here. */
+function connectFeed(host: RemoteChangesHost & CommandEventsHost): void {
+  const { feed, layout, executor } = host;
+  const changes = new RemoteChanges(host);
+  const events = new CommandEvents(host);
+  feed.onInterest = () => {
+    changes.watchAll();
+    events.onInterest();
+  };
+  feed.onInterest();
+  feed.isCommitting = (key) => executor.isBusy(key);
+  feed.onChange = changes.onChange.bind(changes);
+  layout.onChange(() => feed.waits?.onLayout());
+}
+
+/**
+ * A store keeps the extent size that it was created with. So the limit for values can be lower than the configured one,
+ * and changes when nodes join or leave. Calls `apply` now, and after each change.
+ */
+export function followLargestValue(
+  node: ServedNode,
+  configured: number,
+  log: Logger,
+  apply: (bytes: number) => void,
+): void {
+  let previous = configured;
+  const update = (): void => {
+    const maxValueBytes = Math.min(configured, node.maxValueBytes ?? configured);
+    if (maxValueBytes < previous) {
+      log.warn(
+        { maxValueBytes },
+        "values are limited by the first size of a node's store; see storage.maxValue in the docs",
+      );
+    }
+    previous = maxValueBytes;
+    apply(maxValueBytes);
+  };
+  update();
+  if (node.storeLimits !== undefined) node.storeLimits.onChange = update;
+}
