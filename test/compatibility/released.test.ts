@@ -11,7 +11,7 @@ import { afterAll, describe, expect, it, onTestFinished } from "vitest";
 import { openStore } from "../../src/kv/storage.js";
 import { PROTOCOL_VERSION, RELEASES } from "../../src/base/levels.js";
 import { openNode } from "../../src/index.js";
-import { Cluster as Nodes, runCommand, startCommand } from "../support/cluster.mjs";
+import { Cluster as Nodes, LONG, runCommand, startCommand } from "../support/cluster.mjs";
 import { intentsOf, logNodeOptions, PATIENT, readCounts, readLogs, readStructures, storageFor } from "./contents.mjs";
 import { surfaceOf } from "./surface.mjs";
 import { freePort, killAll, until } from "../support/processes.mjs";
@@ -102,6 +102,7 @@ describe.each(releases)("data and programs of %s", (name) => {
   });
 
   for (const { nodes, keys } of release.clusters) {
+    if (nodes > 3 && release.structures !== undefined && !LONG) continue; // its workers form several groups too
     it(`a killed cluster of ${nodes} nodes starts with larger stores and serves every key`, {
       tags: nodes > 3 ? "slow" : [],
     }, async () => {

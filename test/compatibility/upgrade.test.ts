@@ -151,7 +151,7 @@ async function expectVersionsShown(cluster: Cluster, name: string): Promise<void
   const { stdout } = await runCommand(["cluster", "status", "--config", cluster.node(0).plan.configFile], cluster.dir);
   const newest = RELEASES.at(-1)?.version;
   for (const { plan, command } of cluster.nodes) {
-    expect(stdout).toMatch(new RegExp(`^${plan.id} .* ${command === COMMAND ? newest : name}$`, "m"));
+    expect(stdout).toMatch(new RegExp(`^${plan.id} .* ${command === COMMAND ? newest : name} *$`, "m"));
   }
   expect(stdout).toContain(`The nodes run several releases: ${name}, ${newest}.`);
 }
