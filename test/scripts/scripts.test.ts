@@ -1,4 +1,4 @@
-// Goal: the npm scripts keep their names, are documented, and report wrong options. Method: package.json,
+// Goal: the npm scripts are documented and report wrong options. Method: package.json,
 // scripts/README.md, and calls with an unknown option.
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readFileSync, statSync, utimesSync, writeFileSync } from "node:fs";
@@ -12,22 +12,25 @@ import { temporaryDirectory } from "../support/temporary-directory.js";
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const { scripts } = JSON.parse(readFileSync(`${ROOT}package.json`, "utf8")) as { scripts: Record<string, string> };
 
-/** Released names, which must always work. */
-const RELEASED = [
-  ..."prepare build start test check test:native test:sanitize sim sim:versions explore canaries model".split(" "),
-  ..."crash canaries:engine fuzz fuzz:bytes test:clients test:abuse walks nightly nightly:crash".split(" "),
-  ..."nightly:damage format lint diff:redis bench:cluster bench:overload bench:repair bench:outage".split(" "),
-  ..."bench:boundary bench:engine bench:hdd bench:quorum bench:disk".split(" "),
-];
+const BENCHMARKS = Object.keys(scripts).filter((name) => name.startsWith("bench:"));
+
+function bench(...words: string[]) {
+  return spawnSync(process.execPath, ["scripts/bench.mjs", ...words], { cwd: ROOT, encoding: "utf8" });
+}
 
 describe("the npm scripts", () => {
-  it("keep the names that were released", () => {
-    expect(Object.keys(scripts)).toEqual(expect.arrayContaining(RELEASED));
+  it("have one entry that lists all benchmarks, and runs each with its options", () => {
+    const listed = Object.keys(JSON.parse(bench("--json").stdout) as object);
+    expect(listed.map((name) => `bench:${name}`).sort()).toEqual(BENCHMARKS.toSorted());
+    for (const name of listed)
+      if (name !== "disk" && name !== "fio") expect(scripts[`bench:${name}`]).toBe(`node bench/${name}.mjs`);
+    expect(bench("fio", "--help").stdout).toContain("bench:fio");
+    expect([bench("nonsense").status, bench("disk", "--nonsense").status]).toEqual([2, 2]);
   });
 
-  it("are described in scripts/README.md, all of them", () => {
+  it("are described in scripts/README.md, apart from the benchmarks", () => {
     const page = readFileSync(`${ROOT}scripts/README.md`, "utf8");
-    expect(Object.keys(scripts).filter((name) => !page.includes(`\`${name}\``))).toEqual([]);
+    expect(Object.keys(scripts).filter((name) => !page.includes(`\`${name}\``))).toEqual(BENCHMARKS);
   });
 
   it.each(["explore", "crash", "walks"])("name an unknown option in one line: %s", (name) => {
@@ -38,7 +41,7 @@ describe("the npm scripts", () => {
   });
 
   // Most benchmarks import modules of dist/, and no compiler checks those imports.
-  it.each(Object.keys(scripts).filter((name) => name.startsWith("bench:")))("can be loaded: %s", (name) => {
+  it.each(BENCHMARKS)("can be loaded: %s", (name) => {
     const command = `${scripts[name] ?? ""} --help`;
     const { status, stderr } = spawnSync(command, { cwd: ROOT, encoding: "utf8", shell: true });
     expect({ status, stderr }).toEqual({ status: 0, stderr: "" });

@@ -1,0 +1,33 @@
+// `npm run bench`: lists the benchmarks, or runs one. The list is the first table of bench/README.md.
+// @ts-check
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { npmScript } from "./options.mjs";
+import { printTable, root } from "./steps.mjs";
+
+/** Each other one has a file of its name in bench/. @type {Record<string, string[]>} */
+const PROGRAMS = { disk: ["dist/cli/main.js", "bench", "disk"], fio: ["bench/fio-agreement.mjs"] };
+
+const rows = readFileSync(join(root, "bench/README.md"), "utf8").matchAll(/^\| \[?`bench:([\w-]+)`\S* \| (.+) \|$/gm);
+const benchmarks = new Map([...rows].map(([, name = "", question = ""]) => [name, question]));
+
+const command = npmScript("bench", "Lists the benchmarks, or runs one.")
+  .usage("[name] [its options]")
+  .argument("[words...]")
+  .passThroughOptions()
+  .parse();
+const [name, ...words] = command.args;
+
+if (name !== undefined) {
+  if (!benchmarks.has(name))
+    command.error(`error: there is no ${name}; choose from ${[...benchmarks.keys()].join(", ")}`);
+  const program = PROGRAMS[name] ?? [`bench/${name}.mjs`];
+  process.on("SIGINT", () => undefined); // Ctrl-C reaches the benchmark too, which first removes its data
+  process.exitCode = spawnSync(process.execPath, [...program, ...words], { cwd: root, stdio: "inherit" }).status ?? 1;
+} else if (command.opts()["json"]) {
+  console.log(JSON.stringify(Object.fromEntries(benchmarks)));
+} else {
+  printTable([["name", "question"], ...benchmarks]);
+  console.log("\nRun one with: npm run bench -- NAME [--help]");
+}
