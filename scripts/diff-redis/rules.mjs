@@ -1,4 +1,4 @@
-// The accepted differences from the replies of Redis, with their reasons. docs/reference/commands.md lists them. A rule
+// The accepted differences from the replies of Redis, with their reasons. docs/use/differences.md explains them. A rule
 // without `allows` never applies: the generator avoids that case, because the servers' states would differ afterwards.
 import { decodeReply, plainValue, replyEnd } from "../../test/support/resp.mjs";
 import { differOnlyInTimes } from "./streams.mjs";

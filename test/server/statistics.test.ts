@@ -1,5 +1,6 @@
 // Goal: the statistics of a node keep their names, order and types, because scripts parse them. Method: INFO and
 // /metrics of a server over a real node, compared with what the first release printed.
+import { readFileSync } from "node:fs";
 import { beforeAll, expect, it } from "vitest";
 import { mergeStatistics } from "../../src/replica/stats/statistics.js";
 import { startServer } from "../../src/server/server.js";
@@ -62,6 +63,12 @@ it("INFO has the released fields in their order", () => {
   const released = words(FIELDS);
   const shown = [...info.matchAll(/(?<=\\n)\w+(?=:)/g)].map(([name]) => name);
   expect(shown.filter((name) => released.includes(name))).toEqual(released);
+});
+
+it("the manual explains every field", () => {
+  const page = readFileSync(new URL("../../docs/operate/monitoring.md", import.meta.url), "utf8");
+  const shown = [...info.matchAll(/(?<=\\n)\w+(?=:)/g)].map(([name]) => name.replace("peer_n1", "peer_NAME"));
+  expect(shown.filter((name) => !page.includes(`\`${name}\``))).toEqual([]);
 });
 
 it("/metrics has the released metrics of the node, with their types, in their order", () => {

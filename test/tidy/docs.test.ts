@@ -62,6 +62,19 @@ describe("the pages", () => {
     expect(pages.flatMap((page) => missingFrom(page, files))).toEqual([]);
   });
 
+  it("name releases by their versions, and leave commits to the changelog", () => {
+    const pages = files.filter(({ path }) => path.endsWith(".md") && path !== "CHANGELOG.md");
+    const changelog = files.find(({ path }) => path === "CHANGELOG.md")?.text ?? "";
+    const vague = new RegExp(["this\\s+release", ...(changelog.match(/(?<=, commit )\w+/g) ?? [])].join("|"), "gi");
+    expect(pages.flatMap(({ path, text }) => text.match(vague)?.map((words) => `${path}: ${words}`) ?? [])).toEqual([]);
+  });
+
+  it("of the manual are all listed in the README", () => {
+    const readme = files.find(({ path }) => path === "README.md")?.text ?? "";
+    const manual = files.map(({ path }) => path).filter((path) => /^docs\/(\w+\/)?[\w-]+\.md$/.test(path));
+    expect(manual.filter((path) => !readme.includes(`(${path})`))).toEqual([]);
+  });
+
   it("are reported when a file or a heading has another name", () => {
     const text =
       "# Old part\n`paxos/old.ts` `paxos/new.ts` [one](gone.md) [two](../docs/here.md#a-part) [three](#old-part) " +

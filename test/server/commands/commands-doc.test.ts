@@ -1,10 +1,9 @@
-// Goal: docs/reference/commands.md lists exactly the commands of the server. Method: this test generates three tables
-// of the page from the server's list and from the rules of the differential test. The text around them is written by
-// hand. `npx vitest run test/server/commands/commands-doc.test.ts -u` writes the tables.
+// Goal: docs/reference/commands.md lists exactly the commands of the server. Method: this test generates two tables
+// of the page from the server's list.
+// `npx vitest run test/server/commands/commands-doc.test.ts -u` writes the tables.
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
-import { RULES } from "../../../scripts/diff-redis/rules.mjs";
 import type { CommandSpec } from "../../../src/redis/plans/command-table.js";
 import { COMMANDS } from "../../../src/server/commands/commands.js";
 
@@ -25,9 +24,12 @@ const PROMISED: readonly (readonly [topic: string, names: string])[] = [
   ],
   ["Commands", "COMMAND COMMAND|COUNT COMMAND|DOCS COMMAND|INFO COMMAND|GETKEYS COMMAND|LIST"],
   ["Server", "INFO CONFIG|GET CONFIG|SET DBSIZE FLUSHDB FLUSHALL TIME SHUTDOWN SLOWLOG LATENCY HOTKEYS MONITOR"],
-  ["Values", "GET SET SETNX SETEX PSETEX GETSET GETDEL GETEX MGET MSET STRLEN APPEND GETRANGE SETRANGE LCS"],
-  ["Numbers", "INCR INCRBY DECR DECRBY INCRBYFLOAT"],
-  ["Keys", "DEL UNLINK EXISTS TYPE SCAN KEYS RANDOMKEY"],
+  [
+    "Strings",
+    "GET SET SETNX SETEX PSETEX GETSET GETDEL GETEX MGET MSET MSETNX STRLEN APPEND GETRANGE SUBSTR SETRANGE LCS",
+  ],
+  ["Counters", "INCR INCRBY DECR DECRBY INCRBYFLOAT"],
+  ["Keys", "DEL UNLINK EXISTS TYPE SCAN KEYS RANDOMKEY RENAME RENAMENX COPY MOVE TOUCH"],
   ["Hashes", namesOf("hash")],
   ["Lists", namesOf("list")],
   ["Sets", namesOf("set")],
@@ -35,21 +37,18 @@ const PROMISED: readonly (readonly [topic: string, names: string])[] = [
   ["Sorting and sizes", "SORT SORT_RO OBJECT|ENCODING MEMORY|USAGE"],
   ["Bitmaps", namesOf("bitmap")],
   ["HyperLogLog", namesOf("hyperloglog")],
-  ["Places", namesOf("geo")],
+  ["Geospatial", namesOf("geo")],
   ["Expiry", "EXPIRE PEXPIRE EXPIREAT PEXPIREAT TTL PTTL EXPIRETIME PEXPIRETIME PERSIST"],
   ["Conditions", "DELIFEQ DELEX DIGEST"],
   ["Transactions", "MULTI EXEC DISCARD WATCH UNWATCH"],
-  ["Scripts", "EVAL EVALSHA EVAL_RO EVALSHA_RO SCRIPT|LOAD SCRIPT|EXISTS SCRIPT|FLUSH"],
+  ["Scripting", "EVAL EVALSHA EVAL_RO EVALSHA_RO SCRIPT|LOAD SCRIPT|EXISTS SCRIPT|FLUSH"],
   [
     "Streams",
     "XADD XLEN XRANGE XREVRANGE XREAD XDEL XTRIM XSETID XGROUP XREADGROUP XACK XPENDING XCLAIM XAUTOCLAIM XINFO",
   ],
-  ["Sharded channels", "SPUBLISH SSUBSCRIBE SUNSUBSCRIBE PUBSUB|SHARDCHANNELS PUBSUB|SHARDNUMSUB"],
-  ["Own to plogdb", "VGET VSET PLOG"],
-  [
-    "Changes",
-    "PUBLISH SUBSCRIBE UNSUBSCRIBE PSUBSCRIBE PUNSUBSCRIBE PUBSUB|CHANNELS PUBSUB|NUMSUB PUBSUB|NUMPAT VWAIT",
-  ],
+  ["Sharded Pub/Sub", "SPUBLISH SSUBSCRIBE SUNSUBSCRIBE PUBSUB|SHARDCHANNELS PUBSUB|SHARDNUMSUB"],
+  ["Only in plogdb", "VGET VSET VWAIT PLOG REPLICA"],
+  ["Pub/Sub", "PUBLISH SUBSCRIBE UNSUBSCRIBE PSUBSCRIBE PUNSUBSCRIBE PUBSUB|CHANNELS PUBSUB|NUMSUB PUBSUB|NUMPAT"],
   [
     "Cluster",
     "CLUSTER|INFO CLUSTER|SLOTS CLUSTER|SHARDS CLUSTER|NODES CLUSTER|MYID CLUSTER|KEYSLOT CLUSTER|COUNTKEYSINSLOT READONLY READWRITE ASKING",
@@ -83,7 +82,6 @@ function tables(): ReadonlyMap<string, readonly string[]> {
   return new Map([
     ["By topic", topics()],
     ["All commands", listed.map(row)],
-    ["Differences from Redis", RULES.map(({ name, commands, reason }) => `| ${name} | ${commands} | ${reason} |`)],
   ]);
 }
 
@@ -99,9 +97,22 @@ function withTables(page: string): string {
 }
 
 describe("docs/reference/commands.md", () => {
-  it("has tables that follow the list of commands and the rules of the differential test", async () => {
+  it("has tables that follow the list of commands", async () => {
     const path = place("docs/reference/commands.md");
     await expect(withTables(readFileSync(path, "utf8"))).toMatchFileSnapshot(path);
+  });
+
+  it("has a topic for every command", () => {
+    const named = new Set(
+      PROMISED.flatMap(([, all]) =>
+        all
+          .toLowerCase()
+          .split(" ")
+          .map((name) => name.split("|")[0]),
+      ),
+    );
+    const lacking = COMMANDS.filter(({ name, summary }) => !named.has(name) && !summary.startsWith("Refused"));
+    expect(lacking.map(({ name }) => name)).toEqual([]);
   });
 
   it("contains every promised command", () => {
