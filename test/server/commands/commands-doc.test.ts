@@ -66,14 +66,21 @@ function shown(name: string): string {
 }
 
 function topics(): string[] {
-  return PROMISED.map(([topic, names]) => `| ${topic} | ${names.split(" ").map(shown).join(", ")} |`);
+  const outside = everything.filter(({ flags }) => flags.includes("no_multi")).map(({ name }) => name);
+  return [...PROMISED, ["Not allowed in MULTI", outside.sort().join(" ")] as const].map(
+    ([topic, names]) => `| ${topic} | ${names.split(" ").map(shown).join(", ")} |`,
+  );
 }
 
-function row(spec: CommandSpec): string {
-  const arity = spec.arity < 0 ? `${-spec.arity} or more` : String(spec.arity);
-  const kind = spec.flags.includes("write") ? "writes" : spec.flags.includes("readonly") ? "reads" : "";
-  const multi = spec.flags.includes("no_multi") ? "no" : "";
-  return `| ${shown(spec.name)} | ${arity} | ${kind} | ${multi} | ${spec.since} | ${spec.summary} |`;
+/** True unless a topic names the command, and the manual of Redis 7.2 describes it. */
+function needsRow({ name, since, summary, subcommands }: CommandSpec): boolean {
+  if (subcommands.length > 0 || name.endsWith("|help")) return false;
+  const isNamed = PROMISED.some(([, names]) => names.toLowerCase().split(" ").includes(name));
+  return !isNamed || !/^[1-7]\./.test(since) || /^(Refused|Accepted)|this node/.test(summary);
+}
+
+function row({ name, since, summary }: CommandSpec): string {
+  return `| ${shown(name)} | ${summary}${since.startsWith("0.") ? ` Since ${since}.` : ""} |`;
 }
 
 /** The rows of each generated table, by the heading above it. */
@@ -81,7 +88,7 @@ function tables(): ReadonlyMap<string, readonly string[]> {
   const listed = everything.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   return new Map([
     ["By topic", topics()],
-    ["All commands", listed.map(row)],
+    ["Further commands", listed.filter(needsRow).map(row)],
   ]);
 }
 
