@@ -1,5 +1,7 @@
-// Converts the arguments of plain I/O and of file locks.
+// Converts the arguments of plain I/O, of file locks, and of questions about a file.
 #include "binding/disk_tools.h"
+
+#include <unistd.h>
 
 #include <climits>
 #include <cstring>
@@ -7,8 +9,10 @@
 
 #include "binding/arguments.h"
 #include "binding/store_calls.h"
+#include "device/content.h"
 #include "device/direct_device.h"
 #include "device/plain_io.h"
+#include "device/written_space.h"
 
 namespace plogdb::binding {
 namespace {
@@ -19,6 +23,17 @@ bool ReadWithin(Napi::Object from, const char* name, double min, double max, Num
   if (napi_get_value_double(from.Env(), from.Get(name), &value) != napi_ok) return false;
   if (!(value >= min && value <= max)) return false;
   *out = static_cast<Number>(value);
+  return true;
+}
+
+bool ReadBlockSizes(Napi::Value from, PlainJob* job) {
+  if (!from.IsArray()) return false;
+  const auto sizes = from.As<Napi::Array>();
+  for (uint32_t i = 0; i < sizes.Length(); ++i) {
+    uint64_t& size = job->sizes.emplace_back();
+    if (!ReadWithin(sizes, std::to_string(i).c_str(), 1, 0x1p30, &size)) return false;
+    if ((size - 1) / job->block_bytes >= job->blocks) return false;
+  }
   return true;
 }
 
@@ -37,6 +52,7 @@ bool ReadPlainJob(Napi::Object from, PlainJob* job) {
          ReadWithin(from, "flushEvery", 0, kAny, &job->flush_every) && ReadWithin(from, "skew", 0, 10, &job->skew) &&
          ReadWithin(from, "readShare", 0, 1, &job->read_share) &&
          ReadWithin(from, "perSecond", 0, kAny, &job->per_second) && ReadWithin(from, "seed", 0, kAny, &job->seed) &&
+         ReadWithin(from, "offsetBytes", 0, kAny, &job->offset_bytes) && ReadBlockSizes(from.Get("sizes"), job) &&
          job->skew != 1 && job->streams * job->depth <= kMaxThreads;
 }
 
@@ -73,17 +89,41 @@ class PlainIoObject : public Napi::ObjectWrap<PlainIoObject> {
   std::unique_ptr<PlainIo> io_;
 };
 
-Napi::Value TryLock(const Napi::CallbackInfo& info) {
+template <Napi::Value (*kCall)(Napi::Env, int)>
+Napi::Value WithDescriptor(const Napi::CallbackInfo& info) {
   size_t fd = 0;
-  if (!Arguments(info).Size(0, INT_MAX, &fd)) return Refuse(info.Env(), "tryLock takes a file descriptor");
-  return Napi::Boolean::New(info.Env(), LockFile(static_cast<int>(fd), "").ok());
+  if (!Arguments(info).Size(0, INT_MAX, &fd)) return Refuse(info.Env(), "the call takes a file descriptor");
+  return kCall(info.Env(), static_cast<int>(fd));
+}
+
+Napi::Value TryLock(Napi::Env env, int fd) { return Napi::Boolean::New(env, LockFile(fd, "").ok()); }
+
+Napi::Value FileCopiesOnWrite(Napi::Env env, int fd) { return Napi::Boolean::New(env, CopiesOnWrite(fd)); }
+
+Napi::Value InspectFile(Napi::Env env, int fd) {
+  const off_t size = lseek(fd, 0, SEEK_END);
+  if (size < 0) return Refuse(env, "inspectContent takes a file or block device");
+  constexpr const char* kKinds[] = {"empty", "volume", "foreign", "unknown"};
+  const Content content = InspectContent(fd, static_cast<uint64_t>(size));
+  Napi::Object result = Napi::Object::New(env);
+  result.Set("kind", kKinds[content.kind]);
+  result.Set("description", content.description);
+  return result;
+}
+
+Napi::Value EraseFile(Napi::Env env, int fd) {
+  const off_t size = lseek(fd, 0, SEEK_END);
+  return Napi::Boolean::New(env, size >= 0 && EraseContent(fd, "", static_cast<uint64_t>(size)).ok());
 }
 
 }  // namespace
 
 void ExportDiskTools(Napi::Env env, Napi::Object exports) {
   exports.Set("PlainIo", PlainIoObject::Define(env));
-  exports.Set("tryLock", Napi::Function::New(env, TryLock));
+  exports.Set("tryLock", Napi::Function::New(env, WithDescriptor<TryLock>));
+  exports.Set("copiesOnWrite", Napi::Function::New(env, WithDescriptor<FileCopiesOnWrite>));
+  exports.Set("inspectContent", Napi::Function::New(env, WithDescriptor<InspectFile>));
+  exports.Set("eraseContent", Napi::Function::New(env, WithDescriptor<EraseFile>));
 }
 
 }  // namespace plogdb::binding

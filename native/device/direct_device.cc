@@ -15,8 +15,10 @@
 
 #include "base/align.h"
 #include "base/assert.h"
+#include "device/content.h"
 #include "device/written_space.h"
 #include "format/format.h"
+#include "format/superblock.h"
 
 namespace plogdb {
 namespace {
@@ -79,7 +81,8 @@ class DirectDevice : public BlockDevice {
         mode_(mode),
         is_file_(is_file),
         preallocate_(preallocate),
-        grows_(is_file && !preallocate && HasHoles(fd_.get())) {}
+        shares_(is_file && SharesBlocks(fd_.get(), bytes)),
+        grows_(shares_ || (is_file && !preallocate && HasHoles(fd_.get()))) {}
 
   Status Read(uint64_t offset, std::span<uint8_t> out) override {
     PLOGDB_ASSERT(offset % kBlockBytes == 0 && out.size() % kBlockBytes == 0, "aligned I/O");
@@ -100,6 +103,12 @@ class DirectDevice : public BlockDevice {
     while (!data.empty()) {
       const ssize_t put = pwrite(fd_.get(), data.data(), data.size(), static_cast<off_t>(offset));
       if (put < 0 && errno == EINTR) continue;
+      if (put < 0 && (errno == ENOSPC || errno == EDQUOT)) {
+        const int error = errno;
+        return SystemError("cannot write " + path_ + " (with copy-on-write or thin provisioning, overwriting needs " +
+                               "space too; free some and start again)",
+                           error);
+      }
       if (put < 0) return SystemError("cannot write " + path_, errno);
       if (put == 0) return Status(StatusCode::kIoError, "cannot write " + path_ + ": the system accepted no data");
       data = data.subspan(static_cast<size_t>(put));
@@ -125,10 +134,13 @@ class DirectDevice : public BlockDevice {
   }
 
   bool grows() const override { return grows_; }
+  bool shares_blocks() const override { return shares_; }
 
   Status Allocate(uint64_t offset, uint64_t bytes) override {
     if (is_written_) return WriteUnwrittenSpace(fd_.get(), path_, offset, offset + bytes);
-    if (fallocate(fd_.get(), 0, static_cast<off_t>(offset), static_cast<off_t>(bytes)) == 0) return Status::Ok();
+    if (fallocate(fd_.get(), 0, static_cast<off_t>(offset), static_cast<off_t>(bytes)) == 0) {
+      return shares_ ? UnshareBlocks(fd_.get(), path_, offset, offset + bytes) : Status::Ok();
+    }
     if (errno == EOPNOTSUPP) return AllocateByWriting(offset, bytes);
     if (errno != ENOSPC && errno != EDQUOT) return SystemError("cannot allocate space for " + path_, errno);
     return Status(StatusCode::kDiskFull, "too little free space for " + path_);
@@ -141,7 +153,9 @@ class DirectDevice : public BlockDevice {
   uint64_t SpareBytes() const override {
     struct statvfs file_system {};
     if (!is_file_ || fstatvfs(fd_.get(), &file_system) != 0 || file_system.f_blocks == 0) return UINT64_MAX;
-    return uint64_t{file_system.f_bavail} * file_system.f_frsize;
+    const uint64_t spare = uint64_t{file_system.f_bavail} * file_system.f_frsize;
+    if (spare < kMaxExtentBytes) ReleaseFreedSpace(fd_.get());
+    return spare;
   }
 
   Status Extend(uint64_t bytes) override {
@@ -154,7 +168,7 @@ class DirectDevice : public BlockDevice {
     if (!status.ok()) return status;
     if (fsync(fd_.get()) != 0) return SystemError("cannot flush " + path_, errno);
     bytes_ = bytes;
-    grows_ = !preallocate_;
+    grows_ = shares_ || !preallocate_;
     return Status::Ok();
   }
 
@@ -177,6 +191,7 @@ class DirectDevice : public BlockDevice {
   const IoMode mode_;
   const bool is_file_;
   const bool preallocate_;
+  const bool shares_;  // some blocks also belonged to a copy when the file was opened; they count as missing
   bool grows_;
   bool is_written_ = false;    // every allocated block has been written, if only with zeros
   bool writes_zeros_ = false;  // allocation writes zeros, because the file system cannot reserve space
@@ -191,12 +206,16 @@ Status SyncDirectoryOf(const std::string& path) {
   return Status::Ok();
 }
 
-// True when the file was never formatted.
-bool IsBlank(int fd, uint64_t size) {
-  if (size < kBlockBytes) return size == 0;
-  AlignedBuffer block(kBlockBytes);
-  if (pread(fd, block.data(), kBlockBytes, 0) != static_cast<ssize_t>(kBlockBytes)) return false;
-  return IsZero(block.first(kBlockBytes));
+// Refuses all but an empty device and a volume (D9). `bytes` is the configured size, and `size` the real one.
+Status RefuseOtherData(const Content& content, int fd, const std::string& path, uint64_t size, uint64_t bytes) {
+  if (content.kind == Content::kEmpty || content.kind == Content::kVolume) return Status::Ok();
+  if (content.kind == Content::kUnknown) {
+    DirectDevice device(FileDescriptor(fcntl(fd, F_DUPFD_CLOEXEC, 0)), path, size, IoMode::kDirect, false, false);
+    VolumeIdentity identity;
+    Status status = ReadVolumeIdentity(&device, path, bytes, &identity);
+    if (!status.ok() || identity.content == VolumeContent::kFormatted) return status;
+  }
+  return NotAVolume(path, content.description);
 }
 
 // O_EXCL on a block device excludes every other user in the system, under any name: mounted file systems, swap, RAID
@@ -217,6 +236,7 @@ FileDescriptor OpenFile(const std::string& path, int access, IoMode* mode) {
 // Sets the length of the file. Disk space is allocated later, in steps (D25), unless `preallocate` is set or the file
 // system cannot allocate ranges.
 Status Create(int fd, const std::string& path, uint64_t bytes, bool preallocate) {
+  PreferWritesInPlace(fd);
   const bool in_steps = !preallocate && (fallocate(fd, 0, 0, kBlockBytes) == 0 || errno != EOPNOTSUPP);
   if (!in_steps) {
     Status status = Preallocate(fd, path, bytes, true);
@@ -277,7 +297,10 @@ Status DirectDeviceFactory::Open(const std::string& path, uint64_t bytes, std::u
   if (fstat(fd.get(), &facts) != 0) return SystemError("cannot inspect " + path, errno);
   uint64_t size = static_cast<uint64_t>(facts.st_size);
   if (!is_file && ioctl(fd.get(), BLKGETSIZE64, &size) != 0) return SystemError("cannot size " + path, errno);
-  if (is_file && size < bytes && IsBlank(fd.get(), size)) {  // new, or a crash interrupted its creation
+  const Content content = InspectContent(fd.get(), size);
+  status = RefuseOtherData(content, fd.get(), path, size, bytes);
+  if (!status.ok()) return status;
+  if (is_file && size < bytes && content.kind == Content::kEmpty) {  // new, or a crash interrupted its creation
     status = Create(fd.get(), path, bytes, preallocate_);
     size = bytes;
     *created = true;

@@ -59,7 +59,11 @@ int64_t StartCold(const PlainJob& job) {
 }  // namespace
 
 PlainIo::PlainIo(const PlainJob& job)
-    : job_(job), start_ns_(StartCold(job)), turns_(job.streams), running_(job.streams * job.depth) {
+    : job_(job),
+      start_ns_(StartCold(job)),
+      turns_(job.streams),
+      positions_(job.streams),
+      running_(job.streams * job.depth) {
   for (uint64_t number = 0; number < job.streams * job.depth; ++number) {
     Caller* caller = &callers_.emplace_back();
     caller->thread = std::thread([this, number, caller] { Run(number, caller); });
@@ -134,15 +138,22 @@ void PlainIo::Run(uint64_t number, Caller* caller) {
   (void)prctl(PR_SET_TIMERSLACK, 1);  // by default, a sleep ends 50 microseconds late
   const uint64_t stream = number / job_.depth;
   SimRandom random(SimRandom(job_.seed + number).Next());
-  AlignedBuffer buffer(job_.block_bytes);
-  const std::span<uint8_t> bytes = buffer.first(job_.block_bytes);
+  const uint64_t largest = job_.sizes.empty() ? job_.block_bytes : *std::ranges::max_element(job_.sizes);
+  AlignedBuffer buffer(largest);
+  std::span<uint8_t> bytes = buffer.first(largest);
   Randomize(bytes, sizeof(uint64_t), &random);
   for (uint64_t writes = 0;;) {
     const uint64_t turn = turns_[stream]++;
     if (job_.operations != 0 && turn >= job_.operations) break;
     uint64_t block = turn % job_.blocks;
     if (job_.random) block = job_.skew == 0 ? ShuffledBlock(stream, turn) : ZipfBlock(UniformOf(&random));
-    const auto offset = static_cast<off_t>(stream * job_.stride_bytes + block * job_.block_bytes);
+    if (!job_.sizes.empty()) {
+      bytes = buffer.first(job_.sizes[random.Next() % job_.sizes.size()]);
+      const uint64_t length = (bytes.size() + job_.block_bytes - 1) / job_.block_bytes;
+      if (!job_.random) block = positions_[stream].fetch_add(length) % job_.blocks;
+      block = std::min(block, job_.blocks - length);
+    }
+    const auto offset = static_cast<off_t>(job_.offset_bytes + stream * job_.stride_bytes + block * job_.block_bytes);
     const bool read = UniformOf(&random) < job_.read_share;
     if (!read) Randomize(bytes, kStampEveryBytes, &random);
     // The page cache would serve a second pass.

@@ -16,7 +16,10 @@ struct PlainJob {
   uint64_t allocate_bytes = 0;  // reserved first if the file system can, as fio does for a new file
   uint64_t block_bytes = 0;
   uint64_t blocks = 0;  // in the region of one stream
-  // A stream has one position and `depth` threads. Stream s starts at byte s * stride_bytes.
+  // Equally likely sizes of an operation, from block_bytes up to the region. Empty: always block_bytes.
+  std::vector<uint64_t> sizes;
+  // A stream has one position and `depth` threads. Stream s starts at byte offset_bytes + s * stride_bytes.
+  uint64_t offset_bytes = 0;
   uint64_t streams = 1;
   uint64_t stride_bytes = 0;
   uint64_t depth = 1;
@@ -68,7 +71,8 @@ class PlainIo {
 
   const PlainJob job_;
   const int64_t start_ns_;
-  std::vector<std::atomic<uint64_t>> turns_;  // per stream
+  std::vector<std::atomic<uint64_t>> turns_;      // per stream
+  std::vector<std::atomic<uint64_t>> positions_;  // per stream, in blocks; used with several sizes
   std::deque<Caller> callers_;
   std::atomic<uint64_t> running_;
   std::atomic<bool> stop_ = false;

@@ -1,4 +1,4 @@
-// Prepares a file for writes that no flush follows (Durability::kDevice).
+// Prepares the blocks of a file, so that a write to them needs no space (D25) and, with Durability::kDevice, no flush.
 #pragma once
 
 #include <string>
@@ -13,6 +13,18 @@ Status SystemError(const std::string& what, int error);
 
 // True when the file lies in memory (tmpfs): a restart of the machine loses its data.
 bool IsInMemory(int fd);
+
+// Asks btrfs to overwrite the blocks of an empty file in place, as `chattr +C` does. Does nothing on other file
+// systems.
+void PreferWritesInPlace(int fd);
+// btrfs releases the space of deleted files at its next commit, up to 30 s later. This starts one, and does not wait.
+void ReleaseFreedSpace(int fd);
+// True when every write to the file takes new space, so that no space can be reserved for it.
+bool CopiesOnWrite(int fd);
+// True when the file shares blocks with a copy or snapshot. The first write to such a block takes new space.
+bool SharesBlocks(int fd, uint64_t bytes);
+// Gives the file its own copy of the shared blocks in the range. kDiskFull: there is too little space for that.
+Status UnshareBlocks(int fd, const std::string& path, uint64_t begin, uint64_t end);
 
 // Returns the state of the range; kMissing when the file system does not tell.
 SpaceState SpaceStateOf(int fd, uint64_t begin, uint64_t end);

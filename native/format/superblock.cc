@@ -214,8 +214,13 @@ Status ReadVolumeIdentity(BlockDevice* device, const std::string& path, uint64_t
   if (any_copy || out->has_data) {
     return Status(StatusCode::kCorrupt, path + ": the volume is damaged: no copy of its superblock is usable");
   }
-  return Status(StatusCode::kForeign,
-                path + " contains data, but is not a plogdb volume; check the path, or erase the data first");
+  return NotAVolume(path, "data");
+}
+
+Status NotAVolume(const std::string& path, const std::string& content) {
+  return Status(StatusCode::kForeign, path + " contains " + content +
+                                          ", but is not a plogdb volume; nothing was changed. Check the path, or erase "
+                                          "the data first: blkdiscard --zeroout erases a device");
 }
 
 Status WriteSuperblock(BlockDevice* device, const Superblock& super) {

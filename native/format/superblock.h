@@ -27,6 +27,9 @@ struct VolumeIdentity {
 // kCorrupt if neither is the case, and kForeign if the device contains other data.
 Status ReadVolumeIdentity(BlockDevice* device, const std::string& path, uint64_t configured_bytes, VolumeIdentity* out);
 
+// The refusal of a device with other data. `content` completes "PATH contains ".
+Status NotAVolume(const std::string& path, const std::string& content);
+
 // Flushes the first two copies before it writes the others, so that an interrupted creation differs from damage.
 Status WriteSuperblock(BlockDevice* device, const Superblock& super);
 

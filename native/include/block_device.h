@@ -45,6 +45,9 @@ class BlockDevice {
   // Reserves disk space for a range and keeps its content. Later writes to the range cannot fail for lack of space.
   // kDiskFull: the file system has too little space at present, and the caller can try again later.
   virtual Status Allocate(uint64_t /*offset*/, uint64_t /*bytes*/) { return Status::Ok(); }
+  // True for a file that shared blocks with a copy when it was opened. Such blocks are missing, although they have
+  // data.
+  virtual bool shares_blocks() const { return false; }
   virtual SpaceState StateOf(uint64_t /*offset*/, uint64_t /*bytes*/) { return SpaceState::kWritten; }
   // Free space of the file system that contains the file; UINT64_MAX = unknown or irrelevant. Thread-safe.
   virtual uint64_t SpareBytes() const { return UINT64_MAX; }

@@ -24,6 +24,9 @@ SpacePreparer::SpacePreparer(const VolumeParts& volume, const WritePosition& sta
     if (state != SpaceState::kMissing) volume.extents->SetAllocated(extent, geometry.extent_blocks());
     if (extent != start.extent) continue;
     const uint32_t used = start.next_block - extent * geometry.extent_blocks();
+    // The used blocks count as allocated when the extent is reused. Without space for them, the store opens anyway.
+    if (volume.device->shares_blocks())
+      (void)volume.device->Allocate(extent * geometry.extent_bytes, uint64_t{used} * kBlockBytes);
     if (state == SpaceState::kMissing) volume.extents->SetAllocated(extent, used);
     if (state != SpaceState::kWritten) open_filled_bytes_ = uint64_t{used} * kBlockBytes;
   }

@@ -2,9 +2,9 @@
 // that file while the store runs. The copy is the content of a disk with a protected cache after a power failure at
 // that moment.
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdirSync, truncateSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { type KvStore, openStore, type StoreOptions } from "../../src/api/storage.js";
 import { loopDevicesWork } from "./loop-device.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
@@ -22,7 +22,7 @@ describe.skipIf(!works)(`a store on a file system${note}`, () => {
   });
 
   afterEach(() => {
-    for (const place of mounted.splice(0)) execFileSync("umount", [place]);
+    for (const place of mounted.splice(0)) execFileSync("umount", ["--lazy", place]);
   });
 
   function mount(source: string, name: string, ...options: string[]): string {
@@ -33,10 +33,10 @@ describe.skipIf(!works)(`a store on a file system${note}`, () => {
     return place;
   }
 
-  function makeDisk(type: string): string {
+  function makeDisk(type: string, bytes = DISK_BYTES): string {
     const disk = join(folder, "disk");
     writeFileSync(disk, "");
-    truncateSync(disk, DISK_BYTES);
+    truncateSync(disk, bytes);
     execFileSync("mkfs", ["-t", type, "-q", disk]);
     return disk;
   }
@@ -116,6 +116,38 @@ describe.skipIf(!works)(`a store on a file system${note}`, () => {
       await again.close();
     },
   );
+
+  for (const type of ["btrfs", "xfs"]) {
+    it.runIf(spawnSync(`mkfs.${type}`, ["-V"]).status === 0).each([false, true])(
+      `refuses writes on a full ${type} after a copy, and opens again (preallocate: %s)`,
+      { tags: "slow" },
+      async (preallocate) => {
+        const place = mount(makeDisk(type, 320 << 20), "full", "-o", "loop");
+        const options = { size: "64MiB", preallocate };
+        const value = Buffer.alloc(200_000, 1);
+        let store = await open(place, options);
+        let written = 0;
+        const fill = async (): Promise<never> => {
+          for (; ; written++) await store.put(`key-${written}`, value);
+        };
+        await expect(fill()).rejects.toMatchObject({ code: "disk-full" });
+        while (written > 10) await store.delete(`key-${--written}`);
+        await store.close();
+        if (type === "btrfs") execFileSync("btrfs", ["subvolume", "snapshot", place, join(place, "copy")]);
+        else execFileSync("cp", ["-a", "--reflink=always", join(place, "store"), join(place, "copy")]);
+        store = await open(place, options);
+        await store.put("started", value);
+        spawnSync("dd", ["if=/dev/zero", `of=${place}/other`, "bs=64k", "conv=fsync"]);
+        await expect(fill()).rejects.toMatchObject({ code: "disk-full" });
+        await store.close();
+        store = await open(place, options);
+        for (let i = 0; i < written; i++) expect(value.equals((await store.get(`key-${i}`)) ?? Buffer.of())).toBe(true);
+        rmSync(join(place, "other"));
+        await vi.waitFor(() => store.put("more", value), 60_000);
+        await store.close();
+      },
+    );
+  }
 
   it("reports that the data are in memory on tmpfs", async () => {
     const store = await open(mount("tmpfs", "memory", "-t", "tmpfs"));

@@ -1,4 +1,4 @@
-/** The types of what the addon offers to `plogdb bench disk`. None of it is a public interface. */
+/** The types of what the addon offers to `plogdb bench disk` and to the checks of a place. None of it is a public interface. */
 
 /**
  * A store that writes to memory only. "copy-on-write" shows existing volumes and leaves them unchanged.
@@ -8,6 +8,8 @@ export type Medium = "copy-on-write" | "simulated-hdd";
 
 /** The option of a store that selects a Medium. A symbol, so that no user's options can name it. */
 export const MEDIUM = Symbol("medium");
+/** The option of a store that omits the warnings about its place, for tools that report on the place themselves. */
+export const QUIET = Symbol("quiet");
 
 /** native/device/plain_io.h describes the fields. */
 export interface PlainIoOptions {
@@ -15,6 +17,8 @@ export interface PlainIoOptions {
   readonly allocateBytes: number;
   readonly blockBytes: number;
   readonly blocks: number;
+  readonly sizes: readonly number[];
+  readonly offsetBytes: number;
   readonly streams: number;
   readonly strideBytes: number;
   readonly depth: number;
@@ -34,6 +38,12 @@ export interface PlainIo {
   stop(): void;
 }
 
+/** native/device/content.h describes the fields. */
+export interface Content {
+  readonly kind: "empty" | "volume" | "foreign" | "unknown";
+  readonly description: string;
+}
+
 export interface DiskTools {
   /** Starts the threads. The file must stay open while they run. */
   readonly PlainIo: new (
@@ -41,4 +51,9 @@ export interface DiskTools {
   ) => PlainIo;
   /** Locks a file as a store does, until it is closed. Read-only descriptors share their lock. */
   tryLock(fd: number): boolean;
+  /** True if every write to the file takes new space. */
+  copiesOnWrite(fd: number): boolean;
+  inspectContent(fd: number): Content;
+  /** Overwrites all that `inspectContent` would find with zeros. False: a write has failed. */
+  eraseContent(fd: number): boolean;
 }

@@ -45,6 +45,8 @@ export async function runPlain(path: string, job: PlainJob, control: Control): P
       allocateBytes: job.fresh === true ? spanOf(job) : 0,
       blockBytes: job.bytes,
       blocks: Math.floor(job.regionBytes / job.bytes),
+      sizes: [],
+      offsetBytes: 0,
       streams,
       strideBytes: strideOf(job),
       depth: job.callers / streams,
