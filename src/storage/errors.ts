@@ -18,7 +18,7 @@ export type StoreOpenCode =
   | "bad-size"
   /** This user has no permission for the path. */
   | "no-access"
-  /** The path is neither a directory, nor a file, nor a block device. */
+  /** The path is neither a directory, nor a file, nor a usable block device; or its disk is absent. */
   | "bad-path"
   /** An option is invalid, or two options contradict each other. */
   | "bad-options"

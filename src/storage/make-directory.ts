@@ -1,15 +1,20 @@
 /** Creates a directory whose path a user has given, for commands and stores. */
 import { closeSync, fsyncSync, mkdirSync, openSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
+import { checkNewPlace } from "./places/place.js";
 
 /**
  * Creates the directory, and missing ones above it, with access for the owner only. `mkdirSync` with `recursive` would
- * never return for a path in /proc.
+ * never return for a path in /proc. A path whose disk is evidently absent causes a StoreOpenError.
  */
 export function makeDirectory(path: string): void {
-  const whole = resolve(path);
+  if (!isDirectory(path)) checkNewPlace(path);
+  makeLevels(resolve(path));
+}
+
+function makeLevels(whole: string): void {
   if (isDirectory(whole)) return;
-  if (dirname(whole) !== whole) makeDirectory(dirname(whole));
+  if (dirname(whole) !== whole) makeLevels(dirname(whole));
   try {
     mkdirSync(whole, { mode: 0o700 });
   } catch (error) {

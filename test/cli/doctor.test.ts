@@ -2,8 +2,8 @@
 // files, and a run on a directory and on configurations.
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, it } from "vitest";
-import { judgeCache, judgeFileSystem, judgeFlush, mountOf } from "../../src/cli/doctor/disk.js";
+import { expect, it, onTestFinished } from "vitest";
+import { checkDisk, judgeCache, judgeFileSystem, judgeFlush, judgeZones } from "../../src/cli/doctor/disk.js";
 import { checkClientPorts, doctor, type DoctorOptions } from "../../src/cli/doctor/doctor.js";
 import type { Finding } from "../../src/cli/doctor/finding.js";
 import { planCluster } from "../../src/cli/local/layout.js";
@@ -11,6 +11,7 @@ import { placementOf } from "../../src/map/index.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 import { judgeClock, judgeFiles, judgeMemory, judgeProcessors, judgeSwap } from "../../src/cli/doctor/machine.js";
 import { controlGroupLimits } from "../../src/services/common/machine-limits.js";
+import { LoopDevice, loopDevicesWork } from "../storage/loop-device.js";
 
 const GIB = 2 ** 30;
 const LIMITS = "Limit                     Soft Limit           Hard Limit           Units\nMax open files ";
@@ -27,6 +28,7 @@ it.each<[name: string, good: Finding, bad: Finding, level: Finding["level"]]>([
   ],
   ["clock", judgeClock(true), judgeClock(false), "problem"],
   ["file system", judgeFileSystem("d", "ext4"), judgeFileSystem("d", "nfs4"), "problem"],
+  ["copy-on-write", judgeFileSystem("d", "xfs"), judgeFileSystem("d", "zfs"), "note"],
   ["flush", judgeFlush("d", [900, 1000, 1100]), judgeFlush("d", [900, 150_000, 160_000]), "problem"],
 ])("judges %s", (_, good, bad, level) => {
   expect(good.level).toBe("ok");
@@ -41,15 +43,26 @@ it("warns of writes without a flush, unless the disk's cache is protected", () =
   expect(judgeCache("d", "none", null)).toMatchObject([{ level: "problem" }]);
 });
 
-it("finds the file system of a folder among all mounts", () => {
-  const mounts = [
-    "22 1 8:1 / / rw,relatime shared:1 - ext4 /dev/sda1 rw",
-    "30 22 0:40 / /data rw - tmpfs tmpfs rw",
-    "31 30 8:17 / /data/my\\040disk rw - xfs /dev/sdb1 rw",
-  ].join("\n");
-  expect(mountOf("/database", mounts)).toMatchObject({ type: "ext4", device: "8:1" });
-  expect(mountOf("/data", mounts)).toMatchObject({ type: "tmpfs" });
-  expect(mountOf("/data/my disk/n1", mounts)).toMatchObject({ type: "xfs", device: "8:17" });
+it("names shingled disks", () => {
+  expect(judgeZones("d", undefined, "device")).toEqual([]);
+  expect(judgeZones("d", "host-managed", "device")).toMatchObject([{ level: "problem" }]);
+  expect(judgeZones("d", "host-managed", "file")).toMatchObject([{ level: "note" }]);
+  expect(judgeZones("d", "host-aware", "device")).toMatchObject([{ level: "note" }]);
+});
+
+it.skipIf(!loopDevicesWork())("judges the cache, size and content of a block device", async () => {
+  const device = new LoopDevice(16 << 20);
+  onTestFinished(() => device.remove());
+  const problems = async (bytes: number, durability: "flush" | "device" | "none"): Promise<string> =>
+    (await checkDisk(device.path, bytes, durability))
+      .flatMap(({ level, text }) => (level === "problem" ? text : []))
+      .join();
+  expect(await problems(16 << 20, "flush")).toBe("");
+  expect(await problems(16 << 20, "device")).toContain("write cache");
+  expect(await problems(16 << 20, "none")).toContain("durability none");
+  expect(await problems(32 << 20, "flush")).toContain("has 16MiB");
+  writeFileSync(device.path, "XFSB");
+  expect(await problems(16 << 20, "flush")).toContain("contains an XFS file system");
 });
 
 async function findingsOf(

@@ -1,13 +1,17 @@
 /**
- * Checks of the place for a volume: file system, free space, and the time of a durable write, measured with the engine in a
- * directory beside the data. Existing data are not touched.
+ * Checks of the place for a volume: content, file system, free space, cache and zones. The time of a durable write is
+ * measured with the engine in a directory beside the data. Existing data are not touched.
  */
-import { mkdtempSync, rmSync, statfsSync, statSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { accessSync, constants, existsSync, mkdtempSync, rmSync, statfsSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { type KvStore, openStore } from "../../api/storage.js";
 import { type Durability, formatSize } from "../../config/index.js";
 import { type Finding, note, ok, problem, unknown } from "./finding.js";
-import { readText } from "../../services/common/machine-limits.js";
+import { QUIET } from "../../storage/native/disk-tools.js";
+import { VOLUME_FILE } from "../../storage/native/open-native.js";
+import { attributeOf, deviceBytesOf, diskAt, HOST_MANAGED, zonesOf } from "../../storage/places/disks.js";
+import { existingAbove, isInMemory, mountOf, realPlaceOf } from "../../storage/places/mounts.js";
+import { contentOf, COPIES_ON_WRITE, copiesOnWrite, doubtOf, mistakeAt } from "../../storage/places/place.js";
 
 const MIB = 2 ** 20;
 const TEST_BYTES = 16 * MIB;
@@ -17,10 +21,16 @@ const MOST_MS = 3000;
 const SLOW_US = 10_000;
 const LATE_US = 100_000;
 
+const CHECK_PATH = "check the path, and that its disk is mounted";
+const KEEP_SPACE = "keep space free: see docs/operate/disks.md#copy-on-write";
+const IS_MEMORY = "is memory: everything is lost at a restart";
+const SHARES_BLOCKS =
+  "if a snapshot or copy of a running node shares its blocks (copy-on-write), a full file system stops the node";
+
 /** File systems without O_DIRECT, without a durable flush, or whose flush depends on another machine. */
 const UNFIT: Readonly<Record<string, string>> = {
-  tmpfs: "is memory: everything is lost at a restart",
-  ramfs: "is memory: everything is lost at a restart",
+  tmpfs: IS_MEMORY,
+  ramfs: IS_MEMORY,
   overlay: "belongs to the container and is deleted with it",
   nfs: "is on another machine",
   nfs4: "is on another machine",
@@ -29,79 +39,86 @@ const UNFIT: Readonly<Record<string, string>> = {
 
 /** `sizeBytes`: planned for this volume. */
 export async function checkDisk(path: string, sizeBytes: number, durability: Durability): Promise<Finding[]> {
-  const folder = existingFolder(path);
-  if (folder === null) {
+  const existing = existingAbove(path);
+  const [facts, disk] = [statSync(existing), diskAt(existing)];
+  if (existing !== path && !facts.isDirectory()) return [problem(path, `${existing} is no directory`, CHECK_PATH)];
+  const ofDisk = [
+    ...judgeCache(path, durability, attributeOf(disk, "queue/write_cache") ?? null),
+    ...judgeZones(path, zonesOf(disk), facts.isBlockDevice() ? "device" : "file"),
+  ];
+  if (facts.isBlockDevice()) {
     const action = "measure an unused device with: plogdb bench disk --destroy --dir DEVICE";
-    return [unknown(path, "is a device, and is not measured here", action)];
+    return [...judgeVolume(path, sizeBytes), ...ofDisk, unknown(path, "is a device, and is not measured here", action)];
   }
-  const mount = mountOf(folder, readText("/proc/self/mountinfo") ?? "");
+  const mistake = mistakeAt(path);
+  if (mistake !== null) return [problem(path, mistake, CHECK_PATH)];
+  if (!facts.isDirectory() && !facts.isFile())
+    return [problem(path, "is no directory, file or block device", CHECK_PATH)];
+  const [folder, volume] = facts.isFile() ? [dirname(realPlaceOf(path)), path] : [existing, join(path, VOLUME_FILE)];
+  const mount = mountOf(realPlaceOf(path));
+  const doubt = doubtOf(realPlaceOf(path), mount);
   return [
-    judgeFileSystem(path, mount.type),
-    judgeSpace(path, folder, sizeBytes),
-    ...judgeCache(path, durability, writeCacheOf(mount.device)),
+    ...(existing === path ? [] : [note(path, `does not exist yet, so the findings are about ${existing}`, CHECK_PATH)]),
+    ...(doubt === null ? [] : [note(path, doubt, CHECK_PATH)]),
+    judgeFileSystem(path, isInMemory(mount) && !(mount.type in UNFIT) ? "ramfs" : mount.type),
+    ...(existsSync(volume) ? judgeVolume(volume, sizeBytes) : []),
+    judgeSpace(path, folder, volume, sizeBytes),
+    ...ofDisk,
     ...(await measure(path, folder)),
   ];
 }
 
-/** The folder itself, or the nearest one above that exists. Null: the path is no folder. */
-function existingFolder(path: string): string | null {
-  const found = statSync(path, { throwIfNoEntry: false });
-  if (found === undefined) return existingFolder(dirname(resolve(path)));
-  return found.isDirectory() ? path : null;
-}
-
-interface Mount {
-  readonly type: string;
-  /** Major and minor number, as in 8:1. */
-  readonly device: string;
-}
-
-/**
- * Finds the mount that contains `folder`. `mounts` is the text of /proc/self/mountinfo. The longest matching mount
- * point wins. If it is listed several times, the last line wins.
- */
-export function mountOf(folder: string, mounts: string): Mount {
-  let best = { point: "", type: "unknown", device: "" };
-  for (const line of mounts.split("\n")) {
-    const [, , device = "", , point = "", ...rest] = line.split(" ");
-    const type = rest[rest.indexOf("-") + 1] ?? "unknown";
-    const decoded = point.replaceAll(/\\(\d{3})/g, (_, digits: string) =>
-      String.fromCharCode(Number.parseInt(digits, 8)),
-    );
-    const isAbove = decoded !== "" && `${resolve(folder)}/`.startsWith(decoded.endsWith("/") ? decoded : `${decoded}/`);
-    if (isAbove && decoded.length >= best.point.length) best = { point: decoded, type, device };
+/** Judges an existing file or device by the rule that a node applies at its start. */
+function judgeVolume(path: string, sizeBytes: number): Finding[] {
+  try {
+    accessSync(path, constants.R_OK | constants.W_OK);
+    const { kind, description } = contentOf(path);
+    if (kind === "foreign" || kind === "unknown") {
+      const text = kind === "foreign" ? description : `${description} of another program, or a damaged volume`;
+      return [problem(path, `contains ${text}; a node does not format it`, CHECK_PATH)];
+    }
+    const found = ok(path, `contains ${description}`);
+    if (statSync(path).isFile())
+      return copiesOnWrite(path) ? [found, note(path, COPIES_ON_WRITE, KEEP_SPACE)] : [found];
+    if (isInMemory({ type: "", source: realPlaceOf(path) })) return [problem(path, IS_MEMORY, "use a disk")];
+    const bytes = deviceBytesOf(path);
+    if (kind !== "empty" || bytes === null || bytes >= sizeBytes) return [found];
+    return [
+      problem(path, `has ${formatSize(bytes)}, but the volume needs ${formatSize(sizeBytes)}`, "lower storage.size"),
+    ];
+  } catch (error) {
+    const text = `cannot be used: ${error instanceof Error ? error.message : ""}`;
+    return [problem(path, text, "give the user who runs plogdb access")];
   }
-  return best;
+}
+
+/** A file system on a zoned disk puts the writes in order itself. */
+export function judgeZones(path: string, zones: string | undefined, volume: "device" | "file"): Finding[] {
+  if (zones === undefined) return [];
+  if (zones === "host-managed" && volume === "device") return [problem(path, `is ${HOST_MANAGED}`, "use another disk")];
+  const text = `the disk is shingled or zoned (${zones}), so overwriting can stall for seconds`;
+  return [note(path, text, "test it with plogdb bench disk --steady, or use another disk")];
 }
 
 export function judgeFileSystem(path: string, type: string): Finding {
+  if (["zfs", "bcachefs", "nilfs2"].includes(type)) return note(path, `on ${type}, ${COPIES_ON_WRITE}`, KEEP_SPACE);
+  if (type === "btrfs") return note(path, `file system btrfs: ${SHARES_BLOCKS}`, KEEP_SPACE);
+  if (type === "xfs") return ok(path, `file system xfs; ${SHARES_BLOCKS}`);
   const why = UNFIT[type];
   if (why === undefined) return ok(path, `file system ${type}`);
   return problem(path, `file system ${type} ${why}`, "put data on a local disk with ext4 or xfs");
 }
 
-function judgeSpace(path: string, folder: string, sizeBytes: number): Finding {
+function judgeSpace(path: string, folder: string, volume: string, sizeBytes: number): Finding {
   const { bavail, bsize } = statfsSync(folder);
-  const used = folder === path ? usedBy(path) : 0;
+  const used = existsSync(volume) ? statSync(volume).blocks * 512 : 0;
   const free = Math.floor((bavail * bsize + used) / MIB) * MIB;
   if (free >= sizeBytes) return ok(path, `${formatSize(free)} available for a volume of ${formatSize(sizeBytes)}`);
   const text = `${formatSize(free)} available, but the volume may take ${formatSize(sizeBytes)}`;
   return problem(path, text, "lower storage.size or free some space");
 }
 
-/** What an existing volume occupies already. */
-function usedBy(path: string): number {
-  const { blocks } = statSync(join(path, "volume.plog"), { throwIfNoEntry: false }) ?? { blocks: 0 };
-  return blocks * 512;
-}
-
-/** "write back" means that the disk can lose what it acknowledged when the power fails. Null: unknown. */
-function writeCacheOf(device: string): string | null {
-  const base = `/sys/dev/block/${device}`;
-  // A partition has no queue of its own.
-  return (readText(`${base}/queue/write_cache`) ?? readText(`${base}/../queue/write_cache`))?.trim() ?? null;
-}
-
+/** `cache`: "write back" means that the disk can lose what it acknowledged when the power fails. Null: unknown. */
 export function judgeCache(path: string, durability: Durability, cache: string | null): Finding[] {
   if (durability === "none") {
     return [problem(path, "durability none loses acknowledged writes", "set storage.durability: flush")];
@@ -120,7 +137,8 @@ async function measure(path: string, folder: string): Promise<Finding[]> {
     return [problem(path, text, "give the user who runs plogdb write access")];
   }
   try {
-    const store = await openStore({ path: place, size: TEST_BYTES });
+    const options = { path: place, size: TEST_BYTES, [QUIET]: true };
+    const store = await openStore(options);
     const durations = await timeWrites(store);
     const ioMode = store.facts.volumes[0]?.ioMode ?? "buffered";
     await store.close();

@@ -3,9 +3,10 @@
  * tests can call them without a real machine.
  */
 import { spawnSync } from "node:child_process";
-import { machineLimits, readText } from "../../services/common/machine-limits.js";
+import { machineLimits } from "../../services/common/machine-limits.js";
 import { formatSize } from "../../config/index.js";
 import { type Finding, note, ok, problem, unknown } from "./finding.js";
+import { readText } from "../../storage/places/read-text.js";
 
 const MIB = 2 ** 20;
 /** Memory of a node without cached values and without its index of keys. */

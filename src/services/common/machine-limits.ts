@@ -2,9 +2,9 @@
  * The memory and processors that this process may use. Its control group and each group above it can set a limit, in
  * the files of cgroup v1 or v2.
  */
-import { readFileSync } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
 import { join } from "node:path";
+import { readText } from "../../storage/places/read-text.js";
 
 export interface MachineLimits {
   readonly memoryBytes: number;
@@ -12,15 +12,6 @@ export interface MachineLimits {
 }
 
 const ROOT = "/sys/fs/cgroup";
-
-/** Null: this machine has no such file. */
-export function readText(path: string): string | null {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return null;
-  }
-}
 
 export function machineLimits(): MachineLimits {
   const { memoryBytes, processors } = controlGroupLimits(readText);

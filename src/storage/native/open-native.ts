@@ -21,6 +21,8 @@ import {
   type StoreFacts,
   type StoreSink,
 } from "../store.js";
+import { diskAt, HOST_MANAGED, zonesOf } from "../places/disks.js";
+import { checkNewPlace, contentOf, mistakeAt } from "../places/place.js";
 
 export interface NativeStoreOptions {
   /**
@@ -154,11 +156,15 @@ function volumePath(given: string): string {
     const file = isDirectory ? join(path, VOLUME_FILE) : path;
     if (isDirectory || facts.isFile() || facts.isBlockDevice()) {
       const isNew = isDirectory && !existsSync(file);
+      if (isNew || (facts.isFile() && mistakeAt(path) !== null && contentOf(path).kind === "empty"))
+        checkNewPlace(path);
+      if (facts.isBlockDevice() && zonesOf(diskAt(path)) === "host-managed")
+        throw new StoreOpenError("bad-path", path, `${path} is ${HOST_MANAGED}; nothing was written, use another disk`);
       accessSync(isNew ? path : file, isNew ? constants.W_OK | constants.X_OK : constants.R_OK | constants.W_OK);
       return file;
     }
   } catch (error) {
-    throw pathError(path, error);
+    throw error instanceof StoreOpenError ? error : pathError(path, error);
   }
   throw new StoreOpenError("bad-path", path, `${path} is neither a directory, nor a file, nor a block device`);
 }
@@ -166,7 +172,11 @@ function volumePath(given: string): string {
 function pathError(path: string, error: unknown): StoreOpenError {
   const code = error instanceof Error && "code" in error ? String(error.code) : "";
   const why = error instanceof Error ? error.message : String(error);
-  if (code === "EACCES" || code === "EPERM" || code === "EROFS") {
+  if (code === "EROFS") {
+    const remedy = "mount it for writing, add it to ReadWritePaths of the systemd unit, or give the container a volume";
+    return new StoreOpenError("no-access", path, `${path} is on a read-only file system; ${remedy}`);
+  }
+  if (code === "EACCES" || code === "EPERM") {
     return new StoreOpenError(
       "no-access",
       path,

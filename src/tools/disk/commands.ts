@@ -127,7 +127,7 @@ function addCrash(disk: Command): void {
     if (isSimulated && flags.dir !== undefined)
       process.stderr.write("plogdb: --dir is not tested: simulated power cuts use a disk in memory\n");
     const { crash } = await import("./crash/crash.js");
-    finish(await crash({ ...flags, dir: oneDir(flags) }, makeOutput(flags)));
+    finish(await crash({ ...flags, dir: oneDir(flags), isDirNamed: flags.dir !== undefined }, makeOutput(flags)));
   });
   disk
     .command("listen <host:port>")

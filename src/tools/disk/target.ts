@@ -8,16 +8,19 @@ import {
   mkdtempSync,
   openSync,
   readSync,
-  realpathSync,
   rmSync,
-  type Stats,
   statSync,
   writeSync,
 } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { dirname, join } from "node:path";
 import { formatSize } from "../../config/index.js";
 import { makeDirectory } from "../../storage/make-directory.js";
 import { CommandError, EXIT } from "../common/exit.js";
+import { loadAddon } from "../../storage/native/addon.js";
+import { diskAt, HOST_MANAGED, zonesOf } from "../../storage/places/disks.js";
+import { mountOf, realPlaceOf } from "../../storage/places/mounts.js";
+import { contentOf, doubtOf, mistakeAt } from "../../storage/places/place.js";
+import { visible } from "../common/output.js";
 
 export interface Consent {
   readonly destroy?: boolean;
@@ -38,18 +41,33 @@ export function isBlockDevice(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isBlockDevice() === true;
 }
 
-/** A mistyped device must not become a directory: /dev is in memory, and would look like a very fast disk. */
-export function isDeviceName(path: string): boolean {
-  return /^\/dev\/(?!shm\/)/.test(resolve(path));
+/** A mistyped name must not get the verdict of the disk above it. */
+function checkDirectory(path: string): void {
+  const place = realPlaceOf(path);
+  const [mistake, doubt, exists] = [mistakeAt(path), doubtOf(place), existsSync(path)];
+  if (mistake !== null) usage(mistake);
+  if (doubt !== null && !exists) usage(`there is no ${path}, and ${doubt}. To test that one, create the directory`);
+  if (doubt !== null) process.stderr.write(`plogdb: ${visible(doubt)}\n`);
+  if (exists) return;
+  const { type, point } = mountOf(place);
+  process.stderr.write(
+    `plogdb: ${visible(`${path} does not exist, and is created on the ${type} file system of ${point}`)}\n`,
+  );
 }
 
 /** Refuses all but a directory, present or not, and an unused block device of this size that may be overwritten. */
 export function checkTarget(path: string, bytes: number, { destroy }: Consent): void {
   const facts = statSync(path, { throwIfNoEntry: false });
-  if (facts === undefined && isDeviceName(path)) usage(`there is no device ${path}`);
-  if (facts === undefined || facts.isDirectory()) return;
+  if (facts === undefined || facts.isDirectory()) {
+    checkDirectory(path);
+    return;
+  }
   if (!facts.isBlockDevice()) usage(`--dir ${path}: use a directory or a block device`);
-  if (destroy !== true) usage(`${path} is a block device; everything on it would be lost: add --destroy`);
+  if (zonesOf(diskAt(path)) === "host-managed") usage(`${path} is ${HOST_MANAGED}; plogdb cannot use it`);
+  if (destroy !== true)
+    usage(
+      `${path} is a block device that contains ${contentOf(path).description}; everything on it would be lost: add --destroy`,
+    );
   const fd = openTarget(path, constants.O_RDWR);
   try {
     if (readSync(fd, Buffer.alloc(1), 0, 1, bytes - 1) !== 1)
@@ -94,6 +112,8 @@ export function temporaryIn(dir: string): string {
 export function checkResultFile(flag: string, path: string, ours: RegExp, { destroy }: Consent): void {
   const facts = statSync(path, { throwIfNoEntry: false });
   if (facts?.isDirectory() === true || facts?.isBlockDevice() === true) usage(`${flag} ${path}: name a file`);
+  const mistake = facts === undefined ? mistakeAt(path) : null;
+  if (mistake !== null) usage(`${flag}: ${mistake}`);
   if (!existsSync(dirname(path))) usage(`${flag} ${path}: there is no directory ${dirname(path)}`);
   accessSync(facts === undefined ? dirname(path) : path, constants.W_OK);
   if (facts === undefined || facts.size === 0 || destroy === true) return;
@@ -104,12 +124,12 @@ export function checkResultFile(flag: string, path: string, ours: RegExp, { dest
   if (!ours.test(head.toString())) usage(`${flag} ${path} holds other data; name another file`);
 }
 
-/** The folder in /sys of the whole disk behind a file or device. Null: there is none, as for tmpfs. */
-export function diskOf(facts: Stats): string | null {
-  const number = facts.isBlockDevice() ? facts.rdev : facts.dev;
-  const link = `/sys/dev/block/${(number >>> 8) & 0xfff}:${(number & 0xff) | ((number >>> 12) & 0xfff00)}`;
-  if (!existsSync(link)) return null;
-  return existsSync(join(link, "partition")) ? dirname(realpathSync(link)) : realpathSync(link);
+/** Erases the labels and samples by which a store would find other data on a device. */
+export function eraseContent(device: string): void {
+  const fd = openSync(device, "r+");
+  const isErased = loadAddon().eraseContent(fd);
+  closeSync(fd);
+  if (!isErased) throw new CommandError(EXIT.io, `${device} cannot be erased: a write has failed`);
 }
 
 /** Zeros the used part of a device at the end of the process. A node would refuse a device with the test's data. */
@@ -120,5 +140,6 @@ export function wipeAtExit(device: string, bytes: number): void {
     for (let at = 0; at < bytes; ) at += writeSync(fd, zeros, 0, Math.min(FILL_BYTES, bytes - at), at);
     fsyncSync(fd);
     closeSync(fd);
+    eraseContent(device);
   });
 }

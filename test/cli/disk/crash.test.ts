@@ -1,5 +1,6 @@
 // Goal: the verdict names each way in which a disk misbehaves, and finds nothing on an honest one. Method: the writer of
 // blocks on a disk in memory; then the compiled command, as root also on loop devices.
+import { tmpdir } from "node:os";
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -141,13 +142,14 @@ describe("bench disk crash", () => {
       },
     );
 
-    it.each(["SIGINT", "SIGKILL"] as const)("removes its mounts after %s", async (signal) => {
-      const homes = (): string[] => readFileSync("/proc/self/mounts", "utf8").match(/\S*plogdb-power-\w+/g) ?? [];
+    it.each(["SIGINT", "SIGKILL"] as const)("hides its mounts from other programs, and removes them after %s", async (signal) => {
+      const homes = (): string[] => readdirSync(tmpdir()).flatMap((name) => (name.startsWith("plogdb-power-") ? join(tmpdir(), name) : []));
       const before = homes();
       const command = new RunningCommand([...CRASH, "--mode", "power", "--rounds", "1000", "--json"]);
       await command.event("round");
       const own = homes().filter((home) => !before.includes(home));
       expect(own).not.toEqual([]);
+      for (const home of own) expect(readFileSync("/proc/self/mounts", "utf8")).not.toContain(home);
       command.signal(signal);
       expect((await command.ended).code).not.toBe(0);
       await until("everything is removed", () => !own.some((home) => existsSync(home)));

@@ -11,7 +11,15 @@ import { CommandError, EXIT, type ExitCode } from "../../common/exit.js";
 import { counted, type Output } from "../../common/output.js";
 import { exitNow, type StopSignal, watchStopSignals } from "../../common/stop-signal.js";
 import { Progress } from "../progress.js";
-import { checkResultFile, checkTarget, isBlockDevice, temporaryIn, usage, wipeAtExit } from "../target.js";
+import {
+  checkResultFile,
+  checkTarget,
+  eraseContent,
+  isBlockDevice,
+  temporaryIn,
+  usage,
+  wipeAtExit,
+} from "../target.js";
 import { BLOCK_BYTES, GROUP } from "./blocks.js";
 import { type Crasher, killer, powerCutter } from "./crashers.js";
 import { JUNIT_START, junitOf, type TestCase } from "./junit.js";
@@ -19,10 +27,12 @@ import { addLine, type DataKind, type Round, type WriterOptions } from "./rounds
 import { Verdict } from "./verdict.js";
 import { inspect } from "./verify.js";
 import type { Defect } from "./volatile-disk.js";
+import { isInMemory, mountOf, realPlaceOf } from "../../../storage/places/mounts.js";
 
 type Mode = "kill" | "power";
 
 export interface CrashOptions extends WriterOptions {
+  readonly isDirNamed: boolean;
   readonly rounds: number;
   readonly seed: number;
   readonly mode?: Mode;
@@ -101,7 +111,17 @@ class CrashTest {
         await crasher?.close();
       }
     }
+    if (this.#options.isDirNamed) this.#reportUntested();
     return EXIT.ok;
+  }
+
+  /** The last line must not read as a verdict on the user's disk. */
+  #reportUntested(): void {
+    const { dir } = this.#options;
+    const what = this.#modes.includes("kill") ? `a power cut of ${dir}` : dir;
+    if (!this.#modes.includes("power")) return;
+    this.#output.event("untested", { dir, what });
+    this.#output.line(`NOT TESTED: ${what}. Only a real power cut shows what that disk keeps: see --verify`);
   }
 
   async #crasherFor(mode: Mode): Promise<Crasher> {
@@ -114,6 +134,7 @@ class CrashTest {
     checkTarget(dir, size, this.#options);
     if (!isBlockDevice(dir)) return killer(temporaryIn(dir));
     wipeAtExit(dir, size);
+    eraseContent(dir);
     return killer(dir);
   }
 
@@ -151,7 +172,13 @@ class CrashTest {
     }
     const acknowledged = verdicts.blocks.acknowledged + verdicts.records.acknowledged;
     this.#output.event("passed", { mode, rounds, acknowledged });
-    this.#output.line(`PASSED: ${acknowledged} acknowledged writes in ${counted(rounds, "round")}, 0 wrong`);
+    const { dir } = this.#options;
+    const isVolatile = !isBlockDevice(dir) && isInMemory(mountOf(realPlaceOf(dir)));
+    const scope =
+      mode === "power"
+        ? `on a simulated disk only`
+        : `after kill -9 in ${dir}${isVolatile ? ", which is in memory" : ""}`;
+    this.#output.line(`PASSED: ${acknowledged} acknowledged writes in ${counted(rounds, "round")}, 0 wrong, ${scope}`);
     return EXIT.ok;
   }
 

@@ -29,12 +29,18 @@ export async function powerCutter(options: PowerOptions): Promise<Crasher> {
   if (process.getuid?.() !== 0) throw new CommandError(EXIT.usage, "simulated power cuts need root");
   // Detached, so that Ctrl-C does not end it before it has removed its device.
   const child = fork(new URL("./power-process.js", import.meta.url), {
+    // Other programs must not inherit the mounts. Their copy would keep the file system alive through a power cut.
+    execPath: "unshare",
+    execArgv: ["--mount", "--propagation", "slave", process.execPath, ...process.execArgv],
     detached: true,
     stdio: ["ignore", "ignore", "inherit", "ipc"],
   });
-  const ended = once(child, "exit").then(() => ({ error: "its process has ended" }));
+  const ended = once(child, "exit").then(
+    () => ({ error: "its process has ended" }),
+    (error: unknown) => ({ error: String(error) }),
+  );
   const ask = async (request: PowerRequest): Promise<Exclude<PowerReply, { error: string }>> => {
-    child.send(request);
+    child.send(request, () => undefined); // `ended` reports a process that is gone
     const reply = await Promise.race([new Promise<PowerReply>((resolve) => child.once("message", resolve)), ended]);
     if ("error" in reply) throw new CommandError(EXIT.failed, `cannot simulate power cuts: ${reply.error}`);
     return reply;

@@ -1,11 +1,11 @@
 /**
  * The process that simulates power cuts: a VolatileDisk, a loop device on it, and a file system on that. It removes all
  * of them when its parent ends, even by SIGKILL. It serves the disk itself, so all its calls to the device are made by
- * other programs.
+ * other programs. It has a mount namespace of its own, which others reach through /proc.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, openSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, openSync, realpathSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { hasCode } from "../target.js";
@@ -48,7 +48,7 @@ async function run(command: string, args: readonly string[], fds: readonly numbe
 class Machine {
   readonly #options: PowerOptions;
   readonly #disk: VolatileDisk;
-  readonly #home = mkdtempSync(join(tmpdir(), "plogdb-power-"));
+  readonly #home = mkdtempSync(join(realpathSync(tmpdir()), "plogdb-power-"));
   readonly #image = join(this.#home, "disk");
   readonly #point = join(this.#home, "mounted");
   #served: Promise<void> | null = null;
@@ -63,7 +63,7 @@ class Machine {
   }
 
   get path(): string {
-    return this.#options.fs === "none" ? this.#loop : this.#point;
+    return this.#options.fs === "none" ? this.#loop : `/proc/${process.pid}/root${this.#point}`;
   }
 
   async start(): Promise<void> {

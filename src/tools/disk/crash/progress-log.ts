@@ -12,8 +12,9 @@ import {
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
-import { checkResultFile, diskOf, isBlockDevice, usage } from "../target.js";
+import { checkResultFile, isBlockDevice, usage } from "../target.js";
 import { addLine, type LogLine, type Round } from "./rounds.js";
+import { diskAt, lowestDisks } from "../../../storage/places/disks.js";
 
 const STATE_FILE = "verify.jsonl";
 const FLUSH_EVERY_MS = 100;
@@ -37,10 +38,10 @@ export function stateOf({ dir, state }: { readonly dir: string; readonly state?:
 /** True if the log is written to the tested file system or disk. */
 export function isOnTestedDisk(state: string, dir: string): boolean {
   if (isRemote(state)) return false;
-  const log = state === "-" ? fstatSync(process.stdout.fd) : statSync(existsSync(state) ? state : dirname(state));
-  const tested = statSync(dir);
-  if (diskOf(log) !== null) return diskOf(log) === diskOf(tested);
-  return tested.isDirectory() && log.dev === tested.dev;
+  const log = state === "-" ? "/proc/self/fd/1" : existsSync(state) ? state : dirname(state);
+  const [ofLog, ofData] = [diskAt(log), diskAt(dir)];
+  if (ofLog !== null && ofData !== null) return lowestDisks(ofLog).some((disk) => lowestDisks(ofData).includes(disk));
+  return statSync(dir).isDirectory() && statSync(log).dev === statSync(dir).dev;
 }
 
 /** A power failure can leave an incomplete line, so each round starts on a new line. */

@@ -59,6 +59,8 @@ const planShape = z.object({
   ahead: count.optional(),
   /** Only if the log is on the tested disk: the kernel's boot id. */
   boot: z.string().optional(),
+  /** The tested directory or device without links, and the mount point above it. */
+  place: z.object({ path: z.string(), mountedAt: z.string() }).optional(),
 });
 export type Plan = z.infer<typeof planShape>;
 

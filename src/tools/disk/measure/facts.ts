@@ -1,9 +1,8 @@
 /** What Linux reports about a disk and its file system. */
-import { realpathSync, statfsSync, statSync } from "node:fs";
-import { basename, join } from "node:path";
-import { mountOf } from "../../../cli/doctor/disk.js";
-import { readText } from "../../../services/common/machine-limits.js";
-import { diskOf } from "../target.js";
+import { statfsSync, statSync } from "node:fs";
+import { basename } from "node:path";
+import { attributeOf, diskAt, lowestDisks, zonesOf } from "../../../storage/places/disks.js";
+import { isInMemory, mountOf, realPlaceOf } from "../../../storage/places/mounts.js";
 import { byteSize } from "../units.js";
 import type { Facts } from "./results.js";
 
@@ -17,10 +16,13 @@ export const SIMULATED_FACTS: Facts = {
 
 type Details = Record<string, string | undefined>;
 
-function deviceDetails(disk: string): Details {
-  const read = (name: string): string | undefined => readText(join(disk, name))?.trim();
+/** Layers such as LVM have no model, and inherit the claim to rotate. So the disks below them are named too. */
+export function deviceDetails(disk: string): Details {
+  const read = (name: string): string | undefined => attributeOf(disk, name);
+  const below = lowestDisks(disk).filter((one) => one !== disk);
   return {
     device: basename(disk),
+    "disks below": below.map((one) => `${basename(one)} ${attributeOf(one, "device/model") ?? ""}`.trim()).join(", "),
     model: read("device/model"),
     firmware: read("device/firmware_rev") ?? read("device/rev"),
     capacity: byteSize(Number(read("size")) * 512),
@@ -28,37 +30,38 @@ function deviceDetails(disk: string): Details {
     "claims to rotate": read("queue/rotational") === "1" ? "yes" : "no",
     "write cache": read("queue/write_cache"),
     scheduler: read("queue/scheduler")?.replace(/.*\[(.*)\].*/, "$1"),
-    zones: read("queue/zoned")?.replace("none", ""),
+    zones: zonesOf(disk),
   };
 }
 
 export function factsOf(path: string): Facts {
-  const target = statSync(path);
-  let disk = diskOf(target);
+  const disk = diskAt(path);
   let details: Details = {};
-  if (!target.isBlockDevice()) {
-    const mounts = readText("/proc/self/mountinfo") ?? "";
-    const { type, device } = mountOf(realpathSync(path), mounts);
-    const fields =
-      mounts
-        .split("\n")
-        .map((line) => line.split(" "))
-        .find((line) => line[2] === device) ?? [];
-    const options = new Set(`${fields[5] ?? ""},${fields.at(-1) ?? ""}`.split(","));
+  if (!statSync(path).isBlockDevice()) {
+    const { type, point, options } = mountOf(realPlaceOf(path));
     const { bavail, bsize } = statfsSync(path);
-    details = { "file system": type, "mount options": [...options].join(", "), "free space": byteSize(bavail * bsize) };
-    // Files of btrfs have the number of no device.
-    const source = statSync(fields.at(-2) ?? "", { throwIfNoEntry: false });
-    if (source?.isBlockDevice() === true) disk ??= diskOf(source);
+    details = {
+      "file system": type,
+      "mounted at": point,
+      "mount options": options.join(", "),
+      "free space": byteSize(bavail * bsize),
+    };
   }
   if (disk !== null) details = { ...deviceDetails(disk), ...details };
   const known = Object.entries(details).flatMap(([name, value = ""]) => (value === "" ? [] : [[name, value] as const]));
   return { kind: kindOf(details), details: Object.fromEntries(known) };
 }
 
-function kindOf({ "claims to rotate": rotates, device = "", model = "", "file system": type }: Details): Facts["kind"] {
-  if (type === "tmpfs" || type === "ramfs" || /^z?ram/.test(device)) return "memory";
+export function kindOf(details: Details): Facts["kind"] {
+  const {
+    "claims to rotate": rotates,
+    device = "",
+    model = "",
+    "disks below": below = "",
+    "file system": type = "",
+  } = details;
+  if (isInMemory({ type, source: `/dev/${device}` })) return "memory";
   if (rotates === undefined) return "unknown";
-  if (VIRTUAL.test(`${device} ${model}`)) return "virtual";
+  if ([`${device} ${model}`, ...below.split(", ")].some((name) => VIRTUAL.test(name))) return "virtual";
   return rotates === "yes" ? "rotating" : "solid state";
 }

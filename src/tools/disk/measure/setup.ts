@@ -5,13 +5,15 @@ import { formatSize } from "../../../config/index.js";
 import { loadAddon } from "../../../storage/native/addon.js";
 import { LAYOUT } from "../../../storage/native/layout.js";
 import { CommandError, EXIT } from "../../common/exit.js";
-import { checkTarget, type Consent, isBlockDevice, isDeviceName, openTarget, usage } from "../target.js";
+import { checkTarget, type Consent, isBlockDevice, openTarget, usage } from "../target.js";
 import { FIO_MISSING, fioVersion } from "./fio.js";
 import { parseJobFile } from "./job-file.js";
 import { MAX_BUFFER_BYTES, MAX_CALLERS, type PlainJob, spanOf } from "./jobs.js";
 import { type Tool, TOOLS } from "./results.js";
 import type { Target } from "./tested-disk.js";
 import { type Workload, type WorkloadFlags, workloadOf } from "./workloads.js";
+import { existingAbove } from "../../../storage/places/mounts.js";
+import { contentOf, mistakeAt } from "../../../storage/places/place.js";
 
 export interface SetupFlags extends WorkloadFlags, Consent {
   readonly dir?: readonly string[];
@@ -52,10 +54,6 @@ function targetOf(path: string): Target {
   return { path, kind: isBlockDevice(path) ? "device" : "directory" };
 }
 
-function existingAbove(path: string): string {
-  return existsSync(path) ? path : existingAbove(dirname(resolve(path)));
-}
-
 /** The space that every target can give. Directories on one file system share theirs. */
 function spaceOf(targets: readonly Target[]): number {
   const folders = targets.filter(({ kind }) => kind === "directory").map(({ path }) => existingAbove(path));
@@ -89,7 +87,7 @@ function fromFlags(flags: SetupFlags): Omit<Setup, "tools" | "fio"> {
 /** An existing file or device that the job names, or else the directory for a temporary one. */
 function placeOf({ options: { directory = ".", filename } = {} }: PlainJob): string {
   const path = resolve(directory, filename ?? ".");
-  return filename === undefined || existsSync(path) || isDeviceName(path) ? path : dirname(path);
+  return filename === undefined || existsSync(path) || mistakeAt(path) !== null ? path : dirname(path);
 }
 
 function fromJobFile(file: string, flags: SetupFlags): Omit<Setup, "tools" | "fio"> {
@@ -117,7 +115,8 @@ function fromJobFile(file: string, flags: SetupFlags): Omit<Setup, "tools" | "fi
 }
 
 function checkOverwriting(file: string, { destroy }: Consent): void {
-  if (destroy !== true) usage(`${file} exists, and the job would overwrite it: add --destroy`);
+  if (destroy !== true)
+    usage(`${file} exists, and the job would overwrite it: add --destroy. It contains ${contentOf(file).description}`);
   const fd = openTarget(file, constants.O_RDWR);
   const isFree = loadAddon().tryLock(fd);
   closeSync(fd);

@@ -2,8 +2,8 @@
 import { closeSync, constants, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type KvStore, openStore } from "../../../kv/storage.js";
-import { MEDIUM } from "../../../storage/native/disk-tools.js";
-import { openDirect, temporaryIn, wipeAtExit } from "../target.js";
+import { MEDIUM, QUIET } from "../../../storage/native/disk-tools.js";
+import { eraseContent, openDirect, temporaryIn, wipeAtExit } from "../target.js";
 import { EngineLoad } from "./engine.js";
 import { factsOf, SIMULATED_FACTS } from "./facts.js";
 import { runFio } from "./fio.js";
@@ -89,7 +89,10 @@ export class TestedDisk {
     if (store === undefined) {
       this.#removeFiles([]);
       // A store can only be created on an empty device.
-      if (this.#kind === "device") await fill(this.#place, this.#size, "zeros", control);
+      if (this.#kind === "device") {
+        await fill(this.#place, this.#size, "zeros", control);
+        eraseContent(this.#place);
+      }
       const options = {
         path: this.#place,
         size: this.#size,
@@ -98,6 +101,7 @@ export class TestedDisk {
         preallocate: true,
         maxPending: 2 * MAX_BUFFER_BYTES,
         readerThreads: Math.min(MAX_READERS, Math.max(2, Math.ceil(job.callers * job.readShare))),
+        [QUIET]: true,
         [MEDIUM]: this.#kind === "simulated" ? "simulated-hdd" : undefined,
       };
       store = await openStore(options);

@@ -49,6 +49,13 @@ function judgeFacts({ facts: { kind, details }, error }: DiskResult): Finding[] 
           "no-barriers",
           `The file system is mounted with ${skipsFlushes}, so flushes do not reach the disk.`,
         ),
+    details.zones === undefined
+      ? []
+      : finding(
+          "warning",
+          "zoned",
+          `This disk is shingled or zoned (${details.zones}): overwriting can stall for seconds, which only --steady shows.`,
+        ),
     details["direct I/O"] === "no"
       ? finding("warning", "buffered", "The file system refuses direct I/O, so reads can come from memory.")
       : [],

@@ -1,0 +1,109 @@
+/**
+ * Judges whether a path leads to the disk that its user means. A mistake forbids new files there. Existing data always
+ * stay reachable, with a warning.
+ */
+import { closeSync, existsSync, lstatSync, openSync, readlinkSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, resolve } from "node:path";
+import { StoreOpenError } from "../errors.js";
+import { loadAddon } from "../native/addon.js";
+import type { Content } from "../native/disk-tools.js";
+import type { StoreFacts } from "../store.js";
+import { configuredPoints, isInMemory, isWithin, type Mount, mountOf, realPlaceOf } from "./mounts.js";
+
+/** By convention, these folders contain nothing but mount points. */
+const FOR_MOUNTS = ["/mnt", "/media", "/run/media"];
+
+export const COPIES_ON_WRITE =
+  "every write takes new space (copy-on-write): on a full file system the store stops instead of refusing writes, and opens again only when there is space";
+
+/** `place` has no links, and `points` are the configured mount points. Null: there is no evident mistake. */
+export function mistakeOf(place: string, mount: Mount, points: readonly string[]): string | null {
+  const isBelowDev = isWithin(place, "/dev") && !isWithin(place, "/dev/shm") && mount.point.length <= "/dev".length;
+  if (isBelowDev) return `there is no device ${place}, and files in /dev are in memory`;
+  // In a chroot, the root may be missing from the list of mounts.
+  const absent = points.find(
+    (point) => isWithin(place, point) && mount.point !== "" && point.length > mount.point.length,
+  );
+  if (absent !== undefined) return `the disk for ${absent} is not mounted, although /etc/fstab or systemd lists it`;
+  const doubt = doubtOf(place, mount);
+  return doubt !== null && isInMemory(mount) ? `${doubt}, which is in memory` : null;
+}
+
+/** A place that looks like a mount point, but has no disk of its own. That may be intended. */
+export function doubtOf(place: string, { point }: Mount = mountOf(place)): string | null {
+  const folder = FOR_MOUNTS.find((one) => isWithin(place, one));
+  if (folder === undefined || point === "" || isWithin(point, folder)) return null;
+  return `no disk is mounted at or above ${place}: it belongs to the file system of ${point}`;
+}
+
+function brokenLinkIn(path: string): string | null {
+  if (existsSync(path) || path === "/") return null;
+  if (!existsSync(dirname(path))) return brokenLinkIn(dirname(path));
+  const isLink = statSync(dirname(path)).isDirectory() && lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink();
+  return isLink === true ? `${path} is a link to ${readlinkSync(path)}, which does not exist` : null;
+}
+
+/** Why no new data belong into this directory or file, which need not exist. Null: there is no evident mistake. */
+export function mistakeAt(path: string): string | null {
+  const place = realPlaceOf(path);
+  return brokenLinkIn(resolve(path)) ?? mistakeOf(place, mountOf(place), configuredPoints());
+}
+
+/** Throws a StoreOpenError. */
+export function checkNewPlace(path: string): void {
+  const mistake = mistakeAt(path);
+  if (mistake === null) return;
+  throw new StoreOpenError("bad-path", path, `${mistake}. Nothing was written; check ${path} and its disk`);
+}
+
+/** A user who names the directory for temporary files does not expect the data to last. */
+function isTemporary(place: string, mount: Mount): boolean {
+  const folder = realPlaceOf(tmpdir());
+  return isWithin(place, folder) && isWithin(folder, mount.point);
+}
+
+function ask<Answer>(file: string, question: (fd: number) => Answer): Answer {
+  const fd = openSync(file, "r");
+  try {
+    return question(fd);
+  } finally {
+    closeSync(fd);
+  }
+}
+
+export function copiesOnWrite(file: string): boolean {
+  return ask(file, (fd) => loadAddon().copiesOnWrite(fd));
+}
+
+/** Judges a file or block device as the engine does before it formats one. */
+export function contentOf(file: string): Content {
+  return ask(file, (fd) => loadAddon().inspectContent(fd));
+}
+
+export interface PlaceWarning {
+  readonly kind: "memory" | "not-mounted" | "copy-on-write";
+  readonly text: string;
+}
+
+/** What the user of an open volume has to know about its place. */
+export function warningsAbout({ path }: { readonly path: string }): PlaceWarning[] {
+  const facts = statSync(path, { throwIfNoEntry: false });
+  if (facts === undefined) return [];
+  const place = realPlaceOf(path);
+  const memory = { kind: "memory", text: `${path} is in memory: a restart of the machine loses all its data` } as const;
+  if (facts.isBlockDevice()) return isInMemory({ type: "", source: place }) ? [memory] : [];
+  const mount = mountOf(place);
+  if (isInMemory(mount)) return isTemporary(place, mount) ? [] : [memory];
+  const doubt = mistakeAt(path) ?? doubtOf(place, mount);
+  return [
+    ...(doubt === null ? [] : [{ kind: "not-mounted", text: doubt } as const]),
+    ...(copiesOnWrite(path) ? [{ kind: "copy-on-write", text: `in ${path}, ${COPIES_ON_WRITE}` } as const] : []),
+  ];
+}
+
+/** For programs, which have no log. With durability "none", the data are not meant to last. */
+export function warnOfPlaces({ volumes, durability }: StoreFacts): void {
+  if (durability === "none") return;
+  for (const { text } of volumes.flatMap(warningsAbout)) process.emitWarning(text, { code: "PLOGDB_PLACE" });
+}
