@@ -1,13 +1,14 @@
 /** Commands that give the value of one key to another one. A structure is copied element by element. */
-import { databaseAt, keyAt, SYNTAX_ERROR } from "../plans/arguments.js";
+import { databaseKey } from "../../base/key.js";
 import { allKeys, entries, flags, oneKey } from "../plans/command-entry.js";
 import { call, error, type DataHandler } from "../plans/data-plan.js";
+import { command } from "../plans/words.js";
 
 const SAME_KEY = error("ERR source and destination objects are the same");
 
 function rename(existing: "replaced" | "kept"): DataHandler {
-  return (args, client) => {
-    const [from, to] = [keyAt(args, 1, client), keyAt(args, 2, client)];
+  return command((words) => {
+    const [from, to] = [words.key(1), words.key(2)];
     return call([from, to], (keyspace, out) => {
       if (keyspace.kindOf(from) === null) {
         out.error("ERR no such key");
@@ -23,22 +24,18 @@ function rename(existing: "replaced" | "kept"): DataHandler {
       if (existing === "replaced") out.simple("OK");
       else out.integer(isRenamed ? 1 : 0);
     });
-  };
+  });
 }
 
 /** COPY source destination [DB number] [REPLACE]. */
-const copy: DataHandler = (args, client) => {
-  let { database } = client;
+const copy = command((words) => {
+  let { database } = words;
   let replaces = false;
-  for (let at = 3; at < args.argc; at++) {
-    if (args.is(at, "replace")) replaces = true;
-    else {
-      const named = args.is(at, "db") && at + 1 < args.argc ? databaseAt(args, ++at) : SYNTAX_ERROR;
-      if (typeof named !== "number") return named;
-      database = named;
-    }
+  for (let at = 3; at < words.length; at++) {
+    if (words.oneOf(at, ["replace", "db"]) === "db") database = words.databaseNumber(++at);
+    else replaces = true;
   }
-  const [from, to] = [keyAt(args, 1, client), keyAt(args, 2, { database })];
+  const [from, to] = [words.key(1), databaseKey(database, words.text(2))];
   if (from === to) return SAME_KEY;
   return call([from, to], (keyspace, out) => {
     const isCopied = keyspace.kindOf(from) !== null && (replaces || keyspace.kindOf(to) === null);
@@ -48,12 +45,11 @@ const copy: DataHandler = (args, client) => {
     }
     out.integer(isCopied ? 1 : 0);
   });
-};
+});
 
-const move: DataHandler = (args, client) => {
-  const database = databaseAt(args, 2);
-  if (typeof database !== "number") return database;
-  const [from, to] = [keyAt(args, 1, client), keyAt(args, 1, { database })];
+const move = command((words) => {
+  const database = words.databaseNumber(2);
+  const [from, to] = [words.key(1), databaseKey(database, words.text(1))];
   if (from === to) return SAME_KEY;
   return call([from, to], (keyspace, out) => {
     const isMoved = keyspace.kindOf(from) !== null && keyspace.kindOf(to) === null;
@@ -65,7 +61,7 @@ const move: DataHandler = (args, client) => {
     }
     out.integer(isMoved ? 1 : 0);
   });
-};
+});
 
 const RENAMED = allKeys(oneKey("RW access delete"), oneKey("OW update", 2));
 const RENAMED_TO_NEW = allKeys(oneKey("RW access delete"), oneKey("OW insert", 2));

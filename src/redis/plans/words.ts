@@ -1,14 +1,14 @@
 /**
- * The arguments of a command on structures, as byte strings that stay valid during its runs. An invalid argument throws
+ * The arguments of a command on data, as byte strings that stay valid during its runs. An invalid argument throws
  * a refusal, which becomes the reply. Redis checks some arguments only after it has looked at the key; such a command
- * reads them within its run.
+ * reads them within its run. Only the commands that become operations read their bytes in place, for speed (arguments.ts).
  */
 import { databaseKey, type Key } from "../../base/key.js";
 import { isInt64 } from "../../values/int64.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
-import type { Arguments } from "../resp/stored-arguments.js";
-import { NOT_INTEGER, SYNTAX_ERROR } from "./arguments.js";
+import { type Arguments, TextArguments } from "../resp/stored-arguments.js";
+import { NOT_INTEGER, SYNTAX_ERROR, databaseAt, cursorAt } from "./arguments.js";
 import {
   call,
   type CallPlan,
@@ -17,6 +17,7 @@ import {
   type DataFacts,
   type DataPlan,
   type DatabaseOwner,
+  type ErrorPlan,
 } from "./data-plan.js";
 import { parseDouble } from "./doubles.js";
 
@@ -32,7 +33,8 @@ export function refuse(text: string): never {
   throw new Refusal(text);
 }
 
-function textOfRefusal(thrown: unknown): string {
+/** Rethrows all other errors. */
+export function textOfRefusal(thrown: unknown): string {
   if (thrown instanceof Refusal) return thrown.message;
   throw thrown;
 }
@@ -106,17 +108,26 @@ export class Words {
   }
 
   bigInteger(index: number): bigint {
-    return BigInt(this.#digits(index, NOT_INTEGER.text));
+    return integerOf(this.text(index));
   }
 
   /** A 64-bit integer. It is rounded beyond 2^53, which no count or index reaches. */
   integer(index: number, refusal = NOT_INTEGER.text): number {
-    return Number(this.#digits(index, refusal));
+    const text = this.text(index);
+    return isInt64(text) ? Number(text) : refuse(refusal);
   }
 
   atLeast(least: number, index: number, refusal: string): number {
     const value = this.integer(index, refusal);
     return value >= least ? value : refuse(refusal);
+  }
+
+  databaseNumber(index: number): number {
+    return valid(databaseAt(new TextArguments([this.text(index)]), 0));
+  }
+
+  cursor(index: number): bigint {
+    return valid(cursorAt(new TextArguments([this.text(index)]), 0));
   }
 
   /** An integer whose negation has 64 bits too. */
@@ -128,11 +139,10 @@ export class Words {
   double(index: number, refusal = NOT_A_FLOAT): number {
     return parseDouble(this.text(index)) ?? refuse(refusal);
   }
+}
 
-  #digits(index: number, refusal: string): string {
-    const text = this.text(index);
-    return isInt64(text) ? text : refuse(refusal);
-  }
+function valid<Value extends number | bigint>(read: Value | ErrorPlan): Value {
+  return typeof read === "object" ? refuse(read.text) : read;
 }
 
 /** A half-open range of ranks within a structure. */
@@ -143,4 +153,30 @@ export function spanOf(first: number, last: number, size: number): Span {
   const from = Math.max(0, first < 0 ? size + first : first);
   const to = Math.min(size, (last < 0 ? size + last : last) + 1);
   return from < to ? [from, to] : [0, 0];
+}
+
+export function refuseSyntax(): never {
+  return refuse(SYNTAX);
+}
+
+export function integerOf(word = "", problem = NOT_INTEGER.text): bigint {
+  return isInt64(word) ? BigInt(word) : refuse(problem);
+}
+
+/** By lower-case name. An option takes as many words as its function has parameters. */
+export type Options = Readonly<Record<string, (...values: string[]) => unknown>>;
+
+/** Reads options from `from` on. Returns the position of the first word that begins no complete option. */
+export function readOptions(words: readonly string[], from: number, options: Options): number {
+  for (let at = from; ; ) {
+    const name = words[at]?.toLowerCase() ?? "";
+    const option = Object.hasOwn(options, name) ? options[name] : undefined;
+    if (option === undefined || at + option.length >= words.length) return at;
+    option(...words.slice(at + 1, at + 1 + option.length));
+    at += 1 + option.length;
+  }
+}
+
+export function readAllOptions(words: readonly string[], from: number, options: Options): void {
+  if (readOptions(words, from, options) < words.length) refuseSyntax();
 }

@@ -2,18 +2,9 @@
 import type { Stream } from "../../../values/structures/stream.js";
 import { idText, MAX_ID, msOf, type StreamId } from "../../../values/structures/stream-id.js";
 import { wrongArity } from "../../plans/arguments.js";
-import { DONE, entryReply, NULL_ARRAY, refuse, type StreamCommand, type StreamKey } from "./stream-call.js";
-import {
-  amountOf,
-  firstOf,
-  idOf,
-  integerOf,
-  lastOf,
-  type Options,
-  readAllOptions,
-  readOptions,
-  refuseSyntax,
-} from "./words.js";
+import { refuse, integerOf, type Options, readAllOptions, readOptions, refuseSyntax } from "../../plans/words.js";
+import { DONE, entryReply, NULL_ARRAY, type StreamCommand, type StreamKey } from "./stream-call.js";
+import { amountOf, firstOf, idOf, lastOf } from "./words.js";
 
 /** With "~", entries are trimmed in blocks, so most appends leave the oldest page alone. */
 const BLOCK_ENTRIES = 100;

@@ -1,8 +1,9 @@
 /** The subcommands of XGROUP. */
 import type { Stream } from "../../../values/structures/stream.js";
 import type { ConsumerGroup } from "../../../values/structures/stream-group.js";
-import { DONE, refuse, type StreamCommand, type StreamKey } from "./stream-call.js";
-import { boundOf, idOf, integerOf, type Options, readOptions, refuseGroup, refuseSubcommand } from "./words.js";
+import { refuse, integerOf, type Options, readOptions } from "../../plans/words.js";
+import { DONE, type StreamCommand, type StreamKey } from "./stream-call.js";
+import { boundOf, idOf, refuseGroup, refuseSubcommand } from "./words.js";
 
 function existingStream(at: StreamKey): Stream {
   const stream = at.open();

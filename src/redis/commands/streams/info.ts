@@ -2,8 +2,10 @@
 import type { Stream } from "../../../values/structures/stream.js";
 import type { ConsumerGroup } from "../../../values/structures/stream-group.js";
 import { idText, MAX_ID } from "../../../values/structures/stream-id.js";
-import { entryReply, type Reply, type StreamCommand } from "./stream-call.js";
-import { integerOf, refuseGroup, refuseSubcommand } from "./words.js";
+import type { ReplyData } from "../../plans/reply-data.js";
+import { integerOf } from "../../plans/words.js";
+import { entryReply, type StreamCommand } from "./stream-call.js";
+import { refuseGroup, refuseSubcommand } from "./words.js";
 
 const DEFAULT_COUNT = 10;
 
@@ -41,7 +43,7 @@ export const describeStream: StreamCommand = (at, words, subcommand) => {
     "recorded-first-entry-id": idText(stream.firstId),
   };
   if (words.length === 0) {
-    const entryAt = (rank: number): Reply => stream.slice(rank, rank + 1).map(entryReply)[0] ?? null;
+    const entryAt = (rank: number): ReplyData => stream.slice(rank, rank + 1).map(entryReply)[0] ?? null;
     return { ...common, groups: stream.groups().length, "first-entry": entryAt(0), "last-entry": entryAt(length - 1) };
   }
   const count = countOfFull(words) ?? refuseSubcommand("XINFO", subcommand);
@@ -58,7 +60,7 @@ function countOfFull(words: readonly string[]): number | null {
   return count < 0 ? DEFAULT_COUNT : count || Infinity;
 }
 
-function progressOf(stream: Stream, { position }: ConsumerGroup): Record<string, Reply> {
+function progressOf(stream: Stream, { position }: ConsumerGroup): Record<string, ReplyData> {
   return {
     "last-delivered-id": idText(position.lastId),
     "entries-read": position.entriesRead,
@@ -66,7 +68,7 @@ function progressOf(stream: Stream, { position }: ConsumerGroup): Record<string,
   };
 }
 
-function fullGroup(stream: Stream, group: ConsumerGroup, count: number): Reply {
+function fullGroup(stream: Stream, group: ConsumerGroup, count: number): ReplyData {
   return {
     name: group.name,
     ...progressOf(stream, group),

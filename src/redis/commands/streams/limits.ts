@@ -1,6 +1,6 @@
 /** Limits for the stream commands whose work can be a multiple of both their request and their stream. */
+import type { ReplyData } from "../../plans/reply-data.js";
 import { byteBudget, checkChanges, checkElements } from "../../plans/work-limits.js";
-import type { Reply } from "./stream-call.js";
 
 const INSTEAD = "a smaller COUNT, or fewer ids";
 /** The least that the protocol adds to a part of a reply. */
@@ -17,15 +17,15 @@ export class ReplySize {
   #entries = 0;
   readonly #spend = byteBudget(INSTEAD);
 
-  add(entries: readonly Reply[]): void {
+  add(entries: readonly ReplyData[]): void {
     this.#entries += entries.length;
     checkElements(this.#entries, INSTEAD);
     this.#spend(bytesOf(entries));
   }
 }
 
-function bytesOf(reply: Reply): number {
+function bytesOf(reply: ReplyData): number {
   let bytes = FRAME_BYTES + (typeof reply === "string" ? reply.length : 0);
-  if (Array.isArray(reply)) for (const item of reply as readonly Reply[]) bytes += bytesOf(item);
+  if (Array.isArray(reply)) for (const item of reply as readonly ReplyData[]) bytes += bytesOf(item);
   return bytes;
 }

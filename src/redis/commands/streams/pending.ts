@@ -2,19 +2,11 @@
 import type { ConsumerGroup, PendingEntry } from "../../../values/structures/stream-group.js";
 import { idText, MAX_ID, parseId, type StreamId } from "../../../values/structures/stream-id.js";
 import { cString } from "../../plans/arguments.js";
+import type { ReplyData } from "../../plans/reply-data.js";
+import { refuse, integerOf, readAllOptions, readOptions, refuseSyntax } from "../../plans/words.js";
 import { checkPending } from "./limits.js";
-import { entryReply, NULL_ARRAY, type Reply, refuse, type StreamCommand, type StreamKey } from "./stream-call.js";
-import {
-  amountOf,
-  firstOf,
-  groupOf,
-  idOf,
-  integerOf,
-  lastOf,
-  readAllOptions,
-  readOptions,
-  refuseSyntax,
-} from "./words.js";
+import { entryReply, NULL_ARRAY, type StreamCommand, type StreamKey } from "./stream-call.js";
+import { amountOf, firstOf, groupOf, idOf, lastOf } from "./words.js";
 
 export const xack: StreamCommand = (at, [name = "", ...ids]) => {
   const group = at.open().group(name);
@@ -40,7 +32,7 @@ export const xpending: StreamCommand = (at, [name = "", ...words]) => {
   }
 };
 
-function summaryOf(group: ConsumerGroup): Reply {
+function summaryOf(group: ConsumerGroup): ReplyData {
   const total = group.countPending();
   if (total === 0) return [0, null, null, NULL_ARRAY];
   const busy = group.workloads().filter(({ pendingCount }) => pendingCount > 0);
@@ -57,7 +49,7 @@ class Takeover {
   /** Replaces the number of deliveries, unless it is negative. */
   deliveries = -1n;
   showsOnlyIds = false;
-  readonly replies: Reply[] = [];
+  readonly replies: ReplyData[] = [];
   readonly dropped: StreamId[] = [];
   readonly #taken = new Map<string, PendingEntry>();
   readonly #at: StreamKey;

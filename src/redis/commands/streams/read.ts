@@ -6,12 +6,13 @@ import { clientBytes, databaseKey, type Key } from "../../../base/key.js";
 import type { Keyspace } from "../../../values/keyspace.js";
 import type { ConsumerGroup } from "../../../values/structures/stream-group.js";
 import { ID_BYTES, idAt, idBytes, idText, MAX_ID, type StreamId } from "../../../values/structures/stream-id.js";
-import { blockingCall, call, error, type DataHandler, type DataPlan } from "../../plans/data-plan.js";
+import { blockingCall, call, type DataHandler, type DataPlan } from "../../plans/data-plan.js";
+import { type ReplyData, writeData } from "../../plans/reply-data.js";
+import { textOfRefusal, refuse, integerOf, readOptions, refuseSyntax, command } from "../../plans/words.js";
 import type { ReplyWriter } from "../../resp/reply-writer.js";
-import { wordsFrom } from "../../plans/arguments.js";
 import { checkPending, ReplySize } from "./limits.js";
-import { entryReply, NULL_ARRAY, type Reply, refusalText, refuse, StreamKey, writeReply } from "./stream-call.js";
-import { amountOf, groupOf, idOf, integerOf, readOptions, refuseSyntax } from "./words.js";
+import { entryReply, NULL_ARRAY, StreamKey } from "./stream-call.js";
+import { amountOf, groupOf, idOf } from "./words.js";
 
 type Name = "xread" | "xreadgroup";
 
@@ -32,18 +33,12 @@ interface Request {
 
 /** The streams to reply with. If there are none, the next run gets `note`. */
 interface Found {
-  readonly streams: (readonly [key: Key, entries: readonly Reply[]])[];
+  readonly streams: (readonly [key: Key, entries: readonly ReplyData[]])[];
   note: string;
 }
 
 export function reading(name: Name): DataHandler {
-  return (args, { database }) => {
-    try {
-      return planOf(requestOf(name, wordsFrom(args, 1), database));
-    } catch (thrown) {
-      return error(refusalText(thrown));
-    }
-  };
+  return command((words) => planOf(requestOf(name, words.texts(1), words.database)));
 }
 
 function requestOf(name: Name, words: readonly string[], database: number): Request {
@@ -92,7 +87,7 @@ function planOf(request: Request): DataPlan {
       if (found.streams.length === 0) return found.note;
       writeStreams(out, found);
     } catch (thrown) {
-      out.error(refusalText(thrown));
+      out.error(textOfRefusal(thrown));
     }
     return undefined;
   };
@@ -108,7 +103,7 @@ function writeStreams(out: ReplyWriter, { streams }: Found): void {
   for (const [key, entries] of streams) {
     if (!out.resp3) out.array(2);
     out.latin1(clientBytes(key));
-    writeReply(out, entries);
+    writeData(out, entries, "latin1");
   }
 }
 
@@ -167,7 +162,7 @@ function readInGroup(keyspace: Keyspace, request: Request, member: Member, note:
   return found;
 }
 
-function deliverNew({ at, group }: Source, consumer: string, { count, needsAck }: Request): Reply[] {
+function deliverNew({ at, group }: Source, consumer: string, { count, needsAck }: Request): ReplyData[] {
   const stream = at.open();
   const { position } = group;
   const entries = stream.range(position.lastId + 1n, MAX_ID, count);
@@ -178,7 +173,7 @@ function deliverNew({ at, group }: Source, consumer: string, { count, needsAck }
   return entries.map(entryReply);
 }
 
-function deliverAgain({ at, group, after }: Source, consumer: string, { count }: Request): Reply[] {
+function deliverAgain({ at, group, after }: Source, consumer: string, { count }: Request): ReplyData[] {
   const pending = group.pending(after + 1n, MAX_ID, count, consumer);
   checkPending(pending.length, group.name, consumer);
   const fields = at.open().fieldsOf(pending.map(({ id }) => id));

@@ -1,21 +1,13 @@
-/** Reads the arguments of stream commands. Each function throws a Refusal with the text of Redis. */
+/** Reads the ids, amounts and groups in stream commands. Each function refuses with the text of Redis. */
 import { clientBytes } from "../../../base/key.js";
-import { isInt64 } from "../../../values/int64.js";
 import type { ConsumerGroup } from "../../../values/structures/stream-group.js";
 import { MAX_ID, MAX_ID_PART, parseId, type StreamId } from "../../../values/structures/stream-id.js";
-import { cString, NOT_INTEGER, SYNTAX_ERROR } from "../../plans/arguments.js";
-import { refuse, type StreamKey } from "./stream-call.js";
-
-export function refuseSyntax(): never {
-  return refuse(SYNTAX_ERROR.text);
-}
+import { cString } from "../../plans/arguments.js";
+import { refuse, integerOf } from "../../plans/words.js";
+import type { StreamKey } from "./stream-call.js";
 
 export function refuseSubcommand(container: string, name: string): never {
   return refuse(`ERR unknown subcommand or wrong number of arguments for '${name}'. Try ${container} HELP.`);
-}
-
-export function integerOf(word = "", problem = NOT_INTEGER.text): bigint {
-  return isInt64(word) ? BigInt(word) : refuse(problem);
 }
 
 /** A negative number counts as 0. */
@@ -42,24 +34,6 @@ export function firstOf(word = ""): StreamId {
 export function lastOf(word = ""): StreamId {
   const id = word.startsWith("(") ? idOf(word.slice(1), MAX_ID_PART) - 1n : boundOf(word, MAX_ID_PART);
   return id < 0n ? refuse("ERR invalid end ID for the interval") : id;
-}
-
-/** By lower-case name. An option takes as many words as its function has parameters. */
-export type Options = Readonly<Record<string, (...values: string[]) => unknown>>;
-
-/** Reads options from `from` on. Returns the position of the first word that begins no complete option. */
-export function readOptions(words: readonly string[], from: number, options: Options): number {
-  for (let at = from; ; ) {
-    const name = words[at]?.toLowerCase() ?? "";
-    const option = Object.hasOwn(options, name) ? options[name] : undefined;
-    if (option === undefined || at + option.length >= words.length) return at;
-    option(...words.slice(at + 1, at + 1 + option.length));
-    at += 1 + option.length;
-  }
-}
-
-export function readAllOptions(words: readonly string[], from: number, options: Options): void {
-  if (readOptions(words, from, options) < words.length) refuseSyntax();
 }
 
 /** For the commands of consumers. */

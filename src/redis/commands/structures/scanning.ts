@@ -3,7 +3,6 @@
  * Redis, a compact structure is returned in one step.
  */
 import type { ScanStep } from "../../../values/structures/member-hash.js";
-import { cursorAt } from "../../plans/arguments.js";
 import { globMatches } from "../../../base/glob.js";
 import type { DataHandler } from "../../plans/data-plan.js";
 import type { DataType } from "./data-types.js";
@@ -35,20 +34,16 @@ export function scanning<Item, Structure extends Scannable<Item>>(
   whole: (structure: Structure) => readonly Item[],
   textsOf: (item: Item) => readonly [name: string, value?: string],
 ): DataHandler {
-  const from = (cursor: number): DataHandler =>
-    command((words) =>
-      type.plan(words, (structure, out) => {
-        const { pattern, count } = structure.size === 0 ? USUAL : optionsOf(words);
-        const step =
-          cursor === 0 && structure.isCompact() ? { items: whole(structure), cursor } : structure.scan(cursor, count);
-        const matching = step.items.map(textsOf).filter(([name]) => pattern === "*" || globMatches(pattern, name));
-        out.array(2);
-        out.latin1(String(step.cursor));
-        writeItems(out, matching.flat());
-      }),
-    );
-  return (args, client, facts) => {
-    const cursor = cursorAt(args, 2);
-    return typeof cursor === "bigint" ? from(Number(cursor))(args, client, facts) : cursor;
-  };
+  return command((words) => {
+    const cursor = Number(words.cursor(2));
+    return type.plan(words, (structure, out) => {
+      const { pattern, count } = structure.size === 0 ? USUAL : optionsOf(words);
+      const step =
+        cursor === 0 && structure.isCompact() ? { items: whole(structure), cursor } : structure.scan(cursor, count);
+      const matching = step.items.map(textsOf).filter(([name]) => pattern === "*" || globMatches(pattern, name));
+      out.array(2);
+      out.latin1(String(step.cursor));
+      writeItems(out, matching.flat());
+    });
+  });
 }
