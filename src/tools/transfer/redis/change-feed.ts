@@ -4,6 +4,7 @@
  * without data, and reads only the selected database from it.
  */
 import type { Socket } from "node:net";
+import { CommandWriter } from "../../common/command-writer.js";
 import { loginRefusal } from "../../common/connection.js";
 import { listOf, type Reply, ReplyParser } from "../../common/reply-parser.js";
 import { dialRedis, nameOf, type RedisAddress } from "./address.js";
@@ -36,6 +37,7 @@ export interface FeedSink {
 type Phase = "handshake" | "snapshot" | "stream";
 
 export class ChangeFeed {
+  readonly #commands = new CommandWriter();
   readonly #socket: Socket;
   readonly #address: RedisAddress;
   readonly #finder: KeyFinder;
@@ -97,8 +99,8 @@ export class ChangeFeed {
   }
 
   #send(words: readonly string[]): void {
-    const parts = words.map((word) => `$${word.length}\r\n${word}\r\n`);
-    this.#socket.write(`*${words.length}\r\n${parts.join("")}`, "latin1");
+    this.#commands.add(words);
+    this.#socket.write(this.#commands.take());
   }
 
   #next(): void {

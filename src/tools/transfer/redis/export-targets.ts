@@ -12,7 +12,7 @@ import { type KeyValue, writeKeyValue } from "../../../codec/key-value.js";
 import { itemsOfPage } from "../backup/all-keys.js";
 import { CLOCK_MS, isExpired, isSameExpiry, type WholeKey } from "../backup/key-writer.js";
 import type { Progress } from "../backup/progress.js";
-import type { Word } from "../../common/command-writer.js";
+import { type Word, CommandWriter } from "../../common/command-writer.js";
 import { CommandError, EXIT, type ExitCode } from "../../common/exit.js";
 import { counted, type Output } from "../../common/output.js";
 import { ReplyError } from "../../common/reply-parser.js";
@@ -184,6 +184,7 @@ export class FileTarget implements ExportTarget {
   readonly #partial: string;
   readonly #file: FileHandle;
   readonly #stop: StopSignal;
+  readonly #commands = new CommandWriter();
   readonly #unwritten = new ByteWriter();
   #lastWrite = Promise.resolve();
   #selected = 0;
@@ -221,10 +222,11 @@ export class FileTarget implements ExportTarget {
   async #append(items: readonly ExportedKey[]): Promise<void> {
     const out = this.#unwritten;
     for (const item of items.toSorted((a, b) => a.database - b.database)) {
-      if (item.database !== this.#selected) out.bytes(encode(["SELECT", String(item.database)]));
+      if (item.database !== this.#selected) this.#commands.add(["SELECT", String(item.database)]);
       this.#selected = item.database;
       for (const command of commandsOf(item)) {
-        out.bytes(encode(command));
+        this.#commands.add(command);
+        out.bytes(this.#commands.take());
         if (out.length < FLUSH_BYTES) continue;
         await this.#file.appendFile(out.view());
         out.reset();
@@ -254,12 +256,4 @@ export class FileTarget implements ExportTarget {
 
 function refuseExisting(path: string): void {
   if (existsSync(path)) throw new CommandError(EXIT.usage, `${path} exists already: name a new file`);
-}
-
-function encode(command: readonly Word[]): Buffer {
-  const parts = command.flatMap((word) => {
-    const bytes = typeof word === "string" ? Buffer.from(word, "latin1") : word;
-    return [Buffer.from(`$${bytes.length}\r\n`), bytes, Buffer.from("\r\n")];
-  });
-  return Buffer.concat([Buffer.from(`*${command.length}\r\n`), ...parts]);
 }
