@@ -76,7 +76,7 @@ export function withExchangedNode(map: ClusterMap, node: string, by: MapNode): C
 export function withCopies(map: ClusterMap, first: FirstOrder, copies: number): ClusterMap | string {
   const begun = withOrder(map, first);
   if (typeof begun === "string") return begun;
-  if (copiesIn(begun.order) === copies) return map;
+  if (begun.order.groups[0]?.length === copies) return map;
   return ordered({ ...begun, order: { ...begun.order, pinned: [] } }, orderedNodes(map), copies);
 }
 

@@ -1,8 +1,8 @@
 /** Changes the members of a cluster, as `plogdb cluster add`, `remove` and `replace` do. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { PlogError } from "../../base/plog-error.js";
-import { type MoveCommand, newNodesOf } from "../../services/orders/move-slots.js";
-import { moveProgress } from "../../map/move-progress.js";
+import type { MoveCommand } from "../../services/orders/move-slots.js";
+import { orderState } from "../../services/orders/order-state.js";
 import type { Services } from "../../services/services.js";
 
 export interface MoveOptions {
@@ -29,24 +29,12 @@ export async function awaitOrder(
   version: number,
   signal: AbortSignal,
 ): Promise<void> {
-  while (!(await isCarriedOut(node, command, version))) await sleep(POLL_MS, undefined, { signal });
-}
-
-async function isCarriedOut(node: Services, command: MoveCommand, version: number): Promise<boolean> {
-  if (node.map.map.version < version || !moveProgress(node.map.map).isDone) return false;
-  const added = newNodesOf(command);
-  const removed = command.kind === "remove" ? command.nodes : [];
-  if (added.some((id) => !node.layout.isMember(id)) || removed.some((id) => node.layout.isMember(id))) {
-    throw new PlogError("REFUSED", "a later order has called this one off");
+  const pause = (): Promise<void> => sleep(POLL_MS, undefined, { signal });
+  while (node.map.map.version < version) await pause();
+  for (const order = { command, map: node.map.map }; ; await pause()) {
+    const reports = await node.queries.reports();
+    const state = orderState(order, node.map.map, reports);
+    if (state.kind === "called-off") throw new PlogError("REFUSED", state.text);
+    if (state.kind === "done") return;
   }
-  const reports = await node.queries.reports();
-  return added.every((id) => {
-    const report = reports.get(id);
-    return (
-      report?.mode === "voter" &&
-      !report.loss.open &&
-      !report.loss.restoring &&
-      report.mapVersion >= node.map.map.version
-    );
-  });
 }

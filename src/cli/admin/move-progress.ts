@@ -1,4 +1,4 @@
-/** Asks the nodes how far the slots have moved between groups, for `plogdb cluster status` and `--wait`. */
+/** Asks the nodes how far the slots have moved between groups, for `plogdb cluster status`. */
 import type { ClusterMap } from "../../map/index.js";
 import { type Access, askNode } from "../../tools/common/node-client.js";
 import type { AdminOptions } from "../../tools/common/access.js";

@@ -10,6 +10,7 @@ import { encodeMessage } from "../common/node-message.js";
 import { replaceMachine } from "./replace-machine.js";
 
 const SILENCE_MS = 2000;
+const MAP_MS = 5000;
 const POLL_MS = 200;
 
 const resultShape = z.union([
@@ -45,9 +46,17 @@ export class Orders {
   async give(command: MoveCommand, connectMs = 0): Promise<OrderResult> {
     for (const untilMs = this.#context.clock.tick() + connectMs; ; ) {
       const result = await this.#askHolders(command);
+      if ("version" in result) await this.#awaitMap(result.version);
       if (!lacksNode(result) || this.#context.clock.tick() >= untilMs) return result;
       await sleep(this.#context.clock, POLL_MS);
     }
+  }
+
+  /** The caller reads this node's map next, and would take a map without the order for its reversal. */
+  async #awaitMap(version: number): Promise<void> {
+    const { map, clock } = this.#context;
+    const untilMs = clock.tick() + MAP_MS;
+    while (map.map.version < version && !this.#isClosed && clock.tick() < untilMs) await sleep(clock, POLL_MS);
   }
 
   /** Until the cluster first changes, a new node knows only the nodes that its `join` names. So each holder is tried. */
