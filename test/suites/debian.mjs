@@ -15,7 +15,7 @@ export function emptyFolder(name) {
 }
 
 export function isInstalled(name) {
-  return spawnSync("dpkg-query", ["-W", "-f=${db:Status-Status}", name], { encoding: "utf8" }).stdout === "installed";
+  return /^Status: .* installed$/m.test(spawnSync("dpkg", ["-s", name], { encoding: "utf8" }).stdout ?? "");
 }
 
 /** Options that give apt its own lists, with this machine's archives as deb-src. So it needs no root. */

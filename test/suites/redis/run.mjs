@@ -49,16 +49,16 @@ async function runFile(part, withServer, quick, redisCommands = []) {
   for (;;) {
     const { output, missing } = await withServer(async (port) => {
       const commands = await commandsAt(port);
-      const missing = redisCommands.filter((name) => !commands.includes(name));
+      const lacking = redisCommands.filter((name) => !commands.includes(name));
       const env = {
         REPLY_SECONDS: 30,
         TEST_SECONDS: 1800,
-        SUITE_MISSING: missing.join(" "),
+        SUITE_MISSING: lacking.join(" "),
         SUITE_FATAL: fatal.join("\n"),
         SUITE_MAX_REQUESTS: quick ? QUICK_REQUESTS : 1e9,
       };
       const command = ["tclsh", DRIVER, fileOf(part), port, EXCLUDED];
-      return { missing, ...(await runProgram(command, { cwd, env, silentSeconds: 120 })) };
+      return { missing: lacking, ...(await runProgram(command, { cwd, env, silentSeconds: 120 })) };
     });
     writeFileSync(join(cwd, "output.log"), output);
     const unfinished = readEvents(output, results);
