@@ -54,7 +54,9 @@ function randomCommand(random: Random): string[] {
     .filter((word) => word !== "");
 }
 
-async function read(path: string): Promise<{ keys: Record<string, unknown>; left: Record<string, string> }> {
+async function read(
+  path: string,
+): Promise<{ keys: Record<string, unknown>; left: Record<string, string>; unread: string | undefined }> {
   const source = new SourceFiles(path, 1 << 20);
   const [keys, left]: [Record<string, unknown>, Record<string, string>] = [{}, {}];
   try {
@@ -64,7 +66,7 @@ async function read(path: string): Promise<{ keys: Record<string, unknown>; left
       if ("why" in item) left[item.key] = item.why;
       else keys[`${item.database} ${item.key}`] = [await valueOfItem(item), deadline];
     }
-    return { keys, left };
+    return { keys, left, unread: source.unreadEnd ?? undefined };
   } finally {
     source.close();
   }
@@ -153,19 +155,30 @@ describe("an append-only file", () => {
 
   it.each([
     ["eval script 0", "EVAL has an unknown effect"],
-    ["set a 1 later", "SET has an unknown option"],
     ["mset a 1 b", "MSET lacks an argument"],
-    ["multi; set a 1", "transaction is cut off"],
-    ["rpush text 1", "RPUSH fails (WRONGTYPE"],
-    ["arset a 0 1; expire a 99; set a 1 keepttl", "deadline of a key of another type"],
   ])("with %s is refused", async (log, message) => {
     await expect(read(fileOf(SNAPSHOT, logOf(log)))).rejects.toThrow(message);
   });
 
-  it("is refused if it ends within a command", async () => {
-    const last = logOf("set key value");
+  it.each([
+    ["set a 1 later", { a: "SET has an unknown option" }],
+    ["set a 1; rpush a 1; rename a b", { b: "RPUSH fails (WRONGTYPE" }],
+    ["arset a 0 1; expire a 99; set a 1 keepttl; set a 2 keepttl", { a: "deadline of a key of another type" }],
+    ["restore a 0 unknown; rpush b 1; lmove a b left left; sort a store c", { a: "RESTORE", b: "LMOVE", c: "SORT" }],
+    ["restore last 0 unknown; lpop last", {}],
+  ])("with %s loses only the keys concerned", async (log, reasons) => {
+    const { keys, left } = await read(fileOf(logOf(`set first 1; ${log}; setnx last 2`)));
+    expect(keys).toEqual({ "0 first": ["1", -1], "0 last": ["2", -1] });
+    expect(Object.keys(left).sort()).toEqual(Object.keys(reasons));
+    for (const [key, why] of Object.entries(reasons)) expect(left[key]).toContain(why);
+  });
+
+  it.each(["set a 2", "multi; set a 2; set b 2; exec"])("that ends within %s is read up to there", async (log) => {
+    const last = logOf(log);
     for (let end = 1; end < last.length; end++) {
-      await expect(read(fileOf(SNAPSHOT, last.subarray(0, end)))).rejects.toMatchObject({ exitCode: 3 });
+      const found = await read(fileOf(logOf("set a 1"), last.subarray(0, end)));
+      expect(found.keys).toEqual({ "0 a": ["1", -1] });
+      expect(found.unread).toContain(`its last ${end} bytes`);
     }
   });
 
@@ -204,6 +217,28 @@ describe("an append-only file", () => {
     );
     await fc.assert(property, { seed: SEED, numRuns: 400 });
   });
+});
+
+it.each([
+  ["a mark", "", "0a".repeat(20), 0, "2 keys copied"],
+  ["padding", "", "\0".repeat(500), 0, "2 keys copied"],
+  ["other bytes", "", "junk", 1, "4 bytes after its snapshot"],
+  ["a command that is cut off", "", "*3\r\n$3", 1, "is cut off"],
+  [
+    "a double member",
+    "\x02\x01x\x02\x01m\x01m\x02\x01y\x02\x01m\x01m",
+    "",
+    1,
+    '2 keys (a member or field occurs twice), such as "x", "y"',
+  ],
+  ["a damaged listpack", "\x10\x01x\x03abc", "", 1, 'are damaged), such as "x"'],
+  ["a stream with a wrong length", "\x0f\x01x\0\x05\x01\x01\0", "", 1, 'than it states), such as "x"'],
+])("an RDB file with %s gives all other keys", async (_, middle, end, code, text) => {
+  const [cluster, printed, from] = [await TestCluster.start(1), new Printed(), join(temporaryDirectory(), "dump.rdb")];
+  writeFileSync(from, `REDIS0010\0\x01a\x011${middle}\0\x01z\x012\xff${"\0".repeat(8)}${end}`, "latin1");
+  expect(await importFromFile({ config: cluster.config, from, isOnce: true, isVerified: true }, printed)).toBe(code);
+  expect(printed.lines.join("\n")).toContain(text);
+  expect(await contentsOf(cluster.connect(0))).toEqual({ "0 a": ["1", -1], "0 z": ["2", -1] });
 });
 
 it("a set of keys distinguishes many similar ones", () => {

@@ -11,6 +11,7 @@ import { temporaryDirectory } from "../support/temporary-directory.js";
 import { contentsOf, fillWithAllTypes } from "./contents.js";
 import { Printed, TestCluster } from "./nodes.js";
 import { RELEASES, run, startRedis } from "./redis-servers.js";
+import { TYPES } from "../../src/tools/transfer/redis/rdb/types.js";
 
 const LOGGED = ["--appendonly", "yes", "--appendfsync", "no"];
 
@@ -40,6 +41,19 @@ describe.each(RELEASES)("the structures of $name", ({ program }) => {
     for (const to of [address, join(dir, "keys")]) expect(await exportCluster({ config, to }, new Printed())).toBe(0);
     expect(await contentsOf(client)).toEqual(wanted.contents);
     expect(await imported(join(dir, "keys"))).toMatchObject(wanted);
+  });
+
+  it.runIf(program).each(["is forbidden", "has unknown encodings"])("come from a server whose DUMP %s", async (how) => {
+    const { client, address } = await startRedis([], program);
+    await fillWithAllTypes(client, 150);
+    const wanted = { code: 0, contents: await contentsOf(client) };
+    if (how === "is forbidden") await client.must("ACL", "SETUSER", "default", "-dump");
+    else {
+      const known = { ...TYPES };
+      Object.assign(TYPES, { redis: {}, valkey: {} });
+      onTestFinished(() => void Object.assign(TYPES, known));
+    }
+    expect(await imported(address)).toMatchObject(wanted);
   });
 
   it.runIf(program)(

@@ -69,12 +69,17 @@ class FileImport {
       output.line(`${applied} of ${counted(commands, "command")} applied`);
       skippedCommands.print(output, "skipped", "command");
     }
-    const left = await this.#each("import", (items) => target.write(items));
+    const left = await this.#each("import", (items) => target.write(items), target.refused);
     output.event("copied", { keys: target.keys, left: left.counts });
     output.line(`${counted(target.keys, "key")} copied`);
     left.print(output, "left out");
     source.skippedParts.report(output, "skipped", "part");
     target.report(output);
+    if (source.unreadEnd !== null) {
+      output.event("unread", { why: source.unreadEnd });
+      output.line(`not read: ${source.unreadEnd}. All before them was imported, as Redis would load it`);
+      return false;
+    }
     return target.refused.total === 0 && !(STRUCTURE_TOO_LARGE in left.counts || NEWER_STREAM in left.counts);
   }
 
@@ -113,8 +118,12 @@ class FileImport {
     return whyNoPlace(item) ?? (isExpired(item) ? "expired" : null);
   }
 
-  /** Calls `step` for all keys that can be copied, many at a time. Returns the others. */
-  async #each(what: string, step: (items: readonly SourceKey[]) => Promise<unknown>): Promise<Tally> {
+  /** Calls `step` for all keys that can be copied, many at a time. Returns the others, except those for `odd`. */
+  async #each(
+    what: string,
+    step: (items: readonly SourceKey[]) => Promise<unknown>,
+    odd = new Tally(),
+  ): Promise<Tally> {
     const left = new Tally();
     const done = { keys: 0, bytes: 0 };
     const shown = () => ({ ...done, share: this.#source.share });
@@ -124,7 +133,7 @@ class FileImport {
       let bytes = 0;
       for (const item of this.#source.items()) {
         const why = "why" in item ? item.why : this.#whyLeft(item);
-        if (why !== null) left.add(why, item);
+        if (why !== null) ("isOdd" in item && item.isOdd ? odd : left).add(why, item);
         else if ("kind" in item) {
           group.push(item);
           bytes += sizeOf(item);

@@ -11,6 +11,7 @@ import type { RedisFlags } from "./address.js";
 import { KeySet } from "./key-set.js";
 import { sizeOf, type SourceKey, STRUCTURE_TOO_LARGE, structureItemOf, type StructureKey } from "./source-key.js";
 import { type KeyPlace, Tally } from "./tally.js";
+import { LimitError } from "../../../values/errors.js";
 
 export interface ImportOptions extends AdminOptions, RedisFlags {
   readonly from: string;
@@ -25,6 +26,8 @@ const MAX_KEY_BYTES = 16 * 1024;
 const LAST_EXPIRY_MS = Number.MAX_SAFE_INTEGER;
 /** Larger structures are built one at a time. */
 const LARGE_BYTES = 64 << 10;
+/** For each reason of a refusal. */
+const NAMED_KEYS = 100;
 
 export const TOO_LARGE = "value above storage.maxValue";
 
@@ -46,7 +49,7 @@ export class ImportTarget {
   readonly #simplifiedKeys = new KeySet();
   #lastLarge: Promise<void> = Promise.resolve();
   /** Keys that should have been copied, and were refused by one of the two sides. They make the import fail. */
-  readonly refused = new Tally();
+  readonly refused = new Tally(NAMED_KEYS);
   /** The keys that this import has written. All others belong to someone else. */
   readonly written = new KeySet();
   keys = 0;
@@ -76,7 +79,7 @@ export class ImportTarget {
       await (item.bytes < LARGE_BYTES ? write() : (this.#lastLarge = this.#lastLarge.then(write, write)));
       this.#onWritten(item);
     } catch (error) {
-      if (!(error instanceof KeyRefused)) throw error;
+      if (!(error instanceof KeyRefused || error instanceof LimitError)) throw error;
       this.refused.add(error.message, item);
       await this.#client.call(item.database, item.key, "DELIFEQ", UNFINISHED);
     }
@@ -91,6 +94,7 @@ export class ImportTarget {
 
   async #writeStructure(item: StructureKey): Promise<void> {
     const structure = item.load();
+    if (structure.flaw !== null) throw new KeyRefused(EXIT.failed, structure.flaw);
     if (structure.isTooLarge) throw new KeyRefused(EXIT.failed, STRUCTURE_TOO_LARGE);
     await writeStructure(
       this.#client,

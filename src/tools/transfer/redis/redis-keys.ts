@@ -8,9 +8,12 @@ import { CommandError, EXIT } from "../../common/exit.js";
 import { connectRedis, nameOf, type RedisAddress } from "./address.js";
 import { expiryTimeOf, TOO_LARGE, whyNoPlace } from "./import-target.js";
 import { itemOfDump } from "./rdb/file.js";
-import type { SourceKey } from "./source-key.js";
+import { type SourceKey, sourceKeyOf } from "./source-key.js";
 import { type ServerState, stateOf } from "./server-state.js";
+import { isRedisKind, readWithCommands } from "./structure-replies.js";
 
+/** A key can get another type between two commands. */
+const TRIES = 3;
 const SCAN_COUNT = "1000";
 /** A reply of PTTL that may be older than this is not used. */
 const MOST_VAGUE_MS = 50;
@@ -123,7 +126,7 @@ export class RedisKeys {
   }
 
   /** Rejects like `call`. */
-  async find(database: number, key: string, isAsking: boolean): Promise<Found> {
+  async find(database: number, key: string, isAsking: boolean, tries = TRIES): Promise<Found> {
     const why = whyNoPlace({ database, key });
     if (why !== null) return { kind: "left", why };
     const ask = (name: string): Promise<Reply> => this.call(database, [name, key], isAsking);
@@ -136,21 +139,41 @@ export class RedisKeys {
       if (/^NOPERM .* to access /.test(error.message)) return { kind: "refused", why: "the user may not read the key" };
       if (error.code !== "WRONGTYPE") throw error;
       const type = String(await ask("TYPE"));
-      return COPIED_TYPES.has(type) ? this.#dump(database, key, ask) : { kind: "left", why: type };
+      if (!COPIED_TYPES.has(type)) return { kind: "left", why: type };
+      const found = (await this.#dump(database, key, ask)) ?? (await this.#read(database, key, type, isAsking));
+      return found.kind === "refused" && tries > 1 ? this.find(database, key, isAsking, tries - 1) : found;
     }
   }
 
-  /** DUMP returns a whole structure as it was at one moment. */
-  async #dump(database: number, key: string, ask: (name: string) => Promise<Reply>): Promise<Found> {
+  /** DUMP returns a whole structure as it was at one moment. Null: it is forbidden, or its encoding is unknown. */
+  async #dump(database: number, key: string, ask: (name: string) => Promise<Reply>): Promise<Found | null> {
     try {
       const [dump, expiryMs] = await Promise.all([ask("DUMP"), this.#deadline(ask)]);
       if (!Buffer.isBuffer(dump) || expiryMs === null) return { kind: "absent" };
       const item = itemOfDump({ database, key, expiryMs }, dump);
-      if (item === null) return { kind: "refused", why: `DUMP has the unknown encoding ${dump[0] ?? ""}` };
-      return "why" in item ? { kind: "left", why: item.why } : this.#found(item);
+      // TYPE has named a type that is copied. Other servers use the numbers of arrays and modules for such types.
+      return item === null || "why" in item ? null : this.#found(item);
     } catch (error) {
       if (!(error instanceof ReplyError) || !["ERR", "NOPERM"].includes(error.code)) throw error;
-      return { kind: "refused", why: "the server does not allow DUMP" };
+      return null;
+    }
+  }
+
+  async #read(database: number, key: string, type: string, isAsking: boolean): Promise<Found> {
+    if (!isRedisKind(type)) return { kind: "refused", why: "the key keeps changing its type" };
+    const call = (...words: readonly string[]): Promise<Reply> => this.call(database, words, isAsking);
+    try {
+      const [structure, expiryMs] = await Promise.all([
+        readWithCommands(type, key, call),
+        this.#deadline((name) => call(name, key)),
+      ]);
+      const isEmpty = !structure.exists && structure.bytes === 0;
+      return expiryMs === null || isEmpty
+        ? { kind: "absent" }
+        : this.#found(sourceKeyOf({ database, key, expiryMs }, structure));
+    } catch (error) {
+      if (!(error instanceof ReplyError) || !["ERR", "NOPERM", "WRONGTYPE"].includes(error.code)) throw error;
+      return { kind: "refused", why: `neither DUMP nor ordinary commands read it: ${error.message}` };
     }
   }
 

@@ -7,7 +7,7 @@ import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { getHeapStatistics } from "node:v8";
 import { Hash } from "../../../values/structures/hash.js";
 import { CommandError, EXIT } from "../../common/exit.js";
-import { BadCommand, commandsOf, type LoggedCommand } from "./aof/command-reader.js";
+import { BadCommand, commandsOf, CutOff, type LoggedCommand } from "./aof/command-reader.js";
 import { ReplayedKeys } from "./aof/keyspace.js";
 import { filesOfSource } from "./aof/manifest.js";
 import { possibleKeys, replay } from "./aof/replay.js";
@@ -20,6 +20,9 @@ import { Tally } from "./tally.js";
 /** The share of the JavaScript heap that the touched keys may fill. */
 const MOST_HEAP = 0.7;
 const STEPS_PER_PAUSE = 10_000;
+/** `redis-cli --rdb -` leaves the mark with which the server ends its transfer. Other tools fill up a block or a line. */
+const PADDING = /^([0-9a-f]{40})?[\0\r\n]*$/;
+const MOST_PADDING_BYTES = 1 << 20;
 const WAY_OUT = "load the file with Redis, and import from that server or from the file of its SAVE";
 
 interface OpenFile extends ByteSource {
@@ -42,6 +45,8 @@ export class SourceFiles {
   readonly skippedParts = new Tally();
   readonly skippedCommands = new Tally();
   commands = 0;
+  /** Describes bytes at the end that Redis ignores too, but that can stand for lost changes. */
+  unreadEnd: string | null = null;
 
   /** Throws a CommandError. */
   constructor(path: string, maxValueBytes: number) {
@@ -108,6 +113,7 @@ export class SourceFiles {
   #present(item: FileItem): FileItem {
     if (!("load" in item)) return item;
     const structure = item.load();
+    if (structure.flaw !== null) return { ...item, why: structure.flaw, isOdd: true };
     if (structure.isTooLarge) return { ...item, why: STRUCTURE_TOO_LARGE };
     for (const [field, expiryMs] of structure.fieldExpiries) {
       if (expiryMs > this.#openedMs) continue;
@@ -124,7 +130,7 @@ export class SourceFiles {
     this.#reader = reader;
     if (beginsWithSnapshot(file)) {
       yield* itemsOfRdb(reader, skipped);
-      file.commandsAt = reader.position;
+      file.commandsAt = this.#commandsAfter(reader, file);
     } else if (file.size === 0) {
       // Only the first part of several can be empty, if it consists of commands.
       if (this.#files.length === 1 || file.name.endsWith(".rdb"))
@@ -134,11 +140,26 @@ export class SourceFiles {
     }
   }
 
+  /** Where the commands after a snapshot begin. Redis ignores all that follows the snapshot of an RDB file. */
+  #commandsAfter(reader: RdbBytes, { name, size }: OpenFile): number {
+    const { position, remaining } = reader;
+    const rest = reader.take(Math.min(remaining, MOST_PADDING_BYTES)).toString("latin1");
+    if (/^[*#]/.test(rest) || name.endsWith(".aof") || this.#files.length > 1) return position;
+    if (remaining > rest.length || !PADDING.test(rest))
+      this.unreadEnd = `${name} has ${remaining} bytes after its snapshot that are no commands`;
+    return size;
+  }
+
   *#commands(): Generator<LoggedCommand> {
     for (const file of this.#files) {
       this.#space.selected = 0;
       this.#reader = new RdbBytes(file, file.commandsAt);
-      yield* commandsOf(this.#reader);
+      try {
+        yield* commandsOf(this.#reader);
+      } catch (error) {
+        if (!(error instanceof CutOff) || file !== this.#files.at(-1)) throw error;
+        this.unreadEnd = `${file.name} is cut off: its last ${file.size - error.position} bytes are an incomplete command or transaction`;
+      }
     }
   }
 

@@ -21,6 +21,8 @@ export class SourceStructure {
   /** Further state that a cluster does not keep. */
   readonly losses = new Set<string>();
   bytes = 0;
+  /** Why the content makes no sense. Such a key is refused, and does not stop the others. */
+  flaw: string | null = null;
 
   constructor(kind: RedisKind) {
     this.kind = kind;
@@ -38,7 +40,7 @@ export class SourceStructure {
   /** Counts an element of this size. False: it must not be added. */
   admits(bytes: number): boolean {
     this.bytes += (bytes + BYTES_PER_ELEMENT) * (this.kind === "zset" ? 2 : 1);
-    return !this.isTooLarge;
+    return !this.isTooLarge && this.flaw === null;
   }
 
   copy(): SourceStructure {
@@ -81,8 +83,8 @@ export function structureItemOf(
   load: StructureKey["load"],
 ): StructureItem {
   const equals = (other: Tree): boolean => {
-    const { tree, isTooLarge } = load();
-    return !isTooLarge && digestOfStructure(kind, tree).equals(digestOfStructure(kind, other));
+    const { tree, isTooLarge, flaw } = load();
+    return !isTooLarge && flaw === null && digestOfStructure(kind, tree).equals(digestOfStructure(kind, other));
   };
   return { database, key, expiryMs, kind, parts: () => partsOf(load().tree), equals };
 }

@@ -1,4 +1,4 @@
-/** Counts what a transfer has not copied as it was, by reason, and remembers one key of each reason for the report. */
+/** Counts what a transfer has not copied as it was, by reason, and remembers some keys of each reason for the report. */
 import type { KeyValue } from "../../../codec/key-value.js";
 import { counted, type Output } from "../../common/output.js";
 
@@ -9,12 +9,18 @@ const SHOWN_KEY_BYTES = 60;
 export type KeyPlace = Pick<KeyValue, "database" | "key">;
 
 export class Tally {
-  readonly #reasons = new Map<string, { count: number; readonly example: string }>();
+  readonly #reasons = new Map<string, { count: number; readonly names: Set<string> }>();
+  readonly #mostNames: number;
   total = 0;
+
+  constructor(mostNames = 1) {
+    this.#mostNames = mostNames;
+  }
 
   add(reason: string, place?: KeyPlace): void {
     const why = this.#reasons.size < MOST_REASONS || this.#reasons.has(reason) ? reason : "other reasons";
-    const entry = this.#reasons.get(why) ?? { count: 0, example: place === undefined ? "" : exampleOf(place) };
+    const entry = this.#reasons.get(why) ?? { count: 0, names: new Set() };
+    if (place !== undefined && entry.names.size < this.#mostNames) entry.names.add(nameOf(place));
     this.#reasons.set(why, entry);
     entry.count++;
     this.total++;
@@ -26,19 +32,21 @@ export class Tally {
 
   /** Prints a line for each reason: `left out: 2 keys (list), such as "queue"`. */
   print(output: Output, title: string, noun = "key"): void {
-    for (const [why, { count, example }] of this.#reasons) {
+    for (const [why, { count, names }] of this.#reasons) {
+      const example = names.size === 0 ? "" : `, such as ${[...names].join(", ")}`;
       output.line(`${title}: ${counted(count, noun)} (${why})${example}`);
     }
   }
 
   /** Like `print`, with an event of that name if anything was counted. */
   report(output: Output, event: string, noun = "key"): void {
-    if (this.total > 0) output.event(event, { count: this.total, reasons: this.counts });
+    const keys = [...this.#reasons.values()].flatMap(({ names }) => [...names]);
+    if (this.total > 0) output.event(event, { count: this.total, reasons: this.counts, keys });
     this.print(output, event, noun);
   }
 }
 
-function exampleOf({ database, key }: KeyPlace): string {
+function nameOf({ database, key }: KeyPlace): string {
   const name = JSON.stringify(Buffer.from(key.slice(0, SHOWN_KEY_BYTES), "latin1").toString());
-  return `, such as ${name}${key.length > SHOWN_KEY_BYTES ? "..." : ""}${database === 0 ? "" : ` in database ${database}`}`;
+  return `${name}${key.length > SHOWN_KEY_BYTES ? "..." : ""}${database === 0 ? "" : ` in database ${database}`}`;
 }

@@ -1,5 +1,6 @@
 /** Reads the commands of an append-only file. Every byte must belong to a command or to an annotation. */
 import type { RdbBytes } from "../rdb/bytes.js";
+import { CommandError, EXIT } from "../../../common/exit.js";
 
 const LONGEST_LINE = 1024;
 const LONGEST_OPTION = 100;
@@ -72,24 +73,54 @@ export function integerOf(text: string): bigint {
   return value;
 }
 
-/** Yields the commands up to the end of the file, without MULTI and EXEC. Throws a CommandError. */
-export function* commandsOf(bytes: RdbBytes): Generator<LoggedCommand> {
-  const damaged = (why: string): Error => bytes.damaged(`${why} (redis-check-aof --fix removes a damaged end)`);
-  let isInTransaction = false;
-  while (bytes.remaining > 0) {
-    const line = bytes.line(LONGEST_LINE) ?? "";
-    if (line.startsWith("#")) continue;
-    if (!/^\*[1-9]\d*$/.test(line)) throw damaged("these bytes are no command");
-    const words: Buffer[] = [];
-    for (let left = Number(line.slice(1)); left > 0; left--) {
-      const length = Number(/^\$(\d+)$/.exec(bytes.line(LONGEST_LINE) ?? "")?.[1]);
-      const word = length <= bytes.remaining ? bytes.take(length) : null;
-      if (word === null || bytes.line(2) === null) throw damaged("a command is damaged or cut off");
-      words.push(word);
-    }
-    const command = new LoggedCommand(words);
-    if (command.name === "multi" || command.name === "exec") isInTransaction = command.name === "multi";
-    else yield command;
+/** The file ends within a command or transaction, as after a crash of its server. */
+export class CutOff extends CommandError {
+  /** Where that command or transaction begins. */
+  readonly position: number;
+
+  constructor(bytes: RdbBytes, position: number) {
+    super(EXIT.data, bytes.damaged("a command or transaction is cut off").message);
+    this.position = position;
   }
-  if (isInTransaction) throw damaged("the last transaction is cut off");
+}
+
+/** Yields the commands up to the end of the file, without MULTI and EXEC. Throws a CommandError, which may be a CutOff. */
+export function* commandsOf(bytes: RdbBytes): Generator<LoggedCommand> {
+  let transaction: LoggedCommand[] | null = null;
+  let begin = bytes.position;
+  while (bytes.remaining > 0) {
+    if (transaction === null) begin = bytes.position;
+    const command = readCommand(bytes, begin);
+    if (command === null) continue;
+    if (command.name === "multi") transaction ??= [];
+    else if (command.name === "exec") {
+      yield* transaction ?? [];
+      transaction = null;
+    } else if (transaction === null) yield command;
+    else transaction.push(command);
+  }
+  if (transaction !== null) throw new CutOff(bytes, begin);
+}
+
+/** Null: an annotation. */
+function readCommand(bytes: RdbBytes, begin: number): LoggedCommand | null {
+  const head = readLine(bytes, /^(#|\*[1-9]\d*$)/, begin);
+  if (head.startsWith("#")) return null;
+  const words: Buffer[] = [];
+  for (let left = Number(head.slice(1)); left > 0; left--) {
+    const length = Number(readLine(bytes, /^\$\d+$/, begin).slice(1));
+    if (length > bytes.remaining) throw new CutOff(bytes, begin);
+    words.push(bytes.take(length));
+    readLine(bytes, /^$/, begin);
+  }
+  return new LoggedCommand(words);
+}
+
+function readLine(bytes: RdbBytes, form: RegExp, begin: number): string {
+  const line = bytes.line(LONGEST_LINE);
+  if (line !== null && form.test(line)) return line;
+  const isLast = line === null && bytes.remaining < LONGEST_LINE;
+  if (isLast && /^([*$]\d*|#.*)?\r?$/.test(bytes.take(bytes.remaining).toString("latin1")))
+    throw new CutOff(bytes, begin);
+  throw bytes.damaged("these bytes are no command (redis-check-aof --fix removes a damaged end)");
 }

@@ -19,12 +19,12 @@ export interface StringEntry {
 /**
  * opaque: a key that exists, and is left out. collection: a value of a type that a cluster lacks. Its elements are not
  * tracked, so it may have disappeared with its last element. The log has only commands that succeeded, so a later command
- * shows whether it has.
+ * shows whether it has. An odd key is opaque, and may be absent too.
  */
 export type Entry =
   | StringEntry
   | { readonly kind: "structure"; readonly structure: SourceStructure; expiryMs: number }
-  | { readonly kind: "opaque" | "collection"; readonly why: string; expiryMs: number };
+  | { readonly kind: "opaque" | "collection"; readonly why: string; expiryMs: number; readonly isOdd?: boolean };
 
 interface Database {
   /** The database of the snapshot whose untouched keys are here; null = none. */
@@ -34,6 +34,10 @@ interface Database {
 
 export function valueOf({ buffer, length }: StringEntry): Buffer {
   return buffer.subarray(0, length);
+}
+
+export function mayBeAbsent(entry: Entry): boolean {
+  return entry.kind === "collection" || (entry.kind === "opaque" && entry.isOdd === true);
 }
 
 export class ReplayedKeys {
@@ -61,7 +65,8 @@ export class ReplayedKeys {
 
   /** Throws BadCommand for a structure. */
   string(key: string): Exclude<Entry, { kind: "structure" }> | undefined {
-    const entry = this.existing(key);
+    const entry = this.keys().get(key);
+    if (entry?.kind === "collection") return undefined;
     if (entry?.kind === "structure") throw new BadCommand(`is not possible on a ${entry.structure.kind}`);
     return entry;
   }
@@ -69,7 +74,14 @@ export class ReplayedKeys {
   /** Undefined: the key is absent, or may be. */
   existing(key: string, database = this.selected): Entry | undefined {
     const entry = this.keys(database).get(key);
-    return entry?.kind === "collection" ? undefined : entry;
+    return entry === undefined || mayBeAbsent(entry) ? undefined : entry;
+  }
+
+  /** The content of the key is unknown until a command replaces or deletes it. The first reason stays. */
+  setOdd(key: string, why: string, database = this.selected): void {
+    const before = this.keys(database).get(key);
+    if (before?.kind === "opaque" && before.isOdd === true) return;
+    this.keys(database).set(key, { kind: "opaque", why, expiryMs: before?.expiryMs ?? 0, isOdd: true });
   }
 
   /** Stores a copy of the value. */
@@ -123,6 +135,7 @@ export class ReplayedKeys {
       const structure = item.load();
       const tooLarge = { kind: "opaque", why: STRUCTURE_TOO_LARGE, expiryMs } as const;
       this.keys(database).set(key, structure.isTooLarge ? tooLarge : { kind: "structure", structure, expiryMs });
+      if (structure.flaw !== null) this.setOdd(key, structure.flaw, database);
     }
   }
 
@@ -130,7 +143,7 @@ export class ReplayedKeys {
     for (const [database, { keys }] of this.#databases) {
       for (const [key, entry] of keys) {
         const place = { database, key, expiryMs: entry.expiryMs };
-        if ("why" in entry) yield { ...place, why: entry.why };
+        if ("why" in entry) yield { ...place, why: entry.why, isOdd: entry.isOdd === true };
         else yield sourceKeyOf(place, entry.kind === "string" ? valueOf(entry) : entry.structure);
       }
     }

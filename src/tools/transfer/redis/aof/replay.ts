@@ -8,7 +8,7 @@ import { itemOfDump } from "../rdb/file.js";
 import { bitField, bitOperation, setBit } from "./bit-commands.js";
 import { BadCommand, integerOf, type LoggedCommand } from "./command-reader.js";
 import { allowsExpiry, TIMES, timeOf } from "./expiry.js";
-import { type Entry, type ReplayedKeys, valueOf } from "./keyspace.js";
+import { type Entry, mayBeAbsent, type ReplayedKeys, valueOf } from "./keyspace.js";
 import { isStructureCommand, replayOnStructure, usesOnlyFirstKey } from "./structure-commands.js";
 
 type Effect = (space: ReplayedKeys, command: LoggedCommand) => unknown;
@@ -92,8 +92,36 @@ const OTHERS = byName({
 /** The modules that come with Redis 8 change only keys of their own types. */
 const MODULE_COMMAND = /^(json|bf|cf|cms|topk|tdigest|ts|ft)\./;
 
-/** Returns null if the command was applied, and otherwise what it concerns. Throws BadCommand. */
+/** The words that name all keys which a command changes, for the commands that can fail on one odd key. */
+const CHANGED = byName<(command: LoggedCommand) => readonly number[]>({
+  "set getset setex psetex append setrange incr decr incrby decrby incrbyfloat setbit bitfield": () => [1],
+  "expire pexpire expireat pexpireat restore restore-asking pfmerge pfcount geosearchstore zrangestore": () => [1],
+  "sdiffstore sinterstore sunionstore zdiffstore zinterstore zunionstore": () => [1],
+  "lmove rpoplpush smove": () => [1, 2],
+  "bitop xgroup": () => [2],
+  "lmpop zmpop": (command) => [...command.words.keys()].slice(2, 2 + command.index(1)),
+  "sort georadius georadiusbymember": (command) =>
+    [...command.words.keys()].filter((at) => at > 2 && /^store(dist)?$/.test(command.option(at - 1))),
+});
+
+/**
+ * Returns null if the command was applied, and otherwise what it concerns. If its effect cannot be computed, its keys
+ * become odd. Throws BadCommand if these keys are unknown too.
+ */
 export function replay(space: ReplayedKeys, command: LoggedCommand): string | null {
+  try {
+    return apply(space, command);
+  } catch (error) {
+    const { name } = command;
+    const changed = usesOnlyFirstKey(name) || CREATORS.has(name) ? [1] : CHANGED.get(name)?.(command);
+    if (!(error instanceof BadCommand) || changed === undefined) throw error;
+    const why = `${name.toUpperCase()} ${error.message}`;
+    for (const at of changed) space.setOdd(command.key(at), why);
+    return why;
+  }
+}
+
+function apply(space: ReplayedKeys, command: LoggedCommand): string | null {
   const { name } = command;
   const effect = EFFECTS.get(name);
   if (effect !== undefined) {
@@ -137,6 +165,7 @@ function setAll(space: ReplayedKeys, command: LoggedCommand, all: readonly Pair[
     const kept = options.has("keepttl") ? (old?.expiryMs ?? 0) : 0;
     // The expiry time stays only if the collection still had elements, which is not tracked.
     if (kept !== 0 && old?.kind === "collection") throw new BadCommand("keeps the deadline of a key of another type");
+    if (options.has("keepttl") && old?.kind === "opaque" && old.isOdd === true) continue; // its expiry time is unknown
     space.set(key, command.bytes(valueAt), time === undefined ? kept : timeOf(time[0], command.integer(time[1])));
   }
 }
@@ -145,7 +174,7 @@ function setAll(space: ReplayedKeys, command: LoggedCommand, all: readonly Pair[
 function conditionHolds(space: ReplayedKeys, command: LoggedCommand, key: string, options: Options): boolean {
   const entry = space.keys().get(key);
   if (entry === undefined) return !options.has("xx") && !options.has("ifeq");
-  if (options.has("nx")) return entry.kind === "collection";
+  if (options.has("nx")) return mayBeAbsent(entry);
   const at = options.get("ifeq") ?? options.get("ifne");
   return (
     at === undefined || entry.kind !== "string" || valueOf(entry).equals(command.bytes(at)) === options.has("ifeq")

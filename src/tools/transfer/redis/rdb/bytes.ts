@@ -183,13 +183,6 @@ export class RdbBytes {
     return this.string().toString("latin1");
   }
 
-  /** The elements in a string. `read` is a function of packed.ts. */
-  packed(read: (bytes: Buffer) => string[] | null): string[] {
-    const elements = read(this.string());
-    if (elements === null) throw this.damaged("a collection is damaged");
-    return elements;
-  }
-
   string(): Buffer {
     const length = this.#lengthOrEncoding();
     if (length >= 0) return this.take(length);

@@ -5,12 +5,19 @@
 import { CommandError } from "../../../common/exit.js";
 import { expiryTimeOf } from "../import-target.js";
 import { type ByteSource, RdbBytes, sourceOfBytes } from "./bytes.js";
-import { type Dialect, TYPES, readStructure, skipModule, skipModuleParts } from "./types.js";
-import { type SourceKey, sourceKeyOf } from "../source-key.js";
+import { type Dialect, readStructure, skipModule, skipModuleParts, type StructureType, TYPES } from "./types.js";
+import { type SourceKey, sourceKeyOf, SourceStructure } from "../source-key.js";
 import { type KeyPlace, Tally } from "../tally.js";
 
-/** A key, or the name of one that is left out. `why` is usually the name of its type. */
-export type FileItem = SourceKey | (KeyPlace & { readonly why: string; readonly expiryMs: number });
+/** A key that is left out. `why` is usually the name of its type. */
+export interface LeftKey extends KeyPlace {
+  readonly why: string;
+  readonly expiryMs: number;
+  /** A cluster has its type, but its content cannot be determined. It makes the import fail. */
+  readonly isOdd?: boolean;
+}
+
+export type FileItem = SourceKey | LeftKey;
 
 const MAGIC_BYTES = 9;
 const STRING = 0;
@@ -104,7 +111,17 @@ export function itemOfDump(place: KeyPlace & { readonly expiryMs: number }, dump
   const type = TYPES[dialectOf(dump.at(-10) ?? 0)][dump[0] ?? -1];
   if (type === undefined) return null;
   if ("why" in type) return { ...place, why: type.why };
-  return { ...place, kind: type.kind, bytes: dump.length, load: () => readStructure(open(), type) };
+  return { ...place, kind: type.kind, bytes: dump.length, load: () => structureInDump(open(), type) };
+}
+
+/** Unlike a file, a dump ends at a known place, so no damage reaches beyond its key. */
+function structureInDump(bytes: RdbBytes, type: StructureType): SourceStructure {
+  try {
+    return readStructure(bytes, type);
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+    return Object.assign(new SourceStructure(type.kind), { flaw: "its DUMP cannot be read" });
+  }
 }
 
 /** The selected database of the stream that follows a snapshot, from the snapshot's first bytes. Null: they name none. */

@@ -20,14 +20,14 @@ export function readStream(bytes: RdbBytes, into: SourceStructure, format: numbe
   const stream = new Stream(into.tree);
   let [count, highest] = [0, 0n];
   bytes.each(() => {
-    for (const { id, fields } of entriesOfNode(bytes)) {
-      if (id <= highest) throw bytes.damaged("the ids of a stream do not rise");
+    for (const { id, fields } of readNode(bytes, into)) {
+      if (id <= highest) into.flaw ??= "the ids of the stream do not rise";
       if (into.admits(fields.reduce((sum, { length }) => sum + length + 4, 0))) stream.add(id, fields);
       [count, highest] = [count + 1, id];
     }
   });
   const [length, lastId] = [bytes.length(), countedId(bytes)];
-  if (length !== count || lastId < highest) throw bytes.damaged("a stream has other entries than it states");
+  if (length !== count || lastId < highest) into.flaw ??= "the stream has other entries than it states";
   if (format === 1) stream.setHistory({ lastId, maxDeletedId: 0n, entriesAdded: BigInt(length) });
   else {
     countedId(bytes); // of the first entry
@@ -45,22 +45,33 @@ export function readStream(bytes: RdbBytes, into: SourceStructure, format: numbe
   if (format >= 4) skipProducers(bytes, into);
 }
 
+class DamagedNode extends Error {}
+
+function readNode(bytes: RdbBytes, into: SourceStructure): readonly StreamEntry[] {
+  const [key, words] = [bytes.text(), readListpack(bytes.string())];
+  try {
+    return [...entriesOfNode(key, words ?? [])];
+  } catch (error) {
+    if (!(error instanceof DamagedNode)) throw error;
+    into.flaw ??= "a node of the stream is damaged";
+    return [];
+  }
+}
+
 /** A node begins with two counts and the fields that most of its entries have. Ids are relative to that of the node. */
-function* entriesOfNode(bytes: RdbBytes): Generator<StreamEntry> {
-  const [key, words] = [bytes.text(), bytes.packed(readListpack)];
-  const damaged = (): Error => bytes.damaged("a node of a stream is damaged");
+function* entriesOfNode(key: string, words: readonly string[]): Generator<StreamEntry> {
   let at = 0;
   const take = (count: bigint): string[] => {
-    if (count < 0n || count > words.length - at) throw damaged();
+    if (count < 0n || count > words.length - at) throw new DamagedNode();
     at += Number(count);
     return words.slice(at - Number(count), at);
   };
   const integer = (): bigint => {
     const word = words[at++] ?? "";
-    if (!/^-?\d{1,19}$/.test(word)) throw damaged();
+    if (!/^-?\d{1,19}$/.test(word)) throw new DamagedNode();
     return BigInt(word);
   };
-  if (key.length !== ID_BYTES) throw damaged();
+  if (key.length !== ID_BYTES) throw new DamagedNode();
   const base = idAt(key, 0);
   take(2n);
   const common = take(integer());
@@ -87,9 +98,9 @@ function readGroup(bytes: RdbBytes, into: SourceStructure, group: ConsumerGroup,
   const assignNext = (consumer: string): void => {
     const id = String(rawId(bytes));
     const entry = unowned.get(id);
-    if (entry === undefined) throw bytes.damaged("a consumer has an entry that is not pending");
     unowned.delete(id);
-    if (into.admits(PENDING_BYTES + 2 * (group.name.length + consumer.length)))
+    if (entry === undefined) into.flaw ??= "a consumer has an entry that is not pending";
+    else if (into.admits(PENDING_BYTES + 2 * (group.name.length + consumer.length)))
       group.setPending([{ ...entry, consumer }]);
   };
   bytes.each(() => {
@@ -105,7 +116,7 @@ function readGroup(bytes: RdbBytes, into: SourceStructure, group: ConsumerGroup,
       assignNext("");
     });
   }
-  if (unowned.size > 0) throw bytes.damaged("a pending entry has no consumer");
+  if (unowned.size > 0) into.flaw ??= "a pending entry has no consumer";
 }
 
 export const PRODUCERS_LOST = "the ids of XADD IDMP are not kept";

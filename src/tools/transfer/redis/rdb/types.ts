@@ -28,7 +28,7 @@ type Element = readonly (string | number)[];
 const PLAIN_NODE = 1;
 const PACKED_NODE = 2;
 
-function add(bytes: RdbBytes, into: SourceStructure, [first = "", second = "", expiry = 0]: Element): void {
+export function addElement(into: SourceStructure, [first = "", second = "", expiry = 0]: Element): void {
   const [{ kind, tree }, name] = [into, String(first)];
   if (!into.admits(name.length + (kind === "hash" ? String(second).length : 0))) return;
   const { size } = tree;
@@ -37,24 +37,24 @@ function add(bytes: RdbBytes, into: SourceStructure, [first = "", second = "", e
   else if (kind === "hash") new Hash(tree).add(name, String(second));
   else {
     const score = typeof second === "number" ? second : Number(second.replace(/inf$/, "Infinity"));
-    if (Number.isNaN(score)) throw bytes.damaged("a score is not a number");
-    new SortedSet(tree).set(name, score);
+    if (Number.isNaN(score)) into.flaw ??= "a score is not a number";
+    else new SortedSet(tree).set(name, score);
   }
-  if (tree.size === size) throw bytes.damaged("a member or field occurs twice");
+  if (tree.size === size) into.flaw ??= "a member or field occurs twice";
   if (Number(expiry) > 0) into.fieldExpiries.set(name, Number(expiry));
 }
 
 /** A count, and then each element. */
 function counted(read: (bytes: RdbBytes) => Element): Read {
-  return (bytes, into) => bytes.each(() => add(bytes, into, read(bytes)));
+  return (bytes, into) => bytes.each(() => addElement(into, read(bytes)));
 }
 
 /** One string, with `width` words for each element. */
 function packed(read: (bytes: Buffer) => string[] | null, width = 1): Read {
   return (bytes, into) => {
-    const words = bytes.packed(read);
-    if (words.length % width !== 0) throw bytes.damaged("a collection ends within an element");
-    for (let at = 0; at < words.length; at += width) add(bytes, into, words.slice(at, at + width));
+    const words = read(bytes.string());
+    if (words === null || words.length % width !== 0) into.flaw ??= "its elements are damaged";
+    else for (let at = 0; at < words.length; at += width) addElement(into, words.slice(at, at + width));
   };
 }
 
@@ -114,7 +114,7 @@ function textScore(bytes: RdbBytes): string | number {
 
 function readListNode(bytes: RdbBytes, into: SourceStructure): void {
   const form = bytes.length();
-  if (form === PLAIN_NODE) add(bytes, into, [bytes.text()]);
+  if (form === PLAIN_NODE) addElement(into, [bytes.text()]);
   else if (form === PACKED_NODE) packed(readListpack)(bytes, into);
   else throw bytes.damaged("a node of a list has an unknown form");
 }
@@ -123,7 +123,7 @@ function readListNode(bytes: RdbBytes, into: SourceStructure): void {
 function readExpiringHash(bytes: RdbBytes, into: SourceStructure, earliestMs: number): void {
   bytes.each(() => {
     const offset = bytes.length();
-    add(bytes, into, [bytes.text(), bytes.text(), offset === 0 ? 0 : earliestMs + offset - 1]);
+    addElement(into, [bytes.text(), bytes.text(), offset === 0 ? 0 : earliestMs + offset - 1]);
   });
 }
 
