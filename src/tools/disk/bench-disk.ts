@@ -50,7 +50,7 @@ export async function benchDisk(flags: BenchDiskFlags, given: Output): Promise<E
   const run: Run = {
     version: PLOGDB_VERSION,
     startedAt,
-    command: ["plogdb", ...process.argv.slice(2)].join(" "),
+    command: ["plogdb", ...process.argv.slice(2).map(quoted)].join(" "),
     machine: `${hostname()}, Linux ${release()}, ${availableParallelism()} cores`,
     fio,
     bytes: size,
@@ -70,6 +70,11 @@ export async function benchDisk(flags: BenchDiskFlags, given: Output): Promise<E
   }
   if (targets.some(({ kind }) => kind === "device")) output.line(`erasing the ${byteSize(size)} of test data`);
   return run.interrupted ? EXIT.failed : code;
+}
+
+/** As a shell needs the word. */
+function quoted(word: string): string {
+  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
 
 function secondsOf(steps: readonly Step[]): number {

@@ -10,6 +10,7 @@ import { DEFECTS } from "./crash/volatile-disk.js";
 import { MAX_CALLERS, parseZipf } from "./measure/jobs.js";
 import type { Job, Tool } from "./measure/results.js";
 import { usage } from "./target.js";
+import { CommandWithFioOptions } from "./fio-command.js";
 
 type Flags<Options> = Omit<Options, "dir"> & { readonly dir?: readonly string[]; readonly json?: boolean };
 
@@ -21,6 +22,7 @@ Examples:
   plogdb bench disk --dir /mnt/new --report new.html
   plogdb bench disk --dir /mnt/new --steady --size 64GiB
   plogdb bench disk jobs.fio --output-format json
+  plogdb bench disk --name=t --directory=/mnt/new --rw=randread --direct=1 --ioengine=libaio --iodepth=32
   plogdb bench disk crash --dir /mnt/new --rounds 100`;
 const JSON_HELP = "print JSON lines instead of text";
 
@@ -102,6 +104,7 @@ function givenTo(command: Command): readonly Option[] {
 
 /** `disk` parses the options that it knows even after the name of a subcommand. This passes them on. */
 function passOptions(disk: Command, subcommand: Command): void {
+  if (disk.getOptionValue("fioOptions") !== undefined) usage(`${subcommand.name()} takes no options of fio`);
   for (const option of givenTo(disk)) {
     if (!subcommand.options.some(({ long }) => long === option.long))
       usage(`--${option.name()} is no option of ${subcommand.name()}`);
@@ -177,7 +180,7 @@ function withMeasuring(disk: Command): void {
   disk
     .command("compare <A> <B>")
     .description(
-      "say which differences between two runs exceed the noise; reads files of --report, --output and --json",
+      "say which differences between two runs exceed the noise; reads files of --report, --output and --json, and fio's JSON",
     )
     .option("--json", JSON_HELP)
     .action(async (a: string, b: string, flags: { readonly json?: boolean }) => {
@@ -206,6 +209,7 @@ async function runDisk(
   }
   const [other] = given(GROUPS.workload, "--seconds");
   if (job !== undefined && other !== undefined) usage(`the job file ${job} does not go with ${other}`);
+  if (flags.fioOptions !== undefined && other !== undefined) usage(`the options of fio do not go with ${other}`);
   // Version 0.1.0 accepted these.
   for (const flag of given(GROUPS.verify)) process.stderr.write(`plogdb: ${flag} has no effect without --verify\n`);
   const { benchDisk } = await import("./bench-disk.js");
@@ -213,12 +217,11 @@ async function runDisk(
 }
 
 export function addBench(program: Command): void {
-  const disk = program
-    .command("bench")
-    .description("benchmarks for this machine")
-    .command("disk")
+  const disk = new CommandWithFioOptions("disk");
+  program.command("bench").description("benchmarks for this machine").addCommand(disk);
+  disk
     .description("measure a disk, or test that acknowledged data survive a crash")
-    .argument("[job-file]", "an fio job file to run")
+    .argument("[job-file]", "an fio job file to run; fio's options, such as --name and --section, work too")
     .addHelpText("after", EXAMPLES)
     .hook("preSubcommand", passOptions);
   withPlace(disk, "a directory, or a block device (with --destroy); repeat it for several disks", 1024 * MIB).option(

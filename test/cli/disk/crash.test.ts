@@ -142,17 +142,21 @@ describe("bench disk crash", () => {
       },
     );
 
-    it.each(["SIGINT", "SIGKILL"] as const)("hides its mounts from other programs, and removes them after %s", async (signal) => {
-      const homes = (): string[] => readdirSync(tmpdir()).flatMap((name) => (name.startsWith("plogdb-power-") ? join(tmpdir(), name) : []));
-      const before = homes();
-      const command = new RunningCommand([...CRASH, "--mode", "power", "--rounds", "1000", "--json"]);
-      await command.event("round");
-      const own = homes().filter((home) => !before.includes(home));
-      expect(own).not.toEqual([]);
-      for (const home of own) expect(readFileSync("/proc/self/mounts", "utf8")).not.toContain(home);
-      command.signal(signal);
-      expect((await command.ended).code).not.toBe(0);
-      await until("everything is removed", () => !own.some((home) => existsSync(home)));
-    });
+    it.each(["SIGINT", "SIGKILL"] as const)(
+      "hides its mounts from other programs, and removes them after %s",
+      async (signal) => {
+        const homes = (): string[] =>
+          readdirSync(tmpdir()).flatMap((name) => (name.startsWith("plogdb-power-") ? join(tmpdir(), name) : []));
+        const before = homes();
+        const command = new RunningCommand([...CRASH, "--mode", "power", "--rounds", "1000", "--json"]);
+        await command.event("round");
+        const own = homes().filter((home) => !before.includes(home));
+        expect(own).not.toEqual([]);
+        for (const home of own) expect(readFileSync("/proc/self/mounts", "utf8")).not.toContain(home);
+        command.signal(signal);
+        expect((await command.ended).code).not.toBe(0);
+        await until("everything is removed", () => !own.some((home) => existsSync(home)));
+      },
+    );
   });
 });

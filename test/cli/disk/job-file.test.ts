@@ -19,8 +19,26 @@ describe("a job file", () => {
     ]);
   });
 
+  it("has mixed sizes and offsets, also with CR as its line end", () => {
+    const text = "[a]\rbssplit=4k/50:8k/:16k/\roffset=1m\rfilesize=3m\r[b]\rbsrange=4k-13k\rstartdelay=2";
+    expect(parse(text).flat()).toMatchObject([
+      { bytes: 8192, offsetBytes: 1 << 20, regionBytes: 2 << 20, operations: 256 },
+      { sizes: [4096, 8192, 12_288], delaySeconds: 2 },
+    ]);
+  });
+
+  it("takes global options and sections from the command line", () => {
+    const command = Object.entries({ bs: "8k", section: "b" });
+    expect(parseJobFile("[a]\nverify=md5\n[b]", "a.fio", 1 << 20, command)).toMatchObject([
+      [{ name: "b", bytes: 8192 }],
+    ]);
+    expect(() => parseJobFile("[a]", "a.fio", 1 << 20, command)).toThrow("there is no job b");
+  });
+
   it.each([
-    ["[a] verify=md5 constructor", /a.fio:2: the option verify .*\na.fio:3: the option constructor/],
+    ["[a] bssplit=4k/60:8k/60", /bssplit=/],
+    ["[a] rw=write [b] readonly", /would write/],
+    ["[a] verify=md5 constructor", /a.fio:2: the value of verify=md5 .*\na.fio:3: the option constructor/],
     ["[a] rw=trim", /rw=trim/],
     ["[a] filename=a:b", /filename=a:b/],
     ["[a] size=50%", /size=50%/],
@@ -35,9 +53,15 @@ describe("a job file", () => {
 
   it("is either refused or can be run, whatever it contains", () => {
     const name = fc.constantFrom(
-      ..."bs size io_size loops runtime time_based numjobs rate direct fsync rwmixwrite".split(" "),
+      ..."bs size io_size loops runtime time_based numjobs rate direct fsync rwmixwrite bsrange bssplit offset filesize".split(
+        " ",
+      ),
     );
-    const value = fc.oneof(fc.constantFrom("0", "1", "7", "4k", "2m", "999999999999999t"), fc.nat(99), fc.string());
+    const value = fc.oneof(
+      fc.constantFrom("0", "1", "7", "4k", "2m", "1-2m", "4k/9:7", "999999999999999t"),
+      fc.nat(99),
+      fc.string(),
+    );
     const line = fc.oneof({ weight: 9, arbitrary: fc.tuple(name, value).map((pair) => pair.join("=")) }, fc.string());
     const property = fc.property(fc.array(line, { maxLength: 4 }), (lines) => {
       try {

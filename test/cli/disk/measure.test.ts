@@ -181,3 +181,39 @@ describe("bench disk", () => {
     },
   );
 });
+
+describe("fio's command line", () => {
+  it("writes only within its offset and size, and ends all jobs with exitall", async () => {
+    const [file, saved] = [join(home, "a file"), join(home, "run.json")];
+    writeFileSync(file, Buffer.alloc(3 << 20));
+    const jobs =
+      "--name a -rw=write --offset=1m --bsrange=4k-16k --loops=2 --end_fsync=1 --exitall --name=late --startdelay=1h";
+    expect(await bench("--destroy --size=1m --filename", file, ...jobs.split(" "), "--output", saved)).toMatchObject({
+      code: 0,
+    });
+    const bytes = readFileSync(file);
+    const written = [bytes.findIndex((byte) => byte > 0), bytes.findLastIndex((byte) => byte > 0)];
+    expect(written.map((at) => at >> 12)).toEqual([256, 511]);
+    const { command, disks } = readRun(saved);
+    expect(command).toContain(`'${file}'`);
+    expect(disks[0]?.measurements).toMatchObject([{ latency: { write: { count: 204 }, flush: { count: 1 } } }]);
+  });
+
+  it.runIf(fioVersion() !== null)("gives results that can be compared with fio's own", async () => {
+    const words = `--name=t --directory=${home} --rw=randwrite --size=1m --numjobs=2 --output-format=json`;
+    const [theirs, ours] = [join(home, "fio.json"), join(home, "our.json")];
+    writeFileSync(theirs, execFileSync("fio", words.split(" ")));
+    writeFileSync(ours, (await bench(words)).stdout);
+    const { jobs } = JSON.parse(readFileSync(theirs, "utf8")) as { jobs: { write: { iops: number } }[] };
+    const a = jobs.reduce((sum, { write }) => sum + write.iops, 0);
+    for (const other of [theirs, ours]) {
+      const lines = (await bench("compare --json", theirs, other)).stdout.trim().split("\n");
+      expect(lines.map((line): unknown => JSON.parse(line))).toMatchObject([
+        { a },
+        { metric: "p50" },
+        { metric: "p99" },
+        { notes: [] },
+      ]);
+    }
+  });
+});

@@ -9,10 +9,11 @@ import { z } from "zod";
 import { CommandError, EXIT } from "../../common/exit.js";
 import { type Control, mainOperationOf, patternOf, type PlainJob, strideOf } from "./jobs.js";
 import { intervalFor } from "./recorder.js";
-import { BUCKETS, type Latency, type Point, type Timings } from "./results.js";
+import { BUCKETS, type Job, type Latency, type Point, type Timings } from "./results.js";
 
 export const FIO_MISSING = "fio is not installed; get it with: apt-get install fio";
 const POLL_MS = 100;
+const PASSED_ON = ["bsrange", "bssplit", "end_fsync"];
 
 const number = z.number();
 const latencyShape = z.object({
@@ -25,29 +26,44 @@ const latencyShape = z.object({
 });
 const side = z.object({
   iops: number,
+  iops_stddev: number.default(0),
+  iops_samples: number.default(0),
   runtime: number,
   total_ios: number,
   clat_ns: latencyShape,
   lat_ns: latencyShape,
 });
 const shares = z.record(z.string(), number);
-const reportShape = z.object({
-  jobs: z.tuple([
-    z.object({
-      read: side,
-      write: side,
-      sync: z.object({ total_ios: number, lat_ns: latencyShape }),
-      usr_cpu: number,
-      sys_cpu: number,
-      ctx: number,
-      majf: number,
-      minf: number,
-      latency_ns: shares,
-      latency_us: shares,
-      latency_ms: shares,
-    }),
-  ]),
+const optionsShape = z.record(z.string(), z.string()).default({});
+const jobShape = z.object({
+  jobname: z.string(),
+  groupid: number,
+  error: number,
+  "job options": optionsShape,
+  read: side,
+  write: side,
+  sync: z.object({ total_ios: number, lat_ns: latencyShape }),
+  usr_cpu: number,
+  sys_cpu: number,
+  ctx: number,
+  majf: number,
+  minf: number,
+  latency_ns: shares,
+  latency_us: shares,
+  latency_ms: shares,
 });
+export type FioJob = z.infer<typeof jobShape>;
+const reportShape = z.object({
+  "fio version": z.string(),
+  timestamp: number,
+  "global options": optionsShape,
+  jobs: z.tuple([jobShape], jobShape),
+});
+
+/** Reads the output of --output-format=json, and throws if it is none. fio can print other text around it. */
+export function parseFioReport(printed: string): z.infer<typeof reportShape> {
+  return reportShape.parse(JSON.parse(/^\{$.*^\}/ms.exec(printed)?.[0] ?? printed));
+}
 
 /** The version of fio. Null: it is not installed. */
 export function fioVersion(): string | null {
@@ -66,7 +82,9 @@ function argumentsOf(path: string, job: PlainJob): string[] {
     rw: patternOf(job),
     rwmixread: Math.round(readShare * 100),
     random_distribution: order === "sequential" || order === 0 ? "random" : `zipf:${order}`,
-    bs: job.bytes,
+    bs: Math.min(job.bytes, ...(job.sizes ?? [])),
+    offset: job.offsetBytes ?? 0,
+    ...Object.fromEntries(Object.entries(job.options ?? {}).filter(([name]) => PASSED_ON.includes(name))),
     direct: Number(job.direct),
     ioengine: job.options?.ioengine ?? "psync",
     numjobs: streams,
@@ -111,9 +129,7 @@ function timelineIn(folder: string, interval: number): Point[] {
   return rates.map((perSecond, i) => ({ at: Number(((i + 1) * interval).toFixed(6)), perSecond }));
 }
 
-function timingsOf(printed: string, job: PlainJob, timeline: Point[]): Timings {
-  // fio can print notes before its report.
-  const [{ read, write, sync, ...rest }] = reportShape.parse(JSON.parse(printed.slice(printed.search(/^\{/m)))).jobs;
+export function timingsOf({ read, write, sync, ...rest }: FioJob, job: Job, timeline: Point[]): Timings {
   const all = {
     read: latencyOf(read.total_ios, { ...read.clat_ns, ...read.lat_ns }),
     write: latencyOf(write.total_ios, { ...write.clat_ns, ...write.lat_ns }),
@@ -154,7 +170,7 @@ export async function runFio(path: string, job: PlainJob, control?: Control): Pr
         `fio ended with ${child.exitCode ?? "a signal"}: ${(errors || printed).trim().split("\n")[0] ?? ""}`,
       );
     }
-    return timingsOf(printed, job, timelineIn(logs, intervalFor(job.seconds)));
+    return timingsOf(parseFioReport(printed).jobs[0], job, timelineIn(logs, intervalFor(job.seconds)));
   } finally {
     process.off("exit", cleanUp);
     cleanUp();

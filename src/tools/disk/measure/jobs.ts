@@ -17,6 +17,11 @@ export interface PlainJob extends TimedJob {
   readonly streams?: number;
   /** Per stream. The job ends when they are done. */
   readonly operations?: number;
+  /** Equally likely sizes of a block. `bytes` is their mean. */
+  readonly sizes?: readonly number[];
+  /** Where the first region begins. */
+  readonly offsetBytes?: number;
+  readonly delaySeconds?: number;
   readonly rampSeconds?: number;
   /** fsync instead of fdatasync. */
   readonly flushesMetadata?: boolean;
@@ -45,12 +50,12 @@ export function patternOf({ order, readShare }: Job): string {
 }
 
 /** The distance between the regions of streams. As in fio, streams with a file name share one region. */
-export function strideOf({ options, regionBytes, bytes }: PlainJob): number {
-  return options?.filename === undefined ? regionBytes - (regionBytes % bytes) : 0;
+export function strideOf({ options, regionBytes, bytes, sizes = [bytes] }: PlainJob): number {
+  return options?.filename === undefined ? regionBytes - (regionBytes % Math.min(...sizes)) : 0;
 }
 
 export function spanOf(job: PlainJob): number {
-  return job.regionBytes + ((job.streams ?? 1) - 1) * strideOf(job);
+  return (job.offsetBytes ?? 0) + job.regionBytes + ((job.streams ?? 1) - 1) * strideOf(job);
 }
 
 /** "zipf:1.2" as an exponent. Null: the text is something else. */

@@ -33,7 +33,8 @@ export async function fill(path: string, bytes: number, content: "zeros" | "rand
 }
 
 export async function runPlain(path: string, job: PlainJob, control: Control): Promise<Timings> {
-  const { streams = 1, rampSeconds = 0, rate, order } = job;
+  const { streams = 1, rampSeconds = 0, rate, order, sizes = [] } = job;
+  const blockBytes = Math.min(job.bytes, ...sizes);
   const access = job.readShare === 1 ? constants.O_RDONLY : constants.O_RDWR | constants.O_CREAT;
   const file = await open(path, access | (job.direct ? constants.O_DIRECT : 0) | (job.openFlags ?? 0), 0o600);
   const seconds = job.seconds + rampSeconds;
@@ -43,10 +44,10 @@ export async function runPlain(path: string, job: PlainJob, control: Control): P
     const io = new (loadAddon().PlainIo)({
       fd: file.fd,
       allocateBytes: job.fresh === true ? spanOf(job) : 0,
-      blockBytes: job.bytes,
-      blocks: Math.floor(job.regionBytes / job.bytes),
-      sizes: [],
-      offsetBytes: 0,
+      blockBytes,
+      blocks: Math.floor(job.regionBytes / blockBytes),
+      sizes,
+      offsetBytes: job.offsetBytes ?? 0,
       streams,
       strideBytes: strideOf(job),
       depth: job.callers / streams,
@@ -70,6 +71,11 @@ export async function runPlain(path: string, job: PlainJob, control: Control): P
       }
       control.onProgress(Math.max(elapsed / seconds, recorder.count / streams / operations));
       if (running) continue;
+      if (errno === 0 && job.options?.end_fsync === "1" && job.readShare < 1) {
+        const since = performance.now();
+        await file.sync();
+        recorder.recordFinalFlush((performance.now() - since) * 1e6);
+      }
       if (errno === 0) return recorder.finish(rate);
       const why = getSystemErrorMap().get(-errno)?.join(": ") ?? `error ${errno}`;
       throw new CommandError(EXIT.io, `I/O with blocks of ${job.bytes} bytes failed: ${why}`);

@@ -55,6 +55,11 @@ export class Recorder {
     if (bucket !== undefined) bucket.count++;
   }
 
+  /** A flush that directly follows the last operation. */
+  recordFinalFlush(latencyNs: number): void {
+    this.record("flush", this.#lastAt + latencyNs / 1e9, latencyNs);
+  }
+
   /** `rate`: the fixed one, or 0. The time of n operations at a fixed rate includes the pause after the last one. */
   finish(rate: number): Timings {
     const seconds = Math.max(this.#lastAt, rate > 0 ? this.count / rate : 0);

@@ -52,6 +52,8 @@ const timingsShape = z.object({
   /** The operation for which the callers wait longest. */
   main: z.enum(OPERATIONS),
   timeline: z.array(pointShape),
+  /** In place of a timeline, the JSON of fio has the standard deviation of its samples of the rate. */
+  rateDeviation: amount.optional(),
   /** Percent of the reads and writes in each of BUCKETS. */
   buckets: z.array(amount),
   /** Of the whole process: percent of a core, context switches and page faults. */

@@ -7,7 +7,7 @@ import { LAYOUT } from "../../../storage/native/layout.js";
 import { CommandError, EXIT } from "../../common/exit.js";
 import { checkTarget, type Consent, isBlockDevice, openTarget, usage } from "../target.js";
 import { FIO_MISSING, fioVersion } from "./fio.js";
-import { parseJobFile } from "./job-file.js";
+import { type FioOption, parseJobFile } from "./job-file.js";
 import { MAX_BUFFER_BYTES, MAX_CALLERS, type PlainJob, spanOf } from "./jobs.js";
 import { type Tool, TOOLS } from "./results.js";
 import type { Target } from "./tested-disk.js";
@@ -19,6 +19,7 @@ export interface SetupFlags extends WorkloadFlags, Consent {
   readonly dir?: readonly string[];
   readonly size: number;
   readonly job?: string;
+  readonly fioOptions?: readonly FioOption[];
   readonly tools?: readonly Tool[];
   readonly simulate?: string;
 }
@@ -41,7 +42,8 @@ const LEAST_STEADY_BYTES = 64 * MIB;
 
 export function setUp(flags: SetupFlags): Setup {
   if (flags.seconds === 0) usage("--seconds: a measurement needs at least 1");
-  const { targets, size, workload } = flags.job === undefined ? fromFlags(flags) : fromJobFile(flags.job, flags);
+  const { targets, size, workload } =
+    (flags.job ?? flags.fioOptions) === undefined ? fromFlags(flags) : fromJobs(flags);
   const places = targets.map(({ path }) => (existsSync(path) ? realpathSync(path) : resolve(path)));
   if (new Set(places).size < places.length) usage("--dir: one place is named twice");
   for (const { kind, path } of targets) if (kind === "device" || kind === "directory") checkTarget(path, size, flags);
@@ -90,13 +92,18 @@ function placeOf({ options: { directory = ".", filename } = {} }: PlainJob): str
   return filename === undefined || existsSync(path) || mistakeAt(path) !== null ? path : dirname(path);
 }
 
-function fromJobFile(file: string, flags: SetupFlags): Omit<Setup, "tools" | "fio"> {
+function readJobFile(file: string): string {
   if (!existsSync(file)) usage(`there is no job file ${file}`);
   const facts = statSync(file);
   if (!(facts.isFile() || facts.isFIFO()) || facts.size > MAX_JOB_FILE_BYTES) {
     usage(`${file} is no job file of at most ${formatSize(MAX_JOB_FILE_BYTES)}; name a disk with --dir`);
   }
-  const plain = parseJobFile(readFileSync(file, "utf8"), file, flags.size);
+  return readFileSync(file, "utf8");
+}
+
+function fromJobs(flags: SetupFlags): Omit<Setup, "tools" | "fio"> {
+  const file = flags.job ?? "the command line";
+  const plain = parseJobFile(flags.job === undefined ? "" : readJobFile(file), file, flags.size, flags.fioOptions);
   const jobs = plain.flat();
   const named = [...new Set(jobs.map(placeOf))];
   if (flags.dir === undefined && named.length > 1)
@@ -107,7 +114,10 @@ function fromJobFile(file: string, flags: SetupFlags): Omit<Setup, "tools" | "fi
     const isFile = statSync(path, { throwIfNoEntry: false })?.isFile() === true;
     if (isFile && writes) checkOverwriting(path, flags);
     if (isFile && statSync(path).size < span) usage(`${path} is smaller than the job's size of ${formatSize(span)}`);
-    return isFile || (isBlockDevice(path) && !writes) ? { path, kind: "as-is" } : targetOf(path);
+    // A job with an offset means to leave the beginning of a device alone.
+    const isSpared = isBlockDevice(path) && (!writes || jobs.some(({ offsetBytes = 0 }) => offsetBytes > 0));
+    if (isSpared && writes) checkTarget(path, span, flags);
+    return isFile || isSpared ? { path, kind: "as-is" } : targetOf(path);
   });
   const needed = Math.max(...plain.map((group) => group.reduce((sum, job) => sum + spanOf(job), 0)));
   if (needed > spaceOf(targets)) tooLittleSpace(needed);
@@ -127,7 +137,8 @@ function checkOverwriting(file: string, { destroy }: Consent): void {
 function toolsOf(flags: SetupFlags, { engine, mergeRates }: Workload): Pick<Setup, "tools" | "fio"> {
   const possible = TOOLS.filter((tool) => (tool === "engine" ? engine.length > 0 : flags.simulate === undefined));
   const wantsFio =
-    flags.tools?.includes("fio") ?? (flags.job ?? flags.rate ?? flags.simulate ?? mergeRates) === undefined;
+    flags.tools?.includes("fio") ??
+    (flags.job ?? flags.fioOptions ?? flags.rate ?? flags.simulate ?? mergeRates) === undefined;
   const fio = wantsFio ? fioVersion() : null;
   const tools = flags.tools ?? possible.filter((tool) => tool !== "fio" || fio !== null);
   if (tools.length === 0 || tools.some((tool) => !possible.includes(tool))) {
@@ -145,10 +156,12 @@ function checkLimits({ plain, engine, mergeRates }: Workload, size: number, tool
   for (const { bytes } of engine)
     need(Math.ceil(bytes / 1024) * 1024 * (tools.includes("engine") ? 256 : 8), `a value of ${formatSize(bytes)}`);
   for (const job of plain.flat()) need(spanOf(job), job.name);
-  for (const group of [...plain, ...engine.map((job) => [job])]) {
+  for (const group of [...plain, ...engine.map((job): PlainJob[] => [job])]) {
     if (group.reduce((sum, job) => sum + job.callers, 0) > MAX_CALLERS)
       usage(`at most ${MAX_CALLERS} callers can run at once`);
-    if (group.reduce((sum, job) => sum + job.callers * job.bytes, 0) > MAX_BUFFER_BYTES) {
+    if (
+      group.reduce((sum, job) => sum + job.callers * Math.max(job.bytes, ...(job.sizes ?? [])), 0) > MAX_BUFFER_BYTES
+    ) {
       usage(`the blocks or values of all callers can have at most ${formatSize(MAX_BUFFER_BYTES)} together`);
     }
   }

@@ -1,6 +1,7 @@
 /** One disk during a run: its files, its store, and its results. */
 import { closeSync, constants, rmSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { type KvStore, openStore } from "../../../kv/storage.js";
 import { MEDIUM, QUIET } from "../../../storage/native/disk-tools.js";
 import { eraseContent, openDirect, temporaryIn, wipeAtExit } from "../target.js";
@@ -12,6 +13,7 @@ import { fill, runPlain } from "./plain.js";
 import { type DiskResult, type Job, type Measurement, measurementOf } from "./results.js";
 
 const MAX_READERS = 64;
+const DELAY_POLL_MS = 20;
 
 export interface Target {
   readonly path: string;
@@ -66,17 +68,20 @@ export class TestedDisk {
   }
 
   async measureFiles(tool: "fio" | "plain", group: readonly PlainJob[], control: Control): Promise<void> {
+    let isOver = false;
+    const shared = { ...control, isStopped: () => isOver || control.isStopped() };
     const runs = group.map(async (given) => {
       const job = { ...given, direct: given.direct && this.#allowsDirect };
-      return measurementOf(
-        tool,
-        job,
-        await (tool === "fio" ? runFio : runPlain)(this.#fileOf(given, group), job, control),
-      );
+      const dueMs = performance.now() + (job.delaySeconds ?? 0) * 1000;
+      while (performance.now() < dueMs && !shared.isStopped()) await setTimeout(DELAY_POLL_MS);
+      if (shared.isStopped()) return null;
+      const timings = await (tool === "fio" ? runFio : runPlain)(this.#fileOf(given, group), job, shared);
+      isOver ||= group.some(({ options }) => options?.exitall === "1");
+      return measurementOf(tool, job, timings);
     });
     for (const run of await Promise.allSettled(runs)) {
       if (run.status === "rejected") throw run.reason;
-      this.add(run.value);
+      if (run.value !== null) this.add(run.value);
     }
   }
 

@@ -1,7 +1,7 @@
 /** `plogdb bench disk compare`: which differences between two saved runs exceed the noise. */
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { z } from "zod";
-import { EXIT, type ExitCode } from "../../common/exit.js";
+import { CommandError, EXIT, type ExitCode } from "../../common/exit.js";
 import { type Output, table } from "../../common/output.js";
 import { type Measurement, type Run, runShape, titleOf } from "../measure/results.js";
 import { usage } from "../target.js";
@@ -9,11 +9,12 @@ import { byteSize, duration, figure, percent } from "../units.js";
 import { SAVED_IN_PAGE } from "./page.js";
 import { differenceOf, valueOf } from "./statistics.js";
 import { describe, operationName } from "./tables.js";
+import { FROM_FIO, runOfFio } from "./fio-run.js";
 
 const MAX_FILE_BYTES = 256 << 20;
 const savedShape = z.object({ plogdb: runShape });
 
-/** Reads a file of --report or --output, or the lines of --json. */
+/** Reads a file of --report or --output, the lines of --json, or the JSON of fio. */
 export function readRun(file: string): Run {
   if (!existsSync(file)) usage(`there is no ${file}`);
   const facts = statSync(file);
@@ -21,12 +22,24 @@ export function readRun(file: string): Run {
     usage(`${file} is no file of at most ${byteSize(MAX_FILE_BYTES)}`);
   const text = readFileSync(file, "utf8");
   try {
+    if (text.includes('"fio version"') && !text.includes('"plogdb":')) return runOfFio(text, file);
     return savedShape.parse(
       JSON.parse(SAVED_IN_PAGE.exec(text)?.[1] ?? /^\{"event":"summary".*/m.exec(text)?.[0] ?? text),
     ).plogdb;
-  } catch {
-    return usage(`${file} is no saved run of plogdb bench disk; save one with --report, --output or --json`);
+  } catch (error) {
+    if (error instanceof CommandError) throw error;
+    return usage(
+      `${file} is no saved run of plogdb bench disk; save one with --report, --output or --json, or with fio's --output-format=json`,
+    );
   }
+}
+
+/** A job that fio has run alone is paired with our run of fio, or else with that of plain I/O. */
+function comparableTo(other: Run, run: Run): Run {
+  const tools = other.disks.flatMap(({ measurements }) => measurements.map(({ tool }) => tool));
+  if (run.version !== FROM_FIO || tools.includes("fio")) return run;
+  const asPlain = (one: Measurement): Measurement => ({ ...one, tool: "plain" });
+  return { ...run, disks: run.disks.map((disk) => ({ ...disk, measurements: disk.measurements.map(asPlain) })) };
 }
 
 /** Disks are paired by their paths if both runs have the same ones, and otherwise by their order. */
@@ -42,7 +55,7 @@ function byTitle({ disks }: Run, other: Run): Map<string, Measurement> {
 
 export function compare(fileA: string, fileB: string, output: Output): ExitCode {
   const [runA, runB] = [readRun(fileA), readRun(fileB)];
-  const [allA, allB] = [byTitle(runA, runB), byTitle(runB, runA)];
+  const [allA, allB] = [byTitle(comparableTo(runB, runA), runB), byTitle(comparableTo(runA, runB), runA)];
   const rows: string[][] = [];
   const notes: string[] = [];
   const counts = { better: 0, worse: 0, "within noise": 0, "noise unknown": 0 };
@@ -57,6 +70,7 @@ export function compare(fileA: string, fileB: string, output: Output): ExitCode 
     for (const metric of a.main === b.main ? (["rate", "p50", "p99"] as const) : (["rate"] as const)) {
       const { ratio, noise, result } = differenceOf(a, b, metric);
       const values = [valueOf(a, metric), valueOf(b, metric)];
+      if (values.includes(0)) continue; // fio can omit percentiles
       counts[result]++;
       output.event("difference", { measurement: title, metric, a: values[0], b: values[1], ratio, noise, result });
       rows.push([

@@ -37,7 +37,8 @@ export function valueOf(timings: Timings, metric: Metric): number {
 }
 
 /** The relative standard error. NaN: the timeline is too short, or lacks the metric. */
-function errorOf({ timeline }: Timings, metric: Metric): number {
+function errorOf({ timeline, rateDeviation, perSecond }: Timings, metric: Metric): number {
+  if (metric === "rate" && rateDeviation !== undefined) return rateDeviation / Math.sqrt(BATCHES) / perSecond;
   const values = partsOf(timeline, BATCHES).map((part) => meanOf(part, metric));
   return values.length < BATCHES ? NaN : deviation(values) / Math.sqrt(BATCHES) / mean(values);
 }
