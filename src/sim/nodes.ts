@@ -8,12 +8,13 @@ import { type ClusterMap, firstMap, type MapNode } from "../map/index.js";
 import { NO_PLACEMENT, type Placement, placementOfMachines } from "../map/placement.js";
 import type { Node } from "../node/node.js";
 import { type GroupsOptions, type OpenedGroups, openGroups } from "../node/open-groups.js";
+import { StoreOpenError } from "../storage/errors.js";
 import { FaultHits } from "./fault-kinds.js";
 import type { Medium, SimulatedDisk, SimulatedStore } from "./medium.js";
 import { memoryMedium } from "./memory-medium.js";
 import { ProcessSwitch } from "./process-switch.js";
 import { type Renderer, Trace } from "./trace.js";
-import { VirtualClock, VirtualTime } from "./virtual-time.js";
+import { VirtualClock, VirtualTime, type ClockOptions } from "./virtual-time.js";
 import type { StoreSink } from "../storage/store.js";
 import { PAGE_SEED_BYTES } from "../values/structures/page-names.js";
 import { type HostSockets, Network, type NetworkOptions } from "./sockets.js";
@@ -55,6 +56,10 @@ export interface NodesOptions extends Partial<Hardware> {
   /** Number of zones. By default each machine is a zone of its own. */
   readonly zones?: number;
   readonly tuning?: NodeTuning;
+  /** Default: a new one. */
+  readonly time?: VirtualTime;
+  /** The clock of a new process at `hosts[index]`. Default: its error is within `wallSkewMs`. */
+  readonly clockAt?: (index: number) => ClockOptions;
   readonly watch?: NodesWatch;
   /** With it, the trace keeps a log as text. */
   readonly renderer?: Renderer;
@@ -89,7 +94,7 @@ export interface Host {
 }
 
 export class SimulatedNodes {
-  readonly time = new VirtualTime();
+  readonly time: VirtualTime;
   readonly hits = new FaultHits();
   readonly trace: Trace;
   readonly network: Network;
@@ -101,10 +106,12 @@ export class SimulatedNodes {
   readonly #options: NodesOptions & Hardware;
   readonly #random: Random;
   readonly #medium: Medium;
-  #disks = 0;
+  /** Also those that are no longer in a machine: a copy of one can come back. */
+  readonly #disks: SimulatedDisk[] = [];
 
   constructor(options: NodesOptions) {
     this.#options = { ...HARDWARE, ...options };
+    this.time = options.time ?? new VirtualTime();
     this.#random = new Random(options.seed);
     this.#medium = options.medium ?? memoryMedium();
     this.trace = new Trace(() => this.time.nowUs, options.renderer ?? null);
@@ -182,11 +189,12 @@ export class SimulatedNodes {
   start(host: Host): void {
     if (host.process !== null) return;
     const random = this.#random;
-    const { wallSkewMs, watch } = this.#options;
+    const { wallSkewMs, clockAt, watch } = this.#options;
     this.trace.log(`${host.id} starts`);
     const events = new ProcessSwitch();
     const sockets = this.network.attach(host.id, events);
-    const clock = new VirtualClock(this.time, events, { wallOffsetMs: random.below(2 * wallSkewMs + 1) - wallSkewMs });
+    const usual = { wallOffsetMs: random.below(2 * wallSkewMs + 1) - wallSkewMs };
+    const clock = new VirtualClock(this.time, events, clockAt?.(this.hosts.indexOf(host)) ?? usual);
     const process: NodeProcess = { events, sockets, clock, store: null, opened: null };
     host.process = process;
     const fail = (error: Error): void => {
@@ -194,9 +202,11 @@ export class SimulatedNodes {
       watch?.onFatal?.(host, error);
       clock.defer(() => this.kill(host));
     };
-    const openStore = (sink: StoreSink, done: (store: SimulatedStore) => void): void => {
-      const store = (process.store = this.#openStore(host, events, sink));
-      clock.defer(() => done(store));
+    const openStore = (sink: StoreSink, done: (store: SimulatedStore | Error) => void): void => {
+      const store = this.#openStore(host, events, sink);
+      if (!(store instanceof Error)) process.store = store;
+      if (store === null) this.kill(host, "silent");
+      else clock.defer(() => done(store));
     };
     openGroups(this.#optionsOf(host, fail), { clock, sockets, openStore, seed: random.next32() }, (opened) => {
       if (opened instanceof Error) {
@@ -246,7 +256,8 @@ export class SimulatedNodes {
     };
   }
 
-  #openStore(host: Host, events: ProcessSwitch, sink: StoreSink): SimulatedStore {
+  /** Null: the power has failed meanwhile. */
+  #openStore(host: Host, events: ProcessSwitch, sink: StoreSink): SimulatedStore | StoreOpenError | null {
     const { leastFlushUs, mostFlushUs, cacheBytes } = this.#options;
     const after = (us: number, run: () => void): void => void this.time.after(us, () => events.enter(run));
     const schedule = (run: () => void): void => {
@@ -255,9 +266,12 @@ export class SimulatedNodes {
     };
     const whose = { replica: this.hosts.indexOf(host), nodeId: host.id, cacheBytes };
     const calls = { nowUs: () => this.time.nowUs, after, schedule, onPowerLost: () => this.kill(host, "silent") };
-    const store = this.#medium.openStore(host.disk, { ...whose, ...calls }, sink);
-    assert(store !== null, "the power does not fail while a store opens");
-    return store;
+    try {
+      return this.#medium.openStore(host.disk, { ...whose, ...calls }, sink);
+    } catch (error) {
+      if (error instanceof StoreOpenError) return error;
+      throw error;
+    }
   }
 
   /** "silent": the machine loses its power, so peers see nothing, and unflushed writes may be lost. */
@@ -269,7 +283,7 @@ export class SimulatedNodes {
     process.events.kill();
     process.sockets.kill(mode === "silent");
     if (host.disk.locked) process.store?.crash(this.#random.below(3));
-    if (mode === "silent") host.disk.losePower?.(this.#random.next32());
+    if (mode === "silent" || host.disk.powerIsOff) host.disk.losePower?.(this.#random.next32());
     this.#options.watch?.onKilled?.(host);
   }
 
@@ -277,13 +291,14 @@ export class SimulatedNodes {
   wipe(host: Host): void {
     this.kill(host);
     this.trace.log(`${host.id} loses its disk`);
-    host.disk.discard();
     host.disk = this.#newDisk();
   }
 
   #newDisk(): SimulatedDisk {
     const { seed, capacityBytes } = this.#options;
-    return this.#medium.newDisk({ seed, replica: 0, starts: ++this.#disks, capacityBytes });
+    const disk = this.#medium.newDisk({ seed, replica: 0, starts: this.#disks.length + 1, capacityBytes });
+    this.#disks.push(disk);
+    return disk;
   }
 
   /** Returns false if the condition does not hold after `withinMs`. It is tested every `stepMs`. */
@@ -300,7 +315,7 @@ export class SimulatedNodes {
     for (const { process, disk } of this.hosts) {
       process?.events.kill();
       if (disk.locked) process?.store?.crash(0);
-      disk.discard();
     }
+    for (const disk of this.#disks.splice(0)) disk.discard();
   }
 }

@@ -27,7 +27,7 @@ export const SEARCHES: readonly Search[] = [
       run: (seed, options, withLog) => runNodes(profile, seed, { ...options, withLog }),
       mustOccur: (seeds, { without = [] }) => {
         const faults = profile.plan === undefined ? NODE_FAULTS.filter((kind) => !without.includes(kind)) : [];
-        return seeds < SEEDS_FOR_ALL.nodes ? [] : [...faults, ...(profile.mustOccur ?? [])];
+        return seeds < (profile.seedsForAll ?? SEEDS_FOR_ALL.nodes) ? [] : [...faults, ...(profile.mustOccur ?? [])];
       },
     }),
   ),

@@ -202,9 +202,8 @@ export class SimulatedCluster {
     const tapped = new TappedStore(nodeStore, tap, (token) =>
       time.after(1, () => gate.enter(() => relay.onDurable(token, "ok"))),
     );
-    const { rateSkew = 0 } = options;
     const wallOffsetMs = this.clocks.drawOffset(replica, this.random);
-    const rate = rateSkew === 0 ? 1 : 1 + rateSkew * (this.random.below(2001) / 1000 - 1);
+    const rate = this.clocks.drawRate(this.random);
     if (rate !== 1) this.hits.hit("skewed-rate");
     return {
       gate,
@@ -331,6 +330,10 @@ export class SimulatedCluster {
     const disk = this.#newDisk(replica, this.#starts[replica] ?? 0);
     this.disks[replica] = disk;
     this.#allDisks.push(disk);
+  }
+
+  putDisk(replica: ReplicaId, disk: SimulatedDisk): void {
+    this.disks[replica] = disk;
   }
 
   #newDisk(replica: ReplicaId, starts: number): SimulatedDisk {

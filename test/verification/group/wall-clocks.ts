@@ -16,14 +16,16 @@ const UNMEASURED_MS = 10_000;
 /** When most clocks jump, a node takes 3 s to adopt the new time. */
 const STEP_MS = 3100;
 
+type ClockParameters = Pick<ClusterParameters, "wallSkewMs" | "wrongClocks" | "rateSkew">;
+
 export class WallClocks {
   readonly #time: VirtualTime;
-  readonly #parameters: ClusterParameters;
+  readonly #parameters: ClockParameters;
   readonly #wrong: readonly ReplicaId[];
   #mostOffsetMs = 0;
   #leastOffsetMs = 0;
 
-  constructor(time: VirtualTime, parameters: ClusterParameters) {
+  constructor(time: VirtualTime, parameters: ClockParameters) {
     this.#time = time;
     this.#parameters = parameters;
     this.#wrong = parameters.wrongClocks ?? [];
@@ -35,6 +37,22 @@ export class WallClocks {
     const offsetMs = mostMs === 0 ? 0 : random.below(2 * mostMs) - mostMs;
     this.note(replica, offsetMs);
     return offsetMs;
+  }
+
+  /** Draws the speed of the monotonic clock of a new process. */
+  drawRate(random: Random): number {
+    const { rateSkew = 0 } = this.#parameters;
+    return rateSkew === 0 ? 1 : 1 + rateSkew * (random.below(2001) / 1000 - 1);
+  }
+
+  /** A wrong clock jumps to any time, or that of `victim` by some seconds. Null: the chosen process does not run. */
+  drawJump(victim: ReplicaId, random: Random, isUp: (replica: ReplicaId) => boolean): [ReplicaId, byMs: number] | null {
+    const wrong = this.#wrong[random.below(Math.max(1, this.#wrong.length))];
+    const isFar = wrong !== undefined && random.chance(0.8);
+    const replica = isFar ? wrong : victim;
+    if (!isUp(replica)) return null;
+    const mostMs = isFar ? 10 ** (2 + random.below(8)) : 2000;
+    return [replica, random.below(2 * mostMs) - mostMs];
   }
 
   /** Registers a new clock error of the replica. */

@@ -5,8 +5,10 @@
 import type { Random } from "../../../src/base/random.js";
 import type { FaultKind } from "../../../src/sim/fault-kinds.js";
 import { oneOf, shuffled } from "../draw.js";
-import type { Host, SimulatedNodes } from "../../../src/sim/nodes.js";
-import type { NodesPlan } from "./profile.js";
+import type { Host, SimulatedNodes, NodeProcess } from "../../../src/sim/nodes.js";
+import type { WallClocks } from "../group/wall-clocks.js";
+import { DISK_FAULTS, DiskFaults } from "./disk-faults.js";
+import type { NodesPlan, World } from "./profile.js";
 
 export const NODE_FAULTS = [
   "kill",
@@ -23,24 +25,74 @@ export const NODE_FAULTS = [
   "disk-lost",
 ] as const satisfies readonly FaultKind[];
 
+/** Byte streams have no lost, doubled or reordered frames. */
+export const ALL_FAULTS = [
+  ...NODE_FAULTS,
+  ...DISK_FAULTS,
+  ...["stall", "restart-storm", "crash-in-recovery", "wall-jump", "skewed-rate", "learner-toggled"],
+] as const satisfies readonly FaultKind[];
+
+const STORM_RESTARTS = 6;
+/** A process that its disk has ended starts again after this time. */
+const RESTART_US = 50_000;
 /** A step of a move is followed by a fault as often as this much time is. */
 const STEP_WORTH_MS = 100;
 const AFTER_STEP_US = 4000;
 
 export class Faults {
   /** Machines that have lost a disk. */
-  readonly wiped = new Set<Host>();
+  readonly #wiped = new Set<Host>();
   readonly #cluster: SimulatedNodes;
   readonly #plan: NodesPlan;
   readonly #random: Random;
   /** Each ends one fault. */
   readonly #undo = new Set<() => void>();
+  readonly #clocks: WallClocks;
+  /** Null: the plan damages no disk. */
+  readonly #disks: DiskFaults | null;
+  /** Machines that stay down until their fault ends. */
+  readonly #down = new Set<Host>();
   #isOn = false;
+  /** A disk loses state, which only the peers can detect (P29). No other fault begins, and `end` must wait. */
+  isBusy = false;
 
-  constructor(cluster: SimulatedNodes, plan: NodesPlan, random: Random) {
+  constructor({ cluster, plan, clocks, report }: World, random: Random) {
     this.#cluster = cluster;
     this.#plan = plan;
     this.#random = random;
+    this.#clocks = clocks;
+    const arena = { random, report, meanwhile: this.#within.bind(this), alone: this.#beAlone.bind(this) };
+    this.#disks = DISK_FAULTS.some((kind) => plan.faults.includes(kind)) ? new DiskFaults(cluster, arena) : null;
+  }
+
+  explainsAlarm(host: Host, text: string): boolean {
+    return (
+      this.#disks?.mayBeBroken(host) === true || (this.#wiped.has(host) && /lost state|may be an old copy/.test(text))
+    );
+  }
+
+  /** Returns true if an injected fault explains the error. */
+  onFatal(host: Host, error: Error): boolean {
+    return this.#disks?.onFatal(host, error) === true;
+  }
+
+  onKilled(host: Host): void {
+    if (this.#disks === null) return;
+    this.#cluster.time.after(RESTART_US, () => {
+      if (!this.#down.has(host)) this.#cluster.start(host);
+    });
+  }
+
+  /** Call this once, at the end of a run. */
+  countHits(): void {
+    this.#disks?.strikes.countHits();
+  }
+
+  #beAlone(run: (done: () => void) => void): void {
+    if (this.isBusy || !this.#isOn) return;
+    this.isBusy = true;
+    for (const undo of this.#undo) undo();
+    run(() => (this.isBusy = false));
   }
 
   begin(): void {
@@ -53,6 +105,7 @@ export class Faults {
 
   end(): void {
     this.#isOn = false;
+    this.#disks?.strikes.end();
     for (const undo of this.#undo) undo();
     this.#undo.clear();
   }
@@ -78,23 +131,64 @@ export class Faults {
 
   #undoLater(...all: (() => void)[]): void {
     const undo = (): void => {
-      this.#undo.delete(undo);
-      for (const run of all) run();
+      if (this.#undo.delete(undo)) for (const run of all) run();
     };
     this.#undo.add(undo);
     this.#within(this.#durationUs(), undo);
   }
 
   #kill(host: Host): void {
-    if (host.process === null) return;
+    if (host.process === null || this.isBusy) return;
+    this.#down.add(host);
     this.#cluster.hits.hit("kill");
     this.#cluster.kill(host, this.#random.chance(0.3) ? "silent" : "closed");
-    this.#undoLater(() => this.#cluster.start(host));
+    this.#undoLater(
+      () => this.#down.delete(host),
+      () => this.#cluster.start(host),
+    );
+  }
+
+  /** Kills each new process within `lifeUs`. */
+  #restart(host: Host, times: number, lifeUs: number): void {
+    const cluster = this.#cluster;
+    if (host.process === null || this.isBusy) return;
+    cluster.hits.hit(host.process.opened === null ? "crash-in-recovery" : "restart-storm");
+    cluster.kill(host);
+    cluster.start(host);
+    if (times > 1) this.#within(lifeUs, () => this.#restart(host, times - 1, lifeUs));
+  }
+
+  #stall({ events }: NodeProcess): void {
+    const { time, hits } = this.#cluster;
+    events.close();
+    time.after(this.#random.below(20_000), () => hits.hit("stall", Math.min(1, events.open())));
+  }
+
+  #jumpWall(host: Host): void {
+    const { hosts, hits } = this.#cluster;
+    const [at = -1, byMs = 0] = this.#clocks.drawJump(hosts.indexOf(host), this.#random, () => true) ?? [];
+    const clock = hosts[at]?.process?.clock;
+    if (clock === undefined) return;
+    this.#clocks.note(at, clock.jump(byMs));
+    hits.hit("wall-jump");
+  }
+
+  /** The process can die before its return to the voters is durable, so that is repeated (P30). */
+  #toggleLearner(host: Host): void {
+    const cluster = this.#cluster;
+    cluster.enter(host, (node) => node.setLearner(true, () => cluster.hits.hit("learner-toggled")));
+    let isBack = false;
+    const back = (): void => {
+      if (isBack) return;
+      cluster.enter(host, (node) => node.setLearner(false, () => (isBack = cluster.isWhole(host))));
+      cluster.time.after(RESTART_US, back);
+    };
+    this.#undoLater(back);
   }
 
   #strike(): void {
     const [cluster, random] = [this.#cluster, this.#random];
-    if (this.#plan.faults.length === 0) return;
+    if (this.#plan.faults.length === 0 || this.isBusy) return;
     const kind = oneOf(random, this.#plan.faults);
     const host = oneOf(random, random.chance(0.8) ? cluster.members : cluster.hosts);
     const { process } = host;
@@ -113,13 +207,25 @@ export class Faults {
         host.slowness = 3 + random.below(60);
         return this.#undoLater(() => (host.slowness = 1));
       case "disk-lost":
-        return this.#loseDisk(host);
+        return this.#loseDisk(this.#disks?.expendable ?? host);
+      case "stall":
+        return this.#stall(process);
+      case "restart-storm":
+        return this.#restart(host, STORM_RESTARTS, 40_000);
+      case "crash-in-recovery":
+        return this.#restart(host, 2, 300);
+      case "wall-jump":
+        return this.#jumpWall(host);
+      case "skewed-rate": // lasts for the whole run
+        return cluster.hits.hit(kind);
+      case "learner-toggled":
+        return this.#toggleLearner(host);
       case "clog":
       case "half-open":
       case "corrupt-frame":
         return this.#strikeConnections(host, kind);
       default:
-        return this.#cut(host, kind);
+        if (this.#disks?.strikes.strike(kind) !== true) this.#cut(host, kind);
     }
   }
 
@@ -154,9 +260,10 @@ export class Faults {
     const empty = groups.filter(
       ({ number, members }) => members.includes(host.id) && !ranges.some(({ group }) => group === number),
     );
-    if ([...this.wiped].some((other) => other !== host && empty.some(({ members }) => members.includes(other.id))))
+    if ([...this.#wiped].some((other) => other !== host && empty.some(({ members }) => members.includes(other.id))))
       return;
-    this.wiped.add(host);
+    this.#wiped.add(host);
+    this.#disks?.strikes.retire(cluster.hosts.indexOf(host));
     cluster.wipe(host);
     cluster.hits.hit("disk-lost");
     this.#undoLater(() => cluster.start(host));

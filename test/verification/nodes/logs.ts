@@ -16,7 +16,7 @@ import { oneOf } from "../draw.js";
 import { LOG_MUTANTS } from "./log-mutants.js";
 import type { Client, Profile, Workload, World } from "./profile.js";
 
-const KEYS = ["a", "b", "c"].map((name) => userKey(`log:${name}`));
+export const LOG_KEYS = ["a", "b", "c"].map((name) => userKey(`log:${name}`));
 const PART_BYTES = 96;
 
 /** A database: the applied entries of each log. */
@@ -51,7 +51,11 @@ class LogWorkload implements Workload {
 
   next(client: Client): void {
     const { random } = this.#world;
-    const [site, key, draw] = [this.#siteOf(client), oneOf(random, [...KEYS, ...KEYS.slice(0, 1)]), random.below(100)];
+    const [site, key, draw] = [
+      this.#siteOf(client),
+      oneOf(random, [...LOG_KEYS, ...LOG_KEYS.slice(0, 1)]),
+      random.below(100),
+    ];
     if (draw < 45 || this.#requests.length === 0) this.#append(client, site, this.#newRequest(key));
     else if (draw < 60) this.#append(client, site, oneOf(random, this.#requests.slice(draw < 55 ? -4 : 0)));
     else if (draw < 75) this.#sync(client, site, key);
@@ -65,13 +69,13 @@ class LogWorkload implements Workload {
   }
 
   finish(client: Client): void {
-    this.#append(client, this.#siteOf(client), this.#newRequest(oneOf(this.#world.random, KEYS)));
+    this.#append(client, this.#siteOf(client), this.#newRequest(oneOf(this.#world.random, LOG_KEYS)));
   }
 
   waitsFor(): string | null {
     for (const { id } of this.#world.cluster.members) {
       const applied = this.#sites.get(id)?.applied ?? new Map();
-      const late = KEYS.find((key) => entriesOf(applied, key).length < entriesOf(this.#seen, key).length);
+      const late = LOG_KEYS.find((key) => entriesOf(applied, key).length < entriesOf(this.#seen, key).length);
       if (late !== undefined) return `the database of ${id} to catch up with ${late}`;
     }
     return null;
@@ -175,7 +179,9 @@ class LogWorkload implements Workload {
       clock,
       database: this.#databaseOf(nodeId, applied, clock),
       list: (cursor, done) =>
-        done(random.chance(0.1) ? null : { keys: KEYS.slice(Number(cursor), Number(cursor) + 2), next: 2n - cursor }),
+        done(
+          random.chance(0.1) ? null : { keys: LOG_KEYS.slice(Number(cursor), Number(cursor) + 2), next: 2n - cursor },
+        ),
       onFailure: (key, failure) => {
         if (failure.status === "thrown" && failure.error instanceof PlogError)
           this.#fail(`${nodeId} on ${key}: ${failure.error.message}`);
@@ -186,7 +192,7 @@ class LogWorkload implements Workload {
       rescanMs: 300,
     });
     node.listen((key) => {
-      if (KEYS.includes(key) && random.chance(0.5)) follower.hint(key);
+      if (LOG_KEYS.includes(key) && random.chance(0.5)) follower.hint(key);
     });
     const site = { node, applied, calls, follower };
     this.#sites.set(nodeId, site);

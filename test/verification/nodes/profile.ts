@@ -8,14 +8,16 @@ import type { Random } from "../../../src/base/random.js";
 import type { Node } from "../../../src/node/node.js";
 import type { FaultKind } from "../../../src/sim/fault-kinds.js";
 import type { NodeTuning, SimulatedNodes } from "../../../src/sim/nodes.js";
+import type { WallClocks } from "../group/wall-clocks.js";
 
 export interface Profile {
   readonly name: string;
   /** Replaces parameters that the seed has drawn. */
   readonly plan?: (random: Random) => Partial<NodesPlan>;
   readonly workload: (world: World) => Workload;
-  /** Names for `World.count`. A search of 50 or more seeds fails if one of them never occurred. */
+  /** Names for `World.count`. A search of `seedsForAll` seeds, by default 50, fails if one of them never occurred. */
   readonly mustOccur?: readonly string[];
+  readonly seedsForAll?: number;
   readonly mutants?: readonly NodesMutant[];
 }
 
@@ -51,6 +53,8 @@ export interface World {
   readonly plan: NodesPlan;
   /** For checkers that look at all nodes or their stores. */
   readonly cluster: SimulatedNodes;
+  /** The errors of wall clocks that jump or run at a wrong speed. */
+  readonly clocks: WallClocks;
   nowUs(): number;
   /** Records a violation, which ends the run. So does an exception. */
   report(checker: string, text: string): void;

@@ -3,6 +3,7 @@ import { oneOf } from "../draw.js";
 import { FEATURES } from "../model/operations.js";
 import { KeyWorkload } from "./keys.js";
 import { LOGS } from "./logs.js";
+import { MIXED } from "./mixed.js";
 import { MOVE_MUTANTS } from "./move-mutants.js";
 import type { Profile } from "./profile.js";
 import { REPLACEMENT_MUTANTS } from "./replacement-mutants.js";
@@ -68,4 +69,13 @@ const ZONES: Profile = {
   mustOccur: ["routed", "replace", "shrink"],
 };
 
-export const NODE_PROFILES: readonly Profile[] = [NODES, MOVES, REPLACEMENT, ZONES, LOGS, STRUCTURES, TRANSACTIONS];
+export const NODE_PROFILES: readonly Profile[] = [
+  NODES,
+  MOVES,
+  REPLACEMENT,
+  ZONES,
+  LOGS,
+  STRUCTURES,
+  TRANSACTIONS,
+  MIXED,
+];

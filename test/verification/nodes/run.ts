@@ -6,7 +6,9 @@ import { SLOTS } from "../../../src/base/hash-slot.js";
 import { Random } from "../../../src/base/random.js";
 import { type ClusterMap, mapText } from "../../../src/map/index.js";
 import type { FaultKind } from "../../../src/sim/fault-kinds.js";
+import { VirtualTime } from "../../../src/sim/virtual-time.js";
 import { oneOf } from "../draw.js";
+import { WallClocks } from "../group/wall-clocks.js";
 import { engineMedium } from "../swarm/engine-medium.js";
 import type { EngineName } from "../swarm/plan.js";
 import { RENDERER } from "../swarm/render.js";
@@ -31,6 +33,7 @@ const CALM_MS_PER_CHANGE = 90_000;
 const LEAST_SUCCESSES = 20;
 const MOST_VIOLATIONS = 12;
 const STACK_LINES = 10;
+const CLOCK_STREAM = 0x636c6f63;
 const PLAN_STREAM = 0x6e6f6465;
 
 export function runNodes(profile: Profile, seed: number, options: NodesRunOptions = {}): SeedResult {
@@ -69,10 +72,20 @@ function drawHardware(random: Random, { engine = "native" }: NodesRunOptions): P
   };
 }
 
+function drawClocks(random: Random, { faults, nodes }: NodesPlan, wallSkewMs = 0) {
+  const time = new VirtualTime();
+  const wrongClocks = faults.includes("wall-jump") && random.chance(0.5) ? [random.below(nodes)] : [];
+  const rateSkew = faults.includes("skewed-rate") ? 0.02 + random.below(200) / 1000 : 0;
+  const clocks = new WallClocks(time, { wallSkewMs, wrongClocks, rateSkew });
+  const clockAt = (at: number) => ({ wallOffsetMs: clocks.drawOffset(at, random), rate: clocks.drawRate(random) });
+  return faults.includes("wall-jump") || rateSkew > 0 ? { time, clocks, clockAt } : { time, clocks };
+}
+
 class Run implements World {
   readonly random: Random;
   readonly plan: NodesPlan;
   readonly cluster: SimulatedNodes;
+  readonly clocks: WallClocks;
   readonly #violations: string[] = [];
   readonly #counts: Record<string, number> = {};
   readonly #maps = new Map<number, string>();
@@ -86,8 +99,12 @@ class Run implements World {
     this.random = new Random(random.next32());
     this.plan = drawPlan(random, profile, options);
     compareFastSteps();
+    const hardware = drawHardware(random, options);
+    const { clocks, ...timing } = drawClocks(new Random(seed ^ CLOCK_STREAM), this.plan, hardware.wallSkewMs);
+    this.clocks = clocks;
     this.cluster = new SimulatedNodes({
-      ...drawHardware(random, options),
+      ...hardware,
+      ...timing,
       ...(options.withLog === true ? { renderer: RENDERER } : {}),
       ...this.plan,
       tuning: { ...(this.plan.isCoarse ? { slotsPerMove: SLOTS / 2 } : {}), ...this.plan.tuning },
@@ -95,7 +112,7 @@ class Run implements World {
       watch: this.#watch(),
     });
     this.log(`plan: ${JSON.stringify(this.plan)}`);
-    this.#faults = new Faults(this.cluster, this.plan, new Random(random.next32()));
+    this.#faults = new Faults(this, new Random(random.next32()));
     this.#operator = new Operator(this.cluster, new Random(random.next32()), this.plan.isCoarse);
     this.#workload = profile.workload(this);
     this.#clients = new Clients(this, this.#workload);
@@ -116,11 +133,15 @@ class Run implements World {
 
   #watch(): NodesWatch {
     return {
-      onKilled: (host) => this.#clients.onKilled(host),
-      onFatal: ({ id }, error) => this.report("fatal", `${id}: ${error.message}`),
+      onKilled: (host) => {
+        this.#clients.onKilled(host);
+        this.#faults.onKilled(host);
+      },
+      onFatal: (host, error) => {
+        if (!this.#faults.onFatal(host, error)) this.report("fatal", `${host.id}: ${error.message}`);
+      },
       onAlarm: (host, text) => {
-        const isExpected = this.#faults.wiped.has(host) && /lost state|may be an old copy/.test(text);
-        if (!isExpected) this.report("alarm", `${host.id}: ${text}`);
+        if (!this.#faults.explainsAlarm(host, text)) this.report("alarm", `${host.id}: ${text}`);
       },
       onMap: (map, isNew) => this.#onMap(map, isNew),
     };
@@ -144,6 +165,7 @@ class Run implements World {
       const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
       this.report("assertion", text.split("\n").slice(0, STACK_LINES).join("\n"));
     }
+    this.#faults.countHits();
     cluster.end();
     return {
       operations: this.#clients.begun,
@@ -174,6 +196,7 @@ class Run implements World {
     operator.carryOut(plan.changes, this.count);
     this.#runUntil(() => false, plan.faultyMs);
     this.#runUntil(() => operator.waitsFor === null, plan.changes.length * FAULTY_MS_PER_CHANGE);
+    this.#await(() => (this.#faults.isBusy ? "the fault of a disk does not end" : null));
     this.log("the faults end");
     this.#faults.end();
     this.#await(() => this.#openChange(), plan.changes.length * CALM_MS_PER_CHANGE);

@@ -7,6 +7,7 @@ import type { Key } from "../../../src/base/key.js";
 import type { Random } from "../../../src/base/random.js";
 import type { NodeError } from "../../../src/replica/common/node-error.js";
 import type { ReplicaId } from "../../../src/paxos/ballot.js";
+import type { NodeStats } from "../../../src/replica/service.js";
 import type { SimulatedDisk } from "../../../src/sim/medium.js";
 import { MemoryDisk } from "../../../src/sim/store/memory-disk.js";
 import type { MemoryFaults } from "../../../src/sim/store/memory-store.js";
@@ -18,10 +19,27 @@ import { type DiskFaultKind, EngineDisk } from "./engine-disk.js";
 import type { FaultKind } from "../../../src/sim/fault-kinds.js";
 import type { Plan } from "./plan.js";
 
+interface StruckNode {
+  stats(): Pick<NodeStats, "mode" | "restoring" | "corruptKeys" | "loss" | "lossAll" | "incarnation">;
+}
+
+/** The replicas of one group, or whole nodes, by their numbers. */
+export interface StruckCluster
+  extends Pick<
+    SimulatedCluster,
+    "time" | "hits" | "isUp" | "kill" | "wipe" | "putDisk" | "slowDisk" | "store" | "nodeStore"
+  > {
+  readonly disks: readonly SimulatedDisk[];
+  /** Null if the node is not open. */
+  opened(replica: ReplicaId): StruckNode | null;
+  /** Null if it does not serve. */
+  node(replica: ReplicaId): StruckNode | null;
+}
+
 /** The part of the nemesis that disk faults use. */
 export interface DiskArena {
-  readonly cluster: SimulatedCluster;
-  readonly plan: Plan;
+  readonly cluster: StruckCluster;
+  readonly plan: Pick<Plan, "replicas" | "expendable" | "roams">;
   readonly random: Random;
   readonly later: (us: number, run: () => void) => void;
   /** Like `later`, unless the faults have ended by then. */
@@ -343,7 +361,7 @@ export class DiskStrikes {
         const knownMissing = this.#arena.missingVotes(victim, cluster.nodeStore(victim));
         cluster.kill(victim);
         this.retire(victim);
-        cluster.disks[victim] = copy;
+        cluster.putDisk(victim, copy);
         this.#copies.delete(victim);
         cluster.hits.hit("old-copy");
         this.#arena.start(victim);

@@ -237,15 +237,10 @@ export class Nemesis implements Arena {
     }
   }
 
-  /** Sets a clock of the minority with wrong clocks to any time, or any clock by some seconds. */
   #jumpWall(victim: ReplicaId): void {
-    const { wrongClocks } = this.plan;
-    const wrong = wrongClocks[this.random.below(Math.max(1, wrongClocks.length))];
-    const isFar = wrong !== undefined && this.random.chance(0.8);
-    const replica = isFar ? wrong : victim;
-    if (!this.cluster.isUp(replica)) return;
-    const mostMs = isFar ? 10 ** (2 + this.random.below(8)) : 2000;
-    this.cluster.jumpWall(replica, this.random.below(2 * mostMs) - mostMs);
+    const jump = this.cluster.clocks.drawJump(victim, this.random, (replica) => this.cluster.isUp(replica));
+    if (jump === null) return;
+    this.cluster.jumpWall(...jump);
     this.cluster.hits.hit("wall-jump");
   }
 

@@ -52,7 +52,8 @@ export class StructureWorkload implements Workload {
   #pagesProblem: string | null = "the pages are not audited yet";
   #nextAuditUs = 0;
 
-  constructor(world: World) {
+  /** `others`: the keys of other workloads that have pages. */
+  constructor(world: World, others: readonly Key[] = []) {
     const newKey = (): Key => userKey(`s${++this.#numbers}-${world.random.below(1000)}`);
     this.#world = world;
     this.#mishaps = new Mishaps(world);
@@ -61,7 +62,7 @@ export class StructureWorkload implements Workload {
       keys: [newKey(), newKey()],
       history: [],
     }));
-    this.#keys = this.#pairs.flatMap(({ keys }) => keys);
+    this.#keys = this.#pairs.flatMap(({ keys }) => keys).concat(others);
   }
 
   next(client: Client): void {

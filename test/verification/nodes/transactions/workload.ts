@@ -20,7 +20,7 @@ type Action = "read" | "write" | "delete";
 type Ending = "ok" | "not-applied" | "unknown";
 
 const NOTHING: Effect = { reads: new Map(), writes: new Map() };
-/** The clocks of a run differ from the true time by less than this. */
+/** Clocks without a fault differ from the true time by less than this. */
 const SKEW_MS = 60;
 
 function textOf(bytes: Uint8Array | null): string | null {
@@ -104,7 +104,7 @@ export class TransactionWorkload implements Workload {
         keyspace.setString(key, Buffer.from(`v${this.#values}`));
         keyspace.setExpiry(key, lifeMs === 0 ? 0 : keyspace.nowMs + lifeMs);
       }
-      const expiry = (keyspace.nowMs + lifeMs - SKEW_MS - wallMsAt(0)) * 1000;
+      const expiry = (keyspace.nowMs + lifeMs - wallMsAt(0)) * 1000;
       effect = { reads, writes, ...(lifeMs === 0 ? {} : { expiry }) };
     };
     const end = this.#begin(client, () => effect);
@@ -155,7 +155,10 @@ export class TransactionWorkload implements Workload {
       for (const name of ["conflicts", "claims", "aborts", "resolved", "readsMet"] as const)
         this.#world.count(name, commits.figures[name]);
     }
-    const judgement = judgeSerializability(this.#history);
+    const aheadUs = 1000 * Math.max(SKEW_MS, this.#world.clocks.latestWallMs() - wallMsAt(this.#world.nowUs()));
+    const judgement = judgeSerializability(
+      this.#history.map((call) => (call.expiry === undefined ? call : { ...call, expiry: call.expiry - aheadUs })),
+    );
     if (judgement.verdict !== "ok")
       this.#world.report(judgement.verdict === "wrong" ? "serializability" : UNDECIDED, judgement.text);
   }

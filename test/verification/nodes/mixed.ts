@@ -1,0 +1,71 @@
+/** The profile "mixed" of `npm run sim`: each seed draws some of all faults, and workloads that run side by side. */
+import { DEFAULT_REPAIR } from "../../../src/replica/common/options.js";
+import { oneOf, shuffled } from "../draw.js";
+import { ALL_FAULTS } from "./faults.js";
+import { KeyWorkload } from "./keys.js";
+import { LOG_KEYS, LOGS } from "./logs.js";
+import type { Client, Profile, Workload, World } from "./profile.js";
+import { STRUCTURES } from "./structures/profile.js";
+import { StructureWorkload } from "./structures/workload.js";
+import { TRANSACTIONS } from "./transactions/profile.js";
+
+/** Each has keys of its own. */
+const WORKLOADS: readonly Profile["workload"][] = [
+  (world) => new KeyWorkload(world),
+  (world) => new StructureWorkload(world, LOG_KEYS),
+  TRANSACTIONS.workload,
+  LOGS.workload,
+];
+
+function together(world: World): Workload {
+  const { random } = world;
+  const chosen = shuffled(random, WORKLOADS).slice(random.below(WORKLOADS.length));
+  const all = chosen.map((workload) => workload(world));
+  return {
+    next: (client) => oneOf(random, all).next(client),
+    finish: (client) => finishEach(all, client),
+    waitsFor: () => all.map((one) => one.waitsFor?.() ?? null).find((text) => text !== null) ?? null,
+    check() {
+      for (const one of all) one.check();
+    },
+  };
+}
+
+function finishEach([first, ...later]: readonly Workload[], client: Client): void {
+  if (first === undefined) return client.done(true);
+  let isOpen = true;
+  const done = (hasSucceeded: boolean): void => {
+    isOpen = false;
+    if (hasSucceeded) finishEach(later, client);
+    else client.done(false);
+  };
+  const onLost = (run: () => void): void => client.onLost(() => isOpen && run());
+  if (first.finish === undefined) done(true);
+  else first.finish({ ...client, done, onLost });
+}
+
+export const MIXED: Profile = {
+  name: "mixed",
+  plan: (random) => ({
+    tuning: STRUCTURES.plan?.(random).tuning ?? {},
+    thinkMs: 80,
+    ...oneOf(random, [
+      { nodes: 3, changes: [] },
+      { nodes: 3, changes: [], thinkMs: 20 },
+      { nodes: 5, changes: [] },
+      { nodes: 6, changes: [], zones: 3 },
+      { nodes: 3, changes: ["grow"] },
+      { nodes: 3, changes: ["replace"] },
+      { nodes: 5, changes: ["three-copies"] },
+      { nodes: 6, changes: ["shrink"] },
+    ] as const),
+    faults: ALL_FAULTS.filter(() => random.chance(0.3)),
+    faultEveryMs: oneOf(random, [100, 300]),
+    faultyMs: 3000,
+    // A replica that has missed the deletion of a page may learn of it only from the next comparison of all data.
+    patienceMs: 2000 * DEFAULT_REPAIR.verifySeconds,
+  }),
+  workload: together,
+  mustOccur: [...ALL_FAULTS, "routed", "pages: freed", "several keys changed", "appended", "grow", "replace", "shrink"],
+  seedsForAll: 500,
+};
