@@ -1,7 +1,8 @@
 // Goal: imports run one way among the folders of src, as ARCHITECTURE.md draws them. Method: read the imports.
+import { dirname } from "node:path";
 import { describe, expect, it } from "vitest";
 import { COMMANDS } from "../../src/server/commands/commands.js";
-import { importsOf, lineOf, projectFiles } from "./project.js";
+import { importsOf, lineOf, projectFiles, projectPaths } from "./project.js";
 
 /**
  * The parts of a folder, from the bottom. A part imports only parts of earlier rows. "*" stands for the files that lie
@@ -57,9 +58,6 @@ const HIDDEN: Readonly<Record<string, readonly string[]>> = {
   cli: ["sim"],
 };
 
-/** Files that lower folders still import. */
-const MISPLACED = new Set(["src/cli/doctor/disk.ts"]);
-
 function placeOf(path: string, folder: string): { readonly part: string; readonly row: number } {
   const rows = ORDERS[folder] ?? [];
   const [name = "", ...deeper] = path.slice(folder.length).split("/");
@@ -89,7 +87,7 @@ describe("imports", () => {
     expect(imports.length).toBeGreaterThan(1000);
     const findings = imports.flatMap(({ from, to }) => {
       const text = objection(from, to.path);
-      return text === null || MISPLACED.has(to.path) ? [] : [`${from}:${to.line}: ${text}`];
+      return text === null ? [] : [`${from}:${to.line}: ${text}`];
     });
     expect(findings).toEqual([]);
   });
@@ -100,6 +98,14 @@ describe("imports", () => {
     ["executor", "mesh", "must not import"],
     ["replica/gate", "replica/loop", "must not import"],
     ["replica/stats", "replica", "must not import"],
+    ["api", "server/state", "must not import"],
+    ["api", "redis/resp", "must not import"],
+    ["redis/commands", "services/keys", "must not import"],
+    ["redis/plans", "redis/commands", "must not import"],
+    ["server/commands", "server/connection", "must not import"],
+    ["services/keys", "redis/resp", "must not import"],
+    ["kv", "node", "must not import"],
+    ["tools/disk", "cli", "must not import"],
     ["node", "node/new", "give src/node/new a place"],
   ])("from %s to %s are reported", (from, to, text) => {
     expect(objection(`src/${from}/a.ts`, `src/${to}/b.ts`)).toContain(text);
@@ -119,6 +125,17 @@ it("src/paxos names no Redis command", () => {
   expect(findings).toEqual([]);
 });
 
-it("src/node stays small: it only opens and connects the layers below it", () => {
-  expect(sourcesIn("src/node/").reduce((sum, { lines }) => sum + lines, 0)).toBeLessThan(3000);
+it.each([
+  ["src/node/", "it only opens and connects the layers below it"],
+  ["src/cli/", "programs belong in src/tools"],
+])("%s stays small: %s", (folder) => {
+  expect(sourcesIn(folder).reduce((sum, { lines }) => sum + lines, 0)).toBeLessThan(3000);
+});
+
+it("no folder has more than 30 files", () => {
+  const counts = new Map<string, number>();
+  for (const folder of projectPaths().map((path) => dirname(path))) counts.set(folder, (counts.get(folder) ?? 0) + 1);
+  expect(counts.size).toBeGreaterThan(100);
+  const crowded = [...counts].filter(([, count]) => count > 30);
+  expect(crowded.map(([folder, count]) => `${folder} has ${count} files: give one of its jobs a folder`)).toEqual([]);
 });

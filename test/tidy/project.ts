@@ -25,9 +25,14 @@ const TEXT =
 const MAX_BYTES = 2 * 2 ** 20;
 
 /** Tracked and new files, without ignored ones. In an unpacked archive without git: all files. */
+export function projectPaths(): readonly string[] {
+  return (listWithGit() ?? listByWalking("")).filter((path) => existsSync(join(ROOT, path)));
+}
+
+/** Those of them that are text. */
 export function projectFiles(): readonly ProjectFile[] {
-  return (listWithGit() ?? listByWalking(""))
-    .filter((path) => TEXT.test(path) && existsSync(join(ROOT, path)) && statSync(join(ROOT, path)).size < MAX_BYTES)
+  return projectPaths()
+    .filter((path) => TEXT.test(path) && statSync(join(ROOT, path)).size < MAX_BYTES)
     .map((path) => {
       const text = readFileSync(join(ROOT, path), "utf8");
       return { path, text, lines: text.split("\n").length - (text.endsWith("\n") ? 1 : 0) };

@@ -7,7 +7,7 @@ const files = projectFiles();
 const sources = files.filter((file) => file.path.startsWith("src/") && file.path.endsWith(".ts"));
 
 /** Modules without promises, clocks and random sources. */
-const BELOW_SERVER = [
+const BELOW_SERVICES = [
   "base",
   "values",
   "paxos",
@@ -48,7 +48,7 @@ const BANS: readonly { readonly name: string; readonly pattern: RegExp; readonly
   {
     name: "a promise",
     pattern: /\bPromise\b|\basync\b|\bawait\b/,
-    fix: "call back through a sink; promises begin in server",
+    fix: "call back through a sink; promises begin in services",
   },
   {
     name: "a timer",
@@ -96,10 +96,10 @@ describe("imports", () => {
   });
 });
 
-describe("below server", () => {
+describe("below the services", () => {
   it("only the files named here use clocks, random numbers, promises or timers", () => {
     const findings: string[] = [];
-    for (const file of sources.filter((one) => BELOW_SERVER.includes(moduleOf(one.path)))) {
+    for (const file of sources.filter((one) => BELOW_SERVICES.includes(moduleOf(one.path)))) {
       const code = withoutCommentsAndStrings(file.text);
       for (const ban of BANS) {
         if (ALLOWED.some((rule) => rule.ban === ban.name && rule.files.test(file.path))) continue;
@@ -109,6 +109,13 @@ describe("below server", () => {
     }
     expect(findings).toEqual([]);
   });
+});
+
+it("the services take their timers from a Clock, so that simulated nodes can run them", () => {
+  const real = /\b(setTimeout|setInterval|setImmediate|performance\.now)\(/;
+  // replica.ts opens a real node.
+  const services = sources.filter(({ path }) => moduleOf(path) === "services" && path !== "src/services/replica.ts");
+  expect(services.filter(({ text }) => real.test(withoutCommentsAndStrings(text))).map(({ path }) => path)).toEqual([]);
 });
 
 describe("every file", () => {

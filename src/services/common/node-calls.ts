@@ -1,5 +1,5 @@
 /**
- * Requests to the servers of other nodes, each with one answer per node: their kinds, bytes and handlers. A node that
+ * Requests to the services of other nodes, each with one answer per node: their kinds, bytes and handlers. A node that
  * needs longer for its answer reports progress.
  */
 import type { z } from "zod";

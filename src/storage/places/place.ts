@@ -105,5 +105,6 @@ export function warningsAbout({ path }: { readonly path: string }): PlaceWarning
 /** For programs, which have no log. With durability "none", the data are not meant to last. */
 export function warnOfPlaces({ volumes, durability }: StoreFacts): void {
   if (durability === "none") return;
-  for (const { text } of volumes.flatMap(warningsAbout)) process.emitWarning(text, { type: "PlogdbWarning", code: "PLOGDB_PLACE" });
+  for (const { text } of volumes.flatMap(warningsAbout))
+    process.emitWarning(text, { type: "PlogdbWarning", code: "PLOGDB_PLACE" });
 }
