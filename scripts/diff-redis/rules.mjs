@@ -240,6 +240,18 @@ export const RULES = [
     allows: ({ ours, theirs }) => differOnlyInTimes(ours.toString("latin1"), theirs.toString("latin1")),
   },
   {
+    name: "block-in-script",
+    commands: "XREAD, XREADGROUP",
+    reason: "A script may give BLOCK, which does not wait there. So an invalid timeout gets its own error.",
+    applies: () => true,
+    allows: ({ ours, theirs }) => {
+      const refusal = /XREAD(GROUP)? command is not allowed with BLOCK option from scripts/g;
+      const invalid = /timeout is (negative|not an integer or out of range)/g;
+      const [mine, other] = [ours.toString("latin1"), theirs.toString("latin1")];
+      return other.search(refusal) >= 0 && mine.replace(invalid, "") === other.replace(refusal, "");
+    },
+  },
+  {
     name: "limits",
     commands: "all",
     reason:
