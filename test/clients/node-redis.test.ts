@@ -1,6 +1,7 @@
 // Goal: unmodified node-redis works with both protocols. Method: the library with a real node.
 import { createClient, RESP_TYPES } from "redis";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { COMMANDS } from "../../src/server/commands/commands.js";
 import { startHttpNode } from "../server/http/http-harness.js";
 
 async function connect(RESP: 2 | 3) {
@@ -97,9 +98,11 @@ describe.each([2, 3] as const)("node-redis with RESP%i", (protocol) => {
     expect((await client.clientList()).map((one) => one.name)).toEqual(["test"]);
   });
 
-  it("supports every command that the server lists", async () => {
+  it("reads the name, arity and flags of every command", async () => {
     const client = await connect(protocol);
     const listed = await client.command();
-    expect(listed.map((command) => command.name)).toContain("set");
+    expect(listed.map(({ name, arity }) => [name, arity])).toEqual(COMMANDS.map(({ name, arity }) => [name, arity]));
+    for (const [at, { name, flags }] of listed.entries())
+      expect([...flags], name).toEqual(expect.arrayContaining([...(COMMANDS[at]?.flags ?? [])]));
   });
 });

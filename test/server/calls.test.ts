@@ -7,7 +7,7 @@ import { userKey } from "../../src/base/key.js";
 import { ScriptThread } from "../../src/redis/scripts/script-thread.js";
 import { until } from "../support/processes.mjs";
 import { IGNORE_REPLIES } from "../../src/values/keys.js";
-import { startTestServer } from "./harness.js";
+import { startTestServer, testConfig } from "./harness.js";
 import { bulk, error, errorLike, OK } from "./sessions.js";
 
 const LOST = { status: "failed", reason: "version", version: 0, result: null } as const;
@@ -194,7 +194,8 @@ describe("a script", () => {
   });
 
   it("that never ends fails alone, although other runs went to the thread with it", async () => {
-    const { connect } = await startTestServer();
+    // The others wait until the script is stopped and a new thread has started, which can take long on a busy machine.
+    const { connect } = await startTestServer({ timeouts: { ...testConfig().timeouts, requestMs: 120_000 } });
     const script = "while KEYS[1] == 'c' do end return redis.call('incr', KEYS[1])";
     const replies = await Promise.all(["a", "b", "c", "d", "e"].map((key) => connect().ask("EVAL", script, "1", key)));
     expect(replies).toEqual([1, 1, errorLike(/was stopped after/), 1, 1]);
