@@ -21,9 +21,10 @@ const MAX_WARNINGS = 100;
 /** `call` is the function as its caller writes it, such as "openStore". */
 export function warnOfUnknownOptions<T>(call: string, options: T, known: OptionNames<T>): void {
   // As in set(key, value, "EX", 60) of Redis clients. The text is not shown, because it can be data.
-  if (typeof options === "string" || typeof options === "number")
-    warn(call, "", `that is a ${typeof options}`, Object.keys(known));
-  check(call, "", options, known);
+  const isValue = options instanceof Date || Array.isArray(options) || ArrayBuffer.isView(options);
+  if (isValue || (typeof options !== "object" && options !== undefined))
+    warn(call, "", `that is a ${isValue ? "list or date" : typeof options}`, Object.keys(known));
+  else check(call, "", options, known);
 }
 
 function check(call: string, path: string, options: unknown, known: NameTree): void {
@@ -39,12 +40,18 @@ function check(call: string, path: string, options: unknown, known: NameTree): v
 
 function warn(call: string, path: string, name: string, known: readonly string[]): void {
   const option = `${call}: there is no option ${path}${name}`;
-  if (warned.has(option) || warned.size >= MAX_WARNINGS) return;
-  warned.add(option);
+  if (warned.has(option)) return;
   const meant = nearest(name, known) ?? known.find((one) => isPartOf(one, name));
   const all = known.length === 0 ? "this call has no options" : `the options are ${known.join(", ")}`;
   const hint = meant === undefined ? all : `did you mean ${path}${meant}?`;
-  process.emitWarning(`${option}, and it has no effect; ${hint}`, { type: "PlogdbWarning", code: "PLOGDB_OPTION" });
+  warnOnce(option, `, and it has no effect; ${hint}`);
+}
+
+/** Warns of a wrong call. Each `mistake` is reported once. */
+export function warnOnce(mistake: string, advice = ""): void {
+  if (warned.has(mistake) || warned.size >= MAX_WARNINGS) return;
+  warned.add(mistake);
+  process.emitWarning(mistake + advice, { type: "PlogdbWarning", code: "PLOGDB_OPTION" });
 }
 
 /** True if one name contains the other. For example, "maxValue" is suggested for "maxValueBytes". */

@@ -2,7 +2,7 @@
  * The expiry of a key, as an option and in the header of its record. The header has the engine's expiry time in seconds
  * (D24), the exact time, and a mark that tells it from the headers of `putRecord`.
  */
-import { type OptionNames, warnOfUnknownOptions } from "../config/known-options.js";
+import { type OptionNames, warnOfUnknownOptions, warnOnce } from "../config/known-options.js";
 import { EXPIRY_AT, EXPIRY_FORMAT, HEADER_BYTES } from "../storage/store.js";
 import { NO_HEADER } from "./values.js";
 
@@ -21,10 +21,12 @@ export const EXPIRING_CLASS = 0xe7;
 export const LAST_SECOND = 2 ** 32 - 2;
 const MARK = Uint8Array.of(EXPIRING_CLASS, 0x9c, EXPIRY_FORMAT, 0x5b, 0x74, 0x74, 0x6c, 0x01);
 const EXACT_AT = 12;
+/** In 1982. Earlier times are durations of up to twelve years, or seconds since 1970. */
+const EARLIEST_MS = 4e11;
 
 /** The time that the options name. Undefined if they name none. */
 export function expiryFrom({ ttlMs, expiresAtMs }: ExpiryOptions): number | undefined {
-  if (ttlMs === undefined) return expiresAtMs === undefined ? undefined : positive("expiresAtMs", expiresAtMs);
+  if (ttlMs === undefined) return expiresAtMs === undefined ? undefined : timeOf(positive("expiresAtMs", expiresAtMs));
   if (expiresAtMs !== undefined) throw new TypeError("give either `ttlMs` or `expiresAtMs`, not both");
   return Date.now() + positive("ttlMs", ttlMs);
 }
@@ -34,6 +36,24 @@ export function expiryOption(call: string, options: ExpiryOptions | null | undef
   if (options === undefined || options === null) return undefined;
   warnOfUnknownOptions(call, options, EXPIRY_NAMES);
   return expiryFrom(options);
+}
+
+/**
+ * Why an expiry time cannot be meant, or null. Programs write 0 or 1 for "at once", so these only cause a warning.
+ * `nowMs` is early too under the false clock of a test.
+ */
+export function mistakeInTime(atMs: number, nowMs = Infinity): string | null {
+  if (atMs >= EARLIEST_MS || nowMs < EARLIEST_MS) return null;
+  const advice = "It counts milliseconds since 1970, not seconds; for a duration, use { ttlMs }";
+  if (atMs > 1) return `the expiry time ${atMs} lies in ${new Date(atMs).getUTCFullYear()}. ${advice}`;
+  warnOnce(`the expiry time ${atMs} deletes the key at once`, `. ${advice}`);
+  return null;
+}
+
+function timeOf(atMs: number): number {
+  const mistake = mistakeInTime(atMs, Date.now());
+  if (mistake !== null) throw new RangeError(`\`expiresAtMs\`: ${mistake}`);
+  return atMs;
 }
 
 function positive(name: string, ms: unknown): number {

@@ -1,14 +1,14 @@
 /**
- * Warns of options for methods that have none, such as `store.keys({ prefix })` or `store.put(key, value, { ttl })`.
- * Other libraries have such options, and JavaScript would drop them in silence.
+ * Warns of arguments that a method does not take, as in `node.delete("x", "y")` or `store.get(key, { timeout })`. Other
+ * libraries have such calls, and JavaScript would drop the arguments in silence.
  */
-import { warnOfUnknownOptions } from "../config/known-options.js";
+import { warnOfUnknownOptions, warnOnce } from "../config/known-options.js";
 
 type Method = (this: unknown, ...values: unknown[]) => unknown;
 type MethodName<T> = { [K in keyof T]: T[K] extends (...values: never[]) => unknown ? K : never }[keyof T] & string;
 
 /**
- * `counts` has for every method the number of arguments that the method checks itself. A plain object after these is
+ * `counts` has for every method the number of arguments that the method checks itself. Further ones are
  * reported. The type demands all methods, so a new one cannot be forgotten.
  */
 export function warnOfSurplusOptions<T extends object>(
@@ -18,9 +18,12 @@ export function warnOfSurplusOptions<T extends object>(
   for (const [name, count] of Object.entries<number>(counts)) {
     const method = Reflect.get(prototype, name) as Method; // the type of `counts` admits only methods
     const checked: Method = function (...values) {
+      if (values.length === 3 && (count <= 1 || count === Infinity) && isFromLoop(values))
+        values.length = Math.min(1, count);
       for (let at = count; at < values.length; at++) {
         const value = values[at];
         if (isPlainObject(value)) warnOfUnknownOptions(name, value, {});
+        else if (value !== undefined) warnOfSurplus(name, at + 1, count);
       }
       return method.apply(this, values);
     };
@@ -32,7 +35,20 @@ export function warnOfSurplusOptions<T extends object>(
   }
 }
 
-/** False for instances of classes, such as the further arguments that `forEach` and event emitters pass to a method. */
+export function warnOfSurplus(call: string, given: number, taken: number): void {
+  if (given > taken)
+    warnOnce(
+      `${call} takes ${taken === 1 ? "1 argument" : `${taken} arguments`}, and further arguments have no effect`,
+    );
+}
+
+/** `map` and `forEach` pass an element, its place, and the collection. */
+function isFromLoop([element, place, all]: readonly unknown[]): boolean {
+  return Array.isArray(all)
+    ? typeof place === "number" && all[place] === element
+    : all instanceof Set || all instanceof Map;
+}
+
 function isPlainObject(value: unknown): value is object {
   if (typeof value !== "object" || value === null) return false;
   const prototype: unknown = Object.getPrototypeOf(value);

@@ -3,10 +3,14 @@ import type { Key } from "../base/key.js";
 import { keysIn, queryOf, type Range, RangeIterator, type RangeOptions, type ValueOf } from "./range.js";
 import { type Bytes, keyOf } from "./values.js";
 import type { MomentView, View } from "./views.js";
+import { type Listing, listingOf } from "./listing.js";
+import { warnOfSurplusOptions } from "./no-options.js";
 
 export interface StableView extends View {
   /** Null: the key is absent. */
   expiresAt(key: Key): Promise<number | null>;
+  /** The view of a range that begins now. Later writes of a transaction do not change it. */
+  frozen(): View;
 }
 
 /** Reads that other writers do not disturb. They reject with "closed", "snapshot-too-old" and "corrupt". */
@@ -54,7 +58,7 @@ export class Reader {
    * ```
    */
   range<const Options extends RangeOptions>(options?: Options): Range<ValueOf<Options>> {
-    return new RangeIterator(this.#view, queryOf("range", options));
+    return new RangeIterator(this.#view.frozen(), queryOf("range", options));
   }
 
   /**
@@ -68,8 +72,8 @@ export class Reader {
    * });
    * ```
    */
-  keys(options?: RangeOptions): AsyncGenerator<Uint8Array> {
-    return keysIn(this.#view, queryOf("keys", options));
+  keys(options?: RangeOptions): Listing<Uint8Array> {
+    return listingOf(keysIn(this.#view.frozen(), queryOf("keys", options)));
   }
 }
 
@@ -83,6 +87,7 @@ export class Snapshot extends Reader {
   constructor(moment: MomentView) {
     // The snapshot, its iterators and its running reads hold this object. When all are gone, the moment can end.
     const view: StableView = {
+      frozen: () => view,
       check: () => moment.check(),
       prepare: () => moment.prepare(),
       page: (span, limit, withValues) => moment.page(span, limit, withValues),
@@ -124,3 +129,6 @@ export class Snapshot extends Reader {
     this.close();
   }
 }
+
+export const READER_ARGUMENTS = { get: 1, has: 1, range: 1, keys: 1 };
+warnOfSurplusOptions(Snapshot.prototype, { ...READER_ARGUMENTS, close: 0 });

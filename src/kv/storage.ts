@@ -15,7 +15,7 @@
  * Operating errors are StoreErrors with a code. Programming errors are TypeErrors and RangeErrors. `get` and
  * `getRecord` reject with a programming error, and all other methods throw it.
  */
-import { type OptionNames, warnOfUnknownOptions } from "../config/known-options.js";
+import { type OptionNames, warnOfUnknownOptions, warnOnce } from "../config/known-options.js";
 import { openNativeStore } from "../storage/native/open-native.js";
 import {
   DEFAULT_MERGE,
@@ -29,7 +29,7 @@ import {
   type StoreStats,
 } from "../storage/store.js";
 import { StoreError, statusError } from "../storage/errors.js";
-import { warnOfSurplusOptions } from "./no-options.js";
+import { warnOfSurplus, warnOfSurplusOptions } from "./no-options.js";
 import {
   BACKUP_NAMES,
   type BackupOptions,
@@ -82,6 +82,7 @@ import { MomentView, PresentView } from "./views.js";
 import { type Bounds, type Change, type Engine, Writer } from "./writer.js";
 import { MEDIUM, QUIET } from "../storage/native/disk-tools.js";
 import { warnOfPlaces } from "../storage/places/place.js";
+import { type Listing, listingOf } from "./listing.js";
 
 export { DIGEST_BUCKETS, type LostPlace, type StoreFacts, type StoreStats } from "../storage/store.js";
 export type { CacheStats, MergeStats, ScrubStats, SpaceLevel, SpaceStats } from "../storage/store.js";
@@ -89,6 +90,7 @@ export { StoreError, type StoreErrorCode } from "../storage/errors.js";
 export type { BackupOptions, BackupResult, RestoreOptions } from "./backup.js";
 export type { ExpiryOptions } from "./expiry.js";
 export type { Entry } from "./iterate.js";
+export type { Listing } from "./listing.js";
 export type { Range, RangeEntry, RangeOptions, ValueOf } from "./range.js";
 export type { Reader, Snapshot } from "./snapshot.js";
 export type { Transaction } from "./transaction.js";
@@ -532,10 +534,10 @@ export class KvStore {
    * for await (const key of store.keys({ prefix: "session:" })) await store.delete(key);
    * ```
    */
-  keys(options?: RangeOptions): AsyncGenerator<Uint8Array> {
-    return options === undefined
-      ? iterateKeys(this.#store, this.#turn)
-      : keysIn(this.#present, queryOf("keys", options));
+  keys(options?: RangeOptions): Listing<Uint8Array> {
+    return listingOf(
+      options === undefined ? iterateKeys(this.#store, this.#turn) : keysIn(this.#present, queryOf("keys", options)),
+    );
   }
 
   /**
@@ -547,15 +549,12 @@ export class KvStore {
    * for await (const { key, value } of store.entries({ gte: "g", lt: "h" })) console.log(key, value);
    * ```
    */
-  entries<const Options extends RangeOptions>(options?: Options): AsyncGenerator<Entry<ValueOf<Options>>>;
-  entries(options?: RangeOptions): AsyncGenerator<Entry<Uint8Array | undefined>> {
-    if (options === undefined) return iterateEntries(this.#store, this.#turn);
+  entries<const Options extends RangeOptions>(options?: Options): Listing<Entry<ValueOf<Options>>>;
+  entries(options?: RangeOptions): Listing<Entry<Uint8Array | undefined>> {
+    if (options === undefined) return listingOf(iterateEntries(this.#store, this.#turn));
     const query = queryOf("entries", options);
-    return orderedEntries(
-      this.#store,
-      this.#turn,
-      new RangeIterator(this.#present, { ...query, values: false }),
-      query,
+    return listingOf(
+      orderedEntries(this.#store, this.#turn, new RangeIterator(this.#present, { ...query, values: false }), query),
     );
   }
 
@@ -792,6 +791,7 @@ function check(operation: BatchOperation): Write {
       return deletionOf(key);
     case "record": {
       const { record } = operation;
+      if ("ttlMs" in operation || "expiresAtMs" in operation) warnOnce("batch: an expiry has no effect on a record");
       const position = positionOf(record.position);
       return {
         kind: "put",
@@ -834,6 +834,7 @@ const DEFAULT_MAX_VALUE_BYTES = 16 << 20;
  * ```
  */
 export async function openStore(options: StoreOptions): Promise<KvStore> {
+  warnOfSurplus("openStore", arguments.length, 1);
   const native = nativeOptions(options);
   const [pendingBytes, snapshotBytes, ordered] = [
     maxPendingBytes(options),

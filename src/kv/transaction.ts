@@ -7,11 +7,12 @@ import { StoreError } from "../storage/errors.js";
 import type { KeySpan, Page } from "../storage/native/ordered-pages.js";
 import { type Commit, Commits } from "./commits.js";
 import { type ExpiryOptions, expiryOf, expiryOption, headerWithExpiry } from "./expiry.js";
-import { Reader, type StableView } from "./snapshot.js";
+import { Reader, READER_ARGUMENTS, type StableView } from "./snapshot.js";
 import { coveredBy, overlay, sortedKeys } from "./sorted-keys.js";
 import { type Bytes, deletionOf, keyOf, putOf, valueOf, type Write } from "./values.js";
-import { MomentView, type PresentView } from "./views.js";
+import { MomentView, type PresentView, type View } from "./views.js";
 import { copyOf, costOf } from "./writer.js";
+import { warnOfSurplusOptions } from "./no-options.js";
 
 const MAX_ATTEMPTS = 8;
 /** The second attempt holds other writes back for at most this long, and each further one for twice as long. */
@@ -65,16 +66,26 @@ export class Attempt implements StableView, Commit {
     return this.#view().prepare();
   }
 
-  page(span: KeySpan, limit: number, withValues: boolean): Page {
-    const page = overlay(this.#view().page(span, limit, withValues), span, limit, this.#written, (write) =>
+  frozen(): View {
+    const written = this.#written.clone(); // shares its nodes until one of the two changes
+    return {
+      check: () => this.check(),
+      prepare: () => this.prepare(),
+      page: (span, limit, withValues) => this.page(span, limit, withValues, written),
+      get: (key) => this.get(key, written),
+    };
+  }
+
+  page(span: KeySpan, limit: number, withValues: boolean, written = this.#written): Page {
+    const page = overlay(this.#view().page(span, limit, withValues), span, limit, written, (write) =>
       this.#exists(write),
     );
     this.#readSpans.push(coveredBy(page, span));
     return page;
   }
 
-  async get(key: Key): Promise<Uint8Array | null> {
-    const [view, own] = [this.#view(), this.#written.get(key)];
+  async get(key: Key, written = this.#written): Promise<Uint8Array | null> {
+    const [view, own] = [this.#view(), written.get(key)];
     if (own !== undefined) return this.#exists(own) ? copyOf(own).value : null;
     this.#readKeys.add(key);
     return view.get(key);
@@ -103,7 +114,10 @@ export class Attempt implements StableView, Commit {
   }
 }
 
-/** Reads see the store at one moment, with the writes of this transaction. Writes take effect when it commits. */
+/**
+ * Reads see the store at one moment, with the earlier writes of this transaction. A range has those before the call of
+ * `range` or `keys`. Writes take effect when the transaction commits.
+ */
 export class Transaction extends Reader {
   readonly #attempt: Attempt;
 
@@ -142,6 +156,8 @@ export class Transaction extends Reader {
     this.#attempt.write(deletionOf(keyOf(key)));
   }
 }
+
+warnOfSurplusOptions(Transaction.prototype, { ...READER_ARGUMENTS, put: 3, delete: 1 });
 
 type Body<T> = (attempt: Attempt) => T | Promise<T>;
 /** Null: a conflict. */

@@ -260,3 +260,27 @@ it("leaves no unhandled rejection if flush reports a failure while changes have 
   await expect(fill()).rejects.toMatchObject({ code: "disk-full" });
   await nextTurn(); // an unhandled rejection would fail the run here
 });
+
+it.each([false, true])(
+  "a range has the writes of its transaction before its call, and no later ones (reverse: %s)",
+  async (reverse) => {
+    const store = await openStore({ path: temporaryDirectory(), size: "64MiB", cache: 0 });
+    const keys = Array.from({ length: 99 }, (_, i) => String(100 + i));
+    await store.batch(keys.slice(0, 60).map((key) => ({ type: "put", key, value: "old" })));
+    await store.transaction(async (tx) => {
+      for (const key of keys.slice(60)) tx.put(key, "old");
+      const [listed, seen] = [tx.keys(), [] as string[]];
+      for await (const { key, value } of tx.range({ reverse })) {
+        const next = Number(Buffer.from(key)) + (reverse ? -1 : 1);
+        seen.push(Buffer.concat([key, value]).toString());
+        if (next % 3 === 0) tx.delete(String(next));
+        else tx.put(next % 3 === 1 ? String(next) : `${next}+`, "new");
+      }
+      expect(seen.sort()).toEqual(keys.map((key) => `${key}old`));
+      expect((await listed.toArray()).map((key) => Buffer.from(key).toString())).toEqual(keys);
+      expect(await tx.keys({ prefix: "150" }).toArray()).toEqual([]);
+      expect(() => tx.put("k", "v", { expiresAtMs: 60_000 })).toThrow("lies in 1970");
+    });
+    await store.close();
+  },
+);
