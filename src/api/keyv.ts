@@ -1,9 +1,10 @@
 /**
- * `plogdb/keyv`: a store of `plogdb/storage` as a storage adapter of Keyv 5.
+ * `plogdb/keyv`: a store of `plogdb/storage` as a storage adapter of Keyv 5 and 6.
  *
  * @module plogdb/keyv
  */
 import type { KvStore } from "../kv/storage.js";
+import { warnOfSurplus } from "../kv/no-options.js";
 
 /** What Keyv calls. It sets `namespace`. */
 export interface KeyvAdapter {
@@ -12,12 +13,21 @@ export interface KeyvAdapter {
   readonly set: (key: string, value: string, ttlMs?: number) => Promise<void>;
   readonly delete: (key: string) => Promise<boolean>;
   readonly clear: () => Promise<void>;
+  readonly has: (key: string) => Promise<boolean>;
+  readonly hasMany: (keys: readonly string[]) => Promise<boolean[]>;
+  readonly setMany: (
+    entries: readonly { key: string; value: string; ttl?: number | undefined }[],
+  ) => Promise<boolean[]>;
+  readonly deleteMany: (keys: readonly string[]) => Promise<boolean | boolean[]>;
+  readonly iterator: () => AsyncGenerator<[key: string, value: string]>;
+  readonly opts: { readonly dialect: string };
 }
 
 const CLEARED_AT_ONCE = 512;
 
 /**
  * The adapter for one Keyv instance. The store also frees expired entries that nobody reads. Its owner closes it.
+ * Keyv 6 finds the entries of Keyv 5.
  *
  * @example
  * ```js
@@ -30,9 +40,32 @@ const CLEARED_AT_ONCE = 512;
  * ```
  */
 export function keyvAdapter(store: KvStore): KeyvAdapter {
-  // Keyv's own prefix can be switched off, and `clear` must find exactly the keys of this namespace.
-  const stored = (key: string): string => `keyv:${JSON.stringify(adapter.namespace ?? "")}:${key}`;
+  warnOfSurplus("keyvAdapter", arguments.length, 1);
+  let isVersion6 = false;
+  // Keyv's own prefix can be switched off, and `clear` must find exactly the keys of this namespace. Version 6 has neither
+  // that prefix nor the default namespace, so both are added for it.
+  const stored = (key: string): string => {
+    const namespace = adapter.namespace ?? (isVersion6 ? "keyv" : "");
+    return `keyv:${JSON.stringify(namespace)}:${isVersion6 && namespace !== "" ? `${namespace}:` : ""}${key}`;
+  };
   const adapter: KeyvAdapter = {
+    // Keyv 6 sets the namespace only if an adapter has this property, and the methods for many keys.
+    namespace: undefined,
+    // Keyv 5 offers `iterator` only for the dialects on its own list.
+    opts: { dialect: "sqlite" },
+    has: (key) => Promise.resolve().then(() => store.has(stored(key))),
+    hasMany: (keys) => Promise.all(keys.map((key) => adapter.has(key))),
+    setMany: (entries) =>
+      Promise.all(entries.map(({ key, value, ttl }) => adapter.set(key, value, ttl).then(() => true))),
+    deleteMany: async (keys) => {
+      const existed = await Promise.all(keys.map((key) => adapter.delete(key)));
+      return isVersion6 ? existed : existed.every(Boolean);
+    },
+    iterator: async function* () {
+      const prefix = stored("");
+      for await (const { key, value } of store.range({ prefix }))
+        yield [Buffer.from(key).toString().slice(prefix.length), Buffer.from(value).toString()];
+    },
     get: async (key) => {
       const value = await store.get(stored(key));
       return value === null ? undefined : Buffer.from(value).toString();
@@ -52,5 +85,6 @@ export function keyvAdapter(store: KvStore): KeyvAdapter {
       await Promise.all(keys.map((one) => store.delete(one)));
     },
   };
-  return adapter;
+  // Only Keyv 6 asks for this, before its first call.
+  return Object.defineProperty(adapter, "capabilities", { get: () => void (isVersion6 = true) });
 }

@@ -12,6 +12,7 @@ import { VOLUME_FILE } from "../storage/native/open-native.js";
 import { asBuffer, type LevelRange, LevelIterator, LevelSnapshot, rangeOf, storedKey } from "./level/reads.js";
 import { STORE_NAMES } from "../kv/options.js";
 import { type KvStore, openStore, type Snapshot, StoreError, type StoreOptions } from "../kv/storage.js";
+import { readText } from "../storage/places/read-text.js";
 
 /** The options of abstract-level and of `openStore`. The default `size` is 16 GiB; the file grows with its contents. */
 export interface PlogLevelOptions<K, V> extends AbstractDatabaseOptions<K, V>, Partial<Omit<StoreOptions, "path">> {}
@@ -33,6 +34,10 @@ const MANIFEST = {
 const LEVEL_NAMES = { keyEncoding: true, valueEncoding: true, createIfMissing: true, errorIfExists: true } as const;
 const CLEARED_AT_ONCE = 512;
 const READ_AT_ONCE = 1024;
+
+function hasLevelDb(directory: string): boolean {
+  return readText(join(directory, "CURRENT"))?.startsWith("MANIFEST-") === true;
+}
 
 /** A Level database in the directory `location`. It opens by itself. */
 export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Buffer | Uint8Array, K, V> {
@@ -87,6 +92,13 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
   async _open(options: AbstractOpenOptions): Promise<void> {
     const path = this.location;
     const exists = existsSync(path) && (!statSync(path).isDirectory() || existsSync(join(path, VOLUME_FILE)));
+    if (!exists && hasLevelDb(path)) {
+      const remedy = "name another directory, and copy the entries there with an iterator of the former package";
+      throw new StoreError(
+        "foreign",
+        `${path} contains a database of LevelDB or RocksDB, which plogdb cannot read; ${remedy}`,
+      );
+    }
     if (!exists && options.createIfMissing === false) throw new StoreError("bad-path", `${path} does not exist`);
     if (exists && options.errorIfExists === true) throw new StoreError("bad-path", `${path} exists already`);
     const own = Object.fromEntries(

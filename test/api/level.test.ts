@@ -1,5 +1,6 @@
 // Goal: the adapters for Level and Keyv behave as the users of these interfaces expect. Method: the test suite of
 // abstract-level, and the real packages on real stores.
+import { readdirSync, writeFileSync } from "node:fs";
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -59,4 +60,44 @@ it("stores the entries of Keyv with their expiry, and clears one namespace", asy
   expect(store.expiresAt('keyv:"users":a')).toBeLessThanOrEqual(Date.now() + 3_600_000);
   await users.clear();
   expect([await users.get("a"), await pages.get("a")]).toEqual([undefined, 1]);
+});
+
+/** The path of its module. It demands a newer Node than plogdb does, so it is no dependency: .ci/run installs it. */
+const { KEYV_6 = "" } = process.env;
+
+it.runIf(KEYV_6)("lets Keyv 5 and 6 list, share and clear the same entries", async () => {
+  // The calls of this test have the same types in both.
+  const { Keyv: Keyv6 } = (await import(KEYV_6)) as { Keyv: typeof Keyv };
+  const store = await openStore({ path: temporaryDirectory(), size: "16MiB" });
+  onTestFinished(() => store.close());
+  const other = new Keyv6({ store: keyvAdapter(store), namespace: "user" });
+  await other.setMany([
+    { key: "a", value: 1, ttl: 3_600_000 },
+    { key: "user:a", value: 2 },
+  ]);
+  for (const options of [{}, { namespace: "users" }]) {
+    const [five, six] = [new Keyv({ store: keyvAdapter(store), ...options }), new Keyv6({ store: keyvAdapter(store), ...options })];
+    await Promise.all([five.setMany([{ key: "a:ä", value: { n: 5 } }]), six.set("b", Buffer.of(6)), six.set("c", 0)]);
+    expect(await six.deleteMany(["c", "d"])).toEqual([true, false]);
+    for (const keyv of [five, six]) {
+      const entries: unknown[] = [];
+      for await (const entry of keyv.iterator?.(undefined) ?? []) entries.push(entry);
+      expect(entries).toEqual([
+        ["a:ä", { n: 5 }],
+        ["b", Buffer.of(6)],
+      ]);
+      expect(await keyv.hasMany(["b", "c"])).toEqual([true, false]);
+    }
+    await six.clear();
+    expect(await store.keys().toArray()).toHaveLength(2);
+  }
+  expect(await other.get(["a", "user:a"])).toEqual([1, 2]);
+  expect(store.expiresAt('keyv:"user":user:a')).toBeLessThanOrEqual(Date.now() + 3_600_000);
+});
+
+it("refuses the directory of a LevelDB, instead of looking empty", async () => {
+  const dir = temporaryDirectory();
+  writeFileSync(`${dir}/CURRENT`, "MANIFEST-000002\n");
+  await expect(new PlogLevel(dir).open()).rejects.toMatchObject({ cause: { code: "foreign" } });
+  expect(readdirSync(dir)).toEqual(["CURRENT"]);
 });
