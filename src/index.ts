@@ -15,6 +15,16 @@ export type { NodeHash } from "./api/node/structures/hash.js";
 export type { NodeList } from "./api/node/structures/list.js";
 export type { NodeSet } from "./api/node/structures/set.js";
 export type { NodeSortedSet, ScoredMember } from "./api/node/structures/sorted-set.js";
+export type {
+  Delivery,
+  NodeStream,
+  NodeStreamEntry,
+  StreamRangeOptions,
+  StreamReadOptions,
+} from "./api/node/structures/stream.js";
+export type { Fields, WaitOptions } from "./api/node/structures/common.js";
+export type { ExpiresAt, NodeExpiry } from "./api/node/arguments.js";
+export type { Listing } from "./kv/listing.js";
 export type { NodeTransaction, NodeTransactionOptions } from "./api/node/transaction.js";
 export type { Kind } from "./values/content.js";
 export type { KeyState, Watch, WatchOptions } from "./api/node/watch.js";

@@ -26,33 +26,36 @@ import type { MoveCommand } from "../services/orders/move-slots.js";
 import type { Bytes } from "../kv/bytes.js";
 import { asPlogError, closedError, failureError, readError, writeError, wrongTypeError } from "./errors.js";
 import { Logs } from "./logs/logs.js";
-import { warnOfSurplusOptions } from "../kv/no-options.js";
+import { warnOfSurplus, warnOfSurplusOptions } from "../kv/no-options.js";
 import { MAX_PENDING, type ServingNode, openServing } from "./node/serving.js";
 import { type NodeOptions, settingsOf } from "./options.js";
 import {
   checkOptions,
   deltaOf,
+  type ExpiresAt,
+  type Expiry,
   expiryOf,
   flagOf,
   invalid,
-  keyOf,
-  type SetOptions,
-  setOptionsOf,
-  valueOf,
   isOptions,
+  keyOf,
   limitOf,
   MAX_KEY_BYTES,
+  newExpiryOf,
+  type NodeExpiry,
   nodeNameOf,
   nodeNamesOf,
   prefixOf,
+  type SetOptions,
+  setOptionsOf,
   signalOf,
+  valueOf,
 } from "./node/arguments.js";
 import { backUp, type NodeBackupOptions, type NodeBackupResult } from "./node/backup.js";
 import { type KeyList, keyList, type KeysOptions, type Pages, pagesOfCluster } from "./node/keys.js";
 import { awaitOrder, giveOrder, type MoveOptions } from "./node/members.js";
 import { type NodeStatus, statusOfCluster } from "./node/status.js";
 import { ExecutorCalls } from "./node/calls.js";
-import type { RunOnKey } from "./node/structures/common.js";
 import { NodeHash } from "./node/structures/hash.js";
 import { NodeList } from "./node/structures/list.js";
 import { NodeSet } from "./node/structures/set.js";
@@ -60,6 +63,11 @@ import { NodeSortedSet } from "./node/structures/sorted-set.js";
 import { transact } from "./node/transact.js";
 import type { NodeTransaction, NodeTransactionOptions } from "./node/transaction.js";
 import { abortedBy, type Watch, type WatchHost, watchKey, type WatchOptions, watchPrefix } from "./node/watch.js";
+import { NodeStream } from "./node/structures/stream.js";
+import { READY_POLL_MS, StartGate } from "./node/start-gate.js";
+import { sleep } from "../services/common/timers.js";
+import { EXPIRY_NAMES } from "../kv/expiry.js";
+import { warnOfUnknownOptions } from "../config/known-options.js";
 
 export { type Bytes, MAX_KEY_BYTES, type SetOptions };
 
@@ -88,7 +96,8 @@ export class PlogNode {
   #pending = 0;
   #onIdle: (() => void) | null = null;
   readonly #calls: ExecutorCalls;
-  readonly #onKey: RunOnKey = (key, access, step) => this.#calls.onKey(key, access, step);
+  readonly #gate: StartGate;
+  readonly #nowMs = (): number => this.now();
   /** Ends the calls that have no time limit. */
   readonly #closed = new AbortController();
   #failure: PlogError | null = null;
@@ -100,13 +109,16 @@ export class PlogNode {
     this.#service = replica.service;
     const { reach, clock, feed } = replica;
     this.#maxValueBytes = replica.maxValueBytes;
+    this.#gate = new StartGate(replica);
     this.#calls = new ExecutorCalls({
+      closed: this.#closed.signal,
+      nowMs: this.#nowMs,
       reach,
       clock,
       maxValueBytes: this.#maxValueBytes,
       admit: async (access, run) => {
         this.#admit(access === "write" ? "not-applied" : undefined);
-        return this.#count(run());
+        return this.#count(this.#gate.pass(run));
       },
     });
     this.logs = new Logs({
@@ -121,6 +133,28 @@ export class PlogNode {
     void this.failed.then((failure) => {
       this.#failure = failure;
     });
+  }
+
+  /**
+   * Resolves as soon as calls can succeed, without a time limit. The first start of a cluster needs all its nodes, and a
+   * later one a majority. Rejects with a PlogError if the node is closed or fails.
+   *
+   * @example
+   * ```js
+   * await node.ready;
+   * ```
+   */
+  get ready(): Promise<void> {
+    return this.#untilReady();
+  }
+
+  async #untilReady(): Promise<void> {
+    for (;;) {
+      this.#closed.signal.throwIfAborted();
+      if (this.#failure !== null) throw this.#failure;
+      if (this.#replica.isReady()) return;
+      await sleep(this.#replica.clock, READY_POLL_MS);
+    }
   }
 
   /**
@@ -179,13 +213,13 @@ export class PlogNode {
    *
    * @example
    * ```js
-   * await node.set("lock", "ann", { when: "absent", expiresAtMs: node.now() + 300_000 }); // => 1
+   * await node.set("lock", "ann", { when: "absent", ttlMs: 300_000 }); // => 1
    * await node.set("lock", "bob", { when: "absent" }); // => null
    * ```
    */
   async set(key: Bytes, value: Bytes, options: SetOptions = {}): Promise<number | null> {
-    const { condition, expiryMs } = setOptionsOf(options);
-    return this.#set(key, value, condition, expiryMs);
+    const { condition, expiry } = setOptionsOf(options);
+    return this.#set(key, value, condition, expiry);
   }
 
   /**
@@ -198,14 +232,21 @@ export class PlogNode {
    * await node.compareAndSet("state", "cancelled", version); // => null
    * ```
    */
-  async compareAndSet(key: Bytes, value: Bytes, version: number): Promise<number | null> {
+  async compareAndSet(key: Bytes, value: Bytes, version: number, options: NodeExpiry = {}): Promise<number | null> {
+    warnOfUnknownOptions<NodeExpiry>("compareAndSet", options, EXPIRY_NAMES);
     if (!Number.isSafeInteger(version) || version < 0) throw invalid("a version is a whole number from 0");
-    return this.#set(key, value, { kind: "version", version }, NO_EXPIRY);
+    return this.#set(key, value, { kind: "version", version }, expiryOf(options));
   }
 
-  async #set(key: Bytes, value: Bytes, condition: Condition, expiryMs: number): Promise<number | null> {
+  async #set(key: Bytes, value: Bytes, condition: Condition, expiry: Expiry): Promise<number | null> {
     const bytes = valueOf(value, this.#maxValueBytes());
-    const outcome = await this.#write(key, { kind: "set", value: bytes, expiryMs, condition, returnOld: false });
+    const outcome = await this.#write(key, () => ({
+      kind: "set",
+      value: bytes,
+      expiryMs: expiry(this.#nowMs),
+      condition,
+      returnOld: false,
+    }));
     return outcome.status === "ok" ? outcome.version : null;
   }
 
@@ -269,16 +310,21 @@ export class PlogNode {
   }
 
   /**
-   * Sets the expiry time in ms since 1970; null removes it. False: nothing changed.
+   * Sets the expiry time; null removes it. False: nothing changed. A plain number counts ms since 1970. One that looks
+   * like a duration or like seconds is rejected with INVALID.
    *
    * @example
    * ```js
    * await node.set("session", "ann");
-   * await node.expire("session", node.now() + 60_000); // => true
+   * await node.expire("session", { ttlMs: 60_000 }); // => true
    * ```
    */
-  async expire(key: Bytes, atMs: number | null): Promise<boolean> {
-    const operation: Operation = atMs === null ? { kind: "persist" } : { kind: "expire", expiryMs: expiryOf(atMs) };
+  async expire(key: Bytes, when: ExpiresAt): Promise<boolean> {
+    const expiry = newExpiryOf(when);
+    const operation = (): Operation => {
+      const expiryMs = expiry(this.#nowMs);
+      return expiryMs === NO_EXPIRY ? { kind: "persist" } : { kind: "expire", expiryMs };
+    };
     return (await this.#write(key, operation)).status === "ok";
   }
 
@@ -292,7 +338,7 @@ export class PlogNode {
    */
   async type(key: Bytes): Promise<Kind | null> {
     const inner = keyOf(key);
-    return this.#onKey(inner, "read", (keyspace) => keyspace.kindOf(inner));
+    return this.#calls.onKey(inner, "read", (keyspace) => keyspace.kindOf(inner));
   }
 
   /**
@@ -304,7 +350,7 @@ export class PlogNode {
    * ```
    */
   hash(key: Bytes): NodeHash {
-    return new NodeHash(this.#onKey, keyOf(key));
+    return new NodeHash(this.#calls.onKey, keyOf(key));
   }
 
   /**
@@ -316,7 +362,7 @@ export class PlogNode {
    * ```
    */
   list(key: Bytes): NodeList {
-    return new NodeList(this.#onKey, keyOf(key));
+    return new NodeList(this.#calls.onKey, keyOf(key));
   }
 
   /**
@@ -328,7 +374,7 @@ export class PlogNode {
    * ```
    */
   memberSet(key: Bytes): NodeSet {
-    return new NodeSet(this.#onKey, keyOf(key));
+    return new NodeSet(this.#calls.onKey, keyOf(key));
   }
 
   /**
@@ -340,7 +386,19 @@ export class PlogNode {
    * ```
    */
   sortedSet(key: Bytes): NodeSortedSet {
-    return new NodeSortedSet(this.#onKey, keyOf(key));
+    return new NodeSortedSet(this.#calls.onKey, keyOf(key));
+  }
+
+  /**
+   * The stream of a key. Its calls reject with WRONG_TYPE if the key has another type.
+   *
+   * @example
+   * ```js
+   * await node.stream("events").add({ kind: "paid" });
+   * ```
+   */
+  stream(key: Bytes): NodeStream {
+    return new NodeStream(this.#calls.onKey, keyOf(key));
   }
 
   /**
@@ -392,6 +450,7 @@ export class PlogNode {
 
   async #waitForChange(inner: Key, version: number, signal?: AbortSignal): Promise<Versioned | null> {
     this.#admit(undefined);
+    if (!this.#gate.isOpen) await this.#count(this.#gate.pass(() => Promise.resolve()));
     const { waits } = this.#replica.feed;
     if (waits === null) throw closedError();
     for (;;) {
@@ -475,7 +534,7 @@ export class PlogNode {
       feed: this.#replica.feed,
       clock: this.#replica.clock,
       closed: this.#closed.signal,
-      whyUninformed: () => this.#failure ?? whyUninformed(this.#replica),
+      whyUninformed: () => this.#failure ?? (this.#gate.isOpen ? whyUninformed(this.#replica) : null),
       read: (key) => this.#read(key).then((outcome) => (outcome.found ? versionedOf(outcome) : null)),
       waitForChange: (key, version, signal) => this.#waitForChange(key, version, signal),
     };
@@ -573,7 +632,11 @@ export class PlogNode {
     given?.throwIfAborted();
     const ended = abortedBy(this.#closed.signal, given);
     try {
-      return await this.#count(this.#replica.withServices(call, (services) => run(services, ended.signal)));
+      const begin = (): Promise<T> => {
+        ended.signal.throwIfAborted();
+        return this.#replica.withServices(call, (services) => run(services, ended.signal));
+      };
+      return await this.#count(call === "status" ? begin() : this.#gate.pass(begin));
     } catch (error) {
       throw ended.signal.aborted ? ended.signal.reason : error;
     } finally {
@@ -657,23 +720,30 @@ export class PlogNode {
     }
   }
 
-  async #run<T>(bytes: number, doubt: "not-applied" | undefined, run: () => Promise<T>): Promise<T> {
+  async #run<T>(doubt: "not-applied" | undefined, run: () => Promise<T | null>): Promise<T> {
     this.#admit(doubt);
-    const outcome = await this.#count(runAdmitted(this.#replica.admission, bytes, run));
+    const outcome = await this.#count(this.#gate.pass(run));
     if (outcome === null) throw new PlogError("BUSY", "the node has too many requests under way", doubt);
     return outcome;
   }
 
   async #read(key: Key): Promise<ReadAnswer> {
-    const outcome = await this.#run(0, undefined, () => readKey(this.#service, key));
+    const outcome = await this.#run(undefined, () =>
+      runAdmitted(this.#replica.admission, 0, () => readKey(this.#service, key)),
+    );
     if (outcome.status === "refused") throw readError(outcome);
     return outcome;
   }
 
-  async #write(key: Bytes, operation: Operation): Promise<WriteAnswer> {
+  /** An operation that needs the cluster's time is made when the node has started. */
+  async #write(key: Bytes, given: Operation | (() => Operation)): Promise<WriteAnswer> {
     const inner = keyOf(key);
-    const bytes = valueBytes(operation);
-    const outcome = await this.#run(bytes, "not-applied", () => writeKey(this.#service, inner, operation));
+    const outcome = await this.#run("not-applied", () => {
+      const operation = typeof given === "function" ? given() : given;
+      return runAdmitted(this.#replica.admission, valueBytes(operation), () =>
+        writeKey(this.#service, inner, operation),
+      );
+    });
     if (outcome.status === "not-applied" || outcome.status === "unknown") throw writeError(outcome);
     const error = outcome.status === "failed" ? failureError(outcome.reason) : null;
     if (error !== null) throw error;
@@ -691,7 +761,7 @@ warnOfSurplusOptions(PlogNode.prototype, {
   getWithVersion: 1,
   has: 1,
   set: 3,
-  compareAndSet: 3,
+  compareAndSet: 4,
   delete: 1,
   increment: 2,
   append: 2,
@@ -703,7 +773,8 @@ warnOfSurplusOptions(PlogNode.prototype, {
   list: 1,
   memberSet: 1,
   sortedSet: 1,
-  waitForChange: 2,
+  stream: 1,
+  waitForChange: 3,
   keys: 1,
   watch: 2,
   status: 0,
@@ -729,7 +800,8 @@ function versionedOf({ kind, value, version, expiryMs }: ReadAnswer): Versioned 
 }
 
 /**
- * Opens one replica of a cluster in this process. Rejects with a PlogError and leaves nothing open.
+ * Opens one replica of a cluster in this process. Rejects with a PlogError and leaves nothing open. It does not wait for the
+ * other nodes. Calls do, for up to `requestMs`, and so does {@link PlogNode.ready}, without a limit.
  *
  * @example
  * ```js
@@ -741,6 +813,7 @@ function versionedOf({ kind, value, version, expiryMs }: ReadAnswer): Versioned 
  * ```
  */
 export async function openNode(options: NodeOptions): Promise<PlogNode> {
+  warnOfSurplus("openNode", arguments.length, 1);
   const settings = settingsOf(options);
   try {
     return new PlogNode(await openServing(settings, options.log ?? pino({ level: "silent" })));

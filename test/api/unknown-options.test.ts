@@ -55,8 +55,8 @@ it.each<[string, () => unknown, string]>([
   ["set", () => new PlogNode(naiveServing()).set("k", "v", "EX" as never), "that is a string"],
   [
     "compareAndSet",
-    () => call(new PlogNode(naiveServing()), "compareAndSet", "k", "v", 0, { expiresAtMs: 1 }),
-    "has no options",
+    () => call(new PlogNode(naiveServing()), "compareAndSet", "k", "v", 0, { ttl: 1 }),
+    "did you mean ttlMs?",
   ],
   ["keys", () => callStore("keys", { prefx: "a" }), "did you mean prefix?"],
   ["entries", () => callStore("entries", { start: "a" }), "start"],
@@ -82,6 +82,18 @@ it.each<[string, () => unknown, string]>([
     .catch(() => undefined);
   await expect.poll(() => warnings).toEqual([expect.stringContaining(hint)]);
   expect(warnings[0]).toMatch(new RegExp(`^${call}: there is no option `));
+});
+
+it.each<[string, () => unknown]>([
+  ["delete takes 1 argument", () => call(new PlogNode(naiveServing()), "delete", "x", "y")],
+  ["set takes 2 arguments", () => call(new PlogNode(naiveServing()).hash("h"), "set", "a", "1", "b", "2")],
+  ["pop: there is no option that is a number", () => call(new PlogNode(naiveServing()).list("l"), "pop", 2)],
+  ["put: there is no option that is a function", () => callStore("put", "k", "v", () => undefined)],
+  ["has takes 1 argument", () => callStore("transaction", (tx: object) => call(tx, "has", "x", "y"))],
+  ["time 0 deletes the key", () => new PlogNode(naiveServing()).expire("k", 0)],
+])("no argument is dropped in silence: %s", async (text, use) => {
+  await use();
+  await expect.poll(() => warnings).toEqual([expect.stringContaining(text)]);
 });
 
 it("a correct call warns of nothing, and one in a loop warns once", async () => {

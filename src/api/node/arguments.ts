@@ -5,21 +5,31 @@ import { type OptionNames, warnOfUnknownOptions } from "../../config/known-optio
 import { parseName } from "../../config/units.js";
 import { type Condition, KEEP_EXPIRY, NO_EXPIRY } from "../../values/operation.js";
 import { type Bytes, bytesOf } from "../../kv/bytes.js";
+import { EXPIRY_NAMES, mistakeInTime } from "../../kv/expiry.js";
 
 export const MAX_KEY_BYTES = 16 * 1024;
 
-export interface SetOptions {
-  /** Sets the value only if the key is absent, or only if it is present. */
-  readonly when?: "absent" | "present";
-  /**
-   * Expiry time in ms since 1970, counted from the cluster's time: `node.now() + 60_000`. "keep" leaves the key's
-   * expiry time unchanged. Default: never.
-   */
-  readonly expiresAtMs?: number | "keep";
+/** When a key expires. Give at most one of the two. Default: never. */
+export interface NodeExpiry {
+  /** Milliseconds from now, by the cluster's time. */
+  readonly ttlMs?: number | undefined;
+  /** Milliseconds since 1970. Count them from `node.now()`. "keep" leaves the key's expiry time unchanged. */
+  readonly expiresAtMs?: number | "keep" | undefined;
 }
 
+export interface SetOptions extends NodeExpiry {
+  /** Sets the value only if the key is absent, or only if it is present. */
+  readonly when?: "absent" | "present";
+}
+
+/** The argument of `expire`: a duration, a time in ms since 1970, or null for never. */
+export type ExpiresAt = { readonly ttlMs: number } | { readonly expiresAtMs: number } | number | null;
+
+/** Gives an expiry time once the cluster's time is known. */
+export type Expiry = (nowMs: () => number) => number;
+
 const CONDITIONS: readonly string[] = ["none", "absent", "present"];
-const SET_NAMES: OptionNames<SetOptions> = { when: true, expiresAtMs: true };
+const SET_NAMES: OptionNames<SetOptions> = { when: true, ...EXPIRY_NAMES };
 
 export function keyOf(key: Bytes): Key {
   const bytes = bytesOf(key, "key");
@@ -30,13 +40,28 @@ export function keyOf(key: Bytes): Key {
   return userKey(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1"));
 }
 
-export function expiryOf(atMs: number | "keep" | undefined): number {
-  if (atMs === undefined) return NO_EXPIRY;
-  return atMs === "keep" ? KEEP_EXPIRY : timeOf(atMs);
+export function expiryOf({ ttlMs, expiresAtMs }: NodeExpiry): Expiry {
+  if (ttlMs === undefined) {
+    const atMs = expiresAtMs === undefined ? NO_EXPIRY : expiresAtMs === "keep" ? KEEP_EXPIRY : timeOf(expiresAtMs);
+    return () => atMs;
+  }
+  if (expiresAtMs !== undefined) throw invalid("give either `ttlMs` or `expiresAtMs`, not both");
+  if (typeof ttlMs !== "number" || !(ttlMs > 0)) throw invalid("`ttlMs` is a number of milliseconds above 0");
+  return (nowMs) => (ttlMs === Infinity ? NO_EXPIRY : Math.min(Number.MAX_SAFE_INTEGER, Math.ceil(nowMs() + ttlMs)));
 }
 
-export function timeOf(atMs: number): number {
+export function newExpiryOf(when: ExpiresAt): Expiry {
+  if (when === null) return () => NO_EXPIRY;
+  const options: NodeExpiry = typeof when === "object" ? when : { expiresAtMs: when };
+  warnOfUnknownOptions<NodeExpiry>("expire", options, EXPIRY_NAMES);
+  if (typeof (options.ttlMs ?? options.expiresAtMs) === "number") return expiryOf(options);
+  throw invalid("expire takes { ttlMs }, a time in milliseconds since 1970, or null");
+}
+
+function timeOf(atMs: number): number {
   if (!Number.isSafeInteger(atMs)) throw invalid("a time is a whole number of milliseconds since 1970");
+  const mistake = mistakeInTime(atMs);
+  if (mistake !== null) throw invalid(mistake);
   return Math.max(1, atMs);
 }
 
@@ -44,11 +69,11 @@ export function invalid(message: string): PlogError {
   return new PlogError("INVALID", message, "not-applied");
 }
 
-export function setOptionsOf(options: SetOptions): { readonly condition: Condition; readonly expiryMs: number } {
+export function setOptionsOf(options: SetOptions): { readonly condition: Condition; readonly expiry: Expiry } {
   warnOfUnknownOptions("set", options, SET_NAMES);
   const condition: Condition = { kind: options.when ?? "none" };
   if (!CONDITIONS.includes(condition.kind)) throw invalid('the option when is "absent" or "present"');
-  return { condition, expiryMs: expiryOf(options.expiresAtMs) };
+  return { condition, expiry: expiryOf(options) };
 }
 
 /** Returns a copy of the value, because the caller may overwrite its own buffer. */

@@ -1,11 +1,13 @@
 /** The way of a node's calls to its executor, in a real node and in a simulated one. */
 import type { Clock } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
 import type { Call, CallHandle, CallOutcome } from "../../executor/call.js";
 import type { Reach, ReachedParts } from "../../executor/reach.js";
 import { callError } from "../errors.js";
+import type { Keyspace } from "../../values/keyspace.js";
 import { KeyTurns } from "./key-turns.js";
+import type { RunOnKey, Waiting } from "./structures/common.js";
+import { abortedBy } from "./watch.js";
 
 const DOWN = { status: "not-applied", code: "LOADING", message: "the node does not serve" } as const;
 const DIED = { status: "unknown", message: "the node died before it answered" } as const;
@@ -16,6 +18,10 @@ export interface CallsHost {
   /** Throws a PlogError if the node takes no more calls. Otherwise the node stays open until `run` ends. */
   readonly admit: <T>(access: Call["access"], run: () => Promise<T>) => Promise<T>;
   readonly maxValueBytes: () => number;
+  /** Aborted when the node is closed. */
+  readonly closed: AbortSignal;
+  /** The time of the cluster. Throws a PlogError if it is unknown. */
+  readonly nowMs: () => number;
 }
 
 export class ExecutorCalls {
@@ -40,9 +46,31 @@ export class ExecutorCalls {
   };
 
   /** A write waits for the transactions of this node that have reserved its key. Rejects with a PlogError. */
-  onKey<Result>(key: Key, access: Call["access"], run: Call<Result>["run"]): Promise<Result> {
-    const begin = (): Promise<Result> => this.#resultOf({ keys: [key], access, run });
+  readonly onKey: RunOnKey = (key, access, step, waiting) => {
+    const call = { keys: [key], access, run: (keyspace: Keyspace) => step(keyspace, () => keyspace.nowMs) };
+    const begin = () => (waiting === undefined ? this.#resultOf(call) : this.#awaited(call, waiting));
     return this.host.admit(access, () => (access === "read" ? begin() : this.turns.after(key, begin)));
+  };
+
+  /** A run that is under way when the wait is ended can still succeed. Its result is returned, so nothing is lost (C23). */
+  async #awaited<Result>(call: Call<Result>, { timeoutMs, signal, until }: Waiting<Result>): Promise<Result> {
+    const ended = abortedBy(this.host.closed, signal);
+    ended.signal.throwIfAborted();
+    const wait = { timeoutMs: timeoutMs === Infinity ? 0 : Math.ceil(timeoutMs), until };
+    let handle: CallHandle | undefined;
+    ended.signal.addEventListener("abort", () => handle?.cancel());
+    try {
+      const outcome = await this.#outcomeOf({ ...call, wait }, (begun) => {
+        handle = begun;
+        if (ended.signal.aborted) begun.cancel();
+      });
+      if (outcome.status !== "ok") throw callError(outcome, call.access);
+      if (!until(outcome.result)) ended.signal.throwIfAborted();
+      return outcome.result;
+    } finally {
+      handle = undefined;
+      ended.abort();
+    }
   }
 
   run<Result>(call: Call<Result>): Promise<Result> {

@@ -43,6 +43,11 @@ export class KeyDraft {
     this.#run = run;
   }
 
+  /** Before the changes; 0 = absent. The stamp of a present key is its version (C1). */
+  get version(): number {
+    return this.base?.content ? this.base.stamp : 0;
+  }
+
   /** Steps run in the order of their calls. */
   step<Result>(step: KeyStep<Result>): Promise<Result> {
     const run = (): Promise<Result> => this.#step(step);

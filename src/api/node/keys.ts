@@ -9,6 +9,7 @@ import { PageUnion } from "../../services/keys/page-union.js";
 import type { Bytes } from "../../kv/bytes.js";
 import type { Services } from "../../services/services.js";
 import { problemError } from "../errors.js";
+import { listingOf } from "../../kv/listing.js";
 
 export interface KeysOptions {
   /** Only keys that begin with these bytes. Default: all keys. */
@@ -41,13 +42,7 @@ export function nameOf(key: Key): Uint8Array {
 
 /** `checkOpen` throws if the node is closed. */
 export function keyList(pages: Pages, limit: number, checkOpen: () => void): KeyList {
-  const keys = keysOf(pages, limit, checkOpen);
-  const toArray = async (): Promise<Uint8Array[]> => {
-    const all: Uint8Array[] = [];
-    for await (const key of keys) all.push(key);
-    return all;
-  };
-  return Object.assign(keys, { toArray });
+  return listingOf(keysOf(pages, limit, checkOpen));
 }
 
 async function* keysOf(pages: Pages, limit: number, checkOpen: () => void): AsyncGenerator<Uint8Array> {

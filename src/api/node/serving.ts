@@ -12,6 +12,7 @@ import { Vitals } from "../../services/monitoring/vitals.js";
 import { ChangeFeed } from "../../services/notifications/change-feed.js";
 import { type NodeSettings, openRunningNode, type RunningNode } from "../../services/replica.js";
 import { openServices, type ServedNode, followLargestValue, type Services } from "../../services/services.js";
+import { isReady } from "../../services/monitoring/readiness.js";
 
 /** Most unanswered calls of one node. Further calls are rejected with BUSY. */
 export const MAX_PENDING = 16_384;
@@ -28,6 +29,10 @@ export interface ServingNode {
   readonly maxValueBytes: () => number;
   /** Resolves if the replica stops because of an error. */
   readonly failed: Promise<OpenError>;
+  /** The longest wait of a call for the first contact with the other nodes. */
+  readonly startWaitMs: number;
+  /** True if calls can succeed now. */
+  isReady(): boolean;
   holdsKeys(): boolean;
   /** Runs the method `call` of PlogNode on the services of the node's present process. */
   withServices<T>(call: string, run: (services: Services) => Promise<T>): Promise<T>;
@@ -37,7 +42,8 @@ export interface ServingNode {
 /** Rejects with an OpenError, and leaves nothing open then. */
 export async function openServing(config: NodeSettings, log: Logger): Promise<ServingNode> {
   const certificates = certificatesOf({ tls: null, httpTls: null, peerTls: config.peerTls });
-  return serve(await openRunningNode(config, log), config, log, certificates);
+  const node = await openRunningNode(config, log);
+  return serve(node, config, log, certificates);
 }
 
 export function serve(
@@ -63,6 +69,8 @@ export function serve(
     ...{ service, clock, feed, admission, failed },
     reach: (begin, done) => begin(services, done),
     maxValueBytes: () => maxValueBytes,
+    startWaitMs: requestMs,
+    isReady: () => isReady(services) && service.now().refusal === null,
     holdsKeys: () => layout.isMember(config.nodeId),
     withServices: (_call, run) => run(services),
     close: () => {

@@ -15,6 +15,7 @@ import { ChangeFeed } from "../../services/notifications/change-feed.js";
 import { sleep } from "../../services/common/timers.js";
 import { VirtualClock } from "../../sim/virtual-time.js";
 import { admissionOf, type ServingNode } from "./serving.js";
+import { isReady } from "../../services/monitoring/readiness.js";
 
 export interface SimulatedSurroundings {
   readonly cluster: SimulatedNodes;
@@ -36,6 +37,8 @@ export class SimulatedNode implements ServingNode {
   readonly reach: Reach;
   readonly maxValueBytes: () => number;
   readonly failed = new Promise<never>(() => undefined);
+  /** A simulation begins when its nodes have met, and a killed node refuses at once. */
+  readonly startWaitMs = 0;
   readonly #around: SimulatedSurroundings;
   readonly #host: Host;
   #services: Services | null = null;
@@ -79,6 +82,10 @@ export class SimulatedNode implements ServingNode {
   onKilled(): void {
     this.service.lose();
     this.#services = null;
+  }
+
+  isReady(): boolean {
+    return isReady(this.#services) && this.service.now().refusal === null;
   }
 
   holdsKeys(): boolean {

@@ -9,7 +9,9 @@ import type { Keyspace } from "../../values/keyspace.js";
 import { thrownError } from "../errors.js";
 import type { ExecutorCalls } from "./calls.js";
 import { KeyDraft, type KeyStep, type RunState } from "./key-draft.js";
+import type { RunOnKey } from "./structures/common.js";
 import { NodeTransaction } from "./transaction.js";
+import { invalid } from "./arguments.js";
 
 const LEAST_CLAIM_MS = 20;
 const MOST_CLAIM_MS = 250;
@@ -88,8 +90,14 @@ class Run implements RunState {
   }
 
   async #run<Result>(body: Body<Result>): Promise<Result> {
-    const { maxValueBytes } = this.calls.host;
-    const result = await body(new NodeTransaction((key, _access, step) => this.#step(key, step), maxValueBytes));
+    const { maxValueBytes, nowMs } = this.calls.host;
+    const run: RunOnKey = (key, _access, step, waiting) => {
+      if (waiting !== undefined) throw invalid("a call in a transaction cannot wait; omit timeoutMs and signal");
+      let atMs: number | undefined; // the commit repeats the step, and must get the same result
+      return this.#step(key, (keyspace) => step(keyspace, () => (atMs ??= Math.floor(nowMs()))));
+    };
+    const versionOf = (key: Key): Promise<number> => this.#step(key, () => this.#drafts.get(key)?.version ?? 0);
+    const result = await body(new NodeTransaction(run, maxValueBytes, versionOf));
     // Calls that the function has not awaited belong to the transaction too.
     while (this.#pending.size > 0) await Promise.all(this.#pending);
     return result;

@@ -1,17 +1,19 @@
 /** What the function of a transaction can do. transact.ts runs and commits it. */
 import { assert } from "../../base/assert.js";
+import type { Key } from "../../base/key.js";
 import type { Kind } from "../../values/content.js";
-import { NO_EXPIRY, type Step } from "../../values/operation.js";
+import type { Step } from "../../values/operation.js";
 import type { StepAnswer } from "../../values/steps.js";
 import type { Bytes } from "../../kv/bytes.js";
 import { failureError } from "../errors.js";
 import { warnOfSurplusOptions } from "../../kv/no-options.js";
-import { deltaOf, timeOf, keyOf, type SetOptions, setOptionsOf, valueOf } from "./arguments.js";
+import { deltaOf, type ExpiresAt, keyOf, newExpiryOf, type SetOptions, setOptionsOf, valueOf } from "./arguments.js";
 import type { RunOnKey } from "./structures/common.js";
 import { NodeHash } from "./structures/hash.js";
 import { NodeList } from "./structures/list.js";
 import { NodeSet } from "./structures/set.js";
 import { NodeSortedSet } from "./structures/sorted-set.js";
+import { NodeStream } from "./structures/stream.js";
 
 export interface NodeTransactionOptions {
   /** After this time no further run begins, and the transaction rejects with BUSY. Default: 10,000. */
@@ -22,9 +24,11 @@ export interface NodeTransactionOptions {
 export class NodeTransaction {
   readonly #run: RunOnKey;
   readonly #maxValueBytes: () => number;
+  readonly #versionOf: (key: Key) => Promise<number>;
 
   /** @internal */
-  constructor(run: RunOnKey, maxValueBytes: () => number) {
+  constructor(run: RunOnKey, maxValueBytes: () => number, versionOf: (key: Key) => Promise<number>) {
+    this.#versionOf = versionOf;
     this.#run = run;
     this.#maxValueBytes = maxValueBytes;
   }
@@ -41,6 +45,19 @@ export class NodeTransaction {
     const inner = keyOf(key);
     const value = await this.#run(inner, "read", (keyspace) => keyspace.string(inner));
     return value === null ? null : new Uint8Array(value);
+  }
+
+  /**
+   * The version that the key has before this transaction, as `getWithVersion` returns it. 0: the key is absent.
+   *
+   * @example
+   * ```js
+   * const version = await node.set("lock", "ann");
+   * await node.transaction(async (tx) => (await tx.version("lock")) === version && tx.delete("lock")); // => true
+   * ```
+   */
+  async version(key: Bytes): Promise<number> {
+    return this.#versionOf(keyOf(key));
   }
 
   /**
@@ -65,12 +82,14 @@ export class NodeTransaction {
    */
   async set(key: Bytes, value: Bytes, options: SetOptions = {}): Promise<boolean> {
     const bytes = valueOf(value, this.#maxValueBytes());
-    const { refusal } = await this.#apply(key, {
+    const { condition, expiry } = setOptionsOf(options);
+    const { refusal } = await this.#apply(key, (nowMs) => ({
       kind: "set",
       value: bytes,
-      ...setOptionsOf(options),
+      condition,
+      expiryMs: expiry(nowMs),
       returnOld: false,
-    });
+    }));
     return refusal === null;
   }
 
@@ -96,23 +115,24 @@ export class NodeTransaction {
    * ```
    */
   async increment(key: Bytes, by: bigint | number = 1n): Promise<bigint> {
-    const { result } = await this.#apply(key, { kind: "add", delta: String(deltaOf(by)) });
+    const delta = String(deltaOf(by));
+    const { result } = await this.#apply(key, () => ({ kind: "add", delta }));
     return BigInt(typeof result === "string" ? result : 0);
   }
 
   /**
-   * Sets the expiry time in ms since 1970; null removes it. It counts from the commit on. False: nothing changed.
+   * Sets the expiry time; null removes it. The key does not expire before the commit. False: nothing changed.
    *
    * @example
    * ```js
-   * await node.transaction((tx) => tx.expire("cart", node.now() + 60_000)); // => false
+   * await node.transaction((tx) => tx.expire("cart", { ttlMs: 60_000 })); // => false
    * ```
    */
-  async expire(key: Bytes, atMs: number | null): Promise<boolean> {
-    const [inner, expiryMs] = [keyOf(key), atMs === null ? NO_EXPIRY : timeOf(atMs)];
-    return this.#run(inner, "write", (keyspace) => {
+  async expire(key: Bytes, when: ExpiresAt): Promise<boolean> {
+    const [inner, expiry] = [keyOf(key), newExpiryOf(when)];
+    return this.#run(inner, "write", (keyspace, nowMs) => {
       const before = keyspace.expiryOf(inner);
-      keyspace.setExpiry(inner, expiryMs);
+      keyspace.setExpiry(inner, expiry(nowMs));
       return keyspace.expiryOf(inner) !== before;
     });
   }
@@ -178,10 +198,25 @@ export class NodeTransaction {
     return new NodeSortedSet(this.#run, keyOf(key));
   }
 
-  #apply(key: Bytes, step: Exclude<Step, { kind: "read" }>): Promise<Extract<StepAnswer, { kind: "write" }>> {
+  /**
+   * The stream of a key. Its calls reject with WRONG_TYPE if the key has another type.
+   *
+   * @example
+   * ```js
+   * await node.transaction((tx) => tx.stream("events").add({ kind: "paid" }));
+   * ```
+   */
+  stream(key: Bytes): NodeStream {
+    return new NodeStream(this.#run, keyOf(key));
+  }
+
+  #apply(
+    key: Bytes,
+    step: (nowMs: () => number) => Exclude<Step, { kind: "read" }>,
+  ): Promise<Extract<StepAnswer, { kind: "write" }>> {
     const inner = keyOf(key);
-    return this.#run(inner, "write", (keyspace) => {
-      const answer = keyspace.apply(inner, step);
+    return this.#run(inner, "write", (keyspace, nowMs) => {
+      const answer = keyspace.apply(inner, step(nowMs));
       assert(answer.kind === "write", "a write has the answer of a write");
       const error = answer.refusal === null ? null : failureError(answer.refusal);
       if (error !== null) throw error;
@@ -202,4 +237,6 @@ warnOfSurplusOptions(NodeTransaction.prototype, {
   list: 1,
   memberSet: 1,
   sortedSet: 1,
+  stream: 1,
+  version: 1,
 });

@@ -1,15 +1,76 @@
-/** What the calls on the four types share. They run alike on a node and in a transaction. */
+/** What the calls on all types share. They run alike on a node and in a transaction. */
 import type { Key } from "../../../base/key.js";
 import type { Keyspace } from "../../../values/keyspace.js";
+import type { StructureKind } from "../../../values/content.js";
+import type { Tree } from "../../../values/structures/tree.js";
 import type { ScanStep } from "../../../values/structures/member-hash.js";
 import { type Bytes, bytesOf } from "../../../kv/bytes.js";
+import { isOptions, signalOf } from "../arguments.js";
 
 type Access = "read" | "write";
-/** `step` can run several times, and uses only this key. */
-export type RunOnKey = <Result>(key: Key, access: Access, step: (keyspace: Keyspace) => Result) => Promise<Result>;
-export type Use<Structure> = <Result>(access: Access, use: (structure: Structure) => Result) => Promise<Result>;
 
+/** With one of these, a call waits until it has something to return. Not in a transaction. */
+export interface WaitOptions {
+  /** After this time the call returns nothing. It may be Infinity. Default: 0, and Infinity with a `signal`. */
+  readonly timeoutMs?: number | undefined;
+  /** Rejects the call with its reason, unless the call has taken something already. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface Waiting<Result> {
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal | undefined;
+  readonly until: (result: Result) => boolean;
+}
+
+/** Fields with their values: an object, a Map, or other pairs. */
+export type Fields = Iterable<readonly [field: Bytes, value: Bytes]> | Readonly<Record<string, Bytes>>;
+
+/** It can run several times. In a transaction, each run gets the same time. */
+export type Step<Subject, Result> = (subject: Subject, nowMs: () => number) => Result;
+/** `step` uses only this key. */
+export type RunOnKey = <Result>(
+  key: Key,
+  access: Access,
+  step: Step<Keyspace, Result>,
+  waiting?: Waiting<Result>,
+) => Promise<Result>;
+export type Use<Structure> = <Result>(
+  access: Access,
+  use: Step<Structure, Result>,
+  waiting?: Waiting<Result>,
+) => Promise<Result>;
+
+export const WAIT_NAMES = { timeoutMs: true, signal: true } as const;
 const SCAN_COUNT = 50;
+
+export function useOf<Structure>(
+  run: RunOnKey,
+  key: Key,
+  kind: StructureKind,
+  Type: new (tree: Tree) => Structure,
+): Use<Structure> {
+  return (access, use, waiting) =>
+    run(key, access, (keyspace, nowMs) => use(new Type(keyspace.tree(key, kind)), nowMs), waiting);
+}
+
+/** Waits for a result that is not empty. Undefined: the call does not wait. */
+export function waitingOf(options: WaitOptions): Waiting<readonly unknown[]> | undefined {
+  const signal = signalOf(options.signal);
+  const { timeoutMs = signal === undefined ? 0 : Infinity } = options;
+  if (typeof timeoutMs !== "number" || !(timeoutMs >= 0)) throw new RangeError("`timeoutMs` is a number from 0");
+  signal?.throwIfAborted();
+  return timeoutMs === 0 ? undefined : { timeoutMs, signal, until: ({ length }) => length > 0 };
+}
+
+export function pairsOf(fields: Fields): (readonly [field: string, value: string])[] {
+  const wrong = (): TypeError => new TypeError("`fields` are an object, or pairs of a field and its value");
+  if (typeof fields !== "object" || !(Symbol.iterator in fields || isOptions(fields))) throw wrong();
+  return (Symbol.iterator in fields ? [...fields] : Object.entries(fields)).map((pair) => {
+    if (typeof pair !== "object" || pair.length > 2) throw wrong();
+    return [textOf(pair[0]), textOf(pair[1])];
+  });
+}
 
 /** The result has one character per byte. */
 export function textOf(given: Bytes): string {
@@ -17,8 +78,8 @@ export function textOf(given: Bytes): string {
   return Buffer.from(buffer, byteOffset, length).toString("latin1");
 }
 
-export function textsOf(given: Bytes | readonly Bytes[]): readonly string[] {
-  return [given].flat().map(textOf);
+export function textsOf(given: Bytes | readonly Bytes[], more: readonly Bytes[]): readonly string[] {
+  return [given, ...more].flat().map(textOf);
 }
 
 export function bufferOf(text: string): Uint8Array {
@@ -44,13 +105,14 @@ export function spanOf(start = 0, end = Infinity): (size: number) => [from: numb
   };
 }
 
-export async function* scanned<Item>(
+export async function* scanned<Item, Shown>(
   use: Use<{ scan(cursor: number, count: number): ScanStep<Item> }>,
-): AsyncGenerator<Item> {
+  show: (item: Item) => Shown,
+): AsyncGenerator<Shown> {
   let cursor = 0;
   do {
     const step = await use("read", (structure) => structure.scan(cursor, SCAN_COUNT));
-    yield* step.items;
+    yield* step.items.map(show);
     cursor = step.cursor;
   } while (cursor !== 0);
 }

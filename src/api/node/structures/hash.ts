@@ -3,10 +3,22 @@ import type { Key } from "../../../base/key.js";
 import { Hash } from "../../../values/structures/hash.js";
 import type { Bytes } from "../../../kv/bytes.js";
 import { warnOfSurplusOptions } from "../../../kv/no-options.js";
-import { bufferOf, countEach, scanned, textOf, textsOf, type RunOnKey, type Use } from "./common.js";
+import {
+  bufferOf,
+  countEach,
+  type Fields,
+  pairsOf,
+  type RunOnKey,
+  scanned,
+  textOf,
+  textsOf,
+  type Use,
+  useOf,
+} from "./common.js";
 import { isInt64 } from "../../../values/int64.js";
 import { deltaOf } from "../arguments.js";
 import { notIntegerError, overflowError } from "../../errors.js";
+import { type Listing, listingOf } from "../../../kv/listing.js";
 
 /** Fields with values, under one key. The key exists while it has a field. */
 export class NodeHash {
@@ -14,7 +26,7 @@ export class NodeHash {
 
   /** @internal */
   constructor(run: RunOnKey, key: Key) {
-    this.#use = (access, use) => run(key, access, (keyspace) => use(new Hash(keyspace.tree(key, "hash"))));
+    this.#use = useOf(run, key, "hash", Hash);
   }
 
   /**
@@ -60,14 +72,11 @@ export class NodeHash {
    *
    * @example
    * ```js
-   * await node.hash("user:1").setMany(Object.entries({ name: "ann", city: "Oslo" })); // => 2
+   * await node.hash("user:1").setMany({ name: "ann", city: "Oslo" }); // => 2
    * ```
    */
-  async setMany(fields: Iterable<readonly [field: Bytes, value: Bytes]>): Promise<number> {
-    const pairs = [...fields].map((pair) => {
-      if (typeof pair !== "object") throw new TypeError("`fields` are pairs of a field and its value");
-      return [textOf(pair[0]), textOf(pair[1])] as const;
-    });
+  async setMany(fields: Fields): Promise<number> {
+    const pairs = pairsOf(fields);
     return this.#use("write", (hash) => {
       hash.need(pairs.map(([field]) => field));
       return pairs.filter(([field, value]) => hash.set(field, value)).length;
@@ -82,8 +91,8 @@ export class NodeHash {
    * await node.hash("user:1").delete(["name", "city"]); // => 0
    * ```
    */
-  async delete(fields: Bytes | readonly Bytes[]): Promise<number> {
-    const names = textsOf(fields);
+  async delete(fields: Bytes | readonly Bytes[], ...more: readonly Bytes[]): Promise<number> {
+    const names = textsOf(fields, more);
     return this.#use("write", (hash) => countEach(hash, names, (name) => hash.delete(name)));
   }
 
@@ -131,8 +140,10 @@ export class NodeHash {
    * for await (const [field, value] of node.hash("user:1").scan()) console.log(field, value);
    * ```
    */
-  async *scan(): AsyncGenerator<[field: Uint8Array, value: Uint8Array]> {
-    for await (const [field, value] of scanned(this.#use)) yield [bufferOf(field), bufferOf(value)];
+  scan(): Listing<[field: Uint8Array, value: Uint8Array]> {
+    return listingOf(
+      scanned(this.#use, ([field, value]): [Uint8Array, Uint8Array] => [bufferOf(field), bufferOf(value)]),
+    );
   }
 }
 
@@ -141,7 +152,7 @@ warnOfSurplusOptions(NodeHash.prototype, {
   get: 1,
   set: 2,
   setMany: 1,
-  delete: 1,
+  delete: Infinity,
   increment: 2,
   entries: 0,
   scan: 0,

@@ -3,7 +3,18 @@ import type { Key } from "../../../base/key.js";
 import { type End, List } from "../../../values/structures/list.js";
 import type { Bytes } from "../../../kv/bytes.js";
 import { warnOfSurplusOptions } from "../../../kv/no-options.js";
-import { bufferOf, spanOf, textsOf, type RunOnKey, type Use } from "./common.js";
+import {
+  bufferOf,
+  type RunOnKey,
+  spanOf,
+  textsOf,
+  type Use,
+  useOf,
+  WAIT_NAMES,
+  waitingOf,
+  type WaitOptions,
+} from "./common.js";
+import { warnOfUnknownOptions } from "../../../config/known-options.js";
 
 /** A sequence of elements under one key. The key exists while it has an element. */
 export class NodeList {
@@ -11,7 +22,7 @@ export class NodeList {
 
   /** @internal */
   constructor(run: RunOnKey, key: Key) {
-    this.#use = (access, use) => run(key, access, (keyspace) => use(new List(keyspace.tree(key, "list"))));
+    this.#use = useOf(run, key, "list", List);
   }
 
   /**
@@ -34,8 +45,8 @@ export class NodeList {
    * await node.list("jobs").push(["a", "b"]); // => 2
    * ```
    */
-  async push(elements: Bytes | readonly Bytes[]): Promise<number> {
-    return this.#push("right", textsOf(elements));
+  async push(elements: Bytes | readonly Bytes[], ...more: readonly Bytes[]): Promise<number> {
+    return this.#push("right", textsOf(elements, more));
   }
 
   /**
@@ -46,33 +57,35 @@ export class NodeList {
    * await node.list("jobs").unshift("urgent"); // => 1
    * ```
    */
-  async unshift(elements: Bytes | readonly Bytes[]): Promise<number> {
-    return this.#push("left", textsOf(elements).toReversed());
+  async unshift(elements: Bytes | readonly Bytes[], ...more: readonly Bytes[]): Promise<number> {
+    return this.#push("left", textsOf(elements, more).toReversed());
   }
 
   /**
-   * Removes and returns the last element. Null: the list is empty.
+   * Removes and returns the last element. Null: the list is empty. It can wait like `shift`.
    *
    * @example
    * ```js
    * await node.list("jobs").pop(); // => null
    * ```
    */
-  pop(): Promise<Uint8Array | null> {
-    return this.#pop("right");
+  pop(options: WaitOptions = {}): Promise<Uint8Array | null> {
+    return this.#pop("right", options);
   }
 
   /**
-   * Removes and returns the first element. Null: the list is empty.
+   * Removes and returns the first element. Null: the list is empty. With options, it waits for an element. Each
+   * element goes to one caller, at any node.
    *
    * @example
    * ```js
-   * await node.list("jobs").push(["a", "b"]);
-   * Buffer.from(await node.list("jobs").shift()).toString(); // => "a"
+   * const job = node.list("jobs").shift({ timeoutMs: 60_000 });
+   * await node.list("jobs").push("a", "b");
+   * Buffer.from(await job).toString(); // => "a"
    * ```
    */
-  shift(): Promise<Uint8Array | null> {
-    return this.#pop("left");
+  shift(options: WaitOptions = {}): Promise<Uint8Array | null> {
+    return this.#pop("left", options);
   }
 
   /**
@@ -108,10 +121,19 @@ export class NodeList {
     });
   }
 
-  async #pop(end: End): Promise<Uint8Array | null> {
-    const [element] = await this.#use("write", (list) => list.pop(end, 1));
+  async #pop(end: End, options: WaitOptions): Promise<Uint8Array | null> {
+    warnOfUnknownOptions(end === "left" ? "shift" : "pop", options, WAIT_NAMES);
+    const [element] = await this.#use("write", (list) => list.pop(end, 1), waitingOf(options));
     return element === undefined ? null : bufferOf(element);
   }
 }
 
-warnOfSurplusOptions(NodeList.prototype, { size: 0, push: 1, unshift: 1, pop: 0, shift: 0, slice: 2, trim: 2 });
+warnOfSurplusOptions(NodeList.prototype, {
+  size: 0,
+  push: Infinity,
+  unshift: Infinity,
+  pop: 1,
+  shift: 1,
+  slice: 2,
+  trim: 2,
+});

@@ -3,7 +3,8 @@ import type { Key } from "../../../base/key.js";
 import { MemberSet } from "../../../values/structures/set.js";
 import type { Bytes } from "../../../kv/bytes.js";
 import { warnOfSurplusOptions } from "../../../kv/no-options.js";
-import { bufferOf, countEach, scanned, textOf, textsOf, type RunOnKey, type Use } from "./common.js";
+import { bufferOf, countEach, type RunOnKey, scanned, textOf, textsOf, type Use, useOf } from "./common.js";
+import { type Listing, listingOf } from "../../../kv/listing.js";
 
 /** Members without an order, under one key. The key exists while it has a member. */
 export class NodeSet {
@@ -11,7 +12,7 @@ export class NodeSet {
 
   /** @internal */
   constructor(run: RunOnKey, key: Key) {
-    this.#use = (access, use) => run(key, access, (keyspace) => use(new MemberSet(keyspace.tree(key, "set"))));
+    this.#use = useOf(run, key, "set", MemberSet);
   }
 
   /**
@@ -34,8 +35,8 @@ export class NodeSet {
    * await node.memberSet("tags").add(["red", "green", "red"]); // => 2
    * ```
    */
-  async add(members: Bytes | readonly Bytes[]): Promise<number> {
-    const names = textsOf(members);
+  async add(members: Bytes | readonly Bytes[], ...more: readonly Bytes[]): Promise<number> {
+    const names = textsOf(members, more);
     return this.#use("write", (set) => countEach(set, names, (name) => set.add(name)));
   }
 
@@ -47,8 +48,8 @@ export class NodeSet {
    * await node.memberSet("tags").delete("red"); // => 0
    * ```
    */
-  async delete(members: Bytes | readonly Bytes[]): Promise<number> {
-    const names = textsOf(members);
+  async delete(members: Bytes | readonly Bytes[], ...more: readonly Bytes[]): Promise<number> {
+    const names = textsOf(members, more);
     return this.#use("write", (set) => countEach(set, names, (name) => set.delete(name)));
   }
 
@@ -86,9 +87,9 @@ export class NodeSet {
    * for await (const member of node.memberSet("tags").scan()) console.log(member);
    * ```
    */
-  async *scan(): AsyncGenerator<Uint8Array> {
-    for await (const member of scanned(this.#use)) yield bufferOf(member);
+  scan(): Listing<Uint8Array> {
+    return listingOf(scanned(this.#use, bufferOf));
   }
 }
 
-warnOfSurplusOptions(NodeSet.prototype, { size: 0, add: 1, delete: 1, has: 1, members: 0, scan: 0 });
+warnOfSurplusOptions(NodeSet.prototype, { size: 0, add: Infinity, delete: Infinity, has: 1, members: 0, scan: 0 });

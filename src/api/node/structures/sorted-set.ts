@@ -3,7 +3,7 @@ import type { Key } from "../../../base/key.js";
 import { type Scored, SortedSet } from "../../../values/structures/sorted-set.js";
 import type { Bytes } from "../../../kv/bytes.js";
 import { warnOfSurplusOptions } from "../../../kv/no-options.js";
-import { bufferOf, spanOf, textOf, textsOf, type RunOnKey, type Use } from "./common.js";
+import { bufferOf, type RunOnKey, spanOf, textOf, textsOf, type Use, useOf } from "./common.js";
 import { checkOptions, limitOf } from "../arguments.js";
 
 export interface ScoredMember {
@@ -24,7 +24,7 @@ export class NodeSortedSet {
 
   /** @internal */
   constructor(run: RunOnKey, key: Key) {
-    this.#use = (access, use) => run(key, access, (keyspace) => use(new SortedSet(keyspace.tree(key, "zset"))));
+    this.#use = useOf(run, key, "zset", SortedSet);
   }
 
   /**
@@ -80,8 +80,8 @@ export class NodeSortedSet {
    * await node.sortedSet("scores").delete("ann"); // => 0
    * ```
    */
-  async delete(members: Bytes | readonly Bytes[]): Promise<number> {
-    const names = textsOf(members);
+  async delete(members: Bytes | readonly Bytes[], ...more: readonly Bytes[]): Promise<number> {
+    const names = textsOf(members, more);
     return this.#use("write", (sorted) => {
       sorted.needToChange(names);
       return names.filter((name) => sorted.delete(name)).length;
@@ -156,7 +156,7 @@ warnOfSurplusOptions(NodeSortedSet.prototype, {
   size: 0,
   set: 2,
   increment: 2,
-  delete: 1,
+  delete: Infinity,
   score: 1,
   rank: 1,
   slice: 2,

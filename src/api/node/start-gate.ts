@@ -1,0 +1,54 @@
+/**
+ * Holds the calls of a node that has just opened, until it has met the others. The calls keep their order. One that has
+ * waited for its time limit goes on, and gets the node's own refusal.
+ */
+import type { TimerHandle } from "../../base/clock.js";
+import type { ServingNode } from "./serving.js";
+
+export const READY_POLL_MS = 10;
+
+interface Held {
+  readonly sinceMs: number;
+  readonly begin: () => void;
+}
+
+export class StartGate {
+  readonly #node: ServingNode;
+  readonly #held: Held[] = [];
+  /** The last time at which the node was seen waiting for its first contact. */
+  #waitedMs: number;
+  #timer: TimerHandle | null = null;
+  #isOpen: boolean;
+
+  constructor(node: ServingNode) {
+    this.#node = node;
+    this.#waitedMs = node.clock.microseconds() / 1000;
+    this.#isOpen = node.startWaitMs === 0;
+  }
+
+  get isOpen(): boolean {
+    if (!this.#isOpen && this.#timer === null) this.#look();
+    return this.#isOpen;
+  }
+
+  pass<T>(run: () => Promise<T>): Promise<T> {
+    if (this.isOpen) return run();
+    return new Promise((resolve) => {
+      const begin = (): void => resolve(new Promise<T>((settle) => settle(run()))); // `run` may throw
+      this.#held.push({ sinceMs: this.#node.clock.microseconds() / 1000, begin });
+      this.#timer ??= this.#node.clock.after(READY_POLL_MS, () => this.#look());
+    });
+  }
+
+  #look(): void {
+    const node = this.#node;
+    const nowMs = node.clock.microseconds() / 1000;
+    const dueMs = nowMs - node.startWaitMs;
+    if (node.service.stats().state === "waiting") this.#waitedMs = nowMs;
+    // A group that stays without a majority must not delay the keys of the others. A spare waits for an operator.
+    this.#isOpen = node.isReady() || this.#waitedMs <= dueMs || !node.holdsKeys();
+    const later = this.#isOpen ? -1 : this.#held.findIndex(({ sinceMs }) => sinceMs > dueMs);
+    this.#timer = later < 0 ? null : node.clock.after(READY_POLL_MS, () => this.#look());
+    for (const { begin } of this.#held.splice(0, later < 0 ? Infinity : later)) begin();
+  }
+}
