@@ -1,10 +1,15 @@
 // A small HTTP key-value server that links plogdb into its own process. Each process has one replica, and each answers
 // all requests. See README.md.
+import { once } from "node:events";
 import { createServer } from "node:http";
 import { parseArgs } from "node:util";
 import { openNode, PlogError } from "plogdb";
 
 const MAX_BODY_BYTES = 1 << 20;
+/** The keys of clients are UTF-8, which never has this first byte. So no request can overwrite the list. */
+const TRANSFERS = Buffer.from("\xfftransfers", "latin1");
+const KEPT_TRANSFERS = 100;
+const STATUSES = { INVALID: 400, NOT_INTEGER: 400, OVERFLOW: 400, WRONG_TYPE: 400, TOO_LARGE: 413, DISKFULL: 507 };
 
 const { values } = parseArgs({
   options: {
@@ -21,69 +26,141 @@ function nodesFrom(text) {
   return Object.fromEntries(text.split(",").map((part) => part.split("=", 2)));
 }
 
-function answer(response, status, body = "", headers = {}) {
-  response.writeHead(status, headers);
-  response.end(body);
+class HttpError extends Error {
+  constructor(status, message, headers = {}) {
+    super(message);
+    Object.assign(this, { status, headers });
+  }
 }
 
 async function bodyOf(request) {
   const chunks = [];
   let bytes = 0;
-  for await (const chunk of request) {
+  for await (const chunk of request.iterator({ destroyOnReturn: false })) {
     bytes += chunk.length;
-    if (bytes > MAX_BODY_BYTES) return null;
+    if (bytes > MAX_BODY_BYTES) throw new HttpError(413, "the body is too large", { connection: "close" });
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);
 }
 
-async function get(node, key, response) {
+function integerOf(name, text) {
+  if (!/^-?\d{1,18}$/.test(text)) throw new HttpError(400, `${name} is a whole number`);
+  return BigInt(text);
+}
+
+// ---- Conditions (RFC 9110, section 13). The version of a key is its entity tag, and 0 means that it is absent.
+
+const isConditional = ({ headers }) => "if-match" in headers || "if-none-match" in headers;
+
+function tagsOf(field) {
+  const tags = field.split(",").map((tag) => tag.trim());
+  if (field === "*" || tags.every((tag) => /^(W\/)?"[^"]*"$/.test(tag))) return tags;
+  throw new HttpError(400, 'a condition is * or a list of tags, such as "1", "2"');
+}
+
+function checkConditions({ method, headers }, version) {
+  const { "if-match": match, "if-none-match": noneMatch } = headers;
+  const etag = `"${version}"`;
+  const names = (field, ...forms) => tagsOf(field).some((tag) => version > 0 && ["*", ...forms].includes(tag));
+  if (match !== undefined && !names(match, etag)) throw new HttpError(412, "the version differs");
+  if (noneMatch !== undefined && names(noneMatch, etag, `W/${etag}`))
+    throw new HttpError(["GET", "HEAD"].includes(method) ? 304 : 412, "the key exists", { etag });
+}
+
+/** Checks the conditions and makes the change as one step. `change` gets a node or a transaction. */
+function conditionally(node, request, key, change) {
+  if (!isConditional(request)) return change(node);
+  return node.transaction(async (tx) => {
+    checkConditions(request, await tx.version(key));
+    return change(tx);
+  });
+}
+
+// ---- Routes. Each returns the status, body and headers of its response.
+
+async function get(node, request, key) {
   const found = await node.getWithVersion(key);
-  if (found === null) answer(response, 404, "not found\n");
-  else answer(response, 200, found.value, { etag: `"${found.version}"` });
+  if (found === null) throw new HttpError(404, "not found");
+  checkConditions(request, found.version);
+  return [200, found.value, { etag: `"${found.version}"`, "content-type": "application/octet-stream" }];
 }
 
-/** The version that the client wants to replace. 0 = the key must not exist, null = any version. */
-function expectedVersion(request) {
-  if (request.headers["if-none-match"] === "*") return 0;
-  const match = /^"(\d+)"$/.exec(request.headers["if-match"] ?? "");
-  return match === null ? null : Number(match[1]);
-}
-
-async function put(node, key, request, response) {
-  const body = await bodyOf(request);
-  if (body === null) return answer(response, 413, "too large\n");
-  const expected = expectedVersion(request);
-  const version = expected === null ? await node.set(key, body) : await node.compareAndSet(key, body, expected);
-  if (version === null) answer(response, 412, "the version differs\n");
-  else answer(response, 204, "", { etag: `"${version}"` });
-}
-
-async function handle(node, request, response) {
-  const url = new URL(request.url, "http://localhost");
-  const [, area, name, verb] = url.pathname.split("/");
-  if (area === "stats") return answer(response, 200, `${JSON.stringify(node.stats(), null, 2)}\n`);
-  if (area !== "kv" || !name) return answer(response, 404, "try /kv/KEY or /stats\n");
-  const key = decodeURIComponent(name);
-  if (request.method === "POST" && verb === "increment") {
-    const sum = await node.increment(key, BigInt(url.searchParams.get("by") ?? "1"));
-    return answer(response, 200, `${sum}\n`);
+async function put(node, request, key, { ttlMs }) {
+  const value = await bodyOf(request);
+  const options = ttlMs === undefined ? {} : { ttlMs: Number(integerOf("ttlMs", ttlMs)) };
+  let version = isConditional(request) ? null : await node.set(key, value, options);
+  // Null again: another writer came between the read and the write. Its version may meet the conditions too.
+  while (version === null) {
+    const present = (await node.getWithVersion(key))?.version ?? 0;
+    checkConditions(request, present);
+    version = await node.compareAndSet(key, value, present, options);
   }
-  if (request.method === "GET") return get(node, key, response);
-  if (request.method === "PUT") return put(node, key, request, response);
-  if (request.method === "DELETE") return answer(response, (await node.delete(key)) ? 204 : 404);
-  return answer(response, 405);
+  return [204, "", { etag: `"${version}"` }];
 }
 
-/** Reports an error, so that the client knows whether its write was applied. */
-function fail(error, response) {
-  if (!(error instanceof PlogError)) {
-    const bad = error instanceof URIError || error instanceof SyntaxError;
-    return answer(response, bad ? 400 : 500, `${error.message}\n`);
-  }
-  const status = error.retryable ? 503 : error.code === "UNKNOWN" ? 500 : 400;
+async function remove(node, request, key) {
+  return [(await conditionally(node, request, key, (keys) => keys.delete(key))) ? 204 : 404];
+}
+
+async function increment(node, request, key, { by = "1" }) {
+  const amount = integerOf("by", by);
+  return [200, `${await conditionally(node, request, key, (keys) => keys.increment(key, amount))}\n`];
+}
+
+/** Both counters and the list change together, or not at all. The function can run several times. */
+async function transfer(node, _request, _key, { from, to, amount }) {
+  const moved = integerOf("amount", amount);
+  if (!from || !to || moved <= 0n) throw new HttpError(400, "name from, to, and an amount above 0");
+  await node.transaction(async (tx) => {
+    if ((await tx.increment(from, -moved)) < 0n) throw new HttpError(409, "not enough");
+    await tx.increment(to, moved);
+    await tx.list(TRANSFERS).push(JSON.stringify({ from, to, amount }));
+    await tx.list(TRANSFERS).trim(-KEPT_TRANSFERS);
+  });
+  return [204];
+}
+
+async function transfers(node) {
+  return json((await node.list(TRANSFERS).slice()).map((bytes) => JSON.parse(Buffer.from(bytes))));
+}
+
+const json = (value) => [200, `${JSON.stringify(value)}\n`, { "content-type": "application/json" }];
+
+/** Method, path, function, and the names in the query. The key is the whole rest of the path, with its slashes. */
+const ROUTES = [
+  ["GET", /^\/kv\/(.+)$/, get],
+  ["HEAD", /^\/kv\/(.+)$/, get],
+  ["PUT", /^\/kv\/(.+)$/, put, "ttlMs"],
+  ["DELETE", /^\/kv\/(.+)$/, remove],
+  ["POST", /^\/kv\/(.+)\/increment$/, increment, "by"],
+  ["POST", /^\/transfers$/, transfer, "from", "to", "amount"],
+  ["GET", /^\/transfers$/, transfers],
+  ["GET", /^\/stats$/, (node) => json(node.stats())],
+];
+
+async function handle(node, request) {
+  // Not `new URL`, which would make one key of "a/../b" and "b".
+  const [path, search = ""] = request.url.split(/\?(.*)/);
+  const routes = ROUTES.filter(([, pattern]) => pattern.test(path));
+  if (routes.length === 0) throw new HttpError(404, "try /kv/KEY, /transfers or /stats");
+  const [, pattern, run, ...names] = routes.find(([method]) => method === request.method) ?? [];
+  if (run === undefined)
+    throw new HttpError(405, "wrong method", { allow: routes.map(([method]) => method).join(", ") });
+  decodeURIComponent(search); // throws for bytes that are no text, which URLSearchParams would replace
+  const query = new URLSearchParams(search);
+  if ([...query.keys()].some((name) => !names.includes(name) || query.getAll(name).length > 1))
+    throw new HttpError(400, "a parameter is unknown or repeated; write a ? in a key as %3F");
+  return run(node, request, decodeURIComponent(pattern.exec(path)[1] ?? ""), Object.fromEntries(query));
+}
+
+/** The response to an error. It tells the client whether its write was applied. */
+function failure(error) {
+  const text = `${error.message}\n`;
+  if (error instanceof HttpError) return [error.status, text, error.headers];
+  if (!(error instanceof PlogError)) return [error instanceof URIError ? 400 : 500, text];
   const headers = { "x-plogdb-code": error.code, ...(error.outcome && { "x-plogdb-outcome": error.outcome }) };
-  return answer(response, status, `${error.message}\n`, headers);
+  return [error.retryable ? 503 : (STATUSES[error.code] ?? 500), text, headers];
 }
 
 async function main() {
@@ -91,16 +168,15 @@ async function main() {
   if (!name || !nodes || !data)
     throw new Error("usage: server.mjs --node n1 --nodes n1=HOST:PORT,... --data DIR --http PORT");
   const node = await openNode({ cluster: "kv-example", node: name, nodes: nodesFrom(nodes), data, storage: { size } });
-  const server = createServer((request, response) => {
-    handle(node, request, response).catch((error) => fail(error, response));
-  });
-  server.listen(Number(http), "127.0.0.1", () => {
-    console.log(`${name} serves http://127.0.0.1:${server.address().port}/kv/KEY`);
+  const server = createServer(async (request, response) => {
+    const [status, body, headers] = await handle(node, request).catch(failure);
+    response
+      .writeHead(status, { "content-type": "text/plain", "x-content-type-options": "nosniff", ...headers })
+      .end(body);
   });
   const stop = async (exitCode) => {
     server.close();
-    server.closeAllConnections();
-    await node.close(); // a second call waits for the first
+    await node.close(); // completes the calls under way; a second call waits for the first
     process.exit(exitCode);
   };
   // Not "once": npm passes Ctrl-C on to a process that already got it from the terminal.
@@ -110,6 +186,12 @@ async function main() {
     console.error(`${name} has failed: ${error.message}`);
     stop(1);
   });
+  await once(server.listen(Number(http), "127.0.0.1"), "listening");
+  console.log(`${name} waits for the other nodes`);
+  node.ready.then(
+    () => console.log(`${name} serves http://127.0.0.1:${server.address().port}/kv/KEY`),
+    () => undefined, // the node is being stopped
+  );
 }
 
 main().catch((error) => {

@@ -54,12 +54,53 @@ async function ask(server: Example, method: string, path: string, body?: string,
   return { status: response.status, etag: response.headers.get("etag"), text: await response.text() };
 }
 
+async function expectDistinctKeys(server: Example): Promise<void> {
+  const keys = ["u", "u/", "u/1", "u/2", "u//1", "u/increment", "u%3F", "u%252F1", "%C3%BFtransfers"];
+  for (const key of keys) await ask(server, "PUT", `/kv/${key}`, key);
+  for (const key of ["u?x", "%FFtransfers", "u?ttlMs=0"])
+    expect((await ask(server, "PUT", `/kv/${key}`, "")).status).toBe(400);
+  for (const key of keys) expect((await ask(server, "GET", `/kv/${key}`)).text).toBe(key);
+}
+
+async function expectConditions(server: Example): Promise<void> {
+  for (const [method, path] of [
+    ["PUT", "/kv/c"],
+    ["DELETE", "/kv/c"],
+    ["POST", "/kv/c/increment"],
+  ] as const) {
+    const etag = (await ask(server, "PUT", "/kv/c", "7")).etag ?? "";
+    const statusWith = async (name: string, tags: string) =>
+      (await ask(server, method, path, "1", { [name]: tags })).status;
+    for (const tags of ['"0"', '"998", "999"', `W/${etag}`]) expect(await statusWith("If-Match", tags)).toBe(412);
+    for (const tags of ["*", `"0", W/${etag}`]) expect(await statusWith("If-None-Match", tags)).toBe(412);
+    for (const tags of ["", "1"]) expect(await statusWith("If-Match", tags)).toBe(400);
+    expect((await ask(server, "GET", "/kv/c", undefined, { "If-None-Match": etag })).status).toBe(304);
+    expect(await statusWith("If-Match", `"999", ${etag}`)).toBeLessThan(300);
+  }
+  for (const tags of ["*", '"0"'])
+    expect((await ask(server, "PUT", "/kv/absent", "", { "If-Match": tags })).status).toBe(412);
+}
+
+async function expectAtomicWrites(servers: readonly [Example, ...Example[]]): Promise<void> {
+  const race = async (method: string, path: string, headers = {}) =>
+    (await Promise.all([...servers, ...servers].map((one) => ask(one, method, path, "100", headers))))
+      .map(({ status }) => status)
+      .sort();
+  expect(await race("PUT", "/kv/ann", { "If-None-Match": "*" })).toEqual([204, 412, 412, 412, 412, 412]);
+  expect(await race("POST", "/transfers?from=ann&to=bob&amount=30")).toEqual([204, 204, 204, 409, 409, 409]);
+  const read = async (path: string): Promise<unknown> => JSON.parse((await ask(servers[0], "GET", path)).text);
+  const transfer = { from: "ann", to: "bob", amount: "30" };
+  expect(await Promise.all(["/kv/ann", "/kv/bob", "/transfers"].map(read))).toEqual([
+    10,
+    90,
+    [transfer, transfer, transfer],
+  ]);
+}
+
 describe("the example server", () => {
   it("works as its README describes, also without one of three nodes", async () => {
     const [one, two, three] = await startThree();
-    await expect
-      .poll(async () => (await ask(one, "PUT", "/kv/greeting", "hello")).status, { timeout: 60_000 })
-      .toBe(204);
+    expect((await ask(one, "PUT", "/kv/greeting", "hello")).status).toBe(204);
     const first = await ask(two, "GET", "/kv/greeting");
     expect(first).toMatchObject({ status: 200, text: "hello" });
     const etag = first.etag ?? "";
@@ -70,6 +111,10 @@ describe("the example server", () => {
     expect((await ask(one, "PUT", "/kv/new", "yes", { "If-None-Match": "*" })).status).toBe(204);
     expect((await ask(two, "POST", "/kv/visits/increment?by=2")).text).toBe("2\n");
     expect((await ask(two, "POST", "/kv/greeting/increment")).status).toBe(400);
+
+    await expectDistinctKeys(one);
+    await expectConditions(two);
+    await expectAtomicWrites([one, two, three]);
 
     three.child.kill("SIGKILL");
     await three.ended;
