@@ -1,16 +1,38 @@
-# Alerts for Prometheus. Give the scraped nodes the job name "plogdb". docs/operate/monitoring.md explains the metrics.
+# Alerts for Prometheus. docs/operate/monitoring.md explains the metrics. A job may have any name and several clusters.
 groups:
   - name: plogdb
     rules:
+      # The targets that are nodes: by their labels, or because they were one within the last day.
+      - record: plogdb:up
+        expr: >-
+          up{job="plogdb"} or up{app_kubernetes_io_name="plogdb"}
+          or (up and on (job, instance, namespace, pod) last_over_time(plogdb_build_info[1d]))
+      # A pod that is deleted leaves service discovery, so no `up` becomes 0.
+      - alert: PlogdbNoNodes
+        expr: absent(plogdb:up)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Prometheus finds no node of plogdb"
+          action: "Start the nodes, or check the service discovery of Prometheus."
+      - alert: PlogdbClusterGone
+        expr: >-
+          group by (job, cluster, namespace, name) (last_over_time(plogdb_cluster_info[1d]))
+          unless group by (job, cluster, namespace, name) (plogdb_cluster_info)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "No node of the cluster {{ $labels.name }} answers"
+          action: "Start its nodes. If it was removed on purpose, this alert ends after a day."
       - alert: PlogdbNodeDown
-        expr: up{job="plogdb"} == 0
+        expr: plogdb:up == 0
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           action: "The others serve its keys. Start it again, or replace it before a second node fails."
       - alert: PlogdbNoMajority
-        expr: sum(up{job="plogdb"}) <= count(up{job="plogdb"}) / 2
+        expr: avg by (job, cluster, namespace) (plogdb:up) <= 0.5
         for: 10s
         labels: { severity: critical }
         annotations:

@@ -1,4 +1,4 @@
-# Three nodes on Kubernetes, one per zone and machine:
+# Three nodes on Kubernetes, on three different machines, and in different zones if there are any:
 #   kubectl create namespace plogdb && kubectl apply --namespace plogdb --filename kubernetes.yaml
 # Before that, name your image of deploy/Containerfile below. `kubectl port-forward plogdb-0 7201` opens the console of
 # the cluster at http://127.0.0.1:7201/. The list of nodes describes the first start, so keep it and `replicas` as they are.
@@ -25,6 +25,7 @@ data:
     probes: 0.0.0.0:7301
     protectedMode: false
     # Cluster clients of all namespaces follow `client`. If your namespace is not plogdb, change the word before ".svc".
+    # The HTTP port answers under these names too.
     nodes:
       plogdb-0: { peer: plogdb-0.plogdb-nodes:7101, client: plogdb-0.plogdb-nodes.plogdb.svc:7001 }
       plogdb-1: { peer: plogdb-1.plogdb-nodes:7101, client: plogdb-1.plogdb-nodes.plogdb.svc:7001 }
@@ -85,15 +86,17 @@ spec:
         fsGroup: 1000
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
+      # With too few machines a pod waits. Two pods on one machine would be a majority that fails together.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: { app.kubernetes.io/name: plogdb }
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels: { app.kubernetes.io/name: plogdb }
-        - topologyKey: kubernetes.io/hostname
-          maxSkew: 1
-          whenUnsatisfiable: DoNotSchedule
           labelSelector:
             matchLabels: { app.kubernetes.io/name: plogdb }
       containers:
@@ -129,7 +132,11 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /var/lib/plogdb }
             - { name: configuration, mountPath: /etc/plogdb, readOnly: true }
+            - { name: temporary, mountPath: /tmp }
       volumes:
+        # Restore, import and export keep large structures here.
+        - name: temporary
+          emptyDir: {}
         - name: configuration
           configMap: { name: plogdb }
   volumeClaimTemplates:

@@ -16,7 +16,12 @@ export class YamlSource {
   /** Throws ConfigError if the text is not YAML. Messages call the file `name`. */
   constructor(text: string, name: string) {
     this.#name = name;
-    const document = parseDocument(text, { lineCounter: this.#lines, prettyErrors: false, logLevel: "error" });
+    // YAML allows CR alone as a line end, but the parser does not.
+    const document = parseDocument(text.replaceAll(/\r(?!\n)/g, "\n"), {
+      lineCounter: this.#lines,
+      prettyErrors: false,
+      logLevel: "error",
+    });
     const problems = [...document.errors, ...document.warnings].map((error) => ({
       where: this.#at(error.pos[0]),
       key: "",

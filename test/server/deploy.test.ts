@@ -2,7 +2,7 @@
 // for Kubernetes, with the ports and paths that the manifests name. Method: the files' own text, a node's /metrics page, and
 // promtool where it is installed.
 import { spawnSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
@@ -10,6 +10,8 @@ import { parseAllDocuments, stringify } from "yaml";
 import { loadConfig } from "../../src/config/index.js";
 import { startHttpNode } from "./http/http-harness.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
+import { parseConfig } from "../../src/config/config.js";
+import { checkHost } from "../../src/server/http/access.js";
 
 const DEPLOY = fileURLToPath(new URL("../../deploy/", import.meta.url));
 const hasPromtool = spawnSync("promtool", ["--version"]).status === 0;
@@ -27,6 +29,7 @@ describe("the dashboard", () => {
     const page = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
     const names = [...new Set(expressions.flatMap((text) => text.match(/\b(?:plogdb|process)_\w+/g) ?? []))];
     expect(names.length).toBeGreaterThan(15);
+    expect(names).toEqual(expect.arrayContaining(["plogdb_problem", "plogdb_ready", "plogdb_node_intents"]));
     const isReported = (name: string): boolean =>
       page.includes(`# TYPE ${name} `) || page.includes(`# TYPE ${name.replace(/_(?:bucket|count)$/, "")} histogram`);
     expect(names.filter((name) => !isReported(name))).toEqual([]);
@@ -57,9 +60,42 @@ describe("the alerts", () => {
     expect(names.filter((name) => !page.includes(`# TYPE ${name} `))).toEqual([]);
   });
 
-  it.runIf(hasPromtool)("are valid for Prometheus", () => {
-    const { status, stderr } = spawnSync("promtool", ["check", "rules", file], { encoding: "utf8" });
-    expect(status, stderr).toBe(0);
+  const LIVES = { runs: ["1x40", "1x40"], dies: ["1x4 0x35", "1x4 stale"], vanishes: ["1x4 stale", "1x4 stale"] };
+  const cluster = (job: string, name: string, ...lives: (keyof typeof LIVES)[]) =>
+    lives.flatMap((life, at) => {
+      const [labels, [up, values]] = [`job="${job}",instance="${name}-${at}"`, LIVES[life]];
+      const own = [`plogdb_build_info{${labels}}`, `plogdb_cluster_info{${labels},name="${name}"}`];
+      return [{ series: `up{${labels}}`, values: up }, ...own.map((series) => ({ series, values }))];
+    });
+  const healthy = cluster("pods", "a", "runs", "runs", "runs", "runs", "runs");
+  const problem = (labels: string) => [...healthy, { series: `plogdb_problem{${labels}}`, values: "1x40" }];
+
+  it.runIf(hasPromtool).each([
+    ["another program dies", [...healthy, { series: 'up{job="pods",instance="x"}', values: "0x40" }], []],
+    ["a pod gets a new address", cluster("pods", "a", "runs", "runs", "runs", "vanishes"), []],
+    ["one node dies", cluster("pods", "a", "runs", "runs", "dies"), ["NodeDown"]],
+    ["two nodes die", cluster("pods", "a", "runs", "dies", "dies"), ["NodeDown", "NoMajority"]],
+    ["all pods vanish", cluster("plogdb", "a", "vanishes", "vanishes", "vanishes"), ["NoNodes", "ClusterGone"]],
+    [
+      "one of two clusters dies",
+      [...healthy, ...cluster("pods", "b", "dies", "dies", "vanishes")],
+      ["NodeDown", "ClusterGone"],
+    ],
+    ["a node lacks a majority", problem('kind="no-majority",severity="critical"'), ["CriticalProblem"]],
+    ["a node is full", problem('kind="full",severity="critical"'), ["Full"]],
+    ["a node has a warning", problem('kind="clock",severity="warning"'), ["Problem"]],
+  ])("are the right ones when %s", (_, series, alerts) => {
+    const samples = alerts.map((name) => ({ labels: `{alertname="Plogdb${name}"}`, value: 1 }));
+    const check = {
+      expr: 'group by (alertname) (ALERTS{alertstate="firing"})',
+      eval_time: "20m",
+      exp_samples: samples,
+    };
+    const tests = [{ interval: "1m", input_series: series, promql_expr_test: [check] }];
+    const path = join(temporaryDirectory(), "test.yaml");
+    writeFileSync(path, JSON.stringify({ rule_files: [file], tests }));
+    const { status, stdout, stderr } = spawnSync("promtool", ["test", "rules", path], { encoding: "utf8" });
+    expect(status, stdout + stderr).toBe(0);
   });
 });
 
@@ -90,6 +126,26 @@ describe("the manifests for Kubernetes", () => {
     return found;
   };
 
+  it("keep the pods on different machines, and give them a place for temporary files", () => {
+    const apart = {
+      topologyKey: "kubernetes.io/hostname",
+      labelSelector: { matchLabels: { "app.kubernetes.io/name": "plogdb" } },
+    };
+    expect(of("StatefulSet").spec.template.spec).toMatchObject({
+      affinity: { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [apart] } },
+      containers: [{ volumeMounts: expect.arrayContaining([{ name: "temporary", mountPath: "/tmp" }]) as unknown }],
+      volumes: expect.arrayContaining([{ name: "temporary", emptyDir: {} }]) as unknown,
+    });
+  });
+
+  it.each(["\n", "\r"])("let HTTP clients use the names of pods, and no others (line end %j)", (end) => {
+    const text = (of("ConfigMap").data["plogdb.yaml"] ?? "").replaceAll("\n", end);
+    const config = parseConfig(text, "plogdb.yaml", {}, {});
+    const ask = (domain: string) => () => checkHost({ config }, { host: `plogdb-0.plogdb-nodes${domain}:7201` });
+    for (const domain of ["", ".plogdb.svc", ".plogdb.svc.cluster.local."]) expect(ask(domain)).not.toThrow();
+    expect(ask(".plogdb.svc.example")).toThrow("without TLS");
+  });
+
   it("configure each pod as a node, with its own address and ports", () => {
     const dir = temporaryDirectory();
     const file = join(dir, "plogdb.yaml");
@@ -111,4 +167,11 @@ describe("the manifests for Kubernetes", () => {
       expect([config.listen.port, config.peer.port, config.http?.port]).toEqual([ports.redis, ports.peer, ports.http]);
     }
   });
+});
+
+it("the image's check of the engine runs as it is written", () => {
+  const [, program = ""] = /node -e '(.*)'/.exec(readFileSync(`${DEPLOY}Containerfile`, "utf8")) ?? [];
+  const dir = temporaryDirectory();
+  expect(spawnSync(process.execPath, ["-e", program.replace("/tmp/check", dir)], { cwd: DEPLOY }).status).toBe(0);
+  expect(readdirSync(dir)).toEqual(["volume.plog"]);
 });

@@ -3,7 +3,7 @@
  *
  * Web pages in a browser on this machine can reach the port, too. So GET changes nothing, and POST takes only JSON. Before
  * a page can send that or other methods, the browser asks the server (CORS). Without TLS, a request is refused unless its Host
- * field is localhost or an IP address. Otherwise a page could point its own name to this machine (DNS rebinding) and
+ * field is localhost, an IP address or a configured name. Otherwise a page could point its own name to this machine (DNS rebinding) and
  * read responses. With TLS, the page's name does not match the certificate.
  */
 import type { IncomingMessage } from "node:http";
@@ -14,14 +14,23 @@ import { mayDo, type User } from "../state/users.js";
 import { HttpError } from "./http-error.js";
 import type { RequestTarget } from "./request-target.js";
 
+/** Kubernetes completes the name of a pod with the domain of its cluster. */
+const plainName = (host: string): string =>
+  host
+    .toLowerCase()
+    .replace(/\.$/, "")
+    .replace(/(?<=\.svc)\.cluster\.local$/, "");
+
 /** Throws an HttpError. */
-export function checkHost({ config }: ServerContext, { host }: RequestTarget): void {
-  const name = host.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
-  if (config.httpTls !== null || name.toLowerCase() === "localhost" || isIP(name) !== 0) return;
+export function checkHost({ config }: Pick<ServerContext, "config">, { host }: Pick<RequestTarget, "host">): void {
+  const name = plainName(host.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1"));
+  if (config.httpTls !== null || name === "localhost" || isIP(name) !== 0) return;
+  const known = config.nodes.flatMap(({ peer, client }) => [peer.host, client.host]);
+  if (name !== "" && known.some((one) => plainName(one) === name)) return;
   throw new HttpError(
     403,
     "ERR",
-    "without TLS this port answers under an IP address or as localhost only; use one of them",
+    "without TLS this port answers only under an IP address, as localhost, or under a name in nodes",
   );
 }
 

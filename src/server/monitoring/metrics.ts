@@ -56,6 +56,8 @@ function serverMetrics(page: Page, context: ServerContext): void {
   const { counters, commands } = context;
   page.head("plogdb_build_info", "gauge", "1 for the version of the program.");
   page.labelled("plogdb_build_info", { version: PLOGDB_VERSION, node: process.version }, 1);
+  page.head("plogdb_cluster_info", "gauge", "1 for the name of the cluster.");
+  page.labelled("plogdb_cluster_info", { name: context.config.clusterId }, 1);
   page.one("plogdb_clients", "gauge", "Connections of clients that are open.", context.clients.size);
   for (const [name, help] of SERVER_COUNTERS) {
     page.one(`plogdb_server_${snakeCase(name)}_total`, "counter", help, counters[name]);
