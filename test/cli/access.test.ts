@@ -50,6 +50,9 @@ describe.runIf(canMakeCertificates)("a node with users and TLS", () => {
     expect(status).toMatchObject({ code: 0, text: expect.stringContaining('"mode":"voter"') as string });
     const unauthenticated = await run("cluster", "status", "--config", file, "--json");
     expect(unauthenticated).toMatchObject({ code: 1, text: expect.stringContaining("NOAUTH") as string });
+    const { text: advice } = await run("cluster", "status", "--config", file);
+    expect(advice).toMatch(/unknown: .*--user/);
+    expect(advice).not.toContain("replace");
 
     configure("second");
     running.child.kill("SIGHUP");

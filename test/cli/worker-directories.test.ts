@@ -1,11 +1,12 @@
 // Goal: a worker may lack its volume only until the first start of its machine is complete (M14).
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
 import { beginStart, checkDirectories, completeStart } from "../../src/cli/workers/directories.js";
 import { workerDirectory } from "../../src/config/workers.js";
 import { VOLUME_FILE } from "../../src/storage/native/open-native.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
+import { setAside } from "../../src/cli/admin/cluster-admin.js";
 
 it("repeats an interrupted first start, but refuses an empty folder later", () => {
   const path = temporaryDirectory();
@@ -17,4 +18,12 @@ it("repeats an interrupted first start, but refuses an empty folder later", () =
   completeStart(config);
   beginStart(config);
   expect(() => checkDirectories(config)).toThrow("worker-2-of-2/volume.plog is missing");
+});
+
+it("old data behind a link are set aside on their own disk, and the link stays", () => {
+  const [disk, link] = [temporaryDirectory(), join(temporaryDirectory(), "data")];
+  symlinkSync(disk, link);
+  for (const name of ["volume.plog", "other"]) writeFileSync(join(disk, name), "");
+  setAside(link, { json: false, event: () => undefined, line: () => undefined, bold: String, dim: String });
+  expect(readdirSync(link, { recursive: true }).sort()).toEqual(["other", "replaced-1", "replaced-1/volume.plog"]);
 });

@@ -2,12 +2,13 @@
  * `plogdb verify`, and these subcommands of `plogdb cluster`: `status`, `drain`, `learner`, `accept-loss` and
  * `replace`. They find the nodes of a running cluster in the configuration of any one node.
  */
-import { existsSync, renameSync, statSync } from "node:fs";
+import { existsSync, lstatSync, readdirSync, renameSync, statSync } from "node:fs";
+import { join } from "node:path";
 import { formatAddress, hasClientPort, formatSize, loadConfig, type NodeEntry } from "../../config/index.js";
 import type { Findings } from "../../services/monitoring/cluster-report.js";
 import { type JudgedStatus, problemsOfCluster, versionOf } from "../../services/monitoring/problems.js";
 import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
-import { type Access, askNode } from "../../tools/common/node-client.js";
+import { type Access, type Answer, askNode } from "../../tools/common/node-client.js";
 import { type Output, table } from "../../tools/common/output.js";
 import { runServer } from "../server-command.js";
 import { accessOf, type AdminOptions } from "../../tools/common/access.js";
@@ -16,7 +17,12 @@ import { currentMoves } from "./move-progress.js";
 import { type Ask, stopNode } from "./stop-node.js";
 import { moveProgress } from "../../map/move-progress.js";
 import { machineOf } from "../../base/workers.js";
-import { workerConfigs } from "../../config/workers.js";
+import { countInDirectory, workerConfigs } from "../../config/workers.js";
+import { groupedBy } from "../../base/lists.js";
+import { listed } from "../../base/listed.js";
+import { makeDirectory } from "../../storage/make-directory.js";
+import { VOLUME_FILE } from "../../storage/native/open-native.js";
+import { mountOf, realPlaceOf } from "../../storage/places/mounts.js";
 
 const ASK_MS = 5000;
 /** A full comparison has a limited speed, so it can take long. */
@@ -24,7 +30,18 @@ const VERIFY_MS = 3_600_000;
 
 type NodeStatus =
   | { readonly node: string; readonly address: string; readonly reached: true; readonly status: JudgedStatus }
-  | { readonly node: string; readonly address: string; readonly reached: false; readonly why: string };
+  | {
+      readonly node: string;
+      readonly address: string;
+      readonly reached: false;
+      readonly why: string;
+      readonly mayRun: boolean;
+    };
+
+/** A node that answers with an error runs, and so does one that takes part in a TLS handshake. */
+function showsLife({ kind, text }: Answer): boolean {
+  return kind === "error" || /certificate|ssl routines|\balert\b/i.test(text);
+}
 
 function nodeIn(nodes: readonly NodeEntry[], id: string): NodeEntry {
   const node = nodes.find((one) => one.id === id);
@@ -49,7 +66,7 @@ export async function forWorkers(
 export async function statusOf({ id, client }: Pick<NodeEntry, "id" | "client">, access: Access): Promise<NodeStatus> {
   const address = formatAddress(client);
   const answer = await askNode(client, ["REPLICA", "STATUS"], ASK_MS, access);
-  if (answer.kind !== "text") return { node: id, address, reached: false, why: answer.text };
+  if (answer.kind !== "text") return { node: id, address, reached: false, why: answer.text, mayRun: showsLife(answer) };
   return { node: id, address, reached: true, status: JSON.parse(answer.text) as JudgedStatus }; // the format of our own server
 }
 
@@ -67,7 +84,8 @@ export async function statusOfMember(
     if (kind === "text") return { ...place, reached: true, status: JSON.parse(text) as JudgedStatus }; // as above
     if (kind === "error") why = text;
   }
-  return { ...place, reached: false, why };
+  // Only a server that has accepted the question knows that the node is silent.
+  return { ...place, reached: false, why, mayRun: !why.startsWith("ERR ") };
 }
 
 /** Exit code 1 if a node cannot be reached, or if there is a critical problem. */
@@ -106,9 +124,16 @@ export async function clusterStatus(options: AdminOptions, output: Output): Prom
   ];
   for (const line of table([head, ...all.map(rowOf)])) output.line(line);
   reportMoves(moves, output);
-  const reports = all.map((one) => ({ id: one.node, report: one.reached ? one.status : null }));
+  const refusals = all.flatMap((one) => (!one.reached && one.mayRun ? one : []));
+  const reports = all
+    .filter((one) => one.reached || !one.mayRun)
+    .map((one) => ({ id: one.node, report: one.reached ? one.status : null }));
   const problems = problemsOfCluster(reports, Date.now());
-  if (problems.length > 0) output.line("");
+  if (problems.length + refusals.length > 0) output.line("");
+  for (const [why, some] of groupedBy(refusals, (one) => one.why))
+    output.line(
+      `${output.bold("unknown:")} the state of ${listed(some.map(({ node }) => node))} was not shown: ${why}`,
+    );
   problems.forEach(({ severity, text, remedy }, at) => {
     output.line(`${output.bold(`${severity}:`)} ${text}`);
     if (problems[at + 1]?.remedy !== remedy) output.line(`  ${remedy}`);
@@ -126,7 +151,22 @@ function reportMoves(now: Awaited<ReturnType<typeof currentMoves>>, output: Outp
 }
 
 function rowOf(one: NodeStatus): string[] {
-  if (!one.reached) return [one.node, one.address, "not reached", "", "", "", "", "", "", "", "", "", one.why];
+  if (!one.reached)
+    return [
+      one.node,
+      one.address,
+      one.mayRun ? "unknown" : "not reached",
+      "",
+      "",
+      "",
+      "",
+      "",
+      "",
+      "",
+      "",
+      "",
+      one.mayRun ? "" : one.why,
+    ];
   const { status } = one;
   const { level1, level2, level3 } = status.undecided;
   const { found, sinceMs } = status.verification;
@@ -286,7 +326,7 @@ export async function clusterReplace(options: AdminOptions, id: string, output: 
   return await runServer({ config, stopWithStdin: false, flags: {} });
 }
 
-function setAside(path: string, output: Output): void {
+export function setAside(path: string, output: Output): void {
   if (!existsSync(path)) return;
   if (!statSync(path).isDirectory()) {
     throw new CommandError(
@@ -294,10 +334,18 @@ function setAside(path: string, output: Output): void {
       `${path} is not a directory: erase the device (blkdiscard -z), then start the node`,
     );
   }
+  // A link or mount point must stay, or the new data would land on the disk above it.
+  const real = realPlaceOf(path);
+  const stays = lstatSync(path).isSymbolicLink() || mountOf(real).point === real;
+  const stem = stays ? join(path, "replaced") : `${path}.replaced`;
   let number = 1;
-  while (existsSync(`${path}.replaced-${String(number)}`)) number++;
-  const aside = `${path}.replaced-${String(number)}`;
-  renameSync(path, aside);
+  while (existsSync(`${stem}-${number}`)) number++;
+  const aside = `${stem}-${number}`;
+  if (stays) {
+    makeDirectory(aside);
+    for (const name of readdirSync(path).filter((one) => one === VOLUME_FILE || countInDirectory(one) !== null))
+      renameSync(join(path, name), join(aside, name));
+  } else renameSync(path, aside);
   output.event("set-aside", { from: path, to: aside });
   output.line(`the old data are in ${aside}; delete them when the node votes`);
 }

@@ -26,7 +26,7 @@ export interface RunningCluster {
 
 export async function runningCluster(options: AdminOptions, access = accessOf(options)): Promise<RunningCluster> {
   const { nodes, placement } = loadConfig(options.config, process.env, {});
-  const map = await newestMap(nodes, access);
+  const { map, refusal } = await askForMap(nodes, access);
   if (map?.nodes === undefined) {
     const groups = placement.groups.length > 0 ? placement.groups : map === null ? [] : placedGroups(map);
     const isKnown = (id: string): boolean => nodes.some((node) => node.id === id);
@@ -37,7 +37,7 @@ export async function runningCluster(options: AdminOptions, access = accessOf(op
     // Do not fall back to the nodes in the file. A file with `join` names only the joining node, so a backup made from
     // that list would be empty.
     const text = `no running node in ${options.config} knows the members of the cluster: use the file of another node`;
-    throw new CommandError(EXIT.failed, text);
+    throw new CommandError(EXIT.failed, refusal === null ? text : `${text}. A node answers: ${refusal}`);
   }
   const placed = placedGroups(map);
   const members = new Set(map.groups.flatMap((group) => group.members));

@@ -81,6 +81,8 @@ export function loginOf({ user, password }: Access): readonly Word[] {
 /** While a command takes longer than this, the node must answer PING within this time. */
 const ALIVE_MS = 5000;
 const PING_EVERY_MS = 2000;
+const LOGIN_ERRORS = ["NOAUTH", "WRONGPASS", "NOPERM"];
+const LOGIN_HINT = " (name a user of the role admin with --user and --password-file)";
 
 export async function askNode(
   address: Address,
@@ -100,7 +102,8 @@ export async function askNode(
     const reply = await connection.call(...words.map((word) => Buffer.from(word)));
     return { kind: "text", text: textOf(reply) };
   } catch (error) {
-    if (error instanceof ReplyError) return { kind: "error", text: utf8Of(error.message) };
+    if (error instanceof ReplyError)
+      return { kind: "error", text: utf8Of(error.message) + (LOGIN_ERRORS.includes(error.code) ? LOGIN_HINT : "") };
     if (error instanceof ConnectionLost) return { kind: "silent", text: error.why };
     throw error;
   } finally {
