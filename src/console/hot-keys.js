@@ -25,7 +25,13 @@ export class HotKeys {
     find("#hot", HTMLElement).append(this.#note, this.#table.root);
   }
 
-  async refresh() {
+  /** @param {string} role */
+  async refresh(role) {
+    if (role !== "admin") {
+      this.#table.root.hidden = true;
+      setText(this.#note, "Only users with the role admin see them.");
+      return;
+    }
     try {
       const keys = (await getHotKeys()).keys.slice(0, SHOWN);
       const most = Math.max(1, ...keys.map((key) => key.count));
@@ -44,7 +50,7 @@ export class HotKeys {
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
       this.#table.root.hidden = true;
-      setText(this.#note, error.status === 403 ? "Only users with the role admin see them." : `${error.message}.`);
+      setText(this.#note, `${error.message}.`);
     }
   }
 }

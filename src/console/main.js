@@ -78,7 +78,7 @@ async function poll() {
     lastMs = Date.now();
     show(cluster);
     last = cluster;
-    if (polls++ % HOT_KEYS_EVERY === 0) await hotKeys.refresh();
+    if (polls++ % HOT_KEYS_EVERY === 0) await hotKeys.refresh(cluster.user.role);
   } catch (error) {
     if (!(error instanceof RequestError)) throw error;
     setText(summary, `No news: ${error.message}.`);
