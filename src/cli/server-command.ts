@@ -63,6 +63,7 @@ export async function runServer(options: ServerOptions): Promise<ExitCode> {
  * loop would wait until they get a core.
  */
 function collectYoungObjectsAlone(): void {
+  if ("bun" in process.versions) return; // it has no V8
   if (!process.execArgv.some((flag) => /parallel[-_]scavenge/.test(flag))) setFlagsFromString("--no-parallel-scavenge");
 }
 
