@@ -76,7 +76,10 @@ it.runIf(KEYV_6)("lets Keyv 5 and 6 list, share and clear the same entries", asy
     { key: "user:a", value: 2 },
   ]);
   for (const options of [{}, { namespace: "users" }]) {
-    const [five, six] = [new Keyv({ store: keyvAdapter(store), ...options }), new Keyv6({ store: keyvAdapter(store), ...options })];
+    const [five, six] = [
+      new Keyv({ store: keyvAdapter(store), ...options }),
+      new Keyv6({ store: keyvAdapter(store), ...options }),
+    ];
     await Promise.all([five.setMany([{ key: "a:ä", value: { n: 5 } }]), six.set("b", Buffer.of(6)), six.set("c", 0)]);
     expect(await six.deleteMany(["c", "d"])).toEqual([true, false]);
     for (const keyv of [five, six]) {
