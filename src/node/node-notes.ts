@@ -32,6 +32,8 @@ export class NodeNotes implements StoreSink {
   readonly #reads = new Map<number, (note: Uint8Array | null) => void>();
   #lastRead = 0;
   #isClosed = false;
+  /** The notes are the one user of the store that every node has. */
+  onStoreFailed: (message: string) => void = () => undefined;
 
   constructor(shared: SharedStore) {
     this.#store = shared.open(NOTES_NAMESPACE, this);
@@ -98,8 +100,9 @@ export class NodeNotes implements StoreSink {
   }
 
   /** Saves need nothing here: `onDurable` reports the failure of their batches. */
-  onFailed(): void {
+  onFailed(message: string): void {
     this.#reads.clear();
+    this.onStoreFailed(message);
   }
 
   /** Writes the damaged note again from memory. A note that is not in memory is repaired when it is read. */

@@ -182,6 +182,7 @@ function start(parts: Parts, opened: OnGroups): void {
   const moves = new MoveChannel({ nodeId, relay, map, clock, replicaOf, firstCall: seed });
   const facts = { ...parts, epoch: EPOCH, repairPace: newRepairPace(parts.repair, clock.tick()), reachability };
   const set = new ReplicaSet({ facts, layout: map, shared, spaces, port, clock, time, seed, moves });
+  reportFailureWithoutReplica(parts, set);
   const random = new Random(seed - 1);
   const limits = new StoreLimits(map, Math.min(...store.facts.volumes.map(({ extentBytes }) => extentBytes)));
   const contacts = new Contacts({
@@ -236,6 +237,13 @@ function start(parts: Parts, opened: OnGroups): void {
       opened({ node, map: service, layout: map, relay, store, limits, spares: () => contacts.spares, close });
     });
   });
+}
+
+/** A replica reports the failure of its store. A spare has none, and would run on without ever taking its place. */
+function reportFailureWithoutReplica({ notes, events }: Parts, set: ReplicaSet): void {
+  notes.onStoreFailed = (message) => {
+    if (set.all.length === 0) events.onFatal(new NodeError("io", `the store failed: ${message}`));
+  };
 }
 
 function saveMap(map: KnownMap, notes: NodeNotes, clock: Clock, done: () => void): void {
