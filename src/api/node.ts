@@ -232,10 +232,10 @@ export class PlogNode {
    * await node.compareAndSet("state", "cancelled", version); // => null
    * ```
    */
-  async compareAndSet(key: Bytes, value: Bytes, version: number, options: NodeExpiry = {}): Promise<number | null> {
-    warnOfUnknownOptions<NodeExpiry>("compareAndSet", options, EXPIRY_NAMES);
+  async compareAndSet(key: Bytes, value: Bytes, version: number, options?: NodeExpiry): Promise<number | null> {
+    warnOfUnknownOptions<NodeExpiry>("compareAndSet", options ?? {}, EXPIRY_NAMES);
     if (!Number.isSafeInteger(version) || version < 0) throw invalid("a version is a whole number from 0");
-    return this.#set(key, value, { kind: "version", version }, expiryOf(options));
+    return this.#set(key, value, { kind: "version", version }, expiryOf(options ?? {}));
   }
 
   async #set(key: Bytes, value: Bytes, condition: Condition, expiry: Expiry): Promise<number | null> {

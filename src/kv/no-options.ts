@@ -20,10 +20,11 @@ export function warnOfSurplusOptions<T extends object>(
     const checked: Method = function (...values) {
       if (values.length === 3 && (count <= 1 || count === Infinity) && isFromLoop(values))
         values.length = Math.min(1, count);
+      if (count === Infinity) dropOptions(name, values);
       for (let at = count; at < values.length; at++) {
         const value = values[at];
         if (isPlainObject(value)) warnOfUnknownOptions(name, value, {});
-        else if (value !== undefined) warnOfSurplus(name, at + 1, count);
+        else if (value !== undefined && value !== null) warnOfSurplus(name, at + 1, count);
       }
       return method.apply(this, values);
     };
@@ -40,6 +41,15 @@ export function warnOfSurplus(call: string, given: number, taken: number): void 
     warnOnce(
       `${call} takes ${taken === 1 ? "1 argument" : `${taken} arguments`}, and further arguments have no effect`,
     );
+}
+
+/** What follows the elements of a call such as `push(a, b, { ttl })` is no element. */
+function dropOptions(name: string, values: unknown[]): void {
+  const last = values.at(-1);
+  if (values.length < 2 || !(last === undefined || last === null || isPlainObject(last))) return;
+  if (isPlainObject(last)) warnOfUnknownOptions(name, last, {});
+  else warnOnce(`${name}: ${String(last)} is no element, and has no effect`);
+  values.pop();
 }
 
 /** `map` and `forEach` pass an element, its place, and the collection. */

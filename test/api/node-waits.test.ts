@@ -80,16 +80,31 @@ it(
   "calls take several elements as arguments, and fields as an object",
   calmly(async (node) => {
     const [list, set, hash] = [node.list("l"), node.memberSet("s"), node.hash("h")];
-    await Promise.all([
-      list.push("c", "d"),
-      list.unshift("a", "b"),
-      ...["e"].map(list.push.bind(list) as (one: string) => Promise<number>),
-    ]);
+    const push: (one: string) => Promise<number> = list.push.bind(list);
+    expect(await list.pop(null as never)).toBeNull();
+    await Promise.all([list.push("c", "d"), list.unshift("a", "b"), ...["e"].map(push)]);
     expect((await list.slice()).map(text).join("")).toBe("abcde");
     expect([await set.add("a", "b", "c"), await set.delete("a", "b"), await hash.setMany({ a: "1", b: "2" })]).toEqual([
       3, 2, 2,
     ]);
     expect((await set.scan().toArray()).map(text)).toEqual(["c"]);
+  }),
+);
+
+it(
+  "a duration in a transaction counts from the commit",
+  calmly(async (node, _, sim) => {
+    const expiresAtMs = sim.now() + 60_000;
+    await node.transaction(async (tx) => {
+      await Promise.all(["a", "b", "c"].map((key) => tx.set(key, "1", { ttlMs: 1000 })));
+      await Promise.all([tx.increment("a"), tx.expire("b", expiresAtMs), tx.expire("c", null), sim.sleep(2000)]);
+    });
+    const found = await Promise.all(["a", "b", "c"].map((key) => node.getWithVersion(key)));
+    expect(found).toMatchObject([
+      { expiresAtMs: expect.closeTo(sim.now() + 1000, -3) as number },
+      { expiresAtMs },
+      { expiresAtMs: undefined },
+    ]);
   }),
 );
 

@@ -14,8 +14,9 @@ import type { Keyspace } from "../../values/keyspace.js";
 import { decodePage, type Page, PAGE_MISS } from "../../values/structures/tree.js";
 import { thrownError } from "../errors.js";
 import type { ExecutorCalls } from "./calls.js";
+import type { Step } from "./structures/common.js";
 
-export type KeyStep<Result = unknown> = (keyspace: Keyspace) => Result;
+type KeyStep<Result = unknown> = (keyspace: Keyspace) => Result;
 
 /** What all keys of a run share. */
 export interface RunState {
@@ -36,6 +37,8 @@ export class KeyDraft {
   /** They lead from the base to the present value, and do not depend on the time. */
   #changes: KeyStep[] = [];
   #expiryMs = 0;
+  /** The expiry was given as a duration at this time. The commit counts it again from its own. */
+  #durationSinceMs: number | undefined;
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(key: Key, run: RunState) {
@@ -49,7 +52,7 @@ export class KeyDraft {
   }
 
   /** Steps run in the order of their calls. */
-  step<Result>(step: KeyStep<Result>): Promise<Result> {
+  step<Result>(step: Step<Keyspace, Result>): Promise<Result> {
     const run = (): Promise<Result> => this.#step(step);
     const result = this.#last.then(run, run);
     this.#last = result;
@@ -61,10 +64,14 @@ export class KeyDraft {
       change(keyspace);
       keyspace.endCommand();
     }
-    if (this.isChanged) keyspace.setExpiry(this.key, this.#expiryMs);
+    const lateMs = Math.max(0, keyspace.nowMs - (this.#durationSinceMs ?? Infinity));
+    if (this.isChanged) keyspace.setExpiry(this.key, Math.min(Number.MAX_SAFE_INTEGER, this.#expiryMs + lateMs));
   }
 
-  async #step<Result>(step: KeyStep<Result>): Promise<Result> {
+  async #step<Result>(timed: Step<Keyspace, Result>): Promise<Result> {
+    let atMs: number | undefined; // the commit repeats the step, and must get the same result
+    const step: KeyStep<Result> = (keyspace) =>
+      timed(keyspace, () => (atMs ??= Math.floor(this.#run.calls.host.nowMs())));
     this.base ??= await this.#loadKey().catch(this.#fail);
     for (;;) {
       const workspace = (this.#workspace ??= this.#open(this.base));
@@ -73,6 +80,7 @@ export class KeyDraft {
       try {
         const result = step(workspace);
         if (workspace.endCall().isChange) this.#note(step, workspace, expiryMs);
+        if (workspace.expiryOf(this.key) !== expiryMs) this.#durationSinceMs = atMs;
         return result;
       } catch (error) {
         if (workspace.endCall().isChange) this.#workspace = null; // undoes half a step

@@ -8,8 +8,8 @@ import { MAX_CALL_KEYS, tooManyKeys } from "../../executor/limits.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { thrownError } from "../errors.js";
 import type { ExecutorCalls } from "./calls.js";
-import { KeyDraft, type KeyStep, type RunState } from "./key-draft.js";
-import type { RunOnKey } from "./structures/common.js";
+import { KeyDraft, type RunState } from "./key-draft.js";
+import type { RunOnKey, Step } from "./structures/common.js";
 import { NodeTransaction } from "./transaction.js";
 import { invalid } from "./arguments.js";
 
@@ -90,11 +90,10 @@ class Run implements RunState {
   }
 
   async #run<Result>(body: Body<Result>): Promise<Result> {
-    const { maxValueBytes, nowMs } = this.calls.host;
+    const { maxValueBytes } = this.calls.host;
     const run: RunOnKey = (key, _access, step, waiting) => {
       if (waiting !== undefined) throw invalid("a call in a transaction cannot wait; omit timeoutMs and signal");
-      let atMs: number | undefined; // the commit repeats the step, and must get the same result
-      return this.#step(key, (keyspace) => step(keyspace, () => (atMs ??= Math.floor(nowMs()))));
+      return this.#step(key, step);
     };
     const versionOf = (key: Key): Promise<number> => this.#step(key, () => this.#drafts.get(key)?.version ?? 0);
     const result = await body(new NodeTransaction(run, maxValueBytes, versionOf));
@@ -103,7 +102,7 @@ class Run implements RunState {
     return result;
   }
 
-  #step<Result>(key: Key, step: KeyStep<Result>): Promise<Result> {
+  #step<Result>(key: Key, step: Step<Keyspace, Result>): Promise<Result> {
     if (this.#isOver) throw new PlogError("INVALID", "the transaction has ended", "not-applied");
     if (this.#drafts.size === MAX_CALL_KEYS && !this.#drafts.has(key)) throw thrownError(tooManyKeys(), "not-applied");
     const draft = this.#drafts.get(key) ?? new KeyDraft(key, this);

@@ -121,7 +121,7 @@ export class NodeTransaction {
   }
 
   /**
-   * Sets the expiry time; null removes it. The key does not expire before the commit. False: nothing changed.
+   * Sets the expiry time; null removes it. A duration counts from the commit. False: nothing changed.
    *
    * @example
    * ```js

@@ -69,8 +69,8 @@ export class NodeList {
    * await node.list("jobs").pop(); // => null
    * ```
    */
-  pop(options: WaitOptions = {}): Promise<Uint8Array | null> {
-    return this.#pop("right", options);
+  pop(options?: WaitOptions): Promise<Uint8Array | null> {
+    return this.#pop("right", options ?? {});
   }
 
   /**
@@ -84,8 +84,8 @@ export class NodeList {
    * Buffer.from(await job).toString(); // => "a"
    * ```
    */
-  shift(options: WaitOptions = {}): Promise<Uint8Array | null> {
-    return this.#pop("left", options);
+  shift(options?: WaitOptions): Promise<Uint8Array | null> {
+    return this.#pop("left", options ?? {});
   }
 
   /**
