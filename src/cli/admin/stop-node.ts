@@ -37,7 +37,7 @@ export async function stopNode({ id, client, listen, data }: LocalNode, ask: Ask
       `${id} at ${formatAddress(client)} may still run (${why}). Its data are unchanged; ${fix}`,
     );
   const first = await ask(client, "SHUTDOWN");
-  if (first.kind === "error") throw notStopped(first.text, "name an admin with --user, or end the node's process");
+  if (first.kind === "error") throw notStopped(first.text, "log in, or end the node's process");
   if (hasNoListener(first)) {
     if (data.some(isLocked)) throw notStopped(`${first.text}, but its data are in use`);
     // The name of a stopped node may not resolve. Then only the local port shows whether the node runs.

@@ -8,6 +8,8 @@ import type { ClusterPlan, LocalNode } from "./layout.js";
 import type { ReadyLine } from "./node-process.js";
 import { type Output, table } from "../../tools/common/output.js";
 import { PLOGDB_VERSION } from "../../services/common/version.js";
+import { realPlaceOf } from "../../storage/places/mounts.js";
+import { doubtOf } from "../../storage/places/place.js";
 
 export interface ClusterReport {
   readonly plan: ClusterPlan;
@@ -35,6 +37,10 @@ export function printCluster(report: ClusterReport, output: Output): void {
   output.line(output.bold(`plogdb ${PLOGDB_VERSION}: ${nodes} up after ${seconds.toFixed(1)} s`));
   output.line("");
   for (const line of diskFacts(ready)) output.line(line);
+  // Both can be the result of a mistyped --dir.
+  if (ready.every(({ fresh }) => fresh === true)) output.line(`data     a new, empty cluster in ${plan.directory}`);
+  const doubt = doubtOf(realPlaceOf(plan.directory));
+  if (doubt !== null) output.line(`warning  ${doubt}`);
   output.line("");
   const hasClusterClients = plan.nodes.some((node) => node.clusterClientPort !== null);
   const rows = plan.nodes.map((node, index) => [
