@@ -1,7 +1,7 @@
 // Goal: every program of the manual runs as it is printed, in as many processes as its text says. Method: only addresses
 // and the names of nodes are changed. The fragments of a page run in their order, in the first program of the library.
 import { execFile } from "node:child_process";
-import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { describe, expect, it, onTestFinished } from "vitest";
@@ -10,12 +10,12 @@ import "../support/built.mjs";
 import { blocksOf } from "../support/manual.js";
 import { freePorts } from "../support/processes.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
+import { projectPaths } from "../tidy/project.js";
 
 /** Their programs need servers, and run in the tests of these pages. */
 const TESTED_ELSEWHERE = ["docs/use/applications.md", "docs/operate/deploy.md"];
-const BLOCKS = readdirSync(join(root, "docs"), { recursive: true, encoding: "utf8" })
-  .map((name) => `docs/${name}`)
-  .filter((page) => page.endsWith(".md") && !TESTED_ELSEWHERE.includes(page))
+const BLOCKS = projectPaths()
+  .filter((page) => /^docs.*\.md$/.test(page) && !TESTED_ELSEWHERE.includes(page))
   .flatMap((page) => blocksOf(page).flatMap(({ language, text }) => (language === "js" ? text : [])));
 const FIRST = BLOCKS.find((text) => text.includes('n3: "10.0.0.3')) ?? "";
 const JOINING = BLOCKS.find((text) => text.includes("// On the new machine")) ?? "";

@@ -1,6 +1,6 @@
 // Reads the project's files for the tests in this folder: all files that are not ignored, and their imports.
 import { execFileSync } from "node:child_process";
-import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { existsSync, lstatSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -24,9 +24,11 @@ const TEXT =
   /\.(ts|mjs|js|cc|h|cpp|hpp|json|yaml|yml|md|sh|gyp|txt|tla|cfg)$|(^|\/)(run|CMakeLists\.txt|Dockerfile|\.clang-format)$/;
 const MAX_BYTES = 2 * 2 ** 20;
 
-/** Tracked and new files, without ignored ones. In an unpacked archive without git: all files. */
+/** Tracked and new files, without ignored ones and links. In an unpacked archive without git: all files. */
 export function projectPaths(): readonly string[] {
-  return (listWithGit() ?? listByWalking("")).filter((path) => existsSync(join(ROOT, path)));
+  return (listWithGit() ?? listByWalking("")).filter(
+    (path) => lstatSync(join(ROOT, path), { throwIfNoEntry: false })?.isSymbolicLink() === false,
+  );
 }
 
 /** Those of them that are text. */
