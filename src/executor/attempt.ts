@@ -15,7 +15,8 @@ import type { Job } from "./job.js";
 import { tooManyBytes } from "./limits.js";
 import { Loads, type PageStore, type Refusal } from "./loads.js";
 import { type RunResult, runCalls, stoppedRun } from "./run.js";
-import type { Branch, CommitOutcome, Commits } from "./transactions/commits.js";
+import { type Branch, type CommitOutcome, type Commits, WITHDRAWN } from "./transactions/commits.js";
+import { intentBytesOf, sumOf } from "./transactions/limits.js";
 import type { RunInput } from "./workspace.js";
 
 /** A call claims all its keys after it has lost, or has failed to confirm its reads, this often. */
@@ -27,6 +28,24 @@ const LOADING_TIMEOUTS = 4;
 /** A batch of this many calls that has lost its only key leaves it to the winner for this time (C11). */
 const MIN_SLICE_CALLS = 4;
 const SLICE_MS = 24;
+
+/** An attempt whose calls are overdue may finish a step within this part of the request timeout, and a large step later. */
+const STEP_SHARE = 1 / 10;
+const STEP_MS_PER_KEY = 1;
+const STEP_BYTES_PER_MS = 4096;
+/** A run that is younger than this is not repeated for the sake of its expiry times. */
+const FRESH_MS = 50;
+
+const STALLED: Refusal = {
+  status: "not-applied",
+  code: "NOQUORUM",
+  message: "the replicas of a key did not answer in time; nothing was changed",
+};
+
+const UNDECIDED: CallFailure = {
+  status: "unknown",
+  message: "the change was not decided in time; all of it may be applied, or nothing; read before you repeat it",
+};
 
 export const LATE: Refusal = {
   status: "not-applied",
@@ -82,6 +101,11 @@ export class Attempt {
   #run: RunResult | null = null;
   #runs = 0;
   #confirmations = 0;
+  /** The time of the last run. */
+  #nowMs = 0;
+  /** From this tick on, the present step counts as stalled. Runs and loads of pages have limits of their own. */
+  #stalledTick = Infinity;
+  #stalledAs: CallFailure = STALLED;
 
   constructor(parts: AttemptParts, jobs: readonly Job[], owner: AttemptOwner) {
     this.#parts = parts;
@@ -90,6 +114,17 @@ export class Attempt {
     this.#loads = new Loads(parts.commits, parts.pages, jobs[0]?.call.meter);
     this.#seed = parts.random.next32();
     this.#sinceTick = parts.clock.tick();
+  }
+
+  /** What a call gets whose time is over. Null while the attempt makes progress (C31). */
+  outcomeAtDeadline(tick: number): CallFailure | null {
+    return tick < this.#stalledTick ? null : this.#stalledAs;
+  }
+
+  #beginStep(keys: number, bytes: number, stalledAs: CallFailure = STALLED): void {
+    const { clock, requestTicks } = this.#parts;
+    this.#stalledTick = clock.tick() + requestTicks * STEP_SHARE + keys * STEP_MS_PER_KEY + bytes / STEP_BYTES_PER_MS;
+    this.#stalledAs = stalledAs;
   }
 
   begin(): void {
@@ -113,6 +148,7 @@ export class Attempt {
 
   #claim(): void {
     const { contention, clock } = this.#parts;
+    this.#beginStep(this.#claimed.length, 0, LATE);
     this.#loads.loadKeys(this.#claimed, { ageMs: this.#ageMs(), claimMs: contention.claimMs(this.#claimed) }, () => {
       this.#sinceTick = clock.tick();
       if (!this.#keepsLosing() && this.#loads.refused.size === 0) this.#extend();
@@ -148,6 +184,7 @@ export class Attempt {
     const keys = this.#claimed.length === 0 ? all : all.filter((key) => !states.has(key) && !refused.has(key));
     // One strong read both loads and confirms a batch that reads one key.
     const readsOne = all.length === 1 && jobs.every(({ call }) => call.access === "read");
+    this.#beginStep(keys.length, 0);
     if (readsOne || this.#needsStrongLoads()) this.#loads.loadKeys(keys, "strong", () => this.#runCalls());
     else this.#loadPast(keys, () => this.#runCalls());
   }
@@ -170,6 +207,8 @@ export class Attempt {
     const input = { states: this.#loads.states, nowMs, maxValueBytes, recordsEvents, stopsAtMiss, seed: this.#seed };
     const thread = jobs.find(({ call }) => call.needsThread === true)?.call.thread;
     this.#runs++;
+    this.#nowMs = nowMs;
+    this.#stalledTick = Infinity;
     if (thread === undefined) {
       const parts = { pages: this.#loads, names: pages.names, limits: pages.limits };
       this.#onRun(runCalls(input, parts, jobs.length, (at, keyspace) => jobs[at]?.call.run(keyspace)));
@@ -210,12 +249,14 @@ export class Attempt {
     const loads = this.#loads;
     const { missedKeys, missedPages } = run;
     for (const key of missedKeys) this.#owner.onMissed(key);
+    if (this.#runs === 1) this.#beginStep(missedKeys.length, 0);
     // These loads are never synchronous, so a long chain of dependent misses does not grow the stack.
     loads.loadKeys(missedKeys, this.#needsStrongLoads() ? "strong" : "past", () => {
       if (!run.isVoid && hasGuessedRight(run, loads.states)) {
         this.#decide(run);
         return;
       }
+      this.#stalledTick = Infinity;
       loads.loadPages(missedPages, this.#runs >= READ_AHEAD_RUN, (incomplete) => this.#explain(incomplete));
     });
   }
@@ -253,6 +294,7 @@ export class Attempt {
     } else if (run.changes.size === 0) this.#confirm(run);
     else if (run.pages.length === 0) this.#commit(run);
     else {
+      this.#beginStep(run.pages.length, run.pages.reduce((sum, { bytes }) => sum + bytes.length, 0));
       this.#parts.pages.write(run.pages, (refusal) => {
         if (refusal === null) this.#commit(run);
         else this.#onCommitted(run, [], { status: "not-applied", code: refusal.code, message: refusal.message });
@@ -270,6 +312,7 @@ export class Attempt {
       this.#succeed(run);
       return;
     }
+    this.#beginStep(usedKeys.length, this.#loads.bytes);
     this.#loads.loadKeys(usedKeys, "strong", (changed) => {
       if (this.#hasFailed()) return;
       if (changed.length === 0) this.#succeed(run);
@@ -292,10 +335,31 @@ export class Attempt {
     });
     const meter = this.#jobs[0]?.call.meter;
     meter?.begin();
-    commits.commit(branches, this.#ageMs(), clock.tick() + requestTicks, (outcome) => {
+    const bytes = sumOf(branches, intentBytesOf);
+    const onOutcome = (outcome: CommitOutcome): void => {
       meter?.end();
       this.#onCommitted(run, branches, outcome);
+    };
+    this.#beginStep(branches.length, bytes);
+    commits.commit(branches, this.#ageMs(), clock.tick() + requestTicks, onOutcome, () => {
+      if (!this.mayDecide(run)) return false;
+      this.#beginStep(branches.length, bytes, UNDECIDED);
+      return true;
     });
+  }
+
+  /**
+   * A call that was refused at its deadline must not commit (C31). A run whose values have expired meanwhile is repeated
+   * with a new time, but only once: their lives may be shorter than any commit (C30).
+   */
+  mayDecide({ changes }: RunResult): boolean {
+    const jobs = this.#jobs;
+    if (jobs.some(({ isOver }) => isOver)) return false;
+    const { nowMs } = this.#parts.settings();
+    if (nowMs - this.#nowMs < FRESH_MS || jobs.some(({ wasOutdated }) => wasOutdated)) return true;
+    const isOutdated = [...changes.values()].some(({ next }) => next !== null && next.expiryMs > this.#nowMs && next.expiryMs <= nowMs);
+    for (const job of jobs) job.wasOutdated = isOutdated;
+    return !isOutdated;
   }
 
   #onCommitted(run: RunResult, branches: readonly Branch[], outcome: CommitOutcome): void {
@@ -308,7 +372,8 @@ export class Attempt {
     }
     // After an unknown outcome either root may be the current one, so all pages stay (C19).
     if (outcome.status !== "unknown" && run.pages.length > 0) pages.discard(run.pages);
-    if (outcome.status === "lost") this.#lose(run, outcome.keys);
+    if (outcome === WITHDRAWN) this.#end(() => null);
+    else if (outcome.status === "lost") this.#lose(run, outcome.keys);
     else if (outcome.status === "too-large")
       this.#failAlone({ status: "thrown", error: new LimitError(outcome.message) });
     else if (outcome.status === "not-applied" && (run.usedKeys.length > 1 || outcome.code === "DISKFULL")) {

@@ -11,6 +11,7 @@ import { Attempt, type AttemptParts, type Ending, LATE } from "./attempt.js";
 import { type Batch, BatchQueue } from "./batch-queue.js";
 import type { Call, CallFailure, CallHandle, CallOutcome } from "./call.js";
 import { Contention } from "./contention.js";
+import { Deadlines } from "./deadlines.js";
 import { Job } from "./job.js";
 import { MAX_CALL_KEYS, MAX_WAITING_CALLS, tooManyKeys } from "./limits.js";
 import { Parking, type Sighting } from "./parking.js";
@@ -49,6 +50,7 @@ export class Executor {
   readonly #queue = new BatchQueue();
   readonly #recent = new RecentStates();
   readonly #parking: Parking;
+  readonly #deadlines: Deadlines;
   /** Jobs that begin in the next turn, without a place in the queues. */
   #readers: Job[] = [];
   #jobs = 0;
@@ -58,6 +60,10 @@ export class Executor {
   constructor(parts: ExecutorParts) {
     this.#parts = parts;
     this.#parking = new Parking({ ...parts, wake: (job) => this.#wake(job), onWatched: (key) => this.onWatched(key) });
+    this.#deadlines = new Deadlines(parts.clock, parts.requestTicks, (job, tick) => {
+      const outcome = job.attempt === null ? this.#outcomeWithoutRun(job, tick) : job.attempt.outcomeAtDeadline(tick);
+      if (outcome !== null) this.#finish(job, outcome);
+    });
     this.#attemptParts = {
       ...parts,
       contention: new Contention(),
@@ -104,6 +110,7 @@ export class Executor {
       this.#parking.register(job, job.keys);
       if (call.wait.timeoutMs > 0) this.#cancelAfter(job, call.wait.timeoutMs);
     }
+    this.#deadlines.add(job);
     this.#enqueue(job);
     return job;
   }
@@ -178,7 +185,7 @@ export class Executor {
     return all.filter((job) => {
       const outcome = this.#outcomeWithoutRun(job, tick);
       if (outcome !== null) this.#finish(job, outcome);
-      return outcome === null;
+      return !job.isOver;
     });
   }
 
@@ -188,16 +195,19 @@ export class Executor {
       this.#release(batch);
       return;
     }
-    new Attempt(this.#attemptParts, jobs, {
+    const attempt = new Attempt(this.#attemptParts, jobs, {
       onMissed: (key) => {
         if (batch !== null) this.#queue.hold(batch, key);
       },
       extend: () => {
         if (batch !== null) jobs = jobs.concat(this.#toRun(this.#queue.extend(batch), this.#parts.clock.tick()));
+        for (const job of jobs) job.attempt = attempt;
         return jobs;
       },
       onEnded: (ending) => this.#onEnded(jobs, batch, ending),
-    }).begin();
+    });
+    for (const job of jobs) job.attempt = attempt;
+    attempt.begin();
   }
 
   #outcomeWithoutRun({ call, provisional, isCancelled, sinceTick }: Job, tick: number): CallOutcome | null {
@@ -218,6 +228,8 @@ export class Executor {
     if (states !== null && run !== null && run.events.length > 0) this.onEvents?.(run.events);
     for (const [at, job] of jobs.entries()) {
       const outcome = outcomes[at] ?? null;
+      job.attempt = null;
+      if (job.isOver) continue;
       if (outcome === null) {
         job.expect(run?.calls[at]?.keys.slice(0, MAX_CALL_KEYS) ?? []);
         this.#enqueue(job);
@@ -241,6 +253,7 @@ export class Executor {
 
   #park(job: Job, outcome: CallOutcome, seen: ReadonlyMap<Key, Sighting>): void {
     if (job.provisional === null) this.waiting++;
+    this.#deadlines.remove(job);
     job.provisional = outcome;
     job.contested = [];
     job.losses = 0;
@@ -248,6 +261,9 @@ export class Executor {
   }
 
   #finish(job: Job, outcome: CallOutcome): void {
+    if (job.isOver) return;
+    job.isOver = true;
+    this.#deadlines.remove(job);
     if (job.call.wait !== undefined) {
       if (job.provisional !== null) this.waiting--;
       job.provisional = null;

@@ -28,6 +28,12 @@ export class Job implements CallHandle {
   provisional: CallOutcome | null = null;
   timer: TimerHandle | null = null;
   isCancelled = false;
+  /** It has its outcome. If that came from its deadline, a queue or an attempt may still hold the job. */
+  isOver = false;
+  /** An attempt took so long that a value which it wrote would have expired before its commit (C30). */
+  wasOutdated = false;
+  /** Its present attempt. */
+  attempt: { outcomeAtDeadline(tick: number): CallOutcome | null } | null = null;
   readonly #onCancel: (job: Job) => void;
 
   constructor(call: Call, done: Job["done"], number: number, tick: number, onCancel: (job: Job) => void) {

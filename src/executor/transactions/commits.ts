@@ -33,6 +33,8 @@ export type CommitOutcome =
   | { readonly status: "not-applied"; readonly code: RefuseCode; readonly message: string }
   | { readonly status: "unknown"; readonly message: string };
 
+export const WITHDRAWN: CommitOutcome = { status: "lost", keys: [] };
+
 /** No callback runs during the call that brought it. The keys of one call differ from each other. */
 export interface Commits {
   /**
@@ -46,11 +48,15 @@ export interface Commits {
   claim(keys: readonly Key[], ageMs: number, durationMs: number, done: (all: readonly Loaded[]) => void): void;
   /** Ends claims. A commit that succeeds ends those on all its branches by itself. */
   release(keys: readonly Key[]): void;
-  /** One attempt, which changes at least one key. `ageMs`: the time since the oldest call arrived (T13). */
+  /**
+   * One attempt, which changes at least one key. `ageMs`: the time since the oldest call arrived (T13). `mayDecide` is
+   * asked just before the one write that can commit. If it returns false, the attempt has lost on no key.
+   */
   commit(
     branches: readonly Branch[],
     ageMs: number,
     deadlineTick: number,
     done: (outcome: CommitOutcome) => void,
+    mayDecide?: () => boolean,
   ): void;
 }

@@ -6,7 +6,7 @@ import type { Key } from "../../base/key.js";
 import type { KeyState } from "../../values/content.js";
 import type { WriteOutcome } from "../../values/operation.js";
 import { packKeys, SPARE_BYTES, type Transaction, type Verdict, type Writer } from "../../values/transaction-fields.js";
-import type { Branch, CommitOutcome } from "./commits.js";
+import { type Branch, type CommitOutcome, WITHDRAWN } from "./commits.js";
 import { mapWindowed, type TransactionHost } from "./host.js";
 import { type Change, intentBytesOf, isChange, sumOf } from "./limits.js";
 import type { Resolver } from "./resolver.js";
@@ -39,9 +39,10 @@ export interface Request {
   readonly writer: Writer;
   readonly deadlineTick: number;
   readonly done: (outcome: CommitOutcome) => void;
+  readonly mayDecide: () => boolean;
 }
 
-export interface Attempt extends Request {
+export interface Attempt extends Omit<Request, "mayDecide"> {
   readonly transaction: Transaction;
   /** The keys that may have an intent. */
   readonly placed: Key[];
@@ -103,7 +104,7 @@ export class Coordinator {
       );
     };
     // An attempt whose claims an older writer has taken must not put intents in that writer's way at other keys.
-    placeAll(true, () => placeAll(false, () => this.decide(attempt)));
+    placeAll(true, () => placeAll(false, () => (request.mayDecide() ? this.decide(attempt) : this.rollBack(attempt, WITHDRAWN))));
   }
 
   /** It grows with the age of the calls, so that slow attempts are not aborted again and again. */

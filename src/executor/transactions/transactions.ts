@@ -5,7 +5,7 @@ import { TransactionFigures } from "../../replica/common/transaction-figures.js"
 import type { Operation, ReadOutcome } from "../../values/operation.js";
 import type { Writer } from "../../values/transaction-fields.js";
 import { Claims } from "./claims.js";
-import type { Branch, CommitOutcome, Commits, Loaded } from "./commits.js";
+import { type Branch, type CommitOutcome, type Commits, type Loaded, WITHDRAWN } from "./commits.js";
 import { Coordinator, type Request, stateAfter } from "./coordinator.js";
 import { mapWindowed, pause, type TransactionHost } from "./host.js";
 import { type Change, choosePrimary, isChange } from "./limits.js";
@@ -111,7 +111,7 @@ export class Transactions implements Commits {
     this.#delayedUntilTick = this.#host.clock.tick() + Math.min(ms, MAX_DELAY_MS);
   }
 
-  commit(branches: readonly Branch[], ageMs: number, deadlineTick: number, onOutcome: OnCommit): void {
+  commit(branches: readonly Branch[], ageMs: number, deadlineTick: number, onOutcome: OnCommit, mayDecide = (): boolean => true): void {
     const done: OnCommit = (outcome) => {
       this.figures[FIGURE_OF[outcome.status]]++;
       onOutcome(outcome);
@@ -123,8 +123,9 @@ export class Transactions implements Commits {
     if (typeof primary === "string") clock.defer(() => done({ status: "too-large", message: primary }));
     else if (!this.isEnabled && (branches.length > 1 || (primary.next?.kind ?? "string") !== "string")) {
       clock.defer(() => done(OLDER_NODES));
-    } else if (branches.length === 1) this.#replace(primary, writer, done);
-    else this.#begin({ branches, primary, writer, deadlineTick, done }, clock.tick());
+    } else if (branches.length > 1) this.#begin({ branches, primary, writer, deadlineTick, done, mayDecide }, clock.tick());
+    else if (mayDecide()) this.#replace(primary, writer, done);
+    else clock.defer(() => done(WITHDRAWN));
   }
 
   #begin(request: Request, arrivedTick: number): void {
