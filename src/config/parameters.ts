@@ -9,6 +9,7 @@ export type { ServerParameters };
 export type ParameterName = keyof ServerParameters;
 
 export const DEFAULT_PARAMETERS: ServerParameters = {
+  "command-order": "connection",
   "latency-monitor-threshold": 0,
   "latency-tracking": true,
   "latency-tracking-info-percentiles": [50, 99, 99.9],
@@ -26,6 +27,7 @@ const MAX_TIME = 2 ** 31 - 1;
 const CLASSES_OF_A = "g$lshzxetd";
 
 const PARSERS: { readonly [Name in ParameterName]: (text: string) => Parsed<ServerParameters[Name]> } = {
+  "command-order": commandOrder,
   "latency-monitor-threshold": integer(0, MAX_TIME),
   "latency-tracking": yesOrNo,
   "latency-tracking-info-percentiles": percentiles,
@@ -77,6 +79,12 @@ function yesOrNo(text: string): Parsed<boolean> {
   const word = text.toLowerCase();
   if (word === "yes" || word === "no") return { ok: true, value: word === "yes" };
   return { ok: false, problem: "argument must be 'yes' or 'no'" };
+}
+
+function commandOrder(text: string): Parsed<ServerParameters["command-order"]> {
+  const value = text.toLowerCase();
+  if (value === "connection" || value === "key") return { ok: true, value };
+  return { ok: false, problem: "argument must be 'connection' or 'key'" };
 }
 
 function percentiles(text: string): Parsed<readonly number[]> {

@@ -61,6 +61,8 @@ export interface PeerTlsFiles {
 
 /** What CONFIG SET changes, by the names of Redis. */
 export interface ServerParameters {
+  /** The order in which the commands of a new connection take effect: on all keys, or only for each key. */
+  readonly "command-order": "connection" | "key";
   /** In ms. 0: LATENCY records nothing. */
   readonly "latency-monitor-threshold": number;
   readonly "latency-tracking": boolean;
@@ -73,6 +75,8 @@ export interface ServerParameters {
   /** A connection without commands is closed after so many seconds; 0 = never. */
   readonly timeout: number;
 }
+
+export type CommandOrderName = ServerParameters["command-order"];
 
 export interface ServerConfig {
   readonly clusterId: string;

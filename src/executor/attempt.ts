@@ -294,7 +294,10 @@ export class Attempt {
     } else if (run.changes.size === 0) this.#confirm(run);
     else if (run.pages.length === 0) this.#commit(run);
     else {
-      this.#beginStep(run.pages.length, run.pages.reduce((sum, { bytes }) => sum + bytes.length, 0));
+      this.#beginStep(
+        run.pages.length,
+        run.pages.reduce((sum, { bytes }) => sum + bytes.length, 0),
+      );
       this.#parts.pages.write(run.pages, (refusal) => {
         if (refusal === null) this.#commit(run);
         else this.#onCommitted(run, [], { status: "not-applied", code: refusal.code, message: refusal.message });
@@ -357,7 +360,9 @@ export class Attempt {
     if (jobs.some(({ isOver }) => isOver)) return false;
     const { nowMs } = this.#parts.settings();
     if (nowMs - this.#nowMs < FRESH_MS || jobs.some(({ wasOutdated }) => wasOutdated)) return true;
-    const isOutdated = [...changes.values()].some(({ next }) => next !== null && next.expiryMs > this.#nowMs && next.expiryMs <= nowMs);
+    const isOutdated = [...changes.values()].some(
+      ({ next }) => next !== null && next.expiryMs > this.#nowMs && next.expiryMs <= nowMs,
+    );
     for (const job of jobs) job.wasOutdated = isOutdated;
     return !isOutdated;
   }

@@ -39,7 +39,7 @@ export class BatchQueue {
 
   /** A job that returns gets its old place. */
   add(job: Job): void {
-    for (const key of job.queues) {
+    for (const key of job.keys) {
       const { jobs } = this.#queueOf(key);
       if ((jobs.at(-1)?.number ?? 0) < job.number) jobs.push(job);
       else
@@ -92,7 +92,7 @@ export class BatchQueue {
       if (!this.#isNext(job, batch) || !fits(job, batch) || !mayJoin(job)) continue;
       batch.jobs.push(job);
       batch.bytes += job.call.bytes ?? 0;
-      for (const key of job.queues) {
+      for (const key of job.keys) {
         this.hold(batch, key);
         const { jobs } = this.#queueOf(key);
         jobs.shift();
@@ -104,12 +104,12 @@ export class BatchQueue {
 
   /** Begins with the queue that failed last, so that a job with many keys is usually refused at once. */
   #isNext(job: Job, batch: Batch | null): boolean {
-    const { queues } = job;
-    for (let checked = 0; checked < queues.length; checked++) {
-      const key = queues[job.heldAt];
+    const { keys } = job;
+    for (let checked = 0; checked < keys.length; checked++) {
+      const key = keys[job.heldAt];
       const queue = key === undefined ? undefined : this.#queues.get(key);
       if (queue?.jobs[0] !== job || (queue.holder !== null && queue.holder !== batch)) return false;
-      job.heldAt = (job.heldAt + 1) % queues.length;
+      job.heldAt = (job.heldAt + 1) % keys.length;
     }
     return true;
   }
@@ -124,10 +124,10 @@ export class BatchQueue {
   }
 }
 
-function fits({ call, isAlone, queues }: Job, { jobs, held, bytes }: Batch): boolean {
+function fits({ call, isAlone, keys }: Job, { jobs, held, bytes }: Batch): boolean {
   const [first] = jobs;
   if (first === undefined) return true;
   if (isAlone || first.isAlone || call.thread !== first.call.thread) return false;
-  const isSmall = held.length + queues.length <= MAX_BATCH_KEYS && bytes + (call.bytes ?? 0) <= MAX_BATCH_BYTES;
+  const isSmall = held.length + keys.length <= MAX_BATCH_KEYS && bytes + (call.bytes ?? 0) <= MAX_BATCH_BYTES;
   return isSmall && jobs.length < MAX_BATCH_CALLS;
 }

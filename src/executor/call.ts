@@ -14,8 +14,6 @@ export interface Call<Result = unknown> {
   readonly access: "read" | "write";
   /** A "read" call keeps that order too. */
   readonly isOrdered?: boolean;
-  /** Calls with the same sequence keep their order, whatever their keys. It must not be the name of a client's key. */
-  readonly sequence?: Key | undefined;
   /** The caller has claimed the keys. A new claim would lose the age of that one. */
   readonly hasClaims?: boolean;
   /** The size of its arguments. */

@@ -14,8 +14,6 @@ export class Job implements CallHandle {
   sinceTick: number;
   /** The keys to load: the declared ones, and those that its last run used. */
   keys: readonly Key[] = NO_KEYS;
-  /** The queues in which it waits: `keys`, and its sequence. */
-  queues: readonly Key[] = NO_KEYS;
   /** The index of the queue that held it back last. */
   heldAt = 0;
   /** The keys on which it has lost, which the next attempt claims (C11). */
@@ -56,9 +54,8 @@ export class Job implements CallHandle {
 
   /** The next run will probably use these keys. The job must not be in a queue. */
   expect(used: readonly Key[]): void {
-    const { keys, sequence } = this.call;
+    const { keys } = this.call;
     this.keys = keys.length <= 1 && used.length === 0 ? keys : [...new Set(keys.concat(used))];
-    this.queues = sequence === undefined ? this.keys : [...this.keys, sequence];
     this.heldAt = 0;
   }
 }

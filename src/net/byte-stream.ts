@@ -140,6 +140,12 @@ export class ByteStream {
     if (this.#held.length > 0) process.nextTick(() => this.#deliverHeld());
   }
 
+  /** Removes what has arrived during a pause. */
+  takeHeld(): readonly Buffer[] {
+    this.#heldBytes = 0;
+    return this.#held.splice(0);
+  }
+
   #deliverHeld(): void {
     while (!this.#isPaused) {
       const bytes = this.#held.shift();
@@ -156,7 +162,7 @@ export class ByteStream {
 
   /** Bytes that the kernel has not taken yet. */
   get waitingBytes(): number {
-    return this.#usesQueue ? this.socket.writableLength : 0;
+    return this.#usesQueue && !this.socket.destroyed ? this.socket.writableLength : 0;
   }
 
   /** A number that changes whenever the kernel takes waiting bytes. `waitingBytes` falls only after a whole write. */

@@ -150,8 +150,10 @@ export function attachNode(context: ServerContext, replica: ServedNode, log: Log
   const onCutOff = (): void => closeSubscribers(context, log);
   const services = openServices(replica, { config, source, requestMs, admission, feed, vitals, log, onCutOff });
   context.node = services;
+  context.sharedScripts.attach(services);
   return () => {
     feed.close(); // clients that wait for changes would delay the end
+    context.sharedScripts.close();
     services.close();
   };
 }

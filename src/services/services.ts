@@ -53,6 +53,9 @@ export interface ServiceSettings {
 export interface Services extends ReachedParts, ReportedNode {
   readonly config: ServiceSettings["config"];
   readonly clock: Clock;
+  readonly calls: NodeCalls;
+  /** All other nodes of the cluster. */
+  readonly others: () => readonly string[];
   /** Running nodes without keys, which can replace others. */
   readonly spares: () => readonly MapNode[];
   readonly leaving: LeavingNodes;
@@ -93,10 +96,10 @@ export function openServices(node: ServedNode, settings: ServiceSettings): Servi
   const health = watchHealth(reported, { onGroupCutOff: () => feed.waits?.readAll(), onCutOff }, settings.log);
   return {
     ...reported,
-    ...{ config, clock, spares, executor, commits, pages },
+    ...{ config, clock, calls, others, spares, executor, commits, pages },
     ...{ queries, slotSizes, flush, clusterKeys, orders },
     leaving: new LeavingNodes({ layout, findHolders, nowMs: () => clock.tick() }),
-    publisher: new Publisher(feed, calls, others),
+    publisher: new Publisher(feed, { ...background, random, others, isReachable: (id) => service.isReachable(id) }),
     backups: new BackupCalls({ ...background, commits, pages, mapVersion: () => map.map.version }),
     close() {
       health.cancel();

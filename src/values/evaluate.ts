@@ -9,6 +9,7 @@ import {
   bytesResult,
   type Condition,
   type Evaluation,
+  type Expiring,
   type ExpiryRule,
   type FailReason,
   KEEP_EXPIRY,
@@ -53,9 +54,9 @@ export function evaluate(operation: Operation, live: LiveValue, wallMs: number):
     case "append":
       return evaluateAppend(operation.value, operation.maxBytes, live);
     case "expire":
-      return evaluateExpire(operation.expiryMs, null, live, wallMs);
+      return evaluateExpire(expiryAt(operation, wallMs), null, live, wallMs);
     case "expire-if":
-      return evaluateExpire(operation.expiryMs, operation.rule, live, wallMs);
+      return evaluateExpire(expiryAt(operation, wallMs), operation.rule, live, wallMs);
     case "persist":
       if (!live.exists) return failed("absent", 0);
       if (live.expiryMs === NO_EXPIRY) return failed("no-deadline", 0);
@@ -66,7 +67,7 @@ export function evaluate(operation: Operation, live: LiveValue, wallMs: number):
     case "remove":
       return evaluateRemove(operation.condition, operation.returnOld, live);
     case "touch":
-      return evaluateTouch(operation.expiryMs, live, wallMs);
+      return evaluateTouch(expiryAt(operation, wallMs), live, wallMs);
     case "set-range":
       return evaluateSetRange(operation, live);
     case "add-float":
@@ -76,6 +77,11 @@ export function evaluate(operation: Operation, live: LiveValue, wallMs: number):
     default:
       return unreachable(operation);
   }
+}
+
+/** A replica evaluates at the earliest time that the cluster may have, so the time of the arrival can be later (P25). */
+function expiryAt({ expiryMs, ttlMs }: Expiring, wallMs: number): number {
+  return ttlMs === undefined ? expiryMs : Math.min(Math.max(expiryMs, wallMs + ttlMs), Number.MAX_SAFE_INTEGER);
 }
 
 function applied(next: LiveValue, result: Result): Evaluation {
@@ -135,7 +141,7 @@ function evaluateSet(operation: Extract<Operation, { kind: "set" }>, live: LiveV
   const old: Result = operation.returnOld && live.exists ? bytesResult(live.value) : null;
   const reason = unmet(operation.condition, live);
   if (reason !== null) return failed(reason, old);
-  const expiryMs = operation.expiryMs === KEEP_EXPIRY ? live.expiryMs : operation.expiryMs;
+  const expiryMs = operation.expiryMs === KEEP_EXPIRY ? live.expiryMs : expiryAt(operation, wallMs);
   if (expiryMs !== NO_EXPIRY && expiryMs <= wallMs) {
     return applied(deleted(live), old);
   }
@@ -243,6 +249,7 @@ function evaluateSteps(operation: Extract<Operation, { kind: "steps" }>, live: L
       answers.addRead(now);
     } else {
       const evaluation = evaluate(step, now, wallMs);
+      if (!evaluation.applied && evaluation.reason === "too-large") return evaluation;
       work.addStep(step, now, evaluation);
       if (evaluation.applied) now = { ...evaluation.next, version };
       answers.addWrite(evaluation, now.exists ? now.version : 0);

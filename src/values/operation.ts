@@ -1,6 +1,6 @@
 /**
  * The operations of clients and their outcomes. The proposer evaluates an operation on the chosen entry and proposes
- * the result, never a delta. The server has already turned relative times into absolute ones.
+ * the result, never a delta. Expiry times are absolute; see Expiring.
  */
 import type { Content, Kind } from "./content.js";
 import type { Next, Transaction, TransactionFields, Writer } from "./transaction-fields.js";
@@ -32,17 +32,25 @@ export type ExpiryRule = (typeof EXPIRY_RULES)[number];
 export const NO_EXPIRY = 0;
 export const KEEP_EXPIRY = -1;
 
+export interface Expiring {
+  readonly expiryMs: number;
+  /**
+   * The client has given this duration, and `expiryMs` counts it from the arrival. An evaluation counts it again from its
+   * own time. It is not sent to other nodes (C30).
+   */
+  readonly ttlMs?: number | undefined;
+}
+
 export type AnyOperation = Operation | TransactionalOperation;
 
 export type Operation =
   /** Result: null, or with returnOld the old value (null if absent). */
-  | {
+  | (Expiring & {
       readonly kind: "set";
       readonly value: Uint8Array;
-      readonly expiryMs: number;
       readonly condition: Condition;
       readonly returnOld: boolean;
-    }
+    })
   /** Result: 1. If the key is absent, the operation fails with reason "absent", result 0. */
   | { readonly kind: "delete" }
   /** Adds a signed 64-bit integer, given in decimal. Result: the new value in decimal. */
@@ -50,7 +58,7 @@ export type Operation =
   /** Result: the new length in bytes. `maxBytes` limits the new value. */
   | { readonly kind: "append"; readonly value: Uint8Array; readonly maxBytes: number }
   /** Sets the expiry time. A time in the past deletes the key. Result: 1. */
-  | { readonly kind: "expire"; readonly expiryMs: number }
+  | (Expiring & { readonly kind: "expire" })
   /** Removes the expiry time. Result: 1. */
   | { readonly kind: "persist" }
   /** Internal: proposes the tombstone of an expired value (P25). Result: null. */
@@ -58,9 +66,9 @@ export type Operation =
   /** Deletes the key if the condition holds. Result: with returnOld the old value (null if absent), else 1 or 0. */
   | { readonly kind: "remove"; readonly condition: Condition; readonly returnOld: boolean }
   /** Like "expire" if the rule allows it. Otherwise it fails with reason "deadline". Result: 1 or 0. */
-  | { readonly kind: "expire-if"; readonly expiryMs: number; readonly rule: ExpiryRule }
+  | (Expiring & { readonly kind: "expire-if"; readonly rule: ExpiryRule })
   /** Like "expire", or like "persist" for NO_EXPIRY. Result: the value (null if absent). */
-  | { readonly kind: "touch"; readonly expiryMs: number }
+  | (Expiring & { readonly kind: "touch" })
   /** Overwrites part of the value and fills a gap before it with zeros. Result: the new length in bytes. */
   | { readonly kind: "set-range"; readonly offset: number; readonly value: Uint8Array; readonly maxBytes: number }
   /** Adds an 80-bit floating-point number, written as by values/long-double.ts. Result: the new value as text. */

@@ -104,7 +104,9 @@ export class Coordinator {
       );
     };
     // An attempt whose claims an older writer has taken must not put intents in that writer's way at other keys.
-    placeAll(true, () => placeAll(false, () => (request.mayDecide() ? this.decide(attempt) : this.rollBack(attempt, WITHDRAWN))));
+    placeAll(true, () =>
+      placeAll(false, () => (request.mayDecide() ? this.decide(attempt) : this.rollBack(attempt, WITHDRAWN))),
+    );
   }
 
   /** It grows with the age of the calls, so that slow attempts are not aborted again and again. */

@@ -111,7 +111,13 @@ export class Transactions implements Commits {
     this.#delayedUntilTick = this.#host.clock.tick() + Math.min(ms, MAX_DELAY_MS);
   }
 
-  commit(branches: readonly Branch[], ageMs: number, deadlineTick: number, onOutcome: OnCommit, mayDecide = (): boolean => true): void {
+  commit(
+    branches: readonly Branch[],
+    ageMs: number,
+    deadlineTick: number,
+    onOutcome: OnCommit,
+    mayDecide = (): boolean => true,
+  ): void {
     const done: OnCommit = (outcome) => {
       this.figures[FIGURE_OF[outcome.status]]++;
       onOutcome(outcome);
@@ -123,7 +129,8 @@ export class Transactions implements Commits {
     if (typeof primary === "string") clock.defer(() => done({ status: "too-large", message: primary }));
     else if (!this.isEnabled && (branches.length > 1 || (primary.next?.kind ?? "string") !== "string")) {
       clock.defer(() => done(OLDER_NODES));
-    } else if (branches.length > 1) this.#begin({ branches, primary, writer, deadlineTick, done, mayDecide }, clock.tick());
+    } else if (branches.length > 1)
+      this.#begin({ branches, primary, writer, deadlineTick, done, mayDecide }, clock.tick());
     else if (mayDecide()) this.#replace(primary, writer, done);
     else clock.defer(() => done(WITHDRAWN));
   }

@@ -11,7 +11,8 @@ import { renderSteps, stepsOf } from "../plans/plan-steps.js";
 import type { ServerLimits } from "../limits.js";
 import { ReplyWriter, replyTooLarge } from "../resp/reply-writer.js";
 import type { Arguments } from "../resp/stored-arguments.js";
-import type { Blocked, CommandReply } from "./program.js";
+import { type Blocked, CallStopped, type CommandReply } from "./program.js";
+import { stringTooLarge } from "../plans/replies.js";
 
 export interface RunOptions {
   readonly resp3: boolean;
@@ -43,7 +44,7 @@ export class CommandRunner {
     return spec.handler?.(args, client, { limits: this.#limits(), now: () => now }) ?? wrongArity(spec.name);
   }
 
-  /** Throws what ends a whole call: a missing page, or a limit. */
+  /** Throws what ends a whole call: a missing page, a limit, or another failure. */
   run(plan: DataPlan, keyspace: Keyspace, options: RunOptions & { readonly note?: undefined }): CommandReply;
   run(plan: DataPlan, keyspace: Keyspace, options: RunOptions): CommandReply | Blocked;
   run(plan: DataPlan, keyspace: Keyspace, { resp3, note }: RunOptions): CommandReply | Blocked {
@@ -51,6 +52,7 @@ export class CommandRunner {
     out.resp3 = resp3;
     out.maxBytes = this.#limits().maxOutputBytes;
     keyspace.endCommand();
+    if (plan.kind === "error" && plan.isFailure === true) throw new CallStopped(plan.text);
     try {
       if (plan.kind === "error") out.error(plan.text);
       else if (plan.kind === "reply") plan.render(out, { commands: dataCommandTable() });
@@ -76,6 +78,8 @@ export class CommandRunner {
     const keys = keysOf(plan);
     const facts = { limits: this.#limits(), now: () => ({ wallMs: keyspace.nowMs, refusal: null }) };
     const answers = stepsOf(plan).map((step, at) => keyspace.apply(keys[at] as Key, step));
+    if (answers.some((answer) => answer.kind === "write" && answer.refusal === "too-large"))
+      throw new CallStopped(stringTooLarge(facts.limits.maxValueBytes));
     renderSteps(this.#out, plan, answers, 0, facts);
   }
 }

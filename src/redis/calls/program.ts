@@ -10,6 +10,7 @@ import { PAGE_MISS, DamagedStructure } from "../../values/structures/tree.js";
 import type { Command } from "../plans/command-table.js";
 import { replyTooLarge } from "../resp/reply-writer.js";
 import type { ScriptCall, ScriptTrace } from "./script-call.js";
+import { MAX_BATCH_BYTES } from "../../executor/limits.js";
 
 /** Encoded, with one character per byte. Errors stay apart, because they are counted. */
 export type CommandReply = string | { readonly error: string };
@@ -25,6 +26,14 @@ export interface Program<Part> {
   readonly watches: readonly (readonly [Key, number])[];
   /** Keys whose versions appear in replies. */
   readonly versioned: readonly Key[];
+  readonly access: "read" | "write";
+  /** Keys that INFO counts as hits or misses. */
+  readonly counted: readonly Key[];
+}
+
+/** Programs of one client that commit together, as the thread gets them. */
+export interface PortableCall {
+  readonly programs: readonly Program<PortablePart>[];
   readonly resp3: boolean;
   /** See RunOptions. */
   readonly note: string | null | undefined;
@@ -42,6 +51,8 @@ export interface ProgramResult {
   readonly blocked: Blocked | null;
   readonly traces: readonly ScriptTrace[];
   readonly replyBytes: number;
+  /** How many of the counted keys exist. */
+  readonly hits: number;
 }
 
 /** Ends a call without a change. Its message is the whole error reply. */
@@ -49,23 +60,55 @@ export class CallStopped extends Error {}
 
 export type RunPart<Part> = (part: Part, traces: ScriptTrace[]) => CommandReply | Blocked;
 
-export function runProgram<Part>(
-  { parts, watches, versioned }: Program<Part>,
+/** After this time a call begins no further program, and ends its batch, so that its thread can do other work. */
+export const SLOW_MS = 50;
+/** A commit writes the values again that its call has only read (T1). */
+const MAX_READ_BESIDE_WRITES = 256 << 10;
+
+/** The results of the first programs, at least of one. */
+export function runPrograms<Part>(
+  programs: readonly Program<Part>[],
+  keyspace: Keyspace,
+  maxReplyBytes: number,
+  runPart: RunPart<Part>,
+): readonly ProgramResult[] {
+  const untilMs = performance.now() + SLOW_MS;
+  const results: ProgramResult[] = [];
+  let [bytes, readBytes, writes] = [0, 0, false];
+  try {
+    for (const program of programs) {
+      const result = runProgram(program, keyspace, maxReplyBytes, runPart);
+      if (program.access === "write") writes = true;
+      else readBytes += result.replyBytes;
+      if (writes && readBytes > MAX_READ_BESIDE_WRITES) throw new LimitError("these commands must commit apart");
+      bytes += result.replyBytes;
+      if (results.push(result) === programs.length) break;
+      if (bytes > Math.min(MAX_BATCH_BYTES, maxReplyBytes / 4) || performance.now() > untilMs) break;
+    }
+    return results;
+  } finally {
+    if (performance.now() > untilMs) keyspace.hold(Number.POSITIVE_INFINITY);
+  }
+}
+
+function runProgram<Part>(
+  { parts, watches, versioned, counted }: Program<Part>,
   keyspace: Keyspace,
   maxReplyBytes: number,
   runPart: RunPart<Part>,
 ): ProgramResult {
   const traces: ScriptTrace[] = [];
   const replies: CommandReply[] = [];
-  let replyBytes = 0;
+  let [replyBytes, hits] = [0, 0];
   if (!watches.every(([key, stamp]) => keyspace.isUnchanged(key, stamp))) {
-    return { replies: null, blocked: null, traces, replyBytes };
+    return { replies: null, blocked: null, traces, replyBytes, hits };
   }
   for (const key of versioned) keyspace.stampOf(key);
   for (const part of parts) {
     try {
       const reply = runPart(part, traces);
-      if (typeof reply !== "string" && "note" in reply) return { replies: null, blocked: reply, traces, replyBytes };
+      if (typeof reply !== "string" && "note" in reply)
+        return { replies: null, blocked: reply, traces, replyBytes, hits };
       replies.push(reply);
       replyBytes += (typeof reply === "string" ? reply : reply.error).length;
     } catch (error) {
@@ -75,7 +118,8 @@ export function runProgram<Part>(
     if (replyBytes > maxReplyBytes) throw replyTooLarge(maxReplyBytes);
   }
   keyspace.hold(replyBytes);
-  return { replies, blocked: null, traces, replyBytes };
+  for (const key of counted) if (keyspace.kindOf(key) !== null) hits++;
+  return { replies, blocked: null, traces, replyBytes, hits };
 }
 
 export function showsVersion({ spec }: Command): boolean {

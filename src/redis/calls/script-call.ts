@@ -35,8 +35,6 @@ export interface ScriptLine {
 export interface ScriptTrace {
   readonly sha: string;
   readonly end: "ran" | "compiled" | "invalid";
-  /** Others than the first of KEYS. A channel counts as one, because messages keep their order too. */
-  readonly usesOtherKeys: boolean;
   readonly commands: readonly CommandCounts[];
   /** The number of their errors, by code. */
   readonly errors: Readonly<Record<string, number>>;

@@ -1,5 +1,5 @@
 /**
- * The commands that set and read expiry times. A relative time becomes absolute here, once. Whether a new expiry time
+ * The commands that set and read expiry times. Whether a new expiry time
  * applies (NX, XX, GT, LT) is decided by the replica that proposes the key's next entry.
  */
 import type { ExpiryRule } from "../../values/operation.js";
@@ -13,6 +13,7 @@ import {
   keyAt,
   NOT_INTEGER,
   type TimeForm,
+  ttlOf,
 } from "../plans/arguments.js";
 import { entries, flags, oneKey, VARYING } from "../plans/command-entry.js";
 import { renderApplied, renderExpireTime, renderPExpireTime, renderPttl, renderTtl } from "../plans/replies.js";
@@ -27,8 +28,11 @@ function expireCommand(command: string, form: TimeForm): DataHandler {
     const expiryMs = expiryTimeOf(digits, form, facts);
     if (expiryMs === null) return invalidExpire(command);
     if (typeof expiryMs !== "number") return expiryMs;
+    const ttlMs = ttlOf(digits, form);
     const operation =
-      rule === null ? ({ kind: "expire", expiryMs } as const) : ({ kind: "expire-if", expiryMs, rule } as const);
+      rule === null
+        ? ({ kind: "expire", expiryMs, ttlMs } as const)
+        : ({ kind: "expire-if", expiryMs, ttlMs, rule } as const);
     return write(keyAt(args, 1, client), operation, renderApplied);
   };
 }

@@ -2,10 +2,18 @@
  * Reads the options of SET and GETEX as Redis does. The same options may be combined or repeated as in Redis, and a
  * time is checked only after all options are parsed.
  */
-import type { Condition } from "../../values/operation.js";
+import type { Condition, Expiring } from "../../values/operation.js";
 import { type ErrorPlan, error, type DataFacts } from "../plans/data-plan.js";
 import type { Arguments } from "../resp/stored-arguments.js";
-import { expiryTimeOf, digitsAt, invalidExpire, NOT_INTEGER, SYNTAX_ERROR, type TimeForm } from "../plans/arguments.js";
+import {
+  expiryTimeOf,
+  digitsAt,
+  invalidExpire,
+  NOT_INTEGER,
+  SYNTAX_ERROR,
+  type TimeForm,
+  ttlOf,
+} from "../plans/arguments.js";
 
 export const UNCONDITIONAL: Condition = { kind: "none" };
 export const IF_ABSENT: Condition = { kind: "absent" };
@@ -103,9 +111,10 @@ export function positiveExpiry(
   form: TimeForm,
   command: string,
   facts: Pick<DataFacts, "now">,
-): number | ErrorPlan {
+): Expiring | ErrorPlan {
   const digits = digitsAt(args, index);
   if (digits === null) return NOT_INTEGER;
   const isPositive = digits !== "0" && !digits.startsWith("-");
-  return (isPositive ? expiryTimeOf(digits, form, facts) : null) ?? invalidExpire(command);
+  const expiryMs = (isPositive ? expiryTimeOf(digits, form, facts) : null) ?? invalidExpire(command);
+  return typeof expiryMs === "number" ? { expiryMs, ttlMs: ttlOf(digits, form) } : expiryMs;
 }

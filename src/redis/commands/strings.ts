@@ -4,7 +4,7 @@
  */
 import { exactText, parseLongDouble } from "../../values/long-double.js";
 import { xxh3 } from "../../values/xxh3.js";
-import { type Condition, KEEP_EXPIRY, NO_EXPIRY, type Operation } from "../../values/operation.js";
+import { type Condition, type Expiring, KEEP_EXPIRY, NO_EXPIRY, type Operation } from "../../values/operation.js";
 import {
   call,
   type ErrorPlan,
@@ -117,8 +117,16 @@ const incrbyfloat: DataHandler = (args, client, { limits }) => {
 
 // ---- SET and its forms
 
-function setOperation(value: Uint8Array, expiryMs: number, condition: Condition, returnOld: boolean): Operation {
-  return { kind: "set", value, expiryMs, condition, returnOld };
+const NEVER: Expiring = { expiryMs: NO_EXPIRY, ttlMs: undefined };
+const KEPT: Expiring = { expiryMs: KEEP_EXPIRY, ttlMs: undefined };
+
+function setOperation(
+  value: Uint8Array,
+  { expiryMs, ttlMs }: Expiring,
+  condition: Condition,
+  returnOld: boolean,
+): Operation {
+  return { kind: "set", value, expiryMs, ttlMs, condition, returnOld };
 }
 
 const set: DataHandler = (args, client, facts) => {
@@ -126,37 +134,37 @@ const set: DataHandler = (args, client, facts) => {
   if (refused !== null) return refused;
   const value = args.bytes(2);
   if (args.argc === 3)
-    return write(keyAt(args, 1, client), setOperation(value, NO_EXPIRY, UNCONDITIONAL, false), renderSet);
+    return write(keyAt(args, 1, client), setOperation(value, NEVER, UNCONDITIONAL, false), renderSet);
   const options = readOptions(args, 3, "set");
   if ("kind" in options) return options;
-  const expiryMs = expiryOfSet(args, options, facts);
-  if (typeof expiryMs !== "number") return expiryMs;
+  const expiry = expiryOfSet(args, options, facts);
+  if ("kind" in expiry) return expiry;
   const { condition, returnOld } = options;
-  const operation = setOperation(value, expiryMs, condition ?? UNCONDITIONAL, returnOld);
+  const operation = setOperation(value, expiry, condition ?? UNCONDITIONAL, returnOld);
   return write(keyAt(args, 1, client), operation, returnOld ? renderOldValue : renderSet);
 };
 
-function expiryOfSet(args: Arguments, { deadline, timeIndex }: Options, facts: DataFacts): number | ErrorPlan {
-  if (deadline === "keep") return KEEP_EXPIRY;
-  if (deadline === null || deadline === "drop") return NO_EXPIRY;
+function expiryOfSet(args: Arguments, { deadline, timeIndex }: Options, facts: DataFacts): Expiring | ErrorPlan {
+  if (deadline === "keep") return KEPT;
+  if (deadline === null || deadline === "drop") return NEVER;
   return positiveExpiry(args, timeIndex, TIME_FORMS[deadline], "set", facts);
 }
 
 const setnx: DataHandler = (args, client, facts) =>
   refusedValue(args, 2, facts) ??
-  write(keyAt(args, 1, client), setOperation(args.bytes(2), NO_EXPIRY, IF_ABSENT, false), renderApplied);
+  write(keyAt(args, 1, client), setOperation(args.bytes(2), NEVER, IF_ABSENT, false), renderApplied);
 
 const getset: DataHandler = (args, client, facts) =>
   refusedValue(args, 2, facts) ??
-  write(keyAt(args, 1, client), setOperation(args.bytes(2), NO_EXPIRY, UNCONDITIONAL, true), renderOldValue);
+  write(keyAt(args, 1, client), setOperation(args.bytes(2), NEVER, UNCONDITIONAL, true), renderOldValue);
 
 function setWithTime(command: string, form: TimeForm): DataHandler {
   return (args, client, facts) => {
     const refused = refusedValue(args, 3, facts);
     if (refused !== null) return refused;
-    const expiryMs = positiveExpiry(args, 2, form, command, facts);
-    if (typeof expiryMs !== "number") return expiryMs;
-    return write(keyAt(args, 1, client), setOperation(args.bytes(3), expiryMs, UNCONDITIONAL, false), renderSet);
+    const expiry = positiveExpiry(args, 2, form, command, facts);
+    if ("kind" in expiry) return expiry;
+    return write(keyAt(args, 1, client), setOperation(args.bytes(3), expiry, UNCONDITIONAL, false), renderSet);
   };
 }
 
@@ -166,7 +174,7 @@ const vset: DataHandler = (args, client, facts) => {
   if (refused !== null) return refused;
   const version = versionAt(args, 3);
   if (version === null) return NOT_INTEGER;
-  const operation = setOperation(args.bytes(2), NO_EXPIRY, { kind: "version", version }, false);
+  const operation = setOperation(args.bytes(2), NEVER, { kind: "version", version }, false);
   return write(keyAt(args, 1, client), operation, renderVersion);
 };
 
@@ -176,14 +184,14 @@ const getex: DataHandler = (args, client, facts) => {
   if ("kind" in options) return options;
   const { deadline, timeIndex } = options;
   if (deadline === null || deadline === "keep") return read(key, renderValue);
-  const expiryMs =
-    deadline === "drop" ? NO_EXPIRY : positiveExpiry(args, timeIndex, TIME_FORMS[deadline], "getex", facts);
-  if (typeof expiryMs === "number") return write(key, { kind: "touch", expiryMs }, renderOldValue);
+  const expiry = deadline === "drop" ? NEVER : positiveExpiry(args, timeIndex, TIME_FORMS[deadline], "getex", facts);
+  if (!("kind" in expiry)) return write(key, { kind: "touch", ...expiry }, renderOldValue);
+  if (expiry.isFailure === true) return expiry;
   // As Redis: an invalid time is an error only if the key exists.
   return read(
     key,
     renderRead((out, { found }) => {
-      if (found) out.error(expiryMs.text);
+      if (found) out.error(expiry.text);
       else out.null();
     }),
   );
@@ -220,7 +228,7 @@ function pairs(
   for (let index = 2; index < args.argc; index += 2) {
     const refused = refusedValue(args, index, facts);
     if (refused !== null) return refused;
-    operations.push(setOperation(args.bytes(index), NO_EXPIRY, condition, false));
+    operations.push(setOperation(args.bytes(index), NEVER, condition, false));
   }
   return operations;
 }

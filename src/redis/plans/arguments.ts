@@ -6,7 +6,7 @@ import { DATABASES, databaseKey, databaseNamespace, type Key, rawKey } from "../
 import type { Now } from "../../replica/service.js";
 import { isInt64 } from "../../values/int64.js";
 import type { Arguments } from "../resp/stored-arguments.js";
-import { type ErrorPlan, error, type DatabaseOwner, type DataFacts } from "./data-plan.js";
+import { type ErrorPlan, error, failure, type DatabaseOwner, type DataFacts } from "./data-plan.js";
 
 export const NOT_INTEGER = error("ERR value is not an integer or out of range");
 const BEYOND_INT = error("ERR value is out of range, value must between -2147483648 and 2147483647");
@@ -44,7 +44,7 @@ export function refusedValue(args: Arguments, index: number, { limits }: DataFac
   const { maxValueBytes } = limits;
   const bytes = args.bytesOf(index);
   if (bytes <= maxValueBytes) return null;
-  return error(`ERR value is too long (${bytes} bytes; the limit is ${maxValueBytes})`);
+  return failure(`ERR value is too long (${bytes} bytes; the limit is ${maxValueBytes})`);
 }
 
 /** The digits of a signed 64-bit integer. Null: the argument is something else. */
@@ -86,12 +86,18 @@ const EPOCH: Now = { wallMs: 0, refusal: null };
  */
 export function expiryTimeOf(digits: string, form: TimeForm, facts: Pick<DataFacts, "now">): number | ErrorPlan | null {
   const { wallMs: base, refusal } = form.from === "now" ? facts.now() : EPOCH;
-  if (refusal !== null) return error(`NOQUORUM ${refusal}`);
+  if (refusal !== null) return failure(`NOQUORUM ${refusal}`);
   if (digits.length < SAFE_DIGITS - 3) return Math.max(1, Number(digits) * form.unitMs + base);
   const amount = BigInt(digits);
   if (form.unitMs === 1000 && (amount > LAST_SECONDS || amount < -LAST_SECONDS)) return null;
   const ms = amount * BigInt(form.unitMs) + BigInt(base);
   return ms > LAST_EXPIRY_MS ? null : Math.max(1, Number(ms));
+}
+
+/** The duration that the digits name, if it is relative and lies ahead. See Expiring. */
+export function ttlOf(digits: string, { from, unitMs }: TimeForm): number | undefined {
+  const ttlMs = Number(digits) * unitMs;
+  return from === "now" && ttlMs > 0 ? ttlMs : undefined;
 }
 
 export function invalidExpire(command: string): ErrorPlan {

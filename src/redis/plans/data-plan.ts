@@ -46,6 +46,8 @@ export interface HelpPlan {
 export interface ErrorPlan {
   readonly kind: "error";
   readonly text: string;
+  /** Redis does not have this reason. So it refuses a whole transaction or script, and the commands behind it (C29). */
+  readonly isFailure?: true;
 }
 
 export interface ReadPlan {
@@ -102,6 +104,10 @@ export interface Blocking {
 
 export function error(text: string): ErrorPlan {
   return { kind: "error", text };
+}
+
+export function failure(text: string): ErrorPlan {
+  return { kind: "error", text, isFailure: true };
 }
 
 export function read(key: Key, render: DataRenderer<ReadOutcome>): ReadPlan {

@@ -34,6 +34,10 @@ export function writeRefused(out: ReplyWriter, outcome: WriteOutcome): boolean {
   return true;
 }
 
+export function stringTooLarge(maxValueBytes: number): string {
+  return `ERR string exceeds maximum allowed size (storage.maxValue is ${maxValueBytes} bytes)`;
+}
+
 export function writeFailure(out: ReplyWriter, reason: FailReason, { limits }: DataFacts): void {
   switch (reason) {
     case "not-integer":
@@ -43,7 +47,7 @@ export function writeFailure(out: ReplyWriter, reason: FailReason, { limits }: D
       out.error("ERR increment or decrement would overflow");
       return;
     case "too-large":
-      out.error(`ERR string exceeds maximum allowed size (storage.maxValue is ${limits.maxValueBytes} bytes)`);
+      out.error(stringTooLarge(limits.maxValueBytes));
       return;
     case "wrong-kind":
       out.error(WRONG_TYPE);

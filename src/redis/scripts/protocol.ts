@@ -2,12 +2,15 @@
 import type { Role } from "../../config/index.js";
 import type { ThreadRun } from "../../executor/call.js";
 import type { ServerLimits } from "../limits.js";
+import type { CountChanges } from "../../base/receiver-counts.js";
 
 /** Settings of the thread, which do not change. */
 export interface WorkerSettings {
   readonly limits: ServerLimits;
   /** The names of all commands and subcommands of the server. Scripts can call only some of them. */
   readonly commands: readonly string[];
+  /** Those that the scripts of Redis cannot call either. */
+  readonly noscript: readonly string[];
   /** Those of them that a role does not allow. */
   readonly forbidden: Readonly<Record<Role, readonly string[]>>;
   /** The version of Redis that scripts see. */
@@ -27,6 +30,12 @@ export interface Run<Program> extends Omit<ThreadRun, "bytes"> {
   readonly programs: readonly Program[];
   /** Why no expiry can be counted from the time of the run. */
   readonly clockRefusal: string | null;
+}
+
+export interface RunsMessage<Program> {
+  readonly runs: readonly Run<Program>[];
+  /** The subscriptions of the cluster, for PUBLISH. */
+  readonly receivers: CountChanges | undefined;
 }
 
 /** What a call has thrown. An error would lose its class on the way. */

@@ -1,5 +1,4 @@
 /** Runs the commands of one script on the keys of its run. Nothing is sent to the node. */
-import { databaseKey, type Key } from "../../base/key.js";
 import type { Now } from "../../replica/service.js";
 import { LimitError } from "../../values/errors.js";
 import type { Keyspace } from "../../values/keyspace.js";
@@ -14,6 +13,7 @@ import type { DataHandler } from "../plans/data-plan.js";
 import { type Arguments, TextArguments } from "../resp/stored-arguments.js";
 import type { WorkerSettings } from "./protocol.js";
 import { TraceRecorder } from "./script-trace.js";
+import { ReceiverCounts } from "../../base/receiver-counts.js";
 
 const UNKNOWN = "ERR Unknown Redis command called from script";
 const WRONG_ARITY = "ERR Wrong number of args calling Redis command from script";
@@ -31,6 +31,8 @@ const MAX_FRUITLESS_MISSES = 64;
 export class ScriptEnvironment {
   readonly names: ReadonlySet<string>;
   readonly runner = new CommandRunner(() => this.limits);
+  readonly noscript: ReadonlySet<string>;
+  readonly receivers = new ReceiverCounts();
   limits: ServerLimits;
   /** Of the present run. */
   now: Now = { wallMs: 0, refusal: null };
@@ -38,7 +40,8 @@ export class ScriptEnvironment {
   stopsAtMiss = false;
   readonly commands = dataCommandTable();
 
-  constructor({ limits, commands }: WorkerSettings) {
+  constructor({ limits, commands, noscript }: WorkerSettings) {
+    this.noscript = new Set(noscript);
     this.names = new Set(commands);
     this.limits = limits;
   }
@@ -51,9 +54,10 @@ export class ScriptCommands {
   readonly #environment: ScriptEnvironment;
   readonly #keyspace: Keyspace;
   readonly #writeRefusal: string | null;
-  readonly #onlyKey: Key;
   #database: number;
   #fruitless = 0;
+  /** The last command that was not allowed is one that the scripts of Redis can call. */
+  #lacksCommand = false;
   #publishedBytes = 0;
 
   constructor(environment: ScriptEnvironment, keyspace: Keyspace, call: ScriptCall, writeRefusal: string | null) {
@@ -62,7 +66,6 @@ export class ScriptCommands {
     this.#keyspace = keyspace;
     this.#writeRefusal = writeRefusal;
     this.#database = call.database;
-    this.#onlyKey = databaseKey(call.database, call.keys[0] ?? "");
   }
 
   run(words: readonly string[], options: { readonly resp3: boolean }): CommandReply {
@@ -72,6 +75,7 @@ export class ScriptCommands {
     const name = command?.spec.name ?? args.latin1(0).toLowerCase();
     const refusal = this.#refusal(command, name, args.argc);
     if (refusal !== null) {
+      if (refusal === NOT_ALLOWED) this.#lacksCommand = !this.#environment.noscript.has(name);
       this.trace.onRejected(refusal === UNKNOWN ? null : name, refusal);
       return { error: refusal };
     }
@@ -87,6 +91,11 @@ export class ScriptCommands {
       if (!goesOn) this.stop = { error };
       return "$-1\r\n";
     }
+  }
+
+  /** True if the script has ended with an error that Redis would not have had. Then its changes must not stay (C29). */
+  isFailure(error: string): boolean {
+    return this.#lacksCommand && error.startsWith(NOT_ALLOWED);
   }
 
   #refusal(command: Command | null, name: string, argc: number): string | null {
@@ -114,20 +123,19 @@ export class ScriptCommands {
     return "+OK\r\n";
   }
 
-  /** The message leaves after the commit, so the number of its receivers is not known. */
+  /** The message leaves after the commit, so the reply counts the subscriptions that the nodes have reported. */
   #publish(command: "publish" | "spublish", channel: string, message: string): CommandReply {
     const { maxValueBytes, maxOutputBytes } = this.#environment.limits;
     const longest = Math.max(channel.length, message.length);
     if (longest > maxValueBytes)
-      return { error: `ERR value is too long (${longest} bytes; the limit is ${maxValueBytes})` };
+      throw new LimitError(`value is too long (${longest} bytes; the limit is ${maxValueBytes})`);
     this.#keyspace.hold(channel.length + message.length);
     this.#publishedBytes += channel.length + message.length;
     if (this.#publishedBytes > maxOutputBytes) {
       throw new LimitError(`the messages of the script are too large (limits.maxOutput is ${maxOutputBytes} bytes)`);
     }
-    this.trace.usesOtherKeys = true;
     this.trace.messages.push([command, channel, message]);
-    return ":0\r\n";
+    return `:${this.#environment.receivers.of(command === "publish" ? "channel" : "shard", channel)}\r\n`;
   }
 
   #runOnKeys(command: Command<DataHandler>, args: Arguments, options: { readonly resp3: boolean }): CommandReply {
@@ -135,8 +143,7 @@ export class ScriptCommands {
     const plan = runner.plan(command, args, { database: this.#database, isScript: true }, now);
     for (const key of keysOf(plan)) {
       if (key.length - 1 > limits.maxKeyBytes)
-        return { error: `ERR key is too long (the limit is ${limits.maxKeyBytes} bytes)` };
-      if (key !== this.#onlyKey) this.trace.usesOtherKeys = true;
+        throw new LimitError(`key is too long (the limit is ${limits.maxKeyBytes} bytes)`);
     }
     return runner.run(plan, this.#keyspace, options);
   }

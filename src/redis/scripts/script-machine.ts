@@ -44,6 +44,7 @@ export class ScriptMachine {
         this.#idle = sandbox;
       }
       if (commands.stop !== null) throw commands.stop.error;
+      if (typeof reply !== "string" && commands.isFailure(reply.error)) throw new CallStopped(reply.error);
       traces.push(commands.trace.result(error !== null ? "invalid" : call.isLoad ? "compiled" : "ran"));
       return reply;
     } catch (error) {

@@ -6,9 +6,17 @@ import { type RunResult, runCalls } from "../../executor/run.js";
 import { LimitError } from "../../values/errors.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { decodePage, type Page, PageCache, PageNames } from "../../values/structures/tree.js";
-import { type PortablePart, type Program, type ProgramResult, runProgram, thrownText } from "../calls/program.js";
+import { type PortableCall, type ProgramResult, runPrograms, thrownText } from "../calls/program.js";
 import { TextArguments } from "../resp/stored-arguments.js";
-import { HAS_MISSED, ownBytes, type Run, RUN_INDEX, type Thrown, type WorkerSettings } from "./protocol.js";
+import {
+  HAS_MISSED,
+  ownBytes,
+  type Run,
+  RUN_INDEX,
+  type RunsMessage,
+  type Thrown,
+  type WorkerSettings,
+} from "./protocol.js";
 import { ScriptEnvironment } from "./script-commands.js";
 import { ScriptMachine } from "./script-machine.js";
 
@@ -16,7 +24,7 @@ const CACHE_BYTES = 32 * 1024 * 1024;
 /** After this time no further run of a message begins. So each run has nearly the whole time limit. */
 const MESSAGE_MS = 5;
 
-export type ProgramRun = Run<Program<PortablePart>>;
+export type ProgramRun = Run<PortableCall>;
 
 export class ScriptRuns {
   readonly #settings: WorkerSettings;
@@ -34,11 +42,12 @@ export class ScriptRuns {
   }
 
   /** The results of the first runs, at least of one. */
-  runFirst(all: readonly ProgramRun[]): readonly RunResult[] {
+  runFirst({ runs, receivers }: RunsMessage<PortableCall>): readonly RunResult[] {
+    if (receivers !== undefined) this.#environment.receivers.follow(receivers);
     const { progress } = this.#settings;
     const untilMs = performance.now() + MESSAGE_MS;
     const results: RunResult[] = [];
-    for (const run of all) {
+    for (const run of runs) {
       Atomics.store(progress, RUN_INDEX, results.length);
       Atomics.store(progress, HAS_MISSED, 0);
       results.push(this.run(run));
@@ -61,7 +70,7 @@ export class ScriptRuns {
       guesses: this.#guesses,
       onMiss: this.#onMiss,
     };
-    const result = runCalls(input, parts, programs.length, (at, keyspace) => this.#runProgram(programs[at], keyspace));
+    const result = runCalls(input, parts, programs.length, (at, keyspace) => this.#runCall(programs[at], keyspace));
     for (const { name, bytes } of result.pages) this.#cache.set(name, decodePage(bytes));
     const sent = portable(result);
     this.#guesses.learn(input.states, sent);
@@ -82,17 +91,17 @@ export class ScriptRuns {
     return page;
   }
 
-  #runProgram(program: Program<PortablePart> | undefined, keyspace: Keyspace): ProgramResult {
-    assert(program !== undefined, "a run has a program for each call");
+  #runCall(call: PortableCall | undefined, keyspace: Keyspace): readonly ProgramResult[] {
+    assert(call !== undefined, "a run has programs for each call");
     const environment = this.#environment;
     const { runner, limits, now } = environment;
-    return runProgram(program, keyspace, limits.maxOutputBytes, (part, traces) => {
+    return runPrograms(call.programs, keyspace, limits.maxOutputBytes, (part, traces) => {
       if ("error" in part) return part;
       if ("script" in part) return this.#machine.run(part.script, keyspace, traces);
       const args = new TextArguments(part.words);
       const command = environment.commands.resolve(args);
       assert(command !== null, "only data commands become parts of programs");
-      return runner.run(runner.plan(command, args, part, now), keyspace, program);
+      return runner.run(runner.plan(command, args, part, now), keyspace, call);
     });
   }
 }

@@ -11,8 +11,17 @@ import { LimitError } from "../../values/errors.js";
 import { PAGE_SEED_BYTES } from "../../values/structures/page-names.js";
 import { CallStopped } from "../calls/program.js";
 import type { ScriptLine } from "../calls/script-call.js";
-import { HAS_MISSED, ownBytes, type Run, RUN_INDEX, type Thrown, type WorkerSettings } from "./protocol.js";
+import {
+  HAS_MISSED,
+  ownBytes,
+  type Run,
+  RUN_INDEX,
+  type RunsMessage,
+  type Thrown,
+  type WorkerSettings,
+} from "./protocol.js";
 import { ScriptCache } from "./script-cache.js";
+import type { ReceiverCounts } from "../../base/receiver-counts.js";
 
 /** Limit of the processor time of a run. */
 export const MAX_RUN_MS = 1000;
@@ -34,6 +43,7 @@ export interface ScriptHost {
   /** Called at each start of the thread. */
   settings(): Omit<WorkerSettings, "pageSeed" | "progress">;
   now(): Now;
+  receivers(): ReceiverCounts | undefined;
   /** A run that waits for longer does not begin. */
   readonly maxWaitMs: number;
 }
@@ -51,10 +61,15 @@ export class ScriptThread implements RunThread {
   readonly cache = new ScriptCache();
   /** Called for each redis.log; the server sets it. */
   onLine: (line: ScriptLine) => void = () => undefined;
+  /** A simulation replaces it, to run scripts on virtual time. */
+  newWorker = (workerData: WorkerSettings): Worker =>
+    new Worker(new URL("./worker.js", import.meta.url), { workerData, resourceLimits: RESOURCE_LIMITS });
   readonly #host: ScriptHost;
   readonly #progress = new Int32Array(new SharedArrayBuffer(8));
   readonly #waiting: Waiting[] = [];
   #worker: Worker | null = null;
+  /** The thread that has a copy of the subscriptions. */
+  #informed: Worker | null = null;
   #isReady = false;
   #sent: Waiting[] = [];
   #timer: NodeJS.Timeout | null = null;
@@ -103,7 +118,9 @@ export class ScriptThread implements RunThread {
     this.#sent = this.#waiting.splice(0, Math.max(1, fitting.length));
     this.#watch(process.cpuUsage(), MAX_RUN_MS);
     this.#progress.fill(0);
-    worker.postMessage(this.#sent.map(portable));
+    const receivers = this.#host.receivers()?.takeChanges(this.#informed === worker ? "known" : "new");
+    this.#informed = worker;
+    worker.postMessage({ runs: this.#sent.map(portable), receivers } satisfies RunsMessage<unknown>);
   }
 
   /**
@@ -125,9 +142,10 @@ export class ScriptThread implements RunThread {
   }
 
   #start(): Worker {
-    const worker = new Worker(new URL("./worker.js", import.meta.url), {
-      workerData: { ...this.#host.settings(), pageSeed: randomBytes(PAGE_SEED_BYTES), progress: this.#progress },
-      resourceLimits: RESOURCE_LIMITS,
+    const worker = this.newWorker({
+      ...this.#host.settings(),
+      pageSeed: randomBytes(PAGE_SEED_BYTES),
+      progress: this.#progress,
     });
     // An idle thread does not keep the process running.
     worker.unref();

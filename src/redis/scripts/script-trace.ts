@@ -13,7 +13,6 @@ const MAX_SHOWN = 1000;
 const [CALLS, REJECTED, FAILED] = [1, 2, 3] as const;
 
 export class TraceRecorder {
-  usesOtherKeys = false;
   readonly messages: ScriptMessage[] = [];
   readonly lines: ScriptLine[] = [];
   readonly #commands: CommandCounts[] = [];
@@ -48,11 +47,10 @@ export class TraceRecorder {
   }
 
   result(end: ScriptTrace["end"]): ScriptTrace {
-    const { usesOtherKeys, messages, lines } = this;
+    const { messages, lines } = this;
     return {
       sha: this.#call.sha,
       end,
-      usesOtherKeys,
       messages,
       lines,
       commands: this.#commands,

@@ -1,7 +1,7 @@
 /**
  * Plans: what a command does, as data. A handler is a function from arguments to a plan; it reads the state of client
- * and server, and changes nothing. The pipeline carries out each plan once, and keeps the order of the plans on each
- * key. It either answers at once, or hands operations to the node and renders the outcome. Only a plan of the kind
+ * and server, and changes nothing. The pipeline carries out each plan once, and keeps their
+ * order. It either answers at once, or hands operations to the node and renders the outcome. Only a plan of the kind
  * "change" and the renderer of an outcome may alter state, and neither of them can start an operation. The
  * plans of commands on data are in redis/plans/data-plan.ts.
  */
@@ -13,7 +13,7 @@ import {
   type ReadManyPlan,
   type WriteManyPlan,
   type CallPlan,
-  error,
+  failure,
   type DataFacts,
   type StepPlan,
 } from "../../redis/plans/data-plan.js";
@@ -29,11 +29,13 @@ import type { ClusterFacts } from "../state/cluster-view.js";
 import type { ServerContext } from "../state/server-context.js";
 import type { Users } from "../state/users.js";
 import type { ManyKeys } from "../../redis/plans/many-keys.js";
+import type { ScriptCache } from "../../redis/scripts/script-cache.js";
 
 /** What a handler may see of the server. */
 export interface ServerFacts extends DataFacts {
   /** For commands whose plan depends on the other nodes. */
   readonly cluster: ClusterFacts;
+  readonly scripts: { readonly cache: Pick<ScriptCache, "isFull" | "find"> };
   readonly users: Pick<Users, "areConfigured" | "has">;
   /** The index of the keys that this node holds; null during recovery. */
   readonly service: (KeyLists & NodeReports) | null;
@@ -74,8 +76,8 @@ type Answer = (text: string) => void;
 /** A request that is answered later, but does not count as load of the node. So it is never refused as -BUSY. */
 export interface AskPlan {
   readonly kind: "ask";
-  /** If true, later commands of the client wait for this reply. */
-  readonly isBarrier?: boolean;
+  /** Such requests keep their order among themselves, so several can be under way. Otherwise later commands wait. */
+  readonly overlaps?: boolean;
   /**
    * Replaces `begin` in a transaction, where no command can wait: carries out the command and replies at once. A plan
    * without `atOnce` is refused in a transaction.
@@ -124,13 +126,14 @@ export function isStepPlan(plan: KeyPlan): plan is StepPlan {
 export type Part =
   | { readonly plan: StepPlan | CallPlan; readonly args: Arguments; readonly database: number }
   | { readonly script: ScriptCall }
+  /** A script that this node does not have. The others are asked before the program runs. */
+  | { readonly missing: Omit<ScriptCall, "text"> }
   | { readonly error: string };
 
 /** One call of the executor. Handlers do not return it: EXEC and the pipeline make it of their plans. */
-export interface ProgramPlan extends Pick<Program<Part>, "parts" | "watches" | "versioned"> {
+export interface ProgramPlan extends Program<Part> {
   readonly kind: "program";
   readonly keys: readonly Key[];
-  readonly access: "read" | "write";
   /** The size of its arguments. */
   readonly bytes: number;
   /** It keeps its order with all commands of the connection, as a script must that may use other keys than `keys`. */
@@ -163,8 +166,8 @@ export function pushing(apply: Apply): Plan {
   return { kind: "change", apply, isPush: true };
 }
 
-export const LOADING = error("LOADING the node is recovering its data");
-export const NO_GROUPS = error(
+export const LOADING = failure("LOADING the node is recovering its data");
+export const NO_GROUPS = failure(
   "LOADING the node has joined the cluster and waits for the cluster map, which names the holders of all keys",
 );
 

@@ -1,4 +1,4 @@
-/** A program as a call of the executor, and its effects outside of the keys, which follow the commit (C9). */
+/** The programs of a round as one call of the executor, and its effects outside of the keys, which follow the commit (C9). */
 import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import type { Call, Meter, RunThread, Wait } from "../../executor/call.js";
@@ -10,12 +10,17 @@ import { sendToMonitors } from "../state/monitors.js";
 import type { Part, ProgramPlan } from "./plan.js";
 import type { ServerContext } from "../state/server-context.js";
 import { CommandRunner } from "../../redis/calls/command-runner.js";
-import { type PortablePart, type Program, type ProgramResult, runProgram } from "../../redis/calls/program.js";
+import {
+  type PortablePart,
+  type PortableCall,
+  type ProgramResult,
+  runPrograms,
+  SLOW_MS,
+} from "../../redis/calls/program.js";
 
 /** Below the usual bound of admission, so that one call on many keys does not make all other clients wait. */
 const MAX_OPERATIONS = 128;
 
-const SLOW_MS = 50;
 /** A transaction runs on the node's event loop. The limits of its single commands do not bound their sum. */
 const MAX_TRANSACTION_MS = 3000;
 
@@ -42,19 +47,13 @@ function runnerOf(context: ServerContext): CommandRunner {
   return runner;
 }
 
-export interface CallOptions {
-  readonly resp3: boolean;
-  readonly isOrdered: boolean;
-  readonly sequence: Key | undefined;
-}
+type Results = readonly ProgramResult[];
 
-export class ProgramCall implements Call<ProgramResult>, Program<Part> {
+export class ProgramCall implements Call<Results> {
   readonly keys: readonly Key[];
   readonly access: "read" | "write";
-  readonly isOrdered: boolean;
-  readonly sequence: Key | undefined;
   readonly bytes: number;
-  readonly wait: Wait<ProgramResult> | undefined;
+  readonly wait: Wait<Results> | undefined;
   readonly thread: RunThread;
   readonly needsThread: boolean;
   /**
@@ -64,82 +63,99 @@ export class ProgramCall implements Call<ProgramResult>, Program<Part> {
   readonly meter: Meter | undefined;
   /** Its share of the admitted operations, unless `meter` counts them. */
   readonly operations: number;
-  readonly parts: readonly Part[];
-  readonly watches: ProgramPlan["watches"];
-  readonly versioned: readonly Key[];
   readonly resp3: boolean;
   note: string | null | undefined;
+  readonly #plans: readonly ProgramPlan[];
   readonly #context: ServerContext;
-  /** Keys that the last run of a reading command found; null: they were not counted. */
-  #hits: number | null = null;
 
-  constructor(plan: ProgramPlan, options: CallOptions, context: ServerContext) {
-    const { timeoutMs } = plan;
-    this.keys = plan.keys;
-    this.access = plan.access;
-    this.isOrdered = options.isOrdered;
-    this.sequence = options.sequence;
-    this.bytes = plan.bytes;
-    this.wait = timeoutMs === null ? undefined : { timeoutMs, until: (result) => this.#isFinal(result) };
+  /** A blocking program comes alone. */
+  constructor(plans: readonly ProgramPlan[], resp3: boolean, context: ServerContext) {
+    const timeoutMs = plans[0]?.timeoutMs ?? null;
+    this.keys = plans.length === 1 ? (plans[0]?.keys ?? []) : keysOfAll(plans);
+    this.access = plans.some(({ access }) => access === "write") ? "write" : "read";
+    this.bytes = plans.reduce((sum, { bytes }) => sum + bytes, 0);
+    this.wait = timeoutMs === null ? undefined : { timeoutMs, until: (results) => this.#isFinal(results) };
     this.thread = context.scripts;
-    this.needsThread = plan.parts.some((part) => "script" in part);
+    this.needsThread = plans.some(({ parts }) => parts.some((part) => "script" in part));
     this.meter = this.needsThread || timeoutMs !== null ? context.admission : undefined;
-    this.operations = this.meter === undefined ? Math.min(plan.keys.length, MAX_OPERATIONS) : 0;
-    this.parts = plan.parts;
-    this.watches = plan.watches;
-    this.versioned = plan.versioned;
-    this.resp3 = options.resp3;
+    this.operations = this.meter === undefined ? Math.min(this.keys.length, MAX_OPERATIONS) : 0;
+    this.resp3 = resp3;
     this.note = timeoutMs === null ? undefined : null;
+    this.#plans = plans;
     this.#context = context;
   }
 
-  run(keyspace: Keyspace): ProgramResult {
-    const { limits } = this.#context;
+  run(keyspace: Keyspace): Results {
     const runner = runnerOf(this.#context);
-    const sinceMs = performance.now();
-    const checkTime = this.parts.length > 1 ? timeLimit(sinceMs) : null;
-    try {
-      const result = runProgram(this, keyspace, limits.maxOutputBytes, (part) => {
-        checkTime?.();
-        assert(!("script" in part), "scripts run in their thread");
-        return "plan" in part ? runner.run(part.plan, keyspace, this) : part;
-      });
-      if (this.access === "read") this.#hits = this.keys.filter((key) => keyspace.kindOf(key) !== null).length;
-      return result;
-    } finally {
-      // A slow call ends its batch, so that the node does other work before the next one.
-      if (performance.now() - sinceMs > SLOW_MS) keyspace.hold(Number.POSITIVE_INFINITY);
-    }
+    const checkTime = this.#plans.some(({ parts }) => parts.length > 1) ? timeLimit(performance.now()) : null;
+    return runPrograms(this.#plans, keyspace, this.#context.limits.maxOutputBytes, (part) => {
+      checkTime?.();
+      assert("plan" in part || "error" in part, "scripts run in their thread");
+      return "plan" in part ? runner.run(part.plan, keyspace, this) : part;
+    });
   }
 
-  portable(): Program<PortablePart> {
-    const { watches, versioned, resp3, note } = this;
-    const parts = this.parts.map((part) =>
-      "plan" in part ? { words: wordsFrom(part.args, 0), database: part.database } : part,
-    );
-    return { parts, watches, versioned, resp3, note };
+  portable(): PortableCall {
+    const programs = this.#plans.map(({ parts, watches, versioned, access, counted }) => {
+      return { parts: parts.map(portablePart), watches, versioned, access, counted };
+    });
+    return { programs, resp3: this.resp3, note: this.note };
   }
 
-  /** Called once, also if the client has gone. */
-  onConfirmed({ traces }: ProgramResult): void {
+  /** Called once, also if the client has gone. The replies may leave when `done` is called. */
+  onConfirmed(results: Results, done: () => void): void {
     const { counters } = this.#context;
-    if (this.#hits !== null) {
-      counters.readHits += this.#hits;
-      counters.readMisses += this.keys.length - this.#hits;
+    for (const [at, { traces, hits, replies }] of results.entries()) {
+      const plan = this.#plans[at];
+      for (const trace of traces) applyTrace(trace, this.#context);
+      if (plan === undefined || replies === null) continue;
+      counters.readHits += hits;
+      counters.readMisses += plan.counted.length - hits;
+      plan.onExecuted?.();
     }
-    for (const trace of traces) applyTrace(trace, this.#context);
+    if (this.needsThread) this.#shareScripts(results, done);
+    else done();
   }
 
-  #isFinal({ blocked }: ProgramResult): boolean {
+  /** Only scripts that compile reach the other nodes. SCRIPT LOAD waits for that. */
+  #shareScripts(results: Results, done: () => void): void {
+    const { scripts, sharedScripts } = this.#context;
+    const shas: string[] = [];
+    let isAwaited = false;
+    for (const { traces } of results) {
+      for (const { sha, end } of traces) {
+        const script = scripts.cache.find(sha);
+        if (script?.isShared !== false) continue;
+        script.isShared = true;
+        shas.push(sha);
+        isAwaited ||= end === "compiled";
+      }
+    }
+    if (shas.length > 0) sharedScripts.share(shas, isAwaited ? done : () => undefined);
+    if (!isAwaited) done();
+  }
+
+  #isFinal(results: Results): boolean {
+    const blocked = results[0]?.blocked ?? null;
     if (blocked !== null) this.note = blocked.note;
     return blocked === null;
   }
 }
 
+function keysOfAll(plans: readonly ProgramPlan[]): readonly Key[] {
+  const all = new Set<Key>();
+  for (const { keys } of plans) for (const key of keys) all.add(key);
+  return [...all];
+}
+
+function portablePart(part: Part): PortablePart {
+  assert(!("missing" in part), "scripts are looked up before their call");
+  return "plan" in part ? { words: wordsFrom(part.args, 0), database: part.database } : part;
+}
+
 function applyTrace(trace: ScriptTrace, server: ServerContext): void {
   const { scripts, node } = server;
   if (trace.end === "invalid") scripts.cache.delete(trace.sha);
-  else if (trace.end === "ran") scripts.cache.noteRun(trace.sha, trace);
   for (const [name, calls, rejected, failed] of trace.commands) {
     const command = server.commands.byName(name);
     if (command === null) continue;

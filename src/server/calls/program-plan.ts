@@ -9,7 +9,7 @@ import { type Arguments, StoredArguments } from "../../redis/resp/stored-argumen
 import { keysOf } from "../../redis/calls/command-runner.js";
 import { type CommandReply, type ProgramResult, showsVersion, thrownText } from "../../redis/calls/program.js";
 
-const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
+export const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
 const NONE: readonly never[] = [];
 
 export type ProgramHost = Pick<ServerState, "scripts" | "monitors">;
@@ -25,18 +25,37 @@ export interface Planned {
 export function partOf({ plan, args, database }: Planned, { scripts, monitors }: ProgramHost): Part {
   if (plan.kind !== "script") return { plan, args: StoredArguments.viewOf(args), database };
   const { call, given } = plan;
-  const text = given === null ? scripts.cache.get(call.sha) : scripts.cache.add(call.sha, given);
-  return text === null ? { error: NO_SCRIPT } : { script: { text, isMonitored: monitors.size > 0, ...call } };
+  const { sha, isLoad: isLoaded } = call;
+  const isMonitored = monitors.size > 0;
+  const text =
+    given === null ? scripts.cache.get(sha) : scripts.cache.add({ sha, text: given, isLoaded, isShared: false });
+  return text === null ? { missing: { isMonitored, ...call } } : { script: { text, isMonitored, ...call } };
+}
+
+export function lacksScript({ parts }: ProgramPlan): boolean {
+  return parts.some((part) => "missing" in part);
+}
+
+/** The program with the texts that other nodes had, and with NOSCRIPT for its other missing scripts. */
+export function withScripts(program: ProgramPlan, texts: ReadonlyMap<string, Uint8Array>): ProgramPlan {
+  const parts = program.parts.map((part): Part => {
+    if (!("missing" in part)) return part;
+    const text = texts.get(part.missing.sha);
+    return text === undefined ? { error: NO_SCRIPT } : { script: { text, ...part.missing } };
+  });
+  return { ...program, parts };
+}
+
+export function missingScripts({ parts }: ProgramPlan): readonly string[] {
+  return parts.flatMap((part) => ("missing" in part ? [part.missing.sha] : []));
 }
 
 export function mayWrite({ plan, command }: Planned): boolean {
   return plan.kind === "script" ? plan.call.writeRefusal === null : command.spec.flags.includes("write");
 }
 
-/** A script is ordered by its key only if it has one key, and has not been seen to use others (C5). */
-export function mayUseAnyKey({ plan }: Planned, { scripts }: ProgramHost): boolean {
-  if (plan.kind === "call") return plan.usesAnyKey === true;
-  return plan.kind === "script" && !(plan.keys.length === 1 && scripts.cache.keepsToItsKeys(plan.call.sha));
+export function mayUseAnyKey({ plan }: Planned): boolean {
+  return plan.kind === "script" || (plan.kind === "call" && plan.usesAnyKey === true);
 }
 
 export function bytesOfArguments(args: Arguments): number {
@@ -49,6 +68,7 @@ export function bytesOfArguments(args: Arguments): number {
 export function programOf(planned: Planned, host: ProgramHost): ProgramPlan {
   const { plan, command, args } = planned;
   const keys = keysOf(plan);
+  const writes = mayWrite(planned);
   const blocking = plan.kind === "call" ? plan.blocking : null;
   const isSeries = (plan.kind === "read-many" || plan.kind === "write-many") && keys.length > 1;
   return {
@@ -57,9 +77,10 @@ export function programOf(planned: Planned, host: ProgramHost): ProgramPlan {
     parts: [partOf(planned, host)],
     watches: NONE,
     versioned: showsVersion(command) ? keys : NONE,
-    access: mayWrite(planned) ? "write" : "read",
+    access: writes ? "write" : "read",
+    counted: writes || plan.kind === "script" ? NONE : keys,
     bytes: bytesOfArguments(args),
-    usesAnyKey: mayUseAnyKey(planned, host),
+    usesAnyKey: mayUseAnyKey(planned),
     isBarrier: blocking !== null,
     timeoutMs: blocking?.timeoutMs ?? null,
     series: isSeries ? plan : null,

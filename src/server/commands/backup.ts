@@ -75,6 +75,7 @@ const backup: Handler = (args) => {
   if (request === null) return SYNTAX_ERROR;
   return {
     kind: "ask",
+    overlaps: true,
     begin: (answer, { backups }) => {
       void backups.serve(request, request.bytes).then((bytes) => answer(bytes.toString("latin1")));
     },

@@ -52,6 +52,15 @@ const setReply: Handler = (args) => {
   });
 };
 
+const setOrder: Handler = (args) => {
+  const order = (["connection", "key"] as const).find((word) => args.is(2, word));
+  if (order === undefined) return SYNTAX_ERROR;
+  return change((out, client) => {
+    client.order = order;
+    out.simple("OK");
+  });
+};
+
 function secondsSince(nowMs: number, thenMs: number): string {
   return String(Math.max(0, Math.floor((nowMs - thenMs) / 1000)));
 }
@@ -193,6 +202,7 @@ const CLIENT = [
     ["client|getname", 2, "2.6.9", "Returns the name of the connection.", getName],
     ["client|id", 2, "5.0.0", "Returns the number of the connection.", getId],
     ["client|info", 2, "6.2.0", "Describes the connection.", info, VARYING],
+    ["client|order", 3, "0.4.0", "Keeps the order of commands on all keys, or only for each key.", setOrder],
     ["client|reply", 3, "3.2.0", "Switches replies on or off, or skips one.", setReply],
     ["client|setinfo", 4, "7.2.0", "Sets name and version of the client library.", setInfo],
     ["client|setname", 3, "2.6.9", "Names the connection.", setName],

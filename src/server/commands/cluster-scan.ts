@@ -31,7 +31,6 @@ function ask<Result>(
   let result: Result | string = LOADING.text;
   return {
     kind: "ask",
-    isBarrier: true,
     begin: (answer, { clusterKeys }) => {
       void find(clusterKeys).then((found) => {
         result = found;

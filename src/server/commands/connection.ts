@@ -1,6 +1,6 @@
 /** Commands about the connection itself: user, protocol version, and the end. */
 import { DATABASES_VERSION, releasesWith } from "../../base/levels.js";
-import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
+import { type ErrorPlan, error, failure } from "../../redis/plans/data-plan.js";
 import type { Client, ClientFacts } from "../state/client.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
@@ -153,10 +153,11 @@ const quit = change((out, client) => {
   client.quit();
 });
 
-const reset = change((out, client, { users, monitors, feed }) => {
+const reset = change((out, client, { users, monitors, feed, settings }) => {
   client.endTransaction();
   client.resp3 = false;
   client.replyMode = "on";
+  client.order = settings.parameters["command-order"];
   client.name = "";
   client.database = 0;
   client.authenticateAs(users.initial);
@@ -184,7 +185,7 @@ export const CONNECTION_COMMANDS = [
   ]),
 ];
 
-const OLDER_NODES = error(
+const OLDER_NODES = failure(
   `ERR databases other than 0 can be selected once all nodes run ${releasesWith(DATABASES_VERSION)}`,
 );
 

@@ -3,7 +3,7 @@
  * too large, if it belongs to another node, or if this node is still loading. The error texts are those of Redis.
  * Between MULTI and EXEC, commands are queued.
  */
-import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
+import { type ErrorPlan, error, failure } from "../../redis/plans/data-plan.js";
 import type { ClientFacts } from "../state/client.js";
 import type { ServerLimits } from "../../redis/limits.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
@@ -15,7 +15,7 @@ import type { Command, CommandTable } from "../../redis/plans/command-table.js";
 import { firstKey, lastKey } from "../../redis/plans/key-places.js";
 import { change, type Handler, LOADING, NO_GROUPS, type Plan } from "../calls/plan.js";
 import { planExec } from "./exec.js";
-import { queue, runsInTransaction, type TransactionOwner } from "./transactions.js";
+import { failWatch, queue, runsInTransaction, type TransactionOwner } from "./transactions.js";
 
 const SHOWN_NAME = 128;
 const SHOWN_ARGUMENTS = 128;
@@ -126,6 +126,7 @@ function refuse(session: Session, command: Command | null, refused: Plan): Plan 
   if (command !== null) command.rejected++;
   const { transaction } = session;
   if (transaction !== null) transaction.isBroken = true;
+  else if (command?.spec.name === "watch" && refused.kind === "error" && refused.isFailure === true) failWatch(session);
   if (command?.spec.name !== "exec" || refused.kind !== "error") return refused;
   session.endTransaction();
   return error(`EXECABORT Transaction discarded because of: ${refused.text.replace(/^ERR /, "")}`);
@@ -136,7 +137,7 @@ function tooLarge({ oversized }: Arguments, { user }: ClientFacts, limits: Serve
     user === null
       ? `before AUTH, arguments may have ${limits.unauthenticatedParser.maxArgumentBytes}`
       : `values may have ${limits.maxValueBytes} by storage.maxValue, commands ${limits.parser.maxCommandBytes}`;
-  return error(`ERR argument or command of ${oversized} bytes is too large (${limit})`);
+  return failure(`ERR argument or command of ${oversized} bytes is too large (${limit})`);
 }
 
 function refusedKey(args: Arguments, { spec: { keys } }: Command, maxKeyBytes: number): ErrorPlan | null {
@@ -145,7 +146,7 @@ function refusedKey(args: Arguments, { spec: { keys } }: Command, maxKeyBytes: n
     const last = lastKey(places, args, first);
     for (let index = first; index <= last; index += places.step) {
       const bytes = args.bytesOf(index);
-      if (bytes > maxKeyBytes) return error(`ERR key is too long (${bytes} bytes; the limit is ${maxKeyBytes})`);
+      if (bytes > maxKeyBytes) return failure(`ERR key is too long (${bytes} bytes; the limit is ${maxKeyBytes})`);
     }
   }
   return null;

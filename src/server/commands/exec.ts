@@ -26,7 +26,7 @@ const NOT_EXECUTED = reply((out) => out.nullArray());
 
 type QueuedPlan = Queued & { readonly plan: Plan };
 
-/** Ends the transaction. Its commands are planned now, because a relative expiry counts from EXEC. */
+/** Ends the transaction. A failure of one of its commands refuses all of it. */
 export function planExec(client: TransactionOwner, transaction: Transaction, context: ServerContext): Plan {
   const { watch, database } = client;
   client.endTransaction();
@@ -40,7 +40,8 @@ export function planExec(client: TransactionOwner, transaction: Transaction, con
     return { ...queued, plan: command.spec.handler?.(args, client, context) ?? NOT_ALLOWED };
   });
   client.database = database; // a queued SELECT takes effect with the others
-  return new Execution(all, client, context).plan(watch, transaction.bytes);
+  const failed = all.find(({ plan }) => plan.kind === "error" && plan.isFailure === true);
+  return failed?.plan ?? new Execution(all, client, context).plan(watch, transaction.bytes);
 }
 
 class Execution {
@@ -62,16 +63,17 @@ class Execution {
   plan(watch: Watch | null, bytes: number): Plan {
     const onKeys = this.#onKeys;
     const context = this.#context;
-    // A transaction follows all earlier commands of its connection. Pipelined ones do so in one sequence, and commit together.
-    const isBehind = this.#client.pendingReplies > 0 && context.node !== null;
-    if (watch === null && onKeys.length === 0 && !isBehind)
-      return change((out) => this.#renderAll(out, () => undefined));
+    if (watch === null && onKeys.length === 0) return change((out) => this.#renderAll(out, () => undefined));
     const hasStamps = context.node?.executor.isEnabled === true;
     const watched = [...(watch?.keys ?? [])];
     const keys = [...new Set(onKeys.flatMap(({ plan }) => keysOf(plan)).concat(watched.map(([key]) => key)))];
-    const isBarrier = this.#all.some(({ plan }) => plan.kind === "change");
-    const isSequenced = isBehind || this.#all.some(({ command }) => command.spec.name.endsWith("publish"));
-    const fitsEntry = !isSequenced && keys.length === 1 && bytes <= context.limits.maxValueBytes;
+    const isBarrier = this.#all.some(({ plan }) =>
+      plan.kind === "ask" ? plan.overlaps !== true : plan.kind === "change" || plan.kind === "reply",
+    );
+    const hasRequest = this.#all.some(({ plan }) => plan.kind === "ask");
+    // As programs, pipelined transactions can commit together.
+    const isAlone = !hasRequest && this.#client.pendingReplies === 0;
+    const fitsEntry = isAlone && keys.length === 1 && bytes <= context.limits.maxValueBytes;
     const steps = fitsEntry && keys[0] !== undefined ? this.#asSteps(keys[0], watch, isBarrier) : null;
     return (
       steps ?? {
@@ -81,8 +83,9 @@ class Execution {
         watches: watched.map(([key, { stamp, version }]) => [key, hasStamps ? stamp : version]),
         versioned: onKeys.flatMap(({ command, plan }) => (showsVersion(command) ? keysOf(plan) : [])),
         access: onKeys.some(mayWrite) ? "write" : "read",
+        counted: onKeys.some(mayWrite) ? [] : keys,
         bytes,
-        usesAnyKey: isSequenced || onKeys.some((one) => mayUseAnyKey(one, context)),
+        usesAnyKey: hasRequest || onKeys.some(mayUseAnyKey),
         isBarrier,
         timeoutMs: null,
         series: null,
@@ -97,6 +100,9 @@ class Execution {
     if (!plans.every(isStepPlan)) return null;
     const { limits, node } = this.#context;
     const steps = plans.flatMap(stepsOf);
+    // Another replica may evaluate the steps later, and with absolute times. No step or reply may depend on that (C30).
+    const isTimed = steps.slice(0, -1).some((step) => "ttlMs" in step && step.ttlMs !== undefined);
+    if (isTimed || this.#onKeys.some(({ command }) => command.spec.name.endsWith("ttl"))) return null;
     const version = watch?.keys.get(key)?.version;
     // Only its stamp shows whether an absent key was created and deleted again (C1).
     if (steps.length > MAX_STEPS || (version === 0 && node?.executor.isEnabled === true)) return null;

@@ -10,7 +10,6 @@ function flush(args: Arguments, databases: readonly number[]): Plan {
   if (args.argc > 2 || (args.argc === 2 && !args.is(1, "async") && !args.is(1, "sync"))) return SYNTAX_ERROR;
   return {
     kind: "ask",
-    isBarrier: true,
     begin: (answer, { flush: flushing }) => void flushing.begin(databases).then((problem) => answer(problem ?? "")),
     render: (out, problem) => {
       if (problem === "") out.simple("OK");

@@ -2,10 +2,10 @@
  * Refuses a list of this node's own keys while the node has lost state and not restored it (P29, P31). Such a list
  * could lack any number of keys, and an emptied node would report an empty database.
  */
-import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
+import { type ErrorPlan, failure } from "../../redis/plans/data-plan.js";
 import type { ClusterFacts } from "../state/cluster-view.js";
 
-const INCOMPLETE = error(
+const INCOMPLETE = failure(
   "LOADING the list could be incomplete, because this node is new or has lost data; " +
     "use another node, and run plogdb cluster status to see what this one waits for",
 );

@@ -2,7 +2,7 @@
  * PUBLISH, SUBSCRIBE and their relatives, for messages of clients and keyspace notifications, and VWAIT, which waits for a
  * change of one key.
  */
-import { error } from "../../redis/plans/data-plan.js";
+import { error, failure } from "../../redis/plans/data-plan.js";
 import { CUT_OFF } from "../../replica/loop/requests.js";
 import type { ReadOutcome } from "../../values/operation.js";
 import type { Client, ClientFacts } from "../state/client.js";
@@ -67,20 +67,24 @@ function unsubscribe(kind: SubscriptionKind, word: string): Handler {
 }
 
 /**
- * Replies with the number of receivers at all nodes that answer in time. In a transaction, only the receivers at this
- * node are counted.
+ * Replies with the number of receivers at all nodes that answer in time. A transaction cannot wait, so it counts the
+ * subscriptions that the nodes have reported.
  */
 function publishing(kind: ChannelKind): Handler {
   return (args, _client, server) => {
     const refused = refusedValue(args, 2, server);
     if (refused !== null) return refused;
-    if (server.cluster.service?.isCutOff === true) return error(`${CUT_OFF.code} ${CUT_OFF.message}`);
+    if (server.cluster.service?.isCutOff === true) return failure(`${CUT_OFF.code} ${CUT_OFF.message}`);
     const [channel, message] = [args.latin1(1), Buffer.from(args.bytes(2))];
     return {
       kind: "ask",
+      overlaps: true,
       begin: (answer, { publisher }) =>
         publisher.publish(channel, message, (receivers) => answer(String(receivers)), kind),
-      atOnce: (out, { node }) => out.integer(node?.publisher.publish(channel, message, () => undefined, kind) ?? 0),
+      atOnce: (out, { node }) => {
+        node?.publisher.publish(channel, message, () => undefined, kind);
+        out.integer(node?.publisher.receivers.counts.of(kind, channel) ?? 0);
+      },
       render: (out, receivers) => out.integer(Number(receivers)),
     };
   };
@@ -119,8 +123,6 @@ function counting(
     let counts: Counts | null = null;
     return {
       kind: "ask",
-      // A list can be long, and pending ones do not count as output. So a connection gets one at a time.
-      isBarrier: !of.endsWith("named"),
       atOnce,
       begin: (answer, { publisher }) => {
         void publisher.subscribers.count({ of, names }).then((found) => {

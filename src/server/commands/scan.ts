@@ -8,7 +8,7 @@
  */
 import { slotOfName } from "../../base/hash-slot.js";
 import { clientBytes, databaseOf, type Key } from "../../base/key.js";
-import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
+import { type ErrorPlan, failure } from "../../redis/plans/data-plan.js";
 import type { ClientFacts } from "../state/client.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
@@ -142,7 +142,7 @@ export function findKeys(
   };
   do {
     if (steps++ === mostSteps) {
-      return error(`ERR this node holds too many keys to search all of them (at most ${MAX_KEYS}); use SCAN`);
+      return failure(`ERR this node holds too many keys to search all of them (at most ${MAX_KEYS}); use SCAN`);
     }
     cursor = service?.scanKeys(cursor, MAX_COUNT, visit, prefix) ?? 0n;
   } while (cursor !== 0n && found.length < most);

@@ -1,14 +1,15 @@
 /** EVAL and its forms, and the commands on the cache of scripts. redis/scripts runs them. */
-import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
+import { type ErrorPlan, error, failure } from "../../redis/plans/data-plan.js";
 import type { ClientFacts } from "../state/client.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import { READ_ONLY } from "../../redis/scripts/shebang.js";
-import { shaOf } from "../../redis/scripts/script-cache.js";
+import { MAX_LOADED_BYTES, shaOf } from "../../redis/scripts/script-cache.js";
 import { mayDo } from "../state/users.js";
 import { digitsAt, keyAt, NOT_INTEGER, wordsFrom } from "../../redis/plans/arguments.js";
 import { countedKeys, flags, help, ON_ALL_NODES, tips } from "../../redis/plans/command-entry.js";
 import { writeData } from "../../redis/plans/reply-data.js";
-import { change, type Handler, OK, reply, serverEntries } from "../calls/plan.js";
+import { type AskPlan, type Handler, OK, serverEntries } from "../calls/plan.js";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 
 const NEGATIVE = error("ERR Number of keys can't be negative");
 const TOO_MANY = error("ERR Number of keys can't be greater than number of args");
@@ -63,24 +64,44 @@ const ONLY_COMPILED = {
   isLoad: true,
 } as const;
 
+const CACHE_FULL = failure(`ERR the loaded scripts have reached ${MAX_LOADED_BYTES} bytes; use SCRIPT FLUSH, or EVAL`);
+
 /** SCRIPT LOAD. */
-const load: Handler = (args, { database, resp3 }) => {
+const load: Handler = (args, { database, resp3 }, { scripts: { cache } }) => {
   const given = args.bytes(2);
-  return { kind: "script", keys: [], given, call: { ...ONLY_COMPILED, database, sha: shaOf(given), resp3 } };
+  const sha = shaOf(given);
+  if (cache.isFull && cache.find(sha)?.isLoaded !== true) return CACHE_FULL;
+  return { kind: "script", keys: [], given, call: { ...ONLY_COMPILED, database, sha, resp3 } };
 };
 
-const exists: Handler = (args) => {
-  const all = wordsFrom(args, 2);
-  return reply((out, { scripts }) => {
-    const known = all.map((sha) => (scripts.cache.has(sha.toLowerCase()) ? 1 : 0));
-    writeData(out, known);
-  });
+const exists: Handler = (args, _client, { scripts: { cache } }) => {
+  const all = wordsFrom(args, 2).map((sha) => sha.toLowerCase());
+  const isMissing = (sha: string): boolean => cache.find(sha) === undefined;
+  const render = (out: ReplyWriter): void =>
+    writeData(
+      out,
+      all.map((sha) => (isMissing(sha) ? 0 : 1)),
+    );
+  return {
+    kind: "ask",
+    begin: (answer, _node, { sharedScripts }) => {
+      if (all.some(isMissing)) sharedScripts.lookUp(new Set(all.filter(isMissing)), () => answer(""));
+      else answer("");
+    },
+    atOnce: render,
+    render,
+  };
 };
 
-const forgetAll = change((out, _client, { scripts }) => {
-  scripts.cache.clear();
-  out.simple("OK");
-});
+const forgetAll: AskPlan = {
+  kind: "ask",
+  begin: (answer, _node, { sharedScripts }) => sharedScripts.flush(() => answer("")),
+  atOnce: (out, { sharedScripts }) => {
+    sharedScripts.flush(() => undefined);
+    out.simple("OK");
+  },
+  render: (out) => out.simple("OK"),
+};
 
 const flush: Handler = (args) => {
   const isKnown = args.argc === 2 || (args.argc === 3 && (args.is(2, "sync") || args.is(2, "async")));
@@ -96,12 +117,12 @@ const kill: Handler = () => NONE_RUNNING;
 
 const SCRIPT = [
   ...serverEntries("scripting", flags("noscript"), [
-    ["script|exists", -3, "2.6.0", "Returns which scripts are in the cache of this node.", exists, IN_ALL_SHARDS],
+    ["script|exists", -3, "2.6.0", "Returns which scripts are loaded.", exists, IN_ALL_SHARDS],
     ["script|debug", 3, "3.2.0", "Refused, except for NO.", (args) => (args.is(2, "no") ? OK : NO_DEBUGGER)],
-    ["script|flush", -2, "2.6.0", "Makes this node forget all scripts.", flush, { ...ON_ALL_NODES, role: "write" }],
+    ["script|flush", -2, "2.6.0", "Makes all nodes forget all scripts.", flush, { ...ON_ALL_NODES, role: "write" }],
   ]),
   ...serverEntries("scripting", flags("noscript", "stale"), [
-    ["script|load", 3, "2.6.0", "Stores a script at this node and returns its SHA-1.", load, ON_ALL_NODES],
+    ["script|load", 3, "2.6.0", "Loads a script at all nodes and returns its SHA-1.", load, ON_ALL_NODES],
   ]),
   ...serverEntries("scripting", flags("noscript", "allow_busy"), [
     ["script|kill", 2, "2.6.0", "Never needed: a script that takes too long is stopped.", kill, IN_ONE_SHARD],
@@ -116,7 +137,7 @@ const CALLS = ["noscript", "stale", "skip_monitor", "no_mandatory_keys", "movabl
 export const SCRIPTING_COMMANDS = [
   ...serverEntries("scripting", CALLS, [
     ["eval", -3, "2.6.0", "Runs a Lua script as one atomic change.", evaluation(false, false), CHANGED],
-    ["evalsha", -3, "2.6.0", "Runs the script with this SHA-1 from the cache of this node.", evalsha, CHANGED],
+    ["evalsha", -3, "2.6.0", "Runs the script with this SHA-1.", evalsha, CHANGED],
   ]),
   ...serverEntries("scripting", flags("readonly", ...CALLS), [
     ["eval_ro", -3, "7.0.0", "Runs a Lua script that only reads.", evaluation(true, false), READ],

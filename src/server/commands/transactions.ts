@@ -2,7 +2,7 @@
 import { releasesWith, TRANSACTIONS_LEVEL } from "../../base/levels.js";
 import type { Key } from "../../base/key.js";
 import { MAX_CALL_BYTES, MAX_CALL_KEYS, tooManyKeys } from "../../executor/limits.js";
-import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
+import { type ErrorPlan, error, failure } from "../../redis/plans/data-plan.js";
 import { bytesOfArguments } from "../calls/program-plan.js";
 import type { Client, Watch } from "../state/client.js";
 import { type Arguments, StoredArguments } from "../../redis/resp/stored-arguments.js";
@@ -16,7 +16,7 @@ import { change, type Handler, type Plan, type Renderer, reply, serverEntries } 
 import { readRefused } from "../../redis/plans/replies.js";
 import { selectedDatabase } from "./connection.js";
 
-export const CROSSKEY = error(
+export const CROSSKEY = failure(
   `CROSSKEY a transaction can change one key only, until all nodes of the cluster run ${releasesWith(TRANSACTIONS_LEVEL)}. Nothing is applied`,
 );
 export const NOT_ALLOWED = error("ERR Command not allowed inside a transaction");
@@ -64,7 +64,7 @@ export class Transaction {
     const isCrossKey = this.#keys.size > 1 && context.node?.executor.isEnabled !== true;
     if (isCrossKey || limit !== null) {
       this.#keys.clear();
-      return limit === null ? CROSSKEY : error(`ERR too much is queued in this transaction (${limit})`);
+      return limit === null ? CROSSKEY : failure(`ERR too much is queued in this transaction (${limit})`);
     }
     this.bytes += bytes;
     context.queuedBytes += bytes;
@@ -109,7 +109,7 @@ export function queue(
 ): Plan {
   const { flags, name } = command.spec;
   const isAllowed = !flags.includes("no_multi") && !(name === "dbsize" && coversCluster(client, context));
-  const refused = isAllowed ? transaction.add(command, args, client.watch, context) : NOT_ALLOWED;
+  const refused = isAllowed ? transaction.add(command, args, client.watch, context) : failure(NOT_ALLOWED.text);
   if (refused === null) return QUEUED;
   transaction.isBroken = true;
   transaction.isCrossKey ||= refused === CROSSKEY;
@@ -137,14 +137,20 @@ const multi: Handler = (_args, client) =>
 const discard: Handler = (_args, client) => (client.queuedCommands === null ? error("ERR DISCARD without MULTI") : end);
 
 /** After a WATCH that failed, EXEC changes nothing. */
-function failWatch(client: Client): void {
+export function failWatch(client: Client): void {
   client.watch = { keys: new Map(), bytes: 0, hasFailed: true };
 }
 
-const WATCHES_TOO_MUCH = change((out, client) => {
-  failWatch(client);
-  out.error(`ERR ${tooManyKeys().message}, whose names may have ${MAX_WATCHED_BYTES} bytes`);
-});
+const WATCHES_TOO_MUCH: Plan = {
+  kind: "read-many",
+  keys: [],
+  keeping: "existence",
+  isWatch: true,
+  render: (out, _many, _server, client) => {
+    failWatch(client);
+    out.error(`ERR ${tooManyKeys().message}, whose names may have ${MAX_WATCHED_BYTES} bytes`);
+  },
+};
 
 const renderWatch: Renderer<ManyKeys> = (out, many, _server, client) => {
   if (readRefused(out, many)) {

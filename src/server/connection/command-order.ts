@@ -1,76 +1,212 @@
 /**
- * Keeps the order of one connection's commands on each key. A command waits only for the latest earlier command of each of
- * its keys, while later commands on other keys go on.
- * - The node keeps the order of writes, and the executor that of ordered calls. So a write behind a write, and a call
- *   behind such a call, wait only until the earlier one has started.
- * - All other commands wait until it has ended.
+ * Owns the order of one connection's commands (C5), and what a failure means for the later ones (C29).
+ *
+ * Commands on data wait in a *sequence*. One *round* of a sequence is at the node at a time: a single command, or several as
+ * one call of the executor. A connection has one sequence. With CLIENT ORDER KEY, commands without common keys have
+ * sequences of their own. All other commands wait until the sequences are empty.
  */
 import type { Key } from "../../base/key.js";
-import { LatestCommands } from "./latest-commands.js";
-import type { PendingReply } from "./pending-reply.js";
+import { TransientMap } from "../../base/transient-map.js";
+import type { Command } from "../../redis/plans/command-table.js";
+import { errorCode } from "../../redis/resp/reply-writer.js";
+import type { Plan } from "../calls/plan.js";
+import type { ClientFacts } from "../state/client.js";
+import type { PendingReply, Sequence } from "./pending-reply.js";
 
-/** Commands that wait here start without asking for admission again. Beyond this number, the connection stops. */
-const MAX_DELAYED = 128;
+/** These neither show nor change anything that earlier commands still need. */
+const INDEPENDENT: ReadonlySet<string> = new Set([
+  "multi",
+  "discard",
+  "select",
+  "ping",
+  "echo",
+  "quit",
+  "client|reply",
+]);
+/** Later commands get the code of these failures, because clients act on it. After other ones they get BUSY. */
+const SHARED_CODES: ReadonlySet<string> = new Set(["LOADING", "NOQUORUM", "DISKFULL"]);
+/** After these failures nothing is in doubt, and reads still work. */
+const READABLE_CODES: ReadonlySet<string> = new Set(["DISKFULL", "CORRUPT", "CROSSKEY", "ERR"]);
+
+type DataPlan = Extract<Plan, { readonly key: Key } | { readonly keys: readonly Key[] }>;
+
+export interface OrderOwner {
+  /** Begins a round with this command. `onRoundEnded` must follow. */
+  start(first: PendingReply): void;
+  /** Ends a command that has not begun. */
+  refuse(pending: PendingReply, error: string): void;
+}
+
+/** SCAN and WATCH plan reads too, but they cannot be part of a round. */
+export function isOnData(plan: Plan, command: Command | null): plan is DataPlan {
+  if (plan.kind === "read-many") return plan.isWatch !== true && command?.spec.keys.length !== 0;
+  return plan.kind === "write" || plan.kind === "read" || "keys" in plan;
+}
 
 export class CommandOrder {
-  readonly #latest = new LatestCommands();
-  readonly #start: (pending: PendingReply) => void;
-  #delayed = 0;
+  readonly #owner: OrderOwner;
+  readonly #client: Pick<ClientFacts, "order">;
+  /** The sequence for all keys. It and those in `#byKey` never have commands at the same time. */
+  readonly #whole = newSequence();
+  readonly #byKey = new TransientMap<Key, Sequence>();
+  #startable: Sequence[] = [];
+  /** Unfinished requests that keep their order among themselves, such as PUBLISH. */
+  #overlapping = 0;
+  /** Later commands wait until this reply is written. */
+  #barrier: PendingReply | null = null;
+  /** The error of the commands behind a failure. */
+  #refusal: string | null = null;
+  #mayRead = false;
 
-  /** `start` hands a command to the node. */
-  constructor(start: (pending: PendingReply) => void) {
-    this.#start = start;
+  constructor(owner: OrderOwner, client: Pick<ClientFacts, "order">) {
+    this.#owner = owner;
+    this.#client = client;
   }
 
-  get isFull(): boolean {
-    return this.#delayed >= MAX_DELAYED;
+  get hasBarrier(): boolean {
+    return this.#barrier !== null;
   }
 
-  latest(key: Key): PendingReply | undefined {
-    return this.#latest.get(key);
+  get hasFailed(): boolean {
+    return this.#refusal !== null;
   }
 
-  /** Puts the command behind the latest one of the key. */
-  follow(pending: PendingReply, key: Key): void {
-    const earlier = this.#latest.get(key);
-    this.#latest.set(key, pending);
-    if (earlier === undefined || earlier === pending) return;
-    const keepsOrder = pending.orderedBy !== null && pending.orderedBy === earlier.orderedBy;
-    if (keepsOrder && earlier.waitsFor === 0) return;
-    pending.waitsFor++;
-    pending.rounds = (earlier.waitsFor > 0 ? earlier.rounds : 0) + (keepsOrder ? 0 : 1);
-    (keepsOrder ? (earlier.afterStart ??= []) : (earlier.afterEnd ??= [])).push(pending);
+  /** False: the plan must wait until earlier commands have ended. */
+  mayBegin(plan: Plan, command: Command | null): boolean {
+    const isWholeIdle = this.#whole.first === null;
+    if (isWholeIdle && this.#byKey.size === 0 && this.#overlapping === 0) return true;
+    if (isOnData(plan, command)) {
+      // A blocking command can be cancelled only after its start.
+      if (plan.kind === "call" && plan.blocking !== null) return false;
+      if (this.#needsWhole(plan)) return this.#byKey.size === 0 && this.#overlapping === 0;
+      return "key" in plan || new Set(plan.keys.flatMap((key) => this.#byKey.get(key) ?? [])).size <= 1;
+    }
+    if (plan.kind === "ask" && plan.overlaps === true) return isWholeIdle;
+    return plan.kind === "error" || command === null || INDEPENDENT.has(command.spec.name);
   }
 
-  /** Starts the command now, or when the commands that it follows allow it. */
-  begin(pending: PendingReply): void {
-    if (pending.waitsFor === 0) this.#start(pending);
-    else this.#delayed++;
+  #needsWhole(plan: DataPlan): boolean {
+    if (this.#client.order === "connection" || this.#whole.first !== null) return true;
+    return (
+      plan.kind === "script" ||
+      ("keys" in plan && (plan.keys.length === 0 || ("usesAnyKey" in plan && plan.usesAnyKey)))
+    );
   }
 
-  /** Begins a read that cannot take its answer from this SET: in the SET's place if that is still possible, or else last. */
-  beginLate(read: PendingReply, set: PendingReply, key: Key): void {
-    read.isLate = true;
-    if (set.afterEnd?.[0]?.isLate === false) [read.afterEnd, set.afterEnd] = [set.afterEnd, null];
-    else this.follow(read, key);
-    this.begin(read);
+  /** Adds a command on data. Returns true if nothing is before it. It starts with `advance` or `startNow`. */
+  add(pending: PendingReply, plan: DataPlan): boolean {
+    const sequence = this.#needsWhole(plan) ? this.#whole : this.#sequenceOf("key" in plan ? [plan.key] : plan.keys);
+    const { last } = sequence;
+    pending.sequence = sequence;
+    sequence.last = pending;
+    if (last !== null) last.successor = pending;
+    else {
+      sequence.first = pending;
+      if (sequence !== this.#whole) this.#startable.push(sequence);
+    }
+    if ("isBarrier" in plan && plan.isBarrier) this.#barrier = pending;
+    return last === null;
   }
 
-  end(pending: PendingReply): void {
-    const { plan } = pending;
-    if (plan === null) return;
-    if ("key" in plan) this.#latest.forget(plan.key, pending);
-    else if ("keys" in plan) for (const key of plan.keys) this.#latest.forget(key, pending);
-    this.#release(pending.afterEnd);
+  #sequenceOf(keys: readonly Key[]): Sequence {
+    let sequence: Sequence | undefined;
+    for (const key of keys) sequence ??= this.#byKey.get(key);
+    sequence ??= newSequence();
+    for (const key of keys) {
+      if (this.#byKey.has(key)) continue;
+      this.#byKey.set(key, sequence);
+      sequence.keys.push(key);
+    }
+    return sequence;
   }
 
-  #release(followers: readonly PendingReply[] | null): void {
-    if (followers === null) return;
-    for (const follower of followers) {
-      if (--follower.waitsFor > 0) continue;
-      this.#delayed--;
-      this.#start(follower);
-      this.#release(follower.afterStart);
+  /** Adds any other command that is answered later. VWAIT only watches, so nothing waits for it. */
+  addRequest(pending: PendingReply, plan: Plan): void {
+    if (plan.kind === "ask" && plan.overlaps === true) this.#overlapping++;
+    else if (plan.kind !== "wait") this.#barrier = pending;
+  }
+
+  onWritten(pending: PendingReply): void {
+    if (this.#barrier === pending) this.#barrier = null;
+    else if (pending.plan?.kind === "ask" && pending.plan.overlaps === true) this.#overlapping--;
+  }
+
+  /** Starts the next rounds. Called when all commands that have arrived together are added. */
+  advance(): void {
+    this.startNow(this.#whole);
+    if (this.#startable.length === 0) return;
+    const startable = this.#startable;
+    this.#startable = [];
+    for (const sequence of startable) this.startNow(sequence);
+  }
+
+  startNow(sequence: Sequence | null): void {
+    if (sequence?.isRunning !== false || sequence.first === null) return;
+    sequence.isRunning = true;
+    this.#owner.start(sequence.first);
+  }
+
+  /** Commands of the round that are not done run again. Returns true if the sequence needs `advance`. */
+  onRoundEnded(sequence: Sequence, failure: string | null): boolean {
+    if (failure !== null) {
+      this.fail(failure);
+      this.refuseWaiting(sequence);
+    }
+    while (sequence.first?.isDone === true) sequence.first = sequence.first.successor;
+    sequence.isRunning = false;
+    if (sequence.first !== null) {
+      if (sequence !== this.#whole) this.#startable.push(sequence);
+      return true;
+    }
+    sequence.last = null;
+    if (sequence !== this.#whole) for (const key of sequence.keys) this.#byKey.delete(key);
+    return false;
+  }
+
+  // ---- failures
+
+  /** A command was refused or is in doubt, for a reason that Redis does not have. `error` begins with its code. */
+  fail(error: string): void {
+    const code = errorCode(`${error} `);
+    this.#mayRead = READABLE_CODES.has(code) && (this.#refusal === null || this.#mayRead);
+    this.#refusal ??=
+      `${SHARED_CODES.has(code) ? code : "BUSY"} not executed, because an earlier command of this connection has failed; ` +
+      "nothing was changed";
+  }
+
+  /** Leaves only the reads in the sequence, if they may still run. */
+  refuseWaiting(sequence: Sequence): void {
+    let pending = sequence.first;
+    sequence.first = sequence.last = null;
+    while (pending !== null) {
+      const { successor, plan, command, isDone } = pending;
+      const refusal = isDone || plan === null ? null : this.refusalOf(plan, command);
+      pending.successor = null;
+      if (refusal !== null) this.#owner.refuse(pending, refusal);
+      else if (!isDone) {
+        if (sequence.last === null) sequence.first = pending;
+        else sequence.last.successor = pending;
+        sequence.last = pending;
+      }
+      pending = successor;
     }
   }
+
+  /** The error of a command behind a failure. Null if it may run: it concerns only its connection, or harmlessly reads. */
+  refusalOf(plan: Plan, command: Command | null): string | null {
+    if (this.#refusal === null || command === null) return null;
+    if (plan.kind === "error" || plan.kind === "reply" || plan.kind === "authenticate") return null;
+    if (plan.kind === "change") return command.role === "read" && command.spec.name !== "exec" ? null : this.#refusal;
+    const mayWait = plan.kind === "wait" || (plan.kind === "call" && plan.blocking !== null);
+    return this.#mayRead && !mayWait && command.spec.flags.includes("readonly") ? null : this.#refusal;
+  }
+
+  /** Commands that arrive from now on were sent by a client that can know of the failure. */
+  recover(): void {
+    this.#refusal = null;
+  }
+}
+
+function newSequence(): Sequence {
+  return { first: null, last: null, isRunning: false, keys: [] };
 }

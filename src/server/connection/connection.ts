@@ -3,9 +3,11 @@
  * the plans and keeps the order of replies.
  *
  * The connection pauses the socket in three cases: a command must wait, too many replies are pending, or the client
- * does not read its replies. While the connection waits for its turn at the node (admission.ts), it reads a bounded
+ * does not read its replies. Before that, it reads a bounded
  * amount ahead. Further input shows that the client sends without waiting for replies. If the unread replies exceed
  * their limit, the connection closes. Acknowledged writes are not affected.
+ *
+ * If the client goes away, the commands that have arrived are still carried out, and their replies are dropped.
  */
 import { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
@@ -26,6 +28,8 @@ import type { ReplyMode, Watch } from "../state/client.js";
 import type { HeldConnection } from "../state/input-share.js";
 import { encodeMessage } from "./messages.js";
 import { Pipeline, type PipelineOwner } from "./pipeline.js";
+import type { CommandOrderName } from "../../config/server-config.js";
+import { FailurePause, type PauseOwner } from "./failure-pause.js";
 
 /**
  * open: reads commands. draining: answers the commands it has read. ended: has sent everything and closed its side.
@@ -34,16 +38,19 @@ import { Pipeline, type PipelineOwner } from "./pipeline.js";
 type Phase = "open" | "draining" | "ended" | "closed";
 
 /** Limit of the input that is read ahead, for one connection and for all. */
-const READ_AHEAD_BYTES = 64 * 1024;
+const READ_AHEAD_BYTES = 1024 * 1024;
 const ALL_READ_AHEAD_BYTES = 64 * 1024 * 1024;
+/** The limit while the node is overloaded. */
+const QUEUED_READ_AHEAD_BYTES = 64 * 1024;
 
-export class Connection implements Session, Flushable, HeldConnection, PipelineOwner {
+export class Connection implements Session, Flushable, HeldConnection, PipelineOwner, PauseOwner {
   readonly id: number;
   readonly audience: Audience;
   readonly remoteAddress: string;
   readonly connectedAtMs = Date.now();
   resp3 = false;
   replyMode: ReplyMode = "on";
+  order: CommandOrderName;
   name = "";
   libName = "";
   libVersion = "";
@@ -71,6 +78,11 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   #isPaused = false;
   /** Further input is ignored. Commands that have arrived are executed. */
   #isInputOver = false;
+  /** The socket is closed. */
+  #isClientGone = false;
+  /** The server has closed it, so waiting commands are dropped. */
+  #isDestroyed = false;
+  #failurePause: FailurePause | null = null;
   readonly #backlog: Backlog;
   /** Input waits for this connection's share of the event loop. */
   #isHeld = false;
@@ -95,6 +107,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     this.id = id;
     this.audience = audience;
     this.knowsCluster = audience === "cluster";
+    this.order = context.settings.parameters["command-order"];
     this.#context = context;
     this.#lastInputUs = context.nowUs();
     this.#dispatcher = dispatcher;
@@ -114,7 +127,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     socket.on("error", () => {
       // "close" follows and cleans up; the reason changes nothing.
     });
-    socket.on("close", () => this.#gone());
+    socket.on("close", () => this.#onSocketClosed());
   }
 
   get lastInputMs(): number {
@@ -158,7 +171,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   }
 
   get isBlocked(): boolean {
-    return this.#pipeline.isBlocked;
+    return this.#pipeline.work.isBlocked;
   }
 
   areChangesStored(): boolean {
@@ -168,7 +181,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   // ---- changes by commands
 
   unblock(reply: "timeout" | "error"): void {
-    this.#pipeline.unblock(reply);
+    this.#pipeline.work.unblock(reply);
   }
 
   authenticateAs(user: User | null): void {
@@ -193,7 +206,9 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   }
 
   destroy(): void {
+    this.#isDestroyed = true;
     this.#socket.destroy();
+    if (this.#isClientGone) this.#gone();
   }
 
   push(bytes: Uint8Array): boolean {
@@ -215,6 +230,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     if (this.#phase !== "open" || this.#isInputOver) return;
     const nowUs = this.#context.nowUs();
     this.#lastInputUs = nowUs;
+    this.#failurePause?.onInput(chunk.length);
     this.#parser.feed(isBorrowed ? this.#copyOf(chunk) : chunk);
     if (this.#isHeld) return;
     if (this.#isStopped) {
@@ -250,7 +266,6 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     const context = this.#context;
     const parser = this.#parser;
     const pipeline = this.#pipeline;
-    pipeline.batch = ++context.batch;
     pipeline.arrivedUs = nowUs;
     context.admission.adapt(pipeline.arrivedUs);
     let mustStop = false;
@@ -271,7 +286,6 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
       this.#run();
       if (pipeline.isWaiting) break;
     }
-    if (this.#isInputOver) pipeline.unblock("close");
     this.#accountInput();
     this.#isStopped = (mustStop || pipeline.isWaiting) && this.#phase === "open";
     if (pipeline.isQueued) this.#backlog.begin(pipeline.arrivedUs);
@@ -285,12 +299,11 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     if (this.#isInputOver) this.#phase = "draining";
   }
 
-  /** A connection reads ahead while it waits for admission. A blocked one must also notice that its client has gone. */
+  /** Only reading shows that a client has gone, and what the kernel still holds at that time is lost. */
   #readsAhead(): boolean {
-    const most = Math.min(READ_AHEAD_BYTES, ALL_READ_AHEAD_BYTES / Math.max(1, this.#context.admission.waiting));
-    return (
-      (this.#pipeline.isQueued || this.#pipeline.mayBlock) && !this.#isInputOver && this.#parser.pendingBytes < most
-    );
+    const own = this.#pipeline.isQueued ? QUEUED_READ_AHEAD_BYTES : READ_AHEAD_BYTES;
+    const most = Math.min(own, ALL_READ_AHEAD_BYTES / Math.max(1, this.#context.clients.size));
+    return !this.#isInputOver && this.#parser.pendingBytes < most;
   }
 
   /** The node can take this connection's next commands. */
@@ -304,8 +317,8 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   /** Pending commands or unsent replies block further commands. */
   #mustStop(): boolean {
     const { limits, out } = this.#context;
-    const { isFull, hasBarrier } = this.#pipeline;
-    return isFull || hasBarrier || this.pendingOutputBytes + out.length > limits.softOutputBytes;
+    const { isFull, order } = this.#pipeline;
+    return isFull || order.hasBarrier || this.pendingOutputBytes + out.length > limits.softOutputBytes;
   }
 
   /** Runs the parser's present command, or keeps its plan while it waits for earlier ones. */
@@ -364,7 +377,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   onReady(): void {
     if (this.pendingOutputBytes > this.#context.limits.maxOutputBytes) {
       this.#context.counters.outputOverruns++;
-      this.#socket.destroy();
+      this.destroy();
     }
     this.#schedule();
   }
@@ -385,10 +398,18 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
 
   #send(): void {
     const { out, counters } = this.#context;
+    const pipeline = this.#pipeline;
     counters.outputBytes += out.length;
-    out.sendTo(this.#stream);
+    if (pipeline.order.hasFailed && this.#phase === "open")
+      this.#failurePause ??= new FailurePause(this.#context.clock, this, this.#context.limits.maxOutputBytes / 2);
+    if (this.#isClientGone) out.discard();
+    else if (this.#failurePause === null) out.sendTo(this.#stream);
+    else if (out.length > 0) this.#failurePause.hold(out.take());
+    pipeline.advance();
+    if (this.#isInputOver) pipeline.work.unblock("close");
     if (this.#canContinue()) this.#schedule();
-    if (this.#phase !== "draining" || !this.#pipeline.isEmpty) return;
+    else if (this.#isClientGone && !this.#hasWork()) this.#gone();
+    if (this.#phase !== "draining" || !pipeline.isEmpty || this.#failurePause !== null) return;
     this.#phase = "ended";
     this.#endedMs = Date.now();
     this.#accountInput();
@@ -408,7 +429,47 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     return !this.#mustStop();
   }
 
+  // ---- after a failure
+
+  progress(): ReturnType<PauseOwner["progress"]> {
+    if (this.#phase === "closed") return "closed";
+    if (this.#isStopped || this.#isHeld || !this.#pipeline.isEmpty) return "working";
+    return this.#phase === "open" && this.#parser.hasIncompleteCommand ? "partial" : "answered";
+  }
+
+  refuseReads(): void {
+    this.#pipeline.order.fail("BUSY");
+  }
+
+  endPause(replies: readonly Uint8Array[], then: "recover" | "wait" | "quit"): void {
+    // The rest of an oversized command is dropped, so nothing of the failed pipeline is pending.
+    const isDropping = this.progress() === "partial" && this.#parser.oversized > 0;
+    this.#failurePause = null;
+    if (replies.length > 0) this.#stream.writeAll(replies);
+    if (then === "quit") this.quit();
+    else if (then === "recover" || isDropping) this.#pipeline.order.recover();
+    this.#schedule();
+  }
+
   // ---- the end
+
+  #onSocketClosed(): void {
+    this.#isClientGone = true;
+    if (this.#isDestroyed || this.#phase === "ended") {
+      this.#gone();
+      return;
+    }
+    this.#context.clients.delete(this);
+    for (const chunk of this.#stream.takeHeld()) if (!this.#isInputOver) this.#parser.feed(chunk);
+    this.#isInputOver = true;
+    this.flush();
+  }
+
+  /** Commands that wait only for the reply of a VWAIT are dropped with it, as those behind a blocking command are. */
+  #hasWork(): boolean {
+    const { hasWork, isEmpty, isQueued } = this.#pipeline;
+    return hasWork || (this.#phase === "open" && (isEmpty || isQueued || this.#isHeld));
+  }
 
   /** Takes no further input, and answers the commands that have arrived. */
   end(): void {
@@ -431,7 +492,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     }
     if (!this.#isOverdue(nowMs, lingerMs)) return;
     if (this.#phase !== "ended") this.#context.counters.timedOut++;
-    this.#socket.destroy();
+    this.destroy();
   }
 
   #isOverdue(nowMs: number, lingerMs: number): boolean {

@@ -6,9 +6,9 @@ import type { PLogView } from "../../replica/service.js";
 import type { ReadOutcome, WriteOutcome } from "../../values/operation.js";
 import type { Command } from "../../redis/plans/command-table.js";
 import type { ManyKeys } from "../../redis/plans/many-keys.js";
-import type { PendingPlan } from "../calls/plan.js";
+import type { PendingPlan, ProgramPlan } from "../calls/plan.js";
 import type { CallOutcome } from "../../executor/call.js";
-import type { ProgramCall } from "../calls/program-call.js";
+import type { Key } from "../../base/key.js";
 import type { ProgramResult } from "../../redis/calls/program.js";
 
 /** Most pending replies of a connection. A power of two, because tags are split with a mask. */
@@ -16,6 +16,18 @@ export const MAX_PENDING = 1024;
 const ID_MASK = MAX_PENDING - 1;
 
 const NO_VIEWS: readonly PLogView[] = [];
+
+/** Most commands of a round. */
+const MAX_ROUND = 256;
+
+/** Commands that take effect one after the other (command-order.ts). */
+export interface Sequence {
+  first: PendingReply | null;
+  last: PendingReply | null;
+  isRunning: boolean;
+  /** The keys whose commands join it. */
+  readonly keys: Key[];
+}
 
 export class PendingReply {
   readonly id: number;
@@ -26,28 +38,22 @@ export class PendingReply {
   /** CLIENT REPLY OFF or SKIP: the reply is not sent. */
   isSilent = false;
   isDone = false;
-  /** Number of the batch of input that contained the command. Reads of one batch can share an answer. */
-  batch = 0;
-  /** A later read of the same key that shares the answer of this one. */
-  follower: PendingReply | null = null;
-  /** A read whose SET has failed, so that it runs behind later commands (read-after-set.ts). */
-  isLate = false;
   /** The next one in the queue of replies or in the list of free ones. */
   next: PendingReply | null = null;
   write: WriteOutcome | null = null;
   read: ReadOutcome | null = null;
   many: ManyKeys | null = null;
   views = NO_VIEWS;
-  call: ProgramCall | null = null;
-  program: CallOutcome<ProgramResult> | null = null;
-  /** Who keeps the order of this command and later ones of its sort, once they have started. */
-  orderedBy: "node" | "executor" | null = null;
-  /** The number of earlier commands that delay its start, and the later ones that it delays (command-order.ts). */
-  waitsFor = 0;
-  afterStart: PendingReply[] | null = null;
-  afterEnd: PendingReply[] | null = null;
-  /** How many commands had to end one after the other before its start, when it arrived. */
-  rounds = 0;
+  /** The command as a program. Null: it can only run alone, and without the executor. */
+  program: ProgramPlan | null = null;
+  outcome: CallOutcome<ProgramResult> | null = null;
+  /** The reply of a command that has not run. */
+  refusal: string | null = null;
+  sequence: Sequence | null = null;
+  /** The next command of its sequence. */
+  successor: PendingReply | null = null;
+  /** Most commands of a round that begins with this one. */
+  maxRound = MAX_ROUND;
   text = "";
   /** A reply that was rendered at once and waits for pending ones. */
   ready: Uint8Array | null = null;
@@ -67,19 +73,17 @@ export class PendingReply {
     this.command = null;
     this.isSilent = false;
     this.isDone = false;
-    this.follower = null;
-    this.isLate = false;
     this.next = null;
     this.write = null;
     this.read = null;
     this.many = null;
     this.views = NO_VIEWS;
-    this.call = null;
     this.program = null;
-    this.orderedBy = null;
-    this.afterStart = null;
-    this.afterEnd = null;
-    this.rounds = 0;
+    this.outcome = null;
+    this.refusal = null;
+    this.sequence = null;
+    this.successor = null;
+    this.maxRound = MAX_ROUND;
     this.text = "";
     this.ready = null;
     this.inputBytes = 0;

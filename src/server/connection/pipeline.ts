@@ -1,59 +1,38 @@
 /**
- * Executes the plans of one connection. The node may answer in any order. Replies nevertheless leave in the order of
- * the commands, and commands on one key take effect in that order (command-order.ts). Reads of one key that arrived
- * together share an answer, or take it from a SET before them (read-after-set.ts).
+ * Takes the plans of one connection, and writes their replies in the same order. command-order.ts decides when a plan may
+ * take effect, and node-work.ts carries it out.
  *
  * The pipeline does not use the socket. It notifies its owner when the next reply is ready.
  */
 import { assert } from "../../base/assert.js";
-import { type Key, nodeKey } from "../../base/key.js";
-import { error, type ReadPlan } from "../../redis/plans/data-plan.js";
-import type { PLogView } from "../../replica/service.js";
-import type { ReplySink } from "../../values/keys.js";
-import type { ReadOutcome, WriteOutcome } from "../../values/operation.js";
 import type { Command } from "../../redis/plans/command-table.js";
-import { ManyKeys } from "../../redis/plans/many-keys.js";
+import { error, failure, type StepPlan } from "../../redis/plans/data-plan.js";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
+import type { RespParser } from "../../redis/resp/resp-parser.js";
 import {
   answerNow,
   type ImmediatePlan,
   isKeyPlan,
+  isStepPlan,
+  type KeyPlan,
   LOADING,
   type PendingPlan,
   type Plan,
   type ProgramPlan,
 } from "../calls/plan.js";
-import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
-import type { CallHandle, CallOutcome } from "../../executor/call.js";
-import type { Executor } from "../../executor/executor.js";
-import { LimitError } from "../../values/errors.js";
-import { ProgramCall } from "../calls/program-call.js";
 import { programOf } from "../calls/program-plan.js";
-import { CallStopped, type ProgramResult } from "../../redis/calls/program.js";
-import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import type { ServerContext } from "../state/server-context.js";
-import type { Waiter } from "../../services/common/admission.js";
+import { failWatch } from "../commands/transactions.js";
 import type { Client } from "../state/client.js";
-import { CommandOrder } from "./command-order.js";
+import type { ServerContext } from "../state/server-context.js";
+import { CommandOrder, isOnData, type OrderOwner } from "./command-order.js";
+import { NodeWork, type WorkOwner } from "./node-work.js";
 import { bytesOfPlan } from "./operation-bytes.js";
-import { isOvertaken, OVERTAKEN, plainValueOf, readAfter } from "./read-after-set.js";
+import { MAX_PENDING, PendingReply } from "./pending-reply.js";
 import { renderOutcome } from "./render-outcome.js";
-import { indexOfTag, MAX_PENDING, PendingReply, idOfTag, tagOf } from "./pending-reply.js";
+import type { Services } from "../../services/services.js";
 
-const BUSY = error("BUSY too many requests are under way, try again later");
-
-const UNBLOCKED = {
-  status: "thrown",
-  error: new CallStopped("UNBLOCKED client unblocked via CLIENT UNBLOCK"),
-} as const;
-
-/** A plan that the node or the executor carries out on its keys. */
-type OrderedPlan = Exclude<PendingPlan, { readonly kind: "ask" | "authenticate" | "wait" }>;
-
-/** How a blocking command that has found nothing ends. "close": without a reply, as the last one of its connection. */
-type Unblocking = "timeout" | "error" | "close";
-
-/** A command on one key becomes a call, if it would wait for more rounds of earlier commands than this. */
-const MAX_ROUNDS = 2;
+const BUSY = failure("BUSY too many requests are under way, try again later");
+const CLOSED = "ERR the connection is closed";
 
 /** Decay of #expectedBytes per reply. */
 const SIZE_DECAY = 0.95;
@@ -66,7 +45,11 @@ export interface PipelineOwner extends Client {
   onSlow(plan: PendingPlan, command: Command, durationUs: number): void;
 }
 
-export class Pipeline implements ReplySink, Waiter {
+export class Pipeline implements OrderOwner, WorkOwner {
+  readonly order: CommandOrder;
+  readonly work: NodeWork;
+  readonly replies: PendingReply[] = [];
+  isClosed = false;
   /** The latest plan waits for earlier commands. Pass it to `begin` again. */
   isWaiting = false;
   pendingReplies = 0;
@@ -74,45 +57,29 @@ export class Pipeline implements ReplySink, Waiter {
   isRefusing = false;
   /** Bytes of the pending replies. */
   heldBytes = 0;
-  /** Number and time of the present batch of input. */
-  batch = 0;
+  /** The time of the present batch of input. */
   arrivedUs = 0;
   /** When the command that waits for a turn arrived; 0 = none waits. */
   #queuedUs = 0;
   readonly #context: ServerContext;
   readonly #owner: PipelineOwner;
-  readonly #replies: PendingReply[] = [];
   /** Expected size of a reply: the maximum of the recent sizes, which decays with each reply. */
   #expectedBytes = 0;
   #free: PendingReply | null = null;
   #head: PendingReply | null = null;
   #tail: PendingReply | null = null;
-  /** Commands on several keys that have operations waiting for admission. */
-  readonly #unfinished = new Set<PendingReply>();
-  readonly #order = new CommandOrder((pending) => this.#start(pending));
-  /** The arguments of the present command. */
-  readonly #args: Arguments;
-  /**
-   * Unfinished programs that may use any key. While there are some, all commands become calls in one sequence, which the
-   * executor keeps in order and can commit together (C5).
-   */
-  #usingAnyKey = 0;
-  /** Unfinished commands outside of that sequence. */
-  #unsequenced = 0;
-  #changes: "stored" | "unchecked" | "awaited" = "stored";
-  #blocking: { readonly handle: CallHandle; ending: Unblocking } | null = null;
-  /** A command whose reply may change the connection. Later commands wait for it. */
-  #barrier: PendingReply | null = null;
-  /** Failed calls with pending replies. Later commands wait, because earlier calls on the same keys may still run. */
-  readonly #failed = new Set<PendingReply>();
+  /** It has the arguments of the present command. */
+  readonly #parser: RespParser;
+  #isSettling = false;
   #command: Command | null = null;
   #isSilent = false;
-  #isClosed = false;
 
-  constructor(context: ServerContext, owner: PipelineOwner, args: Arguments) {
-    this.#args = args;
+  constructor(context: ServerContext, owner: PipelineOwner, parser: RespParser) {
+    this.#parser = parser;
     this.#context = context;
     this.#owner = owner;
+    this.order = new CommandOrder(this, owner);
+    this.work = new NodeWork(context, owner, this);
   }
 
   get isEmpty(): boolean {
@@ -137,33 +104,23 @@ export class Pipeline implements ReplySink, Waiter {
   areChangesStored(): boolean {
     const commits = this.#context.node?.commits;
     if (commits?.isSettled !== false) return true;
-    if (this.#changes === "unchecked") {
-      this.#changes = "awaited";
+    if (this.work.hasCommitted && !this.#isSettling) {
+      this.work.hasCommitted = false;
+      this.#isSettling = true;
       commits.whenSettled(() => {
-        if (this.#changes === "awaited") this.#changes = "stored";
+        this.#isSettling = false;
         this.#owner.onReady();
       });
     }
-    return this.#changes === "stored";
+    return !this.#isSettling;
   }
 
-  get mayBlock(): boolean {
-    return this.#blocking !== null;
-  }
-
-  get isBlocked(): boolean {
-    return this.#blocking?.handle.isWaiting === true;
-  }
-
-  /** A pop that is under way can still succeed, and is answered then (C23). */
-  unblock(ending: Unblocking): void {
-    if (this.#blocking === null) return;
-    this.#blocking.ending = ending;
-    this.#blocking.handle.cancel();
-  }
-
-  get hasBarrier(): boolean {
-    return this.#barrier !== null || this.#failed.size > 0;
+  /** Some command has not taken effect yet. */
+  get hasWork(): boolean {
+    for (let pending = this.#head; pending !== null; pending = pending.next) {
+      if (!pending.isDone && pending.plan?.kind !== "wait") return true;
+    }
+    return false;
   }
 
   /** The pipeline waits for its turn at the node. */
@@ -173,18 +130,14 @@ export class Pipeline implements ReplySink, Waiter {
 
   /** The connection is closed. Outcomes that still arrive only update the totals. */
   close(): void {
-    this.#isClosed = true;
-    this.unblock("timeout");
+    this.isClosed = true;
+    this.work.unblock("timeout");
     this.#context.admission.leave(this);
+    this.order.advance();
   }
 
   onAdmitted(): void {
-    for (const pending of this.#unfinished) {
-      this.#unfinished.delete(pending);
-      if (pending.many !== null) this.#issueNext(pending, pending.many);
-      if (this.isQueued) return;
-    }
-    this.#owner.onAdmitted();
+    if (this.work.resume()) this.#owner.onAdmitted();
   }
 
   expire(): void {
@@ -206,186 +159,87 @@ export class Pipeline implements ReplySink, Waiter {
   }
 
   #begin(plan: Plan): boolean {
-    switch (plan.kind) {
-      case "error":
-      case "reply":
-      case "change":
-        // A command such as DBSIZE or SCRIPT FLUSH must not overtake a script. Queuing a command has no such effect.
-        return (
-          (this.#usingAnyKey === 0 || this.#command === null || this.#command.spec.name === "multi") &&
-          this.#answer(plan)
-        );
-      case "ask":
-      case "authenticate":
-      case "wait":
-        return this.#usingAnyKey === 0 && this.#request(plan);
-      default: {
-        const { node } = this.#context;
-        if (node === null || this.isRefusing) return this.#refuse();
-        if (this.#order.isFull) return false;
-        // During an upgrade a batch has one key, so a long sequence would run call by call, and out of time.
-        if (this.#usingAnyKey > 0 && !node.executor.isEnabled) return false;
-        if (plan.kind === "program") return this.#program(plan);
-        if (plan.kind === "call" || plan.kind === "script" || this.#becomesCall(plan, node.executor)) {
-          assert(isKeyPlan(plan) && this.#command !== null, "a plan on keys belongs to a command");
-          const planned = { plan, command: this.#command, args: this.#args, database: this.#owner.database };
-          return this.#program(programOf(planned, this.#context));
-        }
-        return this.#usingAnyKey === 0 && this.#operation(plan);
-      }
+    const { node, counters } = this.#context;
+    const command = this.#command;
+    const refusal = this.order.refusalOf(plan, command);
+    if (refusal !== null) return this.#answer(error(refusal), plan);
+    if (!this.order.mayBegin(plan, command)) return false;
+    if (plan.kind === "error" || plan.kind === "reply" || plan.kind === "change") return this.#answer(plan);
+    if (plan.kind === "authenticate" || plan.kind === "wait") return this.#request(plan);
+    if (node === null) return this.#answer(LOADING, plan);
+    if (plan.kind === "ask") return this.#request(plan);
+    if (this.isRefusing) {
+      counters.busy++;
+      return this.#answer(BUSY, plan);
     }
+    if (plan.kind === "inspect" || (plan.kind === "read-many" && (plan.isWatch === true || !isOnData(plan, command))))
+      return this.#admits(0) && this.#request(plan);
+    if (plan.kind === "program") return this.#enter(plan);
+    return this.#enter(isStepPlan(plan) && !this.#needsCall(plan, node) ? plan : this.#programOf(plan));
   }
 
-  /** A command on several keys is atomic as a call. One on a single key joins the calls that it would have to wait for. */
-  #becomesCall(plan: OrderedPlan, executor: Executor): boolean {
+  /**
+   * A command on several keys is atomic as a call. One on a single key must not overtake the clients that it has woken. A
+   * short life must not pass while its operation waits at another node, which gets only the absolute time (C30).
+   */
+  #needsCall(plan: StepPlan, { executor, service }: Services): boolean {
     const key = "key" in plan ? plan.key : plan.keys.length === 1 ? plan.keys[0] : undefined;
-    const needsCall =
-      key === undefined
-        ? executor.isEnabled
-        : this.#usingAnyKey > 0 || this.#joinsCalls(key, executor) || executor.hasWoken(key);
-    // Other commands than those of the client's data can plan reads too, such as SCAN.
-    return needsCall && isKeyPlan(plan) && (this.#command?.spec.keys.length ?? 0) > 0;
+    if (key === undefined) return executor.isEnabled;
+    const ttlMs = plan.kind === "write" && "ttlMs" in plan.operation ? plan.operation.ttlMs : undefined;
+    if (ttlMs !== undefined && ttlMs <= this.#context.config.timeouts.requestMs && !service.holds(key)) return true;
+    return executor.hasWoken(key) && isKeyPlan(plan);
   }
 
-  /** Reads and writes that take turns on a key would need a round each. As calls, they commit together. */
-  #joinsCalls(key: Key, executor: Executor): boolean {
-    const latest = this.#order.latest(key);
-    return (
-      latest !== undefined && (latest.orderedBy === "executor" || (latest.rounds >= MAX_ROUNDS && executor.isEnabled))
+  #programOf(plan: KeyPlan): ProgramPlan {
+    assert(this.#command !== null, "a plan on keys belongs to a command");
+    return programOf(
+      { plan, command: this.#command, args: this.#parser, database: this.#owner.database },
+      this.#context,
     );
   }
 
-  #operation(plan: Exclude<OrderedPlan, ProgramPlan>): boolean {
-    if (plan.kind === "read" && this.#sharesRead(plan)) return true;
-    const bytes = bytesOfPlan(plan);
+  #enter(plan: StepPlan | ProgramPlan): boolean {
+    const { admission, vitals } = this.#context;
+    const bytes = plan.kind === "program" ? plan.bytes : bytesOfPlan(plan);
     if (!this.#admits(bytes)) return false;
     const pending = this.#append(plan);
-    if (plan.kind === "write") pending.orderedBy = "node";
-    if (plan.kind === "write" ? plan.isBarrier : plan.kind === "read-many" && plan.isWatch === true)
-      this.#barrier = pending;
-    return this.#enter(pending, plan, bytes);
-  }
-
-  /** Both commands had arrived before the node began the first one, so its answer is linearizable for both. */
-  #sharesRead(plan: ReadPlan): boolean {
-    const latest = this.#order.latest(plan.key);
-    if (latest?.batch !== this.batch || latest.isLate) return false;
-    if (latest.plan?.kind !== "read" && plainValueOf(latest) === null) return false;
-    this.#context.vitals.hotKeys.note(plan.key);
-    const pending = this.#append(plan);
-    pending.follower = latest.follower;
-    latest.follower = pending;
+    pending.inputBytes = plan.kind === "program" && plan.timeoutMs !== null ? 0 : bytes;
+    admission.addBytes(pending.inputBytes);
+    if ("key" in plan) vitals.hotKeys.note(plan.key);
+    else for (const key of plan.keys) vitals.hotKeys.note(key);
+    const isFirst = this.order.add(pending, plan);
+    // A command that stays alone starts at once, and needs no copy of its arguments.
+    const isAlone = isFirst && (this.#owner.order === "key" || !this.#parser.hasIncompleteCommand);
+    if (plan.kind === "program") pending.program = plan;
+    else if (!isAlone && isKeyPlan(plan)) pending.program = this.#programOf(plan);
+    if (isAlone) this.order.startNow(pending.sequence);
     return true;
   }
 
-  #program(plan: ProgramPlan): boolean {
-    const isSequenced = plan.usesAnyKey || this.#usingAnyKey > 0;
-    // A command that can fall back to single keys may leave the executor, so the executor cannot keep its order.
-    if (isSequenced && (this.#unsequenced > 0 || plan.series !== null)) return false;
-    // A blocking command can be cancelled only after its start.
-    if (plan.timeoutMs !== null && this.#unsequenced > 0) return false;
-    if (!this.#admits(plan.bytes)) return false;
-    const isOrdered = isSequenced || plan.access === "write" || !this.isEmpty;
-    const sequence = isSequenced ? nodeKey(`connection-${this.#owner.id}`) : undefined;
+  #request(plan: PendingPlan): true {
     const pending = this.#append(plan);
-    pending.call = new ProgramCall(plan, { resp3: this.#owner.resp3, isOrdered, sequence }, this.#context);
-    if (isOrdered && plan.series === null) pending.orderedBy = "executor";
-    if (plan.isBarrier) this.#barrier = pending;
-    if (plan.usesAnyKey) this.#usingAnyKey++;
-    if (isSequenced) this.#unsequenced--;
-    return this.#enter(pending, plan, plan.timeoutMs === null ? plan.bytes : 0);
-  }
-
-  #enter(pending: PendingReply, plan: OrderedPlan, bytes: number): true {
-    pending.inputBytes = bytes;
-    this.#context.admission.addBytes(bytes);
-    if ("key" in plan) this.#follow(pending, plan.key);
-    else for (const key of plan.keys) this.#follow(pending, key);
-    this.#order.begin(pending);
+    this.order.addRequest(pending, plan);
+    this.work.start(pending);
     return true;
   }
 
-  #follow(pending: PendingReply, key: Key): void {
-    if (pending.plan?.kind !== "inspect") this.#context.vitals.hotKeys.note(key);
-    this.#order.follow(pending, key);
+  /** Starts the commands whose turn has come, unless the client has yet to read finished replies. */
+  advance(): void {
+    if (!this.isReady) this.order.advance();
   }
 
-  #start(pending: PendingReply): void {
-    const { node, admission } = this.#context;
-    const { plan, call } = pending;
-    assert(node !== null && plan !== null, "a command on keys begins only at an open node");
-    if (plan.kind === "read-many" || plan.kind === "write-many") {
-      const isRead = plan.kind === "read-many";
-      pending.many = new ManyKeys(plan.keys, isRead ? null : plan.operations, isRead ? plan.keeping : "values");
-      this.#continueMany(pending, pending.many);
+  start(first: PendingReply): void {
+    if (!this.isClosed) {
+      this.work.start(first);
       return;
     }
-    admission.begin(call?.operations ?? 1);
-    if (plan.kind === "read") node.service.read(plan.key, this, tagOf(pending, 0));
-    else if (plan.kind === "write") node.service.write(plan.key, plan.operation, this, tagOf(pending, 0));
-    else this.#startWithCallback(pending, plan, node);
+    for (let next: PendingReply | null = first; next !== null; next = next.successor) this.refuse(next, CLOSED);
   }
 
-  /** Apart from `#start`, where closures would cost every read and write an allocation. */
-  #startWithCallback(pending: PendingReply, plan: PendingPlan, node: NonNullable<ServerContext["node"]>): void {
-    const { call } = pending;
-    if (plan.kind === "inspect") node.service.inspect(plan.key, (views) => this.#onInspected(pending, views));
-    else if (plan.kind === "program" && call !== null) {
-      const handle = node.executor.submit(call, (outcome) => this.#onProgram(pending, plan, call, outcome));
-      if (call.wait !== undefined) this.#blocking = { handle, ending: "timeout" };
-    }
-  }
-
-  #issueNext(pending: PendingReply, many: ManyKeys): void {
-    const context = this.#context;
-    const { service, admission } = context;
-    while (service !== null && many.mayIssue) {
-      // The admission of the command covers one pending operation. Further ones must be admitted.
-      if (many.issued > many.finished && !admission.admits(this)) {
-        this.#unfinished.add(pending);
-        return;
-      }
-      const index = many.issued++;
-      const key = many.keys[index];
-      if (key === undefined) return;
-      const operation = many.operations?.[index];
-      admission.begin();
-      if (operation === undefined) service.read(key, this, tagOf(pending, index));
-      else service.write(key, operation, this, tagOf(pending, index));
-    }
-  }
-
-  #request(plan: Extract<PendingPlan, { readonly kind: "ask" | "authenticate" | "wait" }>): boolean {
-    const context = this.#context;
-    const { node } = context;
-    if (plan.kind === "ask" && node === null) return this.#answer(LOADING);
-    const pending = this.#append(plan);
-    const answer = (text: string): void => {
-      pending.text = text;
-      this.#finish(pending);
-    };
-    if (plan.kind === "authenticate") {
-      this.#barrier = pending;
-      plan.begin(answer, context);
-    } else if (plan.kind === "wait") {
-      plan.begin(
-        (outcome) => {
-          pending.read = outcome;
-          if (outcome?.status === "ok") this.#hold(pending, outcome.value.length);
-          this.#finish(pending);
-        },
-        context,
-        () => !this.#isClosed,
-      );
-    } else if (node !== null) {
-      if (plan.isBarrier === true) this.#barrier = pending;
-      plan.begin(answer, node, context);
-    }
-    return true;
-  }
-
-  /** Renders the reply at once. If other replies are pending, the bytes wait behind them. */
-  #answer(plan: ImmediatePlan): true {
+  /** Renders the reply at once. If other replies are pending, the bytes wait behind them. `refused`: the plan that it replaces. */
+  #answer(plan: ImmediatePlan, refused?: Plan): true {
+    if (refused?.kind === "read-many" && refused.isWatch === true) failWatch(this.#owner);
+    if (plan.kind === "error" && plan.isFailure === true) this.order.fail(plan.text);
     const { out, scratch } = this.#context;
     const client = this.#owner;
     const isDirect = this.isEmpty && !this.#isSilent;
@@ -409,7 +263,7 @@ export class Pipeline implements ReplySink, Waiter {
     const pending = this.#append(null);
     pending.ready = bytes;
     pending.isDone = true;
-    this.#hold(pending, bytes.length);
+    this.hold(pending, bytes.length);
   }
 
   /** False: the node cannot take the command now, and the pipeline gets a turn later. */
@@ -419,13 +273,6 @@ export class Pipeline implements ReplySink, Waiter {
     return false;
   }
 
-  #refuse(): boolean {
-    const { service, counters } = this.#context;
-    if (service === null) return this.#answer(LOADING);
-    counters.busy++;
-    return this.#answer(BUSY);
-  }
-
   #append(plan: PendingPlan | null): PendingReply {
     const pending = this.#free ?? this.#newPending();
     this.#free = pending.next;
@@ -433,136 +280,49 @@ export class Pipeline implements ReplySink, Waiter {
     pending.plan = plan;
     pending.command = plan === null ? null : this.#command;
     pending.isSilent = plan !== null && this.#isSilent;
-    pending.batch = this.batch;
     pending.sinceUs = this.#queuedUs === 0 ? this.arrivedUs : this.#queuedUs;
     this.#queuedUs = 0;
     if (this.#tail === null) this.#head = pending;
     else this.#tail.next = pending;
     this.#tail = pending;
     this.pendingReplies++;
-    if (plan !== null && plan.kind !== "wait") this.#unsequenced++;
     return pending;
   }
 
   #newPending(): PendingReply {
-    const pending = new PendingReply(this.#replies.length);
-    this.#replies.push(pending);
+    const pending = new PendingReply(this.replies.length);
+    this.replies.push(pending);
     return pending;
   }
 
   // ---- outcomes
 
-  onWrite(tag: number, outcome: WriteOutcome): void {
-    this.#context.admission.end();
-    const pending = this.#replies[idOfTag(tag)];
-    if (pending === undefined) return;
-    if (pending.many !== null) {
-      pending.many.addWrite(outcome);
-      this.#continueMany(pending, pending.many);
-      return;
-    }
-    pending.write = outcome;
-    if ((outcome.status === "ok" || outcome.status === "failed") && outcome.result instanceof Uint8Array) {
-      this.#hold(pending, outcome.result.length);
-    }
-    if (pending.follower !== null) this.#answerFromSet(pending.follower, pending);
-    this.#finish(pending);
+  refuse(pending: PendingReply, refusal: string): void {
+    pending.refusal = refusal;
+    this.finish(pending);
   }
 
-  #answerFromSet(first: PendingReply, set: PendingReply): void {
-    const outcome = readAfter(set);
-    assert(first.plan?.kind === "read", "only reads share an answer");
-    if (outcome === null) {
-      this.#order.beginLate(first, set, first.plan.key);
-      return;
-    }
-    this.#context.counters.readHits++;
-    this.#answerReads(first, outcome);
+  endRound({ sequence, sinceUs }: PendingReply, failed: string | null): void {
+    if (failed !== null) this.#context.admission.onFailed(sinceUs);
+    if (sequence === null || !this.order.onRoundEnded(sequence, failed)) return;
+    if (this.isClosed) this.order.advance();
+    else this.#owner.onReady();
   }
 
-  onRead(tag: number, outcome: ReadOutcome): void {
-    const { admission, counters } = this.#context;
-    admission.end();
-    const first = this.#replies[idOfTag(tag)];
-    if (first === undefined) return;
-    if (outcome.status === "ok") {
-      if (outcome.found) counters.readHits++;
-      else counters.readMisses++;
-    }
-    if (first.many !== null) {
-      this.#hold(first, first.many.heldBytes(outcome));
-      first.many.addRead(indexOfTag(tag), outcome);
-      this.#continueMany(first, first.many);
-      return;
-    }
-    const isVoid = first.isLate && first.plan?.kind === "read" && isOvertaken(first, first.plan.key);
-    this.#answerReads(first, isVoid && outcome.status === "ok" ? OVERTAKEN : outcome);
-  }
-
-  #answerReads(first: PendingReply, outcome: ReadOutcome): void {
-    const bytes = outcome.status === "ok" ? outcome.value.length : 0;
-    for (let pending: PendingReply | null = first; pending !== null; pending = pending.follower) {
-      pending.read = outcome;
-      this.#hold(pending, bytes);
-    }
-    for (let pending: PendingReply | null = first; pending !== null; pending = pending.follower) this.#finish(pending);
-  }
-
-  #onInspected(pending: PendingReply, views: readonly PLogView[]): void {
-    this.#context.admission.end();
-    pending.views = views;
-    this.#finish(pending);
-  }
-
-  #onProgram(pending: PendingReply, plan: ProgramPlan, call: ProgramCall, outcome: CallOutcome<ProgramResult>): void {
-    this.#context.admission.end(call.operations);
-    if (plan.usesAnyKey) this.#usingAnyKey--;
-    if (plan.series !== null && needsSeries(plan.series, outcome)) {
-      this.#context.counters.keyByKey++;
-      pending.plan = plan.series;
-      this.#start(pending);
-      return;
-    }
-    pending.program = outcome;
-    if (outcome.status !== "ok") this.#failed.add(pending);
-    if (outcome.status === "ok") {
-      if (call.access === "write") this.#changes = "unchecked";
-      call.onConfirmed(outcome.result);
-      if (outcome.result.replies !== null) plan.onExecuted?.();
-      this.#hold(pending, outcome.result.replyBytes);
-      const ending = outcome.result.blocked === null ? null : this.#blocking?.ending;
-      if (ending === "error") pending.program = UNBLOCKED;
-      else if (ending === "close") {
-        pending.isSilent = true;
-        this.#owner.quit();
-      }
-    }
-    if (call.wait !== undefined) this.#blocking = null;
-    this.#finish(pending);
-  }
-
-  #continueMany(pending: PendingReply, many: ManyKeys): void {
-    if (!this.#isClosed) this.#issueNext(pending, many);
-    if (this.#isClosed ? many.issued > many.finished : !many.isComplete) return;
-    this.#finish(pending);
-  }
-
-  #hold(pending: PendingReply, bytes: number): void {
+  hold(pending: PendingReply, bytes: number): void {
     pending.heldBytes += bytes;
     this.heldBytes += bytes;
   }
 
-  #finish(pending: PendingReply): void {
+  finish(pending: PendingReply): void {
     pending.isDone = true;
-    if (pending.call?.sequence === undefined && pending.plan?.kind !== "wait") this.#unsequenced--;
-    this.#order.end(pending);
-    if (pending.many !== null) this.#unfinished.delete(pending);
     if (pending.inputBytes > 0) this.#context.admission.removeBytes(pending.inputBytes);
     pending.inputBytes = 0;
     this.#expectedBytes = Math.max(pending.heldBytes, Math.floor(this.#expectedBytes * SIZE_DECAY));
-    if (this.#isClosed) return;
+    if (this.isClosed) return;
     const isTooMuch = this.heldBytes > this.#context.limits.maxOutputBytes;
-    if (pending === this.#head || this.isWaiting || isTooMuch) this.#owner.onReady();
+    if (pending === this.#head || this.#head?.plan?.kind === "wait" || this.isWaiting || isTooMuch)
+      this.#owner.onReady();
   }
 
   // ---- output
@@ -576,8 +336,7 @@ export class Pipeline implements ReplySink, Waiter {
       this.heldBytes -= pending.heldBytes;
       if (pending.ready !== null) out.raw(pending.ready);
       else if (pending.plan !== null) this.#renderOne(out, pending, pending.plan, Math.max(0, nowUs - pending.sinceUs));
-      if (this.#barrier === pending) this.#barrier = null;
-      if (this.#failed.size > 0) this.#failed.delete(pending);
+      this.order.onWritten(pending);
       pending.clear();
       pending.next = this.#free;
       this.#free = pending;
@@ -591,21 +350,18 @@ export class Pipeline implements ReplySink, Waiter {
     const target = pending.isSilent ? context.scratch : out;
     target.resp3 = this.#owner.resp3;
     const { errors } = target;
-    renderOutcome(target, pending, plan, this.#owner, context);
+    if (pending.refusal === null) renderOutcome(target, pending, plan, this.#owner, context);
+    else target.error(pending.refusal);
+    // Only its renderer knows whether a request has failed. Later commands have waited for it.
+    const isRequest = pending.sequence === null && (plan.kind === "ask" || plan.kind === "read-many");
+    if (isRequest && target.errors > errors) this.order.fail(target.lastError);
     if (pending.isSilent) target.discard();
     if (command !== null && target.errors > errors) command.failed++;
-    if (plan.kind === "wait" || pending.call?.wait !== undefined) return;
-    const isWrite = pending.call?.access === "write" || plan.kind === "write" || plan.kind === "write-many";
+    if (plan.kind === "wait" || (plan.kind === "program" && plan.timeoutMs !== null)) return;
+    const isWrite = pending.program?.access === "write" || plan.kind === "write" || plan.kind === "write-many";
     (isWrite ? context.vitals.writeLatency : context.vitals.readLatency).record(durationUs);
     if (command === null) return;
     command.addDuration(durationUs, context.settings.parameters);
     if (durationUs >= context.settings.slowerThanUs) this.#owner.onSlow(plan, command, durationUs);
   }
-}
-
-/** MSET, MGET, DEL and EXISTS work at any size, and DEL also on a full disk or a damaged key. Then they go key by key. */
-function needsSeries(plan: NonNullable<ProgramPlan["series"]>, outcome: CallOutcome): boolean {
-  if (outcome.status === "thrown") return outcome.error instanceof LimitError;
-  const isDeletion = plan.kind === "write-many" && plan.operations[0]?.kind === "delete";
-  return isDeletion && outcome.status === "not-applied" && (outcome.code === "DISKFULL" || outcome.code === "CORRUPT");
 }

@@ -28,7 +28,7 @@ export function renderOutcome(
       plan.render(out, pending.views, server, client);
       return;
     case "program":
-      if (pending.program !== null) plan.render(out, pending.program, server, client);
+      if (pending.outcome !== null) plan.render(out, pending.outcome, server, client);
       return;
     case "ask":
     case "authenticate":

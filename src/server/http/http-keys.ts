@@ -7,7 +7,7 @@
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Key } from "../../base/key.js";
-import { type Condition, NO_EXPIRY, type Operation } from "../../values/operation.js";
+import { type Condition, type Expiring, NO_EXPIRY, type Operation } from "../../values/operation.js";
 import type { ServerContext } from "../state/server-context.js";
 import { checkHost, checkRole, userOf } from "./access.js";
 import { parseRange } from "./byte-range.js";
@@ -141,11 +141,11 @@ export class HttpKeys {
       );
     }
     const preconditions = preconditionsOf(request);
-    const expiryMs = expiryOf(target, this.#context);
+    const expiryNow = expiryOf(target, this.#context);
     const condition = await this.#conditionOf(key, preconditions);
     const value = await readValue(this.#context, request, response);
     const version = await this.#write(key, preconditions, condition, (held) => {
-      return { kind: "set", value, expiryMs, condition: held, returnOld: false };
+      return { kind: "set", value, ...expiryNow(), condition: held, returnOld: false };
     });
     response.setHeader("etag", `"${version}"`);
     sendJson(request, response, 200, { version });
@@ -199,18 +199,18 @@ function preconditionFailed(version: number): HttpError {
   return new HttpError(412, "VERSION", text);
 }
 
-/** ?ttlMs=N or ?expiresAtMs=N. */
-function expiryOf({ query }: RequestTarget, context: ServerContext): number {
+/** ?ttlMs=N or ?expiresAtMs=N. A duration counts from the write, because the body can take long to arrive. */
+function expiryOf({ query }: RequestTarget, context: ServerContext): () => Expiring {
   const [name, ...more] = [...query.keys()];
-  if (name === undefined) return NO_EXPIRY;
+  if (name === undefined) return () => ({ expiryMs: NO_EXPIRY });
   const digits = query.get(name) ?? "";
   const count = /^\d{1,15}$/.test(digits) ? Number(digits) : 0;
   if (more.length === 0 && count > 0 && name === "ttlMs") {
-    const { wallMs, refusal } = context.now();
+    const { refusal } = context.now();
     if (refusal !== null) throw refused({ code: "NOQUORUM", message: refusal });
-    return wallMs + count;
+    return () => ({ expiryMs: context.now().wallMs + count, ttlMs: count });
   }
-  if (more.length === 0 && count > 0 && name === "expiresAtMs") return count;
+  if (more.length === 0 && count > 0 && name === "expiresAtMs") return () => ({ expiryMs: count });
   throw badRequest("the query of a PUT is ?ttlMs=MILLISECONDS or ?expiresAtMs=MILLISECONDS-SINCE-1970");
 }
 

@@ -5,6 +5,7 @@
 import type { Key } from "../../base/key.js";
 import type { Subscriber, Audience } from "../../services/notifications/subscriptions.js";
 import type { User } from "./users.js";
+import type { CommandOrderName } from "../../config/server-config.js";
 
 /** CLIENT REPLY: "skip" becomes "skipping" for the next command, and "on" after it. */
 export type ReplyMode = "on" | "off" | "skip" | "skipping";
@@ -28,6 +29,8 @@ export interface ClientFacts {
   readonly knowsCluster: boolean;
   /** True after HELLO 3. */
   readonly resp3: boolean;
+  /** CLIENT ORDER. */
+  readonly order: CommandOrderName;
   readonly name: string;
   readonly libName: string;
   readonly libVersion: string;
@@ -59,6 +62,7 @@ export interface ClientFacts {
 export interface Client extends ClientFacts, Subscriber {
   resp3: boolean;
   replyMode: ReplyMode;
+  order: CommandOrderName;
   name: string;
   libName: string;
   libVersion: string;

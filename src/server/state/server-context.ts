@@ -23,6 +23,7 @@ import { Settings } from "./settings.js";
 import { SlowLog } from "./slow-log.js";
 import { REDIS_VERSION } from "../../services/common/version.js";
 import { Users } from "./users.js";
+import { SharedScripts } from "./shared-scripts.js";
 
 export interface Flushable {
   /** Sends finished replies, and continues with delayed input. */
@@ -62,13 +63,12 @@ export class ServerContext {
   readonly admission: Admission;
   readonly feed: ChangeFeed;
   readonly scripts: ScriptThread;
+  readonly sharedScripts: SharedScripts;
   readonly inputShare = new InputShare(() => this.nowUs());
   /** Bytes of commands queued for EXEC. */
   queuedBytes = 0;
   /** Bytes of incomplete commands. */
   partialBytes = 0;
-  /** Number of processed batches of input, over all connections. */
-  batch = 0;
   #dirty: Flushable[] = [];
   #spare: Flushable[] = [];
   #scheduled = false;
@@ -104,11 +104,20 @@ export class ServerContext {
     const settings: ScriptHost["settings"] = () => ({
       limits: this.limits,
       commands: namesFor("read", "write", "admin"),
+      noscript: commands.withSubcommands
+        .filter(({ spec }) => spec.flags.includes("noscript"))
+        .map(({ spec }) => spec.name),
       forbidden: { read: namesFor("write", "admin"), write: namesFor("admin"), admin: [] },
       redisVersion: REDIS_VERSION,
       maxMemoryBytes: scriptMemoryBytes(limits),
     });
-    this.scripts = new ScriptThread({ settings, now: () => this.now(), maxWaitMs: config.timeouts.requestMs });
+    this.scripts = new ScriptThread({
+      settings,
+      now: () => this.now(),
+      receivers: () => this.node?.publisher.receivers.counts,
+      maxWaitMs: config.timeouts.requestMs,
+    });
+    this.sharedScripts = new SharedScripts(this.scripts.cache);
   }
 
   get service(): KeyService | null {

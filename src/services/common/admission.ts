@@ -179,9 +179,18 @@ export class Admission {
     this.#isScheduled = false;
   };
 
-  readonly #expire = (): void => {
+  /**
+   * An operation that began at this time has failed. If it has used up its whole time, the next ones probably will too. So
+   * clients that have waited behind it are refused now, and not after a second timeout (C31).
+   */
+  onFailed(sinceUs: number): void {
     const { clock, requestMs } = this.#options;
-    const oldestUs = clock.microseconds() - requestMs * 1000;
+    if (clock.microseconds() - sinceUs >= requestMs * 1000 * (1 - LATENCY_SHARE))
+      this.#expire(requestMs * LATENCY_SHARE);
+  }
+
+  readonly #expire = (afterMs = this.#options.requestMs): void => {
+    const oldestUs = this.#options.clock.microseconds() - afterMs * 1000;
     for (const [waiter, { sinceUs }] of this.#waiting) {
       if (sinceUs > oldestUs) break;
       this.#waiting.delete(waiter);

@@ -27,6 +27,8 @@ const KINDS = [
   "watch-events",
   "events",
   "shard-publish",
+  "receivers",
+  "scripts",
 ] as const;
 export type CallKind = (typeof KINDS)[number];
 

@@ -6,6 +6,7 @@ import type { NodeCalls } from "../common/node-calls.js";
 import type { ChangeFeed } from "./change-feed.js";
 import { SubscriberCounts } from "./subscriber-counts.js";
 import type { ChannelKind } from "./subscriptions.js";
+import { KnownReceivers, type ReceiversHost } from "./known-receivers.js";
 
 /** A node that does not answer in this time is left out of the number of receivers. */
 const COUNT_MS = 1000;
@@ -15,16 +16,18 @@ const CALLS = { channel: "publish", shard: "shard-publish" } as const;
 export class Publisher {
   /** Counts the subscribers that `publish` reaches. */
   readonly subscribers: SubscriberCounts;
+  readonly receivers: KnownReceivers;
   readonly #feed: ChangeFeed;
   readonly #calls: NodeCalls;
-  readonly #others: () => readonly string[];
+  readonly #host: ReceiversHost;
 
-  /** `others`: all other nodes of the cluster at the time of the call. */
-  constructor(feed: ChangeFeed, calls: NodeCalls, others: () => readonly string[]) {
+  constructor(feed: ChangeFeed, host: ReceiversHost) {
+    const { calls, others } = host;
+    this.receivers = new KnownReceivers(host, feed.subscriptions);
     this.subscribers = new SubscriberCounts(feed.subscriptions, calls, others);
     this.#feed = feed;
     this.#calls = calls;
-    this.#others = others;
+    this.#host = host;
     this.#serve("channel");
     this.#serve("shard");
   }
@@ -42,25 +45,29 @@ export class Publisher {
     });
   }
 
-  /** Returns the receivers at this node. `counted` is called once with the receivers at all nodes that answered. */
+  /** `counted` is called once with the receivers at all nodes that answered. */
   publish(
     channel: string,
     message: Uint8Array,
     counted: (receivers: number) => void,
     kind: ChannelKind = "channel",
-  ): number {
+  ): void {
     const here = this.#feed.publish(channel, message, undefined, kind);
     const request = Buffer.allocUnsafe(LENGTH_BYTES + channel.length + message.length);
     request.writeUInt32LE(channel.length);
     request.write(channel, LENGTH_BYTES, "latin1");
     request.set(message, LENGTH_BYTES + channel.length);
-    this.#calls.ask(CALLS[kind], this.#others(), request, COUNT_MS, (answers) => {
+    // The later commands of the publisher wait for the count, so it does not wait for a node that seems to be down.
+    const { others, isReachable } = this.#host;
+    const [awaited, doubted]: [string[], string[]] = [[], []];
+    for (const node of others()) (isReachable(node) ? awaited : doubted).push(node);
+    if (doubted.length > 0) this.#calls.ask(CALLS[kind], doubted, request, 0, () => undefined);
+    this.#calls.ask(CALLS[kind], awaited, request, COUNT_MS, (answers) => {
       let receivers = here;
       for (const bytes of answers.values()) {
         if (bytes.length === LENGTH_BYTES) receivers += Buffer.from(bytes).readUInt32LE(0);
       }
-      counted(receivers);
+      counted(doubted.length === 0 ? receivers : Math.max(receivers, this.receivers.reported(kind, channel)));
     });
-    return here;
   }
 }

@@ -31,6 +31,8 @@ export interface Subscriber {
   deliver(delivery: Delivery): void;
 }
 
+type CountListener = (kind: SubscriptionKind, name: string, subscribers: number) => void;
+
 type Names = Readonly<Record<SubscriptionKind, Set<string>>>;
 
 export class Subscriptions {
@@ -43,8 +45,18 @@ export class Subscriptions {
 
   readonly #onAdded: () => void;
 
+  #onCount: CountListener = () => undefined;
+
   constructor(onAdded: () => void) {
     this.#onAdded = onAdded;
+  }
+
+  /** Reports the present subscriptions to the listener, and then each change. It replaces an earlier listener. */
+  follow(listener: CountListener): void {
+    this.#onCount = listener;
+    for (const kind of ["channel", "shard", "pattern"] as const) {
+      for (const [name, { size }] of this.#clients[kind]) listener(kind, name, size);
+    }
   }
 
   has(isWanted: (client: Subscriber) => boolean): boolean {
@@ -80,6 +92,7 @@ export class Subscriptions {
     const all = this.#clients[kind];
     const clients = all.get(name) ?? new Set<Subscriber>();
     all.set(name, clients.add(client));
+    this.#onCount(kind, name, clients.size);
     this.#onAdded();
     return true;
   }
@@ -91,6 +104,7 @@ export class Subscriptions {
     const clients = all.get(name);
     clients?.delete(client);
     if (clients?.size === 0) all.delete(name);
+    this.#onCount(kind, name, clients?.size ?? 0);
   }
 
   /** Removes all subscriptions of the client. */

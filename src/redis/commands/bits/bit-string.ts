@@ -2,6 +2,7 @@
 import { isInt64 } from "../../../values/int64.js";
 import type { Keyspace } from "../../../values/keyspace.js";
 import { refuse } from "../../plans/words.js";
+import { LimitError } from "../../../values/errors.js";
 
 export const NO_BYTES = new Uint8Array(0);
 
@@ -22,7 +23,7 @@ export function setBit(bytes: Uint8Array, offset: number, bit: number): void {
 
 export function checkLength(bytes: number, { maxValueBytes }: Keyspace): void {
   if (bytes > maxValueBytes)
-    refuse(`ERR string exceeds maximum allowed size (storage.maxValue is ${maxValueBytes} bytes)`);
+    throw new LimitError(`string exceeds maximum allowed size (storage.maxValue is ${maxValueBytes} bytes)`);
 }
 
 /** A copy with at least this many bits. */

@@ -14,6 +14,7 @@ import { checkElements } from "../../plans/work-limits.js";
 import { detailsOf, firstOption, type Form, type Query, queryOf } from "./geo-query.js";
 import { distanceText, pointAt, unitAt, writePoint } from "./geo-text.js";
 import { contains, coverOf, distance, geohashOf, type Point, pointOf, scoreOf } from "./geometry.js";
+import { LimitError } from "../../../values/errors.js";
 
 const geoadd = command((words) => {
   const { options, first } = addOptions(words, ["nx", "xx", "ch"]);
@@ -120,7 +121,7 @@ function targetsOf(words: Words, form: Form, maxKeyBytes: number): Key[] {
     if (/^store(dist)?$/.test(words.option(at))) last = ++at;
   // The dispatcher has checked only the first of repeated options.
   const { length } = words.text(last);
-  if (length > maxKeyBytes) refuse(`ERR key is too long (${length} bytes; the limit is ${maxKeyBytes})`);
+  if (length > maxKeyBytes) throw new LimitError(`key is too long (${length} bytes; the limit is ${maxKeyBytes})`);
   return last === 0 ? [] : [words.key(last)];
 }
 

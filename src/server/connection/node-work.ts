@@ -1,0 +1,311 @@
+/** Carries out the rounds and requests of one connection at the node, and collects their outcomes. It knows no order. */
+import { assert } from "../../base/assert.js";
+import type { CallFailure, CallHandle, CallOutcome } from "../../executor/call.js";
+import { CallStopped, type ProgramResult } from "../../redis/calls/program.js";
+import { ManyKeys } from "../../redis/plans/many-keys.js";
+import type { Waiter } from "../../services/common/admission.js";
+import { LimitError } from "../../values/errors.js";
+import type { ReplySink } from "../../values/keys.js";
+import type { ReadOutcome, WriteOutcome } from "../../values/operation.js";
+import type { PendingPlan, ProgramPlan } from "../calls/plan.js";
+import { ProgramCall } from "../calls/program-call.js";
+import { failureText, lacksScript, missingScripts, NO_SCRIPT, withScripts } from "../calls/program-plan.js";
+import type { Client } from "../state/client.js";
+import type { ServerContext } from "../state/server-context.js";
+import { idOfTag, indexOfTag, type PendingReply, tagOf } from "./pending-reply.js";
+import { roundOf } from "./rounds.js";
+import type { Services } from "../../services/services.js";
+
+const UNBLOCKED: CallFailure = {
+  status: "thrown",
+  error: new CallStopped("UNBLOCKED client unblocked via CLIENT UNBLOCK"),
+};
+const NOT_READ: CallFailure = {
+  status: "not-applied",
+  code: "BUSY",
+  message: "the read has no answer, because the outcome of a write of this connection is unknown",
+};
+
+/** How a blocking command that has found nothing ends. "close": without a reply, as the last one of its connection. */
+export type Unblocking = "timeout" | "error" | "close";
+
+export interface WorkOwner extends Waiter {
+  /** By their ids. */
+  readonly replies: readonly PendingReply[];
+  readonly isClosed: boolean;
+  /** The outcome keeps these bytes in memory until its reply is written. */
+  hold(pending: PendingReply, bytes: number): void;
+  finish(pending: PendingReply): void;
+  /** `failure`: the code of an error that Redis does not have, or that error. */
+  endRound(first: PendingReply, failure: string | null): void;
+}
+
+export class NodeWork implements ReplySink {
+  /** A call has written since this was last cleared. */
+  hasCommitted = false;
+  readonly #context: ServerContext;
+  readonly #client: Client;
+  readonly #owner: WorkOwner;
+  /** Commands on several keys that have operations waiting for admission. */
+  readonly #unfinished = new Set<PendingReply>();
+  #blocking: { readonly handle: CallHandle; ending: Unblocking } | null = null;
+
+  constructor(context: ServerContext, client: Client, owner: WorkOwner) {
+    this.#context = context;
+    this.#client = client;
+    this.#owner = owner;
+  }
+
+  get isBlocked(): boolean {
+    return this.#blocking?.handle.isWaiting === true;
+  }
+
+  /** A pop that is under way can still succeed, and is answered then (C23). */
+  unblock(ending: Unblocking): void {
+    if (this.#blocking === null) return;
+    this.#blocking.ending = ending;
+    this.#blocking.handle.cancel();
+  }
+
+  /** Begins a round, or a request outside of the sequences. */
+  start(first: PendingReply): void {
+    const { node, admission } = this.#context;
+    const { plan, program } = first;
+    assert(plan !== null, "only a plan can start");
+    if (plan.kind === "authenticate" || plan.kind === "wait") {
+      this.#request(first, plan);
+      return;
+    }
+    assert(node !== null, "a command on keys begins only at an open node");
+    if (program !== null && lacksScript(program)) {
+      this.#findScripts(first);
+      return;
+    }
+    // During an upgrade a call has one key.
+    const round = program !== null && first.successor !== null && node.executor.isEnabled ? roundOf(first) : null;
+    if (plan.kind === "program" || (round !== null && round.length > 1)) this.#call(first, round ?? [first], node);
+    else if (plan.kind === "read" || plan.kind === "write") {
+      admission.begin();
+      if (plan.kind === "read") node.service.read(plan.key, this, tagOf(first, 0));
+      else node.service.write(plan.key, plan.operation, this, tagOf(first, 0));
+    } else if (plan.kind === "read-many") this.#continueMany(first, new ManyKeys(plan.keys, null, plan.keeping));
+    else if (plan.kind === "write-many") this.#continueMany(first, new ManyKeys(plan.keys, plan.operations));
+    else this.#request(first, plan);
+  }
+
+  #request(pending: PendingReply, plan: PendingPlan): void {
+    const [context, owner] = [this.#context, this.#owner];
+    const { node, admission } = context;
+    const answer = (text: string): void => {
+      pending.text = text;
+      owner.finish(pending);
+    };
+    const onChanged = (outcome: ReadOutcome | null): void => {
+      pending.read = outcome;
+      if (outcome?.status === "ok") owner.hold(pending, outcome.value.length);
+      owner.finish(pending);
+    };
+    if (plan.kind === "authenticate") plan.begin(answer, context);
+    else if (plan.kind === "wait") plan.begin(onChanged, context, () => !owner.isClosed);
+    else if (plan.kind === "ask" && node !== null) plan.begin(answer, node, context);
+    else if (plan.kind === "inspect") {
+      admission.begin();
+      node?.service.inspect(plan.key, (views) => {
+        admission.end();
+        pending.views = views;
+        owner.finish(pending);
+      });
+    }
+  }
+
+  // ---- operations on single keys
+
+  onWrite(tag: number, outcome: WriteOutcome): void {
+    this.#context.admission.end();
+    const pending = this.#owner.replies[idOfTag(tag)];
+    if (pending === undefined) return;
+    if (pending.many !== null) {
+      pending.many.addWrite(outcome);
+      this.#continueMany(pending, pending.many);
+      return;
+    }
+    pending.write = outcome;
+    if ((outcome.status === "ok" || outcome.status === "failed") && outcome.result instanceof Uint8Array) {
+      this.#owner.hold(pending, outcome.result.length);
+    }
+    this.#endAlone(pending, outcome);
+  }
+
+  onRead(tag: number, outcome: ReadOutcome): void {
+    const { admission, counters } = this.#context;
+    admission.end();
+    const pending = this.#owner.replies[idOfTag(tag)];
+    if (pending === undefined) return;
+    if (outcome.status === "ok") {
+      if (outcome.found) counters.readHits++;
+      else counters.readMisses++;
+    }
+    if (pending.many !== null) {
+      this.#owner.hold(pending, pending.many.heldBytes(outcome));
+      pending.many.addRead(indexOfTag(tag), outcome);
+      this.#continueMany(pending, pending.many);
+      return;
+    }
+    pending.read = outcome;
+    if (outcome.status === "ok") this.#owner.hold(pending, outcome.value.length);
+    this.#endAlone(pending, outcome);
+  }
+
+  #endAlone(pending: PendingReply, outcome: ReadOutcome | WriteOutcome | null): void {
+    this.#owner.finish(pending);
+    this.#owner.endRound(pending, outcome === null ? null : failureOf(outcome));
+  }
+
+  /** Uses a turn at the node for the commands that go key by key. False: they need a further one. */
+  resume(): boolean {
+    for (const pending of this.#unfinished) {
+      this.#unfinished.delete(pending);
+      if (pending.many !== null) this.#continueMany(pending, pending.many);
+      if (this.#context.admission.isWaiting(this.#owner)) return false;
+    }
+    return true;
+  }
+
+  #continueMany(pending: PendingReply, many: ManyKeys): void {
+    const { service, admission } = this.#context;
+    const { isClosed } = this.#owner;
+    pending.many = many;
+    while (service !== null && many.mayIssue && !isClosed) {
+      // The admission of the command covers one pending operation. Further ones must be admitted.
+      if (many.issued > many.finished && !admission.admits(this.#owner)) {
+        this.#unfinished.add(pending);
+        return;
+      }
+      const index = many.issued++;
+      const [key, operation] = [many.keys[index], many.operations?.[index]];
+      assert(key !== undefined, "only keys of the command are issued");
+      admission.begin();
+      if (operation === undefined) service.read(key, this, tagOf(pending, index));
+      else service.write(key, operation, this, tagOf(pending, index));
+    }
+    if (many.issued > many.finished) return;
+    this.#unfinished.delete(pending);
+    this.#endAlone(pending, many.unknown ?? many.refused ?? many.refusedRead);
+  }
+
+  // ---- calls of the executor
+
+  /**
+   * Asks once for the missing scripts of a whole sequence. If a script may exist at a node that has not answered, NOSCRIPT is
+   * a failure, so that the rest of its transaction does not commit.
+   */
+  #findScripts(first: PendingReply): void {
+    const lacking: PendingReply[] = [];
+    for (let next: PendingReply | null = first; next !== null; next = next.successor) {
+      if (next.program !== null && lacksScript(next.program)) lacking.push(next);
+    }
+    this.#context.sharedScripts.lookUp(
+      new Set(lacking.map(programOf).flatMap(missingScripts)),
+      ({ texts, absence }) => {
+        for (const pending of lacking) {
+          const program = programOf(pending);
+          const mayLack = absence === "certain" || (absence === "unanswered" && program.parts.length === 1);
+          if (mayLack || missingScripts(program).every((sha) => texts.has(sha)))
+            pending.program = withScripts(program, texts);
+        }
+        if (lacksScript(programOf(first)))
+          this.#onFailed(first, [first], { status: "thrown", error: new CallStopped(NO_SCRIPT) }, true);
+        else this.#owner.endRound(first, null);
+      },
+    );
+  }
+
+  #call(first: PendingReply, round: readonly PendingReply[], { executor }: Services): void {
+    const { admission } = this.#context;
+    const call = new ProgramCall(round.map(programOf), this.#client.resp3, this.#context);
+    admission.begin(call.operations);
+    const handle = executor.submit(call, (outcome) => {
+      const ending = this.#blocking?.ending;
+      admission.end(call.operations);
+      this.#blocking = null;
+      if (outcome.status !== "ok") {
+        this.#onFailed(first, round, outcome, call.needsThread);
+        return;
+      }
+      this.hasCommitted ||= call.access === "write";
+      call.onConfirmed(outcome.result, () => this.#onResults(first, round, outcome.result, ending));
+    });
+    if (call.wait !== undefined) this.#blocking = { handle, ending: "timeout" };
+  }
+
+  /** A call that has taken much time or memory ends before its last command. The next ones will be alike. */
+  #onResults(
+    first: PendingReply,
+    round: readonly PendingReply[],
+    results: readonly ProgramResult[],
+    ending?: Unblocking,
+  ): void {
+    for (const [at, pending] of round.entries()) {
+      const result = results[at];
+      if (result === undefined) {
+        pending.maxRound = Math.min(pending.maxRound, 2 * results.length);
+        continue;
+      }
+      if (result.blocked !== null && ending === "close") {
+        pending.isSilent = true;
+        this.#client.quit();
+      }
+      this.#owner.hold(pending, result.replyBytes);
+      this.#answer(pending, result.blocked !== null && ending === "error" ? UNBLOCKED : { status: "ok", result });
+    }
+    this.#owner.endRound(first, null);
+  }
+
+  #onFailed(first: PendingReply, round: readonly PendingReply[], failure: CallFailure, hasScript: boolean): void {
+    const { series } = programOf(first);
+    if (round.length > 1 && (failure.status === "thrown" || concernsSomeKeys(failure))) {
+      // Smaller rounds find the command that fails, if any does. Each try of a script can cost its whole time limit.
+      for (const pending of round) pending.maxRound = hasScript ? 1 : round.length >> 1;
+      this.#owner.endRound(first, null);
+    } else if (series !== null && needsSeries(series, failure)) {
+      this.#context.counters.keyByKey++;
+      first.plan = series;
+      first.program = null;
+      this.start(first);
+    } else {
+      for (const pending of round)
+        this.#answer(
+          pending,
+          failure.status === "unknown" && programOf(pending).access === "read" ? NOT_READ : failure,
+        );
+      this.#owner.endRound(first, failureText(failure));
+    }
+  }
+
+  #answer(pending: PendingReply, outcome: CallOutcome<ProgramResult>): void {
+    pending.plan = pending.program;
+    pending.outcome = outcome;
+    this.#owner.finish(pending);
+  }
+}
+
+function programOf({ program }: PendingReply): ProgramPlan {
+  assert(program !== null, "each command of a call has a program");
+  return program;
+}
+
+function failureOf(outcome: ReadOutcome | WriteOutcome): string | null {
+  if (outcome.status === "ok") return null;
+  if (outcome.status === "failed") return outcome.reason === "too-large" ? "ERR" : null;
+  return outcome.status === "unknown" ? "UNKNOWN" : outcome.code;
+}
+
+function concernsSomeKeys(failure: CallFailure): boolean {
+  return failure.status === "not-applied" && (failure.code === "DISKFULL" || failure.code === "CORRUPT");
+}
+
+/** MSET, MGET, DEL and EXISTS work at any size, and DEL also on a full disk or a damaged key. Then they go key by key. */
+function needsSeries(plan: NonNullable<ProgramPlan["series"]>, failure: CallFailure): boolean {
+  if (failure.status === "thrown") return failure.error instanceof LimitError;
+  return plan.kind === "write-many" && plan.operations[0]?.kind === "delete" && concernsSomeKeys(failure);
+}
