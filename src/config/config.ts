@@ -186,6 +186,7 @@ function assemble(file: ConfigFile, baseDir: string): ServerConfig {
     listen: file.listen,
     peer: file.peer,
     http: file.http ?? null,
+    ...(file.mode === undefined ? {} : { mode: file.mode }),
     ...(file.probes === undefined ? {} : { probes: file.probes }),
     nodes,
     ...(file.join === undefined ? {} : { join: file.join }),

@@ -97,6 +97,8 @@ export interface ServerConfig {
   readonly http: Address | null;
   /** Address for /livez and /readyz alone, always without TLS. Default: none. */
   readonly probes?: Address;
+  /** What the port `listen` presents to Redis clients: a Redis Cluster, or a single server. Default: "cluster". */
+  readonly mode?: "cluster" | "standalone";
   /** All nodes of the cluster including this one, sorted by `replica`. */
   readonly nodes: readonly NodeEntry[];
   /**

@@ -114,7 +114,7 @@ async function waitForQuorum(children: readonly NodeProcess[], stop: StopSignal)
   for (const [child, port] of ports) {
     while (performance.now() < deadline && child.exitStatus === null && !stop.isWanted()) {
       const answer = await askLocal(child.node, port, ["CLUSTER", "INFO"]);
-      if (answer.text.includes("cluster_state:ok") || needsUser(answer)) break;
+      if (/cluster_state:ok|cluster support disabled/.test(answer.text) || needsUser(answer)) break;
       await sleep(POLL_MS);
     }
   }

@@ -134,9 +134,9 @@ function readOptions(args: Arguments): HelloOptions {
   return options;
 }
 
-function greet(out: ReplyWriter, { id, resp3 }: ClientFacts): void {
+function greet(out: ReplyWriter, { id, resp3, mode }: ClientFacts): void {
   const [proto, version] = [resp3 ? 3 : 2, REDIS_VERSION];
-  writeData(out, { server: "redis", version, proto, id, mode: "cluster", role: "master", modules: [] });
+  writeData(out, { server: "redis", version, proto, id, mode, role: "master", modules: [] });
 }
 
 const select: Handler = (args, _client, server) => {

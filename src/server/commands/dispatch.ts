@@ -21,6 +21,8 @@ const SHOWN_NAME = 128;
 const SHOWN_ARGUMENTS = 128;
 
 const NO_AUTH = error("NOAUTH Authentication required.");
+/** Some clients take any answer to CLUSTER NODES as the sign of a cluster. */
+const NO_CLUSTER = error("ERR This instance has cluster support disabled");
 
 /** All that a subscribed RESP2 connection may send. It would mistake the replies to other commands for messages. */
 const WHILE_SUBSCRIBED: ReadonlySet<string> = new Set([
@@ -93,6 +95,7 @@ export class Dispatcher {
     }
     if (args.oversized > 0) return tooLarge(args, client, limits);
     if (!command.takes(args.argc)) return wrongArity(spec.name);
+    if (spec.group === "cluster" && client.mode === "standalone") return NO_CLUSTER;
     if (!client.resp3 && client.subscriptions > 0 && !WHILE_SUBSCRIBED.has(spec.name)) {
       const allowed = "only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context";
       return error(`ERR Can't execute '${spec.name.replace("|", " ")}': ${allowed}`);

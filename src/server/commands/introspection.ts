@@ -24,9 +24,9 @@ import { areMovable, indexesOf, type KeyPlaces } from "../../redis/plans/key-pla
 import { change, type Handler, reply, serverEntries } from "../calls/plan.js";
 import { type ReplyData, writeData } from "../../redis/plans/reply-data.js";
 
-const info: Handler = (args) => {
+const info: Handler = (args, { mode }) => {
   const sections = wordsFrom(args, 1).map((word) => word.toLowerCase());
-  return reply((out, context) => out.verbatim(infoText(context, sections)));
+  return reply((out, context) => out.verbatim(infoText(context, sections, mode)));
 };
 
 const time = reply((out) => {

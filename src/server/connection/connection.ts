@@ -24,7 +24,7 @@ import { RespParser } from "../../redis/resp/resp-parser.js";
 import type { Flushable, ServerContext } from "../state/server-context.js";
 import type { User } from "../state/users.js";
 import { Backlog } from "./backlog.js";
-import type { ReplyMode, Watch } from "../state/client.js";
+import type { RedisMode, ReplyMode, Watch } from "../state/client.js";
 import type { HeldConnection } from "../state/input-share.js";
 import { encodeMessage } from "./messages.js";
 import { Pipeline, type PipelineOwner } from "./pipeline.js";
@@ -46,6 +46,7 @@ const QUEUED_READ_AHEAD_BYTES = 64 * 1024;
 export class Connection implements Session, Flushable, HeldConnection, PipelineOwner, PauseOwner {
   readonly id: number;
   readonly audience: Audience;
+  readonly mode: RedisMode;
   readonly remoteAddress: string;
   readonly connectedAtMs = Date.now();
   resp3 = false;
@@ -106,6 +107,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   ) {
     this.id = id;
     this.audience = audience;
+    this.mode = audience === "cluster" ? "cluster" : (context.config.mode ?? "cluster");
     this.knowsCluster = audience === "cluster";
     this.order = context.settings.parameters["command-order"];
     this.#context = context;

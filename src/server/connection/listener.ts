@@ -51,11 +51,11 @@ export class RespListener {
     this.#context = context;
     this.#dispatcher = dispatcher;
     this.#log = log;
-    const { listen, nodes, nodeId } = context.config;
+    const { listen, nodes, nodeId, mode } = context.config;
     const port = nodes.find(({ id }) => id === nodeId)?.clusterClientPort;
     this.#ports =
       port === undefined
-        ? [this.#portFor("any", listen, "listen")]
+        ? [this.#portFor(mode === "standalone" ? "single" : "any", listen, "listen")]
         : [
             this.#portFor("single", listen, "listen"),
             this.#portFor("cluster", { host: listen.host, port }, `nodes.${nodeId}.clusterClientPort`),

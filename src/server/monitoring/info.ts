@@ -8,9 +8,10 @@ import type { NodeStats } from "../../replica/service.js";
 import { countKeys } from "../state/key-counts.js";
 import type { ServerContext } from "../state/server-context.js";
 import { PLOGDB_VERSION, REDIS_VERSION } from "../../services/common/version.js";
+import type { RedisMode } from "../state/client.js";
 
 type Fields = readonly (readonly [name: string, value: string | number])[];
-type Section = readonly [title: string, fields: (context: ServerContext) => Fields];
+type Section = readonly [title: string, fields: (context: ServerContext, mode: RedisMode) => Fields];
 
 const SECTIONS: readonly Section[] = [
   ["Server", serverFields],
@@ -33,14 +34,18 @@ const SECTIONS: readonly Section[] = [
 const ON_REQUEST: ReadonlySet<string> = new Set(["commandstats", "latencystats"]);
 
 /** The requested sections, by their names in lower case. Without names, or with "default", the usual ones. */
-export function infoText(context: ServerContext, names: readonly string[]): string {
+export function infoText(
+  context: ServerContext,
+  names: readonly string[],
+  mode = context.config.mode ?? "cluster",
+): string {
   const usual = names.length === 0 || names.includes("default");
   const everything = names.includes("all") || names.includes("everything");
   const parts: string[] = [];
   for (const [title, fields] of SECTIONS) {
     const name = title.toLowerCase();
     if (!everything && !names.includes(name) && !(usual && !ON_REQUEST.has(name))) continue;
-    const lines = fields(context).map(([key, value]) => `${key}:${value}\r\n`);
+    const lines = fields(context, mode).map(([key, value]) => `${key}:${value}\r\n`);
     parts.push(`# ${title}\r\n${lines.join("")}`);
   }
   return parts.join("\r\n");
@@ -50,12 +55,12 @@ function uptimeSeconds(context: ServerContext): number {
   return Math.floor((Date.now() - context.vitals.startedAtMs) / 1000);
 }
 
-function serverFields(context: ServerContext): Fields {
+function serverFields(context: ServerContext, mode: RedisMode): Fields {
   const stats = context.service?.stats();
   const uptime = uptimeSeconds(context);
   return [
     ["redis_version", REDIS_VERSION],
-    ["redis_mode", "cluster"],
+    ["redis_mode", mode],
     ["plogdb_version", PLOGDB_VERSION],
     ["os", `${platform()} ${release()} ${arch()}`],
     ["arch_bits", 64],
@@ -212,10 +217,10 @@ function errorFields(context: ServerContext): Fields {
   return [...errorCounts(context)].map(([code, count]) => [`errorstat_${code}`, `count=${count}`]);
 }
 
-function clusterFields(context: ServerContext): Fields {
+function clusterFields(context: ServerContext, mode: RedisMode): Fields {
   const map = context.node?.map.map;
   return [
-    ["cluster_enabled", 1],
+    ["cluster_enabled", mode === "cluster" ? 1 : 0],
     ["cluster_map_version", map?.version ?? 0],
     ["cluster_drained", map?.drained.join(",") ?? ""],
   ];

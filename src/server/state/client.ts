@@ -10,6 +10,8 @@ import type { CommandOrderName } from "../../config/server-config.js";
 /** CLIENT REPLY: "skip" becomes "skipping" for the next command, and "on" after it. */
 export type ReplyMode = "on" | "off" | "skip" | "skipping";
 
+export type RedisMode = "cluster" | "standalone";
+
 /** The keys of WATCH. */
 export interface Watch {
   /** `version` is 0 for an absent key. */
@@ -22,6 +24,8 @@ export interface Watch {
 export interface ClientFacts {
   readonly id: number;
   readonly audience: Audience;
+  /** What its port presents. Some clients refuse commands on several keys by themselves if they see a cluster. */
+  readonly mode: RedisMode;
   /**
    * The client can follow redirections: it uses the port for cluster clients, or has sent a command that only cluster
    * clients send.
