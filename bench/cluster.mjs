@@ -37,7 +37,7 @@ function readOptions() {
     runs: 1,
     points: [
       Object.keys(READ_SHARES),
-      namesFrom([...Object.keys(READ_SHARES), ...PIPELINE_POINTS, ...TRANSFER_POINTS]),
+      namesFrom([...Object.keys(READ_SHARES), "shared", ...PIPELINE_POINTS, ...TRANSFER_POINTS]),
     ],
     peer: [[], namesFrom(PEERS)],
     workers: 2,
@@ -74,12 +74,13 @@ async function measure(system, point, clients, options) {
     clients,
     keys,
     valueBytes,
-    readShare: READ_SHARES[point],
+    readShare: READ_SHARES[point] ?? READ_SHARES.mixed,
+    setUp: point === "pipe-by-key" ? [["CLIENT", "ORDER", "KEY"]] : undefined,
     warmupMs: Math.min(2_000, seconds * 400),
     measureMs: seconds * 1000,
   };
   const isPipeline = PIPELINE_POINTS.includes(point);
-  const load = await measureLoad(system, isPipeline ? { ...job, requests: [pipelineOf(point, valueBytes)] } : job);
+  const load = await measureLoad(system, isPipeline ? { ...job, requests: [pipelineOf(point, valueBytes)] } : job, point === "shared" ? "shared-connection.mjs" : "load.mjs");
   if (isPipeline) load.writes *= SETS_PER_PIPELINE;
   const perWrite = (name) => {
     const value = load.counters[name] / load.writes;
@@ -212,6 +213,7 @@ async function compare(home, options) {
     for (const [point, clients] of options.points.flatMap(withClients)) {
       for (const system of systems) {
         if (PIPELINE_POINTS.includes(point) && ["etcd", "bare"].includes(system.name)) continue;
+        if (point === "shared" && (["etcd", "bare"].includes(system.name) || system.ca)) continue;
         const result = await measure(system, point, clients, options);
         const name = `${point} ${clients} ${system.name}`;
         results.set(name, [...(results.get(name) ?? []), result]);

@@ -131,6 +131,8 @@ function run(connections, { requests, readShare, keys, shares, warmupMs, measure
 
 serveJob(async (job) => {
   const connections = await connectAll(job);
+  // A system that does not know these commands is measured without them.
+  if (job.setUp !== undefined) await Promise.all(connections.map((one) => new Promise(one.senderOf(job.setUp))));
   const result = await (job.fill ? fill(connections, job.keys) : run(connections, job));
   for (const connection of connections) connection.close();
   return result;

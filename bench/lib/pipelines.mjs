@@ -1,5 +1,5 @@
 // The pipelines of bench:cluster. One client sends a whole pipeline and waits for all its replies, as ioredis does with
-// automatic pipelining. Each pipeline has SETs of 100 keys, and other commands among them.
+// automatic pipelining. Each pipeline uses 100 keys, usually with a SET each and other commands among them.
 import { liveKey } from "./live-key.mjs";
 import { anyOf } from "./requests.mjs";
 
@@ -12,6 +12,8 @@ const incr = ["INCR", "hot"];
 /** For each point: the commands in place of the SET with this number. */
 const AROUND_SET = {
   pipe: (set) => [set],
+  "pipe-by-key": (set) => [set],
+  "pipe-read": (set) => [get(set)],
   "pipe-get": (set) => [set, get(set)],
   "pipe-expiring": (set) => [[...set, "EX", "86400"], get(set)],
   "pipe-one-key": ([name, , value]) => [
