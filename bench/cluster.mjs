@@ -80,7 +80,11 @@ async function measure(system, point, clients, options) {
     measureMs: seconds * 1000,
   };
   const isPipeline = PIPELINE_POINTS.includes(point);
-  const load = await measureLoad(system, isPipeline ? { ...job, requests: [pipelineOf(point, valueBytes)] } : job, point === "shared" ? "shared-connection.mjs" : "load.mjs");
+  const load = await measureLoad(
+    system,
+    isPipeline ? { ...job, requests: [pipelineOf(point, valueBytes)] } : job,
+    point === "shared" ? "shared-connection.mjs" : "load.mjs",
+  );
   if (isPipeline) load.writes *= SETS_PER_PIPELINE;
   const perWrite = (name) => {
     const value = load.counters[name] / load.writes;

@@ -12,9 +12,16 @@ serveJob(async ({ ports, clients, keys, valueBytes, readShare, warmupMs, measure
   let [phase, serial] = ["warming", 0];
   const call = async () => {
     while (phase !== "over") {
-      const [key, isRead, sentMs] = [liveKey(Math.floor(Math.random() * keys)), Math.random() < readShare, performance.now()];
+      const [key, isRead, sentMs] = [
+        liveKey(Math.floor(Math.random() * keys)),
+        Math.random() < readShare,
+        performance.now(),
+      ];
       const reply = isRead ? redis.get(key) : redis.set(key, String(serial++).padEnd(valueBytes, "v"));
-      const kind = await reply.then(() => (isRead ? "reads" : "writes"), () => "errors");
+      const kind = await reply.then(
+        () => (isRead ? "reads" : "writes"),
+        () => "errors",
+      );
       if (phase !== "measuring") continue;
       counts[kind]++;
       latencies.push((performance.now() - sentMs) * 1000);

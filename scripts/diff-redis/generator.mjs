@@ -386,6 +386,7 @@ function silent(e, length) {
 function different(e) {
   const { random } = e;
   e.add(text("SET"), e.key(), text("v"), text(random.pick(["PXAT", "PX"])), text("9007199254740993"));
+  e.items.push({ waitMs: 0 }); // this refusal would refuse the rest of its pipeline
   e.clean();
   e.add(text(random.pick(["COMMAND", "CLIENT", "CONFIG", "SLOWLOG", "LATENCY"])), text("HELP"));
   e.add(text("INFO"), ...random.pick([[], [text("server")], [text("all")]]));

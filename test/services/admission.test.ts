@@ -180,7 +180,7 @@ describe("clients beyond the bound", () => {
 describe("input of clients", () => {
   it("gets a few milliseconds per iteration of the event loop, in the order of arrival", async () => {
     let nowUs = 1;
-    const share = new InputShare(() => nowUs);
+    const share = new InputShare({ microseconds: () => nowUs, defer: setImmediate });
     const log: string[] = [];
     const connection = (name: string) => ({
       release: (): void => {

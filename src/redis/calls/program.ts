@@ -11,6 +11,7 @@ import type { Command } from "../plans/command-table.js";
 import { replyTooLarge } from "../resp/reply-writer.js";
 import type { ScriptCall, ScriptTrace } from "./script-call.js";
 import { MAX_BATCH_BYTES } from "../../executor/limits.js";
+import type { Clock } from "../../base/clock.js";
 
 /** Encoded, with one character per byte. Errors stay apart, because they are counted. */
 export type CommandReply = string | { readonly error: string };
@@ -65,14 +66,19 @@ export const SLOW_MS = 50;
 /** A commit writes the values again that its call has only read (T1). */
 const MAX_READ_BESIDE_WRITES = 256 << 10;
 
+interface ProgramHost {
+  readonly limits: { readonly maxOutputBytes: number };
+  readonly clock: Pick<Clock, "tick">;
+}
+
 /** The results of the first programs, at least of one. */
 export function runPrograms<Part>(
   programs: readonly Program<Part>[],
   keyspace: Keyspace,
-  maxReplyBytes: number,
+  { limits: { maxOutputBytes: maxReplyBytes }, clock }: ProgramHost,
   runPart: RunPart<Part>,
 ): readonly ProgramResult[] {
-  const untilMs = performance.now() + SLOW_MS;
+  const untilMs = clock.tick() + SLOW_MS;
   const results: ProgramResult[] = [];
   let [bytes, readBytes, writes] = [0, 0, false];
   try {
@@ -83,11 +89,11 @@ export function runPrograms<Part>(
       if (writes && readBytes > MAX_READ_BESIDE_WRITES) throw new LimitError("these commands must commit apart");
       bytes += result.replyBytes;
       if (results.push(result) === programs.length) break;
-      if (bytes > Math.min(MAX_BATCH_BYTES, maxReplyBytes / 4) || performance.now() > untilMs) break;
+      if (bytes > Math.min(MAX_BATCH_BYTES, maxReplyBytes / 4) || clock.tick() > untilMs) break;
     }
     return results;
   } finally {
-    if (performance.now() > untilMs) keyspace.hold(Number.POSITIVE_INFINITY);
+    if (clock.tick() > untilMs) keyspace.hold(Number.POSITIVE_INFINITY);
   }
 }
 

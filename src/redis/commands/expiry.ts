@@ -5,16 +5,7 @@
 import type { ExpiryRule } from "../../values/operation.js";
 import { type ErrorPlan, error, read, write, type DataHandler } from "../plans/data-plan.js";
 import type { Arguments } from "../resp/stored-arguments.js";
-import {
-  cString,
-  expiryTimeOf,
-  digitsAt,
-  invalidExpire,
-  keyAt,
-  NOT_INTEGER,
-  type TimeForm,
-  ttlOf,
-} from "../plans/arguments.js";
+import { cString, expiryTimeOf, digitsAt, keyAt, NOT_INTEGER, type TimeForm, ttlOf } from "../plans/arguments.js";
 import { entries, flags, oneKey, VARYING } from "../plans/command-entry.js";
 import { renderApplied, renderExpireTime, renderPExpireTime, renderPttl, renderTtl } from "../plans/replies.js";
 import { TIME_FORMS } from "./set-options.js";
@@ -25,8 +16,7 @@ function expireCommand(command: string, form: TimeForm): DataHandler {
     if (typeof rule === "object" && rule !== null) return rule;
     const digits = digitsAt(args, 2);
     if (digits === null) return NOT_INTEGER;
-    const expiryMs = expiryTimeOf(digits, form, facts);
-    if (expiryMs === null) return invalidExpire(command);
+    const expiryMs = expiryTimeOf(digits, form, command, facts);
     if (typeof expiryMs !== "number") return expiryMs;
     const ttlMs = ttlOf(digits, form);
     const operation =

@@ -115,6 +115,6 @@ export function positiveExpiry(
   const digits = digitsAt(args, index);
   if (digits === null) return NOT_INTEGER;
   const isPositive = digits !== "0" && !digits.startsWith("-");
-  const expiryMs = (isPositive ? expiryTimeOf(digits, form, facts) : null) ?? invalidExpire(command);
+  const expiryMs = isPositive ? expiryTimeOf(digits, form, command, facts) : invalidExpire(command);
   return typeof expiryMs === "number" ? { expiryMs, ttlMs: ttlOf(digits, form) } : expiryMs;
 }

@@ -42,6 +42,7 @@ import {
   renderValue,
   renderVersion,
   renderVersioned,
+  stringTooLarge,
 } from "../plans/replies.js";
 import { IF_ABSENT, type Options, positiveExpiry, readOptions, TIME_FORMS, UNCONDITIONAL } from "./set-options.js";
 
@@ -205,6 +206,10 @@ const append: DataHandler = (args, client, facts) =>
     renderNumber,
   );
 
+/** Beyond this length Redis refuses a string too. That error is no failure, and lets later commands run (C29). */
+const LONGEST_IN_REDIS = 512 * 2 ** 20;
+const renderTooLong = renderRead((out, _read, { limits }) => out.error(stringTooLarge(limits.maxValueBytes)));
+
 const setrange: DataHandler = (args, client, facts) => {
   const refused = refusedValue(args, 3, facts);
   if (refused !== null) return refused;
@@ -212,6 +217,8 @@ const setrange: DataHandler = (args, client, facts) => {
   if (digits === null) return NOT_INTEGER;
   if (digits.startsWith("-")) return error("ERR offset is out of range");
   const maxBytes = facts.limits.maxValueBytes;
+  if (args.bytesOf(3) > 0 && Number(digits) + args.bytesOf(3) > LONGEST_IN_REDIS)
+    return read(keyAt(args, 1, client), renderTooLong);
   const offset = Math.min(Number(digits), maxBytes + 1);
   return write(keyAt(args, 1, client), { kind: "set-range", offset, value: args.bytes(3), maxBytes }, renderNumber);
 };

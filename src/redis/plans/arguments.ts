@@ -80,18 +80,24 @@ const LAST_SECONDS = MAX_INT64 / 1000n;
 const EPOCH: Now = { wallMs: 0, refusal: null };
 
 /**
- * Converts the digits to an expiry time in ms since 1970, at least 1. Null: the expiry time is 2^53 ms or more, or the
- * time overflows 64 bits, which Redis refuses too. A relative time counts from the time of the cluster, not from the
+ * Converts the digits to an expiry time in ms since 1970, at least 1. It must be below 2^53 ms; Redis refuses only
+ * a time that overflows 64 bits. A relative time counts from the time of the cluster, not from the
  * clock of this machine.
  */
-export function expiryTimeOf(digits: string, form: TimeForm, facts: Pick<DataFacts, "now">): number | ErrorPlan | null {
+export function expiryTimeOf(
+  digits: string,
+  form: TimeForm,
+  command: string,
+  facts: Pick<DataFacts, "now">,
+): number | ErrorPlan {
   const { wallMs: base, refusal } = form.from === "now" ? facts.now() : EPOCH;
   if (refusal !== null) return failure(`NOQUORUM ${refusal}`);
   if (digits.length < SAFE_DIGITS - 3) return Math.max(1, Number(digits) * form.unitMs + base);
   const amount = BigInt(digits);
-  if (form.unitMs === 1000 && (amount > LAST_SECONDS || amount < -LAST_SECONDS)) return null;
+  if (form.unitMs === 1000 && (amount > LAST_SECONDS || amount < -LAST_SECONDS)) return invalidExpire(command);
   const ms = amount * BigInt(form.unitMs) + BigInt(base);
-  return ms > LAST_EXPIRY_MS ? null : Math.max(1, Number(ms));
+  if (ms > MAX_INT64) return invalidExpire(command);
+  return ms > LAST_EXPIRY_MS ? failure(invalidExpire(command).text) : Math.max(1, Number(ms));
 }
 
 /** The duration that the digits name, if it is relative and lies ahead. See Expiring. */

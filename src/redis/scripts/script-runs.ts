@@ -19,6 +19,7 @@ import {
 } from "./protocol.js";
 import { ScriptEnvironment } from "./script-commands.js";
 import { ScriptMachine } from "./script-machine.js";
+import type { Clock } from "../../base/clock.js";
 
 const CACHE_BYTES = 32 * 1024 * 1024;
 /** After this time no further run of a message begins. So each run has nearly the whole time limit. */
@@ -33,8 +34,10 @@ export class ScriptRuns {
   readonly #cache = new PageCache(CACHE_BYTES);
   readonly #guesses = new Guesses();
   readonly #names: PageNames;
+  readonly #clock: Pick<Clock, "tick">;
 
-  constructor(settings: WorkerSettings) {
+  constructor(settings: WorkerSettings, clock = { tick: () => performance.now() }) {
+    this.#clock = clock;
     this.#settings = settings;
     this.#environment = new ScriptEnvironment(settings);
     this.#machine = new ScriptMachine(settings, this.#environment);
@@ -45,13 +48,13 @@ export class ScriptRuns {
   runFirst({ runs, receivers }: RunsMessage<PortableCall>): readonly RunResult[] {
     if (receivers !== undefined) this.#environment.receivers.follow(receivers);
     const { progress } = this.#settings;
-    const untilMs = performance.now() + MESSAGE_MS;
+    const untilMs = this.#clock.tick() + MESSAGE_MS;
     const results: RunResult[] = [];
     for (const run of runs) {
       Atomics.store(progress, RUN_INDEX, results.length);
       Atomics.store(progress, HAS_MISSED, 0);
       results.push(this.run(run));
-      if (performance.now() > untilMs) break;
+      if (this.#clock.tick() > untilMs) break;
     }
     return results;
   }
@@ -95,7 +98,7 @@ export class ScriptRuns {
     assert(call !== undefined, "a run has programs for each call");
     const environment = this.#environment;
     const { runner, limits, now } = environment;
-    return runPrograms(call.programs, keyspace, limits.maxOutputBytes, (part, traces) => {
+    return runPrograms(call.programs, keyspace, { limits, clock: this.#clock }, (part, traces) => {
       if ("error" in part) return part;
       if ("script" in part) return this.#machine.run(part.script, keyspace, traces);
       const args = new TextArguments(part.words);

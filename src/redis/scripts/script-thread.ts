@@ -22,6 +22,7 @@ import {
 } from "./protocol.js";
 import { ScriptCache } from "./script-cache.js";
 import type { ReceiverCounts } from "../../base/receiver-counts.js";
+import type { Clock, TimerHandle } from "../../base/clock.js";
 
 /** Limit of the processor time of a run. */
 export const MAX_RUN_MS = 1000;
@@ -42,6 +43,7 @@ function broken(why: string): string {
 export interface ScriptHost {
   /** Called at each start of the thread. */
   settings(): Omit<WorkerSettings, "pageSeed" | "progress">;
+  readonly clock: Clock;
   now(): Now;
   receivers(): ReceiverCounts | undefined;
   /** A run that waits for longer does not begin. */
@@ -72,7 +74,7 @@ export class ScriptThread implements RunThread {
   #informed: Worker | null = null;
   #isReady = false;
   #sent: Waiting[] = [];
-  #timer: NodeJS.Timeout | null = null;
+  #timer: TimerHandle | null = null;
   #isClosed = false;
   #readyMs = 0;
 
@@ -81,12 +83,12 @@ export class ScriptThread implements RunThread {
   }
 
   get readyForMs(): number {
-    if (this.#readyMs > 0) return performance.now() - this.#readyMs;
+    if (this.#readyMs > 0) return this.#host.clock.tick() - this.#readyMs;
     return this.#worker === null ? Number.POSITIVE_INFINITY : 0;
   }
 
   run(batch: ThreadRun, programs: readonly unknown[], done: (answer: ThreadAnswer) => void): void {
-    const sinceMs = this.#isReady ? performance.now() : Number.POSITIVE_INFINITY;
+    const sinceMs = this.#isReady ? this.#host.clock.tick() : Number.POSITIVE_INFINITY;
     this.#waiting.push({ batch, programs, clockRefusal: this.#host.now().refusal, done, sinceMs });
     this.#next();
   }
@@ -128,16 +130,16 @@ export class ScriptThread implements RunThread {
    * bound. Elapsed time would not do: on a busy machine, it would end runs that only waited for a processor.
    */
   #watch(since: NodeJS.CpuUsage, remainingMs: number): void {
-    this.#timer = setTimeout(() => {
+    this.#timer = this.#host.clock.after(remainingMs, () => {
       const { user, system } = process.cpuUsage(since);
       const usedMs = (user + system) / 1000;
       if (usedMs >= MAX_RUN_MS) this.#fail(SLOW);
       else this.#watch(since, Math.ceil(MAX_RUN_MS - usedMs));
-    }, remainingMs);
+    });
   }
 
   #takeLate(): readonly Waiting[] {
-    const count = this.#waiting.findIndex(({ sinceMs }) => performance.now() - sinceMs <= this.#host.maxWaitMs);
+    const count = this.#waiting.findIndex(({ sinceMs }) => this.#host.clock.tick() - sinceMs <= this.#host.maxWaitMs);
     return this.#waiting.splice(0, count < 0 ? this.#waiting.length : count);
   }
 
@@ -153,8 +155,8 @@ export class ScriptThread implements RunThread {
       if (worker !== this.#worker) return;
       if (message === "ready") {
         this.#isReady = true;
-        for (const one of this.#waiting) one.sinceMs = Math.min(one.sinceMs, performance.now());
-        if (this.#readyMs === 0) this.#readyMs = performance.now();
+        for (const one of this.#waiting) one.sinceMs = Math.min(one.sinceMs, this.#host.clock.tick());
+        if (this.#readyMs === 0) this.#readyMs = this.#host.clock.tick();
       } else
         this.#finish(
           0,
@@ -187,7 +189,7 @@ export class ScriptThread implements RunThread {
 
   /** Answers the sent runs from `first` on. The others wait again, which is safe because a run has no effect (C6). */
   #finish(first: number, answers: readonly ThreadAnswer[]): void {
-    if (this.#timer !== null) clearTimeout(this.#timer);
+    this.#timer?.cancel();
     this.#timer = null;
     const ended = this.#sent.splice(first, answers.length);
     this.#waiting.unshift(...this.#sent.splice(0));

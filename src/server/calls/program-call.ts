@@ -88,7 +88,7 @@ export class ProgramCall implements Call<Results> {
   run(keyspace: Keyspace): Results {
     const runner = runnerOf(this.#context);
     const checkTime = this.#plans.some(({ parts }) => parts.length > 1) ? timeLimit(performance.now()) : null;
-    return runPrograms(this.#plans, keyspace, this.#context.limits.maxOutputBytes, (part) => {
+    return runPrograms(this.#plans, keyspace, this.#context, (part) => {
       checkTime?.();
       assert("plan" in part || "error" in part, "scripts run in their thread");
       return "plan" in part ? runner.run(part.plan, keyspace, this) : part;

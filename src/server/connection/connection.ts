@@ -129,7 +129,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     socket.on("error", () => {
       // "close" follows and cleans up; the reason changes nothing.
     });
-    socket.on("close", () => this.#onSocketClosed());
+    socket.on("close", () => this.onSocketClosed());
   }
 
   get lastInputMs(): number {
@@ -455,7 +455,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
 
   // ---- the end
 
-  #onSocketClosed(): void {
+  onSocketClosed(): void {
     this.#isClientGone = true;
     if (this.#isDestroyed || this.#phase === "ended") {
       this.#gone();

@@ -3,6 +3,7 @@
  * the disk would otherwise wait so long that the peers suspect this node. Connections beyond the limit wait for the
  * next iteration, first come, first served.
  */
+import type { Clock } from "../../base/clock.js";
 
 const SHARE_US = 4000;
 
@@ -15,10 +16,10 @@ export class InputShare {
   #sinceUs = 0;
   #held: HeldConnection[] = [];
   #scheduled = false;
-  readonly #nowUs: () => number;
+  readonly #clock: Pick<Clock, "microseconds" | "defer">;
 
-  constructor(nowUs: () => number) {
-    this.#nowUs = nowUs;
+  constructor(clock: Pick<Clock, "microseconds" | "defer">) {
+    this.#clock = clock;
   }
 
   /**
@@ -42,7 +43,7 @@ export class InputShare {
   #schedule(): void {
     if (this.#scheduled) return;
     this.#scheduled = true;
-    setImmediate(this.#round);
+    this.#clock.defer(this.#round);
   }
 
   readonly #round = (): void => {
@@ -50,9 +51,9 @@ export class InputShare {
     this.#sinceUs = 0;
     const held = this.#held;
     if (held.length === 0) return;
-    const startUs = this.#nowUs();
+    const startUs = this.#clock.microseconds();
     let next = 0;
-    while (next < held.length && this.#nowUs() - startUs <= SHARE_US) held[next++]?.release();
+    while (next < held.length && this.#clock.microseconds() - startUs <= SHARE_US) held[next++]?.release();
     this.#held = held.slice(next);
     if (this.#held.length > 0) this.#schedule();
   };

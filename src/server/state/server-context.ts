@@ -64,7 +64,7 @@ export class ServerContext {
   readonly feed: ChangeFeed;
   readonly scripts: ScriptThread;
   readonly sharedScripts: SharedScripts;
-  readonly inputShare = new InputShare(() => this.nowUs());
+  readonly inputShare: InputShare;
   /** Bytes of commands queued for EXEC. */
   queuedBytes = 0;
   /** Bytes of incomplete commands. */
@@ -81,6 +81,7 @@ export class ServerContext {
     platform = realPlatform(),
   ) {
     this.clock = platform.clock;
+    this.inputShare = new InputShare(this.clock);
     this.vitals = new Vitals(platform);
     this.vitals.countClients = () => ({ clients: this.clients.size, refusedBusy: this.counters.busy });
     this.config = config;
@@ -97,6 +98,7 @@ export class ServerContext {
       requestMs: config.timeouts.requestMs,
       maxBytes: limits.maxInFlightBytes,
       clock: this.clock,
+      soon: platform.soon,
     });
     const namesFor = (...roles: readonly Role[]): readonly string[] =>
       commands.withSubcommands.filter(({ role }) => roles.includes(role)).map(({ spec }) => spec.name);
@@ -113,6 +115,7 @@ export class ServerContext {
     });
     this.scripts = new ScriptThread({
       settings,
+      clock: this.clock,
       now: () => this.now(),
       receivers: () => this.node?.publisher.receivers.counts,
       maxWaitMs: config.timeouts.requestMs,
@@ -143,7 +146,7 @@ export class ServerContext {
     this.#dirty.push(connection);
     if (this.#scheduled) return;
     this.#scheduled = true;
-    process.nextTick(this.#flushAll);
+    this.vitals.platform.soon(this.#flushAll);
   }
 
   readonly #flushAll = (): void => {

@@ -62,6 +62,8 @@ export interface AdmissionOptions {
   /** Bound for the bytes of values at the node. */
   readonly maxBytes?: number;
   readonly clock: Clock;
+  /** See Platform. By default it is that of Node.js. */
+  readonly soon?: (run: () => void) => void;
 }
 
 export class Admission {
@@ -157,7 +159,8 @@ export class Admission {
   #schedule(): void {
     if (this.#isScheduled || this.#waiting.size === 0) return;
     this.#isScheduled = true;
-    process.nextTick(this.#giveTurns);
+    if (this.#options.soon === undefined) process.nextTick(this.#giveTurns);
+    else this.#options.soon(this.#giveTurns);
   }
 
   readonly #giveTurns = (): void => {

@@ -7,6 +7,8 @@ import { machineLimits } from "./machine-limits.js";
 /** All that differs between a real process and a simulated one. */
 export interface Platform {
   readonly clock: Clock;
+  /** Runs `run` after the present callback, and before further input. */
+  readonly soon: (run: () => void) => void;
   /** From 0 to below 1. */
   readonly random: () => number;
   readonly memoryLimitBytes: number;
@@ -16,18 +18,23 @@ export interface Platform {
 
 export function realPlatform(): Platform {
   const memoryLimitBytes = machineLimits().memoryBytes;
-  return { clock: new SystemClock(), random: Math.random, memoryLimitBytes, residentBytes, processorMs };
+  return { clock: new SystemClock(), soon, random: Math.random, memoryLimitBytes, residentBytes, processorMs };
 }
 
 /** It uses no memory and no processor, so that a seed repeats its reports. */
 export function simulatedPlatform(clock: Clock, random: Random): Platform {
   return {
     clock,
+    soon: (run) => void clock.after(0, run),
     random: () => random.next32() / 2 ** 32,
     memoryLimitBytes: Number.MAX_SAFE_INTEGER,
     residentBytes: () => 0,
     processorMs: () => 0,
   };
+}
+
+function soon(run: () => void): void {
+  process.nextTick(run);
 }
 
 function processorMs(): number {

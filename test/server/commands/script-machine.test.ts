@@ -20,6 +20,7 @@ const KEY = userKey("k");
 const SETTINGS = {
   limits: limitsFrom(testConfig()),
   commands: ["get", "multi", "config", "config|set", "set"],
+  noscript: ["multi", "config|set"],
   forbidden: { read: ["set", "config|set"], write: ["config|set"], admin: [] },
   redisVersion: "7.2.0",
   maxMemoryBytes: MAX_MEMORY_BYTES,
@@ -42,14 +43,12 @@ function run(scripts: readonly ScriptCall[], on = machine, stopsAtMiss = false) 
   const states = new Map([[KEY, { content: null, stamp: 0, position: 0 }]]);
   const input = { states, nowMs: NOW_MS, maxValueBytes, seed: ++seed, stopsAtMiss, recordsEvents: false };
   const programs = scripts.map((script) => ({
-    parts: [{ script }],
-    watches: [],
-    versioned: [],
+    programs: [{ parts: [{ script }], watches: [], versioned: [], counted: [], access: "write" as const }],
     resp3: false,
     note: undefined,
   }));
   const result = on.run({ input, limits: treeLimits(maxValueBytes), pages: new Map(), programs, clockRefusal: null });
-  const values = result.calls.map(({ value }) => value as ProgramResult | Thrown);
+  const values = result.calls.map(({ value }) => [value].flat()[0] as ProgramResult | Thrown);
   const replies = values.map((value) => {
     if (!("replies" in value)) return "reply" in value ? `-${value.reply}` : `-ERR ${value.limit}`;
     const [reply = ""] = value.replies ?? [];

@@ -30,6 +30,7 @@ export interface NodesPlan {
   /** See NodesOptions. */
   readonly workers?: number;
   readonly zones?: number;
+  readonly capacityBytes?: number;
   /** Ordered one after the other, while clients work and faults occur. */
   readonly changes: readonly Change[];
   /** Changes end in two or three groups instead of eight, and slots move in large ranges. Such a run costs a third. */

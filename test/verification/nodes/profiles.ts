@@ -1,6 +1,7 @@
 /** The profiles of `npm run sim` that run whole nodes. */
 import { oneOf } from "../draw.js";
 import { FEATURES } from "../model/operations.js";
+import { CONNECTIONS } from "./connections/profile.js";
 import { KeyWorkload } from "./keys.js";
 import { LOGS } from "./logs.js";
 import { MIXED } from "./mixed.js";
@@ -78,4 +79,5 @@ export const NODE_PROFILES: readonly Profile[] = [
   STRUCTURES,
   TRANSACTIONS,
   MIXED,
+  CONNECTIONS,
 ];

@@ -9,25 +9,11 @@ import { Transactions } from "../../../../src/executor/transactions/transactions
 import { Draft } from "../../../../src/values/draft.js";
 import type { AnyOperation } from "../../../../src/values/operation.js";
 import { intendedOf, type Verdict } from "../../../../src/values/transaction-fields.js";
-import { replaced } from "../../swarm/mutants/replaced.js";
+import { around } from "../../swarm/mutants/replaced.js";
 import type { NodesMutant } from "../profile.js";
 import { createdAndDeleted, slowRead } from "./scenarios.js";
 
 type Apply = NodesMutant["apply"];
-type Method<T, Name extends keyof T> = Extract<T[Name], (...all: never[]) => unknown>;
-
-/** `body` runs in place of the method. It gets the bound method, the arguments and the object. */
-function around<T extends object, Name extends keyof T>(
-  { prototype }: { prototype: T },
-  name: Name,
-  body: (original: Method<T, Name>, all: Parameters<Method<T, Name>>, self: T) => ReturnType<Method<T, Name>>,
-): Apply {
-  const make = (original: T[Name]): T[Name] =>
-    function (this: T, ...all: Parameters<Method<T, Name>>) {
-      return body((original as () => unknown).bind(this) as Method<T, Name>, all, this);
-    } as T[Name];
-  return () => replaced(prototype, name, make);
-}
 
 /** Changes an operation of this kind, or the key, just before the evaluation. */
 function before<Kind extends AnyOperation["kind"]>(

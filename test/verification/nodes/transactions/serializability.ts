@@ -1,6 +1,6 @@
 /**
  * Decides whether a history over several keys is strictly serializable. It searches for an order of the calls that
- * respects real time and explains every read (Wing and Gong, with Lowe's cache of states). It sees only what clients see.
+ * respects real time and the order of each connection, and explains every read (Wing and Gong, with Lowe's cache of states). It sees only what clients see.
  */
 
 /** A value is a text that is written at most once. Null: the key is absent. */
@@ -14,6 +14,8 @@ export interface HistoryCall {
   readonly writes: Values;
   /** The earliest time at which its values may expire. */
   readonly expiry?: number;
+  /** This call takes effect only after that one has, which begins no later and comes earlier in the history. */
+  readonly after?: HistoryCall | undefined;
 }
 
 export type Judgement = { readonly verdict: "ok" } | { readonly verdict: "wrong" | "undecided"; readonly text: string };
@@ -31,12 +33,19 @@ function narrowed(history: readonly HistoryCall[]): HistoryCall[] {
   for (const { reads, end } of history) {
     for (const value of reads.values()) if (value !== null) readBy.set(value, Math.min(end, readBy.get(value) ?? end));
   }
-  return history.flatMap((call) => {
-    if (call.end < Infinity) return [call];
+  const kept = new Map<HistoryCall, HistoryCall>();
+  /** For the calls that kept ones follow: the earliest end of those. */
+  const neededBy = new Map<HistoryCall, number>();
+  for (const call of history.toReversed()) {
     const values = [...call.writes.values()];
-    if (!values.some((value) => value === null || call.expiry !== undefined || readBy.has(value))) return [];
-    return [{ ...call, end: Math.max(call.start, Math.min(...values.map((value) => readBy.get(value) ?? Infinity))) }];
-  });
+    const mayExplain = values.some((value) => value === null || call.expiry !== undefined || readBy.has(value));
+    if (call.end === Infinity && !mayExplain && !neededBy.has(call)) continue;
+    const seen = Math.min(neededBy.get(call) ?? Infinity, ...values.map((value) => readBy.get(value) ?? Infinity));
+    const end = call.end < Infinity ? call.end : Math.max(call.start, seen);
+    kept.set(call, { ...call, end });
+    if (call.after !== undefined) neededBy.set(call.after, Math.min(end, neededBy.get(call.after) ?? end));
+  }
+  return [...kept.values()].reverse().map((call) => Object.assign(call, { after: call.after && kept.get(call.after) }));
 }
 
 /** The state after the call, which is the same object if nothing changes. Null if the call has read something else. */
@@ -80,6 +89,7 @@ export function judgeSerializability(history: readonly HistoryCall[], mostStates
     const successors = candidates.flatMap((at) => {
       const call = calls[at] as HistoryCall;
       if (call.end === end && end > furthest.end) furthest = { end, text: `no order explains ${described(call)}` };
+      if (open.some((other) => calls[other] === call.after)) return [];
       const after = applied(call, state, expiries);
       return after === null ? [] : [{ open: open.filter((other) => other !== at), next, state: after }];
     });

@@ -10,3 +10,18 @@ export function replaced<T extends object, K extends keyof T>(
     target[name] = original;
   };
 }
+
+type Method<T, Name extends keyof T> = Extract<T[Name], (...all: never[]) => unknown>;
+
+/** `body` runs in place of the method. It gets the bound method, the arguments and the object. */
+export function around<T extends object, Name extends keyof T>(
+  { prototype }: { prototype: T },
+  name: Name,
+  body: (original: Method<T, Name>, all: Parameters<Method<T, Name>>, self: T) => ReturnType<Method<T, Name>>,
+): () => () => void {
+  const make = (original: T[Name]): T[Name] =>
+    function (this: T, ...all: Parameters<Method<T, Name>>) {
+      return body((original as () => unknown).bind(this) as Method<T, Name>, all, this);
+    } as T[Name];
+  return () => replaced(prototype, name, make);
+}

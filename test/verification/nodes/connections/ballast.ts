@@ -1,0 +1,37 @@
+/** Fills the disks with large values, and deletes these after a while. */
+import { userKey } from "../../../../src/base/key.js";
+import { IGNORE_REPLIES } from "../../../../src/values/keys.js";
+import { NO_EXPIRY, type Operation } from "../../../../src/values/operation.js";
+import { oneOf } from "../../draw.js";
+import type { World } from "../profile.js";
+
+const SET: Operation = {
+  kind: "set",
+  value: new Uint8Array(30_000).fill(1),
+  expiryMs: NO_EXPIRY,
+  condition: { kind: "none" },
+  returnOld: false,
+};
+const STEP_US = 3000;
+const STEPS = 400;
+
+export function fillDisks({ cluster, random }: World): void {
+  const stored = new Set<number>();
+  const write = (number: number, operation: Operation): void => {
+    cluster.enter(oneOf(random, cluster.members), (node) => {
+      const onWrite: typeof IGNORE_REPLIES.onWrite = (_tag, { status }) => {
+        if (operation === SET ? status === "not-applied" : status === "ok" || status === "failed")
+          stored.delete(number);
+      };
+      stored.add(number);
+      node.write(userKey(`ballast-${number}`), operation, { ...IGNORE_REPLIES, onWrite }, 0);
+    });
+  };
+  const step = (number: number): void => {
+    if (number < STEPS) write(number, SET);
+    else if (stored.size === 0) return;
+    else write(oneOf(random, [...stored]), { kind: "delete" });
+    cluster.time.after(STEP_US, () => step(number + 1));
+  };
+  step(0);
+}

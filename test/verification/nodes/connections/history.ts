@@ -1,0 +1,94 @@
+/** Turns pipelines and their replies into a history, and judges it. It sees only what clients see. */
+import type { RespValue } from "../../../support/reply.js";
+import { RespFailure } from "../../../support/resp.mjs";
+import { UNDECIDED } from "../../swarm/linearizability.js";
+import type { World } from "../profile.js";
+import { type HistoryCall, judgeSerializability } from "../transactions/serializability.js";
+import type { Request } from "./requests.js";
+
+/** By this much the time of two nodes can differ. */
+const SKEW_MS = 120;
+
+export interface Answer {
+  readonly reply: RespValue;
+  readonly atUs: number;
+}
+
+export interface SentPipeline {
+  readonly requests: readonly Request[];
+  readonly order: "connection" | "key";
+  readonly startUs: number;
+  /** One for each of the first requests. The client has not seen the others. */
+  readonly answers: Answer[];
+}
+
+export function isError(reply: RespValue | undefined): reply is RespFailure {
+  return reply instanceof RespFailure;
+}
+
+/** `deliveries`: when each message first reached a subscriber. */
+export function judgePipelines(
+  pipelines: readonly SentPipeline[],
+  deliveries: ReadonlyMap<string, number>,
+  world: World,
+): void {
+  const history = pipelines.flatMap((pipeline) =>
+    partsOf(pipeline).flatMap((part) => callsOf(part, pipeline.startUs, deliveries, world)),
+  );
+  const judgement = judgeSerializability(history);
+  if (judgement.verdict !== "ok") world.report(judgement.verdict === "wrong" ? "order" : UNDECIDED, judgement.text);
+}
+
+type Step = readonly [Request, Answer | undefined];
+
+/** The lists of requests that must keep their order. */
+function partsOf({ requests, answers, order }: SentPipeline): readonly (readonly Step[])[] {
+  const steps = requests.map((request, at): Step => [request, answers[at]]);
+  const keyOf = ([{ reads, writes }]: Step): string | undefined => reads[0] ?? Object.keys(writes)[0];
+  return order === "connection"
+    ? [steps]
+    : [...new Set(steps.map(keyOf))].map((key) => steps.filter((step) => keyOf(step) === key));
+}
+
+function callsOf(
+  steps: readonly Step[],
+  start: number,
+  deliveries: ReadonlyMap<string, number>,
+  world: World,
+): HistoryCall[] {
+  const calls: HistoryCall[] = [];
+  let failure: "none" | "refused" | "unknown" = "none";
+  for (const [request, answer] of steps) {
+    const reply = answer?.reply;
+    const deliveredUs = deliveries.get(request.message ?? "") ?? Infinity;
+    const isUnknown = reply === undefined || (isError(reply) && reply.prefix === "UNKNOWN");
+    const hasSucceeded = answer !== undefined && !isError(reply);
+    const fault = faultOf(request, hasSucceeded ? [answer.reply].flat() : null, failure);
+    if (fault !== null)
+      world.report("reply", `${JSON.stringify(request.commands).slice(0, 200)} from ${start}: ${fault}`);
+    if (!hasSucceeded && (!isUnknown || request.mustFail === true || failure === "refused")) {
+      if (deliveredUs < Infinity) world.report("reply", `the refused message ${request.message} was delivered`);
+      if (failure === "none") failure = "refused";
+      continue;
+    }
+    if (isError(reply)) failure = "unknown";
+    const values = [reply].flat() as (string | null)[];
+    calls.push({
+      start,
+      end: Math.min(deliveredUs, hasSucceeded ? answer.atUs : Infinity),
+      reads: new Map(hasSucceeded ? request.reads.map((key, at) => [key, values[at] ?? null]) : []),
+      writes: new Map(Object.entries(request.writes)),
+      after: calls.at(-1),
+      ...(request.lifeMs === undefined ? {} : { expiry: start + (request.lifeMs - SKEW_MS) * 1000 }),
+    });
+  }
+  return calls;
+}
+
+function faultOf(request: Request, reply: readonly RespValue[] | null, failure: string): string | null {
+  if (reply === null) return null;
+  if (request.mustFail === true || reply.some(isError)) return "it was not refused as a whole";
+  const onlyReads = request.reads.length > 0 && Object.keys(request.writes).length === 0;
+  if (failure === "unknown" || (failure === "refused" && !onlyReads)) return "it has succeeded behind a failure";
+  return request.objection?.(reply) ?? null;
+}

@@ -1,0 +1,110 @@
+/** Each mutant breaks one rule for connections of docs/internals/executor.md in the real code. */
+import { ReceiverCounts } from "../../../../src/base/receiver-counts.js";
+import { Attempt } from "../../../../src/executor/attempt.js";
+import { Deadlines } from "../../../../src/executor/deadlines.js";
+import { Workspace } from "../../../../src/executor/workspace.js";
+import { CommandRunner } from "../../../../src/redis/calls/command-runner.js";
+import { CallStopped } from "../../../../src/redis/calls/program.js";
+import { Dispatcher } from "../../../../src/server/commands/dispatch.js";
+import { CommandOrder } from "../../../../src/server/connection/command-order.js";
+import { Connection } from "../../../../src/server/connection/connection.js";
+import { SharedScripts } from "../../../../src/server/state/shared-scripts.js";
+import { around } from "../../swarm/mutants/replaced.js";
+import type { NodesMutant } from "../profile.js";
+import { Pipeline } from "../../../../src/server/connection/pipeline.js";
+
+const CALM = { nodes: 3, changes: [], faults: [], thinkMs: 3, faultyMs: 1000, patienceMs: 3000 } as const;
+const OUTAGES = {
+  nodes: 3,
+  changes: [],
+  faults: ["partition", "clog", "slow-disk"],
+  faultEveryMs: 100,
+  thinkMs: 10,
+  clients: 8,
+  tuning: { requestMs: 100 },
+} as const;
+
+export const CONNECTION_MUTANTS: readonly NodesMutant[] = [
+  {
+    name: "order-only-by-key",
+    rule: "C5",
+    plan: CALM,
+    apply: around(Dispatcher, "plan", (plan, all) => {
+      all[0].order = "key";
+      return plan(...all);
+    }),
+  },
+  {
+    name: "publish-overtakes",
+    rule: "C5",
+    plan: CALM,
+    apply: around(CommandOrder, "mayBegin", (mayBegin, all) => all[0].kind === "ask" || mayBegin(...all)),
+  },
+  {
+    name: "failure-spares-waiting",
+    rule: "C29",
+    plan: CALM,
+    apply: around(CommandOrder, "refuseWaiting", () => undefined),
+  },
+  {
+    name: "failure-spares-travelling",
+    rule: "C29",
+    plan: CALM,
+    apply: around(Pipeline, "advance", (advance, _all, pipeline) => {
+      advance();
+      if (pipeline.isEmpty) pipeline.order.recover();
+    }),
+  },
+  {
+    name: "refused-watch-is-forgotten",
+    rule: "C29",
+    apply: around(Dispatcher, "plan", (plan, all) => {
+      if (all[0].watch?.hasFailed === true) all[0].watch = null;
+      return plan(...all);
+    }),
+  },
+  {
+    name: "refusal-commits-the-rest",
+    rule: "C29",
+    plan: CALM,
+    apply: around(CommandRunner, "run", (run, all) => {
+      try {
+        return run(...all);
+      } catch (error) {
+        if (error instanceof CallStopped) return { error: error.message };
+        throw error;
+      }
+    }),
+  },
+  {
+    name: "expiry-counts-from-arrival",
+    rule: "C30",
+    plan: CALM,
+    apply: around(Workspace, "apply", (apply, [key, step]) =>
+      apply(key, "ttlMs" in step ? { ...step, ttlMs: undefined } : step),
+    ),
+  },
+  { name: "calls-have-no-deadline", rule: "C31", plan: OUTAGES, apply: around(Deadlines, "add", () => undefined) },
+  {
+    name: "overdue-call-commits",
+    rule: "C31",
+    plan: OUTAGES,
+    apply: around(Attempt, "mayDecide", () => true),
+  },
+  {
+    name: "close-drops-commands",
+    rule: "C32",
+    plan: CALM,
+    apply: around(Connection, "onSocketClosed", (onClosed, _all, connection) => {
+      connection.destroy();
+      onClosed();
+    }),
+  },
+  {
+    name: "scripts-stay-at-their-node",
+    rule: "C33",
+    plan: CALM,
+    apply: around(SharedScripts, "attach", () => undefined),
+  },
+  { name: "scripts-count-no-receivers", rule: "C33", plan: CALM, apply: around(ReceiverCounts, "of", () => 0) },
+];

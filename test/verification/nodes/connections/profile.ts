@@ -1,0 +1,33 @@
+/** The profile "connections" of `npm run sim`: pipelines pass through the parser, the dispatcher and Lua. */
+import { oneOf } from "../../draw.js";
+import type { Profile } from "../profile.js";
+import { CONNECTION_MUTANTS } from "./mutants.js";
+import { ConnectionWorkload } from "./workload.js";
+
+export const CONNECTIONS: Profile = {
+  name: "connections",
+  plan: (random) =>
+    oneOf(random, [
+      { nodes: 3, changes: [], thinkMs: 15 },
+      { nodes: 3, changes: [], thinkMs: 60, faultyMs: 5000, faultEveryMs: 200 },
+      { nodes: 3, changes: [], thinkMs: 30, capacityBytes: 6 << 20, faults: ["kill", "pause", "partition"] },
+      { nodes: 6, changes: [], thinkMs: 30 },
+      { nodes: 3, changes: ["grow"], thinkMs: 150 },
+    ] as const),
+  workload: (world) => new ConnectionWorkload(world),
+  mustOccur: [
+    "UNKNOWN",
+    "NOQUORUM",
+    "LOADING",
+    "DISKFULL",
+    "ERR",
+    "not executed",
+    "refused WATCH",
+    "messages",
+    "closed early",
+    "shared scripts",
+    "kill",
+    "grow",
+  ],
+  mutants: CONNECTION_MUTANTS,
+};

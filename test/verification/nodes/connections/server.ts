@@ -1,0 +1,162 @@
+/** The real Redis server on a simulated process. Only its sockets, and the thread around its Lua, are simulated. */
+import { EventEmitter } from "node:events";
+import type { Worker } from "node:worker_threads";
+import { pino } from "pino";
+import { Random } from "../../../../src/base/random.js";
+import type { ServerConfig } from "../../../../src/config/index.js";
+import type { ByteStream } from "../../../../src/net/byte-stream.js";
+import type { OpenedGroups } from "../../../../src/node/open-groups.js";
+import { limitsFrom } from "../../../../src/redis/limits.js";
+import { CommandTable } from "../../../../src/redis/plans/command-table.js";
+import type { WorkerSettings } from "../../../../src/redis/scripts/protocol.js";
+import { ScriptRuns } from "../../../../src/redis/scripts/script-runs.js";
+import { COMMANDS } from "../../../../src/server/commands/commands.js";
+import { Dispatcher } from "../../../../src/server/commands/dispatch.js";
+import { Connection } from "../../../../src/server/connection/connection.js";
+import { attachNode } from "../../../../src/server/server.js";
+import { ServerContext } from "../../../../src/server/state/server-context.js";
+import { simulatedPlatform } from "../../../../src/services/common/platform.js";
+import { type Host, type NodeProcess, REQUEST_MS } from "../../../../src/sim/nodes.js";
+import type { RespValue } from "../../../support/reply.js";
+import { decodeReply, encodeCommand, plainValue, ReplySplitter } from "../../../support/resp.mjs";
+import { oneOf } from "../../draw.js";
+import type { World } from "../profile.js";
+
+export type Words = readonly string[];
+export const MAX_VALUE_BYTES = 16 << 10;
+
+const log = pino({ level: "silent" });
+
+/** The client's end of a connection. */
+export interface Line {
+  /** The bytes arrive in pieces, with short pauses between them. */
+  send(commands: readonly Words[]): void;
+  /** Takes effect behind the bytes that were sent. */
+  close(): void;
+}
+
+export class SimulatedServer {
+  readonly #world: World;
+  readonly #process: NodeProcess;
+  readonly #context: ServerContext;
+  readonly #dispatcher: Dispatcher;
+  readonly #random: Random;
+  #connections = 0;
+
+  /** For a moment it answers as during recovery. Then `onAttached` is called. */
+  constructor(world: World, { id, self }: Host, process: NodeProcess, opened: OpenedGroups, onAttached: () => void) {
+    const random = (this.#random = new Random(world.random.next32()));
+    // The ports and the disks of a configuration are not used here.
+    const config = {
+      ...world.cluster.configured,
+      ...{ clusterId: "sim", nodeId: id, peer: self.peer, users: [], mode: "standalone" },
+      storage: { maxValueBytes: MAX_VALUE_BYTES },
+      timeouts: { requestMs: world.plan.tuning.requestMs ?? REQUEST_MS },
+      limits: { maxClients: 100, maxPending: oneOf(random, [2, 4096, 4096]), maxOutputBytes: 1 << 20 },
+    } as unknown as ServerConfig;
+    const commands = new CommandTable(COMMANDS);
+    const context = new ServerContext(
+      config,
+      limitsFrom(config),
+      commands,
+      null,
+      simulatedPlatform(process.clock, random),
+    );
+    context.scripts.newWorker = (settings) => this.#newWorker(settings);
+    this.#world = world;
+    this.#process = process;
+    this.#context = context;
+    this.#dispatcher = new Dispatcher(context, commands);
+    process.clock.after(random.below(40), () => {
+      // The server's own answer needs promises, which do not run within a seed.
+      const { whyNeeded } = opened.map;
+      attachNode(context, { ...opened, service: opened.node }, log);
+      opened.map.whyNeeded = whyNeeded;
+      onAttached();
+    });
+  }
+
+  #after(us: number, run: () => void): void {
+    this.#world.cluster.time.after(us, () => this.#process.events.enter(run));
+  }
+
+  #newWorker(settings: WorkerSettings): Worker {
+    const pageSeed = settings.pageSeed.map(() => this.#random.below(256));
+    const runs = new ScriptRuns({ ...settings, pageSeed }, this.#process.clock);
+    const worker = new EventEmitter();
+    const answer = (message: unknown): void =>
+      this.#after(this.#random.below(500), () => worker.emit("message", message));
+    const postMessage = (message: Parameters<ScriptRuns["runFirst"]>[0]): void =>
+      answer(structuredClone(runs.runFirst(structuredClone(message))));
+    answer("ready");
+    return Object.assign(worker, {
+      postMessage,
+      unref: () => undefined,
+      terminate: () => undefined,
+    }) as unknown as Worker;
+  }
+
+  connect(onReply: (reply: RespValue) => void, onClosed: () => void = () => undefined): Line {
+    const [context, random] = [this.#context, this.#random];
+    const stream = new SimulatedStream(onReply, (run) => this.#after(1, run));
+    const connection = new Connection(
+      ++this.#connections,
+      "single",
+      stream as unknown as ByteStream,
+      context,
+      this.#dispatcher,
+      () => {
+        context.clients.delete(connection);
+        context.feed.subscriptions.forget(connection);
+        onClosed();
+      },
+    );
+    context.clients.add(connection);
+    let lastUs = 0;
+    const arrive = (run: () => void): void => {
+      lastUs = Math.max(lastUs, this.#world.nowUs()) + 1 + random.below(oneOf(random, [20, 2000]));
+      this.#after(lastUs - this.#world.nowUs(), run);
+    };
+    const send = (commands: readonly Words[]): void => {
+      const pieces = random.chance(0.3) ? commands.map(encodeCommand) : [Buffer.concat(commands.map(encodeCommand))];
+      for (const piece of pieces) {
+        const cut = random.chance(0.3) ? random.below(piece.length) : 0;
+        if (cut > 0) arrive(() => stream.onBytes(piece.subarray(0, cut), false));
+        arrive(() => stream.onBytes(piece.subarray(cut), false));
+      }
+    };
+    return { send, close: () => arrive(stream.socket.destroy) };
+  }
+}
+
+/** Its client reads at once. A pause has no effect, which a connection must tolerate for bytes that are under way. */
+class SimulatedStream {
+  readonly socket: EventEmitter & { readonly destroy: () => void; readonly end: () => void };
+  readonly waitingBytes = 0;
+  onBytes: ByteStream["onBytes"] = () => undefined;
+  readonly pause = (): void => undefined;
+  readonly resume = (): void => undefined;
+  readonly takeHeld = (): Buffer[] => [];
+  readonly #splitter: ReplySplitter;
+  #isClosed = false;
+
+  constructor(onReply: (reply: RespValue) => void, later: (run: () => void) => void) {
+    const destroy = (): void => {
+      if (!this.#isClosed) later(() => this.socket.emit("close"));
+      this.#isClosed = true;
+    };
+    this.socket = Object.assign(new EventEmitter(), { destroy, end: destroy });
+    this.#splitter = new ReplySplitter((bytes, from, to) => {
+      const reply = plainValue(decodeReply(bytes.subarray(from, to)));
+      later(() => onReply(reply));
+    });
+  }
+
+  write(bytes: Uint8Array, from?: number, to?: number): void {
+    if (!this.#isClosed) this.#splitter.push(Buffer.from(bytes.subarray(from, to)));
+  }
+
+  writeAll(parts: readonly Uint8Array[]): void {
+    for (const part of parts) this.write(part);
+  }
+}

@@ -1,0 +1,223 @@
+/** Redis clients that send pipelines on a few keys. A subscriber at each node reads these keys when it gets a message. */
+import { type Host, type NodeProcess, REQUEST_MS } from "../../../../src/sim/nodes.js";
+import type { RespValue } from "../../../support/reply.js";
+import { oneOf } from "../../draw.js";
+import type { Client, Workload, World } from "../profile.js";
+import { fillDisks } from "./ballast.js";
+import { isError, judgePipelines, type SentPipeline } from "./history.js";
+import { CHANNEL, get, multi, type Request, Requests } from "./requests.js";
+import { type Line, SimulatedServer, type Words } from "./server.js";
+
+/** Then clients turn to new keys, so that the calls of unknown outcome in one history stay few. */
+const PIPELINES_PER_HISTORY = 12;
+const WATCH_US = 5000;
+/** The time of a request that a reply may take, and further time for the pause behind a failure. */
+const [PATIENCE, PAUSE_MS] = [1.6, 60];
+const PUBLISHING = `return redis.call('PUBLISH', '${CHANNEL}', '')`;
+
+export class ConnectionWorkload implements Workload {
+  readonly #world: World;
+  readonly #requests: Requests;
+  readonly #servers = new WeakMap<NodeProcess, SimulatedServer>();
+  /** When each machine was last seen paused. */
+  readonly #pausedUs = new Map<string, number>();
+  #history: SentPipeline[] = [];
+  readonly #histories: SentPipeline[][] = [];
+  #keys: readonly string[] = [];
+  readonly #deliveries = new Map<string, number>();
+  /** Scripts that return their name, with the process that has loaded them. */
+  readonly #scripts: { readonly name: string; readonly sha: string; readonly process: NodeProcess | null }[] = [];
+  #begun = 0;
+
+  constructor(world: World) {
+    this.#world = world;
+    this.#requests = new Requests(world.random);
+    this.#watch();
+  }
+
+  #watch(): void {
+    const { cluster } = this.#world;
+    for (const host of cluster.hosts) {
+      if (host.process?.events.isOpen === false) this.#pausedUs.set(host.id, cluster.time.nowUs);
+      else if (host.process?.opened) this.#serverOf(host);
+    }
+    cluster.time.after(WATCH_US, () => this.#watch());
+  }
+
+  #serverOf(host: Host): SimulatedServer {
+    const { process } = host;
+    if (!process?.opened) throw new Error("clients come only to open nodes");
+    const server: SimulatedServer =
+      this.#servers.get(process) ??
+      new SimulatedServer(this.#world, host, process, process.opened, () => this.#subscribe(server));
+    this.#servers.set(process, server);
+    return server;
+  }
+
+  #subscribe(server: SimulatedServer): void {
+    const { random } = this.#world;
+    const onMessage = (reply: RespValue): void => {
+      const [kind, , message] = [reply].flat();
+      if (kind !== "message" || typeof message !== "string" || message === "" || this.#deliveries.has(message)) return;
+      this.#deliveries.set(message, this.#world.nowUs());
+      this.#world.count("messages");
+      this.#send(server, [get(oneOf(random, this.#keys))], "connection", () => undefined);
+    };
+    server.connect(onMessage, () => this.#subscribe(server)).send([["SUBSCRIBE", CHANNEL]]);
+  }
+
+  next(client: Client): void {
+    const { random, cluster, plan } = this.#world;
+    if (this.#begun === 0 && plan.capacityBytes !== undefined) fillDisks(this.#world);
+    if (this.#begun++ % PIPELINES_PER_HISTORY === 0) {
+      this.#histories.push((this.#history = []));
+      this.#keys = ["a", "b", "c", "d"].map((name) => name + String(this.#histories.length));
+    }
+    const [server, keys, requests] = [this.#serverOf(cluster.host(client.nodeId)), this.#keys, this.#requests];
+    const some = (draw: () => Request): Request[] => Array.from({ length: 1 + random.below(8) }, draw);
+    const done = (hasSucceeded: boolean): void => client.done(hasSucceeded);
+    const kind = random.below(20);
+    if (kind === 0) this.#load(server, client);
+    else if (kind < 3) this.#watchKey(server, client);
+    else if (kind < 6) this.#timed(server, client);
+    else if (kind < 8)
+      this.#send(
+        server,
+        some(() => requests.onOneKey(oneOf(random, keys))),
+        "key",
+        done,
+      );
+    else if (kind < 19)
+      this.#send(
+        server,
+        some(() => requests.any(keys)),
+        "connection",
+        done,
+      );
+    else {
+      this.#world.count("closed early");
+      this.#send(
+        server,
+        some(() => requests.any(keys)),
+        "connection",
+        () => undefined,
+      ).close();
+      done(false);
+    }
+  }
+
+  #send(
+    server: SimulatedServer,
+    requests: readonly Request[],
+    order: SentPipeline["order"],
+    done: (hasSucceeded: boolean) => void,
+  ): Line {
+    const world = this.#world;
+    const pipeline: SentPipeline = { requests, order, startUs: world.nowUs(), answers: [] };
+    const { answers } = pipeline;
+    const setUp = order === "key" ? [["CLIENT", "ORDER", "KEY"]] : [];
+    let replies = -setUp.length;
+    const line = server.connect((reply) => {
+      const { commands = [] } = requests[answers.length] ?? {};
+      if (++replies < commands.length) return;
+      replies = 0;
+      world.log(
+        `${pipeline.startUs}: ${JSON.stringify(commands).slice(0, 200)} -> ${isError(reply) ? reply.message : JSON.stringify(reply)}`,
+      );
+      if (isError(reply)) world.count(reply.message.includes("not executed") ? "not executed" : reply.prefix);
+      if (answers.push({ reply, atUs: world.nowUs() }) < requests.length) return;
+      line.close();
+      done(!answers.some((answer) => isError(answer.reply)));
+    });
+    this.#history.push(pipeline);
+    line.send([...setUp, ...requests.flatMap(({ commands }) => commands)]);
+    return line;
+  }
+
+  /** Sends each list of commands when the one before is answered. They are part of no history. */
+  #talk(
+    server: SimulatedServer,
+    turns: readonly (readonly Words[])[],
+    done: (replies: readonly RespValue[]) => void,
+  ): void {
+    const replies: RespValue[] = [];
+    let [turn, awaited] = [0, 0];
+    const next = (): void => {
+      const commands = turns[turn++];
+      awaited += commands?.length ?? 0;
+      if (commands !== undefined) return line.send(commands);
+      line.close();
+      done(replies);
+    };
+    const line = server.connect((reply) => {
+      if (replies.push(reply) === awaited) next();
+    });
+    next();
+  }
+
+  #load(server: SimulatedServer, client: Client): void {
+    const name = this.#requests.value();
+    this.#talk(server, [[["SCRIPT", "LOAD", `return '${name}'`]]], ([sha]) => {
+      if (typeof sha === "string")
+        this.#scripts.push({ name, sha, process: this.#world.cluster.host(client.nodeId).process });
+      client.done(typeof sha === "string");
+    });
+  }
+
+  /** The client ignores the reply of WATCH. Its own write must fail the transaction. */
+  #watchKey(server: SimulatedServer, client: Client): void {
+    const turns = [[["WATCH", "watched"]], [["PING"]], [["INCR", "watched"]], multi(["INCR", "watched"])];
+    this.#talk(server, turns, ([watch, , change, ...rest]) => {
+      if (isError(watch)) this.#world.count("refused WATCH");
+      if ((isError(watch) || !isError(change)) && Array.isArray(rest.at(-1)))
+        this.#world.report("watch", "EXEC has ignored its WATCH");
+      client.done(!isError(watch));
+    });
+  }
+
+  #timed(server: SimulatedServer, client: Client): void {
+    const world = this.#world;
+    const startUs = world.nowUs();
+    this.#send(server, [this.#requests.setBoth(this.#keys)], "connection", (hasSucceeded) => {
+      const tookMs = (world.nowUs() - startUs) / 1000;
+      const wasPaused = (this.#pausedUs.get(client.nodeId) ?? -1) >= startUs;
+      if (!wasPaused && tookMs > PATIENCE * (world.plan.tuning.requestMs ?? REQUEST_MS) + PAUSE_MS)
+        world.report("time limit", `an MSET from ${startUs} at ${client.nodeId} was answered after ${tookMs} ms`);
+      client.done(hasSucceeded);
+    });
+  }
+
+  /** Without faults, each node knows all scripts and subscribers, and finishes the commands of a client that has left. */
+  finish(client: Client): void {
+    const { cluster } = this.#world;
+    const host = cluster.host(client.nodeId);
+    const server = this.#serverOf(host);
+    const scripts = this.#scripts.filter(({ process }) => cluster.members.some((member) => member.process === process));
+    const list = `left-${this.#requests.value()}`;
+    const leaving = server.connect(() => undefined);
+    leaving.send(
+      Array.from({ length: 10 }, () => [
+        ["RPUSH", list, "x"],
+        ["PUBLISH", CHANNEL, ""],
+      ]).flat(),
+    );
+    leaving.close();
+    const questions = [["LLEN", list], ["EVAL", PUBLISHING, "0"], ...scripts.map(({ sha }) => ["EVALSHA", sha, "0"])];
+    host.process?.clock.after(200, () => {
+      this.#talk(server, [questions], ([length, receivers, ...names]) => {
+        this.#world.log(`last questions at ${host.id}: ${JSON.stringify([length, receivers, names])}`);
+        this.#world.count("shared scripts", names.length);
+        const isRight =
+          length === 10 &&
+          Number(receivers) >= cluster.members.length &&
+          scripts.every(({ name }, at) => names[at] === name);
+        if (isRight) this.#send(server, this.#keys.map(get), "connection", (hasSucceeded) => client.done(hasSucceeded));
+        else client.done(false);
+      });
+    });
+  }
+
+  check(): void {
+    for (const pipelines of this.#histories) judgePipelines(pipelines, this.#deliveries, this.#world);
+  }
+}
