@@ -334,7 +334,11 @@ export class Attempt {
       const next = change === undefined ? "unchanged" : change.next;
       const needsOnlyAbsence =
         base.content === null && !run.usesStamps && (run.pages.length === 0 || !needsItsStamp(next));
-      return { key, base, next, isClaimed: claimed?.has(key) === true, needsOnlyAbsence };
+      const isClaimed = claimed?.has(key) === true;
+      // A contended key gets an intent, which also ends its claim.
+      const role =
+        key === run.looks?.primary ? "last" : !isClaimed && run.looks?.keys.has(key) === true ? "look" : undefined;
+      return { key, base, next, isClaimed, needsOnlyAbsence, role };
     });
     const meter = this.#jobs[0]?.call.meter;
     meter?.begin();

@@ -25,6 +25,9 @@ export class Draft {
   revisionBefore = 0;
   /** The latest call that changed the key; -1 = none. */
   changedBy = -1;
+  /** The first part of the run that did more than look at the key, and the last one that used it; -1 = none. */
+  neededFrom = -1;
+  lastPart = -1;
   #kind: Kind | null;
   #edits = 0;
 

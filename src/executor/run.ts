@@ -15,7 +15,14 @@ import {
 } from "../values/structures/tree.js";
 import type { Draft } from "./draft.js";
 import { MAX_CALL_BYTES, tooManyBytes } from "./limits.js";
-import { type Footprint, type KeyEvent, type RunInput, Workspace, type WorkspaceParts } from "./workspace.js";
+import {
+  type Footprint,
+  type KeyEvent,
+  type Looks,
+  type RunInput,
+  Workspace,
+  type WorkspaceParts,
+} from "./workspace.js";
 
 export interface RunParts extends WorkspaceParts {
   readonly names: PageNames;
@@ -54,6 +61,7 @@ export interface RunResult extends Writes {
   /** The run must be repeated after its misses are loaded, even if all guesses are right. */
   readonly isVoid: boolean;
   readonly usesStamps: boolean;
+  readonly looks: Looks | null;
   /**
    * The indexes of calls that failed after a change. There is no rollback within a run, so the run is of no use, and
    * each of these calls must run alone.
@@ -101,6 +109,7 @@ export function runCalls(
     missedPages,
     isVoid,
     usesStamps,
+    looks: workspace.looks(),
     spoilers,
     changes,
     pages,
@@ -113,7 +122,7 @@ export function runCalls(
 export function stoppedRun(keys: readonly Key[], error: unknown): RunResult {
   const calls = [{ keys, isChange: false, value: error, isThrown: true }];
   const misses = { missedKeys: [], guesses: [], missedPages: new Map<Key, Key>(), isVoid: false, usesStamps: true };
-  return { ...noWrites(), ...misses, calls, usedKeys: keys, spoilers: [], events: [] };
+  return { ...noWrites(), ...misses, calls, usedKeys: keys, looks: null, spoilers: [], events: [] };
 }
 
 function isSpoiler(call: CallResult | undefined): boolean {

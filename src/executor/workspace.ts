@@ -38,6 +38,11 @@ export interface WorkspaceParts {
 
 export type KeyEvent = readonly [key: Key, eventClass: string, event: string];
 
+export interface Looks {
+  readonly keys: ReadonlySet<Key>;
+  readonly primary: Key;
+}
+
 /** What a call did. */
 export interface Footprint {
   readonly keys: readonly Key[];
@@ -61,6 +66,9 @@ export class Workspace implements Keyspace {
   readonly #parts: WorkspaceParts;
   #call = 0;
   #command = 0;
+  #part = 0;
+  #isLooking = false;
+  #hasLooked = false;
   #used: Draft[] = [];
   #pagesRead: Set<Key> | null = null;
   #random: Random | null = null;
@@ -90,6 +98,7 @@ export class Workspace implements Keyspace {
       draft.changedBy = this.#call;
     }
     const keys = this.#used.map(({ key }) => key);
+    this.beginPart("any");
     this.#call++;
     this.#command++;
     this.#used = [];
@@ -103,6 +112,25 @@ export class Workspace implements Keyspace {
 
   endCommand(): void {
     this.#command++;
+  }
+
+  beginPart(kind: "look" | "any"): void {
+    this.#part++;
+    this.#isLooking = kind === "look";
+    this.#hasLooked ||= this.#isLooking;
+  }
+
+  /** The changed key that was needed last, and the keys that were only looked at before that (T17). Null without such keys. */
+  looks(): Looks | null {
+    if (!this.#hasLooked) return null;
+    let primary: Draft | undefined;
+    for (const draft of this.drafts.values())
+      if (draft.revision > 0 && draft.neededFrom > (primary?.neededFrom ?? -1)) primary = draft;
+    if (primary === undefined) return null;
+    const keys = new Set<Key>();
+    for (const { key, neededFrom, lastPart, revision } of this.drafts.values())
+      if (neededFrom < 0 && revision === 0 && lastPart < primary.neededFrom) keys.add(key);
+    return keys.size === 0 ? null : { keys, primary: primary.key };
   }
 
   hold(bytes: number): void {
@@ -230,6 +258,8 @@ export class Workspace implements Keyspace {
 
   #use(key: Key): Draft {
     const draft = this.drafts.get(key) ?? this.#open(key);
+    draft.lastPart = this.#part;
+    if (!this.#isLooking && draft.neededFrom < 0) draft.neededFrom = this.#part;
     if (draft.call !== this.#call) {
       draft.call = this.#call;
       draft.revisionBefore = draft.revision;

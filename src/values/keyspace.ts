@@ -45,6 +45,11 @@ export interface Keyspace {
   notify(key: Key, eventClass: string, event: string): void;
   /** Separates the commands of a call: a structure that is empty by now loses its expiry and its `meta`. */
   endCommand(): void;
+  /**
+   * Begins a part of the call that must follow the earlier ones, but need not be atomic with them. "look": it only reads, and
+   * nothing but its own reply depends on that. So its key may need no intent (T17).
+   */
+  beginPart?(kind: "look" | "any"): void;
   /** Reports the size of a result, so that a batch ends before its results take too much memory. */
   hold(bytes: number): void;
 }

@@ -4,12 +4,13 @@
  */
 import type { Key } from "../../base/key.js";
 import type { KeyState } from "../../values/content.js";
-import type { WriteOutcome } from "../../values/operation.js";
+import type { ReadOutcome, WriteOutcome } from "../../values/operation.js";
 import { packKeys, SPARE_BYTES, type Transaction, type Verdict, type Writer } from "../../values/transaction-fields.js";
 import { type Branch, type CommitOutcome, WITHDRAWN } from "./commits.js";
 import { mapWindowed, type TransactionHost } from "./host.js";
 import { type Change, intentBytesOf, isChange, sumOf } from "./limits.js";
-import type { Resolver } from "./resolver.js";
+import { HOLDING, type IntentReads } from "./reads.js";
+import { type Resolver, STILL_LOCKED } from "./resolver.js";
 
 /** A finished record waits this long for the next commit of its key, which drops it without a write of its own. */
 const RECORD_DELAY_TICKS = 20;
@@ -61,6 +62,7 @@ export function stateAfter({ base, next }: Branch, position = base.position): Ke
 export class Coordinator {
   readonly #host: TransactionHost;
   readonly #resolver: Resolver;
+  readonly #reads: IntentReads;
   /** By primary key: the records whose transactions have no intent left. */
   #finished = new Map<Key, string[]>();
   /** For each committed transaction whose intents are being resolved: the callbacks that wait for that. */
@@ -68,7 +70,8 @@ export class Coordinator {
   #isDropDue = false;
   #last = 0;
 
-  constructor(host: TransactionHost, resolver: Resolver) {
+  constructor(host: TransactionHost, resolver: Resolver, reads: IntentReads) {
+    this.#reads = reads;
     this.#host = host;
     this.#resolver = resolver;
   }
@@ -76,7 +79,9 @@ export class Coordinator {
   begin(request: Request): void {
     const { branches, primary, writer, deadlineTick, done } = request;
     const { stamp, position } = primary.base;
-    const id = this.#host.name + (++this.#last).toString(36);
+    const isChecked = ({ role }: Branch): boolean => role === "look" && primary.role === "last";
+    const checked = branches.filter(isChecked);
+    const id = this.#host.name + (++this.#last).toString(36) + (checked.length > 0 ? HOLDING : "");
     const transaction = { id, primary: primary.key, stamp, position, graceMs: this.#graceOf(request) };
     const attempt: Attempt = {
       branches,
@@ -91,10 +96,10 @@ export class Coordinator {
       rebased: null,
       refusal: null,
     };
-    const placeAll = (areClaimed: boolean, then: () => void): void => {
+    const forAll = (some: readonly Branch[], step: "place" | "check", then: () => void): void => {
       mapWindowed<Branch, null>(
-        branches.filter((branch) => branch !== primary && (branch.isClaimed === true) === areClaimed),
-        (branch, end) => this.place(attempt, branch, () => end(null)),
+        some,
+        (branch, end) => this[step](attempt, branch, () => end(null)),
         () => {
           if (attempt.refusal !== null) this.rollBack(attempt, attempt.refusal);
           else if (attempt.lost.length > 0) this.rollBack(attempt, { status: "lost", keys: attempt.lost });
@@ -103,10 +108,23 @@ export class Coordinator {
         },
       );
     };
+    const withIntent = (areClaimed: boolean): Branch[] =>
+      branches.filter(
+        (branch) => branch !== primary && !isChecked(branch) && (branch.isClaimed === true) === areClaimed,
+      );
+    const decide = (): void => (request.mayDecide() ? this.decide(attempt) : this.rollBack(attempt, WITHDRAWN));
     // An attempt whose claims an older writer has taken must not put intents in that writer's way at other keys.
-    placeAll(true, () =>
-      placeAll(false, () => (request.mayDecide() ? this.decide(attempt) : this.rollBack(attempt, WITHDRAWN))),
-    );
+    forAll(withIntent(true), "place", () => forAll(withIntent(false), "place", () => forAll(checked, "check", decide)));
+  }
+
+  /** All intents are chosen. If the key still has its stamp, it had its value at that moment (T17). */
+  check(attempt: Attempt, { key, base }: Branch, done: () => void): void {
+    const judge = (now: ReadOutcome): void => {
+      if (now.status === "refused" && now !== STILL_LOCKED) attempt.refusal ??= { ...now, status: "not-applied" };
+      else if (now.status !== "ok" || now.stamp !== base.stamp) attempt.lost.push(key);
+      done();
+    };
+    this.#host.read(key, "strong", (found) => this.#reads.complete(key, found, judge, "refuse"));
   }
 
   /** It grows with the age of the calls, so that slow attempts are not aborted again and again. */

@@ -1,14 +1,24 @@
-/** Reads of keys that have an intent (T9). They write nothing and wait for nobody, unless the value has expired (T10). */
+/**
+ * Reads of keys that have an intent (T9). They write nothing and wait for nobody, unless the value has expired (T10), or
+ * the transaction holds its keys (T17).
+ */
 import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import type { TransactionFigures } from "../../replica/common/transaction-figures.js";
 import type { Content } from "../../values/content.js";
 import type { ReplySink } from "../../values/keys.js";
 import { NO_EXPIRY, type ReadOutcome } from "../../values/operation.js";
-import type { Found, TransactionHost } from "./host.js";
-import type { Resolver } from "./resolver.js";
+import { type Found, pause, type TransactionHost } from "./host.js";
+import { type Refused, type Resolver, STILL_LOCKED } from "./resolver.js";
+import type { Transaction, Verdict } from "../../values/transaction-fields.js";
 
 const ABSENT: Content = { kind: "string", value: new Uint8Array(0), expiryMs: NO_EXPIRY };
+
+/** The end of the id of a transaction that takes effect before its decision. Nodes before version 0.4.0 ignore it. */
+export const HOLDING = "!";
+
+/** What a read does while such a transaction is undecided. "pass" returns the old value, which is a past state. */
+export type IfHeld = "wait" | "pass" | "refuse";
 
 export function hasIntent(outcome: ReadOutcome): boolean {
   return outcome.status === "ok" && outcome.transactions.intents.length > 0;
@@ -26,7 +36,7 @@ export class IntentReads {
   }
 
   /** Turns what a replica has returned into the state of the key. `done` may be called at once. */
-  complete(key: Key, found: ReadOutcome, done: (outcome: ReadOutcome) => void): void {
+  complete(key: Key, found: ReadOutcome, done: (outcome: ReadOutcome) => void, ifHeld: IfHeld = "wait"): void {
     const intent = found.status === "ok" ? found.transactions.intents.at(0) : undefined;
     if (found.status !== "ok" || intent === undefined || intent.next === "unchanged") {
       this.#answer(key, found, done);
@@ -34,12 +44,28 @@ export class IntentReads {
     }
     const { transaction, next } = intent;
     this.#figures.readsMet++;
-    this.#resolver.query(transaction, (verdict) => {
+    this.#verdictOf(transaction, ifHeld, this.#host.clock.tick(), (verdict) => {
       if (typeof verdict !== "string") done(verdict);
       else if (verdict === "committed") this.#answer(key, changed(found, next), done);
       else if (verdict !== "over") this.#answer(key, found, done);
       // Either the intent is still there, so it was aborted. Or the entry's own value was valid during this read.
       else this.#host.read(key, "strong", (again) => this.#answer(key, again, done));
+    });
+  }
+
+  #verdictOf(
+    transaction: Transaction,
+    ifHeld: IfHeld,
+    sinceTick: number,
+    done: (verdict: Verdict | Refused) => void,
+  ): void {
+    const [host, resolver] = [this.#host, this.#resolver];
+    const again = (): void => pause(host, sinceTick, () => this.#verdictOf(transaction, ifHeld, sinceTick, done));
+    resolver.query(transaction, (verdict) => {
+      if (verdict !== "undecided" || ifHeld === "pass" || !transaction.id.endsWith(HOLDING)) done(verdict);
+      else if (ifHeld === "refuse" || host.clock.tick() - sinceTick >= host.requestTicks) done(STILL_LOCKED);
+      else if (resolver.ageOf(transaction.id) < transaction.graceMs) again();
+      else resolver.abort(transaction, again);
     });
   }
 

@@ -47,7 +47,7 @@ export class Transactions implements Commits {
     this.#host = host;
     this.reads = new IntentReads(host, resolver, this.figures);
     this.#claims = new Claims(host, resolver, this.figures);
-    this.#coordinator = new Coordinator(host, resolver);
+    this.#coordinator = new Coordinator(host, resolver, this.reads);
     this.#sweep = new Sweep(host, resolver, this.figures, listPinned);
   }
 
@@ -61,9 +61,16 @@ export class Transactions implements Commits {
     const used = isEnabled ? how : "strong";
     const loadOne = (key: Key, end: (loaded: Loaded) => void): void => {
       this.#host.read(key, used, (found) => {
-        this.reads.complete(key, found, (outcome) => {
-          end(loadedOf(isEnabled || outcome.status !== "ok" ? outcome : { ...outcome, stamp: outcome.version }, used));
-        });
+        this.reads.complete(
+          key,
+          found,
+          (outcome) => {
+            end(
+              loadedOf(isEnabled || outcome.status !== "ok" ? outcome : { ...outcome, stamp: outcome.version }, used),
+            );
+          },
+          used === "past" ? "pass" : "wait",
+        );
       });
     };
     if (keys.length === 0) this.#host.clock.defer(() => done([]));

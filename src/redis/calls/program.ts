@@ -83,6 +83,7 @@ export function runPrograms<Part>(
   let [bytes, readBytes, writes] = [0, 0, false];
   try {
     for (const program of programs) {
+      keyspace.beginPart?.(program.counted.length === 1 && program.parts.length === 1 ? "look" : "any");
       const result = runProgram(program, keyspace, maxReplyBytes, runPart);
       if (program.access === "write") writes = true;
       else readBytes += result.replyBytes;

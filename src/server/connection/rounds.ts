@@ -1,6 +1,6 @@
 /**
  * Chooses the commands of the next round. Any prefix of a sequence keeps the order, so this is a matter of cost: a round
- * takes the time of two writes, and in a round that writes, each key that is only read costs two entries (T1).
+ * that writes takes the time of two writes, and a key that it reads after its last write would cost two entries (T17).
  */
 import type { Key } from "../../base/key.js";
 import { MAX_BATCH_KEYS } from "../../executor/limits.js";
@@ -11,18 +11,20 @@ import { lacksScript } from "../calls/program-plan.js";
 const MAX_BYTES = 1 << 20;
 /** An intent writes a value twice. From this size on, that costs more than a round of its own. */
 const LARGE_BYTES = 128 << 10;
-/** So many keys that are read in a row are cheaper in a round of their own. */
-const MANY_READS = 12;
+/** So many keys that are read before the first write are answered without waiting for it. */
+const MANY_READS = 32;
 
 /** `first` and the commands that join it. */
 export function roundOf(first: PendingReply): PendingReply[] {
   const round: PendingReply[] = [];
   const [keys, versioned] = [new Set<Key>(), new Set<Key>()];
-  const writes = first.program?.access === "write";
+  let writes = false;
   let [bytes, readKeys, length] = [0, 0, 0];
   for (let next: PendingReply | null = first; next !== null && round.length < first.maxRound; next = next.successor) {
     const { program } = next;
-    if (program === null || !mayShare(program) || (program.access === "write" && !writes)) break;
+    if (program === null || !mayShare(program)) break;
+    if (program.access === "write" && !writes && keys.size >= MANY_READS) break;
+    writes ||= program.access === "write";
     // A round raises a version by one, however often it changes the key (C10).
     if (versioned.size > 0 && program.access === "write" && mayUse(program, versioned)) break;
     bytes += program.bytes;
@@ -31,12 +33,14 @@ export function roundOf(first: PendingReply): PendingReply[] {
     for (const key of program.keys) keys.add(key);
     for (const key of program.versioned) versioned.add(key);
     readKeys = writes && program.access === "read" ? readKeys + keys.size - size : 0;
-    if (readKeys >= MANY_READS) break;
     round.push(next);
     if (readKeys === 0) length = round.length;
   }
   round.length = length;
-  return length < 2 || (length === 2 && writes && areApart(first, first.successor)) ? [first] : round;
+  const writers = round.filter(({ program }) => program?.access === "write");
+  // A single write behind reads is faster without the executor.
+  if (writers.length === 1 && writers[0] === round.at(-1) && keys.size > 1) round.length = --length;
+  return length < 2 || (length === 2 && writers.length === 2 && areApart(first, first.successor)) ? [first] : round;
 }
 
 function mayShare(program: ProgramPlan): boolean {

@@ -27,7 +27,8 @@ const SETTINGS = {
   pageSeed: new Uint8Array(12),
   progress: new Int32Array(2),
 };
-const machine = new ScriptRuns(SETTINGS);
+/** Its time stands still, so that a slow script does not end its batch. */
+const machine = new ScriptRuns(SETTINGS, { tick: () => 1 });
 
 function callOf(text: string, change: Partial<ScriptCall> = {}): ScriptCall {
   const args = ["7", "\xff\0"];
@@ -231,8 +232,8 @@ describe("a script", () => {
 
   it("can make a long string after a script that has cut the memory into pieces", () => {
     const texts = ["local t = {} for i = 1, 30 do t[i] = ('x'):rep(1e6) .. i end", "return #('x'):rep(15e6)"];
-    const calls = texts.map((text) => callOf(text));
-    const { replies } = run(calls, new ScriptRuns({ ...SETTINGS, maxMemoryBytes: 2 * MAX_MEMORY_BYTES }));
+    const large = new ScriptRuns({ ...SETTINGS, maxMemoryBytes: 2 * MAX_MEMORY_BYTES });
+    const replies = texts.flatMap((text) => run([callOf(text)], large).replies);
     expect(replies).toEqual(["$-1\r\n", ":15000000\r\n"]);
   });
 

@@ -1,13 +1,13 @@
-// Goal: replies have the order of the commands, pipelined commands on one key take effect in that order, and every
+// Goal: replies have the order of the commands, pipelined commands take effect in that order, and every
 // bound holds. Method: a service that answers in random order and reads at random moments, or holds its answers back.
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { startTestServer, userEntry } from "../harness.js";
-import type { NaiveService } from "../naive-service.js";
 import { bulk, OK } from "../sessions.js";
 import type { Reply } from "../../support/reply.js";
 
 const BUSY = { error: "BUSY too many requests are under way, try again later" };
+const NOT_EXECUTED = { error: expect.stringMatching(/^BUSY not executed/) as string };
 
 /** The replies of a single-threaded Redis. */
 class Model {
@@ -57,34 +57,32 @@ const command: fc.Arbitrary<string[]> = fc.oneof(
   fc.tuple(fc.constant("PING")),
 );
 
-const REFUSED = "REFUSED";
-const FULL = { error: "DISKFULL no space" };
-const refuseMarked: NaiveService["forceWrite"] = (_key, operation) =>
-  operation.kind === "set" && Buffer.from(operation.value).toString() === REFUSED
-    ? { status: "not-applied", code: "DISKFULL", message: "no space" }
-    : undefined;
-
 describe("a pipeline", () => {
-  it("answers as if its commands ran one after the other, whatever order the node answers in", async () => {
-    const run = fc.asyncProperty(fc.array(command, { maxLength: 60 }), fc.integer(), async (commands, seed) => {
-      const { client, server } = await startTestServer({}, {}, seed);
-      const model = new Model();
-      client.send(...commands);
-      expect(await client.receiveMany(commands.length)).toEqual(commands.map((args) => model.run(args)));
-      client.close();
-      await server.close();
-    });
-    await fc.assert(run, { numRuns: 60 });
-  });
+  it.each(["connection", "key"] as const)(
+    "answers as if its commands ran one after the other (order: %s)",
+    async (order) => {
+      const run = fc.asyncProperty(fc.array(command, { maxLength: 60 }), fc.integer(), async (commands, seed) => {
+        const { client, server } = await startTestServer({ parameters: { "command-order": order } }, {}, seed);
+        const model = new Model();
+        client.send(...commands);
+        expect(await client.receiveMany(commands.length)).toEqual(commands.map((args) => model.run(args)));
+        client.close();
+        await server.close();
+      });
+      await fc.assert(run, { numRuns: 40 });
+    },
+  );
 
-  it("runs commands on different keys concurrently", async () => {
+  it("runs commands on different keys concurrently after CLIENT ORDER KEY", async () => {
     const { client, service } = await startTestServer();
+    expect(await client.ask("CLIENT", "ORDER", "KEY")).toEqual(OK);
     service.held = true;
     client.send(...Array.from({ length: 100 }, (_, index) => ["SET", `k${index}`, "v"]), ["PING"]);
     await expect.poll(() => service.pending).toBe(100);
     service.release();
     const replies = await client.receiveMany(101);
     expect(replies).toEqual([...Array.from({ length: 100 }, () => OK), { simple: "PONG" }]);
+    expect([service.reads, service.writes]).toEqual([0, 100]);
   });
 
   it("uses one read for the reads of a key that arrive together", async () => {
@@ -96,15 +94,19 @@ describe("a pipeline", () => {
     expect(service.reads).toBeLessThanOrEqual(2);
   });
 
-  it("answers a read from the SET before it, so that later SETs need not wait", async () => {
+  it("shows a version only together with its value", async () => {
+    const { client } = await startTestServer();
+    client.send(["SET", "a", "1"], ["VGET", "a"], ["SET", "a", "2"], ["VGET", "a"]);
+    expect(await client.receiveMany(4)).toEqual([OK, [1, bulk("1")], OK, [2, bulk("2")]]);
+  });
+
+  it("writes no intent for the keys that it reads between writes (T17)", async () => {
     const { client, service } = await startTestServer();
-    service.held = true;
-    client.send(["SET", "a", "1"], ["GET", "a"], ["TTL", "a"], ["SET", "a", "22"], ["STRLEN", "a"], ["VGET", "a"]);
-    await expect.poll(() => service.pending).toBe(2);
-    service.release();
-    const replies = await client.receiveMany(6);
-    expect(service.reads).toBe(0);
-    expect(replies).toEqual([OK, bulk("1"), -1, OK, 2, await client.ask("VGET", "a")]);
+    const written = new Set<string>();
+    service.forceWrite = (name) => void written.add(name);
+    client.send(["GET", "x"], ["SET", "a", "1"], ["GET", "y"], ["SET", "b", "1"], ["GET", "z"]);
+    expect(await client.receiveMany(5)).toEqual([null, OK, null, OK, null]);
+    expect([...written]).toEqual(["ua", "ub"]);
   });
 
   it("commits reads and writes that take turns on one key together", async () => {
@@ -124,44 +126,6 @@ describe("a pipeline", () => {
     const { client } = await startTestServer();
     client.send(["SET", "a", "1", "XX"], ["GET", "a"], ["SET", "b", "1", "PXAT", "1"], ["GET", "b"]);
     expect(await client.receiveMany(4)).toEqual([null, null, OK, null]);
-  });
-
-  it("reads the old value behind a refused SET", async () => {
-    const { client, service } = await startTestServer();
-    await client.ask("SET", "a", "old");
-    service.forceWrite = refuseMarked;
-    client.send(["SET", "a", REFUSED], ["GET", "a"], ["MGET", "a", "a"]);
-    expect(await client.receiveMany(3)).toEqual([FULL, bulk("old"), [bulk("old"), bulk("old")]]);
-  });
-
-  it("never shows a read the value of a refused SET or of a later command", async () => {
-    const seen = { answered: 0, overtaken: 0 };
-    const refusedPair = key.map((one) => [
-      ["SET", one, REFUSED],
-      ["GET", one],
-    ]);
-    const parts = fc.array(fc.oneof(refusedPair, fc.array(command, { maxLength: 3 })), { maxLength: 20 });
-    const run = fc.asyncProperty(parts, fc.integer(), async (some, seed) => {
-      const { client, server, service } = await startTestServer({}, {}, seed);
-      // Without transactions, no SET joins a call of the executor, where it could not be refused alone.
-      service.hasTransactions = false;
-      service.forceWrite = refuseMarked;
-      const [model, commands, isRefused] = [new Model(), some.flat(), new Set<string | undefined>()];
-      client.send(...commands);
-      const replies = await client.receiveMany(commands.length);
-      for (const [at, args] of commands.entries()) {
-        if (args[2] === REFUSED) isRefused.add(args[1]);
-        const isLate = args[0] === "GET" && isRefused.has(args[1]);
-        const isOvertaken = isLate && JSON.stringify(replies[at]).includes("BUSY the SET before this read failed");
-        if (isLate) seen[isOvertaken ? "overtaken" : "answered"]++;
-        if (!isOvertaken) expect(replies[at]).toEqual(args[2] === REFUSED ? FULL : model.run(args));
-      }
-      client.close();
-      await server.close();
-    });
-    await fc.assert(run, { numRuns: 60, seed: 1 });
-    expect(seen.overtaken).toBeGreaterThan(0);
-    expect(seen.answered).toBeGreaterThan(seen.overtaken);
   });
 
   it("answers thousands of commands", async () => {
@@ -288,9 +252,11 @@ describe("outcomes", () => {
   });
 });
 
+const BY_KEY = { parameters: { "command-order": "key" } } as const;
+
 describe("bounds", () => {
   it("commands beyond the total wait for their turn and are never refused", async () => {
-    const { connect, service } = await startTestServer({}, { maxInFlight: 10 });
+    const { connect, service } = await startTestServer(BY_KEY, { maxInFlight: 10 });
     const clients = Array.from({ length: 50 }, () => connect());
     service.held = true;
     for (const [number, client] of clients.entries()) {
@@ -326,7 +292,7 @@ describe("bounds", () => {
     other.send(["SET", "b", "1"], ["GET", "b"], ["MSET", "b", "1"], ["PING"]);
     expect(await operator.ask("REPLICA", "VERIFY")).not.toHaveProperty("error");
     expect(JSON.stringify(await operator.ask("REPLICA", "STATUS"))).toContain("serving");
-    expect(await other.receiveMany(4)).toEqual([BUSY, BUSY, BUSY, { simple: "PONG" }]);
+    expect(await other.receiveMany(4)).toEqual([BUSY, NOT_EXECUTED, NOT_EXECUTED, { simple: "PONG" }]);
     service.release();
     expect(await client.receiveMany(1)).toEqual([OK]);
     expect(await other.ask("SET", "b", "1")).toEqual(OK);
@@ -410,18 +376,19 @@ describe("bounds", () => {
   });
 
   it("pending replies beyond the bound close their connection", async () => {
-    const { connect, client, service } = await startTestServer({}, { maxOutputBytes: 200_000 });
-    await client.ask("SET", "a", "x".repeat(100_000));
+    const { connect, client, service } = await startTestServer(BY_KEY, { maxOutputBytes: 200_000 });
+    const keys = Array.from({ length: 50 }, (_, at) => `k${at}`);
+    for (const one of keys) await client.ask("SET", one, "x".repeat(100_000));
     service.held = true;
-    client.send(...Array.from({ length: 50 }, () => ["GET", "a"]));
-    await expect.poll(() => service.pending).toBe(1);
+    client.send(...keys.map((one) => ["GET", one]));
+    await expect.poll(() => service.pending).toBe(50);
     service.release();
     await client.untilEnded();
     expect(await connect().ask("PING")).toEqual({ simple: "PONG" });
   });
 
   it("operations of a closed connection leave the total when the node answers them", async () => {
-    const { connect, client, service } = await startTestServer({}, { maxInFlight: 20 });
+    const { connect, client, service } = await startTestServer(BY_KEY, { maxInFlight: 20 });
     service.held = true;
     client.send(...Array.from({ length: 10 }, (_, index) => ["SET", `k${index}`, "v"]), ["MGET", "x", "y", "z"]);
     await expect.poll(() => service.pending).toBe(13);
@@ -441,7 +408,7 @@ describe("bounds", () => {
 
 describe("closing", () => {
   it("answers all commands that have arrived, including waiting ones", async () => {
-    const { client, server, service } = await startTestServer({}, { maxInFlight: 2 });
+    const { client, server, service } = await startTestServer(BY_KEY, { maxInFlight: 2 });
     service.held = true;
     client.send(...Array.from({ length: 20 }, (_, index) => ["APPEND", `k${index % 3}`, "x"]), ["GET", "k0"]);
     await expect.poll(() => service.pending).toBe(2);

@@ -12,8 +12,11 @@ import { SharedScripts } from "../../../../src/server/state/shared-scripts.js";
 import { around } from "../../swarm/mutants/replaced.js";
 import type { NodesMutant } from "../profile.js";
 import { Pipeline } from "../../../../src/server/connection/pipeline.js";
+import { Coordinator } from "../../../../src/executor/transactions/coordinator.js";
+import { IntentReads } from "../../../../src/executor/transactions/reads.js";
 
 const CALM = { nodes: 3, changes: [], faults: [], thinkMs: 3, faultyMs: 1000, patienceMs: 3000 } as const;
+const BUSY = { ...CALM, thinkMs: 15, faults: ["slow-disk", "clog"], faultEveryMs: 100 } as const;
 const OUTAGES = {
   nodes: 3,
   changes: [],
@@ -107,4 +110,16 @@ export const CONNECTION_MUTANTS: readonly NodesMutant[] = [
     apply: around(SharedScripts, "attach", () => undefined),
   },
   { name: "scripts-count-no-receivers", rule: "C33", plan: CALM, apply: around(ReceiverCounts, "of", () => 0) },
+  {
+    name: "look-is-not-checked",
+    rule: "T17",
+    plan: BUSY,
+    apply: around(Coordinator, "check", (_check, [, , done]) => done()),
+  },
+  {
+    name: "read-passes-holding-intent",
+    rule: "T17",
+    plan: BUSY,
+    apply: around(IntentReads, "complete", (complete, [key, found, done]) => complete(key, found, done, "pass")),
+  },
 ];

@@ -7,6 +7,7 @@ import { fillDisks } from "./ballast.js";
 import { isError, judgePipelines, type SentPipeline } from "./history.js";
 import { CHANNEL, get, multi, type Request, Requests } from "./requests.js";
 import { type Line, SimulatedServer, type Words } from "./server.js";
+import { Disturbance } from "../transactions/disturbance.js";
 
 /** Then clients turn to new keys, so that the calls of unknown outcome in one history stay few. */
 const PIPELINES_PER_HISTORY = 12;
@@ -27,11 +28,13 @@ export class ConnectionWorkload implements Workload {
   readonly #deliveries = new Map<string, number>();
   /** Scripts that return their name, with the process that has loaded them. */
   readonly #scripts: { readonly name: string; readonly sha: string; readonly process: NodeProcess | null }[] = [];
+  readonly #disturbance: Disturbance;
   #begun = 0;
 
   constructor(world: World) {
     this.#world = world;
     this.#requests = new Requests(world.random);
+    this.#disturbance = new Disturbance(world);
     this.#watch();
   }
 
@@ -68,6 +71,7 @@ export class ConnectionWorkload implements Workload {
 
   next(client: Client): void {
     const { random, cluster, plan } = this.#world;
+    this.#disturbance.attach(client);
     if (this.#begun === 0 && plan.capacityBytes !== undefined) fillDisks(this.#world);
     if (this.#begun++ % PIPELINES_PER_HISTORY === 0) {
       this.#histories.push((this.#history = []));
@@ -80,7 +84,8 @@ export class ConnectionWorkload implements Workload {
     if (kind === 0) this.#load(server, client);
     else if (kind < 3) this.#watchKey(server, client);
     else if (kind < 6) this.#timed(server, client);
-    else if (kind < 8)
+    else if (kind === 6) this.#race(server, client);
+    else if (kind < 9)
       this.#send(
         server,
         some(() => requests.onOneKey(oneOf(random, keys))),
@@ -175,6 +180,28 @@ export class ConnectionWorkload implements Workload {
     });
   }
 
+  /** Two connections each set a flag and then read that of the other. In order, they cannot both miss it. */
+  #race(server: SimulatedServer, client: Client): void {
+    const { random, cluster } = this.#world;
+    const requests = this.#requests;
+    const [x, y] = [`flag-${requests.value()}`, `flag-${requests.value()}`];
+    const raise = (own: string, other: string): Request[] => [
+      requests.set(own),
+      get(other),
+      requests.set(`${own}-done`),
+    ];
+    const rival = oneOf(
+      random,
+      cluster.hosts.filter(({ process }) => process?.opened),
+    );
+    const [other, its] = [this.#serverOf(rival), raise(y, x).slice(0, 2 + random.below(2))];
+    const history = this.#history;
+    cluster.time.after(random.below(2000), () => {
+      if (history === this.#history) this.#send(other, its, "connection", () => undefined);
+    });
+    this.#send(server, raise(x, y), "connection", (hasSucceeded) => client.done(hasSucceeded));
+  }
+
   #timed(server: SimulatedServer, client: Client): void {
     const world = this.#world;
     const startUs = world.nowUs();
@@ -190,6 +217,7 @@ export class ConnectionWorkload implements Workload {
   /** Without faults, each node knows all scripts and subscribers, and finishes the commands of a client that has left. */
   finish(client: Client): void {
     const { cluster } = this.#world;
+    this.#disturbance.chance = 0;
     const host = cluster.host(client.nodeId);
     const server = this.#serverOf(host);
     const scripts = this.#scripts.filter(({ process }) => cluster.members.some((member) => member.process === process));

@@ -38,9 +38,9 @@ export class Disturbance {
     };
     const { reads } = node.commits;
     const [write, complete] = [node.write.bind(node), reads.complete.bind(reads)];
-    reads.complete = (key, found, done) => {
+    reads.complete = (key, found, ...rest) => {
       const hasIntent = found.status === "ok" && found.transactions.intents.length > 0;
-      perhapsLater(hasIntent ? 4 * this.chance : 0, () => complete(key, found, done));
+      perhapsLater(hasIntent ? 4 * this.chance : 0, () => complete(key, found, ...rest));
     };
     node.write = (key, operation, sink, tag) => {
       if (!isTransactional(operation)) return write(key, operation, sink, tag);
