@@ -19,6 +19,7 @@ data:
     node: plogdb-0
     data: [/var/lib/plogdb]
     listen: 0.0.0.0:7001
+    mode: standalone # clients see one Redis server behind the service
     peer: 0.0.0.0:7101
     http: 0.0.0.0:7201
     # The probes of Kubernetes cannot present a certificate, so they have a port that stays without TLS.

@@ -12,13 +12,13 @@ export interface Call<Result = unknown> {
   readonly keys: readonly Key[];
   /** "write" calls of a node take effect in the order of their arrival, for each of their `keys`. */
   readonly access: "read" | "write";
-  /** A "read" call keeps that order too. */
-  readonly isOrdered?: boolean;
   /** The caller has claimed the keys. A new claim would lose the age of that one. */
   readonly hasClaims?: boolean;
   /** The size of its arguments. */
   readonly bytes?: number;
   run(keyspace: Keyspace): Result;
+  /** Gets all keys that the call has used, when a change of it is committed. */
+  readonly onChanged?: ((keys: readonly Key[]) => void) | undefined;
   readonly wait?: Wait<Result> | undefined;
   /** Where the call can run instead of `run`, so that it can share a batch with a call that needs this thread. */
   readonly thread?: RunThread;

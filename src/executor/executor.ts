@@ -156,8 +156,7 @@ export class Executor {
 
   /** A reader queues behind woken calls, so that it does not see an element that a blocked client is about to take. */
   #enqueue(job: Job): void {
-    const { access, isOrdered = false } = job.call;
-    const isFree = access === "read" && !isOrdered && job.losses === 0;
+    const isFree = job.call.access === "read" && job.losses === 0;
     if (isFree && !job.keys.some((key) => this.#parking.hasWoken(key))) this.#readers.push(job);
     else this.#queue.add(job);
     this.#schedule();
@@ -230,6 +229,7 @@ export class Executor {
       const outcome = outcomes[at] ?? null;
       job.attempt = null;
       if (job.isOver) continue;
+      if (outcome?.status === "ok" && run?.calls[at]?.isChange === true) job.call.onChanged?.(run.calls[at].keys);
       if (outcome === null) {
         job.expect(run?.calls[at]?.keys.slice(0, MAX_CALL_KEYS) ?? []);
         this.#enqueue(job);

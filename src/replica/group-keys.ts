@@ -197,6 +197,17 @@ export class GroupKeys {
     return { ...page, next: place };
   }
 
+  /** False while the index, from which lists and counts come, contradicts a read that has found this position. */
+  reflects(key: Key, { found, position }: { readonly found: boolean; readonly position: number }): boolean {
+    this.#store.load([key], this.#results, 0);
+    const { slots, slot, corrupt } = resultAt(this.#results, 0);
+    const newest = slot[slots - 1];
+    return (
+      corrupt ||
+      (newest === undefined ? !found : newest.position >= position || (!found && isChosenTombstone(newest.header)))
+    );
+  }
+
   /** Loads the keys, and returns the size of their values. */
   #load(keys: readonly Key[]): number {
     if (keys.length === 0) return 0;

@@ -203,3 +203,21 @@ describe("a transaction", () => {
     });
   });
 });
+
+describe("ttlMs", () => {
+  it(
+    "counts from the commit of a slow transaction, and stays through later changes",
+    calmly(async (node, other, sim) => {
+      await node.transaction(async (tx) => {
+        await tx.set("count", "0", { ttlMs: 500 });
+        await sim.sleep(1000);
+        await tx.increment("count");
+      });
+      await node.set("plain", "1", { ttlMs: 500 });
+      expect([await numberAt(other, "count"), await numberAt(other, "plain")]).toEqual([1, 1]);
+      await sim.sleep(1000);
+      expect([await other.has("count"), await other.has("plain")]).toEqual([false, false]);
+      await expect(node.set("a", "1", { ttlMs: 0 })).rejects.toMatchObject({ code: "INVALID" });
+    }),
+  );
+});

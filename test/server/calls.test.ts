@@ -48,8 +48,8 @@ describe("a pipeline", () => {
     }
   });
 
-  it("goes on while a GET waits for the SET of its key", async () => {
-    const { client, service } = await startTestServer();
+  it("goes on while a GET waits for the SET of its key, with the order by key", async () => {
+    const { client, service } = await startTestServer({ parameters: { "command-order": "key" } });
     service.held = true;
     for (let at = 0; at < 50; at++) client.send(["SET", `k${at}`, "v"], ["GET", `k${at}`]);
     await expect.poll(() => service.writes, { timeout: 60_000 }).toBe(50);
@@ -74,27 +74,8 @@ describe("a pipeline", () => {
   });
 });
 
-describe("a pipeline with a failed call", () => {
-  it("lets no later command overtake an earlier call that runs again", async () => {
-    const { client, service, connect } = await startTestServer();
-    const other = connect();
-    const load = service.commits.load.bind(service.commits);
-    const delayed: (() => void)[] = [];
-    service.forceRead = (key) => (key === "ub" ? { status: "refused", code: "NOQUORUM", message: "alone" } : undefined);
-    service.commits.load = (keys, how, done) =>
-      keys.length === 1 ? void delayed.push(() => load(keys, how, done)) : load(keys, how, done);
-    client.send(["RPUSH", "a", "x"], ["RENAME", "a", "b"]);
-    await until("the push runs again", () => delayed.length > 0);
-    await new Promise((sent) => client.socket.write("DEL a\r\n", sent));
-    await other.ask("GET", "c");
-    service.commits.load = load;
-    for (const resume of delayed) resume();
-    expect(await client.receiveMany(3)).toEqual([1, error("NOQUORUM alone"), 1]);
-  });
-});
-
 describe("a pipeline during an upgrade", () => {
-  it("runs the commands behind a script side by side", async () => {
+  it("runs the commands behind a script one by one", async () => {
     const { client, service } = await startTestServer();
     service.hasTransactions = false;
     client.send(["EVAL", "return 1", "0"], ...Array.from({ length: 50 }, (_, at) => ["SET", `k${at}`, "v"]));
@@ -209,11 +190,11 @@ describe("a script", () => {
     expect(await client.ask("EVAL", drain, "1", "q")).toBe(1500);
   });
 
-  it("that is stopped changes nothing, and the others of its batch succeed", async () => {
+  it("that is stopped changes nothing, and the commands before it succeed", async () => {
     const { client } = await startTestServer();
     const stopped = "redis.call('set', 'a', 9) redis.call('set', 'b', 9) local t = {} t[1] = t return t";
     client.send(["EVAL", "return redis.call('incr', 'a')", "0"], ["EVAL", stopped, "0"], ["INCR", "a"], ["GET", "b"]);
-    expect(await client.receiveMany(4)).toEqual([1, errorLike(/stack limit/), 2, null]);
+    expect(await client.receiveMany(4)).toEqual([1, errorLike(/stack limit/), errorLike(/^BUSY not executed/), null]);
   });
 
   it("is refused beyond the limit of keys", async () => {
@@ -295,7 +276,12 @@ describe("a call", () => {
     const { client, service } = await startTestServer();
     service.forceWrite = () => ({ status: "unknown", message: "who knows" });
     client.send(["LPOP", "q"], ["RPUSH", "q", "a"], ["LLEN", "q"]);
-    expect(await client.receiveMany(3)).toEqual([errorLike(/^BUSY /), error("UNKNOWN who knows"), 0]);
+    expect(await client.receiveMany(3)).toEqual([
+      error("UNKNOWN who knows"),
+      error("UNKNOWN who knows"),
+      errorLike(/^BUSY /),
+    ]);
+    expect(service.writes).toBe(1);
   });
 
   it("changes no key if one of them is refused", async () => {

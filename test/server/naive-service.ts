@@ -212,7 +212,7 @@ export class NaiveService implements KeyService {
   }
 
   /** Has only what SCAN of a single node needs. */
-  groupKeys: KeyService["groupKeys"] = () => ({ isLossOpen: false }) as unknown as GroupKeys;
+  groupKeys: KeyService["groupKeys"] = () => ({ isLossOpen: false, reflects: () => true }) as unknown as GroupKeys;
 
   /** Answers everything that was held back. */
   release(): void {

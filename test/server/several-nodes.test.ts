@@ -110,8 +110,9 @@ describe("PUBLISH", () => {
     const { connect } = await startNodes();
     const [listener, publisher] = [connect(0), connect(2)];
     await listener.ask("SUBSCRIBE", "c");
+    await connect(0).ask("PUBLISH", "other", "follows the report of the subscription");
     publisher.send(["MULTI"], ["SET", "a", "1"], ["PUBLISH", "c", "0"], ["EXEC"]);
-    expect((await publisher.receiveMany(4)).at(-1)).toEqual([OK, 0]);
+    expect((await publisher.receiveMany(4)).at(-1)).toEqual([OK, 1]);
     const count = 200;
     publisher.send(...Array.from({ length: count }, (_, i) => ["PUBLISH", "c", String(i + 1)]));
     expect(await publisher.receiveMany(count)).toEqual(new Array(count).fill(1));

@@ -92,12 +92,7 @@ export class Transactions implements Commits {
     if (this.isEnabled) this.#claims.release(keys, this.#host.name);
   }
 
-  /** True if no transaction that this node has acknowledged is still resolving its intents. */
-  get isSettled(): boolean {
-    return this.#coordinator.finishing.size === 0;
-  }
-
-  /** Waits until that holds for the transactions acknowledged so far. `done` is called at once if it holds now. */
+  /** Waits until the transactions that this node has acknowledged have resolved their intents. `done` may be called at once. */
   whenSettled(done: () => void): void {
     const { finishing } = this.#coordinator;
     let left = finishing.size;

@@ -63,7 +63,7 @@ export type RunPart<Part> = (part: Part, traces: ScriptTrace[]) => CommandReply 
 
 /** After this time a call begins no further program, and ends its batch, so that its thread can do other work. */
 export const SLOW_MS = 50;
-/** A commit writes the values again that its call has only read (T1). */
+/** A commit writes the values again that a command on several keys has read (T1). */
 const MAX_READ_BESIDE_WRITES = 256 << 10;
 
 interface ProgramHost {
@@ -83,10 +83,11 @@ export function runPrograms<Part>(
   let [bytes, readBytes, writes] = [0, 0, false];
   try {
     for (const program of programs) {
-      keyspace.beginPart?.(program.counted.length === 1 && program.parts.length === 1 ? "look" : "any");
+      const isLook = program.counted.length === 1 && program.parts.length === 1;
+      keyspace.beginPart?.(isLook ? "look" : "any");
       const result = runProgram(program, keyspace, maxReplyBytes, runPart);
       if (program.access === "write") writes = true;
-      else readBytes += result.replyBytes;
+      else if (!isLook) readBytes += result.replyBytes;
       if (writes && readBytes > MAX_READ_BESIDE_WRITES) throw new LimitError("these commands must commit apart");
       bytes += result.replyBytes;
       if (results.push(result) === programs.length) break;

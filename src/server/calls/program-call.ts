@@ -63,6 +63,7 @@ export class ProgramCall implements Call<Results> {
   readonly meter: Meter | undefined;
   /** Its share of the admitted operations, unless `meter` counts them. */
   readonly operations: number;
+  onChanged: Call["onChanged"];
   readonly resp3: boolean;
   note: string | null | undefined;
   readonly #plans: readonly ProgramPlan[];

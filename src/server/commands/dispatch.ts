@@ -34,9 +34,12 @@ export interface Session extends TransactionOwner {
   command: Command | null;
   lastCommand: string;
   knowsCluster: boolean;
-  /** See Pipeline. */
-  areChangesStored(): boolean;
+  /** See NodeWork. */
+  areWritesListed(): boolean;
 }
+
+/** The groups whose ordered commands list, count or flush keys. */
+const LISTING: ReadonlySet<string> = new Set(["generic", "server", "cluster"]);
 
 /** Commands that only cluster clients send. */
 const OF_CLUSTER_CLIENTS: ReadonlySet<string> = new Set([
@@ -70,7 +73,7 @@ export class Dispatcher {
     const { spec } = command;
     if (spec.keys.length === 0 && session.audience === "any" && OF_CLUSTER_CLIENTS.has(spec.name))
       session.knowsCluster = true;
-    if (spec.isOrdered && !(isSettled && (spec.keys.length > 0 || session.areChangesStored()))) return null;
+    if (spec.isOrdered && !(isSettled && (!LISTING.has(spec.group) || session.areWritesListed()))) return null;
     const { transaction } = session;
     if (transaction !== null) {
       if (spec.name === "exec") {

@@ -176,8 +176,8 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     return this.#pipeline.work.isBlocked;
   }
 
-  areChangesStored(): boolean {
-    return this.#pipeline.areChangesStored();
+  areWritesListed(): boolean {
+    return this.#pipeline.work.areWritesListed(() => this.#schedule());
   }
 
   // ---- changes by commands

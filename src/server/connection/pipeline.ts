@@ -70,7 +70,6 @@ export class Pipeline implements OrderOwner, WorkOwner {
   #tail: PendingReply | null = null;
   /** It has the arguments of the present command. */
   readonly #parser: RespParser;
-  #isSettling = false;
   #command: Command | null = null;
   #isSilent = false;
 
@@ -95,24 +94,6 @@ export class Pipeline implements OrderOwner, WorkOwner {
   get isFull(): boolean {
     const { maxOutputBytes } = this.#context.limits;
     return this.pendingReplies >= MAX_PENDING || this.pendingReplies * this.#expectedBytes > maxOutputBytes / 2;
-  }
-
-  /**
-   * False while keys of an answered transaction may still have their intents. Lists and counts of keys show the change only
-   * afterwards. The owner is notified then.
-   */
-  areChangesStored(): boolean {
-    const commits = this.#context.node?.commits;
-    if (commits?.isSettled !== false) return true;
-    if (this.work.hasCommitted && !this.#isSettling) {
-      this.work.hasCommitted = false;
-      this.#isSettling = true;
-      commits.whenSettled(() => {
-        this.#isSettling = false;
-        this.#owner.onReady();
-      });
-    }
-    return !this.#isSettling;
   }
 
   /** Some command has not taken effect yet. */

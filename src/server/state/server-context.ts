@@ -24,6 +24,7 @@ import { SlowLog } from "./slow-log.js";
 import { REDIS_VERSION } from "../../services/common/version.js";
 import { Users } from "./users.js";
 import { SharedScripts } from "./shared-scripts.js";
+import { RecentWrites } from "./recent-writes.js";
 
 export interface Flushable {
   /** Sends finished replies, and continues with delayed input. */
@@ -42,6 +43,7 @@ export class ServerContext {
   readonly settings: Settings;
   readonly users: Users;
   readonly rates = new Rates();
+  readonly recentWrites = new RecentWrites();
   readonly slowLog = new SlowLog();
   readonly latencyEvents = new LatencyEvents();
   /** Every open connection, oldest first. */

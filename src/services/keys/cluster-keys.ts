@@ -20,7 +20,7 @@ import { PLACE_UNIT } from "../../storage/store.js";
 import { globMatches } from "../../base/glob.js";
 import type { Admission } from "../common/admission.js";
 import { sleep } from "../common/timers.js";
-import { selectExisting } from "./existing-keys.js";
+import { readEach, selectExisting } from "./existing-keys.js";
 import type { NodeCalls } from "../common/node-calls.js";
 import { encodeMessage, keyShape } from "../common/node-message.js";
 import { prefixOfPattern } from "./key-prefix.js";
@@ -32,6 +32,9 @@ const SILENCE_MS = 1000;
 
 /** Pause before all members of a group are asked again. */
 const RETRY_MS = 50;
+/** A member waits this long for its disk to store what it has just learned. A full disk never does. */
+const STORE_MS = 1000;
+const FRESH_PER_ORDER = 256;
 /** One page covers at most this many groups. Most clusters have fewer groups, so a small cluster fits into one page. */
 const GROUPS_PER_PAGE = 8;
 
@@ -64,6 +67,8 @@ function unpackPlace(packed: bigint): bigint {
 const orderShape = z.object({
   group: countShape,
   databases: z.array(countShape).readonly(),
+  /** The member only catches up on these keys. One before version 0.4.0 ignores them. */
+  fresh: z.array(keyShape).optional(),
   /** Null: the member only counts the keys. */
   list: z
     .object({ pattern: z.string().nullable(), place: placeShape, count: countShape, type: z.string().nullish() })
@@ -204,6 +209,59 @@ export class ClusterKeys {
     return sum;
   }
 
+  /** Resolves when the members that would list these keys have their newest states, or have failed to get them. */
+  async catchUp(keys: Iterable<Key>): Promise<void> {
+    const { layout, nodeId, service } = this.#host;
+    const byGroup = new Map<number, Key[]>();
+    for (const key of keys) {
+      const group = layout.groupOf(key);
+      if (byGroup.get(group)?.push(key) === undefined) byGroup.set(group, [key]);
+    }
+    const inform = async (member: string, group: number, all: readonly Key[]): Promise<void> => {
+      for (let at = 0; at < all.length; at += FRESH_PER_ORDER) {
+        const answer = await this.#askMember(member, {
+          group,
+          databases: [],
+          list: null,
+          fresh: all.slice(at, at + FRESH_PER_ORDER),
+        });
+        if (!countedShape.safeParse(answer).success) return;
+      }
+    };
+    // Any member can be the one that lists a key. A node that holds all keys lists by itself.
+    const isAsked = (id: string): boolean => id === nodeId || (!layout.holdsAllKeys(nodeId) && service.isReachable(id));
+    await Promise.all(
+      [...byGroup].flatMap(([group, all]) =>
+        layout
+          .membersOf(group)
+          .filter(isAsked)
+          .map((id) => inform(id, group, all)),
+      ),
+    );
+  }
+
+  /** A strong read makes this node fetch what it lacks. */
+  async #learn(group: number, keys: readonly Key[]): Promise<Answer> {
+    const { service, admission, clock } = this.#host;
+    const states: { readonly found: boolean; readonly position: number }[] = [];
+    const problem = await readEach(
+      service,
+      admission,
+      keys,
+      (at, { found, position }) => (states[at] = { found, position }),
+    );
+    if (problem !== null) return { problem };
+    const untilMs = clock.tick() + STORE_MS;
+    for (const [at, key] of keys.entries()) {
+      const state = states[at];
+      while (state !== undefined && !this.#isClosed && service.groupKeys(group)?.reflects(key, state) === false) {
+        if (clock.tick() > untilMs) return { problem: "BUSY the disk is behind" };
+        await sleep(clock, 1);
+      }
+    }
+    return { count: 0 };
+  }
+
   /** Asks the members of a group one after the other, and repeats that until `needed` have answered or time is up. */
   async #ask<Expected>(
     order: Order,
@@ -243,7 +301,8 @@ export class ClusterKeys {
   }
 
   /** Answers as a member of the group. */
-  async #serve({ group: number, databases, list }: Order): Promise<Answer> {
+  async #serve({ group: number, databases, list, fresh }: Order): Promise<Answer> {
+    if (fresh !== undefined) return this.#learn(number, fresh);
     const { service, admission, layout, nodeId } = this.#host;
     const members = layout.membersOf(number);
     const reached = members.filter((id) => id === nodeId || service.isReachable(id));

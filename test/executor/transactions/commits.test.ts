@@ -73,13 +73,9 @@ describe("a transaction", () => {
     const scene = new Scene();
     const { commits } = scene.node(1);
     scene.change(1, NEW);
-    expect(commits.isSettled).toBe(false);
     const changed: string[] = [];
     scene.node(1).listen((key) => changed.push(key));
-    expect(scene.answer((done) => commits.whenSettled(() => done([...changed, commits.isSettled])))).toEqual([
-      "ub",
-      true,
-    ]);
+    expect(scene.answer((done) => commits.whenSettled(() => done([...changed])))).toEqual(["ub"]);
   });
 
   it("can be coordinated by a learner (P30)", () => {

@@ -140,12 +140,13 @@ describe("scripts on one key", () => {
   });
 
   it("that only read are answered, even if the write of others fails", async () => {
-    const { service, client } = await startTestServer();
+    const { service, client, connect } = await startTestServer();
     expect(await client.ask("EVAL", INCR, "1", "n")).toBe(1);
     service.forceWrite = () => ({ status: "unknown", message: "who knows" });
-    client.send(["EVAL", INCR, "1", "n"], ["EVAL", INCR, "1", "n"], ["EVAL", GET, "1", "n"]);
+    client.send(["EVAL", INCR, "1", "n"], ["EVAL", INCR, "1", "n"]);
     const unknown = error("UNKNOWN who knows");
-    expect(await client.receiveMany(3)).toEqual([unknown, unknown, bulk("1")]);
+    expect(await client.receiveMany(2)).toEqual([unknown, unknown]);
+    expect(await connect().ask("EVAL", GET, "1", "n")).toEqual(bulk("1"));
   });
 
   it("write only what they changed", async () => {

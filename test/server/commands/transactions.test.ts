@@ -73,9 +73,6 @@ const SESSIONS: Sessions = {
     ["NOPE", error("ERR unknown command 'NOPE', with args beginning with: ")],
     ["EXEC", ABORTED],
     ["MULTI", OK],
-    ["SCAN 0", error("ERR Command not allowed inside a transaction")],
-    ["EXEC", ABORTED],
-    ["MULTI", OK],
     ["EXEC x", error("EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command")],
     ["EXEC", error("ERR EXEC without MULTI")],
     ["MULTI", OK],
@@ -87,6 +84,9 @@ const SESSIONS: Sessions = {
     ["MULTI", OK],
     ["PING x", QUEUED],
     ["EXEC", [bulk("x")]],
+    ["MULTI", OK],
+    ["SCAN 0", error("ERR Command not allowed inside a transaction")],
+    ["EXEC", ABORTED],
   ],
   "a transaction uses several keys, kinds and databases": [
     ["MULTI", OK],
@@ -212,16 +212,10 @@ describe("a transaction", () => {
   it("is refused for a second key while a node runs an older release", async () => {
     const { client, service } = await startTestServer();
     service.hasTransactions = false;
-    client.send(
-      ["MULTI"],
-      ["SET", "a", "1"],
-      ["SET", "b", "1"],
-      ["EXEC"],
-      ["EXISTS", "a", "b"],
-      ["HSET", "h", "f", "v"],
-    );
+    client.send(["MULTI"], ["SET", "a", "1"], ["SET", "b", "1"], ["EXEC"], ["EXISTS", "a", "b"]);
     const refused = errorLike(/^CROSSKEY /);
-    expect(await client.receiveMany(6)).toEqual([OK, QUEUED, refused, errorLike(/^EXECABORT .*CROSSKEY/), 0, refused]);
+    expect(await client.receiveMany(5)).toEqual([OK, QUEUED, refused, errorLike(/^EXECABORT .*CROSSKEY/), 0]);
+    expect(await client.ask("HSET", "h", "f", "v")).toEqual(refused);
   });
 
   it("has a bounded number of keys and commands", async () => {

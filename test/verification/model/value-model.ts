@@ -102,6 +102,7 @@ function modelSteps(operation: Extract<Operation, { kind: "steps" }>, value: Mod
   const answers: string[] = [];
   for (const step of operation.steps) {
     const { next, refusal, result } = modelStep(step, now, wallMs);
+    if (refusal === "too-large") return { next: value, refusal, result: null };
     if (refusal === null && step.kind !== "read") now = { ...next, version: value.version + 1 };
     const version = now.text === null ? 0 : now.version;
     answers.push(step.kind === "read" ? readText(now) : answerText(refusal, result, version));
