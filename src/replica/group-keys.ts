@@ -5,7 +5,7 @@
  */
 import { isUserKey, type Key } from "../base/key.js";
 import { loadPLog } from "../codec/key-records.js";
-import { CLASS_PAGE, isChosenTombstone, mayBeLive } from "../codec/record.js";
+import { CLASS_LIVE, CLASS_PAGE, isChosenTombstone, mayBeLive } from "../codec/record.js";
 import type { Context } from "../paxos/context.js";
 import type { Entry } from "../paxos/entry.js";
 import { resultAt } from "../storage/loaded-key.js";
@@ -202,10 +202,7 @@ export class GroupKeys {
     this.#store.load([key], this.#results, 0);
     const { slots, slot, corrupt } = resultAt(this.#results, 0);
     const newest = slot[slots - 1];
-    return (
-      corrupt ||
-      (newest === undefined ? !found : newest.position >= position || (!found && isChosenTombstone(newest.header)))
-    );
+    return corrupt || (newest?.header[0] === CLASS_LIVE) === found || (newest?.position ?? 0) > position;
   }
 
   /** Loads the keys, and returns the size of their values. */

@@ -14,6 +14,7 @@ import { type Arguments, TextArguments } from "../resp/stored-arguments.js";
 import type { WorkerSettings } from "./protocol.js";
 import { TraceRecorder } from "./script-trace.js";
 import { ReceiverCounts } from "../../base/receiver-counts.js";
+import { MISSING_COMMANDS } from "../commands/missing-commands.js";
 
 const UNKNOWN = "ERR Unknown Redis command called from script";
 const WRONG_ARITY = "ERR Wrong number of args calling Redis command from script";
@@ -56,8 +57,8 @@ export class ScriptCommands {
   readonly #writeRefusal: string | null;
   #database: number;
   #fruitless = 0;
-  /** The last command that was not allowed is one that the scripts of Redis can call. */
-  #lacksCommand = false;
+  /** The error of the last refused command, if the scripts of Redis can call it. */
+  #failure: string | null = null;
   #publishedBytes = 0;
 
   constructor(environment: ScriptEnvironment, keyspace: Keyspace, call: ScriptCall, writeRefusal: string | null) {
@@ -75,7 +76,8 @@ export class ScriptCommands {
     const name = command?.spec.name ?? args.latin1(0).toLowerCase();
     const refusal = this.#refusal(command, name, args.argc);
     if (refusal !== null) {
-      if (refusal === NOT_ALLOWED) this.#lacksCommand = !this.#environment.noscript.has(name);
+      const isLacking = refusal === NOT_ALLOWED ? !this.#environment.noscript.has(name) : MISSING_COMMANDS.has(name);
+      this.#failure = isLacking ? refusal : null;
       this.trace.onRejected(refusal === UNKNOWN ? null : name, refusal);
       return { error: refusal };
     }
@@ -95,7 +97,7 @@ export class ScriptCommands {
 
   /** True if the script has ended with an error that Redis would not have had. Then its changes must not stay (C29). */
   isFailure(error: string): boolean {
-    return this.#lacksCommand && error.startsWith(NOT_ALLOWED);
+    return this.#failure !== null && error.startsWith(this.#failure);
   }
 
   #refusal(command: Command | null, name: string, argc: number): string | null {

@@ -16,6 +16,7 @@ import { firstKey, lastKey } from "../../redis/plans/key-places.js";
 import { change, type Handler, LOADING, NO_GROUPS, type Plan } from "../calls/plan.js";
 import { planExec } from "./exec.js";
 import { failWatch, queue, runsInTransaction, type TransactionOwner } from "./transactions.js";
+import { MISSING_COMMANDS } from "../../redis/commands/missing-commands.js";
 
 const SHOWN_NAME = 128;
 const SHOWN_ARGUMENTS = 128;
@@ -107,7 +108,10 @@ export class Dispatcher {
       if (service === null) return LOADING;
       if (layout.groups.length === 0) return NO_GROUPS;
     }
-    return this.#routing.refusal(command, args, client) ?? refusedKey(args, command, limits.maxKeyBytes);
+    const redirection = this.#routing.refusal(command, args, client);
+    if (redirection === null) return refusedKey(args, command, limits.maxKeyBytes);
+    // Only a cluster client expects it.
+    return client.knowsCluster ? redirection : failure(redirection.text);
   }
 
   #unknown(client: ClientFacts, args: Arguments): Plan {
@@ -123,7 +127,8 @@ export class Dispatcher {
       shown += `'${cString(args.latin1(index)).slice(0, SHOWN_ARGUMENTS - shown.length)}' `;
     }
     const name = cString(args.latin1(0)).slice(0, SHOWN_NAME);
-    return error(`ERR unknown command '${name}', with args beginning with: ${shown}`);
+    const text = `ERR unknown command '${name}', with args beginning with: ${shown}`;
+    return MISSING_COMMANDS.has(name.toLowerCase()) ? failure(text) : error(text);
   }
 }
 

@@ -17,6 +17,8 @@ import { roundOf } from "./rounds.js";
 import type { Services } from "../../services/services.js";
 import type { Key } from "../../base/key.js";
 
+const LARGE_REPLY_BYTES = 16 << 10;
+
 const UNBLOCKED: CallFailure = {
   status: "thrown",
   error: new CallStopped("UNBLOCKED client unblocked via CLIENT UNBLOCK"),
@@ -267,17 +269,18 @@ export class NodeWork implements ReplySink {
     if (call.wait !== undefined) this.#blocking = { handle, ending: "timeout" };
   }
 
-  /** A call that has taken much time or memory ends before its last command. The next ones will be alike. */
+  /** A call that has taken much time or memory ends before its last command. Later rounds should not load values in vain. */
   #onResults(
     first: PendingReply,
     round: readonly PendingReply[],
     results: readonly ProgramResult[],
     ending?: Unblocking,
   ): void {
+    const areLarge = results.length < round.length && results.some(({ replyBytes }) => replyBytes > LARGE_REPLY_BYTES);
     for (const [at, pending] of round.entries()) {
       const result = results[at];
       if (result === undefined) {
-        pending.maxRound = Math.min(pending.maxRound, 2 * results.length);
+        if (areLarge || at === results.length) pending.maxRound = Math.min(pending.maxRound, 2 * results.length);
         continue;
       }
       if (result.blocked !== null && ending === "close") {

@@ -83,9 +83,10 @@ export class SharedScripts {
   lookUp(shas: ReadonlySet<string>, done: (lookup: Lookup) => void): void {
     const others = this.#peers?.others() ?? [];
     const reachable = this.#reachable();
+    const asked = this.#awaited();
     const isMajority = (count: number): boolean => 2 * (count + 1) > others.length + 1;
     const texts = new Map<string, Uint8Array>();
-    let [left, answered, isDone] = [reachable.length + 1, 0, false];
+    let [left, answered, isDone] = [asked.length + 1, 0, false];
     const end = (hasAnswered: boolean): void => {
       if (hasAnswered) answered++;
       if (isDone || (--left > 0 && texts.size < shas.size)) return;
@@ -95,7 +96,7 @@ export class SharedScripts {
         absence: isMajority(answered) ? "certain" : isMajority(reachable.length) ? "unanswered" : "cut-off",
       });
     };
-    for (const node of reachable)
+    for (const node of asked)
       this.#fetch(
         node,
         [...shas].filter((sha) => sha.length === 40),
@@ -183,9 +184,14 @@ export class SharedScripts {
     return peers?.others().filter((node) => peers.service.isReachable(node)) ?? [];
   }
 
-  /** Waits only for the nodes that can be reached. */
+  /** A node that seems to be down is awaited once, because it may only be slow. */
+  #awaited(): readonly string[] {
+    const peers = this.#peers;
+    return peers?.others().filter((node) => !this.#silent.has(node) || peers.service.isReachable(node)) ?? [];
+  }
+
   #askAll(request: Request, done: () => void): void {
-    const awaited = new Set(this.#reachable());
+    const awaited = new Set(this.#awaited());
     if (awaited.size === 0) done();
     for (const node of this.#peers?.others() ?? []) {
       this.#ask(node, request, () => {

@@ -20,6 +20,8 @@ export class Publisher {
   readonly #feed: ChangeFeed;
   readonly #calls: NodeCalls;
   readonly #host: ReceiversHost;
+  /** The nodes that have not answered their last message. */
+  readonly #silent = new Set<string>();
 
   constructor(feed: ChangeFeed, host: ReceiversHost) {
     const { calls, others } = host;
@@ -57,12 +59,16 @@ export class Publisher {
     request.writeUInt32LE(channel.length);
     request.write(channel, LENGTH_BYTES, "latin1");
     request.set(message, LENGTH_BYTES + channel.length);
-    // The later commands of the publisher wait for the count, so it does not wait for a node that seems to be down.
+    // The later commands of the publisher wait for the count, so it waits only once for a node that is down.
     const { others, isReachable } = this.#host;
     const [awaited, doubted]: [string[], string[]] = [[], []];
-    for (const node of others()) (isReachable(node) ? awaited : doubted).push(node);
+    for (const node of others()) (this.#silent.has(node) && !isReachable(node) ? doubted : awaited).push(node);
     if (doubted.length > 0) this.#calls.ask(CALLS[kind], doubted, request, 0, () => undefined);
     this.#calls.ask(CALLS[kind], awaited, request, COUNT_MS, (answers) => {
+      for (const node of awaited) {
+        if (answers.has(node)) this.#silent.delete(node);
+        else this.#silent.add(node);
+      }
       let receivers = here;
       for (const bytes of answers.values()) {
         if (bytes.length === LENGTH_BYTES) receivers += Buffer.from(bytes).readUInt32LE(0);

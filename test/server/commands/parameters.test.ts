@@ -8,6 +8,7 @@ import { bulk, errorLike, OK } from "../sessions.js";
 
 /** For each parameter, a value that is not its default. */
 const VALUES: Readonly<Record<string, string>> = {
+  "command-order": "key",
   "latency-monitor-threshold": "5",
   "latency-tracking": "no",
   "latency-tracking-info-percentiles": "10 99.5",

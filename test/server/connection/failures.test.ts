@@ -48,6 +48,12 @@ describe("a failure", () => {
     expect(service.writes).toBe(0);
   });
 
+  it("includes a command of Redis that is missing", async () => {
+    const { client } = await startTestServer();
+    client.send(["RESTORE", "new", "0", "x"], ["DEL", "old"]);
+    expect(await client.receiveMany(2)).toEqual([errorLike(/unknown command/), notExecuted("BUSY")]);
+  });
+
   it("is not an error that Redis has too", async () => {
     const { client } = await startTestServer();
     client.send(["SET", "a", "x"], ["INCR", "a"], ["LPOP", "a"], ["NOPE"], ["SETRANGE", "a", "600000000", "x"]);
@@ -80,6 +86,7 @@ describe("a failure", () => {
       ["SETRANGE", "n", "2000000", "x"],
       ["SETBIT", "n", "20000000", "1"],
       ["KEYS", "*"],
+      ["RESTORE", "other", "0", "x"],
     ]) {
       client.send(...multi(["INCR", "n"], words));
       expect((await client.receiveMany(4)).at(-1)).toHaveProperty("error");

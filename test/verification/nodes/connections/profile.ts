@@ -7,13 +7,14 @@ import { ConnectionWorkload } from "./workload.js";
 export const CONNECTIONS: Profile = {
   name: "connections",
   plan: (random) =>
-    oneOf(random, [
-      { nodes: 3, changes: [], thinkMs: 15 },
-      { nodes: 3, changes: [], thinkMs: 60, faultyMs: 5000, faultEveryMs: 200 },
-      { nodes: 3, changes: [], thinkMs: 30, capacityBytes: 6 << 20, faults: ["kill", "pause", "partition"] },
-      { nodes: 6, changes: [], thinkMs: 30 },
-      { nodes: 3, changes: ["grow"], thinkMs: 150 },
-    ] as const),
+    random.chance(0.6)
+      ? { nodes: 3, changes: [], thinkMs: 25, faultyMs: 700, faultEveryMs: 150 }
+      : oneOf(random, [
+          { nodes: 3, changes: [], thinkMs: 80, faultyMs: 3500, faultEveryMs: 200 },
+          { nodes: 3, changes: [], thinkMs: 60, capacityBytes: 6 << 20, faults: ["kill", "pause", "partition"] },
+          { nodes: 6, changes: [], thinkMs: 30, faultyMs: 800 },
+          { nodes: 3, changes: ["grow"], thinkMs: 150, faultyMs: 500 },
+        ] as const),
   workload: (world) => new ConnectionWorkload(world),
   mustOccur: [
     "UNKNOWN",

@@ -175,7 +175,7 @@ export class ConnectionWorkload implements Workload {
     this.#talk(server, turns, ([watch, , change, ...rest]) => {
       if (isError(watch)) this.#world.count("refused WATCH");
       if ((isError(watch) || !isError(change)) && Array.isArray(rest.at(-1)))
-        this.#world.report("watch", "EXEC has ignored its WATCH");
+        this.#world.report("watch", `EXEC has ignored its WATCH, which got ${isError(watch) ? watch.message : "OK"}`);
       client.done(!isError(watch));
     });
   }
@@ -224,19 +224,19 @@ export class ConnectionWorkload implements Workload {
     const list = `left-${this.#requests.value()}`;
     const leaving = server.connect(() => undefined);
     leaving.send(
-      Array.from({ length: 10 }, () => [
+      Array.from({ length: 4 }, () => [
         ["RPUSH", list, "x"],
         ["PUBLISH", CHANNEL, ""],
       ]).flat(),
     );
     leaving.close();
     const questions = [["LLEN", list], ["EVAL", PUBLISHING, "0"], ...scripts.map(({ sha }) => ["EVALSHA", sha, "0"])];
-    host.process?.clock.after(200, () => {
+    host.process?.clock.after(60, () => {
       this.#talk(server, [questions], ([length, receivers, ...names]) => {
         this.#world.log(`last questions at ${host.id}: ${JSON.stringify([length, receivers, names])}`);
         this.#world.count("shared scripts", names.length);
         const isRight =
-          length === 10 &&
+          length === 4 &&
           Number(receivers) >= cluster.members.length &&
           scripts.every(({ name }, at) => names[at] === name);
         if (isRight) this.#send(server, this.#keys.map(get), "connection", (hasSucceeded) => client.done(hasSucceeded));
