@@ -151,6 +151,7 @@ export class Executor {
 
   #wake(job: Job): void {
     job.sinceTick = this.#parts.clock.tick();
+    this.#deadlines.add(job);
     this.#enqueue(job);
   }
 

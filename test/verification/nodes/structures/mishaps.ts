@@ -37,16 +37,22 @@ export class Mishaps {
     const maybeLater = (chance: number, run: () => void): void => (happens(chance) ? later(run) : run());
     const [commit, load] = [commits.commit.bind(commits), commits.load.bind(commits)];
     const [write, onChange] = [node.write.bind(node), executor.onChange.bind(executor)];
-    commits.commit = (branches, ageMs, deadlineTick, done) => {
+    commits.commit = (branches, ageMs, deadlineTick, done, mayDecide) => {
       const isUnknown = happens(0.05);
       if (isUnknown) later(() => done(UNKNOWN));
       if (isUnknown && happens(0.3)) return;
       if (happens(0.003)) world.crash(nodeId);
       maybeLater(isUnknown ? 0.7 : 0.15, () => {
-        commit(branches, ageMs, deadlineTick, (outcome) => {
-          if (happens(0.003)) world.crash(nodeId);
-          if (!isUnknown) done(outcome);
-        });
+        commit(
+          branches,
+          ageMs,
+          deadlineTick,
+          (outcome) => {
+            if (happens(0.003)) world.crash(nodeId);
+            if (!isUnknown) done(outcome);
+          },
+          mayDecide,
+        );
       });
     };
     commits.load = (keys, how, done) => load(keys, how, (all) => maybeLater(0.05, () => done(all)));
