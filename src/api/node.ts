@@ -244,6 +244,7 @@ export class PlogNode {
       kind: "set",
       value: bytes,
       expiryMs: expiry(this.#nowMs),
+      ttlMs: expiry.ttlMs,
       condition,
       returnOld: false,
     }));
@@ -323,7 +324,7 @@ export class PlogNode {
     const expiry = newExpiryOf(when);
     const operation = (): Operation => {
       const expiryMs = expiry(this.#nowMs);
-      return expiryMs === NO_EXPIRY ? { kind: "persist" } : { kind: "expire", expiryMs };
+      return expiryMs === NO_EXPIRY ? { kind: "persist" } : { kind: "expire", expiryMs, ttlMs: expiry.ttlMs };
     };
     return (await this.#write(key, operation)).status === "ok";
   }

@@ -26,7 +26,11 @@ export interface SetOptions extends NodeExpiry {
 export type ExpiresAt = { readonly ttlMs: number } | { readonly expiresAtMs: number } | number | null;
 
 /** Gives an expiry time once the cluster's time is known. */
-export type Expiry = (nowMs: () => number) => number;
+export interface Expiry {
+  (nowMs: () => number): number;
+  /** Its duration, which a write that waits for its key counts again. */
+  readonly ttlMs?: number;
+}
 
 const CONDITIONS: readonly string[] = ["none", "absent", "present"];
 const SET_NAMES: OptionNames<SetOptions> = { when: true, ...EXPIRY_NAMES };
@@ -47,7 +51,9 @@ export function expiryOf({ ttlMs, expiresAtMs }: NodeExpiry): Expiry {
   }
   if (expiresAtMs !== undefined) throw invalid("give either `ttlMs` or `expiresAtMs`, not both");
   if (typeof ttlMs !== "number" || !(ttlMs > 0)) throw invalid("`ttlMs` is a number of milliseconds above 0");
-  return (nowMs) => (ttlMs === Infinity ? NO_EXPIRY : Math.min(Number.MAX_SAFE_INTEGER, Math.ceil(nowMs() + ttlMs)));
+  if (ttlMs === Infinity) return () => NO_EXPIRY;
+  const expiry: Expiry = (nowMs) => Math.min(Number.MAX_SAFE_INTEGER, Math.ceil(nowMs() + ttlMs));
+  return Object.assign(expiry, { ttlMs: Math.ceil(ttlMs) });
 }
 
 export function newExpiryOf(when: ExpiresAt): Expiry {
