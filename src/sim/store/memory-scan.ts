@@ -79,7 +79,8 @@ const LIVE_CLASSES = [1, 4];
 
 export function countLive(disk: MemoryDisk, namespace: string): Uint32Array {
   const counts = new Uint32Array(SLOTS);
-  for (const [key, records] of disk.keys) {
+  for (const [stored, records] of disk.keys) {
+    const key = namespaceOf(stored) < 0 ? stored : keyInNamespace(stored);
     if (!key.startsWith(namespace) || !LIVE_CLASSES.includes(records.at(-1)?.current[0] ?? 0)) continue;
     const slot = slotOfName(key);
     counts[slot] = (counts[slot] ?? 0) + 1;

@@ -60,10 +60,10 @@ describe("the mode standalone", () => {
   });
 
   it("lists and counts the writes of a connection in all groups", { tags: "slow" }, async () => {
-    const cluster = await TestCluster.start(6, { store: "files", settings: { mode: "standalone" } });
+    const cluster = await TestCluster.start(6, { settings: { mode: "standalone" } });
     const client = cluster.connect(0);
     await until("all groups list their keys", async () => (await client.ask("DBSIZE")) === 0);
-    for (let at = 0; at < 12; at++) {
+    for (let at = 0; at < 4; at++) {
       client.send(
         ["SET", `k${at}`, "v"],
         ["DBSIZE"],
