@@ -81,7 +81,7 @@ import {
 import { MomentView, PresentView } from "./views.js";
 import { type Bounds, type Change, type Engine, Writer } from "./writer.js";
 import { MEDIUM, QUIET } from "../storage/native/disk-tools.js";
-import { warnOfPlaces } from "../storage/places/place.js";
+import { emitWarnings, placeWarningsOf } from "../storage/places/place.js";
 import { type Listing, listingOf } from "./listing.js";
 
 export { DIGEST_BUCKETS, type LostPlace, type StoreFacts, type StoreStats } from "../storage/store.js";
@@ -858,7 +858,7 @@ export async function openStore(options: StoreOptions): Promise<KvStore> {
       else reject(new StoreError(error?.code ?? "io", error?.message ?? "the store did not open", error));
     });
   });
-  if (native[MEDIUM] === undefined && !(QUIET in options)) warnOfPlaces(store.facts);
+  if (native[MEDIUM] === undefined && !(QUIET in options)) emitWarnings(placeWarningsOf(store.facts));
   const bounds = boundsOf(store.facts, native.maxValueBytes ?? DEFAULT_MAX_VALUE_BYTES, snapshotBytes);
   turn = new CallBatch(store, { atomicBytes: bounds.maxBatchBytes, maxPendingBytes: pendingBytes });
   const present = new PresentView(new Writer(store, turn, bounds, (writer) => sweepPeriodically(new WeakRef(writer))));

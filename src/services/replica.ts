@@ -28,6 +28,7 @@ import { openNativeStore } from "../storage/native/open-native.js";
 import { PAGE_SEED_BYTES } from "../values/structures/page-names.js";
 import { asOpenError, OpenError } from "./common/open-error.js";
 import { peerTlsOf } from "./common/tls.js";
+import { type PlaceWarning, placeWarningsOf } from "../storage/places/place.js";
 
 /** The parts of a configuration that a replica needs. */
 export type NodeSettings = Pick<
@@ -63,6 +64,7 @@ export interface RunningNode {
   readonly facts: NodeFacts;
   /** The largest value that all stores take; less than configured if one was created with a small size. */
   readonly maxValueBytes: number;
+  readonly placeWarnings?: readonly PlaceWarning[];
   readonly storeLimits?: OpenedGroups["limits"];
   /** Resolves if the node stops because of an error. */
   readonly failed: Promise<OpenError>;
@@ -105,6 +107,8 @@ export async function openRunningNode(
   if (opened instanceof Error) throw asOpenError(opened);
   if (overrides.openStore === undefined) sendWith(loadAddon().send); // the store has loaded the engine
   const { node: service, map, layout, relay } = opened;
+  const placeWarnings = overrides.openStore === undefined ? placeWarningsOf(opened.store.facts) : [];
+  for (const { text } of placeWarnings) log.warn(text);
   await awaitClusterTime(service);
   return {
     service,
@@ -116,6 +120,7 @@ export async function openRunningNode(
     get maxValueBytes() {
       return service.maxValueBytes;
     },
+    placeWarnings,
     storeLimits: opened.limits,
     failed,
     renewCertificates: (files) => sockets.renewCertificates(peerTlsOf(files)),

@@ -13,6 +13,8 @@ import { ChangeFeed } from "../../services/notifications/change-feed.js";
 import { type NodeSettings, openRunningNode, type RunningNode } from "../../services/replica.js";
 import { openServices, type ServedNode, followLargestValue, type Services } from "../../services/services.js";
 import { isReady } from "../../services/monitoring/readiness.js";
+import { otherGroupsAnswer } from "./first-contact.js";
+import { emitWarnings } from "../../storage/places/place.js";
 
 /** Most unanswered calls of one node. Further calls are rejected with BUSY. */
 export const MAX_PENDING = 16_384;
@@ -43,6 +45,7 @@ export interface ServingNode {
 export async function openServing(config: NodeSettings, log: Logger): Promise<ServingNode> {
   const certificates = certificatesOf({ tls: null, httpTls: null, peerTls: config.peerTls });
   const node = await openRunningNode(config, log);
+  emitWarnings(node.placeWarnings ?? []);
   return serve(node, config, log, certificates);
 }
 
@@ -65,12 +68,13 @@ export function serve(
   const feed = new ChangeFeed();
   feed.attach(service, clock);
   const services = openServices(node, { config, source: null, requestMs, admission, feed, vitals, log });
+  const haveAnswered = otherGroupsAnswer(node, config.nodeId);
   return {
     ...{ service, clock, feed, admission, failed },
     reach: (begin, done) => begin(services, done),
     maxValueBytes: () => maxValueBytes,
     startWaitMs: requestMs,
-    isReady: () => isReady(services) && service.now().refusal === null,
+    isReady: () => isReady(services) && service.now().refusal === null && haveAnswered(),
     holdsKeys: () => layout.isMember(config.nodeId),
     withServices: (_call, run) => run(services),
     close: () => {

@@ -42,10 +42,9 @@ export function refusalOf(
   if (state === "loading") return { code: "LOADING", message: "the node is recovering its data" };
   if (state === "failed" || state === "closed") return { code: "FAILED", message: failure };
   const why = pendingLoss === "" ? "starts for the first time" : `lost state (${pendingLoss})`;
-  return {
-    code: "LOADING",
-    message: `the node ${why} and waits for all other nodes; missing: ${sessions.waitingFor().join(", ")}`,
-  };
+  const missing = sessions.waitingFor().join(", ");
+  const step = missing === "" ? "has only just met the other nodes" : `waits for all other nodes; missing: ${missing}`;
+  return { code: "LOADING", message: `the node ${why} and ${step}` };
 }
 
 export const CUT_OFF: Refusal = {

@@ -114,7 +114,7 @@ function nodeMetrics(page: Page, context: ServerContext): void {
 
 function healthMetrics(page: Page, context: ServerContext): void {
   const { node, vitals } = context;
-  const { certificates, platform } = vitals;
+  const { certificates } = vitals;
   page.one("plogdb_ready", "gauge", "1 while /readyz answers 200.", isReady(context.node) ? 1 : 0);
   const present = node === null ? [] : replicaStatus(node).problems.map(({ kind }) => kind);
   page.head("plogdb_problem", "gauge", "1 while the node has this problem.");
@@ -128,8 +128,8 @@ function healthMetrics(page: Page, context: ServerContext): void {
   page.one(
     "plogdb_memory_limit_bytes",
     "gauge",
-    "Bytes of memory of the machine or control group.",
-    platform.memoryLimitBytes,
+    "Bytes of memory of the machine or control group; for a worker, its equal part.",
+    context.vitals.memoryLimitOf(context.config.nodeId),
   );
 }
 

@@ -94,6 +94,8 @@ export interface NodeCondition {
   readonly memory?: { readonly usedBytes: number; readonly limitBytes: number };
   /** Why the log cannot be written, null = it can. */
   readonly logFailure?: string | null;
+  /** What was wrong with the places of the volumes at the start. */
+  readonly placeWarnings?: readonly { readonly kind: string; readonly text: string }[];
   readonly problems?: readonly Problem[];
   /** Of plogdb. Read it with `versionOf`, which also knows the releases before 0.4.0. */
   readonly version?: string;

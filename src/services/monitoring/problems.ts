@@ -169,6 +169,12 @@ export const RULES: readonly Rule[] = [
         : null,
   },
   {
+    kind: "data-in-memory",
+    severity: "warning",
+    remedy: "Stop the node, and move its data to a disk.",
+    find: (status) => aboutPlaces(status, "memory"),
+  },
+  {
     kind: "log",
     severity: "warning",
     remedy: "Make space for the log, or restart the program that reads it.",
@@ -180,6 +186,12 @@ export const RULES: readonly Rule[] = [
     severity: "note",
     remedy: "plogdb cluster learner NODE off lets it vote again.",
     find: ({ node, mode }) => (mode === "learner-by-order" ? `${node} does not vote, by an operator's order.` : null),
+  },
+  {
+    kind: "data-place",
+    severity: "note",
+    remedy: "See docs/operate/disks.md#what-a-store-accepts.",
+    find: (status) => aboutPlaces(status, "not-mounted", "copy-on-write"),
   },
 ];
 
@@ -212,6 +224,11 @@ export function expiresSoon({ validUntilMs }: CertificateReport, nowMs: number):
 
 function dateOf(ms: number): string {
   return `${new Date(ms).toISOString().slice(0, 16).replace("T", " ")} UTC`;
+}
+
+function aboutPlaces({ node, placeWarnings = [] }: JudgedStatus, ...kinds: readonly string[]): string | null {
+  const texts = placeWarnings.filter(({ kind }) => kinds.includes(kind)).map(({ text }) => text);
+  return texts.length > 0 ? `At ${node}, ${texts.join("; ")}.` : null;
 }
 
 function aboutCertificates(status: JudgedStatus, judge: (one: CertificateReport) => string | null): string | null {

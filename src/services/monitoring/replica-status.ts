@@ -14,13 +14,15 @@ const TELLING_SHARE = 0.5;
 export type OwnStatus = NodeCondition & Required<Pick<NodeCondition, "problems" | "groups" | "version">>;
 
 export function replicaStatus({ service, map, vitals }: ReportedNode): OwnStatus {
-  const { clock, residentBytes, memoryLimitBytes } = vitals.platform;
+  const { clock, residentBytes } = vitals.platform;
+  const ofData = statusOfData(service, map);
   const status = {
-    ...statusOfData(service, map),
+    ...ofData,
     version: PLOGDB_VERSION,
     groups: service.groupStats().map(groupReport),
     certificates: vitals.certificates,
-    memory: { usedBytes: residentBytes(), limitBytes: memoryLimitBytes },
+    memory: { usedBytes: residentBytes(), limitBytes: vitals.memoryLimitOf(ofData.node) },
+    placeWarnings: vitals.placeWarnings,
     logFailure: vitals.logFailure(),
   };
   return { ...status, problems: problemsOf(status, clock.wallMs()) };

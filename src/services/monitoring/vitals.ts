@@ -3,11 +3,13 @@ import { Random } from "../../base/random.js";
 import type { KnownMap } from "../../map/known-map.js";
 import type { ClusterMapService } from "../../node/cluster-map-service.js";
 import type { KeyService } from "../../replica/service.js";
+import type { PlaceWarning } from "../../storage/places/place.js";
 import type { Platform } from "../common/platform.js";
 import type { CertificateReport, NodeReport } from "./cluster-report.js";
 import { Histogram } from "./histogram.js";
 import { HotKeys } from "./hot-keys.js";
 import { LoadHistory } from "./load-history.js";
+import { workerOf } from "../../base/workers.js";
 
 export class Vitals {
   readonly platform: Platform;
@@ -18,6 +20,7 @@ export class Vitals {
   readonly hotKeys: HotKeys;
   /** The certificates in use. */
   certificates: readonly CertificateReport[] = [];
+  placeWarnings: readonly PlaceWarning[] = [];
   /** Why the log cannot be written, null = it can. */
   logFailure: () => string | null = () => null;
   /** A node inside a program has no clients. */
@@ -27,6 +30,11 @@ export class Vitals {
     this.platform = platform;
     this.startedAtMs = platform.clock.wallMs();
     this.hotKeys = new HotKeys(new Random(Math.floor(platform.random() * 2 ** 32)));
+  }
+
+  /** The workers of a machine hold equal parts of its keys, so each gets an equal part of its memory. */
+  memoryLimitOf(nodeId: string): number {
+    return Math.floor(this.platform.memoryLimitBytes / workerOf(nodeId).count);
   }
 
   get uptimeMs(): number {

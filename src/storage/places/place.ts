@@ -87,7 +87,7 @@ export interface PlaceWarning {
 }
 
 /** What the user of an open volume has to know about its place. */
-export function warningsAbout({ path }: { readonly path: string }): PlaceWarning[] {
+function warningsAbout({ path }: { readonly path: string }): PlaceWarning[] {
   const facts = statSync(path, { throwIfNoEntry: false });
   if (facts === undefined) return [];
   const place = realPlaceOf(path);
@@ -102,9 +102,12 @@ export function warningsAbout({ path }: { readonly path: string }): PlaceWarning
   ];
 }
 
-/** For programs, which have no log. With durability "none", the data are not meant to last. */
-export function warnOfPlaces({ volumes, durability }: StoreFacts): void {
-  if (durability === "none") return;
-  for (const { text } of volumes.flatMap(warningsAbout))
-    process.emitWarning(text, { type: "PlogdbWarning", code: "PLOGDB_PLACE" });
+/** With durability "none", the data are not meant to last. */
+export function placeWarningsOf({ volumes, durability }: StoreFacts): PlaceWarning[] {
+  return durability === "none" ? [] : volumes.flatMap(warningsAbout);
+}
+
+/** For programs, which may have no log. */
+export function emitWarnings(warnings: readonly PlaceWarning[]): void {
+  for (const { text } of warnings) process.emitWarning(text, { type: "PlogdbWarning", code: "PLOGDB_PLACE" });
 }
