@@ -5,6 +5,7 @@
 import { type OptionNames, warnOfUnknownOptions, warnOnce } from "../config/known-options.js";
 import { EXPIRY_AT, EXPIRY_FORMAT, HEADER_BYTES } from "../storage/store.js";
 import { NO_HEADER } from "./values.js";
+import { EARLIEST_EXPIRY_MS, EXPIRY_ADVICE, whyTooEarly } from "../base/expiry-time.js";
 
 /** When a value expires. Give at most one of the two. */
 export interface ExpiryOptions {
@@ -21,8 +22,6 @@ export const EXPIRING_CLASS = 0xe7;
 export const LAST_SECOND = 2 ** 32 - 2;
 const MARK = Uint8Array.of(EXPIRING_CLASS, 0x9c, EXPIRY_FORMAT, 0x5b, 0x74, 0x74, 0x6c, 0x01);
 const EXACT_AT = 12;
-/** In 1982. Earlier times are durations of up to twelve years, or seconds since 1970. */
-const EARLIEST_MS = 4e11;
 
 /** The time that the options name. Undefined if they name none. */
 export function expiryFrom({ ttlMs, expiresAtMs }: ExpiryOptions): number | undefined {
@@ -38,16 +37,11 @@ export function expiryOption(call: string, options: ExpiryOptions | null | undef
   return expiryFrom(options);
 }
 
-/**
- * Why an expiry time cannot be meant, or null. Programs write 0 or 1 for "at once", so these only cause a warning.
- * `nowMs` is early too under the false clock of a test.
- */
+/** Like `whyTooEarly`, with a warning for "at once". `nowMs` is early too under the false clock of a test. */
 export function mistakeInTime(atMs: number, nowMs = Infinity): string | null {
-  if (atMs >= EARLIEST_MS || nowMs < EARLIEST_MS) return null;
-  const advice = "It counts milliseconds since 1970, not seconds; for a duration, use { ttlMs }";
-  if (atMs > 1) return `the expiry time ${atMs} lies in ${new Date(atMs).getUTCFullYear()}. ${advice}`;
-  warnOnce(`the expiry time ${atMs} deletes the key at once`, `. ${advice}`);
-  return null;
+  if (nowMs < EARLIEST_EXPIRY_MS) return null;
+  if (atMs <= 1) warnOnce(`the expiry time ${atMs} deletes the key at once`, `. ${EXPIRY_ADVICE}`);
+  return whyTooEarly(atMs);
 }
 
 function timeOf(atMs: number): number {

@@ -25,6 +25,7 @@ import { readValue } from "./request-body.js";
 import { keyOf, type RequestTarget } from "./request-target.js";
 import { send, sendError, sendJson } from "./responses.js";
 import type { UnreadOutput } from "./unread-output.js";
+import { whyTooEarly } from "../../base/expiry-time.js";
 
 const BYTES_TYPE = "application/octet-stream";
 const METHODS = "GET, HEAD, PUT, DELETE";
@@ -210,7 +211,11 @@ function expiryOf({ query }: RequestTarget, context: ServerContext): () => Expir
     if (refusal !== null) throw refused({ code: "NOQUORUM", message: refusal });
     return () => ({ expiryMs: context.now().wallMs + count, ttlMs: count });
   }
-  if (more.length === 0 && count > 0 && name === "expiresAtMs") return () => ({ expiryMs: count });
+  if (more.length === 0 && count > 0 && name === "expiresAtMs") {
+    const mistake = whyTooEarly(count);
+    if (mistake !== null) throw badRequest(mistake);
+    return () => ({ expiryMs: count });
+  }
   throw badRequest("the query of a PUT is ?ttlMs=MILLISECONDS or ?expiresAtMs=MILLISECONDS-SINCE-1970");
 }
 

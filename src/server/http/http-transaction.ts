@@ -14,6 +14,7 @@ import { readJson } from "./request-body.js";
 import type { RequestTarget } from "./request-target.js";
 import { send, sendError } from "./responses.js";
 import type { UnreadOutput } from "./unread-output.js";
+import { EXPIRY_ADVICE, whyTooEarly } from "../../base/expiry-time.js";
 
 export const TRANSACTION_PATH = "/v1/transaction";
 /** Of the body, and of the values in the answer. */
@@ -27,13 +28,14 @@ function requestShape(encoding: "utf-8" | "base64") {
     .transform((text) => Buffer.from(text, encoding));
   const key = bytes.transform((name) => userKey(name.toString("latin1")));
   const time = z.int().min(1).max(1e15).optional();
+  const expiresAtMs = time.refine((ms) => whyTooEarly(ms ?? 0) === null, `is too early. ${EXPIRY_ADVICE}`);
   const condition = z
     .strictObject({ key, version: z.int().min(0).optional(), exists: z.boolean().optional(), value: bytes.optional() })
     .refine((given) => Object.keys(given).length > 1, 'a condition needs "version", "exists" or "value"');
   const step = z.discriminatedUnion("op", [
     z.strictObject({ op: z.literal(["get", "delete"]), key }),
     z
-      .strictObject({ op: z.literal("put"), key, value: bytes, ttlMs: time, expiresAtMs: time })
+      .strictObject({ op: z.literal("put"), key, value: bytes, ttlMs: time, expiresAtMs })
       .refine((put) => put.ttlMs === undefined || put.expiresAtMs === undefined, 'give "ttlMs" or "expiresAtMs"'),
   ]);
   // The length is checked first, so that a long list is refused at once.

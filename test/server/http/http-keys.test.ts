@@ -83,7 +83,7 @@ describe("a key over HTTP", () => {
     expect(await client.ask("PEXPIRETIME", "a")).toBe(atMs);
     const shown = await ask(`${base}a`, "GET", { accept: "application/json" });
     expect(JSON.parse(shown.text)).toMatchObject({ expiresAtMs: atMs });
-    for (const query of ["ttlMs=0", "ttlMs=-1", "ttlMs=x", "ttl=5", "ttlMs=1&expiresAtMs=2"]) {
+    for (const query of ["ttlMs=0", "ttlMs=-1", "ttlMs=x", "ttl=5", "expiresAtMs=60000", "ttlMs=1&expiresAtMs=2"]) {
       expect(await ask(`${base}a?${query}`, "PUT", {}, "y"), query).toMatchObject({ status: 400 });
     }
     expect(await ask(`${base}a`)).toMatchObject({ text: "x" });

@@ -1,0 +1,13 @@
+/** Recognizes expiry times that a caller of the library or of the HTTP API cannot have meant. */
+
+/** In 1982. Earlier times are durations of up to twelve years, or seconds since 1970. */
+export const EARLIEST_EXPIRY_MS = 4e11;
+const YEAR_MS = 365.25 * 86_400_000;
+
+export const EXPIRY_ADVICE = "It counts milliseconds since 1970, not seconds; for a duration, use ttlMs";
+
+/** Null: the time can be meant. Programs write 0 or 1 for "at once". */
+export function whyTooEarly(atMs: number): string | null {
+  if (atMs <= 1 || atMs >= EARLIEST_EXPIRY_MS) return null;
+  return `the expiry time ${atMs} lies in ${1970 + Math.floor(atMs / YEAR_MS)}. ${EXPIRY_ADVICE}`;
+}
