@@ -30,7 +30,7 @@ import { SlotSizes } from "./orders/slot-sizes.js";
 import type { NodeSettings, RunningNode } from "./replica.js";
 
 /** The parts of an open node that the services use. */
-export interface ServedNode extends Pick<RunningNode, "layout" | "spares" | "map" | "relay"> {
+export interface ServedNode extends Pick<RunningNode, "layout" | "spares" | "map" | "relay" | "placeWarnings"> {
   readonly service: KeyService & ReachedParts;
   readonly maxValueBytes?: number;
   readonly storeLimits?: RunningNode["storeLimits"];
@@ -80,6 +80,7 @@ export function openServices(node: ServedNode, settings: ServiceSettings): Servi
   const calls = new NodeCalls(relay, clock, random);
   const parts = { service, calls, admission, layout, nodeId, clock, distanceTo: relay.distanceTo.bind(relay) };
   const background = { ...parts, clock: clockUntil(clock, closed.signal) };
+  vitals.placeWarnings = node.placeWarnings ?? [];
   const reported = { service, map, layout, vitals };
   const findHolders = (): readonly string[] => layout.ranges.flatMap(({ group }) => layout.membersOf(group));
   // A machine that was replaced can still have subscribers.

@@ -8,6 +8,8 @@ import type { RunningServer } from "../../src/server/server.js";
 import { freePort, until } from "../support/processes.mjs";
 import { ask, startHttpNode } from "./http/http-harness.js";
 import { startNodes } from "./three-nodes.js";
+import { Vitals } from "../../src/services/monitoring/vitals.js";
+import { realPlatform } from "../../src/services/common/platform.js";
 
 function get(server: RunningServer | undefined, path: string) {
   return ask(`http://127.0.0.1:${server?.http?.port}${path}`);
@@ -82,4 +84,9 @@ it("logs a lasting problem with its remedy once per hour, and its end", () => {
     log.update(second === 1 || (second > 9 && second < 4000) ? [full] : [], second * 1000);
   const line = { level: 50, problem: "full", msg: "Full. Delete." };
   expect(lines).toMatchObject([line, line, { ended: "full" }]);
+});
+
+it("gives each worker its part of the machine's memory", () => {
+  const vitals = new Vitals({ ...realPlatform(), memoryLimitBytes: 4000 });
+  expect(["n1", "n1.2/4"].map((id) => vitals.memoryLimitOf(id))).toEqual([4000, 1000]);
 });

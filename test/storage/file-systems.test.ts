@@ -8,6 +8,8 @@ import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { type KvStore, openStore, type StoreOptions } from "../../src/api/storage.js";
 import { loopDevicesWork } from "./loop-device.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
+import { openNode } from "../../src/index.js";
+import { freePort } from "../support/processes.mjs";
 
 const works = loopDevicesWork() && spawnSync("mkfs.ext4", ["-V"]).status === 0;
 const note = works ? "" : " (skipped: needs root, loop devices and mkfs.ext4)";
@@ -148,6 +150,14 @@ describe.skipIf(!works)(`a store on a file system${note}`, () => {
       },
     );
   }
+
+  it("is a problem of its node on tmpfs", async () => {
+    const [data, n1] = [mount("tmpfs", "memory", "-t", "tmpfs"), `127.0.0.1:${await freePort()}`];
+    const node = await openNode({ cluster: "c", node: "n1", nodes: { n1 }, data, storage: { size: "16MiB" } });
+    await node.ready;
+    const { problems } = await node.status().finally(() => node.close());
+    expect(problems).toMatchObject([{ kind: "data-in-memory" }]);
+  });
 
   it("reports that the data are in memory on tmpfs", async () => {
     const store = await open(mount("tmpfs", "memory", "-t", "tmpfs"));

@@ -217,3 +217,12 @@ describe("fio's command line", () => {
     }
   });
 });
+
+it("gives no verdict for another directory than the one that was written", { tags: "slow" }, async () => {
+  const common = `--size 8MiB --state ${home}/log --verify`;
+  expect((await bench(`${common} write --seconds 1 --dir ${home}/new`)).stderr).toContain(
+    "does not exist, and is created",
+  );
+  const { code, stdout } = await bench(`${common} check --dir ${home}/nwe`);
+  expect([code, stdout]).toEqual([1, expect.stringMatching(/^NO VERDICT: .*check --dir/)]);
+});
