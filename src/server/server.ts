@@ -87,6 +87,7 @@ export async function startServer(
     context.shutdown = () => resolve("a client sent SHUTDOWN");
   });
   logScripts(context, log);
+  context.refusedClients.log = log;
   const resp = new RespListener(context, new Dispatcher(context, commands), log);
   const http = config.http === null ? null : new HttpListener(context, log);
   const probes = probesOf(context, log);

@@ -12,7 +12,7 @@ import { freshDisk, memoryOpener } from "./memory-replica.js";
 import { canMakeCertificates, Certificates } from "../support/certificates.mjs";
 import { freePort, until } from "../support/processes.mjs";
 import { RespClient } from "../support/resp-client.mjs";
-import { startTestServer, testConfig } from "./harness.js";
+import { startTestServer, testConfig, userEntry } from "./harness.js";
 import { directoryOfFile } from "../support/temporary-directory.js";
 
 const canTry = spawnSync("redis-cli", ["--version"]).status === 0;
@@ -187,3 +187,30 @@ describe.runIf(canMakeCertificates)("TLS for clients", () => {
     expect(said).toBe("OK\n");
   });
 });
+
+it.runIf(canMakeCertificates)(
+  "logs failed handshakes and logins once, without their secrets, and counts them all",
+  async () => {
+    made.authority("own");
+    made.certificate("server", "own");
+    const lines: string[] = [];
+    const log = pino({ level: "warn" }, { write: (line: string) => void lines.push(line) });
+    const config = {
+      ...testConfig(),
+      http: { host: "127.0.0.1", port: 0 },
+      httpTls: files("server"),
+      users: [await userEntry("ops", "admin")],
+    };
+    const server = await startServer(config, log, memoryOpener(freshDisk(1)));
+    onTestFinished(() => server.close());
+    const [port, trusting] = [server.http?.port ?? 0, { rejectUnauthorized: false }];
+    connectTcp(server.client).end("AUTH secret ops\r\nAUTH secret ops\r\n").resume();
+    await fetchText(port, "/livez", { ...trusting, maxVersion: "TLSv1.2" });
+    await until("both are counted", async () =>
+      (await fetchText(port, "/metrics", trusting)).includes("failed_logins_total 2"),
+    );
+    expect(lines.filter((line) => line.includes("a login as an unknown user"))).toHaveLength(1);
+    expect(lines.join()).toContain("needs TLS 1.3");
+    expect(lines.join()).not.toContain("secret");
+  },
+);

@@ -70,7 +70,8 @@ function authenticate(name: string, password: string, welcome: (out: ReplyWriter
         answer(verdict);
       });
     },
-    render: (out, verdict, { users }, client) => {
+    render: (out, verdict, { users, refusedClients }, client) => {
+      if (verdict === "wrong") refusedClients.onLogin(name, client.remoteAddress);
       if (verdict === "busy") out.error("BUSY too many passwords are being checked; try again");
       // The configuration may have changed since the check: then `find` returns another user, or none.
       else if (verdict === "wrong" || user === null || users.find(name) !== user) out.error(WRONG_PASSWORD.text);

@@ -81,8 +81,7 @@ export class RespListener {
       this.#accept(ByteStream.over(socket), audience);
     });
     secure.on("tlsClientError", (error, socket) => {
-      context.counters.failedHandshakes++;
-      this.#log.debug({ client: socket.remoteAddress }, `a TLS handshake with a client failed: ${error.message}`);
+      context.refusedClients.onHandshake(error, socket.remoteAddress);
       socket.destroy();
     });
     // This limit includes clients that are still in their TLS handshake. They do not count towards `maxClients` yet.

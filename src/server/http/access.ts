@@ -35,7 +35,10 @@ export function checkHost({ config }: Pick<ServerContext, "config">, { host }: P
 }
 
 /** The user of the request's Basic credentials. Rejects with an HttpError. */
-export async function userOf({ users, counters }: ServerContext, { headers }: IncomingMessage): Promise<User> {
+export async function userOf(
+  { users, counters, refusedClients }: ServerContext,
+  { headers, socket }: IncomingMessage,
+): Promise<User> {
   if (users.initial !== null) return users.initial;
   const [, encoded = ""] = /^basic +([A-Za-z0-9+/=]+)$/i.exec(headers.authorization ?? "") ?? [];
   const credentials = Buffer.from(encoded, "base64").toString("latin1");
@@ -47,6 +50,7 @@ export async function userOf({ users, counters }: ServerContext, { headers }: In
   const user = users.find(name);
   if (verdict === "ok" && user !== null) return user;
   counters.failedHandshakes++;
+  refusedClients.onLogin(name, socket.remoteAddress);
   throw new HttpError(401, "WRONGPASS", "invalid username-password pair");
 }
 

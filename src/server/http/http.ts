@@ -88,8 +88,7 @@ export class HttpListener {
     else {
       const secure = createTlsServer({ ...limits, ...serverOptions("httpTls", httpTls) }, respond);
       secure.on("tlsClientError", (error, socket) => {
-        context.counters.failedHandshakes++;
-        log.debug({ client: socket.remoteAddress }, `http: no TLS: ${error.message}`);
+        context.refusedClients.onHandshake(error, socket.remoteAddress);
         socket.destroy();
       });
       this.#secure = secure;

@@ -25,6 +25,7 @@ import { REDIS_VERSION } from "../../services/common/version.js";
 import { Users } from "./users.js";
 import { SharedScripts } from "./shared-scripts.js";
 import { RecentWrites } from "./recent-writes.js";
+import { RefusedClients } from "./refused-clients.js";
 
 export interface Flushable {
   /** Sends finished replies, and continues with delayed input. */
@@ -42,6 +43,7 @@ export class ServerContext {
   readonly vitals: Vitals;
   readonly settings: Settings;
   readonly users: Users;
+  readonly refusedClients: RefusedClients = new RefusedClients(this);
   readonly rates = new Rates();
   readonly recentWrites = new RecentWrites();
   readonly slowLog = new SlowLog();

@@ -3,6 +3,7 @@ export const SERVER_COUNTERS = [
   ["connections", "Connections that Redis clients have opened."],
   ["rejectedConnections", "Connections that were refused, because too many were open."],
   ["failedHandshakes", "Handshakes of TLS that failed, and failed logins over HTTP."],
+  ["failedLogins", "Logins with a wrong name or password, on all ports."],
   ["commands", "Commands received."],
   ["busy", "Requests that were refused as BUSY."],
   ["inputBytes", "Bytes received from Redis clients."],
