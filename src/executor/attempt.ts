@@ -101,6 +101,7 @@ export class Attempt {
   #run: RunResult | null = null;
   #runs = 0;
   #confirmations = 0;
+  #hasEnded = false;
   /** The time of the last run. */
   #nowMs = 0;
   /** From this tick on, the present step counts as stalled. Runs and loads of pages have limits of their own. */
@@ -286,6 +287,7 @@ export class Attempt {
   }
 
   #decide(run: RunResult): void {
+    assert(!run.isVoid, "nothing follows from a void run (C8)");
     if (run.spoilers.length > 0) {
       for (const [at, job] of this.#jobs.entries()) job.isAlone ||= run.spoilers.includes(at);
       this.#end(() => null);
@@ -310,6 +312,7 @@ export class Attempt {
    * beginning (T12).
    */
   #confirm(run: RunResult): void {
+    assert(run.changes.size === 0, "reads confirm only a run without changes (C9)");
     const { usedKeys } = run;
     if (usedKeys.length <= 1 && usedKeys.every((key) => this.#loads.strong.has(key))) {
       this.#succeed(run);
@@ -325,6 +328,9 @@ export class Attempt {
   }
 
   #commit(run: RunResult): void {
+    assert(!this.#hasEnded, "an attempt that has ended commits nothing");
+    assert(run === this.#run, "only the last run of an attempt commits");
+    assert(run.spoilers.length === 0, "no call of a committed run has failed after a change (C6)");
     const { commits, clock, requestTicks } = this.#parts;
     const claimed = this.#claimed.length === 0 ? null : new Set(this.#claimed);
     const branches = run.usedKeys.map((key): Branch => {
@@ -374,6 +380,7 @@ export class Attempt {
   #onCommitted(run: RunResult, branches: readonly Branch[], outcome: CommitOutcome): void {
     const { pages } = this.#parts;
     if (outcome.status === "ok") {
+      assert(outcome.states.length === branches.length, "a commit returns the state of each key");
       if (run.garbage.length > 0) pages.free(run.garbage);
       for (const [at, { key, base }] of branches.entries()) this.#loads.put(key, outcome.states[at] ?? base);
       this.#succeed(run);
@@ -445,6 +452,8 @@ export class Attempt {
   }
 
   #end(outcomeOf: (index: number) => CallOutcome | null, states: Ending["states"] = null): void {
+    assert(!this.#hasEnded, "an attempt ends once");
+    this.#hasEnded = true;
     if (this.#claimed.length > 0) this.#parts.commits.release(this.#claimed);
     this.#owner.onEnded({ outcomes: this.#jobs.map((_, at) => outcomeOf(at)), run: this.#run, states });
   }

@@ -2,6 +2,7 @@
  * Forms batches (C10). Each key has a queue of jobs, and belongs to at most one batch at a time. A job joins a batch when
  * it is the first in all its queues. All queues are in the order of arrival, so jobs never wait for each other in a cycle.
  */
+import { assert } from "../base/assert.js";
 import type { Key } from "../base/key.js";
 import { TransientMap } from "../base/transient-map.js";
 import type { Job } from "./job.js";
@@ -78,9 +79,10 @@ export class BatchQueue {
     batch.held.push(key);
   }
 
-  release({ held }: Batch): void {
-    for (const key of held) {
+  release(batch: Batch): void {
+    for (const key of batch.held) {
       const queue = this.#queueOf(key);
+      assert(queue.holder === batch, "a key belongs to one batch at a time (C10)");
       queue.holder = null;
       if (queue.jobs[0] === undefined) this.#queues.delete(key);
       else this.#candidates.add(queue.jobs[0]);
@@ -95,7 +97,8 @@ export class BatchQueue {
       for (const key of job.keys) {
         this.hold(batch, key);
         const { jobs } = this.#queueOf(key);
-        jobs.shift();
+        const first = jobs.shift();
+        assert(first === job, "a job overtakes no other one on its keys (C10)");
         if (jobs[0] !== undefined && jobs[0] !== next.at(-1)) next.push(jobs[0]);
       }
     }

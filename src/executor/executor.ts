@@ -5,6 +5,7 @@
  * This file moves jobs between their three places: the queues (batch-queue.ts), an attempt (attempt.ts) and the parking
  * (parking.ts). The executor knows neither groups nor Paxos nor the protocols of clients.
  */
+import { assert } from "../base/assert.js";
 import type { Key } from "../base/key.js";
 import type { KeyState } from "../values/content.js";
 import { Attempt, type AttemptParts, type Ending, LATE } from "./attempt.js";
@@ -157,6 +158,7 @@ export class Executor {
 
   /** A reader queues behind woken calls, so that it does not see an element that a blocked client is about to take. */
   #enqueue(job: Job): void {
+    assert(job.attempt === null, "a job is never both in an attempt and in a queue");
     const isFree = job.call.access === "read" && job.losses === 0;
     if (isFree && !job.keys.some((key) => this.#parking.hasWoken(key))) this.#readers.push(job);
     else this.#queue.add(job);
@@ -224,10 +226,12 @@ export class Executor {
   }
 
   #onEnded(jobs: readonly Job[], batch: Batch | null, { outcomes, run, states }: Ending): void {
+    assert(outcomes.length === jobs.length, "an attempt decides on each of its jobs");
     for (const key of run?.usedKeys ?? []) this.#learn(key, states?.get(key), batch !== null);
     if (states !== null && run !== null && run.events.length > 0) this.onEvents?.(run.events);
     for (const [at, job] of jobs.entries()) {
       const outcome = outcomes[at] ?? null;
+      assert(outcome?.status !== "ok" || states !== null, "only a confirmed run has results (C9)");
       job.attempt = null;
       if (job.isOver) continue;
       if (outcome?.status === "ok" && run?.calls[at]?.isChange === true) job.call.onChanged?.(run.calls[at].keys);
@@ -253,6 +257,7 @@ export class Executor {
   }
 
   #park(job: Job, outcome: CallOutcome, seen: ReadonlyMap<Key, Sighting>): void {
+    assert(!job.isOver, "a call that has its outcome does not wait (C23)");
     if (job.provisional === null) this.waiting++;
     this.#deadlines.remove(job);
     job.provisional = outcome;

@@ -2,6 +2,7 @@
  * Commits several keys: intents at the secondary keys, then the decision at the primary key, then the reply (T2 to T5).
  * An attempt never waits for another transaction, so intents cause no deadlock. All state here may be lost at any time.
  */
+import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import type { KeyState } from "../../values/content.js";
 import type { ReadOutcome, WriteOutcome } from "../../values/operation.js";
@@ -77,6 +78,7 @@ export class Coordinator {
   }
 
   begin(request: Request): void {
+    assert(request.branches.includes(request.primary), "the primary key is one of the transaction (T1)");
     const { branches, primary, writer, deadlineTick, done } = request;
     const { stamp, position } = primary.base;
     const isChecked = ({ role }: Branch): boolean => role === "look" && primary.role === "last";
@@ -112,7 +114,12 @@ export class Coordinator {
       branches.filter(
         (branch) => branch !== primary && !isChecked(branch) && (branch.isClaimed === true) === areClaimed,
       );
-    const decide = (): void => (request.mayDecide() ? this.decide(attempt) : this.rollBack(attempt, WITHDRAWN));
+    const decide = (): void => {
+      assert(attempt.lost.length === 0, "an attempt that has lost a key is not decided (T2)");
+      assert(attempt.refusal === null, "an attempt with a refused intent is not decided (T2)");
+      if (request.mayDecide()) this.decide(attempt);
+      else this.rollBack(attempt, WITHDRAWN);
+    };
     // An attempt whose claims an older writer has taken must not put intents in that writer's way at other keys.
     forAll(withIntent(true), "place", () => forAll(withIntent(false), "place", () => forAll(checked, "check", decide)));
   }

@@ -2,6 +2,7 @@
  * Ends the intents and records of transactions, whichever node began them (T5 to T7). Any number of nodes may do this
  * at once, while the coordinator runs or after its death.
  */
+import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import type { TransactionFigures } from "../../replica/common/transaction-figures.js";
 import type { ReadOutcome } from "../../values/operation.js";
@@ -113,6 +114,7 @@ export class Resolver {
 
   /** Ends the intents of a decided transaction. Reports whether all of them are certainly gone. */
   resolveAll(id: string, keys: readonly Key[], verdict: Verdict, done: (areEnded: boolean) => void): void {
+    assert(verdict !== "undecided", "intents end only after the decision (T5)");
     const operation = { kind: "resolve", id, isCommitted: verdict === "committed" } as const;
     mapWindowed<Key, boolean>(
       keys,
