@@ -31,10 +31,11 @@ export async function awaitOrder(
 ): Promise<void> {
   const pause = (): Promise<void> => sleep(POLL_MS, undefined, { signal });
   while (node.map.map.version < version) await pause();
-  for (const order = { command, map: node.map.map }; ; await pause()) {
+  for (const order = { command, map: node.map.map }; ; ) {
     const reports = await node.queries.reports();
     const state = orderState(order, node.map.map, reports);
     if (state.kind === "called-off") throw new PlogError("REFUSED", state.text);
     if (state.kind === "done") return;
+    await pause();
   }
 }

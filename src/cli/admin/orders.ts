@@ -50,15 +50,17 @@ function wordsOf(command: MoveCommand): string[] {
 /** Prints what the order waits for, and returns when it is done. Rejects if it is called off. */
 export async function awaitOrder(options: AdminOptions, order: GivenOrder, output: Output): Promise<void> {
   const access = accessOf(options);
-  for (let [shown, shownMs] = ["", -Infinity]; ; await sleep(POLL_MS)) {
+  for (let [shown, shownMs] = ["", -Infinity]; ; ) {
     const state = await stateOf(options, order, access);
     if (state.kind === "done") return;
     if (state.kind === "called-off") throw new CommandError(EXIT.failed, state.text);
     const { text, slotsLeft } = state;
-    if (text === shown || (slotsLeft !== 0 && performance.now() - shownMs < SHOW_MS)) continue;
-    output.event("moving", { slotsLeft, text });
-    output.line(text);
-    [shown, shownMs] = [text, performance.now()];
+    if (text !== shown && (slotsLeft === 0 || performance.now() - shownMs >= SHOW_MS)) {
+      output.event("moving", { slotsLeft, text });
+      output.line(text);
+      [shown, shownMs] = [text, performance.now()];
+    }
+    await sleep(POLL_MS);
   }
 }
 
