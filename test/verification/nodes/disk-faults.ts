@@ -8,6 +8,7 @@ import type { FaultKind } from "../../../src/sim/fault-kinds.js";
 import type { Host, SimulatedNodes } from "../../../src/sim/nodes.js";
 import { StoreOpenError } from "../../../src/storage/errors.js";
 import { type DiskArena, DiskStrikes, type StruckCluster } from "../swarm/disk-strikes.js";
+import type { NodesPlan } from "./profile.js";
 
 export const DISK_FAULTS = [
   ...["read-error", "write-error", "flush-error", "short-write", "torn-write", "lost-unflushed", "reordered-writes"],
@@ -33,7 +34,11 @@ export class DiskFaults {
   readonly #cluster: SimulatedNodes;
   #failures = 0;
 
-  constructor(cluster: SimulatedNodes, arena: Pick<DiskArena, "random" | "meanwhile" | "alone" | "report">) {
+  constructor(
+    cluster: SimulatedNodes,
+    { changes }: NodesPlan,
+    arena: Pick<DiskArena, "random" | "meanwhile" | "alone" | "report">,
+  ) {
     const index = arena.random.below(cluster.hosts.length);
     const struck = struckNodes(cluster);
     this.#cluster = cluster;
@@ -42,7 +47,8 @@ export class DiskFaults {
       ...arena,
       cluster: struck,
       plan: {
-        expendable: [index],
+        // A machine that replaces another one counts as a lost disk. A key that is lost twice waits for an operator.
+        expendable: changes.includes("replace") ? [] : [index],
         roams: null,
         get replicas() {
           return cluster.hosts.length;
@@ -69,7 +75,7 @@ export class DiskFaults {
   /** Returns true if an injected fault explains the error. */
   onFatal(host: Host, error: Error): boolean {
     const at = this.#cluster.hosts.indexOf(host);
-    if (host === this.expendable && ++this.#failures === MOST_FAILURES)
+    if (this.strikes.mayHaveLost(at) && ++this.#failures === MOST_FAILURES)
       this.#cluster.time.after(0, () => this.#replaceDisk());
     if (error instanceof StoreOpenError) return this.strikes.isOpenExpected(at, error);
     return error instanceof NodeError && this.strikes.isExpected(at, error);

@@ -62,7 +62,7 @@ export class Faults {
     this.#random = random;
     this.#clocks = clocks;
     const arena = { random, report, meanwhile: this.#within.bind(this), alone: this.#beAlone.bind(this) };
-    this.#disks = DISK_FAULTS.some((kind) => plan.faults.includes(kind)) ? new DiskFaults(cluster, arena) : null;
+    this.#disks = DISK_FAULTS.some((kind) => plan.faults.includes(kind)) ? new DiskFaults(cluster, plan, arena) : null;
   }
 
   explainsAlarm(host: Host, text: string): boolean {

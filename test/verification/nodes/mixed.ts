@@ -1,6 +1,7 @@
 /** The profile "mixed" of `npm run sim`: each seed draws some of all faults, and workloads that run side by side. */
 import { DEFAULT_REPAIR } from "../../../src/replica/common/options.js";
 import { oneOf, shuffled } from "../draw.js";
+import { CONNECTIONS } from "./connections/profile.js";
 import { ALL_FAULTS } from "./faults.js";
 import { KeyWorkload } from "./keys.js";
 import { LOG_KEYS, LOGS } from "./logs.js";
@@ -17,9 +18,12 @@ const WORKLOADS: readonly Profile["workload"][] = [
   LOGS.workload,
 ];
 
+/** A server takes the one listener of its node, which the logs need, and writes pages that the structures do not expect. */
+const WITH_SERVERS: typeof WORKLOADS = [CONNECTIONS.workload, (world) => new KeyWorkload(world)];
+
 function together(world: World): Workload {
   const { random } = world;
-  const chosen = shuffled(random, WORKLOADS).slice(random.below(WORKLOADS.length));
+  const chosen = random.chance(0.2) ? WITH_SERVERS : shuffled(random, WORKLOADS).slice(random.below(WORKLOADS.length));
   const all = chosen.map((workload) => workload(world));
   return {
     next: (client) => oneOf(random, all).next(client),
@@ -66,6 +70,16 @@ export const MIXED: Profile = {
     patienceMs: 2000 * DEFAULT_REPAIR.verifySeconds,
   }),
   workload: together,
-  mustOccur: [...ALL_FAULTS, "routed", "pages: freed", "several keys changed", "appended", "grow", "replace", "shrink"],
+  mustOccur: [
+    ...ALL_FAULTS,
+    "routed",
+    "pages: freed",
+    "several keys changed",
+    "appended",
+    "messages",
+    "grow",
+    "replace",
+    "shrink",
+  ],
   seedsForAll: 500,
 };

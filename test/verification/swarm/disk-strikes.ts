@@ -128,6 +128,10 @@ export class DiskStrikes {
     for (const disk of this.#arena.cluster.disks) if (disk instanceof EngineDisk) disk.disarm();
   }
 
+  mayHaveLost(replica: ReplicaId): boolean {
+    return this.#losses.has(replica);
+  }
+
   mayBeBroken(replica: ReplicaId): boolean {
     return this.#losses.has(replica) || this.#errors.has(replica);
   }

@@ -6,7 +6,7 @@ import type { World } from "../profile.js";
 import { type HistoryCall, judgeSerializability } from "../transactions/serializability.js";
 import type { Request } from "./requests.js";
 
-/** By this much the time of two nodes can differ. */
+/** By this much the time of two nodes can differ, unless clocks jump or drift. */
 const SKEW_MS = 120;
 
 export interface Answer {
@@ -57,6 +57,7 @@ function callsOf(
   world: World,
 ): HistoryCall[] {
   const calls: HistoryCall[] = [];
+  const skewMs = Math.max(SKEW_MS, world.clocks.latestWallMs() - world.clocks.earliestWallMs());
   let failure: "none" | "refused" | "unknown" = "none";
   for (const [request, answer] of steps) {
     const reply = answer?.reply;
@@ -79,7 +80,7 @@ function callsOf(
       reads: new Map(hasSucceeded ? request.reads.map((key, at) => [key, values[at] ?? null]) : []),
       writes: new Map(Object.entries(request.writes)),
       after: calls.at(-1),
-      ...(request.lifeMs === undefined ? {} : { expiry: start + (request.lifeMs - SKEW_MS) * 1000 }),
+      ...(request.lifeMs === undefined ? {} : { expiry: start + (request.lifeMs - skewMs) * 1000 }),
     });
   }
   return calls;
