@@ -15,8 +15,8 @@ import { Pipeline } from "../../../../src/server/connection/pipeline.js";
 import { Coordinator } from "../../../../src/executor/transactions/coordinator.js";
 import { IntentReads } from "../../../../src/executor/transactions/reads.js";
 
-const CALM = { nodes: 3, changes: [], faults: [], thinkMs: 3, faultyMs: 1000, patienceMs: 3000 } as const;
-const BUSY = { ...CALM, thinkMs: 15, faults: ["slow-disk", "clog"], faultEveryMs: 100 } as const;
+const CALM = { nodes: 3, changes: [], faults: [], thinkMs: 5, faultyMs: 400, patienceMs: 1500 } as const;
+const BUSY = { ...CALM, thinkMs: 15, faultyMs: 1000, faults: ["slow-disk", "clog"], faultEveryMs: 100 } as const;
 const OUTAGES = {
   nodes: 3,
   changes: [],
@@ -60,6 +60,7 @@ export const CONNECTION_MUTANTS: readonly NodesMutant[] = [
   },
   {
     name: "refused-watch-is-forgotten",
+    plan: CALM,
     rule: "C29",
     apply: around(Dispatcher, "plan", (plan, all) => {
       if (all[0].watch?.hasFailed === true) all[0].watch = null;

@@ -171,7 +171,8 @@ export class ConnectionWorkload implements Workload {
 
   /** The client ignores the reply of WATCH. Its own write must fail the transaction. */
   #watchKey(server: SimulatedServer, client: Client): void {
-    const turns = [[["WATCH", "watched"]], [["PING"]], [["INCR", "watched"]], multi(["INCR", "watched"])];
+    const tooLong = this.#world.random.chance(0.2) ? ["k".repeat(20_000)] : [];
+    const turns = [[["WATCH", "watched", ...tooLong]], [["PING"]], [["INCR", "watched"]], multi(["INCR", "watched"])];
     this.#talk(server, turns, ([watch, , change, ...rest]) => {
       if (isError(watch)) this.#world.count("refused WATCH");
       if ((isError(watch) || !isError(change)) && Array.isArray(rest.at(-1)))
