@@ -26,7 +26,7 @@ const STEPS = [
     "sim of nodes",
     "sim",
     "--profile",
-    "nodes,moves,replacement,zones,transactions,structures,logs,mixed",
+    "nodes,moves,replacement,zones,transactions,structures,logs,mixed,connections",
     "--seeds",
     scaled(2000),
   ],
