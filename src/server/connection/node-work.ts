@@ -305,11 +305,10 @@ export class NodeWork implements ReplySink {
       first.program = null;
       this.start(first);
     } else {
-      for (const pending of round)
-        this.#answer(
-          pending,
-          failure.status === "unknown" && programOf(pending).access === "read" ? NOT_READ : failure,
-        );
+      // A read before a write of unknown outcome must not count as refused, because that write may have followed it (C29).
+      const lastWrite = round.findLastIndex((pending) => programOf(pending).access === "write");
+      for (const [at, pending] of round.entries())
+        this.#answer(pending, failure.status === "unknown" && at > lastWrite ? NOT_READ : failure);
       this.#owner.endRound(first, failureText(failure));
     }
   }

@@ -40,6 +40,14 @@ describe("a failure", () => {
     expect(await client.receiveMany(3)).toEqual([error("UNKNOWN who knows"), errorLike(/^BUSY /), { simple: "PONG" }]);
   });
 
+  it("does not call a read refused if the write behind it may be applied", async () => {
+    const { client, service } = await startTestServer();
+    await client.ask("SET", "a", "1");
+    service.forceWrite = () => ({ status: "unknown", message: "who knows" });
+    client.send(["GET", "a"], ["DEL", "a"]);
+    expect(await client.receiveMany(2)).toEqual([error("UNKNOWN who knows"), error("UNKNOWN who knows")]);
+  });
+
   it("refuses all of a pipeline that is longer than the buffers", async () => {
     const { client, service } = await startTestServer({}, { maxKeyBytes: 8 });
     const sets = Array.from({ length: 3000 }, (_, at) => ["SET", `k${at}`, "x".repeat(500)]);
