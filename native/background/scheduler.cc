@@ -11,6 +11,9 @@ constexpr uint64_t kSampleUs = 1'000'000;
 constexpr uint64_t kWaitingUs = 5'000;
 constexpr uint64_t kLowOnSpaceUs = 100'000;
 constexpr uint64_t kHoursUs = 60'000'000;
+constexpr uint64_t kLoadChunkBytes = 1 << 20;
+constexpr uint64_t kHurriedChunkBytes = 16 << 20;
+constexpr uint64_t kTurnsPerScrub = 8;  // while other reads wait
 
 }  // namespace
 
@@ -49,6 +52,13 @@ void BackgroundScheduler::SetScrub(const ScrubOptions& options) {
   Wake();
 }
 
+void BackgroundScheduler::LoadCache() {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  load_wanted_ = true;
+  totals_.load_progress = 0;
+  Wake();
+}
+
 void BackgroundScheduler::SetWaiting(bool waiting) {
   const bool news = waiting_.exchange(waiting, std::memory_order_relaxed) != waiting;
   for (Volume& volume : volumes_) {
@@ -59,6 +69,13 @@ void BackgroundScheduler::SetWaiting(bool waiting) {
 
 void BackgroundScheduler::TakeOptions(uint64_t now_us) {
   const std::lock_guard<std::mutex> lock(mutex_);
+  if (std::exchange(load_wanted_, false)) {
+    load_began_us_ = now_us;
+    for (Volume& volume : volumes_) {
+      volume.scrubber.Stop();  // it pauses during the load, and must not hold an extent meanwhile
+      volume.loader.Begin();
+    }
+  }
   if (!std::exchange(changed_, false)) return;
   merge_now_ = merge_;
   for (Volume& volume : volumes_) {
@@ -98,6 +115,49 @@ void BackgroundScheduler::Examine(const VolumeParts& volume, uint32_t extent) {
   }
 }
 
+// Merge must keep pace with the callers, so it has the first claim on the budget (D11).
+bool BackgroundScheduler::Merge(Volume* volume, bool allowed, bool waiting, uint64_t* due_us) {
+  const uint64_t now = clock_.Now();
+  const uint64_t before = volume->merger.stats().bytes_read;
+  const bool worked = volume->merger.Step(now, allowed, waiting, due_us);
+  reader_->arm(volume->parts.number)->Charge(now, clock_.Now(), volume->merger.stats().bytes_read - before);
+  return worked;
+}
+
+// Does one read for the load of the cache, for bulk work or for scrub (D31).
+bool BackgroundScheduler::ReadWithinBudget(Volume* volume, uint64_t* due_us) {
+  const uint32_t number = volume->parts.number;
+  Arm* arm = reader_->arm(number);
+  const uint64_t now = clock_.Now();
+  *due_us = arm->rests_until_us();
+  if (now < *due_us) return false;
+  arm->BeginTurn(now);
+  const bool loads = volume->loader.busy();
+  if (loads && !arm->rotates() && volume->loader.Probe(&buffer_)) {
+    arm->NoteRead(now, clock_.Now(), kBlockBytes);
+    return true;
+  }
+  const bool has_bulk = reader_->HasBulk(number);
+  const uint64_t turn = ++volume->turns;
+  if (loads && (!has_bulk || turn % 2 == 0)) {
+    // Nothing helps callers that miss the cache more than the end of the load. So it does not rest for them.
+    const bool hurries = arm->rotates() && (arm->HasMisses(now) || !arm->IsContended(now));
+    const uint64_t bytes = volume->loader.Step(hurries ? kHurriedChunkBytes : kLoadChunkBytes, &buffer_);
+    if (!hurries) arm->Charge(now, clock_.Now(), bytes, 1);
+    if (!volume->loader.busy()) buffer_.Free();
+    return true;
+  }
+  if (has_bulk && turn % kTurnsPerScrub != 0) {
+    const uint64_t bytes = reader_->ServeBulk(number, &buffer_);
+    arm->Charge(now, clock_.Now(), bytes);
+    return true;
+  }
+  const uint64_t before = volume->scrubber.stats().bytes;
+  const bool worked = volume->scrubber.Step(now, due_us);
+  arm->Charge(now, clock_.Now(), volume->scrubber.stats().bytes - before);
+  return worked || has_bulk;
+}
+
 bool BackgroundScheduler::Step(uint64_t* due_us) {
   const uint64_t now = clock_.Now();
   TakeOptions(now);
@@ -113,12 +173,12 @@ bool BackgroundScheduler::Step(uint64_t* due_us) {
     uint64_t due = UINT64_MAX;
     // Copies can become durable after merge has decided to wait for them. The writer must still find the flag set.
     const bool had_copies = volume.writer->copies_waiting() > 0;
-    worked |= volume.merger.Step(now, allowed, waiting, &due);
+    worked |= Merge(&volume, allowed, waiting, &due);
     *due_us = std::min(*due_us, due);
     if (volume.parts.extents->AwaitsAllocation()) volume.writer->RequestAllocation();
     awaits |= volume.merger.busy() && (had_copies || volume.writer->copies_waiting() > 0);
     worked |= volume.sweep.Step();
-    worked |= volume.scrubber.Step(now, &due);
+    worked |= ReadWithinBudget(&volume, &due);
     *due_us = std::min(*due_us, due);
     for (const uint32_t extent : {volume.merger.TakeDamaged(), volume.scrubber.TakeDamaged()}) {
       if (extent != kNoExtent) Examine(volume.parts, extent);
@@ -137,6 +197,17 @@ bool BackgroundScheduler::Step(uint64_t* due_us) {
   if (!allowed && !merge_now_.paused) *due_us = std::min(*due_us, now + kHoursUs);
   Sample(now);
   return worked;
+}
+
+// The load ends when all extents were read, or when the cache is full.
+void BackgroundScheduler::SampleLoad(uint64_t now_us, BackgroundTotals* totals) {
+  double progress = 1;
+  for (const Volume& volume : volumes_) progress = std::min(progress, volume.loader.progress());
+  reader_->SetLoading(progress < 1);
+  if (progress == 1) return;
+  progress = std::clamp(std::max(progress, index_->cache_fill()), 1e-6, 0.999);
+  totals->load_progress = progress;
+  totals->load_seconds_left = static_cast<double>(now_us - load_began_us_) / 1e6 * (1 - progress) / progress;
 }
 
 void BackgroundScheduler::Sample(uint64_t now_us) {
@@ -172,7 +243,9 @@ void BackgroundScheduler::Sample(uint64_t now_us) {
     sampled_work_ = work;
     sampled_live_ = space.live_bytes;
   }
+  SampleLoad(now_us, &totals);
   const std::lock_guard<std::mutex> lock(mutex_);
+  if (load_wanted_) totals.load_progress = 0;
   totals_ = totals;
 }
 

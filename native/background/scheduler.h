@@ -1,5 +1,5 @@
-// Runs merge and scrub of all volumes, on its own thread, or in stepped mode when the caller calls Step (D22). It
-// decides when each of them may work.
+// Runs merge, scrub, bulk reads and the load of the cache for all volumes, on its own thread, or in stepped mode when
+// the caller calls Step (D22). It decides when each of them may work.
 #pragma once
 
 #include <atomic>
@@ -10,6 +10,7 @@
 #include <thread>
 #include <vector>
 
+#include "background/cache_loader.h"
 #include "background/merger.h"
 #include "background/scrubber.h"
 #include "background/tombstone_sweep.h"
@@ -24,6 +25,8 @@ struct BackgroundTotals {
   ScrubStats scrub;
   uint64_t merge_rate = 0;        // bytes per second, read and copied, moving average
   uint64_t live_growth_rate = 0;  // bytes per second, moving average
+  double load_progress = 1;
+  double load_seconds_left = 0;
 };
 
 // Thread-safe, except for Start, Stop and Step. Callers use Step only in stepped mode.
@@ -39,6 +42,7 @@ class BackgroundScheduler {
 
   void SetMerge(const MergeOptions& options);
   void SetScrub(const ScrubOptions& options);
+  void LoadCache();
   // Sets whether batches wait for space on any volume.
   void SetWaiting(bool waiting);
   // Merge may have work: copies are durable, or the free space has changed.
@@ -54,17 +58,27 @@ class BackgroundScheduler {
  private:
   struct Volume {
     Volume(VolumeWriter* of, KeyIndex* index)
-        : parts(of->volume()), writer(of), merger(of, index), sweep(parts, index), scrubber(of, index) {}
+        : parts(of->volume()),
+          writer(of),
+          merger(of, index),
+          sweep(parts, index),
+          scrubber(of, index),
+          loader(parts, index) {}
 
     const VolumeParts parts;
     VolumeWriter* const writer;
     Merger merger;
     TombstoneSweep sweep;
     Scrubber scrubber;
+    CacheLoader loader;
+    uint64_t turns = 0;
   };
 
   void TakeOptions(uint64_t now_us);
   bool MergeAllowed() const;
+  bool Merge(Volume* volume, bool allowed, bool waiting, uint64_t* due_us);
+  bool ReadWithinBudget(Volume* volume, uint64_t* due_us);
+  void SampleLoad(uint64_t now_us, BackgroundTotals* totals);
   void Examine(const VolumeParts& volume, uint32_t extent);
   void Sample(uint64_t now_us);
 
@@ -82,6 +96,7 @@ class BackgroundScheduler {
   MergeOptions merge_;
   ScrubOptions scrub_;
   bool changed_ = true;
+  bool load_wanted_ = false;
   BackgroundTotals totals_;
 
   WakeEvent wake_event_;
@@ -90,6 +105,8 @@ class BackgroundScheduler {
 
   // These belong to the driving thread.
   MergeOptions merge_now_;
+  AlignedBuffer buffer_;
+  uint64_t load_began_us_ = 0;
   uint64_t sampled_us_ = 0;
   uint64_t sampled_work_ = 0;
   uint64_t sampled_live_ = 0;

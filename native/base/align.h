@@ -29,11 +29,16 @@ class AlignedBuffer {
     if (bytes <= capacity_) return;
     const size_t unit = bytes >= 2 * kHugePageBytes ? kHugePageBytes : kBlockBytes;
     const size_t rounded = (bytes + unit - 1) / unit * unit;
-    std::free(std::exchange(data_, nullptr));
+    Free();
     data_ = static_cast<uint8_t*>(std::aligned_alloc(unit, rounded));
     PLOGDB_ASSERT(data_ != nullptr, "memory");
     if (unit == kHugePageBytes) (void)madvise(data_, rounded, MADV_HUGEPAGE);  // only a hint
     capacity_ = rounded;
+  }
+
+  void Free() {
+    std::free(std::exchange(data_, nullptr));
+    capacity_ = 0;
   }
 
   uint8_t* data() { return data_; }

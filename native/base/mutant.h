@@ -30,6 +30,7 @@ enum class Mutant : uint8_t {
   kSweptEarly,              // D13: a sweep drops tombstones that older records on the disk still need
   kEchoOmitsDeletions,      // D27
   kEchoedReferenceIgnored,  // D27
+  kObsoleteValueLoaded,     // D29
 };
 
 #ifdef PLOGDB_MUTANTS

@@ -211,8 +211,8 @@ void EncodeStats(const StoreStats& stats, std::span<double, kStatCount> out) {
   }
 }
 
-void EncodeScanned(std::span<const uint8_t> key, uint64_t position, std::span<const uint8_t> header,
-                   std::vector<uint8_t>* out) {
+void EncodeScanned(void* result, std::span<const uint8_t> key, uint64_t position, std::span<const uint8_t> header) {
+  auto* out = static_cast<std::vector<uint8_t>*>(result);
   const size_t at = out->size();
   out->resize(at + AlignUp(kScanFixedBytes + key.size(), 8));
   const std::span<uint8_t> to = std::span<uint8_t>(*out).subspan(at);

@@ -15,12 +15,6 @@ namespace plogdb::binding {
 // Returns false if `value` is no integer from 0 to kMaxSafeInteger.
 bool ToSafeInteger(double value, uint64_t* out);
 
-struct ReadOp {
-  std::span<const uint8_t> key;
-  uint64_t position = 0;
-  uint64_t tag = 0;
-};
-
 // A decoded request of submit. Keys, headers and values point into the buffer it was decoded from.
 struct Request {
   std::vector<BatchOp> ops;
@@ -55,8 +49,7 @@ size_t EncodeEvents(std::span<const Completion> completions, std::span<uint8_t> 
 
 void EncodeStats(const StoreStats& stats, std::span<double, layout::kStatCount> out);
 
-// Appends one key to the result of iterate.
-void EncodeScanned(std::span<const uint8_t> key, uint64_t position, std::span<const uint8_t> header,
-                   std::vector<uint8_t>* out);
+// A KeyVisitor that appends the key to the result of iterate. `result` is a std::vector<uint8_t>.
+void EncodeScanned(void* result, std::span<const uint8_t> key, uint64_t position, std::span<const uint8_t> header);
 
 }  // namespace plogdb::binding

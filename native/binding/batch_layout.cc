@@ -46,6 +46,7 @@ constexpr Constant kConstants[] = {
     {"eventRead", AsDouble(CompletionKind::kRead)},
     {"eventFailed", AsDouble(CompletionKind::kFailed)},
     {"eventDamaged", AsDouble(CompletionKind::kDamaged)},
+    {"eventBulkRead", AsDouble(CompletionKind::kBulkRead)},
     {"eventKind", kEventKind},
     {"eventStatus", kEventStatus},
     {"eventTag", kEventTag},

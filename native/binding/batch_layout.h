@@ -18,7 +18,7 @@ namespace plogdb::layout {
 inline constexpr uint64_t kMaxSafeInteger = (uint64_t{1} << 53) - 1;
 
 // Raised with every change of these buffers or of the store object's methods.
-inline constexpr uint32_t kVersion = 5;
+inline constexpr uint32_t kVersion = 7;
 
 // Request of submit: a sequence of operations, each aligned to 8 bytes. Key and value follow the fixed part, in this
 // order and unaligned.
@@ -134,6 +134,11 @@ inline constexpr Statistic kStatistics[] = {
     {"statKeptExtents", Field<&StoreStats::kept_extents>},
     {"statBytesLimit", Field<&StoreStats::bytes_limit>},
     {"statBytesAllocated", Field<&StoreStats::bytes_allocated>},
+    {"statCacheLimit", Field<&StoreStats::cache_limit>},
+    {"statUncachedKeys", Field<&StoreStats::uncached_keys>},
+    {"statLoadProgress", Field<&StoreStats::load_progress>},
+    {"statLoadSecondsLeft", Field<&StoreStats::load_seconds_left>},
+    {"statRotates", Field<&StoreStats::rotates>},
 };
 inline constexpr size_t kStatClasses = std::size(kStatistics);
 inline constexpr size_t kStatCount = kStatClasses + 256;

@@ -100,6 +100,7 @@ bool ReadOptions(Napi::Env env, Napi::Value from, StoreOptions* out) {
   if (!ReadVolumes(object, out)) return false;
   if (!ReadInteger(object, "durability", static_cast<uint64_t>(Durability::kNone), &out->durability)) return false;
   if (!ReadInteger(object, "cacheBytes", kMaxSafeInteger, &out->cache_bytes)) return false;
+  if (!ReadInteger(object, "leastCacheBytes", kMaxSafeInteger, &out->least_cache_bytes)) return false;
   if (!ReadInteger(object, "maxValueBytes", 1 << 30, &out->max_value_bytes)) return false;
   if (!ReadInteger(object, "largeValueBytes", kMaxSafeInteger, &out->large_value_bytes)) return false;
   if (!ReadInteger(object, "readerThreads", 64, &out->reader_threads)) return false;

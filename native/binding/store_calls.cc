@@ -10,15 +10,8 @@
 #include "format/format.h"
 
 namespace plogdb::binding {
-namespace {
 
 using namespace layout;
-
-void CollectKey(void* context, std::span<const uint8_t> key, uint64_t position, std::span<const uint8_t> header) {
-  EncodeScanned(key, position, header, static_cast<std::vector<uint8_t>*>(context));
-}
-
-}  // namespace
 
 Napi::Value Refuse(Napi::Env env, const std::string& text) {
   Napi::TypeError::New(env, text).ThrowAsJavaScriptException();
@@ -100,8 +93,8 @@ Napi::Value StoreCalls::Submit(const Napi::CallbackInfo& info) {
   if (error != nullptr) return Refuse(env, error);
   if ((token == 0) != request_.ops.empty())
     return Refuse(env, "submit: a batch needs a token above 0, and reads alone need token 0");
-  for (const ReadOp& read : request_.reads) {
-    const Status status = store_->Read(read.key, read.position, read.tag);
+  if (!request_.reads.empty()) {
+    const Status status = store_->ReadAll(request_.reads, ReadClass::kUrgent);
     if (!status.ok()) return Refuse(env, "read: " + status.message());
   }
   if (token != 0) {
@@ -182,8 +175,8 @@ Napi::Value StoreCalls::Iterate(const Napi::CallbackInfo& info) {
   if (due && !arguments.Size(2, UINT32_MAX - 1, &now)) return Refuse(env, "iterate takes a time of 32 bits");
   if (cursor == kIterationEnd) return Napi::ArrayBuffer::New(env, 0);
   auto keys = std::make_unique<std::vector<uint8_t>>();
-  cursor = due ? store_->IterateDue(cursor, until, limit, static_cast<uint32_t>(now), CollectKey, keys.get())
-               : store_->Iterate(cursor, until, limit, CollectKey, keys.get());
+  cursor = due ? store_->IterateDue(cursor, until, limit, static_cast<uint32_t>(now), EncodeScanned, keys.get())
+               : store_->Iterate(cursor, until, limit, EncodeScanned, keys.get());
   const uint32_t done = cursor == kIterationEnd ? 1 : 0;
   std::memcpy(position.data(), &cursor, sizeof(cursor));
   std::memcpy(position.data() + kCursorDone, &done, sizeof(done));

@@ -60,6 +60,16 @@ class StoreCalls {
   Napi::Value SetMerge(const Napi::CallbackInfo& info);
   Napi::Value SetScrub(const Napi::CallbackInfo& info);
 
+  Napi::Value LoadCache(const Napi::CallbackInfo& info);
+  // readBulk(request, requestBytes) starts reads like submit, in the class of bulk reads.
+  Napi::Value ReadBulk(const Napi::CallbackInfo& info);
+  // listPlaces(cursor, keys, class), listUndecided(cursor, keys) and markChosen(cursor, keys, bounds) advance the
+  // cursor. visitHandles(handles) returns keys like iterate. See the methods of Store.
+  Napi::Value ListPlaces(const Napi::CallbackInfo& info);
+  Napi::Value VisitHandles(const Napi::CallbackInfo& info);
+  Napi::Value ListUndecided(const Napi::CallbackInfo& info);
+  Napi::Value MarkChosen(const Napi::CallbackInfo& info);
+
  private:
   bool RequireStore(Napi::Env env, const char* method) const;
   bool TakeCompletions();

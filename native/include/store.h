@@ -39,6 +39,13 @@ inline constexpr uint8_t kPageClass = 4;
 inline constexpr size_t kHeaderFormatOffset = 2;
 inline constexpr uint8_t kDeadlineFormat = 2;
 inline constexpr size_t kDeadlineOffset = 8;
+// Byte 1 of a replica's header has flags. A record with an entry is undecided until it has the flag "chosen" (D32).
+inline constexpr size_t kFlagsOffset = 1;
+inline constexpr uint8_t kChosenFlag = 1;
+inline constexpr uint8_t kEntryFlag = 4;
+inline bool IsUndecided(std::span<const uint8_t> header) {
+  return (header[kFlagsOffset] & (kChosenFlag | kEntryFlag)) == kEntryFlag;
+}
 // As digest_offset, this states that the caller's headers contain no record hash. Digests then use the checksum of key
 // and value (D20).
 inline constexpr uint32_t kNoDigestOffset = UINT32_MAX;
@@ -71,13 +78,14 @@ struct StoreOptions {
   std::vector<VolumeOptions> volumes;  // 1 to kMaxVolumes; same number and order at every opening
   Durability durability = Durability::kFlush;
   uint64_t cache_bytes = uint64_t{64} << 20;
+  uint64_t least_cache_bytes = UINT64_MAX;        // if it is lower, the index counts against cache_bytes (D15)
   uint32_t max_value_bytes = uint32_t{16} << 20;  // a quarter of an extent is a second limit
   std::string node_id;                            // at most kMaxNodeIdBytes; stored when formatting, then checked (D9)
   // Small batches overtake batches with a value of at least this size (D14).
   uint64_t large_value_bytes = kLargeValueBytes;
-  uint32_t reader_threads = 2;
-  bool preallocate = false;  // files get all of their space at once, instead of in steps (D25)
-  bool stepped = false;      // no threads: the caller drives the store with Step (D22)
+  uint32_t reader_threads = 16;  // at most; they are started when reads wait for them
+  bool preallocate = false;      // files get all of their space at once, instead of in steps (D25)
+  bool stepped = false;          // no threads: the caller drives the store with Step (D22)
   MergeOptions merge;
   ScrubOptions scrub;
   // Where the caller's header contains an 8-byte hash of the record, for digests: a multiple of 8, or kNoDigestOffset.
@@ -144,8 +152,17 @@ struct BatchOp {
   std::span<const uint8_t> value;
 };
 
+struct ReadOp {
+  std::span<const uint8_t> key;
+  uint64_t position = 0;
+  uint64_t tag = 0;
+};
+
+// Bulk reads wait for the budget of background reads, and their values are not cached (D31).
+enum class ReadClass : uint8_t { kUrgent, kBulk };
+
 // kDamaged: a read, merge or scrub found a damaged live record. Each record is reported once per opening (D19).
-enum class CompletionKind : uint8_t { kBatch = 0, kRead = 1, kFailed = 2, kDamaged = 3 };
+enum class CompletionKind : uint8_t { kBatch = 0, kRead = 1, kFailed = 2, kDamaged = 3, kBulkRead = 4 };
 
 struct Completion {
   CompletionKind kind = CompletionKind::kBatch;
@@ -228,6 +245,11 @@ struct StoreStats {
   uint64_t damaged_records = 0;  // found by reads, merge and scrub
   uint64_t summary_bytes = 0;    // written
   uint64_t tombstones = 0;       // of deleted keys, as long as older records of these keys can be on the disk (D13)
+  uint64_t cache_limit = 0;
+  uint64_t uncached_keys = 0;  // whose newest value is only on the disk
+  double load_progress = 1;    // of LoadCache, from 0 to 1; 1 = no load is under way (D29)
+  double load_seconds_left = 0;
+  bool rotates = false;  // the disk of some volume needs milliseconds for a flush or a small read
 };
 
 // Receives the newest live record of a key. It runs under a lock of the index, so it must be quick and must not call
@@ -262,9 +284,16 @@ class Store {
   // merge rewrites the record.
   virtual Status SubmitBatch(std::span<const BatchOp> ops, uint64_t token) = 0;
 
-  // Reads the value of one record. A completion of kind kRead with `tag` follows, with status kOk, kNotFound, kCorrupt
-  // or kClosed.
-  virtual Status Read(std::span<const uint8_t> key, uint64_t position, uint64_t tag) = 0;
+  // Reads the values of records. For each, a completion of kind kRead or kBulkRead with its tag follows, with status
+  // kOk, kNotFound, kCorrupt or kClosed.
+  virtual Status ReadAll(std::span<const ReadOp> reads, ReadClass read_class) = 0;
+  Status Read(std::span<const uint8_t> key, uint64_t position, uint64_t tag) {
+    const ReadOp read{key, position, tag};
+    return ReadAll({&read, 1}, ReadClass::kUrgent);
+  }
+
+  // Begins to fill the cache in the background (D29).
+  virtual void LoadCache() = 0;
 
   // Appends all ready completions to `*out` and returns their number.
   virtual size_t DrainCompletions(std::vector<Completion>* out) = 0;
@@ -301,6 +330,20 @@ class Store {
   // ends after the bucket in which it has examined `limit` keys, and returns the next cursor as Iterate does (D24).
   virtual uint64_t IterateDue(uint64_t cursor, uint64_t until, size_t limit, uint32_t now, KeyVisitor visit,
                               void* context) = 0;
+
+  // Walks like Iterate, and appends two numbers for each key: a handle of 37 bits, and the block of its highest record.
+  // Several keys can share a handle, which is listed once. A class other than 0 selects the keys of that class (D30).
+  virtual uint64_t ListPlaces(uint64_t cursor, uint64_t until, size_t limit, uint8_t header_class,
+                              std::vector<uint64_t>* out) const = 0;
+  // Visits the keys that have these handles now.
+  virtual void VisitHandles(std::span<const uint64_t> handles, KeyVisitor visit, void* context) const = 0;
+
+  // Walks like Iterate, and appends the LSN of each key's highest record if it is undecided, and all LSNs of damaged
+  // keys (D32).
+  virtual uint64_t ListUndecided(uint64_t cursor, size_t limit, std::vector<uint64_t>* out) const = 0;
+  // Walks like Iterate, and flags each key's highest record as chosen if its LSN is in one of the ranges. This has the
+  // effect of a header update. `bounds` rise: the first LSN of each range, and the one after its last.
+  virtual uint64_t MarkChosen(uint64_t cursor, size_t limit, std::span<const uint64_t> bounds) = 0;
 
   // Adds about `limit` further keys to the order of bytes, and returns true when it has all. From the first call on,
   // writes keep the order current (D28). For one thread at a time.

@@ -7,6 +7,7 @@
 #include <new>
 
 #include "base/assert.h"
+#include "base/mutant.h"
 #include "index/digest.h"
 
 namespace plogdb {
@@ -17,8 +18,11 @@ constexpr int kEvictionsPerVisit = 8;     // in another shard, before its lock i
 
 }  // namespace
 
-KeyIndex::KeyIndex(uint64_t cache_bytes, uint32_t digest_offset)
-    : digest_offset_(digest_offset), budget_(cache_bytes, kShards) {
+KeyIndex::KeyIndex(uint64_t cache_bytes, uint32_t digest_offset, uint64_t least_cache_bytes)
+    : digest_offset_(digest_offset),
+      most_cache_bytes_(cache_bytes),
+      least_cache_bytes_(least_cache_bytes),
+      budget_(cache_bytes, kShards) {
   PLOGDB_ASSERT(digest_offset == kNoDigestOffset || digest_offset <= kCallerHeaderBytes - 8, "D20");
   for (auto& shard : shards_)
     shard = std::make_unique<LockedShard>(&budget_, &pages_, &slots_, &tombstones_, &order_, digest_offset);
@@ -119,6 +123,8 @@ void KeyIndex::LoadAnother(KeyShard* shard, uint64_t hash, const uint8_t* packed
 void KeyIndex::EvictFor(uint64_t hash, const ValueRef& value) {
   if (!value.present()) return;
   const uint64_t charge = CacheCharge(value.size());
+  constexpr uint32_t kValuesPerFit = 8192;
+  if (values_seen_.fetch_add(1, std::memory_order_relaxed) % kValuesPerFit == 0) FitCache();
   if (budget_.HasSpace(charge) || !budget_.Admits(charge)) return;
   if (charge <= budget_.share() / 4) {
     const Locked own = Lock(hash);
@@ -145,6 +151,20 @@ void KeyIndex::SetHeader(std::span<const uint8_t> key, uint64_t hash, uint64_t p
     slot->decided |= decided;
   }
   if (change != nullptr) *change = {before, edit.entry.superseded()};
+  shard->End(&edit);
+}
+
+void KeyIndex::MarkChosen(std::string_view key, uint64_t hash, uint64_t lsn, ExtentMap* extents) {
+  const Locked shard = Lock(hash);
+  KeyShard::Edit edit;
+  if (!shard->Begin(key, hash, &edit) || edit.entry.slots == 0 || edit.entry.corrupt()) return;
+  Slot& top = edit.entry.slot[edit.entry.slots - 1];
+  if (top.lsn != lsn || top.decided) return;
+  top.header[kFlagsOffset] |= kChosenFlag;
+  top.decided = true;
+  // Under the shard's lock, because the writer subtracts these bytes again when merge moves the record.
+  const Superseded below = edit.entry.superseded();
+  if (below.bytes > 0) extents->AddSuperseded(below.upper.block, below.bytes);
   shard->End(&edit);
 }
 
@@ -253,6 +273,27 @@ void KeyIndex::AfterRead(std::span<const uint8_t> key, uint64_t hash, uint64_t p
   Slot* slot = edit.entry.Find(position);
   const bool fits = slot != nullptr && slot->lsn == lsn && !slot->corrupt && slot->cached == nullptr;
   shard->End(&edit, fits ? slot : nullptr, value);
+}
+
+bool KeyIndex::Offer(const ParsedRecord& record, bool push) {
+  const uint64_t charge = CacheCharge(record.value_bytes);
+  if (record.corrupt || record.kind != RecordKind::kPut || !budget_.Admits(charge)) return budget_.limit() > 0;
+  const uint64_t hash = KeyHash(AsBytes(record.key));
+  {
+    const Locked shard = Lock(hash);
+    KeyShard::Edit edit;
+    if (!shard->Begin(record.key, hash, &edit)) return true;
+    Slot* slot = edit.entry.Find(record.position);
+    if (slot == nullptr || slot->corrupt || slot->cached != nullptr) return true;
+    if (slot->lsn != record.lsn && !MutantOn(Mutant::kObsoleteValueLoaded)) return true;
+    if (slot == &edit.entry.slot[0] && edit.entry.superseded().bytes > 0) return true;
+    if (budget_.HasSpace(charge)) {
+      shard->End(&edit, slot, ValueRef::Copy(record.content));
+      return true;
+    }
+  }
+  if (push) AfterRead(AsBytes(record.key), hash, record.position, record.lsn, ValueRef::Copy(record.content));
+  return false;
 }
 
 bool KeyIndex::MarkCorrupt(std::span<const uint8_t> key, uint64_t hash, uint64_t position, uint64_t lsn) {
@@ -379,14 +420,23 @@ void KeyIndex::Digests(uint32_t first, std::span<uint64_t> out) const {
   }
 }
 
+void KeyIndex::FitCache() {
+  if (least_cache_bytes_ >= most_cache_bytes_) return;
+  StoreStats stats;
+  AddStats(&stats);
+  budget_.set_limit(most_cache_bytes_ - std::min(stats.index_bytes, most_cache_bytes_ - least_cache_bytes_));
+}
+
 void KeyIndex::AddStats(StoreStats* stats) const {
   stats->index_bytes += sizeof(*this) + pages_.memory_bytes() + slots_.memory_bytes() + order_.memory_bytes();
+  stats->cache_limit += budget_.limit();
   stats->tombstones += tombstones_.records.load(std::memory_order_relaxed);
   for (const auto& one : shards_) {
     const Locked shard(*one);
     const KeyShard::Sums& sums = shard->sums();
     stats->keys += sums.live_keys;
     stats->corrupt_keys += sums.corrupt_keys;
+    stats->uncached_keys += sums.uncached_keys;
     stats->cache_hits += sums.hits;
     stats->cache_misses += sums.misses;
     stats->cache_bytes += shard->cache_bytes();

@@ -10,6 +10,7 @@
 #include <span>
 #include <utility>
 
+#include "format/run_parser.h"
 #include "include/store.h"
 #include "index/key_entry.h"
 #include "index/key_shard.h"
@@ -62,7 +63,8 @@ class LoadObserver {
 // Thread-safe.
 class KeyIndex {
  public:
-  explicit KeyIndex(uint64_t cache_bytes, uint32_t digest_offset = kNoDigestOffset);
+  explicit KeyIndex(uint64_t cache_bytes, uint32_t digest_offset = kNoDigestOffset,
+                    uint64_t least_cache_bytes = UINT64_MAX);
   ~KeyIndex();
 
   void Reserve(uint64_t keys);  // reserves memory for about this many keys
@@ -88,6 +90,9 @@ class KeyIndex {
   void SetHeader(std::span<const uint8_t> key, uint64_t hash, uint64_t position,
                  std::span<const uint8_t, kCallerHeaderBytes> header, bool decided, SupersededChange* change = nullptr);
 
+  // Flags the key's highest record as chosen and decided, if it has this LSN and the key is not damaged (D32).
+  void MarkChosen(std::string_view key, uint64_t hash, uint64_t lsn, ExtentMap* extents);
+
   KeyState StateOf(std::span<const uint8_t> key, uint64_t hash) const;
   // Returns the cached values of the newest `values` records.
   void Load(std::span<const uint8_t> key, uint64_t hash, LoadedKey* out, uint32_t values = 2);
@@ -99,6 +104,12 @@ class KeyIndex {
   ReadPlan PlanRead(std::span<const uint8_t> key, uint64_t hash, uint64_t position, ExtentMap* extents);
   // Caches a value that was read from disk.
   void AfterRead(std::span<const uint8_t> key, uint64_t hash, uint64_t position, uint64_t lsn, const ValueRef& value);
+  // Caches the value of a record that was found on the disk, if the record is intact, current and not superseded. With
+  // `push`, other values are evicted for it. Returns false if the cache is full.
+  bool Offer(const ParsedRecord& record, bool push);
+  double cache_fill() const { return static_cast<double>(budget_.used()) / static_cast<double>(budget_.limit() + 1); }
+  // Takes the memory of the index from that of the cache, down to its least size (D15). Writes repeat this.
+  void FitCache();
   // Like PlanRead, but for a read that ignores the cache. Finds nothing if the record no longer exists or is known to
   // be damaged. A tombstone has the position 0.
   ReadPlan PlanCheck(std::span<const uint8_t> key, uint64_t hash, uint64_t position, ExtentMap* extents) const;
@@ -116,6 +127,14 @@ class KeyIndex {
   // Removes a tombstone. The caller ensures that no older record of the key is on the disk (D13). Returns false if the
   // tombstone is not current.
   bool EraseTombstone(std::span<const uint8_t> key, uint64_t hash, uint64_t lsn, DeadRecords* dead);
+
+  // Visits entries from the cursor up to `until`, until `visit` has returned true `limit` times. Returns the next
+  // cursor.
+  template <typename Visit>
+  uint64_t Walk(uint64_t cursor, uint64_t until, uint64_t limit, Visit visit) const {
+    while (limit > 0 && cursor < until) cursor = WalkSlice(cursor, until, &limit, visit);
+    return cursor;
+  }
 
   // Visits about `limit` entries from the cursor on; 0 is the beginning. Returns the next cursor, or kIterationEnd.
   template <typename Visit>
@@ -176,14 +195,6 @@ class KeyIndex {
   void EvictFor(uint64_t hash, const ValueRef& value);
   static void LoadAnother(KeyShard* shard, uint64_t hash, const uint8_t* packed, LoadObserver* observer);
 
-  // Visits entries from the cursor up to `until`, until `visit` has returned true `limit` times. Returns the next
-  // cursor.
-  template <typename Visit>
-  uint64_t Walk(uint64_t cursor, uint64_t until, uint64_t limit, Visit visit) const {
-    while (limit > 0 && cursor < until) cursor = WalkSlice(cursor, until, &limit, visit);
-    return cursor;
-  }
-
   template <typename Visit>
   uint64_t WalkSlice(uint64_t cursor, uint64_t until, uint64_t* limit, Visit& visit) const {
     const size_t number = ShardOfHash(cursor);
@@ -205,6 +216,9 @@ class KeyIndex {
   }
 
   const uint32_t digest_offset_;
+  const uint64_t most_cache_bytes_;
+  const uint64_t least_cache_bytes_;
+  std::atomic<uint32_t> values_seen_{0};
   CacheBudget budget_;
   PagePool pages_{SlabArena::kPageBytes};  // outlives the shards, as do the counts
   SlotCounts slots_;

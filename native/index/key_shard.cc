@@ -25,6 +25,7 @@ Contribution ContributionOf(const KeyEntry& entry, uint32_t digest_offset) {
   const Slot* newest = entry.Newest();
   if (newest == nullptr) return out;
   out.live = 1;
+  out.uncached = entry.slot[entry.slots - 1].cached == nullptr ? 1 : 0;
   out.header_class = newest->header[0];
   out.deadline = DeadlineOf(newest->header.data());
   out.digest = DigestOfEntry(entry, digest_offset);
@@ -39,6 +40,7 @@ Contribution ContributionOf(const Record& record, uint64_t hash, uint32_t digest
     return out;
   }
   out.live = 1;
+  out.uncached = 1;
   out.header_class = record.header[0];
   out.deadline = DeadlineOf(record.header.data());
   const uint64_t record_hash = DigestRecordHash(record, digest_offset);
@@ -98,6 +100,7 @@ void KeyShard::Count(std::string_view key, uint64_t hash, const Contribution& be
   tombstones_->Change(before.tombstone_bytes, after.tombstone_bytes);
   sums_.live_keys += uint64_t{after.live} - before.live;
   sums_.corrupt_keys += uint64_t{after.corrupt} - before.corrupt;
+  sums_.uncached_keys += uint64_t{after.uncached} - before.uncached;
   sums_.by_class[before.header_class] -= before.live;
   sums_.by_class[after.header_class] += after.live;
   sums_.classes_seen[after.header_class / 64] |= uint64_t{1} << (after.header_class % 64);
@@ -219,6 +222,7 @@ bool KeyShard::EvictOne() {
       Slot& slot = edit.entry.slot[i];
       if (slot.cached != block) continue;
       slot.cached = nullptr;
+      if (i + 1 == edit.entry.slots) ++sums_.uncached_keys;
       Store(&edit);
       cache_.Remove(block);
       return true;
@@ -239,6 +243,8 @@ void KeyShard::Compact() {
 }
 
 void KeyShard::UnpackAt(size_t at, KeyEntry* out) const {
+  constexpr size_t kAhead = 8;
+  if (at + kAhead < table_.end() && table_.Ref(at + kAhead) != 0) PrefetchLines(arena_.At(table_.Ref(at + kAhead)), 3);
   UnpackEntry(arena_.At(table_.Ref(at)), out);
   out->hash = KeyHash(AsBytes(out->key));
 }

@@ -48,6 +48,7 @@ struct Contribution {
   uint8_t live = 0;
   uint8_t corrupt = 0;
   uint8_t header_class = 0;
+  uint8_t uncached = 0;             // the value of the highest record
   uint32_t deadline = kNoDeadline;  // of the newest record
   uint32_t tombstone_bytes = 0;     // on disk; 0 = no tombstone
 };
@@ -74,6 +75,7 @@ class KeyShard {
   struct Sums {
     uint64_t live_keys = 0;
     uint64_t corrupt_keys = 0;
+    uint64_t uncached_keys = 0;
     std::array<uint64_t, 256> by_class{};
     std::array<uint64_t, 4> classes_seen{};  // one bit per class; most stores use only a few
     uint64_t hits = 0;
@@ -122,7 +124,7 @@ class KeyShard {
 
   // For iteration: the sorted table, and the entry of one of its slots.
   const KeyTable& table() const { return table_; }
-  void UnpackAt(size_t at, KeyEntry* out) const;
+  void UnpackAt(size_t at, KeyEntry* out) const;  // also prefetches an entry ahead
 
   // Returns the first bucket from `bucket` on that can have a key with a deadline at or before `now`, or `end`.
   uint32_t NextDueBucket(uint32_t bucket, uint32_t end, uint32_t now) const;

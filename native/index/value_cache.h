@@ -21,25 +21,29 @@ inline uint64_t CacheCharge(size_t size) { return HeapBytes(sizeof(ValueBlock) +
 // Thread-safe.
 class CacheBudget {
  public:
-  CacheBudget(uint64_t limit, size_t shards) : limit_(limit), share_(limit / shards) {}
+  CacheBudget(uint64_t limit, size_t shards) : limit_(limit), shards_(shards) {}
 
   // Relaxed accesses are enough, because the count protects no other memory. The shard's lock orders access to the
   // values.
-  bool HasSpace(uint64_t bytes) const { return used_.load(std::memory_order_relaxed) + bytes <= limit_; }
+  bool HasSpace(uint64_t bytes) const { return used_.load(std::memory_order_relaxed) + bytes <= limit(); }
   // Reserves memory if the limit allows it. Concurrent calls never exceed the limit.
   bool Take(uint64_t bytes) {
-    const bool fits = used_.fetch_add(bytes, std::memory_order_relaxed) + bytes <= limit_;
+    const bool fits = used_.fetch_add(bytes, std::memory_order_relaxed) + bytes <= limit();
     if (!fits) Give(bytes);
     return fits;
   }
   void Give(uint64_t bytes) { used_.fetch_sub(bytes, std::memory_order_relaxed); }
-  bool Admits(uint64_t bytes) const { return bytes <= limit_ / kLargestCachedShare; }
+  bool Admits(uint64_t bytes) const { return bytes <= limit() / kLargestCachedShare; }
+  uint64_t limit() const { return limit_.load(std::memory_order_relaxed); }
+  // Values above a lower limit are evicted when the next one needs space.
+  void set_limit(uint64_t limit) { limit_.store(limit, std::memory_order_relaxed); }
+  uint64_t used() const { return used_.load(std::memory_order_relaxed); }
   // A shard above this share evicts its own values first.
-  uint64_t share() const { return share_; }
+  uint64_t share() const { return limit() / shards_; }
 
  private:
-  const uint64_t limit_;
-  const uint64_t share_;
+  std::atomic<uint64_t> limit_;
+  const size_t shards_;
   std::atomic<uint64_t> used_{0};
 };
 

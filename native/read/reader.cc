@@ -1,4 +1,4 @@
-// Reads records from disk. ReadRecord has all checks of D16: a record that fails one is reported as corrupt, never as
+// Reads records from disk. TakeRecord has all checks of D16: a record that fails one is reported as corrupt, never as
 // absent.
 #include "read/reader.h"
 
@@ -7,15 +7,28 @@
 #include <utility>
 
 #include "base/mutant.h"
-#include "format/run_parser.h"
+#include "format/record_walker.h"
 
 namespace plogdb {
+namespace {
 
-Reader::Reader(std::vector<VolumeParts> volumes, KeyIndex* index, CompletionQueue* completions)
-    : volumes_(std::move(volumes)), index_(index), completions_(completions) {}
+constexpr size_t kReadsWhileLoading = 4;
+
+CompletionKind KindOf(ReadClass read_class) {
+  return read_class == ReadClass::kBulk ? CompletionKind::kBulkRead : CompletionKind::kRead;
+}
+
+}  // namespace
+
+Reader::Reader(const std::vector<VolumeWriter*>& writers, KeyIndex* index, CompletionQueue* completions,
+               const Clock& clock)
+    : index_(index), completions_(completions), clock_(clock) {
+  for (const VolumeWriter* writer : writers) volumes_.emplace_back(writer);
+}
 
 void Reader::Start(uint32_t threads) {
-  for (uint32_t i = 0; i < threads; ++i) threads_.emplace_back([this] { Loop(); });
+  const std::lock_guard<std::mutex> lock(mutex_);
+  most_threads_ = threads;
 }
 
 void Reader::Stop() {
@@ -27,82 +40,135 @@ void Reader::Stop() {
   for (std::thread& thread : threads_) thread.join();
   threads_.clear();
   Step();
-}
-
-void Reader::Add(ReadRequest request) {
-  {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    waiting_.push_back(std::move(request));
+  for (Volume& volume : volumes_) {
+    while (!volume.bulk.empty()) {
+      for (const ReadRequest& request : volume.bulk.Take(volume.parts.geometry, false).requests) {
+        volume.parts.extents->UnpinForRead(request.plan.place.block);
+        completions_->Push({.kind = CompletionKind::kBulkRead, .status = StatusCode::kClosed, .token = request.tag});
+      }
+    }
   }
-  wake_.notify_one();
 }
 
-// Takes the fraction 1/`share` of the waiting requests, in the order of addresses.
-std::vector<ReadRequest> Reader::Take(size_t share) {
-  std::vector<ReadRequest> taken;
-  std::sort(waiting_.begin(), waiting_.end(), [](const ReadRequest& a, const ReadRequest& b) {
-    return a.volume != b.volume ? a.volume < b.volume : a.plan.place.block < b.plan.place.block;
-  });
-  const size_t count = (waiting_.size() + share - 1) / share;
-  const auto end = waiting_.begin() + static_cast<std::ptrdiff_t>(count);
-  std::move(waiting_.begin(), end, std::back_inserter(taken));
-  waiting_.erase(waiting_.begin(), end);
-  return taken;
+void Reader::Add(std::vector<ReadRequest> requests, ReadClass read_class) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  for (ReadRequest& request : requests) {
+    const ReadPlan& plan = request.plan;
+    if (plan.found && !plan.corrupt && !plan.value.present()) {
+      Volume& volume = volumes_[request.volume];
+      (read_class == ReadClass::kBulk ? volume.bulk : volume.urgent).Add(std::move(request));
+      continue;
+    }
+    const StatusCode status = !plan.found    ? StatusCode::kNotFound
+                              : plan.corrupt ? StatusCode::kCorrupt
+                                             : StatusCode::kOk;
+    completions_->Push({.kind = KindOf(read_class), .status = status, .token = request.tag, .value = plan.value});
+  }
+  Recruit();
+}
+
+bool Reader::MayBegin() const {
+  if (loading_.load(std::memory_order_relaxed) && busy_threads_ >= kReadsWhileLoading) return false;
+  return std::ranges::any_of(volumes_, [](const Volume& volume) { return !volume.urgent.empty(); });
+}
+
+// Each thread that takes a span calls the next one, so the disk's queue is as deep as the reads allow.
+void Reader::Recruit() {
+  if (stop_ || !MayBegin()) return;
+  if (busy_threads_ < threads_.size()) return wake_.notify_one();
+  if (threads_.size() < most_threads_) threads_.emplace_back([this] { Loop(); });
+}
+
+ReadSpan Reader::TakeUrgent() {
+  for (;;) {
+    Volume& volume = volumes_[next_volume_++ % volumes_.size()];
+    if (!volume.urgent.empty()) return volume.urgent.Take(volume.parts.geometry, volume.arm.rotates());
+  }
 }
 
 void Reader::Loop() {
   AlignedBuffer buffer;
+  std::unique_lock<std::mutex> lock(mutex_);
   for (;;) {
-    std::vector<ReadRequest> requests;
-    {
-      std::unique_lock<std::mutex> lock(mutex_);
-      wake_.wait(lock, [this] { return stop_ || !waiting_.empty(); });
-      if (waiting_.empty()) return;
-      requests = Take(std::max<size_t>(1, threads_.size()));
-    }
-    Serve(std::move(requests), &buffer);
+    wake_.wait(lock, [this] { return stop_ || MayBegin(); });
+    if (stop_) return;
+    ReadSpan span = TakeUrgent();
+    ++busy_threads_;
+    Recruit();
+    lock.unlock();
+    Serve(std::move(span), ReadClass::kUrgent, &buffer);
+    lock.lock();
+    --busy_threads_;
   }
 }
 
+// No thread runs, so no lock is needed.
 bool Reader::Step() {
-  std::vector<ReadRequest> requests;
-  {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    requests = Take(1);
-  }
-  if (requests.empty()) return false;
+  if (!MayBegin()) return false;
   AlignedBuffer buffer;
-  Serve(std::move(requests), &buffer);
+  while (MayBegin()) Serve(TakeUrgent(), ReadClass::kUrgent, &buffer);
   return true;
 }
 
-void Reader::Serve(std::vector<ReadRequest> requests, AlignedBuffer* buffer) {
-  // Several requests for the same record need one read.
-  uint64_t last_lsn = 0;
-  ValueRef last_value;
-  StatusCode status = StatusCode::kOk;
-  for (ReadRequest& request : requests) {
-    const auto key = AsBytes(request.key);
-    if (request.plan.lsn != last_lsn) {
-      last_lsn = request.plan.lsn;
-      status = ReadMoving(&request, buffer, &last_value);
-      if (status == StatusCode::kOk) {
-        index_->AfterRead(key, request.hash, request.position, request.plan.lsn, last_value);
-      } else {
-        ReportDamage(request);
-      }
+bool Reader::HasBulk(uint32_t volume) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return !volumes_[volume].bulk.empty();
+}
+
+uint64_t Reader::ServeBulk(uint32_t number, AlignedBuffer* buffer) {
+  Volume& volume = volumes_[number];
+  std::unique_lock<std::mutex> lock(mutex_);
+  ReadSpan span = volume.bulk.Take(volume.parts.geometry, volume.arm.rotates());
+  lock.unlock();
+  const uint64_t bytes = span.bytes();
+  Serve(std::move(span), ReadClass::kBulk, buffer);
+  return bytes;
+}
+
+// A record that the common read does not deliver is read alone. So damage affects none of its neighbours.
+void Reader::Serve(ReadSpan span, ReadClass read_class, AlignedBuffer* buffer) {
+  Volume& volume = volumes_[span.requests[0].volume];
+  const uint64_t began_us = clock_.Now();
+  const bool is_common = span.requests.size() > 1 || span.with_neighbours;
+  const bool has_span = is_common && ReadBlocks(volume.parts, span.first, span.bytes(), buffer);
+  if (has_span && span.with_neighbours) CachePages(volume.parts, span, buffer->first(span.bytes()));
+  AlignedBuffer alone;
+  std::vector<Completion> results;
+  for (ReadRequest& request : span.requests) {
+    const size_t offset = size_t{request.plan.place.block - span.first} * kBlockBytes;
+    ValueRef value;
+    StatusCode status = StatusCode::kOk;
+    if (!has_span || !TakeRecord(request, buffer->first(span.bytes()).subspan(offset), &value))
+      status = ReadMoving(&request, has_span ? &alone : buffer, &value);
+    if (status != StatusCode::kOk) {
+      ReportDamage(request);
+    } else if (read_class == ReadClass::kUrgent) {
+      index_->AfterRead(AsBytes(request.key), request.hash, request.position, request.plan.lsn, value);
     }
-    volumes_[request.volume].extents->UnpinForRead(request.plan.place.block);
+    volume.parts.extents->UnpinForRead(request.plan.place.block);
     if (status == StatusCode::kCorrupt && MutantOn(Mutant::kCorruptReadAsAbsent)) status = StatusCode::kNotFound;
-    const ValueRef value = status == StatusCode::kOk ? last_value : ValueRef();
-    completions_->Push({.kind = CompletionKind::kRead, .status = status, .token = request.tag, .value = value});
+    results.push_back({.kind = KindOf(read_class), .status = status, .token = request.tag, .value = std::move(value)});
+  }
+  if (read_class == ReadClass::kUrgent) volume.arm.NoteMiss(clock_.Now());
+  // Bulk reads that follow a platter can be as quick as flash, so they never show that it is none.
+  if (read_class == ReadClass::kUrgent || !volume.arm.rotates())
+    volume.arm.NoteRead(began_us, clock_.Now(), span.bytes());
+  completions_->PushAll(std::move(results));
+}
+
+void Reader::CachePages(const VolumeParts& volume, const ReadSpan& span, std::span<const uint8_t> blocks) {
+  RecordWalker walker(volume);
+  for (uint32_t i = 0; i < span.end - span.first; ++i) {
+    walker.Take(span.first + i, blocks.subspan(size_t{i} * kBlockBytes, kBlockBytes), [this](const ParsedRecord& it) {
+      if (it.header[0] == kPageClass) (void)index_->Offer(it, true);
+    });
   }
 }
 
 // Reads the record. If that fails, and merge has moved the record meanwhile, tries again at the new place. If the
 // record was replaced meanwhile, it is not found: the key itself has no damage.
 StatusCode Reader::ReadMoving(ReadRequest* request, AlignedBuffer* buffer, ValueRef* value) {
-  ExtentMap* extents = volumes_[request->volume].extents;
+  ExtentMap* extents = volumes_[request->volume].parts.extents;
   const auto key = AsBytes(request->key);
   constexpr int kTries = 3;
   for (int tries = 1; !ReadRecord(*request, buffer, value); ++tries) {
@@ -143,23 +209,30 @@ void Reader::Check(const ReadRequest& request) {
   if (!ReadRecord(request, &buffer, &value)) ReportDamage(request);
 }
 
-bool Reader::ReadRecord(const ReadRequest& request, AlignedBuffer* buffer, ValueRef* value) {
-  const ReadPlan& plan = request.plan;
-  const uint64_t stream_end = plan.place.offset + RecordBytes(plan.head_bytes, request.key.size(), plan.value_bytes);
-  const uint32_t blocks = BlocksForStream(stream_end);
-  const size_t bytes = size_t{blocks} * kBlockBytes;
+bool Reader::ReadBlocks(const VolumeParts& volume, uint32_t first, size_t bytes, AlignedBuffer* buffer) {
   buffer->Reserve(bytes);
   disk_reads_.fetch_add(1, std::memory_order_relaxed);
-  const uint64_t offset = uint64_t{plan.place.block} * kBlockBytes;
-  const VolumeParts& volume = volumes_[request.volume];
-  const auto read = [&] { return volume.device->Read(offset, buffer->first(bytes)).ok(); };
-  // A read error can be temporary. After a second one, the record counts as damaged.
-  if (!read() && !read()) return false;
+  const auto read = [&] { return volume.device->Read(uint64_t{first} * kBlockBytes, buffer->first(bytes)).ok(); };
+  // A read error can be temporary. After a second one, the blocks count as damaged.
+  return read() || read();
+}
+
+bool Reader::ReadRecord(const ReadRequest& request, AlignedBuffer* buffer, ValueRef* value) {
+  const size_t bytes = size_t{request.blocks()} * kBlockBytes;
+  return ReadBlocks(volumes_[request.volume].parts, request.plan.place.block, bytes, buffer) &&
+         TakeRecord(request, buffer->first(bytes), value);
+}
+
+// `bytes` begin with the first block of the record.
+bool Reader::TakeRecord(const ReadRequest& request, std::span<const uint8_t> bytes, ValueRef* value) const {
+  const ReadPlan& plan = request.plan;
+  const uint32_t blocks = request.blocks();
+  const VolumeParts& volume = volumes_[request.volume].parts;
   std::vector<uint8_t> stream;
   stream.reserve(size_t{blocks} * kPayloadBytes);
   uint64_t first_id = 0;
   for (uint32_t i = 0; i < blocks; ++i) {
-    const auto block = std::span<const uint8_t>(buffer->first(bytes)).subspan(size_t{i} * kBlockBytes, kBlockBytes);
+    const auto block = bytes.subspan(size_t{i} * kBlockBytes, kBlockBytes);
     const auto header = ReadBlockHeader(block, volume, plan.place.block + i);
     if (!header || (i > 0 && header->block_id != first_id + i)) return false;
     if (i == 0) first_id = header->block_id;

@@ -1,69 +1,87 @@
-// Reads values that are not cached, in the order of their addresses. A small pool of threads serves the requests; in
-// stepped mode, the caller does. Every record is checked completely (D16).
+// Reads values that are not cached. A pool of threads serves the callers that wait, and the background thread serves
+// bulk reads. In stepped mode, the caller does both. Every record is checked completely (D16).
 #pragma once
 
 #include <atomic>
 #include <condition_variable>
 #include <cstdint>
+#include <deque>
 #include <mutex>
-#include <string>
 #include <thread>
 #include <vector>
 
 #include "base/align.h"
-#include "include/block_device.h"
-#include "index/key_index.h"
-#include "space/extent_map.h"
+#include "base/clock.h"
+#include "read/arm.h"
+#include "read/read_queue.h"
 #include "write/completion_queue.h"
 
 namespace plogdb {
 
-struct ReadRequest {
-  uint64_t tag = 0;
-  std::string key;
-  uint64_t hash = 0;
-  uint64_t position = 0;
-  uint32_t volume = 0;
-  ReadPlan plan{};  // its extent is pinned
-};
-
-// Add can be called from any thread, Start and Stop only by the store's owner.
+// Thread-safe, except that only the store's owner calls Start and Stop.
 class Reader {
  public:
-  Reader(std::vector<VolumeParts> volumes, KeyIndex* index, CompletionQueue* completions);
+  Reader(const std::vector<VolumeWriter*>& writers, KeyIndex* index, CompletionQueue* completions, const Clock& clock);
   ~Reader() { Stop(); }
 
+  // Threads are started when reads wait for them, up to this number.
   void Start(uint32_t threads);
-  void Stop();  // serves the waiting requests, then ends the threads
+  void Stop();  // serves the waiting callers, refuses the waiting bulk reads, and ends the threads
 
-  void Add(ReadRequest request);
+  void Add(std::vector<ReadRequest> requests, ReadClass read_class);
 
-  // For stepped mode: serves the waiting requests. Returns false if there were none.
+  // For stepped mode: serves the waiting callers. Returns false if there were none.
   bool Step();
 
-  // Reads a record only to check it, and reports damage. Callable from any thread.
+  bool HasBulk(uint32_t volume);
+  // Serves one span of the volume's bulk reads, and returns its size. HasBulk must be true.
+  uint64_t ServeBulk(uint32_t volume, AlignedBuffer* buffer);
+
+  // While the cache is loaded, few reads are in the disk's queue, because the load would wait behind them.
+  void SetLoading(bool loading) { loading_.store(loading, std::memory_order_relaxed); }
+
+  // Reads a record only to check it, and reports damage.
   void Check(const ReadRequest& request);
 
+  Arm* arm(uint32_t volume) { return &volumes_[volume].arm; }
   uint64_t damaged() const { return damaged_.load(std::memory_order_relaxed); }
   uint64_t disk_reads() const { return disk_reads_.load(std::memory_order_relaxed); }
 
  private:
+  struct Volume {
+    explicit Volume(const VolumeWriter* writer) : parts(writer->volume()), arm(writer) {}
+
+    const VolumeParts parts;
+    Arm arm;
+    ReadQueue urgent;
+    ReadQueue bulk;
+  };
+
   void Loop();
-  std::vector<ReadRequest> Take(size_t share);
-  void Serve(std::vector<ReadRequest> requests, AlignedBuffer* buffer);
+  bool MayBegin() const;
+  void Recruit();
+  ReadSpan TakeUrgent();
+  void Serve(ReadSpan span, ReadClass read_class, AlignedBuffer* buffer);
+  void CachePages(const VolumeParts& volume, const ReadSpan& span, std::span<const uint8_t> blocks);
   void ReportDamage(const ReadRequest& request);
   StatusCode ReadMoving(ReadRequest* request, AlignedBuffer* buffer, ValueRef* value);
   bool ReadRecord(const ReadRequest& request, AlignedBuffer* buffer, ValueRef* value);
+  bool ReadBlocks(const VolumeParts& volume, uint32_t first, size_t bytes, AlignedBuffer* buffer);
+  bool TakeRecord(const ReadRequest& request, std::span<const uint8_t> blocks, ValueRef* value) const;
 
-  const std::vector<VolumeParts> volumes_;
+  std::deque<Volume> volumes_;
   KeyIndex* const index_;
   CompletionQueue* const completions_;
+  const Clock clock_;
   std::atomic<uint64_t> disk_reads_{0};  // relaxed: only counted
   std::atomic<uint64_t> damaged_{0};     // relaxed: only counted
+  std::atomic<bool> loading_{false};     // relaxed: a hint
 
-  std::mutex mutex_;  // guards waiting_ and stop_
+  std::mutex mutex_;  // guards the queues, and all below
   std::condition_variable wake_;
-  std::vector<ReadRequest> waiting_;
+  size_t next_volume_ = 0;
+  size_t most_threads_ = 0;
+  size_t busy_threads_ = 0;
   bool stop_ = false;
   std::vector<std::thread> threads_;
 };

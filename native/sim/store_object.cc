@@ -40,6 +40,12 @@ Napi::Function SimStoreObject::Define(Napi::Env env) {
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::Range>>("range"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::SetMerge>>("setMerge"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::SetScrub>>("setScrub"),
+                         InstanceMethod<&SimStoreObject::Forward<&StoreCalls::LoadCache>>("loadCache"),
+                         InstanceMethod<&SimStoreObject::Forward<&StoreCalls::ReadBulk>>("readBulk"),
+                         InstanceMethod<&SimStoreObject::Forward<&StoreCalls::ListPlaces>>("listPlaces"),
+                         InstanceMethod<&SimStoreObject::Forward<&StoreCalls::VisitHandles>>("visitHandles"),
+                         InstanceMethod<&SimStoreObject::Forward<&StoreCalls::ListUndecided>>("listUndecided"),
+                         InstanceMethod<&SimStoreObject::Forward<&StoreCalls::MarkChosen>>("markChosen"),
                      });
 }
 

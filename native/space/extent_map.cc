@@ -290,6 +290,16 @@ uint32_t ExtentMap::LiveRecords(uint32_t extent) const {
   return extents_[extent].live_records;
 }
 
+std::vector<uint32_t> ExtentMap::LiveByAge() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  std::vector<uint32_t> live;
+  for (uint32_t extent = 0; extent < extents_.size(); ++extent) {
+    if (extents_[extent].live_records > 0) live.push_back(extent);
+  }
+  std::ranges::sort(live, {}, [this](uint32_t extent) { return std::pair(extents_[extent].generation, extent); });
+  return live;
+}
+
 bool ExtentMap::BeginScrub(uint32_t extent) {
   const std::lock_guard<std::mutex> lock(mutex_);
   Extent& it = extents_[extent];

@@ -166,10 +166,13 @@ class ExtentMap {
   // Adjusts the bytes of superseded records per extent. A superseded record counts for the extent of the key's upper
   // record, because merge frees it by rewriting that upper record (D5).
   void ChangeSuperseded(const std::unordered_map<uint32_t, int64_t>& changes);
+  void AddSuperseded(uint32_t block, uint64_t bytes);
   // A batch was rejected after merge could not free enough space.
   void NoteRejected();
 
   uint32_t LiveRecords(uint32_t extent) const;
+  // The extents with live records, the oldest first.
+  std::vector<uint32_t> LiveByAge() const;
   // True when the extent has live records. Scrub then counts as a reader of the extent until EndScrub, but merge may
   // still empty the extent.
   bool BeginScrub(uint32_t extent);

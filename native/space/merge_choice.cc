@@ -112,6 +112,12 @@ void ExtentMap::ChangeSuperseded(const std::unordered_map<uint32_t, int64_t>& ch
   }
 }
 
+void ExtentMap::AddSuperseded(uint32_t block, uint64_t bytes) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  extents_[geometry_.extent_of(block)].superseded_bytes += bytes;
+  NoteDeadLocked(bytes);
+}
+
 void ExtentMap::NoteDeadLocked(uint64_t bytes) {
   died_bytes_ += bytes;
   if (died_bytes_ < geometry_.extent_bytes / 4) return;

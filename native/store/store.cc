@@ -172,23 +172,24 @@ void StoreImpl::LoadAll(std::span<const std::span<const uint8_t>> keys, size_t n
   }
 }
 
-Status StoreImpl::Read(std::span<const uint8_t> key, uint64_t position, uint64_t tag) {
+Status StoreImpl::ReadAll(std::span<const ReadOp> reads, ReadClass read_class) {
   if (state_ == StoreState::kClosed) return Status(StatusCode::kClosed, "the store is closed");
-  ReadRequest request;
-  request.tag = tag;
-  request.hash = KeyHash(key);
-  request.volume = VolumeOfKey(request.hash, volumes_.size());
-  request.position = position;
-  request.plan = index_.PlanRead(key, request.hash, position, volumes_[request.volume]->extents.get());
-  if (request.plan.found && !request.plan.corrupt && !request.plan.value.present()) {
-    request.key = AsText(key);
-    reader_->Add(std::move(request));
-    return Status::Ok();
+  std::vector<ReadRequest> requests;
+  requests.reserve(reads.size());
+  for (const auto& [key, position, tag] : reads) {
+    const uint64_t hash = KeyHash(key);
+    const uint32_t volume = VolumeOfKey(hash, volumes_.size());
+    requests.push_back({tag, std::string(AsText(key)), hash, position, volume,
+                        index_.PlanRead(key, hash, position, volumes_[volume]->extents.get())});
   }
-  const StatusCode status = !request.plan.found    ? StatusCode::kNotFound
-                            : request.plan.corrupt ? StatusCode::kCorrupt
-                                                   : StatusCode::kOk;
-  completions_.Push({.kind = CompletionKind::kRead, .status = status, .token = tag, .value = request.plan.value});
+  // A caller that misses several pages at once probably reads a whole structure (D30).
+  constexpr int kSeveralPages = 4;
+  const auto is_page = [](const ReadRequest& request) { return request.plan.header[0] == kPageClass; };
+  if (read_class == ReadClass::kUrgent && std::ranges::count_if(requests, is_page) >= kSeveralPages) {
+    for (ReadRequest& request : requests) request.with_neighbours = is_page(request);
+  }
+  reader_->Add(std::move(requests), read_class);
+  if (read_class == ReadClass::kBulk) scheduler_->Wake();
   return Status::Ok();
 }
 
@@ -233,6 +234,9 @@ void StoreImpl::Stats(StoreStats* out) const {
   out->scrub_passes = background.scrub.passes;
   out->scrub_bytes = background.scrub.bytes;
   out->scrub_records = background.scrub.records;
+  out->load_progress = background.load_progress;
+  out->load_seconds_left = background.load_seconds_left;
+  for (uint32_t volume = 0; volume < volumes_.size(); ++volume) out->rotates |= reader_->arm(volume)->rotates();
   out->disk_reads = reader_->disk_reads();
   out->damaged_records = reader_->damaged();
   const uint64_t unused = out->bytes_usable - std::min(out->bytes_usable, out->live_bytes);

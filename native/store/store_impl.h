@@ -34,7 +34,16 @@ class StoreImpl : public Store, private WriterObserver {
   Status OpenVolumes(OpenReport* report);
 
   Status SubmitBatch(std::span<const BatchOp> ops, uint64_t token) override;
-  Status Read(std::span<const uint8_t> key, uint64_t position, uint64_t tag) override;
+  Status ReadAll(std::span<const ReadOp> reads, ReadClass read_class) override;
+  void LoadCache() override {
+    index_.FitCache();
+    scheduler_->LoadCache();
+  }
+  uint64_t ListPlaces(uint64_t cursor, uint64_t until, size_t limit, uint8_t header_class,
+                      std::vector<uint64_t>* out) const override;
+  void VisitHandles(std::span<const uint64_t> handles, KeyVisitor visit, void* context) const override;
+  uint64_t ListUndecided(uint64_t cursor, size_t limit, std::vector<uint64_t>* out) const override;
+  uint64_t MarkChosen(uint64_t cursor, size_t limit, std::span<const uint64_t> bounds) override;
   size_t DrainCompletions(std::vector<Completion>* out) override { return completions_.Drain(out); }
   void Load(std::span<const uint8_t> key, LoadedKey* out) override { index_.Load(key, KeyHash(key), out); }
   void LoadAll(std::span<const std::span<const uint8_t>> keys, size_t newest_values, LoadedKey* out) override;

@@ -72,7 +72,7 @@ StoreImpl::StoreImpl(const StoreOptions& options)
     : options_(options),
       direct_(options.preallocate),
       completions_(options.wake, options.wake_context),
-      index_(options.cache_bytes, UsableDigestOffset(options)) {
+      index_(options.cache_bytes, UsableDigestOffset(options), options.least_cache_bytes) {
   shared_.durability = options.durability;
   shared_.echoes = options.echoes;
   shared_.index = &index_;
@@ -238,7 +238,7 @@ Status StoreImpl::Recover(OpenReport* report) {
     if (!status.ok()) return status;
     writers.push_back(writer.get());
   }
-  reader_ = std::make_unique<Reader>(std::move(parts), &index_, &completions_);
+  reader_ = std::make_unique<Reader>(writers, &index_, &completions_, shared_.clock);
   scheduler_ =
       std::make_unique<BackgroundScheduler>(writers, &index_, reader_.get(), shared_.clock, [this] { ServeStalled(); });
   scheduler_->SetMerge(options_.merge);

@@ -109,6 +109,13 @@ void Fixture::StepAll() {
   Drain();
 }
 
+void Fixture::LoadCache() {
+  store->LoadCache();
+  while (Stats().load_progress < 1) {
+    if (!store->Step(nullptr)) clock_us += 1000;
+  }
+}
+
 void Fixture::Idle() {
   StepAll();
   clock_us += 200'000;

@@ -48,6 +48,8 @@ class Fixture {
   StatusCode Run(const std::vector<PutSpec>& ops);
   uint64_t Submit(const std::vector<PutSpec>& ops);
   void StepAll();
+  // Returns when the cache is loaded (D29).
+  void LoadCache();
   void Drain();
   void Idle();  // lets time pass until the idle checkpoint run
   // Lets `seconds` pass, and steps the store every 20 ms.

@@ -78,6 +78,10 @@ class CompletionQueue {
     Update([&] { ready_.push_back(std::move(completion)); });
   }
 
+  void PushAll(std::vector<Completion> completions) {
+    Update([&] { std::ranges::move(completions, std::back_inserter(ready_)); });
+  }
+
   size_t Drain(std::vector<Completion>* out) {
     const std::lock_guard<std::mutex> lock(mutex_);
     const size_t count = ready_.size();

@@ -22,6 +22,7 @@ import {
   type ScrubSettings,
   scrubOptions,
 } from "../kv/options.js";
+import { defaultCache, nodesBeside } from "../config/cache-size.js";
 
 /** A node of the cluster, with more than its address. */
 export interface NodeAddress {
@@ -65,7 +66,7 @@ export interface NodeOptions {
     readonly ordered?: boolean;
     /** When a write is acknowledged. "flush", the default: when a majority has flushed it to disk. */
     readonly durability?: Durability;
-    /** Memory for cached values; default 256 MiB. */
+    /** Memory for cached values. By default, keys and values share a quarter of the memory. */
     readonly cache?: number | string;
     /** Longest value; default 16 MiB, or less in a small store. */
     readonly maxValue?: number | string;
@@ -118,7 +119,6 @@ const NODE_NAMES: OptionNames<NodeOptions> = {
   log: true,
 };
 
-const DEFAULT_CACHE_BYTES = 256 * 2 ** 20;
 const DEFAULT_REQUEST_MS = 3000;
 const BLOCK_BYTES = 4096;
 
@@ -163,7 +163,7 @@ export function settingsOf(options: NodeOptions): NodeSettings {
     nodes,
     ...(join === undefined ? {} : { join }),
     placement,
-    storage: storageOf(options.storage ?? {}, data.length),
+    storage: storageOf(options.storage ?? {}, data.length, nodesBeside(own.id, nodes)),
     repair: repairOf(options.repair ?? {}),
     timeouts: { requestMs },
     peerTls:
@@ -187,7 +187,11 @@ function repairOf(given: NonNullable<NodeOptions["repair"]>): NodeSettings["repa
   return { keysPerSecond, bytesPerSecond, verifySeconds };
 }
 
-function storageOf(given: NonNullable<NodeOptions["storage"]>, volumes: number): NodeSettings["storage"] {
+function storageOf(
+  given: NonNullable<NodeOptions["storage"]>,
+  volumes: number,
+  nodes: number,
+): NodeSettings["storage"] {
   if (!["flush", "device", "none"].includes(given.durability ?? "flush"))
     refuse("storage.durability", "must be flush, device or none");
   if (typeof (given.ordered ?? false) !== "boolean") refuse("storage.ordered", "is true or false");
@@ -202,7 +206,9 @@ function storageOf(given: NonNullable<NodeOptions["storage"]>, volumes: number):
     preallocate: given.preallocate ?? false,
     ordered: given.ordered ?? false,
     durability: given.durability ?? "flush",
-    cacheBytes: sizeOf("storage.cache", given.cache, DEFAULT_CACHE_BYTES),
+    ...(given.cache === undefined
+      ? defaultCache({ kind: "library", nodes, workers: 1 })
+      : { cacheBytes: take("storage.cache", parseSize(given.cache)) }),
     maxValueBytes,
     merge: checked(() => mergeOptions(given.merge ?? {})),
     scrub: checked(() => scrubOptions(given.scrub ?? {}, { bytesPerSecond: DEFAULT_SCRUB_BYTES_PER_SECOND })),

@@ -27,7 +27,7 @@ export class BackupWriter {
   readonly #claim: DirectoryClaim;
   readonly #table: BucketTable;
   readonly #files: BackupFile[] = [];
-  readonly #open = new Set<DataFile>();
+  readonly #open = new Set<ItemFile>();
   #corrections: CorrectionsFile | null = null;
   #largest = 0;
   items = 0;
@@ -70,9 +70,14 @@ export class BackupWriter {
     const generation = (this.earlier?.manifest.generation ?? 0) + 1;
     const name = `${String(generation).padStart(4, "0")}-${String(number).padStart(6, "0")}.data`;
     this.#files.push({ name, group, items: 0, bytes: 0, sha256: "" });
-    const data = await DataFile.create(this.directory, name);
-    this.#open.add(data);
-    return new ItemFile(data, number, group);
+    const file = new ItemFile(await DataFile.create(this.directory, name), number, group);
+    this.#open.add(file);
+    return file;
+  }
+
+  /** Includes the steps that are under way. */
+  soFar(what: keyof ItemFile["step"]): number {
+    return [...this.#open].reduce((sum, { step }) => sum + step[what], this[what]);
   }
 
   /** Completes a step: the buckets from `first` on are in `file` now. Returns the bytes that the step has added. */
@@ -102,7 +107,7 @@ export class BackupWriter {
     this.#largest = Math.max(this.#largest, largest);
     const { name, bytes } = data;
     this.#files[file.number - 1] = { name, group, items: total, bytes, sha256: await data.finish() };
-    this.#open.delete(data);
+    this.#open.delete(file);
     return true;
   }
 
@@ -118,7 +123,7 @@ export class BackupWriter {
   /** Removes unfinished files, which remain if the backup has failed, and releases the directory. */
   async close(): Promise<void> {
     try {
-      for (const data of this.#open) await (this.#claim.isHeld ? data.discard() : data.close());
+      for (const { data } of this.#open) await (this.#claim.isHeld ? data.discard() : data.close());
     } finally {
       this.#open.clear();
       this.#claim.release();
@@ -155,7 +160,8 @@ export class ItemFile {
   /** Size of the items that `flush` will write. */
   waitingBytes = 0;
   #waiting: Uint8Array[] = [];
-  #keptBytes = 0;
+  /** What the present step has added. */
+  step = { items: 0, bytes: 0, buckets: 0 };
 
   constructor(data: DataFile, number: number, group: number) {
     this.data = data;
@@ -167,6 +173,7 @@ export class ItemFile {
   add(bucket: number, item: Uint8Array, valueBytes: number): void {
     this.items.set(bucket, (this.items.get(bucket) ?? 0) + 1);
     this.largest = Math.max(this.largest, valueBytes);
+    this.step.items++;
     this.addUncounted(item);
   }
 
@@ -181,27 +188,30 @@ export class ItemFile {
     const bytes = Buffer.concat(this.#waiting);
     this.#waiting = [];
     this.waitingBytes = 0;
+    this.step.bytes += bytes.length;
     if (bytes.length > 0) await this.data.append(bytes);
     return bytes.length;
   }
 
   /** Ends a step, and returns what it has added. */
   keep(): { readonly items: number; readonly bytes: number } {
-    let items = 0;
-    for (const count of this.items.values()) items += count;
-    this.items.clear();
+    const { step } = this;
+    this.#beginStep();
     this.data.keep();
-    const bytes = this.data.bytes - this.#keptBytes;
-    this.total += items;
-    this.#keptBytes = this.data.bytes;
-    return { items, bytes };
+    this.total += step.items;
+    return step;
+  }
+
+  #beginStep(): void {
+    this.items.clear();
+    this.step = { items: 0, bytes: 0, buckets: 0 };
   }
 
   /** Discards what the present step has written. */
   async rewind(): Promise<void> {
     this.#waiting = [];
     this.waitingBytes = 0;
-    this.items.clear();
+    this.#beginStep();
     await this.data.rewind();
   }
 }

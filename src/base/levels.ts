@@ -7,7 +7,7 @@
  * The newest protocol version that this program supports. Each message or stored format that older programs do not know
  * needs a higher one. Two peers use the lower one of their versions (P34).
  */
-export const PROTOCOL_VERSION = 11;
+export const PROTOCOL_VERSION = 12;
 /** The newest version that has changed a stored format. No group's level is higher, which keeps the way back open. */
 export const NEWEST_LEVEL = 11;
 /** A group rises to this level by itself. Higher ones need all nodes of the cluster (P35). */
@@ -29,6 +29,8 @@ export const CLOCKS_VERSION = 8;
 export const MOVES_LEVEL = 9;
 /** The first protocol version in which peers report their standing. */
 export const STANDING_VERSION = 10;
+/** The first protocol version with repair in the order of the disk (P37). */
+export const STREAM_VERSION = 12;
 /**
  * The first protocol version whose nodes know databases. Older nodes mistake the keys of database 1 and above for
  * internal keys of the cluster.

@@ -100,6 +100,11 @@ function addClusterAdmin(program: Command, cluster: Command): void {
   asking(cluster.command("status"), "show the state of every node: votes, missing updates, verification, scrub").action(
     async (flags: ClusterFlags) => finish(await (await adminCommands()).clusterStatus(flags, makeOutput(flags))),
   );
+  asking(cluster.command("wait"), "wait until all nodes vote, are up to date and have loaded their values")
+    .option("--timeout <seconds>", "give up after this time", "3600")
+    .action(async (flags: ClusterFlags & { timeout: string }) =>
+      finish(await (await import("./admin/cluster-wait.js")).clusterWait(flags, makeOutput(flags))),
+    );
   asking(
     cluster.command("drain <node> <on|off>"),
     "move work away from a node before you stop it (on), or back (off)",

@@ -1,12 +1,24 @@
 /**
  * The messages of anti-entropy: digests of buckets, and lists of a replica's state for each key in some buckets (P26,
- * P28, P31). They carry no values; ordinary messages fetch what is missing. A query names the loss number of its
- * sender, and the reply repeats it, so that a reply from before a loss never counts after it.
+ * P28, P31). A query for states names the loss number of its sender, and the reply repeats it, so that a reply from
+ * before a loss never counts after it. Ordinary messages fetch what is missing, or a stream does (P37).
  */
 import { assert } from "../base/assert.js";
 import type { ByteReader, ByteWriter } from "../base/cursor.js";
 import { type Key, NODE_NAMESPACE, rawKey } from "../base/key.js";
-import { checked, flag, type Format, list, messages, readMessage, record, varint } from "./format.js";
+import {
+  blob,
+  checked,
+  choice,
+  flag,
+  type Format,
+  list,
+  messages,
+  optional,
+  readMessage,
+  record,
+  varint,
+} from "./format.js";
 
 /** Asks for the digests of `count` buckets, starting at `first`. */
 export interface DigestsQuery {
@@ -72,9 +84,57 @@ export interface ListReply {
   readonly next: bigint;
 }
 
-export type AntiEntropyMessage = DigestsQuery | DigestsReply | ListQuery | ListReply;
+/** Like ListQuery, for the named keys. The answer is a list of one page. */
+export interface StatesQuery {
+  readonly type: "states-query";
+  readonly loss: number;
+  readonly query: number;
+  readonly keys: readonly Key[];
+}
+
+/** Asks for the next keys in the order of the receiver's disk. A new number begins with the first key. */
+export interface OrderQuery {
+  readonly type: "order-query";
+  readonly stream: number;
+  /** The receiver declines if it can send single entries without seeks. */
+  readonly isOptional: boolean;
+}
+
+export interface OrderReply {
+  readonly type: "order";
+  readonly stream: number;
+  readonly rest: "some" | "none" | "declined";
+  /** From 0 to 65,535. */
+  readonly progress: number;
+  readonly keys: readonly Key[];
+}
+
+export interface ValuesQuery {
+  readonly type: "values-query";
+  readonly query: number;
+  readonly records: readonly { readonly key: Key; readonly position: number }[];
+}
+
+/** The values of the first records, at least one. Null says nothing about the key. */
+export interface ValuesReply {
+  readonly type: "values";
+  readonly query: number;
+  readonly values: readonly (Uint8Array | null)[];
+}
+
+export type AntiEntropyMessage =
+  | DigestsQuery
+  | DigestsReply
+  | ListQuery
+  | ListReply
+  | StatesQuery
+  | OrderQuery
+  | OrderReply
+  | ValuesQuery
+  | ValuesReply;
 
 const MAX_BUCKETS = 65_536;
+const MAX_NAMES = 4096;
 export const DIGEST_BYTES = 8;
 const FLAG_VOTES = 1;
 const FLAG_CHOSEN = 2;
@@ -161,6 +221,11 @@ export const keyState: Format<KeyState> = {
   },
 };
 
+const sharedKey = checked<Key>(
+  { write: (out, key) => out.latin1(key), read: (reader) => rawKey(reader.latin1()) },
+  (key) => key.length > 0 && !key.startsWith(NODE_NAMESPACE),
+);
+
 /** The order of the types and of their fields is part of the wire format: append only. */
 const FORMAT = messages<AntiEntropyMessage>({
   "digests-query": checked(
@@ -182,6 +247,16 @@ const FORMAT = messages<AntiEntropyMessage>({
     ({ first, end }) => first < end && end <= MAX_BUCKETS,
   ),
   list: record({ loss: varint, query: varint, open: flag, busy: flag, next: u64, keys: list(keyState) }),
+  "states-query": record({ loss: varint, query: varint, keys: list(sharedKey, MAX_NAMES) }),
+  "order-query": record({ stream: varint, isOptional: flag }),
+  order: record({
+    stream: varint,
+    rest: choice(["some", "none", "declined"]),
+    progress: varint,
+    keys: list(sharedKey, MAX_NAMES),
+  }),
+  "values-query": record({ query: varint, records: list(record({ key: sharedKey, position: varint }), MAX_NAMES) }),
+  values: record({ query: varint, values: list(optional(blob), MAX_NAMES) }),
 });
 
 export const encodeAntiEntropy = FORMAT.write;

@@ -4,7 +4,7 @@
  * request needs (message.ts) are written by hand instead, because that is faster.
  */
 import type { ByteReader, ByteWriter } from "../base/cursor.js";
-import { readChoice, readFlag, readText, writeChoice, writeFlag, writeText } from "./fields.js";
+import { readChoice, readFlag, readOwnBytes, readText, writeChoice, writeFlag, writeText } from "./fields.js";
 
 export interface Format<T> {
   readonly write: (out: ByteWriter, value: T) => void;
@@ -16,6 +16,7 @@ export const varint: Format<number> = {
   read: (reader) => reader.varint(),
 };
 export const flag: Format<boolean> = { write: writeFlag, read: readFlag };
+export const blob: Format<Uint8Array> = { write: (out, bytes) => out.blob(bytes), read: readOwnBytes };
 export const text: Format<string> = { write: writeText, read: readText };
 
 export function choice<T extends string>(choices: readonly [T, ...T[]]): Format<T> {

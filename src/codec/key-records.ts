@@ -26,7 +26,8 @@ import type { Key } from "../base/key.js";
 import { type Ballot, NO_BALLOT, type ReplicaId } from "../paxos/ballot.js";
 import { decodeEntry, type Entry, GENESIS, isAbsent } from "../paxos/entry.js";
 import { ABSENT_HASH, emptyPLog, leaderOf, type PLog } from "../paxos/plog.js";
-import { type Head, headOf } from "./record.js";
+import { isOutline } from "../paxos/outline.js";
+import { hasOutline, type Head, headOf, outlineOf } from "./record.js";
 
 /** What loading needs of a record. */
 export interface KeyRecord {
@@ -34,6 +35,7 @@ export interface KeyRecord {
   readonly header: Uint8Array;
   /** Null if the value is on the disk only. These bytes are never overwritten. */
   readonly value: Uint8Array | null;
+  readonly valueBytes?: number;
 }
 
 /** What loading needs of a key: its records by rising position. Only the first `slots` count. */
@@ -72,9 +74,19 @@ export interface LoadContext {
   readonly lossOpen: boolean;
 }
 
-/** The PLog of a key, by the table above. */
-export function loadPLog(records: KeyRecords, context: LoadContext, absent = GENESIS): LoadOutcome {
+/** The PLog of a key, by the table above. With "outlines", it can have outlines for values on the disk (P36). */
+export function loadPLog(
+  records: KeyRecords,
+  context: LoadContext,
+  absent = GENESIS,
+  form: "whole" | "outlines" = "whole",
+): LoadOutcome {
   const outcome = loadRecords(records, context, absent);
+  if (outcome.kind === "ready" && form === "whole") {
+    const { chosen, acceptedEntry } = outcome.plog;
+    if (isOutline(chosen)) return { kind: "needs-value", position: chosen.position };
+    if (isOutline(acceptedEntry)) return { kind: "needs-value", position: acceptedEntry.position };
+  }
   if (outcome.kind === "damaged") {
     // Peers may still count votes from before this loss (P31).
     outcome.plog.loss = context.loss + 1;
@@ -149,8 +161,8 @@ function loadWithoutEntry(head: Head, absent: Entry): LoadOutcome {
 }
 
 function loadChosen(record: KeyRecord, head: Head, replicas: number): LoadOutcome {
-  if (record.value === null) return { kind: "needs-value", position: record.position };
-  const chosen = entryOf(record.value, record, head, replicas);
+  if (isUnknown(record)) return { kind: "needs-value", position: record.position };
+  const chosen = entryOf(record, head, replicas);
   if (chosen === null) return damaged("an entry does not match the header of its record");
   const plog = emptyPLog();
   plog.chosen = chosen;
@@ -172,16 +184,16 @@ function loadUndecided(
   const plog = emptyPLog(absent);
   takeVotingRights(plog, head, baseHead);
   if (below !== null && baseHead !== null) {
-    if (below.value === null) return { kind: "needs-value", position: below.position };
-    const chosen = entryOf(below.value, below, baseHead, replicas);
+    if (isUnknown(below)) return { kind: "needs-value", position: below.position };
+    const chosen = entryOf(below, baseHead, replicas);
     if (chosen === null) return damaged("an entry does not match the header of its record");
     plog.chosen = chosen;
     plog.chosenBallot = baseBallot(baseHead);
   }
   plog.promised = head.promised;
   if (head.hasEntry) {
-    if (top.value === null) return { kind: "needs-value", position: top.position };
-    const accepted = entryOf(top.value, top, head, replicas);
+    if (isUnknown(top)) return { kind: "needs-value", position: top.position };
+    const accepted = entryOf(top, head, replicas);
     if (accepted === null) return damaged("an entry does not match the header of its record");
     plog.accepted = head.accepted;
     plog.acceptedEntry = accepted;
@@ -335,9 +347,14 @@ function damaged(reason: string): LoadOutcome {
   return { kind: "damaged", plog, reason };
 }
 
-/** The entry in a record; null if the value does not match the header. */
-function entryOf(value: Uint8Array, record: KeyRecord, head: Head, replicas: number): Entry | null {
-  const entry = decodeEntry(value);
+function isUnknown({ value, header }: KeyRecord): boolean {
+  return value === null && !hasOutline(header);
+}
+
+/** The entry in a record, or its outline; null if the value does not match the header. */
+function entryOf(record: KeyRecord, head: Head, replicas: number): Entry | null {
+  if (record.value === null) return outlineOf(record.header, record.position, record.valueBytes ?? 0);
+  const entry = decodeEntry(record.value);
   if (entry === null || entry.hash !== head.entryHash) return null;
   return entry.position === record.position && entry.leader % replicas === head.leader ? entry : null;
 }

@@ -16,6 +16,7 @@
  *   | -        | 8-11     | expiry time of the value in seconds since 1970, rounded up, 0 = none (P25)        |
  *   | 8-23     | 12-24    | promised ballot: round + 1 in 7 (5) bytes, replica in 1, incarnation in 8 (7)     |
  *   | 24-39    | 25-37    | accepted ballot, likewise; in a chosen record the ballot at which it was chosen   |
+ *   | -        | 38-39    | outline of the entry: lowest byte of its version, and a code; 0 = no outline      |
  *   | 40-47    | 40-47    | hash of the entry, 0 without one                                                  |
  *   | 48-55    | 48-55    | hash of the chosen entry one position below (the base), 0 if there is none        |
  *   | 56-63    | 56-63    | first position at which the writer votes, 0 = from the beginning (P31)            |
@@ -23,6 +24,11 @@
  * Sizes in brackets are those of format 2. The engine finds expired keys by bytes 2 and 8 to 11. In format 1 only the
  * value contains the expiry time. Format 1 is written while the group may contain a release that does not know format 2.
  * It is also written for ballots whose round does not fit into format 2.
+ *
+ * The code of an outline (P36) is 1 for a tombstone. For a value it is 2, plus the steps of 4 ms from its expiry time to
+ * the next full second. With an outline, bytes 56 to 63 hold the rest of the version, and the writer votes from the
+ * beginning. Releases without outlines take that rest for the first position with a vote. It is never above the record's
+ * position, so it has the same meaning for them.
  */
 import { assert } from "../base/assert.js";
 import { joinHalves } from "../base/cursor.js";
@@ -30,8 +36,9 @@ import { isPageKey, type Key } from "../base/key.js";
 import { type Ballot, compareBallots, isBallot, NO_BALLOT, type ReplicaId } from "../paxos/ballot.js";
 import type { RecordWrite } from "../paxos/effects.js";
 import { type Kind, KINDS } from "../values/content.js";
-import { isPinning } from "../values/transaction-fields.js";
+import { isPinning, NO_FIELDS } from "../values/transaction-fields.js";
 import type { Entry } from "../paxos/entry.js";
+import { EXPIRY_STEP_MS, Outline, roundedExpiry } from "../paxos/outline.js";
 
 export const RECORD_HEADER_BYTES = 64;
 /** The highest number of a loss (P31). */
@@ -71,6 +78,9 @@ const BALLOTS_1: BallotLayout = {
   incarnationMask: 0xffff_ffff,
 };
 const BALLOTS_2: BallotLayout = { promised: 12, accepted: 25, replica: 5, roundMask: 0xff, incarnationMask: 0xff_ffff };
+const AT_VERSION = 38;
+const AT_OUTLINE = 39;
+const [OUTLINE_TOMBSTONE, OUTLINE_VALUE] = [1, 2];
 const AT_ENTRY_HASH = 40;
 const AT_BASE_HASH = 48;
 const AT_VOTES_FROM = 56;
@@ -124,6 +134,41 @@ export function encodeHeader(write: RecordWrite, header: Uint8Array, withExpiry:
   header[AT_LOSS] = write.loss;
   header[AT_LOSS + 1] = write.loss >>> 8;
   header[AT_LOSS + 2] = write.loss >>> 16;
+  if (isFormat2 && entry !== null) addOutline(header, entry, write.votesFrom);
+}
+
+/** Completes a header of format 2. An entry with fields of transactions has no outline. */
+export function addOutline(header: Uint8Array, entry: Entry, votesFrom: number): void {
+  const { position, version, expiryMs } = entry;
+  const rest = Math.floor(version / 256);
+  const nextVote = ((header[AT_FLAGS] ?? 0) & FLAG_CHOSEN) === 0 ? position : position + 1;
+  const steps = (u32At(header, AT_EXPIRY) * 1000 - roundedExpiry(expiryMs)) / EXPIRY_STEP_MS;
+  header[AT_VERSION] = header[AT_OUTLINE] = 0;
+  if (entry.transactions !== NO_FIELDS || votesFrom > nextVote || rest > position) return;
+  if (steps < 0 || steps * EXPIRY_STEP_MS >= 1000 || (entry.tombstone && expiryMs !== 0)) return;
+  header[AT_VERSION] = version % 256;
+  header[AT_OUTLINE] = entry.tombstone ? OUTLINE_TOMBSTONE : OUTLINE_VALUE + steps;
+  putU32(header, AT_VOTES_FROM + 4, 0);
+  putU53(header, AT_VOTES_FROM, rest);
+}
+
+export function hasOutline(header: Uint8Array): boolean {
+  return header[AT_FORMAT] === FORMAT_2 && header[AT_OUTLINE] !== 0;
+}
+
+/** The header must be valid and have an outline. `size`: length of the record's value. */
+export function outlineOf(header: Uint8Array, position: number, size: number): Entry {
+  const code = header[AT_OUTLINE] ?? 0;
+  const tombstone = code === OUTLINE_TOMBSTONE;
+  const version = u53At(header, AT_VOTES_FROM) * 256 + (header[AT_VERSION] ?? 0);
+  const expiryMs = tombstone ? 0 : u32At(header, AT_EXPIRY) * 1000 - (code - OUTLINE_VALUE) * EXPIRY_STEP_MS;
+  const [leader, hash] = [header[AT_LEADER] ?? 0, u53At(header, AT_ENTRY_HASH)];
+  return new Outline({ position, tombstone, version, expiryMs, leader, kind: kindOf(header), hash }, size);
+}
+
+/** True if the record has an entry without the flag "chosen". */
+export function isUndecided(header: Uint8Array): boolean {
+  return ((header[AT_FLAGS] ?? 0) & (FLAG_CHOSEN | FLAG_ENTRY)) === FLAG_ENTRY;
 }
 
 /** The value of a record: the entry as its proposer encoded it. */
@@ -218,7 +263,7 @@ export function headOf(header: Uint8Array, replicas: number): Head | null {
   const accepted = ballotAt(header, ballots, ballots.accepted, replicas);
   const entryHash = u53At(header, AT_ENTRY_HASH);
   const baseHash = u53At(header, AT_BASE_HASH);
-  const votesFrom = u53At(header, AT_VOTES_FROM);
+  const votesFrom = Math.min(u53At(header, AT_VOTES_FROM), hasOutline(header) ? 0 : Infinity);
   const loss = (header[AT_LOSS] ?? 0) | ((header[AT_LOSS + 1] ?? 0) << 8) | ((header[AT_LOSS + 2] ?? 0) << 16);
   if (promised === null || accepted === null || entryHash < 0 || baseHash < 0 || votesFrom < 0) return null;
   const chosen = (flags & FLAG_CHOSEN) !== 0;

@@ -11,7 +11,7 @@ import {
   writeTransaction,
 } from "../values/transaction-fields.js";
 import { readOwnBytes } from "./fields.js";
-import { flag, type Format, list, record, text, varint } from "./format.js";
+import { blob, flag, type Format, list, record, text, varint } from "./format.js";
 
 type Kind = TransactionalOperation["kind"];
 type Formats = { readonly [One in Kind]: Format<Omit<Extract<TransactionalOperation, { kind: One }>, "kind">> };
@@ -26,14 +26,13 @@ const change: Format<Content | null> = {
     return null;
   },
 };
-const keys: Format<Uint8Array> = { write: (out, bytes) => out.blob(bytes), read: readOwnBytes };
 const transaction = { write: writeTransaction, read: readTransaction };
 const writer = record<Writer>({ name: text, sinceMs: varint });
 
 const FORMATS: Formats = {
   replace: record({ stamp: varint, writer, next: change }),
   place: record({ stamp: varint, writer, transaction, next }),
-  commit: record({ writer, transaction, finished: list(text), keys, next: change }),
+  commit: record({ writer, transaction, finished: list(text), keys: blob, next: change }),
   abort: record({ transaction }),
   resolve: record({ id: text, isCommitted: flag }),
   "drop-records": record({ ids: list(text) }),

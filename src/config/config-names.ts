@@ -31,6 +31,7 @@ export const CONFIG_NAMES: OptionNames<ServerConfig> = {
     ordered: true,
     durability: true,
     cacheBytes: true,
+    leastCacheBytes: true,
     maxValueBytes: true,
     merge: true,
     scrub: true,

@@ -6,6 +6,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
 import type { z } from "zod";
+import { defaultCache, nodesBeside } from "./cache-size.js";
 import { ConfigError, type ConfigProblem } from "./config-error.js";
 import { DEFAULT_COLLECTION, DEFAULT_REPAIR } from "../replica/common/options.js";
 import { DEFAULT_MERGE } from "../storage/store.js";
@@ -201,7 +202,9 @@ function assemble(file: ConfigFile, baseDir: string): ServerConfig {
       preallocate: file.storage?.preallocate ?? false,
       ...(file.storage?.ordered === undefined ? {} : { ordered: file.storage.ordered }),
       durability: file.storage?.durability ?? "flush",
-      cacheBytes: file.storage?.cache ?? 256 * 2 ** 20,
+      ...(file.storage?.cache === undefined
+        ? defaultCache({ kind: "server", nodes: nodesBeside(file.node, machines), workers })
+        : { cacheBytes: file.storage.cache }),
       maxValueBytes: file.storage?.maxValue ?? largestValueBytes(sizeBytes, file.data.length * workers),
       merge: {
         bytesPerSecond: file.storage?.merge?.rate ?? DEFAULT_MERGE.bytesPerSecond,

@@ -126,6 +126,8 @@ export interface ServerConfig {
     readonly ordered?: boolean;
     readonly durability: Durability;
     readonly cacheBytes: number;
+    /** Only if no size was given: the keys count against `cacheBytes`, but leave this much to the values. */
+    readonly leastCacheBytes?: number;
     readonly maxValueBytes: number;
     readonly merge: MergeOptions;
     readonly scrub: ScrubOptions;

@@ -63,6 +63,7 @@ export function workerConfig({ workers = 1, ...machine }: ServerConfig, number: 
       ...storage,
       sizeBytes: Math.floor(storage.sizeBytes / workers / BLOCK_BYTES) * BLOCK_BYTES,
       cacheBytes: share(storage.cacheBytes),
+      ...(storage.leastCacheBytes === undefined ? {} : { leastCacheBytes: share(storage.leastCacheBytes) }),
       merge: {
         ...merge,
         bytesPerSecond: share(merge.bytesPerSecond),

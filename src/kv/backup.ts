@@ -14,9 +14,12 @@ import { type BucketsRead, BackupWriter, type ItemFile } from "../backup/writer.
 import { ByteWriter } from "../base/cursor.js";
 import type { Key } from "../base/key.js";
 import type { OptionNames } from "../config/known-options.js";
+import { type BulkValues, needsSeeks } from "../storage/bulk.js";
+import { DiskOrder } from "../storage/disk-order.js";
 import { StoreError } from "../storage/errors.js";
-import { emptyLoadedKey } from "../storage/loaded-key.js";
-import { DIGEST_BUCKETS, type LoadedKey, type Store } from "../storage/store.js";
+import { resultAt } from "../storage/loaded-key.js";
+import { readRecords } from "../storage/read-records.js";
+import { DIGEST_BUCKETS, type LoadedKey, type SlotView, type Store } from "../storage/store.js";
 import { loadKey, readRecord } from "./reads.js";
 import type { CallBatch } from "./call-batch.js";
 import { JOURNAL_KEY, keyBytes, type RecordWrite, type StoredRecord } from "./values.js";
@@ -44,7 +47,8 @@ export const BACKUP_NAMES: OptionNames<BackupOptions> = { since: true };
 export const RESTORE_NAMES: OptionNames<RestoreOptions> = { replace: true };
 
 const BUCKETS_PER_STEP = 256;
-const KEYS_PER_SCAN = 512;
+const KEYS_PER_SCAN = 1024;
+const BYTES_PER_READ = 64 << 20;
 const BYTES_PER_WRITE = 1 << 20;
 /** Most attempts to read all records of a key. An attempt fails if the key is rewritten meanwhile. */
 const MAX_ROUNDS = 100;
@@ -68,10 +72,18 @@ export function backupStore(
   return withStoreErrors(() => new StoreBackup(store, turn).run(directory, since ?? null));
 }
 
+interface Listed {
+  readonly key: Key;
+  readonly bucket: number;
+  /** None if the key is damaged. */
+  readonly slots: readonly SlotView[];
+}
+
 class StoreBackup {
   readonly #store: Store;
   readonly #turn: CallBatch;
   #unreadable = 0;
+  readonly #results: LoadedKey[] = [];
   readonly #out = new ByteWriter();
 
   constructor(store: Store, turn: CallBatch) {
@@ -102,75 +114,87 @@ class StoreBackup {
   }
 
   async #readAll(writer: BackupWriter): Promise<void> {
+    // Each step is a pass over the disk.
+    const buckets = needsSeeks(this.#store.stats()) ? DIGEST_BUCKETS : BUCKETS_PER_STEP;
     let file = await writer.newFile(0);
-    for (let first = 0; first < DIGEST_BUCKETS; first += BUCKETS_PER_STEP) {
-      writer.keep(file, first, await this.#turn.call(() => this.#step(writer, file, first)));
-      const isLast = first + BUCKETS_PER_STEP === DIGEST_BUCKETS;
+    for (let first = 0; first < DIGEST_BUCKETS; first += buckets) {
+      writer.keep(file, first, await this.#step(writer, file, first, buckets));
+      const isLast = first + buckets === DIGEST_BUCKETS;
       if ((await writer.finishFile(file, isLast)) && !isLast) file = await writer.newFile(0);
     }
   }
 
   /**
-   * Writes the changed buckets among the BUCKETS_PER_STEP buckets from `first` on. The store's own digest of a bucket
-   * stays the same when only the header of a record changes, so the digests of a backup also contain a hash of each key
-   * with its header.
+   * Writes the changed ones of these buckets. The store's own digest of a bucket stays the same when only the header of
+   * a record changes, so the digests of a backup also contain a hash of each key with its header.
    */
-  async #step(writer: BackupWriter, file: ItemFile, first: number): Promise<BucketsRead> {
-    const values = this.#store.digests(first, BUCKETS_PER_STEP);
+  async #step(writer: BackupWriter, file: ItemFile, first: number, buckets: number): Promise<BucketsRead> {
+    const values = await this.#turn.call(() => Promise.resolve(this.#store.digests(first, buckets)));
     const present = values.slice();
-    const keys = await this.#keysOf(first, present);
+    if (writer.earlier !== null) {
+      await this.#walk(first, buckets, (keys) => {
+        for (const { key, bucket, slots } of keys)
+          present[bucket - first] = (present[bucket - first] ?? 0n) + hashOfRecords(key, slots);
+      });
+    }
     const isRead = Array.from(present, (digest, at) => !writer.isKnown(0, first + at, digest));
     const digests = isRead.map((isNow, at): bigint | null => (isNow ? values : present)[at] ?? 0n);
-    const out = this.#out;
-    for (const { key, bucket } of keys) {
+    const save = async ({ key, bucket }: Listed, known: ReadonlyMap<number, Uint8Array>): Promise<void> => {
       const at = bucket - first;
-      if (isRead[at] !== true) continue;
       const unreadable = this.#unreadable;
-      const records = await this.#recordsOf(key);
+      const records = await this.#recordsOf(key, known);
       // An unreadable key is missing from this backup. Without a digest, its bucket is read again by the next backup.
       if (this.#unreadable > unreadable) digests[at] = null;
-      if (records === null) continue;
+      if (records === null) return;
       const digest = digests[at] ?? null;
       if (digest !== null) digests[at] = BigInt.asUintN(64, digest + hashOfRecords(key, records));
-      out.reset();
-      writeStoreItem(out, { key, bucket, records });
-      file.add(bucket, out.copy(), Math.max(...records.map(({ value }) => value.length)));
+      this.#out.reset();
+      writeStoreItem(this.#out, { key, bucket, records });
+      file.add(bucket, this.#out.copy(), Math.max(...records.map(({ value }) => value.length)));
       if (file.waitingBytes >= BYTES_PER_WRITE) await file.flush();
-    }
+    };
+    if (!isRead.includes(true)) return { digests, isRead };
+    await this.#walk(first, buckets, async (all) => {
+      const keys = all.filter(({ bucket }) => isRead[bucket - first]);
+      const known = await this.#readTogether(keys);
+      for (const listed of keys) await save(listed, known);
+    });
     await file.flush();
     return { digests, isRead };
   }
 
-  /**
-   * Returns the keys of the BUCKETS_PER_STEP buckets from `first` on. Adds each key's hash to its bucket in `digests`.
-   */
-  async #keysOf(
-    first: number,
-    digests: BigUint64Array,
-  ): Promise<readonly { readonly key: Key; readonly bucket: number }[]> {
+  /** Passes the keys of these buckets to `each`, in the order of the disk. They are valid until it has ended. */
+  async #walk(first: number, buckets: number, each: (keys: readonly Listed[]) => Promise<void> | void): Promise<void> {
     const store = this.#store;
-    const cursor = store.beginIteration(store.placeOfBucket(first), store.placeOfBucket(first + BUCKETS_PER_STEP));
-    const all: { readonly key: Key; readonly bucket: number }[] = [];
-    const results: LoadedKey[] = [emptyLoadedKey()];
-    while (!cursor.done) {
-      const keys: Key[] = [];
-      store.iterate(cursor, KEYS_PER_SCAN, (key) => {
-        if (key !== JOURNAL_KEY) keys.push(key);
-      });
-      if (keys.length > 0) store.load(keys, results);
-      for (const [at, key] of keys.entries()) {
-        const { bucket, slots, slot, corrupt } = results[at] ?? emptyLoadedKey();
-        all.push({ key, bucket });
-        const digest = digests[bucket - first] ?? 0n;
-        if (!corrupt) digests[bucket - first] = digest + hashOfRecords(key, slot.slice(0, slots));
-      }
+    const cursor = store.beginIteration(store.placeOfBucket(first), store.placeOfBucket(first + buckets));
+    for (const order = new DiskOrder(store, cursor); !order.done; ) {
       await nextTurn();
+      await this.#turn.call(async () => {
+        const keys: Key[] = [];
+        order.step(KEYS_PER_SCAN, (key) => {
+          if (key !== JOURNAL_KEY) keys.push(key);
+        });
+        if (keys.length > 0) store.load(keys, this.#results);
+        const listed = keys.map((key, at) => {
+          const { bucket, slots, slot, corrupt } = resultAt(this.#results, at);
+          return { key, bucket, slots: slot.slice(0, corrupt ? 0 : slots) };
+        });
+        await each(listed);
+      });
     }
-    return all;
+  }
+
+  /** The values that are not cached, by LSN. A record that is replaced meanwhile has another LSN afterwards. */
+  async #readTogether(keys: readonly Listed[]): Promise<ReadonlyMap<number, Uint8Array>> {
+    const names = keys.flatMap(({ key, slots }) =>
+      slots.flatMap(({ position, lsn, value }) => (value === null ? { key, position, lsn } : [])),
+    );
+    const values = await new Promise<BulkValues>((resolve) => readRecords(this.#store, names, BYTES_PER_READ, resolve));
+    return new Map(names.flatMap(({ lsn }, at) => (values[at] ? [[lsn, values[at]] as const] : [])));
   }
 
   /** All records of a key at one moment. Null: it was deleted, or is damaged. */
-  async #recordsOf(key: Key): Promise<readonly StoredRecord[] | null> {
+  async #recordsOf(key: Key, known: ReadonlyMap<number, Uint8Array>): Promise<readonly StoredRecord[] | null> {
     try {
       for (let round = 0; round < MAX_ROUNDS; round++) {
         const { slots, slot } = loadKey(this.#store, key);
@@ -178,7 +202,7 @@ class StoreBackup {
         const positions = slot.slice(0, slots).map(({ position }) => position);
         const records: StoredRecord[] = [];
         for (const position of positions) {
-          const record = await readRecord(this.#store, this.#turn, key, position);
+          const record = await readRecord(this.#store, this.#turn, key, position, known);
           if (record !== null) records.push(record);
         }
         if (records.length === lsns.length && records.every(({ lsn }, at) => lsn === lsns[at])) {

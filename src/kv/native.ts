@@ -10,6 +10,7 @@ const NATIVE_NAMES: OptionNames<NativeStoreOptions> = {
   nodeId: true,
   durability: true,
   cacheBytes: true,
+  leastCacheBytes: true,
   maxValueBytes: true,
   readerThreads: true,
   merge: { bytesPerSecond: true, operationsPerSecond: true, paused: true, hours: true },

@@ -70,6 +70,11 @@ export interface StoreOptions {
    */
   readonly cache?: Size;
   /**
+   * Fills the cache after the opening, in the order of the disk, while the store serves. `stats().cache` shows the
+   * progress. Default: false.
+   */
+  readonly preload?: boolean;
+  /**
    * Longest value; default 16 MiB. The upper limit is a quarter of an extent. An extent is 1/64 of the volume's first
    * size: 1 to 64 MiB.
    */
@@ -90,7 +95,7 @@ export interface StoreOptions {
    * with "snapshot-too-old".
    */
   readonly maxSnapshotMemory?: Size;
-  /** Threads that read values from the disk; default 2. */
+  /** Most reads from the disk at a time; default 16. */
   readonly readerThreads?: number;
   /**
    * Offset of your own 8-byte record hash in the header, a multiple of 8. `digests` uses it instead of the engine's
@@ -110,6 +115,7 @@ export const STORE_NAMES: OptionNames<StoreOptions> = {
   preallocate: true,
   durability: true,
   cache: true,
+  preload: true,
   maxValue: true,
   name: true,
   merge: MERGE_NAMES,
@@ -169,8 +175,9 @@ export function maxSnapshotBytes({ maxSnapshotMemory = "64MiB" }: StoreOptions):
   return take("maxSnapshotMemory", parseSize(maxSnapshotMemory));
 }
 
-export function isOrdered({ ordered = false }: StoreOptions): boolean {
-  return typeof ordered === "boolean" ? ordered : refuse("ordered", "must be true or false");
+export function isOn(options: StoreOptions, name: "ordered" | "preload"): boolean {
+  const { [name]: value = false } = options;
+  return typeof value === "boolean" ? value : refuse(name, "must be true or false");
 }
 
 /** Checked at run time, because callers in JavaScript can pass anything. */

@@ -38,19 +38,20 @@ export function slotOf(loaded: LoadedKey, position: number | "newest"): SlotView
   return null;
 }
 
-/** Reads a record with its value. Null: there is no such record. */
+/** Reads a record with its value. Null: there is no such record. `known`: values by their LSN. */
 export async function readRecord(
   store: Store,
   turn: CallBatch,
   key: Key,
   position: number | "newest",
+  known?: ReadonlyMap<number, Uint8Array>,
 ): Promise<StoredRecord | null> {
   let lsn = 0;
   let read: Uint8Array | null = null;
   for (let round = 0; round < MAX_ROUNDS; round++) {
     const slot = slotOf(loadKey(store, key), position);
     if (slot === null) return null;
-    const value = slot.value ?? (slot.lsn === lsn ? read : null);
+    const value = slot.value ?? known?.get(slot.lsn) ?? (slot.lsn === lsn ? read : null);
     if (value !== null) return { ...infoOf(slot), value };
     ({ lsn } = slot);
     read = await turn.read(key, slot.position);

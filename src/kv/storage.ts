@@ -44,7 +44,7 @@ import { sweepPeriodically } from "./expiry-sweep.js";
 import { type Entry, iterateEntries, iterateKeys, orderedEntries } from "./iterate.js";
 import { replayJournal } from "./journal.js";
 import {
-  isOrdered,
+  isOn,
   maxPendingBytes,
   maxSnapshotBytes,
   MERGE_NAMES,
@@ -836,10 +836,11 @@ const DEFAULT_MAX_VALUE_BYTES = 16 << 20;
 export async function openStore(options: StoreOptions): Promise<KvStore> {
   warnOfSurplus("openStore", arguments.length, 1);
   const native = nativeOptions(options);
-  const [pendingBytes, snapshotBytes, ordered] = [
+  const [pendingBytes, snapshotBytes, ordered, preload] = [
     maxPendingBytes(options),
     maxSnapshotBytes(options),
-    isOrdered(options),
+    isOn(options, "ordered"),
+    isOn(options, "preload"),
   ];
   let turn: CallBatch | null = null;
   const sink: StoreSink = {
@@ -865,6 +866,7 @@ export async function openStore(options: StoreOptions): Promise<KvStore> {
   const opened = new KvStore(present, { merge: native.merge ?? DEFAULT_MERGE, scrub: native.scrub ?? NO_SCRUB });
   try {
     await present.writer.gate.exclusive(() => replayJournal(present.writer));
+    if (preload) store.bulk.loadCache();
     if (ordered) await present.order();
     return opened;
   } catch (error) {

@@ -27,6 +27,7 @@ import { isAlone } from "../replica/peers/identity.js";
 import { readIdentity } from "../replica/peers/read-identity.js";
 import { KnownMap } from "../map/known-map.js";
 import { Contacts } from "../mesh/contacts.js";
+import { ChosenNote } from "./chosen-note.js";
 import { ClusterMapService } from "./cluster-map-service.js";
 import type { Log } from "./log.js";
 import { Node, type ValueOptions } from "./node.js";
@@ -105,7 +106,9 @@ export function openGroups(options: GroupsOptions, machine: Machine, opened: OnG
     }
     shared.attach(store);
     const notes = new NodeNotes(shared);
-    const parts = { ...options, ...machine, clock, self, map, relay, shared, store, notes };
+    const chosen = new ChosenNote(store, notes, clock);
+    const parts = { ...options, ...machine, clock, self, map, relay, shared, store, notes, chosen };
+    const begin = (): void => chosen.start(() => start(parts, opened));
     keepPlacement(notes, placement.digest, (problem) => {
       if (problem !== null) {
         notes.close(() => opened(problem));
@@ -113,8 +116,8 @@ export function openGroups(options: GroupsOptions, machine: Machine, opened: OnG
       }
       notes.read(MAP_NOTE, (note) => {
         if (note !== null) map.offer(note);
-        if (note !== null || options.join.length === 0) start(parts, opened);
-        else offerOwnCluster(parts, () => start(parts, opened));
+        if (note !== null || options.join.length === 0) begin();
+        else offerOwnCluster(parts, begin);
       });
     });
   });
@@ -170,6 +173,7 @@ interface Parts extends GroupsOptions, Machine {
   readonly shared: SharedStore;
   readonly store: Store;
   readonly notes: NodeNotes;
+  readonly chosen: ChosenNote;
 }
 
 function start(parts: Parts, opened: OnGroups): void {
@@ -202,9 +206,7 @@ function start(parts: Parts, opened: OnGroups): void {
     firstCall: seed * 2 ** 20,
     onClosed: (done) => {
       moves.close();
-      contacts.close(() => {
-        notes.close(done);
-      });
+      contacts.close(() => parts.chosen.stop(() => notes.close(done)));
     },
   });
   const askProgress = moves.askProgress.bind(moves);
@@ -234,6 +236,7 @@ function start(parts: Parts, opened: OnGroups): void {
       }
       set.emptyReleased();
       service.start();
+      store.bulk.loadCache();
       opened({ node, map: service, layout: map, relay, store, limits, spares: () => contacts.spares, close });
     });
   });

@@ -20,6 +20,7 @@ import {
 import type { AcceptMessage, PrepareMessage } from "./message.js";
 import { leaderOf } from "./plog.js";
 import { hasVote } from "./quorum.js";
+import { mustRead } from "./outline.js";
 
 /** Messages that would raise the promised round by more than this are ignored (section 8 of protocol.md). */
 const MAX_ROUND_JUMP = 1_000_000;
@@ -80,6 +81,7 @@ export function onPrepare(
 ): void {
   if (isFastBallot(message.ballot) || !positionIsOpen(context, instance, from, message, effects)) return;
   const { plog } = instance;
+  if (mustRead(plog.acceptedEntry, effects)) return;
   const order = compareBallots(message.ballot, plog.promised);
   if (order > 0) {
     if (!hasSpaceToPromise(context, instance)) return;

@@ -36,6 +36,7 @@ import { askWhetherDecided, confirmByReading, driveReads, refuseReads } from "./
 import { driveRestore } from "./restore.js";
 import { abandonRound } from "./round.js";
 import { hasBlockedWrites, takeBlockedWrites, watchBlockedWrites } from "./blocked.js";
+import { isOutline, mustRead } from "./outline.js";
 
 /** Number of retry timeouts that this replica waits while another proposer is active at the position (P12). */
 const OTHER_PROPOSER_RETRY_TIMEOUTS = 3;
@@ -149,6 +150,7 @@ function endLateRound(context: Context, instance: KeyInstance, effects: Effects)
 }
 
 function startNext(context: Context, instance: KeyInstance, effects: Effects): void {
+  if (isOutline(instance.plog.chosen) && instance.testedPosition !== instance.plog.chosen.position) return;
   const blocked = hasBlockedWrites(context, instance) ? takeBlockedWrites(instance) : null;
   startUnblocked(context, instance, effects);
   if (blocked !== null) instance.operations = blocked.concat(instance.operations);
@@ -175,6 +177,8 @@ function startWrite(context: Context, instance: KeyInstance, effects: Effects): 
     propose(context, instance, startFastRound, effects);
     return;
   }
+  // The entry was probably chosen long ago. The target of a Forward would have to read its list of requests (P36).
+  if (isOutline(instance.plog.acceptedEntry) && isLeftToItsProposer(context, instance)) return;
   const leader = leaderOf(instance.key, instance.plog.chosen, context.replicas);
   passOnOutrun(context, instance, leader, effects);
   if (instance.operations.length === 0) return;
@@ -203,6 +207,7 @@ function isPassedOver(context: Context, instance: KeyInstance, leader: ReplicaId
 }
 
 function startTwoPhases(context: Context, instance: KeyInstance, effects: Effects): void {
+  if (mustRead(instance.plog.acceptedEntry, effects)) return;
   if (hasSpaceToPromise(context, instance)) startPrepare(context, instance, effects);
   else instance.retryTick = context.tick + context.retryTimeoutTicks;
 }
@@ -245,7 +250,12 @@ type Start = (
  * conditions.
  */
 function propose(context: Context, instance: KeyInstance, start: Start, effects: Effects): void {
-  const { entry, folded } = buildFold(context, instance);
+  const fold = buildFold(context, instance);
+  if (fold === null) {
+    effects.unread.push(instance.plog.chosen);
+    return;
+  }
+  const { entry, folded } = fold;
   if (entry !== null) {
     if (start === startFastRound && !hasSpaceToAccept(context, instance, entry))
       startTwoPhases(context, instance, effects);

@@ -69,6 +69,8 @@ export class Effects {
   readonly sendWhenDurable: Envelope[] = [];
   readonly writeReplies: WriteReply[] = [];
   readonly readReplies: ReadReply[] = [];
+  /** Outlines whose bytes the step lacked. The host fills them in, and then repeats the step's message (P36). */
+  readonly unread: Entry[] = [];
   /** The host runs the next step at this tick or earlier. 0 = no wake-up needed. */
   wakeAtTick = SAME_WAKE;
   /** This replica votes for the key again (P31). */
@@ -86,6 +88,7 @@ export class Effects {
     empty(this.sendWhenDurable);
     empty(this.writeReplies);
     empty(this.readReplies);
+    empty(this.unread);
     this.wakeAtTick = SAME_WAKE;
     this.restored = false;
     this.isBlocked = false;

@@ -401,3 +401,12 @@ export function isLikelyLive({ tombstone, transactions }: Entry): boolean {
   const intended = intendedOf(transactions);
   return intended === "unchanged" ? !tombstone : intended !== null;
 }
+
+/** Null unless the bytes are the entry with this position and hash. */
+export function decodeExpected(
+  bytes: Uint8Array | null,
+  { position, hash }: Pick<Entry, "position" | "hash">,
+): Entry | null {
+  const entry = bytes === null ? null : decodeEntry(bytes);
+  return entry?.position === position && entry.hash === hash ? entry : null;
+}

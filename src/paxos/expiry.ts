@@ -10,6 +10,7 @@ import { type KeyInstance, newPending } from "./key-instance.js";
 import { persistChosen, persistPosition } from "./learner.js";
 import { NO_EXPIRY, type WriteOutcome } from "../values/operation.js";
 import { addOperation, refusal } from "./outcome.js";
+import { isOutline } from "./outline.js";
 
 const NOTHING_DUE: WriteOutcome = { status: "failed", reason: "not-due", version: 0, result: null };
 const LATER = refusal("BUSY", "other writes to the key are under way, or the store is low on space");
@@ -27,6 +28,7 @@ export function answerNothingDue(context: Context, instance: KeyInstance, effect
   const newest = plog.acceptedEntry ?? plog.chosen;
   if (newest.expiryMs === NO_EXPIRY) return NOTHING_DUE;
   if (context.diskFull || isExpired(newest, context.wallMs)) return LATER;
+  if (isOutline(newest)) return NOTHING_DUE; // its header names the expiry time
   if (isBallot(plog.promised)) persistPosition(instance, effects);
   else persistChosen(instance, plog.chosen, effects);
   return NOTHING_DUE;
@@ -52,6 +54,7 @@ export function hasExpired(before: Entry, after: Entry): boolean {
   const isNext = after.position === before.position + 1;
   const isOneWrite = !after.tombstone && after.version === before.version + 1;
   if (isNext && isOneWrite) return false; // the usual case
+  if (isOutline(after)) return false; // a change from before the restart
   const applied = requestsOf(after).filter(({ position, refusal }) => position === after.position && refusal === null);
   if (!isNext) return after.tombstone && applied.length === 0;
   return after.version - before.version > applied.filter(({ version }) => version > 0).length;

@@ -7,8 +7,9 @@ import type { Context } from "./context.js";
 import { type AppliedRequest, type Entry, isExpired, liveValueOf, makeEntry } from "./entry.js";
 import { Draft } from "../values/draft.js";
 import { type Folded, type KeyInstance, MAX_FOLD } from "./key-instance.js";
-import { isPlainWrite, type WriteOutcome } from "../values/operation.js";
+import { isPlainWrite, type LiveValue, type WriteOutcome } from "../values/operation.js";
 import { carryWindow } from "./window.js";
+import { EXPIRY_STEP_MS, isBlind, isOutline } from "./outline.js";
 
 export interface Fold {
   /** Null if no operation would change the value. A strong read then confirms the failed conditions (P21). */
@@ -16,11 +17,26 @@ export interface Fold {
   readonly folded: readonly Folded[];
 }
 
-export function buildFold(context: Context, instance: KeyInstance): Fold {
+/** Stands for the value of an outline. */
+const UNREAD = new Uint8Array(0);
+
+/** Null if an outline is not enough: it may have expired a moment ago, or has pages that must be freed (C19). */
+function valueBelow(base: Entry, wallMs: number): LiveValue | null {
+  if (!isOutline(base) || base.tombstone) return liveValueOf(base, wallMs);
+  if (base.kind !== "string") return null;
+  if (isExpired(base, wallMs)) return liveValueOf(base, wallMs);
+  const { version, expiryMs, kind } = base;
+  return isExpired(base, wallMs + EXPIRY_STEP_MS) ? null : { exists: true, value: UNREAD, version, expiryMs, kind };
+}
+
+/** Null: the chosen entry is an outline, and the fold depends on its bytes (P36). */
+export function buildFold(context: Context, instance: KeyInstance): Fold | null {
   const base = instance.plog.chosen;
   const position = base.position + 1;
   assert(instance.testedPosition === base.position, "waiting operations were looked up in the list of the entry below");
-  const draft = new Draft(liveValueOf(base, context.wallMs), base.transactions, context.wallMs);
+  const below = valueBelow(base, context.wallMs);
+  if (below === null) return null;
+  const draft = new Draft(below, base.transactions, context.wallMs);
   let changed = isExpired(base, context.wallMs);
   if (changed) draft.expire();
   let isBlocked = false;
@@ -34,6 +50,7 @@ export function buildFold(context: Context, instance: KeyInstance): Fold {
       continue;
     }
     const { live } = draft;
+    if (live.value === UNREAD && !isBlind(pending.operation)) return null;
     const result = draft.apply(pending.operation);
     let outcome: WriteOutcome;
     if (result.applied) {
@@ -65,6 +82,7 @@ export function buildFold(context: Context, instance: KeyInstance): Fold {
   }
   if (!changed) return { entry: null, folded };
   const { live } = draft;
+  if (live.value === UNREAD) return null;
   const window = carryWindow(base);
   const entry = makeEntry(
     {

@@ -15,6 +15,7 @@ import { leaderOf } from "./plog.js";
 import { addVote, ALL, countVotes, hasVote, majorityOf } from "./quorum.js";
 import { mayLeaveOut } from "./round.js";
 import { hasBlockedWrites } from "./blocked.js";
+import { mustRead } from "./outline.js";
 
 /** True if this replica can grant its fast ballot at the position above the newest chosen entry (P7). */
 export function mayUseFastBallot(context: Context, instance: KeyInstance): boolean {
@@ -76,6 +77,7 @@ export function onSubmit(
   effects: Effects,
 ): void {
   const { position, entry } = message;
+  if (instance.plog.chosen.position >= position && mustRead(instance.plog.chosen, effects)) return;
   if (entry.position !== position || !isFirstDelivery(context, from, message.incarnation, message)) return;
   if (instance.plog.chosen.position >= position || !mayVote(context, instance)) {
     refuseSubmit(instance, from, message, NO_BALLOT, effects);

@@ -13,6 +13,7 @@ import type { AcceptMessage, ChosenMessage, PrepareMessage, SubmitMessage } from
 import { isDataKey, isPageKey, type Key } from "../base/key.js";
 import { ABSENT_HASH, type PLog } from "./plog.js";
 import { isPinning, NO_FIELDS } from "../values/transaction-fields.js";
+import { fillOutline, isOutline, mustRead, sizeOf } from "./outline.js";
 
 const MAX_RESERVED_BYTES = 512;
 /** The engine takes values of this size until little more than the space for deletions is left (D12). */
@@ -29,13 +30,13 @@ function baseHashOf(plog: PLog): number {
  * value can also be too large for this store alone, if another node's store was created with a larger size.
  */
 function hasSpaceFor(context: Context, { key, plog }: KeyInstance, entry: Entry | null): boolean {
-  if (entry !== null && entry.bytes.length > context.maxEntryBytes) return false;
+  if (entry !== null && sizeOf(entry) > context.maxEntryBytes) return false;
   if (!context.diskFull || context.hasReserve) return true;
-  if (entry === null || isSmallOfCluster(key, entry.bytes.length)) return true;
+  if (entry === null || isSmallOfCluster(key, sizeOf(entry))) return true;
   if (entry.tombstone && entry.transactions === NO_FIELDS) return true;
   // Small entries may end a transaction, so that its keys can be deleted (T16).
   const mayEnd = entry.tombstone || isPinning(plog.chosen.transactions) || entry.transactions.barrier !== null;
-  return mayEnd && entry.bytes.length <= MAX_SMALL_BYTES;
+  return mayEnd && sizeOf(entry) <= MAX_SMALL_BYTES;
 }
 
 export function isSmallOfCluster(key: Key, bytes: number): boolean {
@@ -188,7 +189,7 @@ export function advanceByNotice(context: Context, instance: KeyInstance, effects
   assert(entry !== null && entry.position === plog.chosen.position + 1, "a commit notice names an accepted entry");
   if (isOwnWithoutRound(context, instance, entry)) sendNotices(context, instance, effects);
   advance(instance, entry, plog.accepted);
-  const freesNow = context.diskFull || isPageKey(instance.key);
+  const freesNow = (context.diskFull || isPageKey(instance.key)) && !isOutline(entry);
   if (freesNow && context.storeWorks && entry.tombstone && entry.transactions === NO_FIELDS) {
     persistChosen(instance, entry, effects);
     return;
@@ -224,6 +225,7 @@ export function matchesNotice({ plog }: KeyInstance, ballot: Ballot): boolean {
 /** Takes a chosen entry from another replica, if it is newer than the one held here. */
 export function learn(context: Context, instance: KeyInstance, entry: Entry, effects: Effects): void {
   const { plog } = instance;
+  fillOutline(plog, entry);
   if (entry.position <= plog.chosen.position) {
     // A late message about an earlier lifetime of the key (F2).
     if (isAbsent(plog.chosen)) return;
@@ -321,6 +323,6 @@ export function fetchFrom(
 
 /** The newest chosen entry is all that a replica needs to catch up. */
 export function sendChosenEntry(instance: KeyInstance, to: ReplicaId, effects: Effects): void {
-  if (instance.plog.chosen.position === 0) return;
+  if (instance.plog.chosen.position === 0 || mustRead(instance.plog.chosen, effects)) return;
   effects.send.push({ to, message: { type: "learn", key: instance.key, entry: instance.plog.chosen } });
 }

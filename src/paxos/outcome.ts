@@ -10,6 +10,7 @@ import type { KeyInstance, PendingOperation } from "./key-instance.js";
 import { sendChosenEntry } from "./learner.js";
 import { isPlainWrite, type RefuseCode, type WriteOutcome } from "../values/operation.js";
 import { testRequest } from "./window.js";
+import { mustRead } from "./outline.js";
 
 const UNKNOWN_LOST: WriteOutcome = {
   status: "unknown",
@@ -98,10 +99,10 @@ export function finish(
  */
 export function testWaiting(context: Context, instance: KeyInstance, effects: Effects): void {
   const { position } = instance.plog.chosen;
+  const mayBeListed = isAnyListed(instance.operations, position) || isAnyListed(instance.forwarded, position);
+  if (mayBeListed && mustRead(instance.plog.chosen, effects)) return; // nothing is proposed meanwhile
   instance.testedPosition = position;
-  if (isAnyListed(instance.operations, position) || isAnyListed(instance.forwarded, position)) {
-    testAll(context, instance, effects);
-  }
+  if (mayBeListed) testAll(context, instance, effects);
   if (instance.operations.some(isOvertaken)) endOvertaken(context, instance, effects);
 }
 

@@ -35,6 +35,7 @@ import {
   waitForMajority,
   waitUntil,
 } from "./round.js";
+import { isOutline, mustRead } from "./outline.js";
 
 /** From now on these requests may have been proposed at `position` (P14). */
 function noteProposed(folded: readonly Folded[], position: number): void {
@@ -183,9 +184,11 @@ function startAccept(context: Context, instance: KeyInstance, round: Round, effe
   if (entry === null) {
     // Propose nothing for a client whose deadline has passed (P12).
     if (context.tick >= instance.nextDeadlineTick) endOverdue(context, instance, effects);
-    const fold = buildFold(context, instance);
-    entry = fold.entry ?? buildNoop(context, instance);
-    if (fold.entry !== null) {
+    const { chosen } = instance.plog;
+    const fold = isOutline(chosen) && instance.testedPosition !== chosen.position ? null : buildFold(context, instance);
+    if ((fold?.entry ?? null) === null && mustRead(chosen, effects)) return;
+    entry = fold?.entry ?? buildNoop(context, instance);
+    if (fold !== null && fold.entry !== null) {
       round.folded = fold.folded;
       noteProposed(fold.folded, round.position);
     }
@@ -388,6 +391,7 @@ export function onBehind(
   }
   const { key } = instance;
   const base = plog.chosen;
+  if (mustRead(base, effects) || mustRead(plog.acceptedEntry, effects)) return;
   const baseBallot = instance.plog.chosenBallot;
   switch (message.phase) {
     case "prepare":

@@ -21,9 +21,12 @@ import type { FetchMessage, StateQueryMessage, StateReplyMessage } from "./messa
 import type { ReadOutcome } from "../values/operation.js";
 import { leaderOf } from "./plog.js";
 import { addVote, countVotes, hasVote, majorityOf } from "./quorum.js";
+import { isOutline, mustRead } from "./outline.js";
 
 /** A state reply carries the chosen entry up to this size (P21). */
 const MAX_PIGGYBACKED_BYTES = 1024;
+/** The limit for a reader that holds no bytes of the key at all. */
+const MAX_WANTED_BYTES = 256 << 10;
 
 const EMPTY = new Uint8Array(0);
 
@@ -37,7 +40,8 @@ export function onStateQuery(
 ): void {
   const { plog } = instance;
   const accepted = durablyAccepted(instance);
-  const newer = plog.chosen.position > message.knownPosition;
+  const newer = plog.chosen.position > message.knownPosition && !isOutline(plog.chosen);
+  const mostBytes = message.knownPosition === 0 ? MAX_WANTED_BYTES : MAX_PIGGYBACKED_BYTES;
   effects.send.push({
     to: from,
     message: {
@@ -50,7 +54,7 @@ export function onStateQuery(
       leader: leaderOf(instance.key, plog.chosen, context.replicas),
       accepted,
       proposer: instance.durableAccept.proposer,
-      entry: newer && plog.chosen.bytes.length <= MAX_PIGGYBACKED_BYTES ? plog.chosen : null,
+      entry: newer && plog.chosen.bytes.length <= mostBytes ? plog.chosen : null,
     },
   });
 }
@@ -119,6 +123,7 @@ export function addRead(context: Context, instance: KeyInstance, read: PendingRe
 export function answerFromPast(context: Context, instance: KeyInstance, client: number, effects: Effects): boolean {
   if (instance.quarantined || !mayVote(context, instance) || isExpired(instance.plog.chosen, context.wallMs))
     return false;
+  if (lacksValue(instance.plog.chosen)) return false;
   effects.readReplies.push({ client, outcome: readOutcome(instance.plog.chosen) });
   return true;
 }
@@ -161,8 +166,14 @@ function ask(context: Context, instance: KeyInstance, round: ReadRound, count: n
   round.retryTick = context.tick + Math.max(2, context.retryTimeoutTicks >> 1);
 }
 
-function sendQuery({ key, plog }: KeyInstance, { query }: ReadRound, to: ReplicaId, effects: Effects): void {
-  effects.send.push({ to, message: { type: "state-query", key, query, knownPosition: plog.chosen.position } });
+function lacksValue(entry: Entry): boolean {
+  return isOutline(entry) && !entry.tombstone;
+}
+
+/** A replica that would have to read the value from its disk names no position. So it gets a peer's cached copy (P36). */
+function sendQuery({ key, plog }: KeyInstance, { query, readers }: ReadRound, to: ReplicaId, effects: Effects): void {
+  const knownPosition = readers.length > 0 && lacksValue(plog.chosen) ? 0 : plog.chosen.position;
+  effects.send.push({ to, message: { type: "state-query", key, query, knownPosition } });
 }
 
 export function onStateReply(
@@ -395,6 +406,11 @@ function askAgain(context: Context, instance: KeyInstance, round: ReadRound, eff
 function completeRead(context: Context, instance: KeyInstance, effects: Effects): void {
   const round = instance.read;
   if (round === null || round.readPosition < 0 || instance.plog.chosen.position < round.readPosition) return;
+  if (round.readers.length > 0 && lacksValue(instance.plog.chosen)) {
+    effects.unread.push(instance.plog.chosen);
+    round.retryTick = context.tick + context.recoverTicks; // the voters have answered
+    return;
+  }
   instance.read = null;
   for (const pending of round.confirming) {
     pending.confirming = false;
@@ -405,6 +421,7 @@ function completeRead(context: Context, instance: KeyInstance, effects: Effects)
     instance.expiredReads.push(...round.readers);
     return;
   }
+  if (round.readers.length === 0) return;
   const outcome = readOutcome(instance.plog.chosen);
   for (const reader of round.readers) effects.readReplies.push({ client: reader.client, outcome });
 }
@@ -412,6 +429,7 @@ function completeRead(context: Context, instance: KeyInstance, effects: Effects)
 /** Answers the reads that found an expired value, once its tombstone or a newer entry is chosen (P25). */
 function answerExpired(context: Context, instance: KeyInstance, effects: Effects): void {
   if (instance.expiredReads.length === 0 || isExpired(instance.plog.chosen, context.wallMs)) return;
+  if (mustRead(instance.plog.chosen, effects)) return;
   const outcome = readOutcome(instance.plog.chosen);
   for (const reader of instance.expiredReads) effects.readReplies.push({ client: reader.client, outcome });
   instance.expiredReads = [];

@@ -10,6 +10,7 @@ import type { Effects } from "./effects.js";
 import { isAbsent } from "./entry.js";
 import type { KeyInstance } from "./key-instance.js";
 import { fetchFrom, hasSpaceToPromise, persistChosen, persistPosition } from "./learner.js";
+import { mustRead, sizeOf } from "./outline.js";
 
 /** Retry timeouts to wait for the entry that is fetched. */
 const FETCH_RETRY_TIMEOUTS = 8;
@@ -23,8 +24,9 @@ export interface RestoreInput {
   /** This replica's loss number at the time when it polled all peers, or NOT_POLLED. */
   readonly loss: number;
   readonly votesFrom: number;
-  /** Position of the newest chosen entry that a peer reported, and that peer. 0 = no peer holds one. */
+  /** Position of the newest chosen entry that a peer reported, 0 = none. */
   readonly position: number;
+  /** That peer; or this replica, if the host brings the entry itself. */
   readonly from: ReplicaId;
 }
 
@@ -53,8 +55,12 @@ export function onRestore(context: Context, instance: KeyInstance, input: Restor
 export function driveRestore(context: Context, instance: KeyInstance, effects: Effects): void {
   const { plog, restore } = instance;
   if (restore === null || restore.sequence > 0) return;
-  const isTooLarge = plog.chosen.bytes.length > context.maxEntryBytes;
+  const isTooLarge = sizeOf(plog.chosen) > context.maxEntryBytes;
   if (plog.chosen.position < restore.position || isTooLarge || context.diskFull || !context.storeWorks) {
+    if (context.tick >= restore.untilTick) instance.restore = null;
+    return;
+  }
+  if (mustRead(plog.chosen, effects) || mustRead(plog.acceptedEntry, effects)) {
     if (context.tick >= restore.untilTick) instance.restore = null;
     return;
   }

@@ -8,6 +8,7 @@ import type { Entry } from "./entry.js";
 import type { KeyInstance, Round } from "./key-instance.js";
 import { leaderOf } from "./plog.js";
 import { addVote, hasVote, majorityOf } from "./quorum.js";
+import { sizeOf } from "./outline.js";
 
 /** Retry timeouts until unanswered messages are repeated. Messages are rarely lost while a connection stays open. */
 const ROUND_RETRY_TIMEOUTS = 3;
@@ -40,7 +41,7 @@ export function ticksToPass(bytes: number): number {
  */
 export function waitUntil(context: Context, entry: Entry, repeats: number): number {
   const first = context.retryTimeoutTicks * ROUND_RETRY_TIMEOUTS;
-  const value = ticksToPass(entry.bytes.length);
+  const value = ticksToPass(sizeOf(entry));
   const wait = Math.min(first * 2 ** repeats, Math.max(first, MAX_WAIT_TICKS));
   return context.tick + wait + value * 2 ** Math.min(repeats, MAX_VALUE_DOUBLINGS);
 }

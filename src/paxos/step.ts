@@ -24,6 +24,7 @@ import { addOperation, TOO_MANY_WRITES } from "./outcome.js";
 import { onAccepted, onBehind, onPromise, onSubmitRefused } from "./proposer.js";
 import { addRead, answerFromPast, onFetch, onStateQuery, onStateReply } from "./reader.js";
 import { onRestore, type RestoreInput } from "./restore.js";
+import type { Entry } from "./entry.js";
 
 export type Input =
   | { readonly type: "message"; readonly from: ReplicaId; readonly message: Message }
@@ -41,6 +42,8 @@ export type Input =
   | { readonly type: "persisted"; readonly sequence: number }
   /** All peers were polled: this replica can get its vote for the key back (P31). */
   | RestoreInput
+  /** Only opens an instance, which then checks an undecided position (P27). `entries` save the host reads. */
+  | { readonly type: "open"; readonly entries: readonly Entry[] }
   /** The tick of wakeAtTick has come, or a suspicion has changed. */
   | { readonly type: "tick" };
 
@@ -68,6 +71,7 @@ export function step(context: Context, instance: KeyInstance, input: Input, effe
     case "restore":
       onRestore(context, instance, input, effects);
       break;
+    case "open":
     case "tick":
       break;
     default:

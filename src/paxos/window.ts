@@ -11,6 +11,7 @@ import {
   sameRequest,
 } from "./entry.js";
 import type { WriteOutcome } from "../values/operation.js";
+import { isOutline } from "./outline.js";
 
 /** The list covers at most this many positions. Those before the entry's own take at most this many bytes (P14). */
 export const WINDOW_POSITIONS = 8;
@@ -46,6 +47,7 @@ export function entryAbove(base: Entry, fields: EntryFields & { coveredFrom: num
 
 export function carryWindow(base: Entry): CarriedWindow {
   const position = base.position + 1;
+  if (isOutline(base)) return { requests: [], coveredFrom: position }; // a shorter list is safe
   let coveredFrom = lowestCovered(base);
   const requests: AppliedRequest[] = [];
   let bytes = 0;

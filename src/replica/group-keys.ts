@@ -4,11 +4,13 @@
  * which buckets this replica holds completely.
  */
 import { isUserKey, type Key } from "../base/key.js";
-import { loadPLog } from "../codec/key-records.js";
+import { heldState, loadPLog } from "../codec/key-records.js";
 import { CLASS_LIVE, CLASS_PAGE, isChosenTombstone, mayBeLive } from "../codec/record.js";
 import type { Context } from "../paxos/context.js";
-import type { Entry } from "../paxos/entry.js";
-import { resultAt } from "../storage/loaded-key.js";
+import { decodeExpected, type Entry } from "../paxos/entry.js";
+import { needsSeeks } from "../storage/bulk.js";
+import { DiskOrder } from "../storage/disk-order.js";
+import { newestRecord, resultAt } from "../storage/loaded-key.js";
 import { DIGEST_BUCKETS, type LoadedKey, type Store } from "../storage/store.js";
 import type { PinnedKeys } from "./loop/pinned-keys.js";
 import type { OpenSlots } from "./gate/open-slots.js";
@@ -23,14 +25,21 @@ import type { NodeStats } from "./stats/statistics.js";
 const PAGE_BYTES = 256 << 10;
 const PAGE_KEYS = 250;
 const KEYS_PER_STEP = 32;
+/** Few workers read in the order of the disk, so their pages are larger. */
+const DISK_PAGE_KEYS = 512;
+const DISK_PAGE_BYTES = 1 << 20;
 /** Limit for the index entries that are examined for a page, because deleted keys take time too. */
 const MOST_EXAMINED = 10_000;
+const ALMOST_DONE = 0.999;
+const UNKNOWN = { entry: null, onDisk: null };
 
 export interface ListedKey {
   readonly key: Key;
   readonly bucket: number;
   /** The newest chosen entry. Null if only a strong read can find it. */
-  readonly entry: Entry | null;
+  entry: Entry | null;
+  /** Names the newest chosen entry, if that is only on the disk. `readEntries` gets it. */
+  readonly onDisk: Pick<Entry, "position" | "hash"> | null;
 }
 
 export interface KeyPage {
@@ -40,6 +49,14 @@ export interface KeyPage {
   /** Where the next page begins, 0n = this was the last one. Valid while the store is open. */
   readonly next: bigint;
 }
+
+export interface DiskPage extends Omit<KeyPage, "next"> {
+  /** From 0 to 1. It is 1 for the last page. */
+  readonly progress: number;
+}
+
+/** Each call begins to read the next page. */
+export type DiskPager = (done: (page: DiskPage) => void) => void;
 
 /** Limit for the stored names in a page of `list`, so that no call takes long and no message is large. */
 const NAME_BYTES = 256 << 10;
@@ -180,7 +197,7 @@ export class GroupKeys {
     for (let examined = 0; page.keys.length < mostKeys && bytes < PAGE_BYTES && examined < MOST_EXAMINED; ) {
       const found: Key[] = [];
       store.iterate(cursor, limit, (key, _position, header) => {
-        if (isUserKey(key) && !this.#parts.slots.isElsewhere(key) && !isChosenTombstone(header)) found.push(key);
+        if (this.#mayHaveValue(key, header)) found.push(key);
       });
       const sizes = this.#load(found);
       if (limit > 1 && bytes + sizes > 2 * PAGE_BYTES) {
@@ -190,7 +207,7 @@ export class GroupKeys {
       }
       bytes += found.reduce((sum, key) => sum + key.length, sizes);
       examined += limit;
-      this.#add(found, page, isCurrent);
+      for (const [at, key] of found.entries()) this.#add(key, resultAt(this.#results, at), page, isCurrent);
       if (cursor.done) return { ...page, next: 0n };
       place = cursor.position;
     }
@@ -205,6 +222,60 @@ export class GroupKeys {
     return corrupt || (newest?.header[0] === CLASS_LIVE) === found || (newest?.position ?? 0) > position;
   }
 
+  get needsSeeks(): boolean {
+    return needsSeeks(this.#store.stats());
+  }
+
+  /** Like all pages of `page` with `isCurrent`, for the wanted buckets, and with the entries that are on the disk. */
+  inDiskOrder(first: number, end: number, isWanted: (bucket: number) => boolean): DiskPager {
+    const store = this.#store;
+    const order = new DiskOrder(store, store.beginIteration(store.placeOfBucket(first), store.placeOfBucket(end)));
+    const found: Key[] = [];
+    return (done) => {
+      if (found.length === 0) {
+        order.step(DISK_PAGE_KEYS, (key, _position, header) => {
+          if (this.#mayHaveValue(key, header)) found.push(key);
+        });
+      }
+      const page = { keys: [] as ListedKey[], damaged: 0 };
+      for (let bytes = 0; found.length > 0 && bytes < DISK_PAGE_BYTES; ) {
+        const keys = found.splice(0, KEYS_PER_STEP);
+        this.#load(keys);
+        let taken = 0;
+        for (const key of keys) {
+          const records = resultAt(this.#results, taken++);
+          if (!isWanted(records.bucket) || (records.slots === 0 && !records.corrupt)) continue;
+          this.#add(key, records, page, true);
+          bytes += key.length + newestRecord(records).valueBytes;
+          if (bytes >= DISK_PAGE_BYTES) break;
+        }
+        found.unshift(...keys.slice(taken));
+      }
+      const progress = order.done && found.length === 0 ? 1 : Math.min(order.progress, ALMOST_DONE);
+      this.readEntries(page.keys, () => done({ ...page, progress }));
+    };
+  }
+
+  /** Adds the entries that are on the disk, with one bulk read. One that is damaged or replaced needs a strong read. */
+  readEntries(keys: readonly ListedKey[], done: () => void): void {
+    const names = keys.flatMap((listed) =>
+      listed.onDisk === null ? [] : { listed, key: listed.key, ...listed.onDisk },
+    );
+    if (names.length === 0) {
+      done();
+      return;
+    }
+    this.#store.bulk.read(names, (values) => {
+      for (const [at, name] of names.entries())
+        name.listed.entry = withoutIntents(decodeExpected(values[at] ?? null, name));
+      done();
+    });
+  }
+
+  #mayHaveValue(key: Key, header: Uint8Array): boolean {
+    return isUserKey(key) && !this.#parts.slots.isElsewhere(key) && !isChosenTombstone(header);
+  }
+
   /** Loads the keys, and returns the size of their values. */
   #load(keys: readonly Key[]): number {
     if (keys.length === 0) return 0;
@@ -217,25 +288,35 @@ export class GroupKeys {
     return bytes;
   }
 
-  #add(keys: readonly Key[], page: { keys: ListedKey[]; damaged: number }, isCurrent: boolean): void {
-    for (const [at, key] of keys.entries()) {
-      const records = resultAt(this.#results, at);
-      if (records.corrupt) page.damaged++;
-      else page.keys.push({ key, bucket: records.bucket, entry: isCurrent ? this.#chosen(key, records) : null });
+  #add(key: Key, records: LoadedKey, page: { keys: ListedKey[]; damaged: number }, isCurrent: boolean): void {
+    if (records.corrupt) page.damaged++;
+    else {
+      const { entry, onDisk } = isCurrent ? this.#chosen(key, records) : UNKNOWN;
+      page.keys.push({ key, bucket: records.bucket, entry, onDisk });
     }
   }
 
   /**
-   * The newest chosen entry. Null if a newer one may have been chosen, if this replica has lost votes for the key, or
-   * if the value is only on disk or has an intent.
+   * The newest chosen entry. It is unknown if a newer one may have been chosen, if this replica has lost votes for the
+   * key, or if it has an intent.
    */
-  #chosen(key: Key, records: LoadedKey): Entry | null {
+  #chosen(key: Key, records: LoadedKey): Pick<ListedKey, "entry" | "onDisk"> {
     const { context, ranges, slots } = this.#parts;
     const { bucket } = records;
-    if (ranges.isFrozenAmong(bucket, bucket + 1) || !slots.isOpen(key)) return null;
-    const loaded = loadPLog(records, context, ranges.absentAs(key, rangeOfBucket(bucket)));
-    if (loaded.kind !== "ready" || loaded.plog.learner || loaded.plog.acceptedEntry !== null) return null;
-    const { chosen } = loaded.plog;
-    return chosen.transactions.intents.length === 0 ? chosen : null;
+    if (ranges.isFrozenAmong(bucket, bucket + 1) || !slots.isOpen(key)) return UNKNOWN;
+    const absent = ranges.absentAs(key, rangeOfBucket(bucket));
+    const { position, header, value } = newestRecord(records);
+    if (records.slots > 0 && value === null) {
+      const held = heldState(position, header, context, () => absent.position);
+      if (held === null || held.learner || held.chosenPosition !== position) return UNKNOWN;
+      return { entry: null, onDisk: { position, hash: held.chosenHash } };
+    }
+    const loaded = loadPLog(records, context, absent);
+    if (loaded.kind !== "ready" || loaded.plog.learner || loaded.plog.acceptedEntry !== null) return UNKNOWN;
+    return { entry: withoutIntents(loaded.plog.chosen), onDisk: null };
   }
+}
+
+function withoutIntents(entry: Entry | null): Entry | null {
+  return entry?.transactions.intents.length === 0 ? entry : null;
 }

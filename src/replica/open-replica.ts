@@ -15,7 +15,7 @@ import type { Store, StoreFacts, StoreSink, StoreStatus } from "../storage/store
 import { REPLACED } from "./change-members.js";
 import { ClusterTime } from "./common/cluster-time.js";
 import { NodeError } from "./common/node-error.js";
-import { type CollectionOptions, DEFAULT_COLLECTION, DEFAULT_REPAIR, type RepairOptions } from "./common/options.js";
+import { type CollectionOptions, DEFAULT_COLLECTION, DEFAULT_REPAIR, type RepairTuning } from "./common/options.js";
 import { newRepairPace, type Pace } from "./common/pace.js";
 import { HashRanges } from "./gate/ranges.js";
 import { SlotNotes } from "./gate/slot-notes.js";
@@ -66,7 +66,7 @@ export interface ReplicaOptions {
   /** False: every input takes the general path. */
   readonly fastPath?: boolean;
   readonly events: NodeEvents;
-  readonly repair?: Partial<RepairOptions>;
+  readonly repair?: Partial<RepairTuning>;
   readonly collection?: Partial<CollectionOptions>;
   /** For a node in several groups. */
   readonly reachability?: Reachability;

@@ -11,7 +11,7 @@ import type { Context } from "../paxos/context.js";
 import type { Store } from "../storage/store.js";
 import type { ClusterTime } from "./common/cluster-time.js";
 import type { NodeError } from "./common/node-error.js";
-import type { CollectionOptions, RepairOptions } from "./common/options.js";
+import type { CollectionOptions, RepairTuning } from "./common/options.js";
 import type { Pace } from "./common/pace.js";
 import type { HashRanges } from "./gate/ranges.js";
 import type { SlotNotes } from "./gate/slot-notes.js";
@@ -53,7 +53,7 @@ export interface ReplicaParts {
   /** See MajorityHost. */
   readonly cutOffTicks: number;
   readonly fastPath: boolean;
-  readonly repair: RepairOptions;
+  readonly repair: RepairTuning;
   readonly repairPace: Pace;
   readonly ranges: HashRanges;
   readonly slotNotes: SlotNotes;

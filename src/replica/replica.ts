@@ -505,7 +505,9 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     context.stallTicks = this.#stall.at(context.tick);
     if (context.tick >= this.#sampleTick) {
       this.#sampleTick = context.tick + SAMPLE_TICKS;
-      this.#flushUs = store.stats().flushUs;
+      const stats = store.stats();
+      this.#flushUs = stats.flushUs;
+      this.#turns.noteStore(stats);
       time.judge();
     }
     this.#turns.checkFreeSpace();

@@ -147,6 +147,7 @@ function storeOpener({ nodeId, data, storage }: NodeSettings, clock: Clock): Mac
     preallocate: storage.preallocate ?? false,
     durability: storage.durability,
     cacheBytes: storage.cacheBytes,
+    leastCacheBytes: storage.leastCacheBytes,
     maxValueBytes: MAX_ENTRY_BYTES,
     merge: storage.merge,
     scrub: storage.scrub,

@@ -5,15 +5,19 @@ import type { Medium } from "./medium.js";
 import { MemoryDisk } from "./store/memory-disk.js";
 import { type MemoryFaults, openMemoryStore } from "./store/memory-store.js";
 
+/** A read that misses the cache takes this long, as on a mechanical disk. */
+export const SEEK_US = 5000;
+
 export function memoryMedium(faultsOf: (replica: ReplicaId) => MemoryFaults = () => ({})): Medium {
   return {
     newDisk: ({ replica, starts, capacityBytes }) => {
       const id = `${replica.toString(16).padStart(4, "0")}${starts.toString(16).padStart(4, "0")}`;
       return new MemoryDisk(id.padEnd(32, "0"), capacityBytes);
     },
-    openStore: (disk, { replica, nodeId, cacheBytes, schedule }, sink) => {
+    openStore: (disk, { replica, nodeId, cacheBytes, schedule, after }, sink) => {
       assert(disk instanceof MemoryDisk, "the disk is of this medium");
-      return openMemoryStore({ disk, nodeId, cacheBytes, schedule, faults: faultsOf(replica) }, sink);
+      const seek = (run: () => void): void => after(SEEK_US, () => schedule(run));
+      return openMemoryStore({ disk, nodeId, cacheBytes, schedule, seek, faults: faultsOf(replica) }, sink);
     },
   };
 }

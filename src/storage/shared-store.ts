@@ -13,6 +13,7 @@ import { assert } from "../base/assert.js";
 import type { Key } from "../base/key.js";
 import { empty } from "../base/lists.js";
 import { TransientMap } from "../base/transient-map.js";
+import type { BulkAccess } from "./bulk.js";
 import {
   keyInNamespace,
   NAMESPACE_BUCKETS,
@@ -145,6 +146,7 @@ export class SharedStore implements StoreSink {
 
 class NamespacedStore implements Store {
   readonly facts: StoreFacts;
+  readonly bulk: BulkAccess;
   readonly #number: number;
   readonly #prefix: string;
   readonly #hasPrefix: boolean;
@@ -182,6 +184,7 @@ class NamespacedStore implements Store {
     this.#later = later;
     this.#begin = this.placeOfBucket(0);
     this.#end = this.placeOfBucket(DIGEST_BUCKETS);
+    this.bulk = this.#bulkOf(store.bulk);
     const isEmpty = this.#isEmpty.bind(this);
     let recoveredKeys = -1;
     this.facts = {
@@ -193,6 +196,20 @@ class NamespacedStore implements Store {
       get recoveredKeys(): number {
         if (recoveredKeys < 0) recoveredKeys = isEmpty() ? 0 : Math.max(1, store.facts.recoveredKeys);
         return recoveredKeys;
+      },
+    };
+  }
+
+  #bulkOf(bulk: BulkAccess): BulkAccess {
+    return {
+      loadCache: bulk.loadCache.bind(bulk),
+      listPlaces: bulk.listPlaces.bind(bulk),
+      listUndecided: bulk.listUndecided.bind(bulk),
+      markChosen: bulk.markChosen.bind(bulk),
+      visitHandles: (handles, visit) => bulk.visitHandles(handles, this.#visitorOf(visit)),
+      read: (records, done) => {
+        const stored = records.map(({ key, position }) => ({ key: this.#inStore(key), position }));
+        bulk.read(stored, done);
       },
     };
   }

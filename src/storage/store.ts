@@ -219,6 +219,14 @@ export interface CacheStats {
   readonly hits: number;
   /** Reads from the disk. */
   readonly misses: number;
+  /** The size of the cache. */
+  readonly limitBytes: number;
+  /** Keys whose newest value is only on the disk. */
+  readonly uncachedKeys: number;
+  /** Progress of the load after an opening, from 0 to 1. It is 1 if no load is under way (D29). */
+  readonly loadProgress: number;
+  /** An estimate of the time until that load ends. */
+  readonly loadSecondsLeft: number;
 }
 
 export interface StoreStats {
@@ -243,6 +251,8 @@ export interface StoreStats {
   readonly diskReads: number;
   /** Moving average of a write with its flush, in microseconds. */
   readonly flushUs: number;
+  /** Flushes or small reads take milliseconds, as on a mechanical disk. */
+  readonly rotates: boolean;
   readonly state: "open" | "failed" | "closed";
   readonly space: SpaceStats;
   readonly merge: MergeStats;
@@ -268,6 +278,8 @@ export interface Cursor {
 
 export interface Store {
   readonly facts: StoreFacts;
+  /** @internal */
+  readonly bulk: BulkAccess;
 
   /**
    * Fills results[0..keys.length) with the state of the keys in memory. Takes one native call for all of them.
@@ -530,4 +542,37 @@ export interface ReleasedStore extends Store {
   isFull: Store["isOutOfSpace"];
   /** The same as `isLowOnSpace`. */
   isShort: Store["isLowOnSpace"];
+}
+
+export interface RecordName {
+  readonly key: Key;
+  readonly position: number;
+}
+
+/** Null: the record does not exist any more, or is damaged. It says nothing about the key. */
+export type BulkValues = readonly (Uint8Array | null)[];
+
+/**
+ * Calls for work on many keys, so that it needs no seek for each. disk-order.ts and chosen-ranges.ts build on them. The
+ * walks take a cursor of `Store.beginIteration`, and examine about `limit` keys.
+ */
+export interface BulkAccess {
+  /** Begins to fill the cache in the background. `stats().cache` shows the progress (D29). */
+  loadCache(): void;
+  /**
+   * Reads at least one record within the budget of background reads, and caches nothing (D31). It needs no `submit`.
+   * `done` is called later, also if the store closes meanwhile.
+   */
+  read(records: readonly RecordName[], done: (values: BulkValues) => void): void;
+  /**
+   * Two numbers for each key: a handle, and the block of its newest record. Keys can share a handle, which is listed
+   * once. A class other than 0 leaves out most keys of other classes (D30).
+   */
+  listPlaces(cursor: Cursor, limit: number, headerClass: number): ArrayLike<number>;
+  /** Visits the keys that have these handles now. */
+  visitHandles(handles: readonly number[], visit: KeyVisitor): void;
+  /** The LSNs of newest records that have an entry without the flag "chosen", and those of damaged keys (D32). */
+  listUndecided(cursor: Cursor, limit: number): Iterable<number>;
+  /** Flags the newest records in these ranges of LSNs as chosen. No replica may use the store meanwhile (D32). */
+  markChosen(cursor: Cursor, limit: number, bounds: readonly number[]): void;
 }

@@ -6,7 +6,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { Random } from "../../src/base/random.js";
 import { importFromFile } from "../../src/tools/transfer/redis/file-import.js";
-import { KeySet } from "../../src/tools/transfer/redis/key-set.js";
+import { KeySet } from "../../src/tools/transfer/backup/key-set.js";
 import { SourceFiles } from "../../src/tools/transfer/redis/source-files.js";
 import { encodeCommand } from "../support/resp.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";

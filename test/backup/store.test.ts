@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { type KvStore, openStore } from "../../src/kv/storage.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
+import { MEDIUM } from "../../src/storage/native/disk-tools.js";
 
 async function start(path: string): Promise<KvStore> {
   const store = await openStore({ path, size: "16MiB", durability: "none", cache: "1MiB" });
@@ -128,4 +129,18 @@ describe("the directory of a backup", () => {
     utimesSync(claim, 1, 1);
     await expect(store.backup(dir)).resolves.toMatchObject({ keys: 0 });
   });
+});
+
+it("saves a store on a mechanical disk with few reads (D30)", async () => {
+  const dir = temporaryDirectory();
+  const options = { path: join(dir, "a"), size: "16MiB", cache: 0, [MEDIUM]: "simulated-hdd" } as const;
+  const [store, other] = [await openStore(options), await start(join(dir, "b"))];
+  onTestFinished(() => store.close());
+  for (let i = 0; i < 2000; i++) void store.put(`k${i}`, `v${i}`);
+  do await store.put("k0", "v0");
+  while (!store.stats().rotates);
+  expect(await store.backup(join(dir, "full"))).toMatchObject({ keys: 2000, unreadable: 0 });
+  expect(store.stats().diskReads).toBeLessThan(20);
+  await other.restore(join(dir, "full"));
+  for (let i = 0; i < 2000; i++) expect(Buffer.from((await other.get(`k${i}`)) ?? "").toString()).toBe(`v${i}`);
 });

@@ -10,7 +10,7 @@ import { planCluster } from "../../src/cli/local/layout.js";
 import { placementOf } from "../../src/map/index.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 import { judgeClock, judgeFiles, judgeMemory, judgeProcessors, judgeSwap } from "../../src/cli/doctor/machine.js";
-import { controlGroupLimits } from "../../src/services/common/machine-limits.js";
+import { controlGroupLimits } from "../../src/config/machine-limits.js";
 import { LoopDevice, loopDevicesWork } from "../storage/loop-device.js";
 
 const GIB = 2 ** 30;

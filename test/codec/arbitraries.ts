@@ -274,6 +274,8 @@ const digests = fc
   .map((values) => new Uint8Array(BigUint64Array.from(values).buffer));
 const bucket = fc.nat(65_535);
 
+const names = keys.map((all) => all.map(({ key }) => key));
+
 export const ANTI_ENTROPY_MESSAGES = byType<AntiEntropyMessage>({
   "digests-query": fc
     .record({ loss: wide, first: bucket, count: fc.nat() })
@@ -283,6 +285,14 @@ export const ANTI_ENTROPY_MESSAGES = byType<AntiEntropyMessage>({
     .record({ loss: wide, query: wide, first: bucket, end: fc.nat(), after: u64 })
     .map((query) => ({ ...query, end: query.first + 1 + (query.end % (65_536 - query.first)) })),
   list: fc.record({ loss: wide, query: wide, keys, open: fc.boolean(), busy: fc.boolean(), next: u64 }),
+  "states-query": fc.record({ loss: wide, query: wide, keys: names }),
+  "order-query": fc.record({ stream: wide, isOptional: fc.boolean() }),
+  order: fc.record({ stream: wide, rest: fc.constantFrom("some", "none", "declined"), progress: bucket, keys: names }),
+  "values-query": fc.record({
+    query: wide,
+    records: keys.map((all) => all.map(({ key, top }) => ({ key, position: top }))),
+  }),
+  values: fc.record({ query: wide, values: fc.array(fc.option(fc.uint8Array())) }),
 });
 
 export const anyAntiEntropyMessage = fc.oneof(...Object.values(ANTI_ENTROPY_MESSAGES));

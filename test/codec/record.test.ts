@@ -362,3 +362,26 @@ describe("a record", () => {
     );
   });
 });
+
+it("an outline has the fields of its entry, and changes no voting right (P36)", () => {
+  let outlines = 0;
+  const expiry = fc.oneof(fc.constant(0), fc.integer({ min: 1, max: 2 ** 43 }));
+  const fields = fc.record({ position: fc.integer({ min: 1, max: 2 ** 40 }), older: fc.nat(900), expiryMs: expiry });
+  const property = fc.property(fields, fc.boolean(), fc.nat(3), ({ position, older, expiryMs }, tombstone, ahead) => {
+    const version = Math.max(1, position * 256 + 255 - older);
+    const value = new Uint8Array(tombstone ? 0 : 3);
+    const whole = makeEntry({ position, tombstone, version, expiryMs, leader: 1, coveredFrom: 1, value }, []);
+    const slot = { ...slotOf({ ...learned(whole), expiryMs, votesFrom: position + ahead }), value: null };
+    expect(heldState(position, slot.header, CONTEXT)?.votes).toBe(ahead <= 1);
+    expect(loadPLog(records(slot), CONTEXT).kind).toBe("needs-value");
+    const loaded = loadPLog(records(slot), CONTEXT, GENESIS, "outlines");
+    if (loaded.kind === "needs-value") return;
+    outlines++;
+    const { chosen } = loaded.plog;
+    expect({ ...chosen }).toMatchObject({ position, tombstone, version, leader: 1, hash: whole.hash });
+    expect(chosen.expiryMs).toBe(Math.ceil(expiryMs / 4) * 4);
+    expect(() => chosen.bytes).toThrow(/P36/);
+  });
+  fc.assert(property, { seed: 1, numRuns: 1000 });
+  expect(outlines).toBeGreaterThan(200);
+});

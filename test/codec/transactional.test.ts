@@ -95,9 +95,9 @@ describe("an entry", () => {
       "010102ac020700a7020101010309000701",
       "AgQCAQIAAAAAAAAAAQAAAAACAwAAAAAAAAEAAAAAAgMAAAAAAAAAAHsUSWGjshcABQAAAAAAAAAAAAAAAAAAAA==",
     ],
-  ])("of %s has the bytes and the header that 0.2.0 writes", (_name, fields, bytes, header) => {
+  ])("of %s has the bytes and the header that 0.2.0 writes, but for the outline", (_name, fields, bytes, header) => {
     expect(Buffer.from(entryOf(fields).bytes).toString("hex")).toBe(bytes);
-    expect(headerOf(entryOf(fields)).toString("base64")).toBe(header);
+    expect(headerOf(entryOf(fields)).fill(0, 38, 40).toString("base64")).toBe(header);
   });
 
   const entries = fc.record({ kind, transactions, value }).map(entryOf);

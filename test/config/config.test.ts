@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
 import { ConfigError, type FlagValues, loadConfig, parseConfig, type ServerConfig } from "../../src/config/index.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
+import { defaultCache } from "../../src/config/cache-size.js";
 
 const GOOD = `cluster: demo
 node: n1
@@ -80,7 +81,11 @@ describe("a good file", () => {
       listen: { host: "127.0.0.1", port: 7001 },
       peer: { host: "127.0.0.1", port: 7101 },
       http: { host: "127.0.0.1", port: 7201 },
-      storage: { sizeBytes: 4 * 2 ** 30, durability: "flush", cacheBytes: 256 * 2 ** 20 },
+      storage: {
+        sizeBytes: 4 * 2 ** 30,
+        durability: "flush",
+        ...defaultCache({ kind: "server", nodes: 3, workers: 1 }),
+      },
       repair: { keysPerSecond: 20_000, bytesPerSecond: 64 * 2 ** 20, verifySeconds: 60 },
       timeouts: { requestMs: 3000 },
       limits: { maxClients: 10_000, maxPending: 16_384, maxOutputBytes: 64 * 2 ** 20 },

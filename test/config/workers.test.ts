@@ -9,6 +9,7 @@ import { type ClusterMap, firstMap } from "../../src/map/index.js";
 import { withCopies, withPinnedSlots } from "../../src/map/move-orders.js";
 import { completeReplacement, withReplacement } from "../../src/map/replacement.js";
 import { targetGroups } from "../../src/map/target-groups.js";
+import { defaultCache } from "../../src/config/cache-size.js";
 
 function configWith(flags: Record<string, string> = {}, machines = 3) {
   const nodes = workerNumbers(machines).map((n) => `n${n}: { peer: "host${n}:7101", client: "host${n}:7001" }`);
@@ -25,7 +26,8 @@ describe("the setting workers", () => {
       listen: { port: 7004 },
       peer: { port: 7103 },
     });
-    expect(third.storage).toMatchObject({ sizeBytes: 2 ** 30, cacheBytes: 64 << 20 });
+    const { cacheBytes } = defaultCache({ kind: "server", nodes: 1, workers: 4 });
+    expect(third.storage).toMatchObject({ sizeBytes: 2 ** 30, cacheBytes: cacheBytes / 4 });
     expect(third.nodes[third.replica]).toMatchObject({
       client: { port: 7004 },
       peer: { port: 7103 },

@@ -75,7 +75,8 @@ describe("a replica that lost all state", () => {
     unit.learn(entryAt(7, "g"));
     expect(unit.self.disk.records).toBe(1);
     restart(unit);
-    expect(unit.instance.plog).toMatchObject({ learner: false, chosen: { position: 7 }, votesFrom: 8 });
+    expect(unit.instance.plog).toMatchObject({ learner: false, chosen: { position: 7 } });
+    expect(unit.receiveAndFlush(1, unit.prepare(8, low))).toMatchObject([{ type: "promise" }]);
   });
 
   it("gives up if the entry does not come, and can be restored later (P31)", () => {
@@ -149,7 +150,8 @@ describe("a key with a damaged record", () => {
     restore(unit, { votesFrom: 2, position: 1 });
     unit.flush();
     restart(unit);
-    expect(unit.instance).toMatchObject({ damaged: false, plog: { learner: false, votesFrom: 2, loss: 1 } });
+    expect(unit.instance).toMatchObject({ damaged: false, plog: { learner: false, loss: 1 } });
+    expect(unit.receiveAndFlush(1, unit.prepare(2, low))).toMatchObject([{ type: "promise" }]);
   });
 });
 

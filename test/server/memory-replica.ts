@@ -5,10 +5,12 @@ import { type NodeSettings, openRunningNode, type RunningNode } from "../../src/
 import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
 import { openMemoryStore } from "../../src/sim/store/memory-store.js";
 
-export function memoryOpener(disk: MemoryDisk): (settings: NodeSettings) => Promise<RunningNode> {
+/** A mechanical disk has no cache, and counts its seeks. */
+export function memoryOpener(disk: MemoryDisk, isMechanical = false): (settings: NodeSettings) => Promise<RunningNode> {
+  const options = { disk, schedule: setImmediate, ...(isMechanical ? { cacheBytes: 0, seek: setImmediate } : {}) };
   return (settings) =>
     openRunningNode(settings, pino({ level: "silent" }), {
-      openStore: (sink, done) => done(openMemoryStore({ disk, nodeId: settings.nodeId, schedule: setImmediate }, sink)),
+      openStore: (sink, done) => done(openMemoryStore({ ...options, nodeId: settings.nodeId }, sink)),
     });
 }
 

@@ -21,6 +21,7 @@ function options(name) {
     durability: L.durabilityFlush,
     cacheBytes: 1 << 20,
     maxValueBytes: 1 << 20,
+    leastCacheBytes: Number.MAX_SAFE_INTEGER,
     largeValueBytes: 256 << 10,
     readerThreads: 2,
     nodeId: "n1",

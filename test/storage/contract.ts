@@ -3,6 +3,7 @@
  * them, and use only the Store interface.
  */
 import { beforeEach, describe } from "vitest";
+import { bulkContract } from "./contract-bulk.js";
 import { lifeContract } from "./contract-life.js";
 import { keysContract } from "./contract-keys.js";
 import { recordsContract } from "./contract-records.js";
@@ -20,6 +21,7 @@ export function storeContract(contract: Contract): void {
 
     recordsContract(() => scene);
     keysContract(() => scene);
+    bulkContract(() => scene);
     lifeContract(() => scene);
   });
 }

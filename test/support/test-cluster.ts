@@ -18,7 +18,7 @@ import { temporaryDirectory } from "./temporary-directory.js";
 export interface TestClusterOptions {
   /** The zones of further nodes, which know the cluster only by `join`. */
   readonly spares?: readonly string[];
-  readonly store?: "memory" | "files";
+  readonly store?: "memory" | "mechanical" | "files";
   /** Sections of the configuration files. */
   readonly settings?: object;
   /** Changes to the loaded configuration, which need not be valid in a file. */
@@ -101,7 +101,9 @@ export class TestCluster {
     const { store, change, limits, onOpened } = this.#options;
     const config = { ...loadConfig(join(this.directory, `${member.id}.yaml`), {}, {}), ...change };
     const open = async (): Promise<RunningNode> => {
-      member.node = await (store === "files" ? openRunningNode(config, silent) : memoryOpener(member.disk)(config));
+      member.node = await (store === "files"
+        ? openRunningNode(config, silent)
+        : memoryOpener(member.disk, store === "mechanical")(config));
       onOpened?.(member.node);
       return member.node;
     };

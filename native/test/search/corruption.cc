@@ -55,10 +55,12 @@ std::string Judge(const Subject& subject, const Disks& disks, LossCounts* verdic
   const auto fixture = MakeFixture(subject.script, disks);
   ++verdict->stores;
   for (int opening = 0; opening < 2; ++opening) {
+    if (opening == 1) fixture->options.cache_bytes = 1 << 20;
     const Status status = fixture->Open();
     if (!status.ok()) return "cannot open: " + status.message();
     std::string why = StoreProbe::Check(*fixture->store);
     if (!why.empty()) return why;
+    if (opening == 1) fixture->LoadCache();
     uint64_t corrupt = 0;
     why = subject.oracle.FindUnreported(fixture.get(), subject.script.keys, &corrupt);
     if (!why.empty()) return "opening " + std::to_string(opening) + ", a loss was not reported: " + why;

@@ -170,6 +170,7 @@ bool Explorer::OpenAndMatch(Fixture* fixture, const Progress& progress, const ch
   if (fixture->report.corrupt_keys > 0) return fail("a corrupt key, although nothing was damaged");
   std::string why = StoreProbe::Check(*fixture->store);
   if (!why.empty()) return fail(why);
+  if (image_ % 3 == 0) fixture->LoadCache();
   if (MatchAll(*script_, oracle_, fixture, progress, true, &why) == SIZE_MAX) return fail(why);
   return true;
 }

@@ -262,7 +262,7 @@ void FuzzRequest(SimRandom* random) {
   PLOGDB_ASSERT(status.ok(), "what was decoded is valid");
   fixture->StepAll();
   std::vector<LoadedKey> loaded;
-  for (const binding::ReadOp& read : request.reads) {
+  for (const ReadOp& read : request.reads) {
     PLOGDB_ASSERT(fixture->store->Read(read.key, read.position, read.tag).ok(), "open");
     fixture->store->Load(read.key, &loaded.emplace_back());
   }

@@ -20,6 +20,8 @@ export interface BucketRange {
   readonly group: number;
   readonly first: number;
   readonly end: number;
+  /** The range is one step, in the order of a node's disk. */
+  readonly followsDisk?: boolean;
 }
 
 export function workerCount(nodes: number): number {

@@ -27,6 +27,12 @@ const namesOf = (test: (key: Key) => boolean) =>
     .refine((keys) => new Set(keys).size === keys.length);
 const session = z.string().max(64);
 
+/**
+ * Asks for the order of the disk, which plogdb 0.3.0 ignores. For the first page, `buckets` has a digit for each bucket:
+ * 1 if it is wanted.
+ */
+const order = z.object({ session, buckets: z.string().max(DIGEST_BUCKETS) });
+
 const buckets = z
   .object({
     /** Releases with format 1 know no other call, and send neither `call` nor `format`. */
@@ -36,9 +42,11 @@ const buckets = z
     first: bucket,
     end: bucket,
     /** Null asks for the digests. */
-    page: z.object({ cursor, isCurrent: z.boolean(), isLarge: z.boolean().optional() }).nullable(),
+    page: z
+      .object({ cursor, isCurrent: z.boolean(), isLarge: z.boolean().optional(), order: order.optional() })
+      .nullable(),
   })
-  .refine(({ first, end }) => first < end);
+  .refine(({ first, end, page }) => first < end && [0, end - first].includes(page?.order?.buckets.length ?? 0));
 
 export const requestShape = z.union([
   z.discriminatedUnion("call", [
@@ -66,6 +74,8 @@ export const requestShape = z.union([
 export type BackupRequest = z.infer<typeof requestShape>;
 export type RequestOf<Call> = Extract<BackupRequest, { call: Call }>;
 
+export type PageRequest = NonNullable<RequestOf<"buckets">["page"]>;
+
 export const answerShape = z.object({
   /** Differs after each start of the member. */
   process: z.string().default(""),
@@ -75,6 +85,10 @@ export const answerShape = z.object({
   /** Begins with an error code. */
   problem: z.string().optional(),
   isComplete: z.boolean().default(false),
+  /** With digests: many values are only on a disk that rotates. */
+  needsSeeks: z.boolean().default(false),
+  /** With a page in the order of the disk: from 0 to 1. */
+  progress: z.number().default(0),
   next: cursor.default("0"),
   count: z.int().default(0),
   damaged: z.int().default(0),

@@ -11,7 +11,7 @@ import type { Manifest } from "../manifest.js";
 import { Spool } from "../spool.js";
 import { isLastPart, partsOf } from "../structure-parts.js";
 import { BackupWriter, type ItemFile } from "../writer.js";
-import { type BucketRange, bucketRanges, StepSize } from "./bucket-ranges.js";
+import { type BucketRange, StepSize } from "./bucket-ranges.js";
 import type { AskGroup } from "./calls.js";
 import { Corrections } from "./corrections.js";
 import { GroupReader, type GroupRead, type ItemSink } from "./group-reader.js";
@@ -19,6 +19,7 @@ import { ReportsLost } from "./intent-reports.js";
 import { KeyCopies } from "./key-copies.js";
 import { askerOf, type MemberGroup, type Members, NotNow, unexpected } from "./members.js";
 import { Rate } from "./rate.js";
+import { planReading } from "./read-plan.js";
 import { NotServed } from "./retry-limit.js";
 import { shareWork } from "./share-work.js";
 
@@ -89,7 +90,8 @@ export class ClusterBackup {
     const corrections = new Corrections(this.#nodes, groups, to);
     const read = async (): Promise<void> => {
       await corrections.begin();
-      await shareWork(bucketRanges(groups.length, workers), workers, this.#readRange.bind(this));
+      const plan = await planReading(this.#nodes, groups, workers);
+      await shareWork(plan.ranges, plan.workers, this.#readRange.bind(this));
       await corrections.settle();
     };
     this.#unreadable = 0;
@@ -121,14 +123,14 @@ export class ClusterBackup {
   }
 
   async #readRange(
-    { group: groupNumber, first, end }: BucketRange,
+    { group: groupNumber, first, end, followsDisk = false }: BucketRange,
     worker: number,
     hasFailed: () => boolean,
   ): Promise<void> {
     const group = this.#nodes.groups[groupNumber];
     if (group === undefined) throw new Error("ranges belong to groups");
     const writer = this.writer;
-    const reader = new GroupReader(this.#nodes, group, String(worker));
+    const reader = new GroupReader(this.#nodes, group, String(worker), followsDisk);
     const ask = askerOf(this.#nodes, group, String(worker), worker);
     const isKnown = writer.isKnown.bind(writer, groupNumber);
     let file = await writer.newFile(groupNumber);
@@ -136,10 +138,10 @@ export class ClusterBackup {
     let damagedTurns = 0;
     const step = new StepSize(STEP_BYTES);
     for (let from = first; from < end && !hasFailed(); ) {
-      const until = Math.min(end, from + step.buckets);
+      const until = followsDisk ? end : Math.min(end, from + step.buckets);
       let read: GroupRead;
       try {
-        read = await reader.read(from, until, turn, isKnown, this.#sinkOf(file, ask));
+        read = await reader.read(from, until, turn, isKnown, this.#sinkOf(file, ask, until - from));
         // The nodes repair damaged records from each other, so another attempt can find them.
         if (read.damaged > 0 && ++damagedTurns < group.members.length * 2) {
           reader.retries.onSuccess(); // the nodes answer, and these attempts have a limit of their own
@@ -166,7 +168,7 @@ export class ClusterBackup {
     }
   }
 
-  #sinkOf(file: ItemFile, ask: AskGroup): ItemSink {
+  #sinkOf(file: ItemFile, ask: AskGroup, buckets: number): ItemSink {
     const structures: Uint8Array[] = [];
     const sink = {
       damaged: 0,
@@ -174,7 +176,8 @@ export class ClusterBackup {
         if (!isStringItem(item)) structures.push(item);
         else file.add(bucket, item, item.length > file.largest ? (readKeyValue(item)?.value.length ?? 0) : 0);
       },
-      flush: async (): Promise<void> => {
+      flush: async (progress: number): Promise<void> => {
+        file.step.buckets = Math.max(file.step.buckets, progress * buckets);
         for (const item of structures.splice(0)) if (!(await this.#saveStructure(file, item, ask))) sink.damaged++;
         await this.#flush(file);
       },

@@ -5,10 +5,12 @@
  * these nodes has all keys of the bucket, with values as new as that comparison. One of them is then read. Otherwise
  * each node of a majority lists its keys and reads them linearizably, which finds the newest value wherever it is.
  */
+import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { BucketsRead } from "../writer.js";
 import { itemBytes, readKeyValue } from "../../codec/key-value.js";
 import { type Agreement, agreementOf, extend, type Report } from "./agreement.js";
+import type { PageRequest } from "./calls.js";
 import {
   type Buckets,
   type MemberGroup,
@@ -38,6 +40,8 @@ const MOST_COMPARISONS = 4;
 /** A page is requested from a busy node at most this many times. Then the caller repeats the read at another node. */
 const MOST_REQUESTS = 5;
 const RETRY_MS = 200;
+/** A pass over a disk can take an hour. In this many of them, each page counts as a success. */
+const MOST_PASSES = 10;
 
 /** When a majority has sent its digests, the remaining members get this much time to send theirs. */
 const GRACE_MS = 100;
@@ -57,8 +61,11 @@ export interface ItemSink {
   /** Number of items in which the sink itself has found damage. */
   readonly damaged?: number;
   add(bucket: number, item: Uint8Array): void;
-  /** Passes on the items that were added since the last call. Resolves when more items may be added. */
-  flush(): Promise<void>;
+  /**
+   * Passes on the items that were added since the last call. Resolves when more items may be added. `progress`: the
+   * share of the step that is read, 0 = unknown.
+   */
+  flush(progress: number): Promise<void>;
 }
 
 export interface GroupRead extends BucketsRead {
@@ -70,10 +77,13 @@ export class GroupReader {
   readonly #nodes: Members;
   readonly #group: MemberGroup;
   readonly #purpose: string;
+  readonly #followsDisk: boolean;
+  #passes = 0;
   /** For the caller, which decides whether a read has succeeded. */
   readonly retries = new RetryLimit();
 
-  constructor(nodes: Members, group: MemberGroup, purpose: string) {
+  constructor(nodes: Members, group: MemberGroup, purpose: string, followsDisk = false) {
+    this.#followsDisk = followsDisk;
     this.#nodes = nodes;
     this.#group = group;
     this.#purpose = purpose;
@@ -92,10 +102,13 @@ export class GroupReader {
   ): Promise<GroupRead> {
     const { source, digests, isAgreed, majority } = await this.#compare(first, end, turn);
     const wanted = Array.from(digests, (digest, at) => isAgreed[at] !== true || !isKnown(first + at, digest));
-    const isRead = withoutGaps(wanted, GAP);
+    const isRead = this.#followsDisk ? wanted : withoutGaps(wanted, GAP);
     const isOpen = isAgreed.map((agreed) => !agreed);
-    const agreed = bucketFilter(first, isAgreed, sink);
-    let damaged = await this.#exportRuns(source, first, isRead, agreed, true);
+    const isTaken = isAgreed.map((agreed, at) => agreed && isRead[at] === true);
+    const agreed = bucketFilter(first, isTaken, sink);
+    let damaged = await (this.#followsDisk && isTaken.includes(true)
+      ? this.#export(source, this.#buckets(first, end), agreed, true, isTaken.map(Number).join(""))
+      : this.#exportRuns(source, first, isRead, agreed, true));
     const open = bucketFilter(first, isOpen, firstOfEach(sink));
     for (const one of majority) {
       damaged += await this.#exportRuns(one, first, withoutGaps(isOpen, OPEN_GAP), open, false);
@@ -108,10 +121,21 @@ export class GroupReader {
     return { digests: Array.from(digests, (digest, at) => (isStill(at) ? digest : null)), isRead, damaged };
   }
 
+  /** True if some member would take a seek for each key in the order of hashes. Throws NotNow. */
+  async needsSeeks(): Promise<boolean> {
+    return (await this.#members(0, 1)).some(({ connection }) => connection.needsSeeks);
+  }
+
   async #compare(first: number, end: number, turn: number): Promise<Comparison> {
     const majority = this.#majority();
     let members = await this.#members(first, end);
-    const found = agreementOf(members, majority, turn);
+    // In a fixed order, different turns choose different disks.
+    const placeOf = ({ id }: Member): number => this.#group.members.indexOf(id);
+    const found = agreementOf(
+      members.toSorted((a, b) => placeOf(a) - placeOf(b)),
+      majority,
+      turn,
+    );
     for (let count = 1; count < MOST_COMPARISONS && found.isAgreed.includes(false); count++) {
       members = await this.#members(first, end);
       extend(found, members, majority);
@@ -182,26 +206,31 @@ export class GroupReader {
     return damaged;
   }
 
-  async #export(from: Member, buckets: Buckets, sink: ItemSink, isCurrent: boolean): Promise<number> {
+  /** With `wanted`, the pages follow the disk. */
+  async #export(from: Member, buckets: Buckets, sink: ItemSink, isCurrent: boolean, wanted = ""): Promise<number> {
+    const session = randomUUID();
+    const isPatient = wanted !== "" && ++this.#passes <= MOST_PASSES;
     let cursor = "0";
     let damaged = 0;
     do {
-      const page = await this.#page(from, buckets, cursor, isCurrent);
+      const order = wanted === "" ? undefined : { session, buckets: cursor === "0" ? wanted : "" };
+      const page = await this.#page(from, buckets, { cursor, isCurrent, order });
       if (addItems(page.items, sink) !== page.count) throw unexpected();
       damaged += page.damaged;
       cursor = page.next;
-      await sink.flush();
+      if (isPatient) this.retries.onSuccess();
+      await sink.flush(page.progress);
     } while (cursor !== "0");
     return damaged;
   }
 
-  async #page({ id, connection }: Member, buckets: Buckets, cursor: string, isCurrent: boolean): Promise<Page> {
+  async #page({ id, connection }: Member, buckets: Buckets, wanted: PageRequest): Promise<Page> {
     const pace = this.#nodes.pace(id);
     for (let request = 1; ; request++) {
       await pace.turn();
       const requestedMs = performance.now();
       try {
-        const page = await connection.page(buckets, cursor, isCurrent, !pace.sparesClients);
+        const page = await connection.page(buckets, { ...wanted, isLarge: !pace.sparesClients });
         if (page.next !== "0") pace.took(performance.now() - requestedMs);
         return page;
       } catch (error) {
@@ -223,7 +252,7 @@ function bucketFilter(first: number, isWanted: readonly boolean[], sink: ItemSin
     add: (bucket, item) => {
       if (isWanted[bucket - first] === true) sink.add(bucket, item);
     },
-    flush: () => sink.flush(),
+    flush: (progress) => sink.flush(progress),
   };
 }
 
@@ -239,7 +268,7 @@ function firstOfEach(sink: ItemSink): ItemSink {
       seen.add(name);
       sink.add(bucket, item);
     },
-    flush: () => sink.flush(),
+    flush: (progress) => sink.flush(progress),
   };
 }
 

@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { FORMAT } from "../manifest.js";
-import type { AskGroup, BackupAnswer, BackupRequest } from "./calls.js";
+import type { AskGroup, BackupAnswer, BackupRequest, PageRequest } from "./calls.js";
 import type { Pace } from "./pace.js";
 import { RetryLimit } from "./retry-limit.js";
 
@@ -35,6 +35,7 @@ export interface Page {
   readonly next: string;
   readonly count: number;
   readonly damaged: number;
+  readonly progress: number;
   readonly items: Buffer;
 }
 
@@ -43,6 +44,8 @@ export class MemberLink {
   readonly #send: (request: BackupRequest) => Promise<BackupAnswer>;
   #process: string | undefined;
   isLost = false;
+  /** As of the latest digests. */
+  needsSeeks = false;
 
   constructor(send: (request: BackupRequest) => Promise<BackupAnswer>) {
     this.#send = send;
@@ -50,15 +53,25 @@ export class MemberLink {
 
   /** Eight bytes for each bucket. Null: the node has lost state, so a key that it does not list may still exist. */
   async digests(buckets: Buckets): Promise<Uint8Array | null> {
-    const { isComplete, bytes } = await this.ask({ call: "buckets", format: FORMAT, ...buckets, page: null });
+    const { isComplete, needsSeeks, bytes } = await this.ask({
+      call: "buckets",
+      format: FORMAT,
+      ...buckets,
+      page: null,
+    });
+    this.needsSeeks = needsSeeks;
     return isComplete ? bytes : null;
   }
 
   /** `isCurrent`: the member's own values are new enough. Otherwise it makes a strong read of each key. */
-  async page(buckets: Buckets, cursor: string, isCurrent: boolean, isLarge: boolean): Promise<Page> {
-    const page = { cursor, isCurrent, isLarge };
-    const { next, count, damaged, bytes } = await this.ask({ call: "buckets", format: FORMAT, ...buckets, page });
-    return { next, count, damaged, items: bytes };
+  async page(buckets: Buckets, page: PageRequest): Promise<Page> {
+    const { next, count, damaged, progress, bytes } = await this.ask({
+      call: "buckets",
+      format: FORMAT,
+      ...buckets,
+      page,
+    });
+    return { next, count, damaged, progress, items: bytes };
   }
 
   async ask(request: BackupRequest): Promise<BackupAnswer> {

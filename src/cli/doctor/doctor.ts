@@ -13,6 +13,7 @@ import { type Finding, note, ok, problem } from "./finding.js";
 import { checkCertificates, checkRunningNode } from "./health.js";
 import { checkMachine } from "./machine.js";
 import { workerConfigs } from "../../config/workers.js";
+import { type CacheSize, defaultCache } from "../../config/cache-size.js";
 
 export interface DoctorOptions extends Omit<AdminOptions, "config"> {
   readonly config?: string;
@@ -21,13 +22,13 @@ export interface DoctorOptions extends Omit<AdminOptions, "config"> {
 
 /** The part of a configuration that the checks need. */
 interface Judged extends Pick<ServerConfig, "data"> {
-  readonly storage: Pick<ServerConfig["storage"], "sizeBytes" | "durability" | "cacheBytes">;
+  readonly storage: Pick<ServerConfig["storage"], "sizeBytes" | "durability"> & CacheSize;
   readonly limits: Pick<ServerConfig["limits"], "maxClients">;
 }
 
 const MIB = 2 ** 20;
 const DEFAULTS: Omit<Judged, "data"> = {
-  storage: { sizeBytes: 4096 * MIB, durability: "flush", cacheBytes: 256 * MIB },
+  storage: { sizeBytes: 4096 * MIB, durability: "flush", ...defaultCache({ kind: "server", nodes: 1, workers: 1 }) },
   limits: { maxClients: 10_000 },
 };
 
@@ -51,7 +52,7 @@ export async function doctor({ config, dir, ...login }: DoctorOptions, output: O
     }
   }
   const { data, storage, limits } = judged;
-  findings.push(...checkMachine({ maxClients: limits.maxClients, cacheBytes: storage.cacheBytes }));
+  findings.push(...checkMachine({ maxClients: limits.maxClients, ...storage }));
   for (const path of data) {
     findings.push(...(await checkDisk(path, storage.sizeBytes / data.length, storage.durability)));
   }

@@ -3,10 +3,11 @@
  * tests can call them without a real machine.
  */
 import { spawnSync } from "node:child_process";
-import { machineLimits } from "../../services/common/machine-limits.js";
+import { machineLimits } from "../../config/machine-limits.js";
 import { formatSize } from "../../config/index.js";
 import { type Finding, note, ok, problem, unknown } from "./finding.js";
 import { readText } from "../../storage/places/read-text.js";
+import type { CacheSize } from "../../config/cache-size.js";
 
 const MIB = 2 ** 20;
 /** Memory of a node without cached values and without its index of keys. */
@@ -14,11 +15,15 @@ const BASE_BYTES = 256 * MIB;
 /** Open files that a node needs besides its clients: sockets to other nodes, volumes, log and libraries. */
 const OTHER_FILES = 128;
 
-export function checkMachine({ maxClients, cacheBytes }: { maxClients: number; cacheBytes: number }): Finding[] {
+export function checkMachine({
+  maxClients,
+  cacheBytes,
+  leastCacheBytes,
+}: CacheSize & { maxClients: number }): Finding[] {
   const { processors, memoryBytes } = machineLimits();
   return [
     judgeProcessors(processors),
-    judgeMemory(memoryBytes, cacheBytes),
+    judgeMemory(memoryBytes, cacheBytes, leastCacheBytes),
     judgeSwap(readText("/proc/swaps")),
     judgeFiles(readText("/proc/self/limits"), maxClients),
     judgeClock(isClockSynchronized()),
@@ -31,9 +36,10 @@ export function judgeProcessors(usable: number): Finding {
   return note("processors", text, "give a node two: one for clients, one for the disk and merge");
 }
 
-export function judgeMemory(totalBytes: number, cacheBytes: number): Finding {
-  const left = totalBytes - cacheBytes - BASE_BYTES;
-  const text = `${formatSize(Math.floor(totalBytes / MIB) * MIB)}, of which storage.cache takes ${formatSize(cacheBytes)}`;
+export function judgeMemory(totalBytes: number, cacheBytes: number, leastBytes = cacheBytes): Finding {
+  const size = `${leastBytes < cacheBytes ? `${formatSize(leastBytes)} to ` : ""}${formatSize(cacheBytes)}`;
+  const left = totalBytes - leastBytes - BASE_BYTES;
+  const text = `${formatSize(Math.floor(totalBytes / MIB) * MIB)}, of which storage.cache takes ${size}`;
   if (left <= 0) return problem("memory", text, "lower storage.cache, or the process is killed when the cache is full");
   return ok("memory", `${text}; the rest has space for ${(left / 110 / 1e6).toFixed(0)} million keys`);
 }

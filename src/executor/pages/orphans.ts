@@ -30,12 +30,17 @@ export class Orphans {
     this.#pages = pages;
   }
 
-  /** Reports true if the page may be freed. False also if a read failed. */
-  test(name: Key, done: (isOrphan: boolean) => void): void {
-    this.#pages.peek(name, (page) => {
-      if (page === null || page === "refused") done(false);
-      else this.readOwner(page.owner, (owner) => (owner === null ? done(false) : this.judge(name, page, owner, done)));
-    });
+  /** Reports true if the page may be freed. False also if a read failed. `stored`: its bytes, if they are known. */
+  test(name: Key, done: (isOrphan: boolean) => void, stored: Uint8Array | null = null): void {
+    this.#pages.peek(
+      name,
+      (page) => {
+        if (page === null || page === "refused") done(false);
+        else
+          this.readOwner(page.owner, (owner) => (owner === null ? done(false) : this.judge(name, page, owner, done)));
+      },
+      stored,
+    );
   }
 
   /** Stamp and root must come from one strong read. An intent that has not committed leaves both as they were. */

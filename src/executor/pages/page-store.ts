@@ -80,8 +80,8 @@ export class PageStore {
   }
 
   /** A decoded page for background work, which does not fill the cache. Null: it is absent or invalid. */
-  peek(name: Key, done: (page: Page | null | "refused") => void): void {
-    const cached = this.cache.get(name);
+  peek(name: Key, done: (page: Page | null | "refused") => void, stored: Uint8Array | null = null): void {
+    const cached = stored === null ? this.cache.get(name) : validPage(stored);
     if (cached !== undefined) this.#parts.clock.defer(() => done(cached));
     else this.#loadTogether([name], ([page = null]) => done(isRefusal(page) ? "refused" : validPage(page)));
   }

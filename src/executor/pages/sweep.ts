@@ -1,24 +1,33 @@
 /**
- * The page sweep walks the node's store and tests its share of the pages (C20). It is slow while it finds little, and
- * hurries while most pages are garbage or space is lacking.
+ * The page sweep tests the node's share of the pages, in the order of the disk (C20). It is slow while it finds little,
+ * and hurries while most pages are garbage or space is lacking.
  */
 import type { TimerHandle } from "../../base/clock.js";
 import type { Key } from "../../base/key.js";
 import { CLASS_PAGE } from "../../codec/record.js";
+import { decodeEntry } from "../../paxos/entry.js";
+import { needsSeeks, type RecordName } from "../../storage/bulk.js";
+import { DiskOrder } from "../../storage/disk-order.js";
 import { keyInNamespace } from "../../storage/namespace.js";
-import type { Cursor, Store } from "../../storage/store.js";
+import { readRecords } from "../../storage/read-records.js";
+import type { Store } from "../../storage/store.js";
 import type { Freeing } from "./freeing.js";
 import { Orphans } from "./orphans.js";
 import type { PageStore } from "./page-store.js";
 import { lacksSpace, type PagesParts } from "./parts.js";
 
 const PAGES_PER_STEP = 16;
-const KEYS_PER_STEP = 2048;
-const KEYS_PER_ITERATION = 128;
+const PAGES_PER_READ = 256;
+const READ_BYTES = 4 << 20;
 /** In a hurry, all pauses are shorter by this factor. */
 const HURRY = 12;
 /** On a slow disk a pause grows to this many times the duration of its step, and to this many usual pauses. */
 const SLOWDOWN = 10;
+
+interface Found {
+  readonly name: Key;
+  readonly stored: Uint8Array | null;
+}
 
 function countPages(store: Store): number {
   return store.stats().keysByClass[CLASS_PAGE] ?? 0;
@@ -29,7 +38,7 @@ export class Sweep {
   readonly #pages: PageStore;
   readonly #freeing: Freeing;
   readonly #orphans: Orphans;
-  readonly #found: Key[] = [];
+  readonly #found: Found[] = [];
   #timer: TimerHandle | null = null;
   #isClosed = false;
 
@@ -56,16 +65,22 @@ export class Sweep {
     this.#after(options.sweepPauseMs / HURRY, () => {
       if (partsLeft > 1 && !lacksSpace(store)) this.#rest(partsLeft - 1);
       // Without `isEnabled`, a load returns no stamps.
-      else if (commits.isEnabled && countPages(store) > 0) this.#step(store.beginIteration());
+      else if (commits.isEnabled && countPages(store) > 0)
+        this.#step(new DiskOrder(store, store.beginIteration(), CLASS_PAGE));
       else this.#rest(HURRY);
     });
   }
 
-  #step(cursor: Cursor): void {
+  #step(order: DiskOrder): void {
+    if (this.#found.length < PAGES_PER_STEP && !order.done) this.#find(order, () => this.#testNext(order));
+    else this.#testNext(order);
+  }
+
+  #testNext(order: DiskOrder): void {
     const { clock, options, store } = this.#parts;
     const isUrgent = lacksSpace(store);
-    const names = this.#nextPages(cursor);
-    if (names.length === 0 && cursor.done) {
+    const names = this.#found.splice(0, PAGES_PER_STEP);
+    if (names.length === 0 && order.done) {
       this.#pages.counters.sweeps++;
       this.#orphans.endPass();
       this.#rest(HURRY);
@@ -75,41 +90,44 @@ export class Sweep {
     this.#test(names, (orphans) => {
       const pause = Math.max(options.sweepStepMs, SLOWDOWN * Math.min(options.sweepStepMs, clock.tick() - begunTick));
       const hurries = (isUrgent || 2 * orphans > names.length) && !this.#freeing.isBehind;
-      this.#after(hurries ? pause / HURRY : pause, () => this.#step(cursor));
+      this.#after(hurries ? pause / HURRY : pause, () => this.#step(order));
     });
   }
 
-  #nextPages(cursor: Cursor): Key[] {
+  /** Finds further pages. If that would take seeks later, it also reads them, with one bulk read (D31). */
+  #find(order: DiskOrder, done: () => void): void {
     const { store, isOwnShare } = this.#parts;
-    const found = this.#found;
     // The other replicas may have enough space, and then they do not hurry.
     const takesAll = store.isOutOfSpace();
-    for (
-      let keys = 0;
-      keys < KEYS_PER_STEP && found.length < PAGES_PER_STEP && !cursor.done;
-      keys += KEYS_PER_ITERATION
-    ) {
-      store.iterate(cursor, KEYS_PER_ITERATION, (stored, _position, header) => {
-        if (header[0] !== CLASS_PAGE) return;
-        const name = keyInNamespace(stored);
-        if (takesAll || isOwnShare(name)) found.push(name);
-      });
-    }
-    return found.splice(0, PAGES_PER_STEP);
+    const records: RecordName[] = [];
+    order.step(PAGES_PER_READ, (key, position, header) => {
+      if (header[0] === CLASS_PAGE && (takesAll || isOwnShare(keyInNamespace(key)))) records.push({ key, position });
+    });
+    readRecords(store, needsSeeks(store.stats()) ? records : [], READ_BYTES, (values) => {
+      for (const [at, { key }] of records.entries()) {
+        const entry = values[at] ? decodeEntry(values[at]) : null;
+        this.#found.push({ name: keyInNamespace(key), stored: entry?.tombstone === false ? entry.value : null });
+      }
+      if (!this.#isClosed) done();
+    });
   }
 
-  #test(names: readonly Key[], done: (orphans: number) => void): void {
+  #test(names: readonly Found[], done: (orphans: number) => void): void {
     let [left, orphans] = [names.length, 0];
     if (left === 0) done(0);
-    for (const name of names) {
-      this.#orphans.test(name, (isOrphan) => {
-        if (isOrphan) {
-          orphans++;
-          this.#pages.counters.swept++;
-          this.#freeing.add([{ name, isSubtree: false }], "after-readers");
-        }
-        if (--left === 0) done(orphans);
-      });
+    for (const { name, stored } of names) {
+      this.#orphans.test(
+        name,
+        (isOrphan) => {
+          if (isOrphan) {
+            orphans++;
+            this.#pages.counters.swept++;
+            this.#freeing.add([{ name, isSubtree: false }], "after-readers");
+          }
+          if (--left === 0) done(orphans);
+        },
+        stored,
+      );
     }
   }
 }

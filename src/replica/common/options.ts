@@ -7,6 +7,11 @@ export interface RepairOptions {
   readonly verifySeconds: number;
 }
 
+export interface RepairTuning extends RepairOptions {
+  /** A store with more keys is repaired in the order of the disk (P37). Searches lower it, for their few keys. */
+  readonly manyKeys?: number;
+}
+
 export const DEFAULT_REPAIR: RepairOptions = {
   keysPerSecond: 20_000,
   bytesPerSecond: 64 * 2 ** 20,

@@ -1,5 +1,6 @@
 /** The record headers of flights: format 2 of codec/record.ts. */
 import {
+  addOutline,
   CLASS_DELETED,
   CLASS_LIVE,
   expirySecond,
@@ -67,6 +68,7 @@ export function headerOf(flight: Flight): Uint8Array {
   putNumber(AT_HASH, entry.hash);
   putNumber(AT_BASE_HASH, isChosen || isAbsent(flight.chosen) ? ABSENT_HASH : flight.chosen.hash);
   putNumber(AT_VOTES_FROM, flight.votesFrom);
+  addOutline(header, entry, flight.votesFrom);
   return header;
 }
 

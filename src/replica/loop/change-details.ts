@@ -1,11 +1,12 @@
 /** What a change did to a key besides its value, as bits. They are also sent to other nodes. */
-import type { Entry } from "../../paxos/entry.js";
+import { type Entry, requestsOf } from "../../paxos/entry.js";
 import { NO_EXPIRY } from "../../values/operation.js";
+import { isOutline, roundedExpiry } from "../../paxos/outline.js";
 
 export const CREATED = 1;
 /** The key has a new expiry time. */
 export const EXPIRY_SET = 2;
-/** The key has lost its expiry time, and kept its value. */
+/** The key has lost its expiry time, and may have kept its value. */
 export const EXPIRY_DROPPED = 4;
 /** The new value is a structure. */
 export const STRUCTURE = 8;
@@ -18,7 +19,13 @@ export function changeDetails(before: Entry | null, after: Entry): number {
 
 function lifetimeDetails(before: Entry | null, after: Entry): number {
   if (before === null) return after.expiryMs === NO_EXPIRY ? CREATED : CREATED | EXPIRY_SET;
-  if (after.expiryMs === before.expiryMs) return 0;
+  const isVague = isOutline(before) || isOutline(after);
+  if (isVague ? roundedExpiry(after.expiryMs) === roundedExpiry(before.expiryMs) : after.expiryMs === before.expiryMs)
+    return 0;
   if (after.expiryMs !== NO_EXPIRY) return EXPIRY_SET;
-  return Buffer.compare(before.value, after.value) === 0 ? EXPIRY_DROPPED : 0;
+  // Without the old bytes, the result tells PERSIST from SET.
+  const hasKeptValue = isVague
+    ? !isOutline(after) && requestsOf(after).at(-1)?.result === 1
+    : Buffer.compare(before.value, after.value) === 0;
+  return hasKeptValue ? EXPIRY_DROPPED : 0;
 }

@@ -11,6 +11,7 @@ import type { SlotInterval } from "../../map/cluster-map.js";
 import type { KeyInstance } from "../../paxos/key-instance.js";
 import type { Input } from "../../paxos/step.js";
 import type { FastPath } from "../fast/fast-path.js";
+import type { Entry } from "../../paxos/entry.js";
 
 /** Some client keys and pages: those of a hash range, by its number, or those of some slots. */
 export type KeyPart = number | SlotInterval;
@@ -35,6 +36,8 @@ export interface OpenInstance extends Sleeper<OpenInstance> {
   namesExpiry: boolean | null;
   /** The last turn with a step of this instance. */
   touchedTurn: number;
+  /** Only the settler uses the key, and this entry is from before the start. So it is no news if it was chosen. */
+  settling: Entry | null;
   /** Neighbours in the list of the instances of its hash range. */
   next: OpenInstance | null;
   previous: OpenInstance | null;
@@ -73,6 +76,7 @@ export class InstanceTable {
       largeToken: 0,
       namesExpiry: null,
       touchedTurn: 0,
+      settling: null,
       next,
       previous: null,
       wakeTick: 0,

@@ -1,8 +1,9 @@
 /**
  * Opens key instances from the store. All keys of a turn are loaded with one call. If a value is only on disk, the
- * key's inputs wait until it was read. A state query needs no instance: the record headers answer it (P18).
+ * key's inputs wait until it was read, unless its outline is probably enough for them (P36). A state query needs no
+ * instance: the record headers answer it (P18).
  */
-import type { Key } from "../../base/key.js";
+import { isDataKey, type Key } from "../../base/key.js";
 import { type LoadOutcome, loadPLog, stateOf } from "../../codec/key-records.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
@@ -13,6 +14,9 @@ import type { Input } from "../../paxos/step.js";
 import type { LoadedKey, Store, StoreStatus } from "../../storage/store.js";
 import { rangeOfBucket } from "../gate/survey.js";
 import { isInPart, type KeyPart } from "./instance-table.js";
+import { headOf, isChosenTombstone } from "../../codec/record.js";
+import { isBlind } from "../../paxos/outline.js";
+import { newestRecord } from "../../storage/loaded-key.js";
 
 /** Bound for messages that wait for one key's value; more are dropped. Client operations have their own bound. */
 const MAX_WAITING_INPUTS = 1024;
@@ -45,8 +49,10 @@ export class Loader {
   readonly #host: LoaderHost;
   readonly #results: LoadedKey[] = [];
   readonly #waiting = new Map<Key, Waiting>();
-  readonly #reads = new Map<number, { readonly waiting: Waiting; readonly position: number }>();
+  readonly #reads = new Map<number, (value: Uint8Array | null) => void>();
   #lastTag = 0;
+  /** The store loads its cache. Meanwhile, reads take the cached copy of a peer if there is one. */
+  prefersPeers = false;
 
   constructor(host: LoaderHost) {
     this.#host = host;
@@ -84,7 +90,9 @@ export class Loader {
     const { context } = this.#host;
     const { key } = query;
     const state = stateOf(key, records, context, this.#host.absentAs(key, rangeOfBucket(records.bucket)));
-    if (state === null || state.chosenPosition > query.knownPosition) return null; // the answer may include an entry
+    if (state === null) return null;
+    // The answer may include an entry, but never waits for the disk.
+    if (state.chosenPosition > query.knownPosition && !isOnDisk(records, state.chosenPosition)) return null;
     const { chosenPosition, chosenBallot, leader, accepted, proposer } = state;
     const votes = state.votes && context.mayVote && context.storeWorks;
     return {
@@ -103,20 +111,50 @@ export class Loader {
 
   /** Opens the instance of `key`, after its values were read if necessary. */
   open(key: Key, records: LoadedKey, inputs: Input[]): void {
+    const [first] = inputs;
+    if (first?.type === "open") {
+      for (const slot of records.slot.slice(0, records.slots)) {
+        const wanted = headOf(slot.header, this.#host.context.replicas)?.entryHash;
+        slot.value ??= first.entries.find(({ hash }) => hash === wanted)?.bytes ?? null;
+      }
+    }
     this.#proceed({ key, range: rangeOfBucket(records.bucket), inputs, values: null, damaged: false }, records);
   }
+
+  /** Opens the instance of a learner, after a value of the key could not be read (P30). */
+  openDamaged(key: Key, range: number, inputs: Input[]): void {
+    this.load([key], (_key, records) => this.#proceed({ key, range, inputs, values: null, damaged: true }, records));
+  }
+
+  /** Starts with the next batch. Null: the record is missing or damaged. */
+  read(key: Key, position: number, done: (value: Uint8Array | null) => void): void {
+    this.#reads.set(++this.#lastTag, done);
+    this.#host.store.read(this.#lastTag, key, position);
+  }
+
+  /** Only a guess: an instance asks for the bytes of an outline when it needs them. */
+  readonly #needsValue = (input: Input): boolean => {
+    if (input.type === "read") return !this.prefersPeers || input.allowsPast === true;
+    if (input.type === "write") return !isBlind(input.operation);
+    return input.type === "message" && input.message.type === "fetch";
+  };
 
   #proceed(waiting: Waiting, records: LoadedKey): void {
     const { context } = this.#host;
     const { key, range } = waiting;
     if (waiting.values !== null) fillIn(records, waiting.values);
     if (waiting.damaged) records.corrupt = true;
-    const outcome: LoadOutcome = loadPLog(records, context, this.#host.absentAs(key, range));
+    const isDeleted = records.slots > 0 && isChosenTombstone(newestRecord(records).header);
+    const form = isDataKey(key) && (isDeleted || !waiting.inputs.some(this.#needsValue)) ? "outlines" : "whole";
+    const outcome: LoadOutcome = loadPLog(records, context, this.#host.absentAs(key, range), form);
     if (outcome.kind === "needs-value") {
+      if (!this.has(key) && waiting.inputs.every(({ type }) => type === "open")) return; // not worth a seek
       this.#waiting.set(key, waiting);
-      this.#lastTag++;
-      this.#reads.set(this.#lastTag, { waiting, position: outcome.position });
-      this.#host.store.read(this.#lastTag, key, outcome.position);
+      this.read(key, outcome.position, (value) => {
+        if (value === null) waiting.damaged = true;
+        else (waiting.values ??= new Map()).set(outcome.position, value);
+        this.load([key], (_key, again) => this.#proceed(waiting, again));
+      });
       return;
     }
     if (this.#waiting.size > 0) this.#waiting.delete(key);
@@ -157,15 +195,9 @@ export class Loader {
   }
 
   onRead(tag: number, status: StoreStatus, value: Uint8Array | null): void {
-    const read = this.#reads.get(tag);
-    if (read === undefined) return;
+    const done = this.#reads.get(tag);
     this.#reads.delete(tag);
-    const { waiting, position } = read;
-    if (status === "ok" && value !== null) {
-      waiting.values ??= new Map();
-      waiting.values.set(position, value);
-    } else waiting.damaged = true;
-    this.load([waiting.key], (_key, records) => this.#proceed(waiting, records));
+    done?.(status === "ok" ? value : null);
   }
 }
 
@@ -176,6 +208,10 @@ export function removeMessagesFrom<T>(list: T[], replica: ReplicaId, inputOf: (i
     return input.type !== "message" || input.from !== replica;
   });
   list.splice(0, list.length, ...kept);
+}
+
+function isOnDisk({ slots, slot }: LoadedKey, wanted: number): boolean {
+  return slot.some(({ position, value }, at) => at < slots && position === wanted && value === null);
 }
 
 /** Puts values that were read from disk beside their headers. */

@@ -87,6 +87,16 @@ export class Pauses {
     this.#parts.reply(effects);
   }
 
+  /** Replaces an instance whose value is damaged by that of a learner, which gets its unproposed requests (P30). */
+  reopenDamaged(open: OpenInstance): void {
+    const effects = new Effects();
+    const { unproposed, undecided } = cutRequests(open.instance);
+    for (const client of undecided) effects.writeReplies.push({ client, outcome: UNKNOWN_TIME });
+    this.#remove(open);
+    this.#parts.loader.openDamaged(open.instance.key, open.range, [...unproposed]);
+    this.#parts.reply(effects);
+  }
+
   /** Answers requests that were never proposed here. */
   refuse(inputs: readonly Input[], why: keyof typeof REFUSALS): void {
     if (inputs.length === 0) return;

@@ -18,7 +18,7 @@ import { forgetVotes } from "../../paxos/fence.js";
 import { isIdle, type KeyInstance } from "../../paxos/key-instance.js";
 import type { Message, StateReplyMessage } from "../../paxos/message.js";
 import { type Input, step } from "../../paxos/step.js";
-import type { LoadedKey, Store } from "../../storage/store.js";
+import type { LoadedKey, Store, StoreStats } from "../../storage/store.js";
 import type { ChangeListener } from "../../values/keys.js";
 import type { ClusterTime } from "../common/cluster-time.js";
 import type { Counters } from "../common/counters.js";
@@ -42,6 +42,9 @@ import { PinnedKeys } from "./pinned-keys.js";
 import { removeMessagesFrom, Loader } from "./loader.js";
 import { Pauses } from "./pauses.js";
 import { RecordWriter } from "./record-writer.js";
+import { isOutline } from "../../paxos/outline.js";
+import { isLoading } from "../../storage/bulk.js";
+import { OutlineReads } from "./outline-reads.js";
 
 /** Bound for rounds of messages from this replica to itself within one turn. The rest follows in the next turn. */
 const MAX_ROUNDS = 16;
@@ -93,6 +96,7 @@ export class TurnLoop {
   readonly #host: TurnHost;
   readonly #instances = new InstanceTable();
   readonly #loader: Loader;
+  readonly #outlines: OutlineReads;
   readonly #held = new HeldMessages();
   readonly #delay: BatchDelay;
   readonly #effects = new Effects();
@@ -152,6 +156,8 @@ export class TurnLoop {
     this.pinned = new PinnedKeys(instances, host.store);
     this.keysInMemory = keysInMemory(instances, host);
     this.pauses = new Pauses({ instances, loader, wheel, reply: this.#reply.bind(this), turns: this });
+    const onUnreadable = this.pauses.reopenDamaged.bind(this.pauses);
+    this.#outlines = new OutlineReads({ instances, loader, enqueue: this.enqueue.bind(this), onUnreadable });
     this.#fast = instances.flights = host.fastPath && context.replicas === 3 ? this.#newFastPath() : null;
   }
 
@@ -202,6 +208,7 @@ export class TurnLoop {
     }
     if (passing.length > 1) passing = inCallOrder(passing, (input) => input);
     const open = this.#instances.add(instance, range);
+    if (passing[0]?.type === "open") open.settling = instance.plog.acceptedEntry;
     // Only instances that had a step are dropped at the end of a turn. So an instance without input gets a tick.
     for (const input of passing.length === 0 ? [TICK] : passing) this.#step(open, input);
   }
@@ -251,6 +258,11 @@ export class TurnLoop {
   /** Merge frees space between turns, and the peers propose no value until they learn of it. Called periodically. */
   checkFreeSpace(): void {
     if (!this.#stopped && this.#host.context.diskFull) this.#records.updateFreeSpace();
+  }
+
+  /** Called periodically. */
+  noteStore(stats: StoreStats): void {
+    this.#loader.prefersPeers = isLoading(stats);
   }
 
   /** True while values wait for merge. */
@@ -361,6 +373,7 @@ export class TurnLoop {
     removeMessagesFrom(this.#inputs, replica, ({ input }) => input);
     this.#fast?.fencePeer(replica);
     this.#loader.fencePeer(replica);
+    this.#outlines.fencePeer(replica);
     this.gate.fencePeer(replica);
   }
 
@@ -374,6 +387,7 @@ export class TurnLoop {
     for (const open of this.#instances.values()) this.#wheel.remove(open);
     this.#instances.clear();
     this.#loader.clear();
+    this.#outlines.clear();
     this.#held.clear();
     this.gate.clear();
     this.#fast?.dropQueued();
@@ -507,9 +521,11 @@ export class TurnLoop {
     this.pinned.report(open.instance.key, open.instance.plog);
     step(context, open.instance, input, effects);
     this.pinned.report(open.instance.key, open.instance.plog);
-    if (open.instance.plog.chosen.version !== chosen.version)
+    if (input.type === "read" || input.type === "write" || open.instance.undecidedChecks > 1) open.settling = null;
+    if (open.instance.plog.chosen.version !== chosen.version && open.instance.plog.chosen.hash !== open.settling?.hash)
       this.#reportChange(open.instance.key, chosen, open.instance.plog.chosen);
     if (input.type !== "persisted") this.#host.counters.generalSteps++;
+    if (effects.unread.length > 0) this.#outlines.add(open, effects.unread, input);
     if (effects.restored) this.#host.counters.restored++;
     if (open.touchedTurn !== context.turn) {
       open.touchedTurn = context.turn;
@@ -545,7 +561,7 @@ export class TurnLoop {
     const expired = hasExpired(before, chosen);
     if (expired) this.#host.counters.expired++;
     if (before.kind !== "string" && chosen.kind === "string" && chosen.leader === this.#host.context.self) {
-      this.onTreeRemoved(before.value);
+      if (!isOutline(before)) this.onTreeRemoved(before.value); // otherwise the sweep finds the pages
     }
     if (this.listener === null || !isUserKey(key)) return;
     const details = changeDetails(before.tombstone || expired ? null : before, chosen);
@@ -585,13 +601,14 @@ export class TurnLoop {
 
   #endTurn(): void {
     const { context, ranges } = this.#host;
+    const hasReads = this.#outlines.endTurn() || this.#loader.waiting > 0;
     // Reads of values start with the batch, and a freeze waits for the records. So neither allows a delay.
-    if (this.#loader.waiting > 0 || ranges.paused.size > 0 || this.slots.isHolding) this.#delay.cancel();
+    if (hasReads || ranges.paused.size > 0 || this.slots.isHolding) this.#delay.cancel();
     const submitTick = this.#delay.submitTick(this.#records.batchBytes);
     if (submitTick === 0) this.#records.submit();
     else this.#wakeAt(submitTick);
     const noticesWait = this.#host.sessions.flush(this.#watermark);
-    for (const open of this.#touched) if (isIdle(open.instance)) this.#drop(open);
+    for (const open of this.#touched) if (isIdle(open.instance) && !this.#outlines.has(open)) this.#drop(open);
     this.#touched = [];
     const atTurnEnd = this.#atTurnEnd;
     this.#atTurnEnd = [];

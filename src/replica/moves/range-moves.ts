@@ -112,6 +112,7 @@ export class RangeMoves implements MovingReplica {
     this.#source = new Source({
       ...{ group, open, index, notes, schedule },
       held: this.#held,
+      store,
       reads: this.reads,
       map: () => this.#map(),
       isFrozen: ({ first, last }) => this.#digestOfFrozen({ first, last }) !== null,
@@ -150,6 +151,7 @@ export class RangeMoves implements MovingReplica {
   /** True if there is work that needs beats. */
   get isWorking(): boolean {
     if (!this.#open.isOn) return false;
+    if (this.#source.entries.isReadingAhead) return true;
     return (
       this.#copies.length > 0 || this.#host.turns.gate.waitsForSlots || this.#index.isWorking || this.#dropper.isWorking
     );
@@ -344,7 +346,7 @@ export class RangeMoves implements MovingReplica {
         this.#source.onKeysQuery(from, message);
         return;
       case "entries-query":
-        this.#source.onEntriesQuery(from, message);
+        this.#source.entries.onQuery(from, message);
         return;
       case "horizons-query":
         this.#source.onHorizonsQuery(from, message);
@@ -484,6 +486,7 @@ export class RangeMoves implements MovingReplica {
     this.#pace.beat(tick, repair.isLate);
     this.#pace.run((keys) => this.#index.step(keys, tick));
     for (const copy of [...this.#copies]) copy.beat(tick);
+    this.#source.entries.beat(this.#pace);
     if (this.#frozen !== null) this.#source.answerWaiting();
     this.#writeImports();
     this.#dropper.beat(repair.isLate);

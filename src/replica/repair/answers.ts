@@ -4,10 +4,17 @@
  * highest position at which it can have voted. A list may also contain newer state.
  */
 import { clusterMapKey, type Key, isReplicated } from "../../base/key.js";
-import type { DigestsQuery, DigestsReply, KeyState, ListQuery, ListReply } from "../../codec/anti-entropy.js";
+import type {
+  DigestsQuery,
+  DigestsReply,
+  KeyState,
+  ListQuery,
+  ListReply,
+  StatesQuery,
+} from "../../codec/anti-entropy.js";
 import { type HeldState, heldState, type LoadContext } from "../../codec/key-records.js";
-import { emptyLoadedKey, loadKey } from "../../storage/loaded-key.js";
-import type { LoadedKey, Store } from "../../storage/store.js";
+import { emptyLoadedKey, loadKey, newestRecord } from "../../storage/loaded-key.js";
+import type { KeyVisitor, LoadedKey, Store } from "../../storage/store.js";
 import type { OpenSlots } from "../gate/open-slots.js";
 import type { HashRanges } from "../gate/ranges.js";
 
@@ -45,26 +52,42 @@ export function answerList(
   context: LoadContext,
   ranges: HashRanges,
   slots: OpenSlots,
-  query: ListQuery,
+  query: ListQuery | StatesQuery,
   busy: boolean,
 ): ListReply {
-  const { loss, first, end, after } = query;
-  const from = after === 0n ? store.placeOfBucket(first) : after;
-  const cursor = store.beginIteration(from, store.placeOfBucket(end));
   const keys: KeyState[] = [];
   let bytes = 0;
-  while (!cursor.done && keys.length < PAGE_KEYS && bytes < PAGE_BYTES) {
-    store.iterate(cursor, KEYS_PER_STEP, (key, top, header) => {
-      if (!isReplicated(key) || !slots.isOpen(key)) return;
-      const held = heldState(top, header, context, () => ranges.horizonOf(key));
-      if (held !== null && held.chosenPosition > top) return; // a leftover from before the key was collected
-      bytes += key.length + STATE_BYTES;
-      keys.push(stateOf(key, top, held));
-    });
+  const add: KeyVisitor = (key, top, header) => {
+    if (!isReplicated(key) || !slots.isOpen(key)) return;
+    const held = heldState(top, header, context, () => ranges.horizonOf(key));
+    if (held !== null && held.chosenPosition > top) return; // a leftover from before the key was collected
+    bytes += key.length + STATE_BYTES;
+    keys.push(stateOf(key, top, held));
+  };
+  let next = 0n;
+  if (query.type === "states-query") visitKeys(store, query.keys, add);
+  else {
+    const from = query.after === 0n ? store.placeOfBucket(query.first) : query.after;
+    const cursor = store.beginIteration(from, store.placeOfBucket(query.end));
+    while (!cursor.done && keys.length < PAGE_KEYS && bytes < PAGE_BYTES) store.iterate(cursor, KEYS_PER_STEP, add);
+    if (!cursor.done) next = cursor.position;
   }
-  const next = cursor.done ? 0n : cursor.position;
   const open = context.lossOpen;
-  return { type: "list", loss, query: query.query, keys: withDamage(store, keys), open, busy, next };
+  return { type: "list", loss: query.loss, query: query.query, keys: withDamage(store, keys), open, busy, next };
+}
+
+const loaded: LoadedKey[] = [];
+
+/** Like an iteration, over those of `keys` that the store holds. */
+export function visitKeys(store: Store, keys: readonly Key[], visit: KeyVisitor): void {
+  store.load(keys, loaded, 0);
+  for (const [at, key] of keys.entries()) {
+    const records = loaded[at];
+    if (records === undefined || (records.slots === 0 && !records.corrupt)) continue;
+    const { position, header } = newestRecord(records);
+    if (records.slots > 0) visit(key, position, header);
+    else visit(key, 1, new Uint8Array(header.length));
+  }
 }
 
 /** A key with an unreadable header has a learner's state. This replica may have voted at positions up to `top`. */

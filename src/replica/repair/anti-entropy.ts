@@ -3,22 +3,20 @@
  * One mechanism covers missed entries (P26), undecided positions without an instance (level 3 of P27), verification of
  * all data (P28), and the return to voting after a loss (P31). It yields to clients.
  */
-import {
-  DIGEST_BYTES,
-  type DigestsReply,
-  type ListQuery,
-  type ListReply,
-  type AntiEntropyMessage,
-} from "../../codec/anti-entropy.js";
+import { DIGEST_BYTES, type DigestsReply, type ListReply, type AntiEntropyMessage } from "../../codec/anti-entropy.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
-import { answerDigests, answerList, digestBytes, keepClusterMap } from "./answers.js";
+import type { RepairTuning } from "../common/options.js";
+import { digestBytes, keepClusterMap } from "./answers.js";
 import { Contact } from "./contact.js";
 import { type BucketRange, distinctPeers, pickDifferences, rangesOf, SlowStart } from "./differences.js";
 import { Findings, needsDecision, noFindings, type PassFindings } from "./findings.js";
 import type { AntiEntropyHost } from "./host.js";
 import { LearnerSearch } from "./learner-search.js";
-import { RangeJob } from "./range-job.js";
+import { RangeJob, type RangeOptions } from "./range-job.js";
+import { Responder } from "./responder.js";
+import { Settler } from "./settler.js";
+import { Stream } from "./stream.js";
 
 /** A store with up to this many keys is compared in one chunk. */
 const SMALL_KEYS = 2000;
@@ -37,6 +35,12 @@ const MOST_SKIPPED_PASSES = 5;
 const FENCE_TIMEOUT_TICKS = 3000;
 /** A busy node still continues anti-entropy once in this time. */
 const BUSY_INTERVAL_TICKS = 250;
+/** This share of `manyKeys` is fetched one by one. */
+const FEW_SEEKS_SHARE = 1 / 32;
+/** Listing this many keys takes about as long as a seek. */
+const LISTED_PER_SEEK = 1000;
+/** Streams before a pass must complete. So passes also end while the replica keeps falling behind. */
+const MAX_STREAMS = 3;
 
 export interface AntiEntropyStats {
   /** This replica may have no vote for some keys (P31). */
@@ -86,22 +90,19 @@ interface Pass {
   readonly slots: number;
 }
 
-interface Deferred {
-  readonly peer: ReplicaId;
-  readonly message: ListQuery;
-  readonly boundLoss: number;
-  /** After this tick, the peer no longer waits for the answer. */
-  readonly untilTick: number;
-}
-
 export class AntiEntropy {
   readonly #host: AntiEntropyHost;
   readonly #verifyTicks: number;
   readonly #peers: readonly ReplicaId[];
   readonly #jobs: RangeJob[] = [];
   readonly #contact: Contact;
-  /** Questions about hash ranges that are frozen here. */
-  #deferred: Deferred[] = [];
+  readonly #manyKeys: number;
+  readonly #responder: Responder;
+  readonly #settler: Settler;
+  #stream: Stream | null = null;
+  #streamsLeft = MAX_STREAMS;
+  /** What the streams have found since the last complete pass. */
+  #streamed = new Findings();
   #pass: Pass | null = null;
   #nextPassTick = 0;
   #retryTicks = RETRY_TICKS;
@@ -123,16 +124,19 @@ export class AntiEntropy {
   #comparedTick = -1;
   #waiting: ((found: Readonly<PassFindings>) => void)[] = [];
 
-  constructor(host: AntiEntropyHost, verifyTicks: number) {
+  constructor(host: AntiEntropyHost, { verifySeconds, manyKeys = SMALL_KEYS }: RepairTuning) {
     this.#host = host;
-    this.#verifyTicks = verifyTicks;
+    this.#verifyTicks = verifySeconds * 1000;
+    this.#manyKeys = manyKeys;
+    this.#settler = new Settler(host, manyKeys);
+    this.#responder = new Responder(host, () => this.#settler.isWorking);
     this.#peers = host.context.peerOrder.slice().sort((a, b) => a - b);
     this.#contact = new Contact(host.context.replicas);
     this.#mayHaveLearners = host.context.loss > 0 || host.store.stats().corruptKeys > 0;
   }
 
   get isComparing(): boolean {
-    return this.#pass !== null;
+    return this.#pass !== null || this.#stream !== null || this.#settler.isWorking;
   }
 
   get hasCompared(): boolean {
@@ -140,19 +144,19 @@ export class AntiEntropy {
   }
 
   #backlog(): number {
-    return this.#jobs.reduce((sum, job) => sum + job.backlog, 0);
+    return this.#jobs.reduce((sum, job) => sum + job.backlog, this.#stream?.backlog ?? 0);
   }
 
   get stats(): AntiEntropyStats {
     const { tick } = this.#host.context;
-    const pass = this.#pass;
+    const work = this.#pass ?? this.#stream;
     const backlog = this.#backlog();
     return {
       restoring: this.#mayHaveLearners || this.#host.context.lossOpen,
       passes: this.#passes,
-      bucketsDone: pass === null ? DIGEST_BUCKETS : pass.chunk,
+      bucketsDone: this.#pass?.chunk ?? this.#stream?.progress ?? DIGEST_BUCKETS,
       backlog,
-      backlogAgeTicks: pass === null || backlog === 0 ? 0 : tick - pass.startedTick,
+      backlogAgeTicks: work === null || backlog === 0 ? 0 : tick - work.startedTick,
       keysFetched: this.#host.counters.keysFetched,
       found: this.#found,
       sinceTicks: this.#endedTick < 0 ? -1 : tick - this.#endedTick,
@@ -187,11 +191,12 @@ export class AntiEntropy {
 
   /** True if a peer's query or a job of this replica waits until no hash range is frozen here (F14, F15). */
   get waitsForRanges(): boolean {
-    return this.#deferred.length > 0 || this.#jobs.some((job) => job.waitsForRanges);
+    return [this.#responder, this.#stream, ...this.#jobs].some((one) => one?.waitsForRanges);
   }
 
   /** The node stops: callers that wait for a pass get the findings of the last one. */
   end(): void {
+    this.#responder.end();
     for (const done of this.#waiting.splice(0)) done(this.#found);
   }
 
@@ -204,31 +209,28 @@ export class AntiEntropy {
   }
 
   onGone(peer: ReplicaId): void {
-    this.#deferred = this.#deferred.filter((one) => one.peer !== peer);
+    this.#responder.onGone(peer);
+    this.#stream?.onGone(peer);
     for (const job of this.#jobs) job.onGone(peer);
     this.#contact.lose(peer, this.#host.context.tick);
   }
 
   onMessage(peer: ReplicaId, message: AntiEntropyMessage, boundLoss: number): void {
-    const { store, context, ranges, slots } = this.#host;
     switch (message.type) {
-      case "digests-query":
-        // A query is answered only if it carries the peer's loss number that is bound here now (P31).
-        if (message.loss === boundLoss) this.#host.send(peer, answerDigests(store, context, message));
-        return;
-      case "list-query":
-        if (message.loss !== boundLoss) return;
-        // A frozen hash range is not listed (F15). A freeze lasts only milliseconds, so the answer waits.
-        if (this.mustWait(peer, message)) {
-          this.#deferred.push({ peer, message, boundLoss, untilTick: context.tick + ANSWER_TICKS });
-        } else this.#host.send(peer, answerList(store, context, ranges, slots, message, this.#host.hasPressure()));
-        return;
       case "digests":
         this.#onDigests(peer, message);
         return;
       case "list":
         this.#onList(peer, message);
         return;
+      case "order":
+        this.#stream?.onOrder(peer, message);
+        return;
+      case "values":
+        this.#stream?.onValues(message);
+        return;
+      default:
+        this.#responder.onQuery(peer, message, boundLoss);
     }
   }
 
@@ -243,36 +245,28 @@ export class AntiEntropy {
 
   #onList(peer: ReplicaId, reply: ListReply): void {
     if (reply.busy) this.#host.pace.slowDown();
+    this.#stream?.onList(peer, reply);
     this.#jobs.find((job) => job.query === reply.query)?.onList(peer, reply);
-  }
-
-  /** True if a list would omit keys now. A restoring peer would conclude that nobody has voted for them (P31). */
-  mustWait(peer: ReplicaId, { first, end }: ListQuery): boolean {
-    const { ranges, slots } = this.#host;
-    return slots.isFrozen || !this.#host.knowsSlots(peer) || ranges.isFrozenAmong(first, end);
-  }
-
-  #answerDeferred(): void {
-    const { context } = this.#host;
-    const isFrozen = ({ peer, message }: Deferred): boolean => this.mustWait(peer, message);
-    const due = this.#deferred.filter((one) => !isFrozen(one));
-    this.#deferred = this.#deferred.filter((one) => isFrozen(one) && context.tick < one.untilTick);
-    for (const { peer, message, boundLoss } of due) this.onMessage(peer, message, boundLoss);
   }
 
   /** Called every few ticks while the node serves. */
   beat(): void {
     const { context, pace, counters } = this.#host;
-    if (this.#deferred.length > 0) this.#answerDeferred();
+    this.#responder.beat();
     pace.advance(context.tick);
     pace.takeBytes(counters.bytesFetched - this.#pacedBytes);
     this.#pacedBytes = counters.bytesFetched;
     if (this.#host.hasPressure()) pace.slowDown();
     this.#noticeReturned();
-    if (this.#pass === null && context.tick >= this.#nextPassTick && !this.#waitsForPeer()) this.#begin();
+    if (this.#contact.isMajority) this.#settler.beat();
+    if (this.#stream !== null) this.#driveStream(this.#stream);
+    else if (this.#pass === null && context.tick >= this.#nextPassTick && !this.#waitsForPeer()) this.#begin();
     const pass = this.#pass;
     if (pass === null || this.#yields()) return;
-    for (const job of this.#jobs) job.drive();
+    for (const job of this.#jobs) job.compare();
+    if (this.#lacksMany(pass)) this.#beginStream(pass);
+    if (this.#stream !== null) return;
+    for (const job of this.#jobs) job.act();
     this.#collectFinished(pass);
     if (pass.loss !== context.loss) this.#endPass(false);
     else this.#advance(pass);
@@ -286,6 +280,7 @@ export class AntiEntropy {
       const mayWait = this.#contact.isMajority && !this.#mayHaveLearners && !lossOpen;
       if (!this.#contact.note(peer, this.#host.isReady(peer), tick)) continue;
       this.#host.pace.begin();
+      this.#streamsLeft = MAX_STREAMS;
       this.#retryTicks = RETRY_TICKS;
       const due = tick + (mayWait ? RETURNED_TICKS : 0);
       this.#nextPassTick = Math.min(this.#nextPassTick, due);
@@ -318,7 +313,7 @@ export class AntiEntropy {
 
   #begin(): void {
     const { context, store, slots } = this.#host;
-    const ready = this.#peers.filter((peer) => this.#host.isReady(peer));
+    const ready = this.#readyPeers();
     if (this.#peers.length === 0) this.end(); // a group of one has no peers to compare with
     if (ready.length === 0) {
       this.#nextPassTick = context.tick + RETRY_TICKS;
@@ -428,14 +423,57 @@ export class AntiEntropy {
   }
 
   #startJob(pass: Pass, { first, end }: BucketRange): void {
-    this.#query++;
-    let peers = this.#peers.filter((peer) => this.#host.isReady(peer));
+    let peers = this.#readyPeers();
     if (!pass.includesLearners) peers = distinctPeers(peers, pass.digests, { first, end }, this.#host.context.random);
+    this.#jobs.push(this.#newJob({ first, end, peers, isPoll: pass.isPoll }, pass.findings));
+  }
+
+  #newJob(options: Omit<RangeOptions, "query" | "acceptsLoss">, findings: Findings): RangeJob {
     // Only a job that asks all peers, after all have confirmed the loss, restores keys (P31).
-    const isPoll = pass.isPoll && peers.length === this.#peers.length && this.#host.isFenced();
+    const isPoll = options.isPoll && options.peers.length === this.#peers.length && this.#host.isFenced();
     const { acceptsLoss } = this;
-    const options = { first, end, query: this.#query, peers, isPoll, acceptsLoss };
-    this.#jobs.push(new RangeJob(this.#host, options, pass.findings));
+    return new RangeJob(this.#host, { ...options, query: ++this.#query, isPoll, acceptsLoss }, findings);
+  }
+
+  #readyPeers(): ReplicaId[] {
+    return this.#peers.filter((peer) => this.#host.isReady(peer));
+  }
+
+  /** True if listing all keys costs less than a seek for each key that this pass will find lacking. */
+  #lacksMany({ findings, ranges, chunk }: Pass): boolean {
+    if (this.#streamsLeft === 0 || this.#mostKeys <= this.#manyKeys || ranges === null) return false;
+    const listed = (this.#mostKeys * (ranges[0]?.first ?? chunk + CHUNK_BUCKETS)) / DIGEST_BUCKETS;
+    return findings.lacking > Math.max(this.#manyKeys * FEW_SEEKS_SHARE, listed / LISTED_PER_SEEK);
+  }
+
+  /** A stream takes the place of the pass, which begins anew afterwards (P37). */
+  #beginStream({ includesLearners, digests }: Pass): void {
+    const host = this.#host;
+    const ready = this.#readyPeers();
+    const able = ready.filter((peer) => host.knowsStreams(peer));
+    const sources = able.filter((peer) => digests.get(peer)?.open !== true);
+    if (sources.length === 0 || (includesLearners && able.length < ready.length)) return;
+    if (host.context.random.below(2) === 0) sources.reverse();
+    sources.sort((a, b) => Number(host.isBehind(a)) - Number(host.isBehind(b)));
+    this.#endPass(false);
+    this.#streamsLeft--;
+    this.#stream = new Stream(host, {
+      sources,
+      isOptional: !includesLearners && this.#mostKeys > SMALL_KEYS,
+      newQuery: () => ++this.#query,
+      compare: (names, source) => {
+        const peers = includesLearners ? this.#readyPeers().filter((peer) => host.knowsStreams(peer)) : [source];
+        return this.#newJob({ first: 0, end: DIGEST_BUCKETS, names, peers, isPoll: includesLearners }, this.#streamed);
+      },
+    });
+  }
+
+  #driveStream(stream: Stream): void {
+    if (!this.#yields()) stream.drive();
+    if (!stream.isOver) return;
+    if (stream.repaired === 0) this.#streamsLeft = 0;
+    this.#stream = null;
+    this.#nextPassTick = this.#host.context.tick;
   }
 
   #collectFinished(pass: Pass): void {
@@ -464,6 +502,9 @@ export class AntiEntropy {
     this.#endedTick = context.tick;
     this.#comparedTick = pass.startedTick;
     const { values } = pass.findings;
+    values.behind += this.#streamed.values.behind;
+    this.#streamed = new Findings();
+    this.#streamsLeft = MAX_STREAMS;
     values.buckets = DIGEST_BUCKETS;
     values.learners = pass.unrestored;
     this.#found = values;

@@ -49,6 +49,8 @@ export function needsDecision({ lostTwice, lostDisks }: Readonly<PassFindings>):
 
 export class Findings {
   readonly values = noFindings();
+  /** Keys whose repair needs an entry from some disk. */
+  lacking = 0;
 
   countLostDisks(disks: number): void {
     this.values.lostDisks = Math.max(this.values.lostDisks, disks);
@@ -57,6 +59,7 @@ export class Findings {
   count(actions: readonly Action[]): void {
     const { values } = this;
     for (const { kind } of actions) {
+      if (kind === "fetch" || kind === "restore") this.lacking++;
       if (kind === "fetch") values.behind++;
       else if (kind === "diverged") values.diverged++;
       else if (kind === "open-instance" || kind === "recover") values.undecided++;

@@ -3,7 +3,7 @@ import type { Key } from "../../base/key.js";
 import type { AntiEntropyMessage } from "../../codec/anti-entropy.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
-import type { RestoreInput } from "../../paxos/restore.js";
+import type { Input } from "../../paxos/step.js";
 import type { Store } from "../../storage/store.js";
 import type { Counters } from "../common/counters.js";
 import type { Pace } from "../common/pace.js";
@@ -24,13 +24,16 @@ export interface AntiEntropyHost {
   /** Returns false if the peer is not connected or its queue is full. */
   send(peer: ReplicaId, message: AntiEntropyMessage): boolean;
   isReady(peer: ReplicaId): boolean;
+  knowsStreams(peer: ReplicaId): boolean;
   /** The peer reports that it is catching up. */
   isBehind(peer: ReplicaId): boolean;
   /** Asks a peer for its newest chosen entry. With `recover`, the peer first recovers the next position. */
   fetch(peer: ReplicaId, key: Key, position: number, recover: boolean): void;
   /** Opens an instance of the key, which recovers an undecided position (P27). */
   openInstance(key: Key): void;
-  restore(key: Key, input: RestoreInput): void;
+  enqueue(key: Key, input: Input): void;
+  /** Number of keys in flight. */
+  instances(): number;
   /** Deletes the records of the key. */
   drop(key: Key): void;
   /** An instance exists: something about the key is in flight. */

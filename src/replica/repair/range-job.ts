@@ -1,16 +1,18 @@
 /**
  * Compares a range of buckets with the lists of some peers, key by key. The job requests the lists, acts on the
- * differences, and repeats the comparison until nothing is left to do. Its owner decides when it runs.
+ * differences, and repeats the comparison until nothing is left to do. Its owner decides when it runs. For a stream,
+ * a job compares named keys once, and only reports what is lacking (P37).
  */
 import { type Key, isReplicated } from "../../base/key.js";
 import type { KeyState, ListReply } from "../../codec/anti-entropy.js";
 import { heldState } from "../../codec/key-records.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { NOT_POLLED } from "../../paxos/restore.js";
-import { damagedKeys } from "./answers.js";
+import { damagedKeys, visitKeys } from "./answers.js";
 import { type Action, compare, type OwnState, type PeerState } from "./compare.js";
 import type { Findings } from "./findings.js";
 import type { AntiEntropyHost } from "./host.js";
+import type { KeyVisitor } from "../../storage/store.js";
 
 /** Keys in flight have this long to complete before they count as different. */
 const IN_FLIGHT_TICKS = 20;
@@ -31,9 +33,21 @@ interface Step {
   readonly action: Action;
 }
 
+/** An entry that the peer `from` has listed as chosen. */
+export interface Lacking {
+  readonly key: Key;
+  readonly from: ReplicaId;
+  readonly position: number;
+  readonly hash: number;
+  /** The result of the poll, if the entry's record also gives the vote back (P31). */
+  readonly votesFrom: number | null;
+}
+
 export interface RangeOptions {
   readonly first: number;
   readonly end: number;
+  /** Only these keys of the range. */
+  readonly names?: readonly Key[];
   readonly query: number;
   readonly peers: readonly ReplicaId[];
   /** All peers are asked, and all have confirmed the last loss (P31). */
@@ -59,6 +73,8 @@ export class RangeJob {
   #unrestored = 0;
   #isComplete = true;
   #needsLoss = false;
+  /** The result of a job with names. */
+  readonly lacking: Lacking[] = [];
 
   constructor(host: AntiEntropyHost, options: RangeOptions, findings: Findings) {
     this.#host = host;
@@ -108,8 +124,14 @@ export class RangeJob {
   }
 
   #ask(list: Listed, after: bigint): void {
-    const { first, end, query } = this.#options;
-    const sent = this.#host.send(list.replica, { type: "list-query", loss: this.#loss, query, first, end, after });
+    const { first, end, query, names } = this.#options;
+    const loss = this.#loss;
+    const sent = this.#host.send(
+      list.replica,
+      names === undefined
+        ? { type: "list-query", loss, query, first, end, after }
+        : { type: "states-query", loss, query, keys: names },
+    );
     if (!sent) this.#giveUp();
   }
 
@@ -140,8 +162,8 @@ export class RangeJob {
     this.#phase = "over";
   }
 
-  /** Continues as far as time and rate allow. */
-  drive(): void {
+  /** Compares if that is due. Always called before `act`. */
+  compare(): void {
     const { context } = this.#host;
     if (this.#phase === "listing") {
       if (context.tick >= this.#dueTick) this.#giveUp();
@@ -152,6 +174,10 @@ export class RangeJob {
       return;
     }
     if (this.#phase === "waiting" && context.tick >= this.#dueTick) this.#check();
+  }
+
+  /** Continues as far as the rate allows. */
+  act(): void {
     if (this.#phase === "acting" && this.#host.pace.hasPortion) this.#act();
   }
 
@@ -165,6 +191,10 @@ export class RangeJob {
       return;
     }
     const steps = this.#compareAll();
+    if (this.#options.names !== undefined) {
+      this.#report(steps);
+      return;
+    }
     const first = this.#checks === 0;
     this.#checks++;
     if (first) this.#findings.count(steps.map(({ action }) => action));
@@ -186,6 +216,18 @@ export class RangeJob {
       return;
     }
     this.#phase = "acting";
+  }
+
+  #report(steps: readonly Step[]): void {
+    for (const { key, action } of steps) {
+      if (action.kind !== "fetch" && action.kind !== "restore") continue;
+      const { from, position } = action;
+      const hash = this.#lists.find(({ replica }) => replica === from)?.states.get(key)?.chosenHash ?? 0;
+      if (position === 0 || hash === 0) continue;
+      if (action.kind === "fetch") this.#findings.values.behind++;
+      this.lacking.push({ key, from, position, hash, votesFrom: action.kind === "restore" ? action.votesFrom : null });
+    }
+    this.#phase = "over";
   }
 
   #compareAll(): Step[] {
@@ -222,16 +264,17 @@ export class RangeJob {
   #ownStates(): Map<Key, OwnState> {
     const { store, context, ranges, slots } = this.#host;
     const own = new Map<Key, OwnState>();
-    const { first, end } = this.#options;
-    const cursor = store.beginIteration(store.placeOfBucket(first), store.placeOfBucket(end));
-    while (!cursor.done) {
-      store.iterate(cursor, KEYS_PER_STEP, (key, top, header) => {
-        if (!isReplicated(key) || !slots.isOpen(key)) return;
-        const held = heldState(top, header, context, () => ranges.horizonOf(key));
-        if (held !== null && held.chosenPosition > top) return; // a leftover from before the key was collected
-        own.set(key, held === null ? this.#damagedState(key, top) : { key, top, ...held, damaged: false });
-      });
-    }
+    const { first, end, names } = this.#options;
+    const add: KeyVisitor = (key, top, header) => {
+      if (!isReplicated(key) || !slots.isOpen(key)) return;
+      const held = heldState(top, header, context, () => ranges.horizonOf(key));
+      if (held !== null && held.chosenPosition > top) return; // a leftover from before the key was collected
+      own.set(key, held === null ? this.#damagedState(key, top) : { key, top, ...held, damaged: false });
+    };
+    if (names === undefined) {
+      const cursor = store.beginIteration(store.placeOfBucket(first), store.placeOfBucket(end));
+      while (!cursor.done) store.iterate(cursor, KEYS_PER_STEP, add);
+    } else visitKeys(store, names, add);
     for (const key of damagedKeys(store, [...own.keys()]))
       own.set(key, this.#damagedState(key, own.get(key)?.top ?? 1));
     return own;
@@ -281,14 +324,14 @@ export class RangeJob {
         this.#host.openInstance(key);
         return;
       case "record-learner":
-        this.#host.restore(key, { type: "restore", loss: NOT_POLLED, votesFrom: 0, from: -1, position: 0 });
+        this.#host.enqueue(key, { type: "restore", loss: NOT_POLLED, votesFrom: 0, from: -1, position: 0 });
         return;
       case "drop":
         if (!this.#host.hasInstance(key)) this.#host.drop(key);
         return;
       case "restore": {
         const { votesFrom, from, position } = action;
-        this.#host.restore(key, { type: "restore", loss: this.#loss, votesFrom, from, position });
+        this.#host.enqueue(key, { type: "restore", loss: this.#loss, votesFrom, from, position });
         return;
       }
       default:

@@ -10,6 +10,7 @@ import type { Losses } from "../peers/losses.js";
 import type { PeerSessions } from "../peers/peer-sessions.js";
 import { isReady } from "../peers/peers.js";
 import { AntiEntropy, type AntiEntropyStats } from "./anti-entropy.js";
+import { STREAM_VERSION } from "../../base/levels.js";
 
 /** With more key instances or batches in flight than this, anti-entropy pauses for the clients. */
 const BUSY_INSTANCES = 1000;
@@ -51,11 +52,13 @@ export class Repair {
       counters: parts.counters,
       send: (peer: ReplicaId, message: AntiEntropyMessage) => sessions.sendAntiEntropy(peer, message),
       isReady: (peer: ReplicaId) => isReady(sessions.peer(peer)),
+      knowsStreams: (peer: ReplicaId) => sessions.peer(peer).version >= STREAM_VERSION,
       isBehind: (peer: ReplicaId) => sessions.peer(peer).standing.isBehind,
       fetch: (peer: ReplicaId, key: Key, position: number, recover: boolean) =>
         turns.send(peer, { type: "fetch", key, position, recover }),
       openInstance: requests.openInstance.bind(requests),
-      restore: turns.enqueue.bind(turns),
+      enqueue: turns.enqueue.bind(turns),
+      instances: () => turns.instances,
       drop: (key: Key) => {
         if (!slots.isOpen(key)) return;
         store.drop(key);
@@ -69,7 +72,7 @@ export class Repair {
       markDamaged: () => losses.markDamaged(),
       closeLoss: () => losses.close(() => undefined),
     };
-    this.antiEntropy = new AntiEntropy(host, options.verifySeconds * 1000);
+    this.antiEntropy = new AntiEntropy(host, options);
   }
 
   /** Clients of this group wait longer than usual. */

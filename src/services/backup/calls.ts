@@ -6,6 +6,7 @@ import {
   type BackupRequest,
   decodeCall,
   encodeCall,
+  type PageRequest,
   type RequestOf,
   requestShape,
   type ShortAnswer,
@@ -20,6 +21,8 @@ import type { ReadOutcome } from "../../values/operation.js";
 import type { ClusterKeysHost } from "../keys/cluster-keys.js";
 import { readEach } from "../keys/existing-keys.js";
 import { encodeMessage } from "../common/node-message.js";
+import type { DiskPage, GroupKeys, KeyPage } from "../../replica/group-keys.js";
+import { DiskPages } from "./disk-pages.js";
 import { IntentNotes } from "./intent-notes.js";
 import { itemOf, itemsOf, OLDER_BACKUP } from "./items.js";
 import { StructureWrites, type WriteHost } from "./structure-writes.js";
@@ -36,11 +39,13 @@ export class BackupCalls {
   readonly #host: Host;
   readonly #process = randomUUID();
   readonly #notes: IntentNotes;
+  readonly #diskPages: DiskPages;
   readonly #writes: StructureWrites;
 
   constructor(host: Host) {
     this.#host = host;
     this.#notes = new IntentNotes(host.clock);
+    this.#diskPages = new DiskPages(host.clock);
     this.#writes = new StructureWrites(host);
     host.calls.serve("backup", requestShape, (request) => this.serve(request));
   }
@@ -89,8 +94,11 @@ export class BackupCalls {
     const { service, admission, layout } = this.#host;
     const held = service.groupKeys(group);
     if (held === null) return NO_MEMBER;
-    if (page === null) return { isComplete: held.isComplete, bytes: held.digests(first, end - first) };
-    const { keys: stored, next, damaged } = held.page(first, end, BigInt(page.cursor), page.isCurrent, page.isLarge);
+    if (page === null)
+      return { isComplete: held.isComplete, needsSeeks: held.needsSeeks, bytes: held.digests(first, end - first) };
+    const found = await this.#page(held, first, end, page);
+    if (found === null) return { problem: "LOADING this node has lost its place in the order of its disk" };
+    const { keys: stored, next, damaged, progress } = found;
     // After slots have moved, their old group still stores their keys for a while. These keys are left out.
     const keys = stored.filter(({ key }) => layout.groupOf(key) === group);
     const unknown = keys.filter(({ entry }) => entry === null).map(({ key }) => key);
@@ -101,7 +109,20 @@ export class BackupCalls {
     });
     if (problem !== null) return { problem };
     const { count, bytes, hasStructures } = itemsOf(keys, reads, wallMs);
-    return hasStructures && format === 1 ? { problem: OLDER_BACKUP } : { next: String(next), count, damaged, bytes };
+    return hasStructures && format === 1
+      ? { problem: OLDER_BACKUP }
+      : { next: String(next), count, damaged, progress, bytes };
+  }
+
+  async #page(held: GroupKeys, first: number, end: number, wanted: PageRequest): Promise<(KeyPage & DiskPage) | null> {
+    const { cursor, isCurrent, isLarge, order } = wanted;
+    if (order !== undefined && isCurrent) {
+      const page = await this.#diskPages.page(held, first, order, Number(cursor));
+      return page && { ...page, next: page.progress === 1 ? 0n : BigInt(cursor) + 1n };
+    }
+    const page = held.page(first, end, BigInt(cursor), isCurrent, isLarge);
+    await new Promise<void>((resolve) => held.readEntries(page.keys, resolve));
+    return { ...page, progress: 0 };
   }
 
   async #read(keys: readonly Key[]): Promise<ShortAnswer> {

@@ -2,7 +2,7 @@
 import type { Clock } from "../../base/clock.js";
 import type { Random } from "../../base/random.js";
 import { SystemClock } from "../../node/system-clock.js";
-import { machineLimits } from "./machine-limits.js";
+import { machineLimits } from "../../config/machine-limits.js";
 
 /** All that differs between a real process and a simulated one. */
 export interface Platform {

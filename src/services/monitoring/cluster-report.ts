@@ -53,7 +53,13 @@ export interface NodeCondition {
   readonly keys: number;
   readonly learners: number;
   readonly undecided: { readonly level1: number; readonly level2: number; readonly level3: number };
-  readonly catchUp: { readonly backlog: number; readonly ageMs: number; readonly keysFetched: number };
+  readonly catchUp: {
+    readonly backlog: number;
+    readonly ageMs: number;
+    readonly keysFetched: number;
+    /** It has compared all keys since it last reached a majority again. Reported from 0.4.0 on. */
+    readonly isDone?: boolean;
+  };
   readonly verification: {
     readonly passes: number;
     readonly bucketsDone: number;
@@ -92,6 +98,15 @@ export interface NodeCondition {
   readonly certificates?: readonly CertificateReport[];
   /** Resident memory of the process, and what the machine or the control group allows. */
   readonly memory?: { readonly usedBytes: number; readonly limitBytes: number };
+  readonly cache?: {
+    readonly bytes: number;
+    readonly limitBytes: number;
+    readonly uncachedKeys: number;
+    /** Of the load after a start, from 0 to 1. */
+    readonly loadProgress: number;
+    readonly loadSecondsLeft: number;
+    readonly diskRotates: boolean;
+  };
   /** Why the log cannot be written, null = it can. */
   readonly logFailure?: string | null;
   /** What was wrong with the places of the volumes at the start. */

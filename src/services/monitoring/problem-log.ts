@@ -5,6 +5,7 @@ import type { Problem } from "./cluster-report.js";
 /** Shorter problems are usual, for example while the nodes start. A problem must also be gone for this long to end. */
 const LASTING_MS = 1500;
 const REPEAT_MS = 3_600_000;
+const PROGRESS_MS = 10_000;
 const LEVELS = { critical: "error", warning: "warn", note: "info" } as const;
 
 interface Known {
@@ -28,7 +29,7 @@ export class ProblemLog {
       this.#known.set(kind, known);
       known.seenMs = nowMs;
       if (nowMs < known.dueMs) continue;
-      known.dueMs = nowMs + REPEAT_MS;
+      known.dueMs = nowMs + (kind === "loading-values" ? PROGRESS_MS : REPEAT_MS);
       known.isLogged = true;
       this.#log[LEVELS[severity]]({ problem: kind }, `${text} ${remedy}`);
     }

@@ -31,6 +31,7 @@ const MEMORY_SHARE = 0.85;
 const NOTED_CLOCK_MS = 1000;
 /** Fewer dead keys take too little space to matter. */
 const NOTED_DEAD_KEYS = 1000;
+const NOTED_UNCACHED_KEYS = 1000;
 /** The intents of a dead node end within seconds. */
 const NOTED_INTENT_MS = 30_000;
 
@@ -145,6 +146,17 @@ export const RULES: readonly Rule[] = [
         : null,
   },
   {
+    kind: "values-on-disk",
+    severity: "warning",
+    remedy: "Each read of them takes a seek. Enlarge storage.cache, or add machines: see docs/operate/memory.md.",
+    find: ({ node, cache }) => {
+      if (cache?.diskRotates !== true || cache.loadProgress < 1 || cache.uncachedKeys < NOTED_UNCACHED_KEYS)
+        return null;
+      const size = `${Math.round(cache.limitBytes / MIB)} MiB`;
+      return `The cache of ${node} (${size}) lacks the values of ${keys(cache.uncachedKeys)}, and its disk rotates.`;
+    },
+  },
+  {
     kind: "damaged",
     severity: "warning",
     remedy: "The other nodes repair them. If the number grows, replace the disk: see docs/operate/repair.md.",
@@ -182,6 +194,12 @@ export const RULES: readonly Rule[] = [
       logFailure === null ? null : `${node} cannot write its log (${logFailure}).`,
   },
   {
+    kind: "loading-values",
+    severity: "note",
+    remedy: "It serves meanwhile. Restart the next node only after plogdb cluster wait has ended.",
+    find: loadingText,
+  },
+  {
     kind: "learner-by-order",
     severity: "note",
     remedy: "plogdb cluster learner NODE off lets it vote again.",
@@ -194,6 +212,13 @@ export const RULES: readonly Rule[] = [
     find: (status) => aboutPlaces(status, "not-mounted", "copy-on-write"),
   },
 ];
+
+/** Null: the node does not load its cache. */
+export function loadingText({ node, cache }: JudgedStatus): string | null {
+  if (cache === undefined || cache.loadProgress === 1) return null;
+  const left = cache.loadSecondsLeft > 0 ? `, about ${cache.loadSecondsLeft} s left` : "";
+  return `${node} loads its values into memory: ${Math.floor(cache.loadProgress * 100)} %${left}.`;
+}
 
 function keys(count: number): string {
   return count === 1 ? "1 key" : `${count} keys`;

@@ -65,7 +65,12 @@ function statusOfData(service: ReplicaService, map: ClusterMapService): NodeCond
     keys: service.countKeys(),
     learners: sweepFound.learners,
     undecided: { level1: stats.undecidedLevel1, level2: stats.undecidedLevel2, level3: sweepFound.undecided },
-    catchUp: { backlog: stats.catchUpBacklog, ageMs: stats.catchUpAgeTicks, keysFetched: stats.keysFetched },
+    catchUp: {
+      backlog: stats.catchUpBacklog,
+      ageMs: stats.catchUpAgeTicks,
+      keysFetched: stats.keysFetched,
+      isDone: stats.hasCompared,
+    },
     verification: {
       passes: stats.sweepPasses,
       bucketsDone: stats.sweepBucketsDone,
@@ -88,6 +93,7 @@ function statusOfData(service: ReplicaService, map: ClusterMapService): NodeCond
       level: stats.spaceLevel,
       secondsToFull: isFilling ? stats.secondsToFull : null,
     },
+    cache: cacheOf(stats),
     cutOff: stats.isCutOff,
     clockAheadMs: stats.clockAheadMs,
     transactions: {
@@ -97,5 +103,16 @@ function statusOfData(service: ReplicaService, map: ClusterMapService): NodeCond
       conflicts: stats.commitConflicts,
     },
     peers: stats.peers.map(({ nodeId: node, state, detail }) => ({ node, state, detail })),
+  };
+}
+
+function cacheOf(stats: GroupStats["stats"]): NonNullable<NodeCondition["cache"]> {
+  return {
+    bytes: stats.cacheBytes,
+    limitBytes: stats.cacheLimitBytes,
+    uncachedKeys: stats.uncachedKeys,
+    loadProgress: stats.cacheLoadRatio,
+    loadSecondsLeft: stats.cacheLoadLeftSeconds,
+    diskRotates: stats.diskRotates === 1,
   };
 }

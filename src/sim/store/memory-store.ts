@@ -5,6 +5,8 @@
 import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import { resultAt } from "../../storage/loaded-key.js";
+import { MemoryArm } from "./memory-arm.js";
+import { MemoryBulk } from "./memory-bulk.js";
 import type { Batch, Change, HeaderUpdate, Read } from "./memory-batch.js";
 import { type MemoryDisk, type MemoryRecord, recordBytes } from "./memory-disk.js";
 import { bucketOf, countLive, MemoryCursor, memoryDigests, placeOfKey } from "./memory-scan.js";
@@ -41,6 +43,8 @@ export interface MemoryStoreOptions {
   readonly disk: MemoryDisk;
   readonly nodeId: string;
   readonly schedule: Schedule;
+  /** Takes the time of a read from another place of a mechanical disk. Default: the disk has no arm. */
+  readonly seek?: Schedule;
   /** Values beyond this budget are read from the disk; default: no limit. */
   readonly cacheBytes?: number;
   readonly maxValueBytes?: number;
@@ -55,6 +59,7 @@ const SMALL_VALUE_BYTES = 1024;
 /** With less free space than this, the disk is out of space. */
 const ORDINARY_BYTES = 4096;
 const CLASSES = 256;
+const KEYS_PER_LOAD = 256;
 const ONE_EXTENT = { deadBytes: 0, freeExtents: 0, keptExtents: 0, totalExtents: 1, extentsFreed: 0 };
 /** Size of a deletion without its key. */
 const DROP_BYTES = 128;
@@ -76,6 +81,9 @@ const END = 2n ** 64n - 1n;
 
 export class MemoryStore implements Store {
   readonly facts: StoreFacts;
+  readonly bulk: MemoryBulk;
+  readonly #arm: MemoryArm | null;
+  #loadProgress = 1;
   readonly #disk: MemoryDisk;
   readonly #schedule: Schedule;
   readonly #sink: StoreSink;
@@ -115,6 +123,12 @@ export class MemoryStore implements Store {
     this.#maxValueBytes = options.maxValueBytes ?? DEFAULT_MAX_VALUE_BYTES;
     this.#faults = options.faults ?? {};
     this.#merge = options.merge ?? DEFAULT_MERGE;
+    this.#arm = options.seek === undefined ? null : new MemoryArm(options.seek);
+    this.bulk = new MemoryBulk({
+      disk,
+      read: ({ key, position }, done) => this.#read(key, position, "bulk", (_status, value) => done(value)),
+      loadCache: () => this.#load([...disk.keys.keys()], 0),
+    });
     const fresh = disk.fresh;
     disk.locked = true;
     disk.nodeId = options.nodeId;
@@ -212,9 +226,7 @@ export class MemoryStore implements Store {
 
   #handOverReads(): void {
     for (const { tag, key, position } of this.#nextReads.splice(0)) {
-      this.#reads++;
-      const late = this.#closing.length > 0 || this.#state === "closed";
-      this.#schedule(() => this.#answerRead(tag, key, position, late));
+      this.#read(key, position, "urgent", (status, value) => this.#sink.onRead(tag, status, value));
     }
   }
 
@@ -313,19 +325,49 @@ export class MemoryStore implements Store {
     this.#nextReads.push({ tag, key, position });
   }
 
-  #answerRead(tag: number, key: Key, position: number, late: boolean): void {
-    if (this.#reads === 0) return; // a crash dropped it
-    this.#reads--;
-    const record = this.#disk.find(key, position);
-    if (late) this.#sink.onRead(tag, "closed", null);
-    else if (record === null) this.#sink.onRead(tag, "ok", null);
-    else {
-      this.#diskReads++;
-      const status = record.corrupt ? "corrupt" : (this.#faults.read?.(key, position) ?? "ok");
-      if (status === "corrupt") this.#reportDamaged(key, record);
-      this.#sink.onRead(tag, status, status === "ok" ? record.value.slice() : null);
-    }
-    this.#finishClose();
+  #read(
+    key: Key,
+    position: number,
+    how: "urgent" | "bulk",
+    done: (status: StoreStatus, value: Uint8Array | null) => void,
+  ): void {
+    const isLate = this.#closing.length > 0 || this.#state === "closed";
+    const answer = (): void => {
+      if (this.#reads === 0) return; // a crash dropped it
+      this.#reads--;
+      const record = isLate ? null : this.#disk.find(key, position);
+      if (record === null) done(isLate ? "closed" : "ok", null);
+      else {
+        this.#diskReads++;
+        const status = record.corrupt ? "corrupt" : (this.#faults.read?.(key, position) ?? "ok");
+        if (status === "corrupt") this.#reportDamaged(key, record);
+        else if (how === "urgent" && !record.cached) this.#remember(record);
+        done(status, status === "ok" ? record.value.slice() : null);
+      }
+      this.#finishClose();
+    };
+    this.#reads++;
+    const stored = this.#disk.find(key, position);
+    if (this.#arm !== null && stored?.cached === false && !isLate) this.#arm.read(stored.lsn, answer);
+    else this.#schedule(answer);
+  }
+
+  /** Loads the values of the keys from `from` on, with one access for several keys (D29). */
+  #load(keys: readonly Key[], from: number): void {
+    this.#loadProgress = from < keys.length ? from / keys.length : 1;
+    if (from >= keys.length) return;
+    const step = (): void => {
+      if (this.#state === "closed") return;
+      const records = keys.slice(from, from + KEYS_PER_LOAD).flatMap((key) => this.#disk.keys.get(key) ?? []);
+      let fits = true;
+      for (const record of records.filter(({ cached, corrupt }) => !cached && !corrupt)) {
+        fits &&= this.#cacheBytes + record.value.length <= this.#cacheBudget;
+        if (fits) this.#remember(record);
+      }
+      this.#load(keys, fits ? from + KEYS_PER_LOAD : keys.length);
+    };
+    if (this.#arm === null) this.#schedule(step);
+    else this.#arm.read(from, step);
   }
 
   #reportDamaged(key: Key, record: MemoryRecord): void {
@@ -369,10 +411,11 @@ export class MemoryStore implements Store {
 
   stats(): StoreStats {
     const keysByClass = new Array<number>(CLASSES).fill(0);
-    let corruptKeys = 0;
+    let [corruptKeys, uncachedKeys] = [0, 0];
     for (const records of this.#disk.keys.values()) {
       if (records.some((record) => record.corrupt)) corruptKeys++;
       const newest = records[records.length - 1];
+      if (newest?.cached === false) uncachedKeys++;
       const of = newest?.current[0] ?? 0;
       keysByClass[of] = (keysByClass[of] ?? 0) + 1;
     }
@@ -390,8 +433,9 @@ export class MemoryStore implements Store {
       recordsWritten: this.#recordsWritten,
       bytesWritten: this.#bytesWritten,
       summaryBytes: 0,
-      diskReads: this.#diskReads,
+      diskReads: this.#arm?.seeks ?? this.#diskReads,
       flushUs: 0,
+      rotates: this.#arm !== null,
       state: this.#state,
       space: {
         liveBytes: usedBytes,
@@ -407,7 +451,15 @@ export class MemoryStore implements Store {
       },
       merge: { bytesRead: 0, bytesCopied: 0, recordsCopied: this.#mergedRecords, extents: 0, bytesPerSecond: 0 },
       scrub: { passes: this.#scrubPasses, bytes: 0, records: this.#scrubRecords, damagedRecords: this.#reported.size },
-      cache: { bytes: this.#cacheBytes, hits: this.#cacheHits, misses: this.#diskReads },
+      cache: {
+        bytes: this.#cacheBytes,
+        hits: this.#cacheHits,
+        misses: this.#diskReads,
+        limitBytes: Math.min(this.#cacheBudget, capacityBytes),
+        uncachedKeys,
+        loadProgress: this.#loadProgress,
+        loadSecondsLeft: 0,
+      },
     };
   }
 
@@ -486,6 +538,7 @@ export class MemoryStore implements Store {
     this.#nextChanges = [];
     this.#nextReads.length = 0;
     this.#reads = 0;
+    this.#arm?.clear();
     this.#closing.length = 0;
     this.#state = "closed";
     this.#disk.locked = false;

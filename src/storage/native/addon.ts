@@ -18,6 +18,7 @@ export interface AddonOptions {
   readonly medium?: Medium | undefined;
   readonly durability: number;
   readonly cacheBytes: number;
+  readonly leastCacheBytes: number;
   readonly preallocate?: boolean;
   readonly maxValueBytes: number;
   readonly largeValueBytes: number;
@@ -94,6 +95,12 @@ export interface StoreCalls {
   countLive(database: number, into: ArrayBuffer): void;
   setMerge(options: MergeOptions): void;
   setScrub(options: ScrubOptions): void;
+  loadCache(): void;
+  readBulk(request: ArrayBuffer, requestBytes: number): void;
+  listPlaces(cursor: ArrayBuffer, keys: number, headerClass: number): ArrayBuffer;
+  visitHandles(handles: ArrayBuffer): ArrayBuffer;
+  listUndecided(cursor: ArrayBuffer, keys: number): ArrayBuffer;
+  markChosen(cursor: ArrayBuffer, keys: number, bounds: ArrayBuffer): void;
 }
 
 /** What NativeStore needs of a handle. native/binding/store_object.h describes the methods. */

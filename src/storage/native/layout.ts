@@ -8,7 +8,7 @@
 import { HEADER_BYTES } from "../store.js";
 
 export const LAYOUT = {
-  version: 5,
+  version: 7,
   opPut: 0,
   opMark: 1,
   opRead: 2,
@@ -47,6 +47,7 @@ export const LAYOUT = {
   eventRead: 1,
   eventFailed: 2,
   eventDamaged: 3,
+  eventBulkRead: 4,
   eventKind: 0,
   eventStatus: 4,
   eventTag: 8,
@@ -95,8 +96,13 @@ export const LAYOUT = {
   statKeptExtents: 37,
   statBytesLimit: 38,
   statBytesAllocated: 39,
-  statClasses: 40,
-  statCount: 296,
+  statCacheLimit: 40,
+  statUncachedKeys: 41,
+  statLoadProgress: 42,
+  statLoadSecondsLeft: 43,
+  statRotates: 44,
+  statClasses: 45,
+  statCount: 301,
   scanKeyBytes: 0,
   scanPosition: 8,
   scanHeader: 16,

@@ -8,14 +8,15 @@ import { LAYOUT } from "./layout.js";
 import { type Cursor, HEADER_BYTES, type KeyVisitor } from "../store.js";
 
 export class NativeCursor implements Cursor {
-  readonly #position = new ArrayBuffer(LAYOUT.cursorBytes);
-  readonly #words = new Uint32Array(this.#position);
-  readonly #place = new BigUint64Array(this.#position, 0, 1);
+  /** The engine's calls advance it. */
+  readonly state = new ArrayBuffer(LAYOUT.cursorBytes);
+  readonly #words = new Uint32Array(this.state);
+  readonly #place = new BigUint64Array(this.state, 0, 1);
   readonly #until: bigint;
 
   constructor(from: bigint, until: bigint) {
     this.#place[0] = from;
-    new BigUint64Array(this.#position, LAYOUT.cursorUntil, 1)[0] = until;
+    new BigUint64Array(this.state, LAYOUT.cursorUntil, 1)[0] = until;
     this.#until = until;
   }
 
@@ -29,16 +30,20 @@ export class NativeCursor implements Cursor {
 
   /** With `due`, visits only keys with an expiry time at or before that second. */
   advance(handle: OpenHandle, limit: number, visit: KeyVisitor, due = -1): void {
-    const packed = due < 0 ? handle.iterate(this.#position, limit) : handle.iterate(this.#position, limit, due);
-    const scanned = Buffer.from(packed);
-    let at = 0;
-    while (at < scanned.length) {
-      const keyBytes = scanned.readUInt32LE(at + LAYOUT.scanKeyBytes);
-      const keyAt = at + LAYOUT.scanFixedBytes;
-      const key = rawKey(scanned.toString("latin1", keyAt, keyAt + keyBytes));
-      const position = scanned.readDoubleLE(at + LAYOUT.scanPosition);
-      visit(key, position, scanned.subarray(at + LAYOUT.scanHeader, at + LAYOUT.scanHeader + HEADER_BYTES));
-      at = Math.ceil((keyAt + keyBytes) / 8) * 8;
-    }
+    const packed = due < 0 ? handle.iterate(this.state, limit) : handle.iterate(this.state, limit, due);
+    visitScanned(packed, visit);
+  }
+}
+
+export function visitScanned(packed: ArrayBuffer, visit: KeyVisitor): void {
+  const scanned = Buffer.from(packed);
+  let at = 0;
+  while (at < scanned.length) {
+    const keyBytes = scanned.readUInt32LE(at + LAYOUT.scanKeyBytes);
+    const keyAt = at + LAYOUT.scanFixedBytes;
+    const key = rawKey(scanned.toString("latin1", keyAt, keyAt + keyBytes));
+    const position = scanned.readDoubleLE(at + LAYOUT.scanPosition);
+    visit(key, position, scanned.subarray(at + LAYOUT.scanHeader, at + LAYOUT.scanHeader + HEADER_BYTES));
+    at = Math.ceil((keyAt + keyBytes) / 8) * 8;
   }
 }

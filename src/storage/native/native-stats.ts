@@ -22,6 +22,7 @@ export function readStats(from: Float64Array, closed: boolean): StoreStats {
     summaryBytes: at(LAYOUT.statSummaryBytes),
     diskReads: at(LAYOUT.statDiskReads),
     flushUs: at(LAYOUT.statFlushUs),
+    rotates: at(LAYOUT.statRotates) === 1,
     state: closed ? "closed" : (STATES[at(LAYOUT.statState)] ?? "failed"),
     space: readSpace(at),
     merge: {
@@ -41,6 +42,10 @@ export function readStats(from: Float64Array, closed: boolean): StoreStats {
       bytes: at(LAYOUT.statCacheBytes),
       hits: at(LAYOUT.statCacheHits),
       misses: at(LAYOUT.statCacheMisses),
+      limitBytes: at(LAYOUT.statCacheLimit),
+      uncachedKeys: at(LAYOUT.statUncachedKeys),
+      loadProgress: at(LAYOUT.statLoadProgress),
+      loadSecondsLeft: at(LAYOUT.statLoadSecondsLeft),
     },
   };
 }

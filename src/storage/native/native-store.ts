@@ -12,6 +12,7 @@ import { empty } from "../../base/lists.js";
 import type { HandleOwner, OpenHandle } from "./addon.js";
 import { LAYOUT } from "./layout.js";
 import { resultAt } from "../loaded-key.js";
+import { NativeBulk } from "./native-bulk.js";
 import { NativeCursor } from "./native-cursor.js";
 import { readStats } from "./native-stats.js";
 import { endOfPrefix, type KeySpan, OrderedPages, spanAfter, type Page, type PageFilter } from "./ordered-pages.js";
@@ -66,6 +67,8 @@ const END = 2n ** 64n - 1n;
 
 export class NativeStore implements ReleasedStore, HandleOwner {
   readonly facts: StoreFacts;
+  /** @internal */
+  readonly bulk: NativeBulk;
   readonly #handle: OpenHandle;
   readonly #sink: StoreSink;
   readonly #host: StoreHost;
@@ -107,6 +110,7 @@ export class NativeStore implements ReleasedStore, HandleOwner {
     this.facts = facts;
     this.#sink = sink;
     this.#host = host;
+    this.bulk = new NativeBulk(handle, this.#addOutstanding.bind(this));
   }
 
   get isWritable(): boolean {
@@ -346,6 +350,8 @@ export class NativeStore implements ReleasedStore, HandleOwner {
       // A missing record is not an error: "ok" without a value.
       if (code === LAYOUT.statusNotFound) this.#sink.onRead(tag, "ok", null);
       else this.#sink.onRead(tag, statusOf(code), value);
+    } else if (kind === LAYOUT.eventBulkRead) {
+      this.bulk.onRead(tag, value);
     } else if (kind === LAYOUT.eventDamaged) {
       this.#sink.onDamaged(rawKey(Buffer.from(value ?? EMPTY).toString("latin1")), tag);
     } else if (this.#failedBy === "nobody") {

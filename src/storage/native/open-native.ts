@@ -45,9 +45,11 @@ export interface NativeStoreOptions {
   readonly durability?: StoreFacts["durability"];
   /** Memory for cached values; default 64 MiB. The index needs memory in addition. */
   readonly cacheBytes?: number;
+  /** With it, the index counts against `cacheBytes`, but leaves this much to the values. */
+  readonly leastCacheBytes?: number | undefined;
   /** Default 16 MiB. A quarter of an extent is the upper limit (D1). */
   readonly maxValueBytes?: number;
-  /** Threads that read values from the disk; default 2. */
+  /** Most reads from the disk at a time; default 16. Their threads start when they are needed. */
   readonly readerThreads?: number;
   /** Default DEFAULT_MERGE. */
   readonly merge?: MergeOptions;
@@ -132,10 +134,11 @@ function toAddonOptions(options: NativeStoreOptions): AddonOptions {
     medium,
     durability: DURABILITY[options.durability ?? "flush"],
     cacheBytes: options.cacheBytes ?? 64 << 20,
+    leastCacheBytes: options.leastCacheBytes ?? Number.MAX_SAFE_INTEGER,
     preallocate: options.preallocate ?? false,
     maxValueBytes: options.maxValueBytes ?? 16 << 20,
     largeValueBytes: LARGE_VALUE_BYTES,
-    readerThreads: options.readerThreads ?? 2,
+    readerThreads: options.readerThreads ?? 16,
     nodeId: options.nodeId,
     merge: options.merge ?? DEFAULT_MERGE,
     scrub: options.scrub ?? NO_SCRUB,

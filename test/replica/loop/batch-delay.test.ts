@@ -10,6 +10,7 @@ import { newKeyInstance } from "../../../src/paxos/key-instance.js";
 import { emptyPLog } from "../../../src/paxos/plog.js";
 import { type ClusterOptions, QUIET, type SimulatedCluster } from "../../verification/group/cluster.js";
 import { answered, keysOf, memoryDisk, read, restart, runUntil, set, started, statsOf, write } from "../harness.js";
+import { SEEK_US } from "../../../src/sim/memory-medium.js";
 
 const KEY = userKey("key");
 const REPLICAS = [0, 1, 2];
@@ -69,7 +70,7 @@ describe("a chosen entry at the replica that did not vote", () => {
     expect(cluster.nodeStore(replica)?.newest(cold)).toBe("on-disk");
     const beganUs = cluster.time.nowUs;
     expect(read(cluster, replica, cold)).toMatchObject({ found: true });
-    expect(cluster.time.nowUs - beganUs).toBeLessThan(FLUSH_US + 3 * HOP_US);
+    expect(cluster.time.nowUs - beganUs).toBeLessThan(SEEK_US + FLUSH_US + 3 * HOP_US);
   });
 
   it("reaches the disk when the node is closed", () => {

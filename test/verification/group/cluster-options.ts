@@ -1,5 +1,5 @@
 /** Parameters of a simulated cluster, and the callbacks that observe it. */
-import type { CollectionOptions, RepairOptions } from "../../../src/replica/common/options.js";
+import type { CollectionOptions, RepairTuning } from "../../../src/replica/common/options.js";
 import type { KnownMap } from "../../../src/map/known-map.js";
 import type { Relay } from "../../../src/mesh/relay.js";
 import type { MoveParts } from "../../../src/replica/moves/parts.js";
@@ -26,7 +26,7 @@ export interface ClusterParameters extends Hardware {
   /** The cluster id in each replica's configuration; default: the same for all. */
   readonly clusterIdOf?: (replica: ReplicaId) => string;
   /** Anti-entropy (P26, P28); default: the node's options, with a few seconds between passes. */
-  readonly repair?: Partial<RepairOptions>;
+  readonly repair?: Partial<RepairTuning>;
   /** Collections of dead keys; default: none. */
   readonly collection?: Partial<CollectionOptions>;
   /** Returns the relay, which carries messages of the modules above the node (mesh/relay.ts); default: none. */

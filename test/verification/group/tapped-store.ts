@@ -60,6 +60,10 @@ export class TappedStore implements Store {
     this.#early = early;
   }
 
+  get bulk(): Store["bulk"] {
+    return this.#store.bulk;
+  }
+
   get facts(): StoreFacts {
     return this.#store.facts;
   }

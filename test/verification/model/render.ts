@@ -98,6 +98,7 @@ export function renderInput(input: Input): string {
     case "restore":
       return `votes from position ${input.votesFrom} after loss ${input.loss}`;
     case "tick":
-      return "tick";
+    case "open":
+      return input.type;
   }
 }

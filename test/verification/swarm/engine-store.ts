@@ -61,6 +61,7 @@ export function openEngineStore(options: EngineStoreOptions, sink: StoreSink): E
     volumes: Array.from({ length: disk.volumes }, (_, i) => ({ path: String(i), bytes: disk.volumeBytes })),
     durability: DURABILITY[options.durability ?? "flush"],
     cacheBytes: options.cacheBytes ?? DEFAULT_CACHE_BYTES,
+    leastCacheBytes: Number.MAX_SAFE_INTEGER,
     maxValueBytes: options.maxValueBytes ?? DEFAULT_MAX_VALUE_BYTES,
     largeValueBytes: options.largeValueBytes ?? LARGE_VALUE_BYTES,
     readerThreads: 0,
@@ -97,6 +98,10 @@ class DrivenHandle implements OpenHandle {
   readonly buildOrder: OpenHandle["buildOrder"];
   readonly range: OpenHandle["range"];
   readonly countLive: OpenHandle["countLive"];
+  readonly listPlaces: OpenHandle["listPlaces"];
+  readonly visitHandles: OpenHandle["visitHandles"];
+  readonly listUndecided: OpenHandle["listUndecided"];
+  readonly markChosen: OpenHandle["markChosen"];
   readonly #below: SteppedHandle;
   readonly #options: EngineStoreOptions;
   #scheduled = false;
@@ -120,6 +125,10 @@ class DrivenHandle implements OpenHandle {
     this.buildOrder = below.buildOrder.bind(below);
     this.range = below.range.bind(below);
     this.countLive = below.countLive.bind(below);
+    this.listPlaces = below.listPlaces.bind(below);
+    this.visitHandles = below.visitHandles.bind(below);
+    this.listUndecided = below.listUndecided.bind(below);
+    this.markChosen = below.markChosen.bind(below);
     this.pump();
   }
 
@@ -130,6 +139,17 @@ class DrivenHandle implements OpenHandle {
   submit(request: ArrayBuffer, requestBytes: number, token: number): void {
     if (this.#state === "over") return; // the process is dead
     this.#below.submit(request, requestBytes, token);
+    this.pump();
+  }
+
+  readBulk(request: ArrayBuffer, requestBytes: number): void {
+    if (this.#state === "over") return;
+    this.#below.readBulk(request, requestBytes);
+    this.pump();
+  }
+
+  loadCache(): void {
+    this.#below.loadCache();
     this.pump();
   }
 

@@ -104,6 +104,16 @@ function renderAntiEntropy(message: AntiEntropyMessage): string {
       return `digests from ${message.first} on`;
     case "list-query":
       return `asks for the keys of buckets ${message.first} to ${message.end}, loss ${message.loss}`;
+    case "states-query":
+      return `asks for the states of ${message.keys.length} keys, loss ${message.loss}`;
+    case "order-query":
+      return `asks for the next keys of stream ${message.stream}`;
+    case "order":
+      return `names ${message.keys.length} keys of stream ${message.stream}, rest: ${message.rest}`;
+    case "values-query":
+      return `asks for ${message.records.map(({ key, position }) => `${key.slice(1)} at ${position}`).join(", ")}`;
+    case "values":
+      return `sends ${message.values.length} values`;
     case "list": {
       const states = message.keys.map(({ key, top, chosenPosition, votes }) => {
         const undecided = top > chosenPosition ? `, up to ${top}` : "";

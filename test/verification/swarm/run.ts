@@ -99,6 +99,8 @@ class Run {
     const oracle = this.#oracle;
     return new SimulatedCluster({
       ...plan,
+      // Every other run repairs its few keys by streams (P37).
+      repair: plan.seed % 4 < 2 ? {} : { manyKeys: 0 },
       ...(withLog ? { renderer: RENDERER } : {}),
       ...(tamper === undefined ? {} : { tamper }),
       medium:

@@ -1,13 +1,14 @@
 /**
  * Reads all keys of a running cluster with their values. Several workers each read a range of hash buckets, in steps of
- * about 2 MiB. A step that fails is repeated, so nodes may stop and return. Keys are passed on only when their step
- * is complete, so a key that was deleted between two attempts is not passed on.
+ * about 2 MiB. A step that fails is repeated, so nodes may stop and return.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type KeyValue, readKeyValues } from "../../../codec/key-value.js";
 import { DIGEST_BUCKETS } from "../../../storage/store.js";
-import { type BucketRange, bucketRanges, workerCount, StepSize } from "../../../backup/cluster/bucket-ranges.js";
+import { type BucketRange, workerCount, StepSize } from "../../../backup/cluster/bucket-ranges.js";
 import { GroupReader } from "../../../backup/cluster/group-reader.js";
+import { planReading } from "../../../backup/cluster/read-plan.js";
+import { KeySet } from "./key-set.js";
 import type { Nodes } from "./nodes.js";
 import { shareWork } from "../../../backup/cluster/share-work.js";
 import { NotNow, unexpected } from "../../../backup/cluster/members.js";
@@ -37,18 +38,19 @@ export async function readAllKeys(nodes: Nodes, taker: KeyTaker): Promise<void> 
 
 async function readGroups(nodes: Nodes, taker: KeyTaker): Promise<void> {
   const { groups } = nodes;
-  const workers = workerCount(nodes.entries.length);
+  const { ranges, workers } = await planReading(nodes, groups, workerCount(nodes.entries.length));
   let read = 0;
   const onRead = (buckets: number): void => {
     read += buckets;
     taker.onShare(read / (groups.length * DIGEST_BUCKETS));
   };
   try {
-    await shareWork(bucketRanges(groups.length, workers), workers, async (range, worker, hasFailed) => {
+    await shareWork(ranges, workers, async (range, worker, hasFailed) => {
       const group = groups[range.group];
       if (group === undefined) throw new Error("ranges belong to groups");
       const ending = { ...taker, isOver: () => hasFailed() || taker.isOver() };
-      await readRange(new GroupReader(nodes, group, `all ${worker}`), range, worker, ending, onRead);
+      const reader = new GroupReader(nodes, group, `all ${worker}`, range.followsDisk);
+      await (range.followsDisk === true ? readAlongDisk : readRange)(reader, range, worker, ending, onRead);
     });
   } catch (error) {
     if (!(error instanceof Over)) throw error;
@@ -65,7 +67,11 @@ async function readRange(
   const size = new StepSize(STEP_BYTES);
   for (let from = first; from < end; ) {
     const until = Math.min(end, from + size.buckets);
-    const pages = await readStep(reader, from, until, worker, taker);
+    const pages: Buffer[] = [];
+    await readStep(reader, { first: from, end: until, worker }, taker, () => {
+      pages.length = 0;
+      return (page) => void pages.push(page);
+    });
     for (const page of pages) {
       if (taker.isOver()) throw new Over();
       await taker.take(itemsOfPage(page));
@@ -76,26 +82,43 @@ async function readRange(
   }
 }
 
-/** Returns the items of a step as bytes, in pages. */
+/** The one step does not fit into memory. So its keys are passed on at once, and a repetition leaves them out. */
+const readAlongDisk: typeof readRange = async (reader, { first, end }, worker, taker, onRead) => {
+  const passed = new KeySet();
+  const isNew = ({ database, key }: KeyValue): boolean => {
+    // With one hash, a large cluster would have a key that is taken for another.
+    if (passed.has(database, key) && passed.has(~database, key)) return false;
+    passed.add(database, key);
+    passed.add(~database, key);
+    return true;
+  };
+  let reported = 0;
+  await readStep(reader, { first, end, worker }, taker, () => async (page, progress) => {
+    await taker.take(itemsOfPage(page).filter(isNew));
+    const buckets = Math.max(reported, Math.floor(progress * (end - first)));
+    onRead(buckets - reported);
+    reported = buckets;
+  });
+  onRead(end - first - reported);
+};
+
+/** Each attempt calls `begin`, and passes its items as bytes to the result. */
 async function readStep(
   reader: GroupReader,
-  first: number,
-  end: number,
-  worker: number,
+  { first, end, worker }: { readonly first: number; readonly end: number; readonly worker: number },
   taker: KeyTaker,
-): Promise<readonly Buffer[]> {
+  begin: () => (page: Buffer, progress: number) => Promise<void> | undefined,
+): Promise<void> {
   for (let attempt = 0; ; attempt++) {
-    const pages: Buffer[] = [];
-    let waiting: Uint8Array[] = [];
+    const onPage = begin();
+    const waiting: Uint8Array[] = [];
     const sink = {
       add: (_bucket: number, item: Uint8Array): void => {
         waiting.push(item);
       },
-      flush: (): Promise<void> => {
-        if (taker.isOver()) return Promise.reject(new Over());
-        pages.push(Buffer.concat(waiting)); // a copy, so that the rest of the reply can be freed
-        waiting = [];
-        return Promise.resolve();
+      flush: async (progress: number): Promise<void> => {
+        if (taker.isOver()) throw new Over();
+        await onPage(Buffer.concat(waiting.splice(0)), progress); // a copy, so that the rest of the reply can be freed
       },
     };
     try {
@@ -103,7 +126,7 @@ async function readStep(
       if (damaged > 0) throw new NotNow("a node repairs damaged records");
       reader.retries.onSuccess();
       taker.onProblem("");
-      return pages;
+      return;
     } catch (error) {
       if (!(error instanceof NotNow)) throw error;
       reader.retries.onFailure(error.message);

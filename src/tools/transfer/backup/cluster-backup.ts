@@ -28,7 +28,11 @@ export async function backupCluster(options: BackupOptions, output: Output): Pro
       output.line("the nodes of the cluster have changed since the earlier backup, so this one reads all keys");
     }
     const all = nodes.groups.length * DIGEST_BUCKETS;
-    const done = () => ({ share: writer.buckets / all, keys: writer.items, bytes: writer.bytes });
+    const done = () => ({
+      share: writer.soFar("buckets") / all,
+      keys: writer.soFar("items"),
+      bytes: writer.soFar("bytes"),
+    });
     const manifest = await progress.during("backup", done, () => backup.run());
     return report(manifest, writer, Number(progress.seconds.toFixed(1)), output);
   } finally {

@@ -8,7 +8,7 @@ import { EXIT } from "../../common/exit.js";
 import type { Output } from "../../common/output.js";
 import { ReplyError } from "../../common/reply-parser.js";
 import type { RedisFlags } from "./address.js";
-import { KeySet } from "./key-set.js";
+import { KeySet } from "../backup/key-set.js";
 import { sizeOf, type SourceKey, STRUCTURE_TOO_LARGE, structureItemOf, type StructureKey } from "./source-key.js";
 import { type KeyPlace, Tally } from "./tally.js";
 import { LimitError } from "../../../values/errors.js";

@@ -11,7 +11,7 @@ import { BadCommand, commandsOf, CutOff, type LoggedCommand } from "./aof/comman
 import { ReplayedKeys } from "./aof/keyspace.js";
 import { filesOfSource } from "./aof/manifest.js";
 import { possibleKeys, replay } from "./aof/replay.js";
-import { KeySet } from "./key-set.js";
+import { KeySet } from "../backup/key-set.js";
 import { type ByteSource, RdbBytes } from "./rdb/bytes.js";
 import { beginsWithSnapshot, type FileItem, itemsOfRdb } from "./rdb/file.js";
 import { STRUCTURE_TOO_LARGE } from "./source-key.js";

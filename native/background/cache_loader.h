@@ -1,0 +1,43 @@
+// Fills the cache with the current values of one volume, in the order of the disk (D29). It evicts nothing. A record
+// that fails a check stays uncached, so its first read reports the damage (D16).
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "base/align.h"
+#include "format/record_walker.h"
+#include "index/key_index.h"
+#include "space/extent_map.h"
+
+namespace plogdb {
+
+// Not thread-safe.
+class CacheLoader {
+ public:
+  CacheLoader(const VolumeParts& volume, KeyIndex* index) : volume_(volume), index_(index), walker_(volume_) {}
+
+  void Begin();
+  bool busy() const { return !extents_.empty(); }
+  // Reads at most `bytes`, and returns their number. `busy` must be true.
+  uint64_t Step(uint64_t bytes, AlignedBuffer* buffer);
+
+  // Reads one block far from the last, whose time shows whether the disk seeks. Returns false if enough were read.
+  bool Probe(AlignedBuffer* buffer);
+
+  // The share of the extents that was read, from 0 to 1.
+  double progress() const;
+
+ private:
+  void NextExtent();
+
+  const VolumeParts volume_;
+  KeyIndex* const index_;
+  RecordWalker walker_;
+  std::vector<uint32_t> extents_;  // the last one is being read
+  size_t all_extents_ = 0;
+  uint32_t probes_left_ = 0;
+  uint32_t blocks_read_ = 0;  // of that extent
+};
+
+}  // namespace plogdb

@@ -1,0 +1,50 @@
+/** `plogdb cluster wait`: ends when the cluster can spare the next node, for example during a rolling restart. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { type JudgedStatus, loadingText } from "../../services/monitoring/problems.js";
+import { accessOf, type AdminOptions } from "../../tools/common/access.js";
+import { clusterNodes } from "../../tools/common/cluster-nodes.js";
+import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
+import type { Output } from "../../tools/common/output.js";
+import { statusOfMember } from "./cluster-admin.js";
+
+const POLL_MS = 250;
+const REPORT_MS = 5000;
+
+export interface WaitOptions extends AdminOptions {
+  /** In seconds. */
+  readonly timeout: string;
+}
+
+export async function clusterWait(options: WaitOptions, output: Output): Promise<ExitCode> {
+  const { timeout } = options;
+  if (!/^\d+$/.test(timeout)) throw new CommandError(EXIT.usage, `--timeout ${timeout}: use a whole number of seconds`);
+  const endMs = performance.now() + 1000 * Number(timeout);
+  const access = accessOf(options);
+  for (let reportMs = 0; ; ) {
+    const nodes = await clusterNodes(options, access);
+    const all = await Promise.all(nodes.map((node) => statusOfMember(node, nodes, access)));
+    const reasons = all.flatMap((one) => (one.reached ? (reasonToWait(one.status) ?? []) : `${one.node}: ${one.why}.`));
+    if (reasons.length === 0) break;
+    if (performance.now() >= endMs)
+      throw new CommandError(EXIT.failed, `not ready after ${timeout} s. ${reasons.join(" ")}`);
+    await sleep(POLL_MS);
+    if (performance.now() < reportMs) continue;
+    reportMs = performance.now() + REPORT_MS;
+    output.event("waiting", { reasons });
+    output.line(reasons.join(" "));
+  }
+  output.event("ready", {});
+  output.line("All nodes vote, are up to date and have loaded their values.");
+  return EXIT.ok;
+}
+
+/** Null: the node can do the work of another one. */
+export function reasonToWait(status: JudgedStatus): string | null {
+  const { node, state, mode, loss, groups = [], verification, catchUp, peers } = status;
+  if (state === "spare") return null;
+  if (state !== "serving") return `${node} does not serve.`;
+  if (mode !== "voter" || loss.restoring) return `${node} does not vote for all keys.`;
+  if (groups.some(({ silent }) => silent.length > 0)) return `${node} does not reach all its peers.`;
+  const hasCompared = peers.length <= 1 || (catchUp.isDone ?? verification.passes > 0);
+  return loadingText(status) ?? (hasCompared ? null : `${node} catches up.`);
+}

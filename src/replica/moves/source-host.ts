@@ -1,0 +1,29 @@
+/** What the sending side of a move needs of its replica. */
+import type { ClusterMap, SlotInterval } from "../../map/cluster-map.js";
+import type { Store } from "../../storage/store.js";
+import type { OpenSlots } from "../gate/open-slots.js";
+import type { SlotNotes } from "../gate/slot-notes.js";
+import type { Member, MoveMessage } from "./exchange.js";
+import type { HeldKeys } from "./held-keys.js";
+import type { SlotIndex } from "./slot-index.js";
+import type { ValueReads } from "./value-reads.js";
+
+export interface SourceHost {
+  readonly group: number;
+  readonly store: Store;
+  readonly open: OpenSlots;
+  readonly index: SlotIndex;
+  readonly notes: SlotNotes;
+  readonly held: HeldKeys;
+  readonly reads: ValueReads;
+  readonly map: () => ClusterMap | null;
+  /** True if this replica has frozen the slots, and knows what it holds there. */
+  readonly isFrozen: (slots: SlotInterval) => boolean;
+  /** True if this replica serves, and has a vote for every key of its slots. */
+  readonly isWhole: () => boolean;
+  /** Returns false if the message was not sent. */
+  readonly send: (to: Member, message: MoveMessage) => boolean;
+  readonly tick: () => number;
+  /** Submits the store's batch soon, and with it the reads. */
+  readonly schedule: () => void;
+}

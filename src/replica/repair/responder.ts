@@ -1,0 +1,87 @@
+/** Decides whether and when the queries of other replicas are answered (P28, P31, P37). */
+import type { DigestsQuery, ListQuery, OrderQuery, StatesQuery, ValuesQuery } from "../../codec/anti-entropy.js";
+import type { ReplicaId } from "../../paxos/ballot.js";
+import { DIGEST_BUCKETS } from "../../storage/store.js";
+import { answerDigests, answerList } from "./answers.js";
+import type { AntiEntropyHost } from "./host.js";
+import { StreamSource } from "./stream-source.js";
+
+/** After this time, the peer no longer waits for the answer. */
+const ANSWER_TICKS = 2000;
+
+type Query = DigestsQuery | ListQuery | StatesQuery | OrderQuery | ValuesQuery;
+
+interface Deferred {
+  readonly peer: ReplicaId;
+  readonly message: ListQuery | StatesQuery;
+  readonly boundLoss: number;
+  readonly untilTick: number;
+}
+
+export class Responder {
+  readonly #host: AntiEntropyHost;
+  readonly #isSettling: () => boolean;
+  readonly #streams: StreamSource;
+  /** Questions about hash ranges that are frozen here. */
+  #deferred: Deferred[] = [];
+
+  constructor(host: AntiEntropyHost, isSettling: () => boolean) {
+    this.#host = host;
+    this.#isSettling = isSettling;
+    this.#streams = new StreamSource(host);
+  }
+
+  get waitsForRanges(): boolean {
+    return this.#deferred.length > 0;
+  }
+
+  onQuery(peer: ReplicaId, message: Query, boundLoss: number): void {
+    const { store, context, ranges, slots } = this.#host;
+    switch (message.type) {
+      case "digests-query":
+        // A query is answered only if it carries the peer's loss number that is bound here now (P31).
+        if (message.loss === boundLoss) this.#host.send(peer, answerDigests(store, context, message));
+        return;
+      case "list-query":
+      case "states-query":
+        if (message.loss !== boundLoss) return;
+        // A frozen hash range is not listed (F15). A freeze lasts only milliseconds, so the answer waits.
+        if (this.mustWait(peer, message)) {
+          this.#deferred.push({ peer, message, boundLoss, untilTick: context.tick + ANSWER_TICKS });
+        } else this.#host.send(peer, answerList(store, context, ranges, slots, message, this.#host.hasPressure()));
+        return;
+      case "order-query":
+        this.#streams.onOrderQuery(peer, message, this.#isSettling());
+        return;
+      case "values-query":
+        this.#streams.onValuesQuery(peer, message);
+        return;
+    }
+  }
+
+  /** True if a list would omit keys now. A restoring peer would conclude that nobody has voted for them (P31). */
+  mustWait(peer: ReplicaId, query: ListQuery | StatesQuery): boolean {
+    const { ranges, slots } = this.#host;
+    const { first, end } = query.type === "list-query" ? query : { first: 0, end: DIGEST_BUCKETS };
+    return slots.isFrozen || !this.#host.knowsSlots(peer) || ranges.isFrozenAmong(first, end);
+  }
+
+  beat(): void {
+    this.#streams.beat();
+    if (this.#deferred.length === 0) return;
+    const { context } = this.#host;
+    const isFrozen = ({ peer, message }: Deferred): boolean => this.mustWait(peer, message);
+    const due = this.#deferred.filter((one) => !isFrozen(one));
+    this.#deferred = this.#deferred.filter((one) => isFrozen(one) && context.tick < one.untilTick);
+    for (const { peer, message, boundLoss } of due) this.onQuery(peer, message, boundLoss);
+  }
+
+  onGone(peer: ReplicaId): void {
+    this.#deferred = this.#deferred.filter((one) => one.peer !== peer);
+    this.#streams.onGone(peer);
+  }
+
+  end(): void {
+    this.#streams.end();
+  }
+}

@@ -1,0 +1,85 @@
+/** Implements `BulkAccess` for a store in memory. */
+import { assert } from "../../base/assert.js";
+import type { Key } from "../../base/key.js";
+import type { BulkAccess, BulkValues, RecordName } from "../../storage/bulk.js";
+import type { Cursor, KeyVisitor } from "../../storage/store.js";
+import type { MemoryDisk, MemoryRecord } from "./memory-disk.js";
+import { MemoryCursor } from "./memory-scan.js";
+
+// Byte 1 of a header, as the engine reads it.
+const [FLAG_CHOSEN, FLAG_ENTRY] = [1, 4];
+
+export interface BulkHost {
+  readonly disk: MemoryDisk;
+  readonly read: (record: RecordName, done: (value: Uint8Array | null) => void) => void;
+  readonly loadCache: () => void;
+}
+
+export class MemoryBulk implements BulkAccess {
+  readonly #host: BulkHost;
+  readonly #handles = new Map<Key, number>();
+  readonly #keys: Key[] = [];
+
+  constructor(host: BulkHost) {
+    this.#host = host;
+  }
+
+  loadCache(): void {
+    this.#host.loadCache();
+  }
+
+  read(records: readonly RecordName[], done: (values: BulkValues) => void): void {
+    const values: (Uint8Array | null)[] = records.map(() => null);
+    let left = records.length;
+    for (const [at, record] of records.entries()) {
+      this.#host.read(record, (value) => {
+        values[at] = value;
+        if (--left === 0) done(values);
+      });
+    }
+  }
+
+  listPlaces(cursor: Cursor, limit: number, headerClass: number): number[] {
+    return this.#take(cursor, limit).flatMap(({ key, newest }) => {
+      if (headerClass !== 0 && newest.current[0] !== headerClass) return [];
+      const handle = this.#handles.get(key) ?? this.#keys.push(key) - 1;
+      this.#handles.set(key, handle);
+      return [handle, newest.lsn];
+    });
+  }
+
+  visitHandles(handles: readonly number[], visit: KeyVisitor): void {
+    for (const key of handles.flatMap((handle) => this.#keys[handle] ?? [])) {
+      const newest = this.#host.disk.keys.get(key)?.at(-1);
+      if (newest !== undefined) visit(key, newest.position, newest.current.slice());
+    }
+  }
+
+  listUndecided(cursor: Cursor, limit: number): number[] {
+    return this.#take(cursor, limit).flatMap(({ records, newest }) => {
+      if (records.some(({ corrupt }) => corrupt)) return records.map(({ lsn }) => lsn);
+      return isUndecided(newest) ? [newest.lsn] : [];
+    });
+  }
+
+  markChosen(cursor: Cursor, limit: number, bounds: readonly number[]): void {
+    for (const { records, newest } of this.#take(cursor, limit)) {
+      const isWithin = bounds.filter((bound) => bound <= newest.lsn).length % 2 === 1;
+      if (!isWithin || !isUndecided(newest) || records.some(({ corrupt }) => corrupt)) continue;
+      newest.current = newest.current.with(1, (newest.current[1] ?? 0) | FLAG_CHOSEN);
+      newest.updatedFloor = newest.position;
+    }
+  }
+
+  #take(cursor: Cursor, limit: number): { key: Key; records: MemoryRecord[]; newest: MemoryRecord }[] {
+    assert(cursor instanceof MemoryCursor, "a cursor of another store");
+    return cursor.take(limit).flatMap((key) => {
+      const records = this.#host.disk.keys.get(key) ?? [];
+      return records.slice(-1).map((newest) => ({ key, records, newest }));
+    });
+  }
+}
+
+function isUndecided({ current }: MemoryRecord): boolean {
+  return ((current[1] ?? 0) & (FLAG_CHOSEN | FLAG_ENTRY)) === FLAG_ENTRY;
+}

@@ -1,0 +1,74 @@
+/** Implements `BulkAccess` with the native engine. Bulk reads have tags of their own, and do not pass the store's sink. */
+import { assert } from "../../base/assert.js";
+import type { BulkAccess, BulkValues, RecordName } from "../bulk.js";
+import type { Cursor, KeyVisitor } from "../store.js";
+import type { OpenHandle } from "./addon.js";
+import { NativeCursor, visitScanned } from "./native-cursor.js";
+import { RequestWriter } from "./request-writer.js";
+
+/** A call of `read`, whose records have consecutive tags. */
+interface Reading {
+  readonly firstTag: number;
+  readonly values: (Uint8Array | null)[];
+  readonly done: (values: BulkValues) => void;
+  left: number;
+}
+
+export class NativeBulk implements BulkAccess {
+  readonly #handle: OpenHandle;
+  readonly #addOutstanding: (answers: number) => void;
+  readonly #request = new RequestWriter();
+  readonly #readings: Reading[] = [];
+  #nextTag = 0;
+
+  constructor(handle: OpenHandle, addOutstanding: (answers: number) => void) {
+    this.#handle = handle;
+    this.#addOutstanding = addOutstanding;
+  }
+
+  loadCache(): void {
+    this.#handle.loadCache();
+  }
+
+  read(records: readonly RecordName[], done: (values: BulkValues) => void): void {
+    assert(records.length > 0, "a bulk read has records");
+    const firstTag = this.#nextTag;
+    this.#request.reset();
+    for (const { key, position } of records) this.#request.read(this.#nextTag++, key, position);
+    this.#handle.readBulk(this.#request.buffer, this.#request.length);
+    this.#readings.push({ firstTag, values: records.map(() => null), done, left: records.length });
+    this.#addOutstanding(1);
+  }
+
+  onRead(tag: number, value: Uint8Array | null): void {
+    const at = this.#readings.findLastIndex(({ firstTag }) => firstTag <= tag);
+    const reading = this.#readings[at];
+    assert(reading !== undefined, "every answer has a request (D21)");
+    reading.values[tag - reading.firstTag] = value;
+    if (--reading.left > 0) return;
+    this.#readings.splice(at, 1);
+    this.#addOutstanding(-1);
+    reading.done(reading.values);
+  }
+
+  listPlaces(cursor: Cursor, limit: number, headerClass: number): Float64Array {
+    return new Float64Array(this.#handle.listPlaces(stateOf(cursor), limit, headerClass));
+  }
+
+  visitHandles(handles: readonly number[], visit: KeyVisitor): void {
+    visitScanned(this.#handle.visitHandles(new Float64Array(handles).buffer), visit);
+  }
+
+  listUndecided(cursor: Cursor, limit: number): Float64Array {
+    return new Float64Array(this.#handle.listUndecided(stateOf(cursor), limit));
+  }
+
+  markChosen(cursor: Cursor, limit: number, bounds: readonly number[]): void {
+    this.#handle.markChosen(stateOf(cursor), limit, new Float64Array(bounds).buffer);
+  }
+}
+
+function stateOf(cursor: Cursor): ArrayBuffer {
+  assert(cursor instanceof NativeCursor, "the cursor belongs to another kind of store");
+  return cursor.state;
+}

@@ -1,0 +1,88 @@
+/** The store contract on work with many keys (D29 to D32). */
+import { describe, expect, it } from "vitest";
+import { type Key, userKey } from "../../src/base/key.js";
+import { isUndecided } from "../../src/codec/record.js";
+import { type BulkValues, isLoading } from "../../src/storage/bulk.js";
+import { ChosenRanges } from "../../src/storage/chosen-ranges.js";
+import { DiskOrder } from "../../src/storage/disk-order.js";
+import { readRecords } from "../../src/storage/read-records.js";
+import type { Store } from "../../src/storage/store.js";
+import { until } from "../support/processes.mjs";
+import { bytes, closed, header, load, put, type Scene, type Session } from "./contract-tools.js";
+
+const VALUE_BYTES = 5000;
+const keyAt = (at: number): Key => userKey(`k${at}`);
+const KEYS = Array.from({ length: 40 }, (_, at) => keyAt(at));
+const VALUES = KEYS.map((_, at) => bytes(VALUE_BYTES, at));
+const [UNDECIDED, CHOSEN] = [4, 5].map((flags) => header(0).fill(flags, 1, 2)) as [Uint8Array, Uint8Array];
+
+const inHex = (values: BulkValues) => values.map((value) => value && Buffer.from(value).toString("hex"));
+
+function readAll(store: Store, maxBytes = Infinity): Promise<BulkValues> {
+  const names = KEYS.map((key) => ({ key, position: 1 }));
+  return new Promise((resolve) => readRecords(store, names, maxBytes, resolve));
+}
+
+export function bulkContract(scene: () => Scene): void {
+  async function filled(): Promise<Session> {
+    const session = await scene().start();
+    for (const [at, value] of VALUES.entries()) session.store.put(keyAt(at), 1, 0, UNDECIDED, value);
+    expect(await session.sink.ended(session.store.submit())).toBe("ok");
+    return session;
+  }
+
+  describe("work with many keys", () => {
+    it("visits each key once in the order of the disk, also if keys are written meanwhile", async () => {
+      const session = await filled();
+      const seen: Key[] = [];
+      for (const order = new DiskOrder(session.store); !order.done; ) {
+        order.step(7, (key) => seen.push(key));
+        for (const at of [0, 38]) await put(session, keyAt(at), 2 + seen.length, 2 + seen.length, bytes(10, 1));
+      }
+      expect(seen).toEqual(KEYS);
+    });
+
+    it("reads as many values as fit, and caches none", async () => {
+      const { store } = await scene().restart(await filled());
+      expect(inHex(await readAll(store))).toEqual(inHex(VALUES));
+      expect(await readAll(store, 3 * VALUE_BYTES)).toHaveLength(3);
+      expect(await readAll(store, 1)).toHaveLength(1);
+      expect(store.stats().cache.uncachedKeys).toBe(KEYS.length);
+    });
+
+    it("answers a read that is under way when the store closes", async () => {
+      const { store } = await scene().restart(await filled());
+      const [values] = await Promise.all([readAll(store), closed(store)]);
+      expect(values).toHaveLength(KEYS.length);
+    });
+
+    it("loads all values but a damaged one", async () => {
+      const session = await filled();
+      await put(session, userKey("later"), 1, 0, bytes(10, 1));
+      await closed(session.store);
+      scene().place.corrupt(keyAt(20), 1, bytes(VALUE_BYTES, 20));
+      const { store } = await scene().start();
+      store.bulk.loadCache();
+      await until("the load ends", () => !isLoading(store.stats()));
+      const cached = KEYS.map((key) => load(store, key).slot[0].value);
+      // The neighbours share blocks with it.
+      expect(inHex(cached.toSpliced(19, 3))).toEqual(inHex(VALUES.toSpliced(19, 3)));
+      expect([cached[20], (await readAll(store))[20], load(store, keyAt(20)).corrupt]).toEqual([null, null, true]);
+    });
+
+    it("flags exactly those records again that were flagged as chosen before a restart", async () => {
+      const session = await filled();
+      const undecided = [keyAt(0), keyAt(17), keyAt(39)];
+      for (const key of KEYS) if (!undecided.includes(key)) session.store.updateHeader(key, 1, 0, CHOSEN);
+      await session.sink.ended(session.store.submit());
+      const ranges = new ChosenRanges(session.store.watermark());
+      for (const cursor = session.store.beginIteration(); !cursor.done; )
+        ranges.exclude(session.store.bulk.listUndecided(cursor, 9));
+      session.store.put(keyAt(5), 2, 2, UNDECIDED, bytes(10, 1));
+      await session.sink.ended(session.store.submit());
+      const { store } = await scene().restart(session);
+      for (const cursor = store.beginIteration(); !cursor.done; ) store.bulk.markChosen(cursor, 9, ranges.bounds);
+      expect(KEYS.filter((key) => isUndecided(load(store, key).slot[0].header))).toEqual([0, 5, 17, 39].map(keyAt));
+    });
+  });
+}
