@@ -62,6 +62,8 @@ target_link_libraries(handover PRIVATE plogdb_core)
 file(GLOB HDD_SOURCES CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/bench/hdd_*.cc)
 add_executable(hdd ${HDD_SOURCES})
 target_link_libraries(hdd PRIVATE plogdb_core)
+add_executable(on-disk EXCLUDE_FROM_ALL bench/on_disk.cc device/disk_model.cc)
+target_include_directories(on-disk PRIVATE .)
 
 enable_testing()
 add_test(NAME native COMMAND run)

@@ -3,8 +3,11 @@ import { Cluster } from "../../../test/support/cluster.mjs";
 import { cpuSecondsOf } from "../../../test/support/processes.mjs";
 
 /** With `tls`, clients and nodes use TLS. `command`: the plogdb command of another checkout. `hosts`: of a Network. */
-export async function startPlogdb(dir, { size, nodes = 3, workers = 1, nodeFlags = [], tls = false, command, hosts }) {
-  const storage = `{ size: ${size}, durability: flush }`;
+export async function startPlogdb(
+  dir,
+  { size, cache, nodes = 3, workers = 1, nodeFlags = [], tls = false, command, hosts },
+) {
+  const storage = `{ size: ${size}, durability: flush${cache === undefined ? "" : `, cache: ${cache}`} }`;
   const cluster = await Cluster.start({
     parent: dir,
     nodes,
@@ -44,6 +47,15 @@ export async function startPlogdb(dir, { size, nodes = 3, workers = 1, nodeFlags
     },
     async end(index) {
       await cluster.node(index).process.end("SIGTERM");
+    },
+    /** The ports of the nodes that hold each slot. */
+    async portsBySlot() {
+      const bySlot = [];
+      for (const [first, last, ...holders] of await cluster.node(0).ask(["CLUSTER", "SLOTS"])) {
+        const ports = holders.map(([, port]) => Number(port));
+        for (let slot = Number(first); slot <= Number(last); slot++) bySlot[slot] = ports;
+      }
+      return bySlot;
     },
     /** Null: the node does not reply. */
     statusOf: (index) =>

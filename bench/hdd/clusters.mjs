@@ -1,0 +1,93 @@
+// Clusters of real processes, each on its own model of a mechanical disk (native/bench/on_disk.cc). As in the test of
+// PaxosStore, one machine dies, returns, and is then replaced.
+import { setTimeout as sleep } from "node:timers/promises";
+import { slotOfKey } from "../../dist/base/hash-slot.js";
+import { reasonToWait } from "../../dist/cli/admin/cluster-wait.js";
+import { etcdVersion, startEtcd } from "../lib/clusters/etcd-system.mjs";
+import { startPlogdb } from "../lib/clusters/plogdb-system.mjs";
+import { withHome } from "../lib/home.mjs";
+import { runJob } from "../lib/load-job.mjs";
+import { printResult } from "../lib/table.mjs";
+import { build } from "./build.mjs";
+import { Clients } from "./clients.mjs";
+
+const POLL_MS = 250;
+const MOST_WAIT_MS = 3_600_000;
+
+function hostsIn(home, count, { share }) {
+  return new Array(count).fill({ address: "127.0.0.1", enter: [build("on-disk"), home, String(share)] });
+}
+
+function startOnDisks(home, nodes, options) {
+  return startPlogdb(home, { size: "4GiB", cache: options.cache, nodes, hosts: hostsIn(home, nodes, options) });
+}
+
+/** The phases that all systems have. Returns the function that runs a further one. */
+async function untilOutage(part, system, clients, findVictim, options) {
+  await clients.fill();
+  const highest = await clients.atHighestRate();
+  printResult({ part, phase: "highest", ...highest }, true, options.json);
+  const run = async (phase, event) =>
+    printResult({ part, phase, ...(await clients.during(highest.perSecond / 2, event)) }, false, options.json);
+  await run("healthy", () => sleep(1000 * options.phaseSeconds));
+  const victim = await findVictim();
+  await run("one dies", async () => {
+    clients.avoid(system.ports[victim]);
+    await Promise.all([system.kill(victim), sleep(1000 * options.phaseSeconds)]);
+  });
+  return run;
+}
+
+async function untilStatus(system, index, test) {
+  for (const endMs = performance.now() + MOST_WAIT_MS; performance.now() < endMs; await sleep(POLL_MS)) {
+    const status = await system.statusOf(index);
+    if (status !== null && test(status)) return;
+  }
+  throw new Error(`node ${index + 1} does not recover`);
+}
+
+async function measurePlogdb(part, nodes, home, options) {
+  const system = await startOnDisks(home, nodes, options);
+  const bySlot = await system.portsBySlot();
+  const clients = new Clients(system, (key) => bySlot[slotOfKey(Buffer.from(key))], options);
+  const victim = nodes - 1;
+  const run = await untilOutage(part, system, clients, () => victim, options);
+  const recover = async () => {
+    await untilStatus(system, victim, ({ state }) => state === "serving");
+    clients.use(system.ports[victim]);
+    await untilStatus(system, victim, (status) => reasonToWait(status) === null);
+  };
+  await run("returns", async () => {
+    system.restart(victim);
+    await recover();
+  });
+  await run("replaced", async () => {
+    clients.avoid(system.ports[victim]);
+    await system.replace(victim);
+    await recover();
+  });
+}
+
+async function measureEtcd(home, options) {
+  if (etcdVersion() === null) {
+    console.error("bench:hdd: etcd is skipped (Debian: apt-get install etcd-server)");
+    return;
+  }
+  const system = await startEtcd(home, { hosts: hostsIn(home, 3, options) });
+  await untilOutage("etcd", system, new Clients(system, () => system.ports, options), system.leader, options);
+}
+
+async function measureQueue(home, options) {
+  const { ports } = await startOnDisks(home, 3, options);
+  const job = { ports, servers: 1, clients: options.callers, warmupMs: 5000, measureMs: 1000 * options.phaseSeconds };
+  const { writes, seconds, p50Us, p99Us } = await runJob("queue-load.mjs", job);
+  const [jobsPerSec, p50Ms, p99Ms] = [writes / seconds, p50Us / 1000, p99Us / 1000].map(Math.round);
+  printResult({ part: "queue", jobsPerSec, p50Ms, p99Ms }, true, options.json);
+}
+
+export const CLUSTERS = {
+  six: (options) => withHome(options.dir, (home) => measurePlogdb("six", 6, home, options)),
+  three: (options) => withHome(options.dir, (home) => measurePlogdb("three", 3, home, options)),
+  etcd: (options) => withHome(options.dir, (home) => measureEtcd(home, options)),
+  queue: (options) => withHome(options.dir, (home) => measureQueue(home, options)),
+};
