@@ -3,7 +3,7 @@
  * cluster. Records are damaged on one disk, and a scrub finds them.
  */
 import { describe, expect, it } from "vitest";
-import { type Key, userKey } from "../../src/base/key.js";
+import { type Key, nodeKey, userKey } from "../../src/base/key.js";
 import { IDENTITY_KEYS } from "../../src/replica/peers/identity-record.js";
 import type { SimulatedCluster } from "../verification/group/cluster.js";
 import { breakRecords, memoryDisk, read, restart, set, started, textOf, viewsOf, write } from "./harness.js";
@@ -19,6 +19,23 @@ function votes(cluster: SimulatedCluster, replica: number): boolean {
 }
 
 describe("a damaged record", () => {
+  it("of the note about expiry times is replaced if a start finds it", () => {
+    const cluster = started(60);
+    const note = nodeKey("deadlines");
+    write(cluster, 0, KEY, set("v"));
+    cluster.run(100);
+    cluster.kill(0);
+    const { keys } = memoryDisk(cluster, 0);
+    keys.set(
+      note,
+      (keys.get(KEY) ?? []).map((record) => ({ ...record, corrupt: true })),
+    );
+    expect(isDamaged(cluster, 0, note)).toBe(true);
+    cluster.start(0);
+    cluster.run(5000);
+    expect(isDamaged(cluster, 0, note)).toBe(false);
+  });
+
   it("of a key at rest is replaced by the fetched value, and the key has no vote here until all others were polled", () => {
     const cluster = started(61);
     write(cluster, 0, KEY, set("v"));

@@ -64,7 +64,9 @@ export class ExpiryUpgrade implements ReplySink {
     if (hasPressure) this.#pace.slowDown();
     if (this.#cursor === null) {
       this.#cursor = store.beginIteration();
-      this.#isDone = loadKey(store, DONE_KEY).slots > 0;
+      const { slots, corrupt } = loadKey(store, DONE_KEY);
+      this.#isDone = slots > 0 && !corrupt;
+      this.#found = corrupt; // the end of the walk replaces the damaged record
       return;
     }
     this.#ask();
