@@ -35,7 +35,7 @@ namespace {
 
 constexpr uint64_t kPieceBytes = 64 << 20;
 constexpr uint64_t kPageBytes = 4096;
-constexpr uint64_t kNsPerSecond = 1'000'000'000;
+constexpr uint64_t kLongestWaitNs = 999'999'999;
 
 class Disk {
  public:
@@ -118,7 +118,7 @@ int HoldCalls() {
       seccomp_notif_resp answer{held.begin()->second, 0, 0, SECCOMP_USER_NOTIF_FLAG_CONTINUE};
       ioctl(listener, SECCOMP_IOCTL_NOTIF_SEND, &answer);  // fails if the caller was killed
     }
-    const uint64_t wait_ns = std::min(held.empty() ? UINT64_MAX : held.begin()->first - now, kNsPerSecond - 1);
+    const uint64_t wait_ns = std::min(held.empty() ? UINT64_MAX : held.begin()->first - now, kLongestWaitNs);
     const timespec wait{0, static_cast<long>(wait_ns)};
     pollfd input{listener, POLLIN, 0};
     seccomp_notif call{};
