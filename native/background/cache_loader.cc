@@ -9,17 +9,29 @@ namespace plogdb {
 constexpr uint32_t kProbes = 8;
 
 void CacheLoader::Begin() {
+  Join();
+  fits_ = true;
   extents_ = volume_.extents->LiveByAge();
   all_extents_ = extents_.size();
   probes_left_ = all_extents_ > 1 ? kProbes : 0;
   blocks_read_ = 0;
-  walker_.Forget();
 }
 
-void CacheLoader::NextExtent() {
-  extents_.pop_back();
-  blocks_read_ = 0;
-  walker_.Forget();
+void CacheLoader::Join() {
+  if (taker_.joinable()) taker_.join();
+}
+
+void CacheLoader::End() {
+  Join();
+  extents_.clear();
+  for (AlignedBuffer& buffer : buffers_) buffer.Free();
+}
+
+void CacheLoader::Take(uint32_t first, std::span<const uint8_t> blocks) {
+  for (; fits_ && !blocks.empty(); blocks = blocks.subspan(kBlockBytes)) {
+    walker_.Take(first++, blocks.first(kBlockBytes),
+                 [&](const ParsedRecord& record) { fits_ &= index_->Offer(record, false); });
+  }
 }
 
 bool CacheLoader::Probe(AlignedBuffer* buffer) {
@@ -32,7 +44,8 @@ bool CacheLoader::Probe(AlignedBuffer* buffer) {
   return true;
 }
 
-uint64_t CacheLoader::Step(uint64_t most_bytes, AlignedBuffer* buffer) {
+uint64_t CacheLoader::Step(uint64_t most_bytes, bool overlaps) {
+  AlignedBuffer* buffer = &buffers_[steps_++ % buffers_.size()];
   const uint32_t extent = extents_.back();
   const uint32_t first = volume_.geometry.first_data_block(extent) + blocks_read_;
   const uint32_t left = volume_.geometry.end_block(extent) - first;
@@ -41,16 +54,18 @@ uint64_t CacheLoader::Step(uint64_t most_bytes, AlignedBuffer* buffer) {
   buffer->Reserve(bytes);
   const std::span<const uint8_t> chunk = buffer->first(bytes);
   const bool read = volume_.device->Read(uint64_t{first} * kBlockBytes, buffer->first(bytes)).ok();
-  if (!read) walker_.Forget();
-  bool fits = true;
-  for (uint32_t i = 0; read && fits && i < blocks; ++i) {
-    walker_.Take(first + i, chunk.subspan(size_t{i} * kBlockBytes, kBlockBytes),
-                 [&](const ParsedRecord& record) { fits &= index_->Offer(record, false); });
-  }
+  Join();
+  const bool was_full = !fits_;
+  if (!read || blocks_read_ == 0) walker_.Forget();
+  if (read && overlaps) taker_ = std::thread([=, this] { Take(first, chunk); });
+  if (read && !overlaps) Take(first, chunk);
   blocks_read_ += blocks;
   const bool is_unwritten = read && std::ranges::all_of(chunk.last(kBlockBytes), [](uint8_t it) { return it == 0; });
-  if (blocks == left || is_unwritten) NextExtent();
-  if (!fits) extents_.clear();
+  if (blocks == left || is_unwritten) {
+    extents_.pop_back();
+    blocks_read_ = 0;
+  }
+  if (was_full || extents_.empty()) End();
   return bytes;
 }
 

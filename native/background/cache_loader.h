@@ -2,7 +2,10 @@
 // that fails a check stays uncached, so its first read reports the damage (D16).
 #pragma once
 
+#include <array>
 #include <cstdint>
+#include <span>
+#include <thread>
 #include <vector>
 
 #include "base/align.h"
@@ -17,10 +20,15 @@ class CacheLoader {
  public:
   CacheLoader(const VolumeParts& volume, KeyIndex* index) : volume_(volume), index_(index), walker_(volume_) {}
 
+  ~CacheLoader() { Join(); }
+
   void Begin();
   bool busy() const { return !extents_.empty(); }
-  // Reads at most `bytes`, and returns their number. `busy` must be true.
-  uint64_t Step(uint64_t bytes, AlignedBuffer* buffer);
+  // Reads at most `bytes`, and returns their number. `busy` must be true. With `overlaps`, another thread caches their
+  // values during the next read, which takes about as long.
+  uint64_t Step(uint64_t bytes, bool overlaps);
+  // Ends the load, and frees its memory.
+  void End();
 
   // Reads one block far from the last, whose time shows whether the disk seeks. Returns false if enough were read.
   bool Probe(AlignedBuffer* buffer);
@@ -29,7 +37,8 @@ class CacheLoader {
   double progress() const;
 
  private:
-  void NextExtent();
+  void Take(uint32_t first, std::span<const uint8_t> blocks);
+  void Join();
 
   const VolumeParts volume_;
   KeyIndex* const index_;
@@ -38,6 +47,10 @@ class CacheLoader {
   size_t all_extents_ = 0;
   uint32_t probes_left_ = 0;
   uint32_t blocks_read_ = 0;  // of that extent
+  std::array<AlignedBuffer, 2> buffers_;
+  size_t steps_ = 0;
+  std::thread taker_;  // owns walker_, fits_ and one buffer while it runs
+  bool fits_ = true;
 };
 
 }  // namespace plogdb

@@ -24,6 +24,7 @@ BackgroundScheduler::BackgroundScheduler(const std::vector<VolumeWriter*>& write
 }
 
 void BackgroundScheduler::Start() {
+  threaded_ = true;
   thread_ = std::thread(
       [this] { StepUntil(stop_, clock_, &wake_event_, [this](uint64_t* due_us) { return Step(due_us); }); });
 }
@@ -35,6 +36,7 @@ void BackgroundScheduler::Stop() {
   for (Volume& volume : volumes_) {
     volume.merger.Stop();
     volume.scrubber.Stop();
+    volume.loader.End();
   }
 }
 
@@ -142,9 +144,8 @@ bool BackgroundScheduler::ReadWithinBudget(Volume* volume, uint64_t* due_us) {
   if (loads && (!has_bulk || turn % 2 == 0)) {
     // Nothing helps callers that miss the cache more than the end of the load. So it does not rest for them.
     const bool hurries = arm->rotates() && (arm->HasMisses(now) || !arm->IsContended(now));
-    const uint64_t bytes = volume->loader.Step(hurries ? kHurriedChunkBytes : kLoadChunkBytes, &buffer_);
+    const uint64_t bytes = volume->loader.Step(hurries ? kHurriedChunkBytes : kLoadChunkBytes, hurries && threaded_);
     if (!hurries) arm->Charge(now, clock_.Now(), bytes, 1);
-    if (!volume->loader.busy()) buffer_.Free();
     return true;
   }
   if (has_bulk && turn % kTurnsPerScrub != 0) {

@@ -101,6 +101,7 @@ class BackgroundScheduler {
 
   WakeEvent wake_event_;
   std::atomic<bool> stop_{false};  // sequentially consistent: set before the last signal
+  bool threaded_ = false;
   std::thread thread_;
 
   // These belong to the driving thread.
