@@ -134,7 +134,7 @@ export class Loader {
 
   /** Only a guess: an instance asks for the bytes of an outline when it needs them. */
   readonly #needsValue = (input: Input): boolean => {
-    if (input.type === "read") return !this.prefersPeers || input.allowsPast === true;
+    if (input.type === "read") return !this.prefersPeers;
     if (input.type === "write") return !isBlind(input.operation);
     return input.type === "message" && input.message.type === "fetch";
   };
