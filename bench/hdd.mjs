@@ -21,6 +21,7 @@ const options = readBenchOptions("bench:hdd", "Clusters and storage engines on a
   // Of the clusters:
   "phase-seconds": 15,
   cache: "1GiB",
+  eager: false,
   // Of the engines:
   seconds: 60,
   "record-seconds": 60,

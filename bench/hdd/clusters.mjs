@@ -54,7 +54,7 @@ async function measurePlogdb(part, nodes, home, options) {
   const run = await untilOutage(part, system, clients, () => victim, options);
   const recover = async () => {
     await untilStatus(system, victim, ({ state }) => state === "serving");
-    clients.use(system.ports[victim]);
+    if (options.eager) clients.use(system.ports[victim]);
     await untilStatus(system, victim, (status) => reasonToWait(status) === null);
   };
   await run("returns", async () => {
@@ -62,7 +62,7 @@ async function measurePlogdb(part, nodes, home, options) {
     await recover();
   });
   await run("replaced", async () => {
-    clients.avoid(system.ports[victim]);
+    if (options.eager) clients.avoid(system.ports[victim]);
     await system.replace(victim);
     await recover();
   });
