@@ -5,6 +5,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { clusterWait } from "../../src/cli/admin/cluster-wait.js";
 import { readAllKeys } from "../../src/tools/transfer/backup/all-keys.js";
 import { Nodes } from "../../src/tools/transfer/backup/nodes.js";
+import { userEntry } from "../server/harness.js";
 import { bulk } from "../server/sessions.js";
 import { until } from "../support/processes.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
@@ -67,4 +68,10 @@ it("`cluster wait` ends when a restarted node has caught up, and the node report
   expect(await wait("200")).toBe(0);
   expect(await cluster.ask(2, "DBSIZE")).toBe(PAIRS.length);
   expect(JSON.stringify(await cluster.ask(2, "REPLICA", "STATUS"))).toContain("values-on-disk");
+});
+
+it("`cluster wait` does not wait for a node that refuses its login", async () => {
+  const cluster = await TestCluster.plan(1, { change: { users: [await userEntry("ops", "admin")] } });
+  await cluster.open(0);
+  await expect(clusterWait({ config: cluster.config, timeout: "3600" }, new Printed())).rejects.toThrow(/NOAUTH/);
 });

@@ -25,6 +25,8 @@ export async function clusterWait(options: WaitOptions, output: Output): Promise
     const all = await Promise.all(nodes.map((node) => statusOfMember(node, nodes, access)));
     const reasons = all.flatMap((one) => (one.reached ? (reasonToWait(one.status) ?? []) : `${one.node}: ${one.why}.`));
     if (reasons.length === 0) break;
+    const refusal = reasons.find((reason) => /\b(NOAUTH|WRONGPASS|NOPERM)\b/.test(reason));
+    if (refusal !== undefined) throw new CommandError(EXIT.failed, refusal);
     if (performance.now() >= endMs)
       throw new CommandError(EXIT.failed, `not ready after ${timeout} s. ${reasons.join(" ")}`);
     await sleep(POLL_MS);
