@@ -84,6 +84,7 @@ it("/metrics has the released metrics of the node, with their types, in their or
 function unitOf(name: string): RegExp {
   if (name.includes("_bytes")) return /^Bytes /;
   if (name.includes("_seconds")) return /^Seconds /;
+  if (name.endsWith("_ratio")) return /^Share /;
   if (name.includes("_ticks")) return /^Milliseconds /;
   return /^([A-Z][a-z]+s|Hash ranges|Number of|Version of|1 (for|while|until)) /;
 }

@@ -87,7 +87,13 @@ describe("a second port for clients", () => {
         service.scanKeys(0n, KEYS, visit);
         return { examined: KEYS, next: null };
       };
-      return { isComplete: true, hasCompared: true, isLossOpen: false, list } as unknown as GroupKeys;
+      return {
+        isComplete: true,
+        hasCompared: true,
+        isLossOpen: false,
+        list,
+        reflects: () => true,
+      } as unknown as GroupKeys;
     };
     const [one, master] = [connect(), openClient(port)];
     const names = Array.from({ length: KEYS }, (_, i) => `key:${i}`).toSorted();

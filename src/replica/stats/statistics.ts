@@ -214,15 +214,6 @@ const STATISTICS = {
   cacheBytes: gauge("Bytes of memory for cached values.", (r) => r.store.cache.bytes, same),
   cacheHits: counter("Values that were found in the cache.", (r) => r.store.cache.hits, same),
   cacheMisses: counter("Values that were not found in the cache.", (r) => r.store.cache.misses, same),
-  cacheLimitBytes: gauge("Bytes of memory that cached values may take.", (r) => r.store.cache.limitBytes, same),
-  uncachedKeys: gauge("Keys whose value is only on the disk.", (r) => r.store.cache.uncachedKeys, same),
-  cacheLoadRatio: gauge(
-    "Share of the load after a start that is done.",
-    (r) => Math.floor(r.store.cache.loadProgress * 1000) / 1000,
-    same,
-  ),
-  cacheLoadLeftSeconds: gauge("Seconds until that load ends.", (r) => Math.ceil(r.store.cache.loadSecondsLeft), same),
-  diskRotates: gauge("1 if the disk is mechanical, or reads as slowly as one.", (r) => Number(r.store.rotates), same),
   protocolVersion: gauge("Version of the protocol that all replicas support.", (r) => r.context.level, least),
   expiredKeys: counter("Values that have expired and are removed.", (r) => r.counters.expired),
   expiredWaiting: gauge("Values that have expired and are not removed yet.", (r) => r.expiry.waiting),
@@ -299,6 +290,19 @@ const STATISTICS = {
   ),
   fastSteps: counter("Inputs that the fast path has handled.", (r) => r.counters.fastSteps),
   generalSteps: counter("Inputs that needed the general path.", (r) => r.counters.generalSteps),
+  cacheLimitBytes: gauge("Bytes of memory that cached values may take.", (r) => r.store.cache.limitBytes, same),
+  uncachedKeys: gauge("Keys whose value is only on the disk.", (r) => r.store.cache.uncachedKeys, same),
+  cacheLoadRatio: gauge(
+    "Share of the load after a start that is done.",
+    (r) => Math.floor(r.store.cache.loadProgress * 1000) / 1000,
+    same,
+  ),
+  cacheLoadLeftSeconds: gauge("Seconds until that load ends.", (r) => Math.ceil(r.store.cache.loadSecondsLeft), same),
+  diskRotates: gauge(
+    "1 for a disk that is mechanical, or reads as slowly as one.",
+    (r) => Number(r.store.rotates),
+    same,
+  ),
 };
 
 type Rows = typeof STATISTICS;

@@ -75,6 +75,8 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   #isScheduled = false;
   /** Commands wait for an event that calls `#pump` again. */
   #isStopped = false;
+  /** The reason is `#mustStop`, which can end without an event. */
+  #isAtLimit = false;
   /** The socket is not read. */
   #isPaused = false;
   /** Further input is ignored. Commands that have arrived are executed. */
@@ -289,6 +291,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
       if (pipeline.isWaiting) break;
     }
     this.#accountInput();
+    this.#isAtLimit = mustStop;
     this.#isStopped = (mustStop || pipeline.isWaiting) && this.#phase === "open";
     if (pipeline.isQueued) this.#backlog.begin(pipeline.arrivedUs);
     this.#pause(this.#isStopped && !this.#readsAhead());
@@ -427,7 +430,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   #canContinue(): boolean {
     const pipeline = this.#pipeline;
     if (pipeline.isReady) return this.#stream.waitingBytes < this.#context.limits.softOutputBytes;
-    if (!this.#isStopped || this.#isHeld || this.#phase !== "open" || pipeline.isWaiting) return false;
+    if (!this.#isAtLimit || this.#isHeld || this.#phase !== "open") return false;
     return !this.#mustStop();
   }
 
