@@ -21,7 +21,7 @@ const NO_GROUP = 0xffff_ffff;
 const MAX_PEERS = 1024;
 
 export interface NodeLinksSink {
-  /** The first connection with the node `nodeId` is open. */
+  /** The first connection with a process of the node `nodeId` is open. One with a dead process can last for seconds. */
   onConnected(nodeId: string): void;
   /** One of the connections with that node has ended. */
   onInterrupted(nodeId: string): void;
@@ -179,13 +179,10 @@ export class NodeLinks implements GroupTransport {
     this.#links.add(link);
   }
 
-  onOpen(link: Link, { nodeId }: Hello): void {
-    const links = this.#open.get(nodeId);
-    if (links !== undefined) links.push(link);
-    else {
-      this.#open.set(nodeId, [link]);
-      this.#sink.onConnected(nodeId);
-    }
+  onOpen(link: Link, { nodeId, nonce }: Hello): void {
+    const isNew = !this.hasProcess(nodeId, nonce);
+    this.#open.set(nodeId, [...(this.#open.get(nodeId) ?? []), link]);
+    if (isNew) this.#sink.onConnected(nodeId);
   }
 
   onPayload(link: Link, payload: Uint8Array): void {
