@@ -114,16 +114,20 @@ async function expectDeadKeysKept(cluster: Cluster): Promise<void> {
   );
   for (const info of await infos(cluster)) {
     expect(["forgotten_keys", "frozen_ticks_most"].map((name) => info.get(name))).toEqual(["0", "0"]);
-    expect(Number(info.get("dead_keys"))).toBeGreaterThanOrEqual(DEAD.length);
   }
+  await until("they hold all dead keys", async () =>
+    (await infos(cluster)).every((info) => Number(info.get("dead_keys")) >= DEAD.length),
+  );
 }
 
 async function expectDeadKeysForgotten(cluster: Cluster): Promise<void> {
+  // After a restart, a deleted key counts as dead only when the node has learned again that its entry is chosen.
   await until("all nodes forget the dead keys", async () =>
-    (await infos(cluster)).every((info) => info.get("dead_keys") === "0"),
+    (await infos(cluster)).every(
+      (info) => info.get("dead_keys") === "0" && Number(info.get("forgotten_keys")) >= DEAD.length,
+    ),
   );
   for (const node of cluster.nodes) {
-    expect(Number((await node.info()).get("forgotten_keys"))).toBeGreaterThanOrEqual(DEAD.length);
     const client = await node.connect();
     for (const key of DEAD) expect(await client.must("GET", key)).toBe(null);
     client.close();

@@ -15,6 +15,7 @@ import { VirtualClock } from "../../src/sim/virtual-time.js";
 import { MovingGroups } from "../verification/moves/groups.js";
 import { read, runUntil, set, textOf, write } from "../replica/harness.js";
 import { KEY, Pipelined } from "./pipelined.js";
+import { SEEK_US } from "../../src/sim/memory-medium.js";
 
 const IDS = ["n1", "n2", "n3"];
 const ADDRESS = { host: "", port: 0 };
@@ -168,7 +169,8 @@ describe("pipelined writes of a key that moves while the old replica reads its v
     old.run(100);
     old.slowDisk(0, 20_000);
     for (let count = 0; count < writes; count++) client.append();
-    old.run(1);
+    old.run(1 + SEEK_US / 1000);
+    old.slowDisk(0, 1); // only the access that has begun is slow
     const slot = slotOfName(KEY);
     expect(groups.write(groups.map, beginCopy(groups.map, { first: slot, last: slot }, 1))).toBe(true);
     /** The other nodes move the key while n1 is stopped, until the map has this stage. Then n1 continues. */
