@@ -3,8 +3,8 @@
 import { readFileSync } from "node:fs";
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { RdbBytes, sourceOfBytes } from "../../src/tools/transfer/redis/rdb/bytes.js";
-import { itemOfDump, itemsOfRdb } from "../../src/tools/transfer/redis/rdb/file.js";
+import { RdbBytes, sourceOfBytes } from "../../src/redis/rdb/bytes.js";
+import { itemOfDump, itemsOfRdb } from "../../src/tools/transfer/redis/rdb-file.js";
 import { hasRedis } from "../support/redis-server.mjs";
 import { valueOf } from "./contents.js";
 import { startRedis, valueOfItem } from "./redis-servers.js";

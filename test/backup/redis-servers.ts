@@ -1,7 +1,7 @@
 // Real servers for tests of import and export: the installed Redis, and the releases that variables name.
 import { onTestFinished } from "vitest";
 import { userKey } from "../../src/base/key.js";
-import type { FileItem } from "../../src/tools/transfer/redis/rdb/file.js";
+import type { FileItem } from "../../src/tools/transfer/redis/rdb-file.js";
 import { LocalCommands } from "../support/local-commands.js";
 import { freePort, until } from "../support/processes.mjs";
 import { hasRedis, RedisServer } from "../support/redis-server.mjs";

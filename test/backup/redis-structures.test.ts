@@ -11,7 +11,7 @@ import { temporaryDirectory } from "../support/temporary-directory.js";
 import { contentsOf, fillWithAllTypes } from "./contents.js";
 import { Printed, TestCluster } from "./nodes.js";
 import { RELEASES, run, startRedis } from "./redis-servers.js";
-import { TYPES } from "../../src/tools/transfer/redis/rdb/types.js";
+import { TYPES } from "../../src/redis/rdb/types.js";
 
 const LOGGED = ["--appendonly", "yes", "--appendfsync", "no"];
 

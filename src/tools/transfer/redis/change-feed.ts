@@ -9,7 +9,7 @@ import { loginRefusal } from "../../common/connection.js";
 import { listOf, type Reply, ReplyParser } from "../../common/reply-parser.js";
 import { dialRedis, nameOf, type RedisAddress } from "./address.js";
 import { type KeyFinder, textOf } from "./key-finder.js";
-import { streamDatabaseOf } from "./rdb/file.js";
+import { streamDatabaseOf } from "./rdb-file.js";
 
 const ACK_MS = 1000;
 /** The fields about replication are within this many bytes at the beginning of a snapshot. */

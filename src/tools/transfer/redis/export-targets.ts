@@ -20,8 +20,9 @@ import { exitNow, type StopSignal, watchStopSignals } from "../../common/stop-si
 import { nameOf, type RedisAddress } from "./address.js";
 import { RedisServers } from "./redis-servers.js";
 import { digestOfStructure, structureCommands } from "./key-commands.js";
-import type { RedisKind, SourceKey } from "./source-key.js";
+import type { SourceKey } from "./source-key.js";
 import { Tally } from "./tally.js";
+import type { RedisKind } from "../../../redis/rdb/source-structure.js";
 
 const DIGEST_BYTES = 12;
 const COMMANDS_AT_ONCE = 64;

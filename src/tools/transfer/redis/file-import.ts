@@ -13,9 +13,10 @@ import { counted, type Output } from "../../common/output.js";
 import { Differences } from "./differences.js";
 import { type ImportOptions, ImportTarget, TOO_LARGE, whyNoPlace } from "./import-target.js";
 import { SourceFiles } from "./source-files.js";
-import { itemOf, sizeOf, type SourceKey, STRUCTURE_TOO_LARGE } from "./source-key.js";
+import { itemOf, sizeOf, type SourceKey } from "./source-key.js";
 import { NEWER_STREAM } from "./aof/structure-commands.js";
 import { Tally } from "./tally.js";
+import { STRUCTURE_TOO_LARGE } from "../../../redis/rdb/source-structure.js";
 
 const GROUP_KEYS = 1000;
 const GROUP_BYTES = 4 << 20;

@@ -9,9 +9,10 @@ import type { Output } from "../../common/output.js";
 import { ReplyError } from "../../common/reply-parser.js";
 import type { RedisFlags } from "./address.js";
 import { KeySet } from "../backup/key-set.js";
-import { sizeOf, type SourceKey, STRUCTURE_TOO_LARGE, structureItemOf, type StructureKey } from "./source-key.js";
+import { sizeOf, type SourceKey, structureItemOf, type StructureKey } from "./source-key.js";
 import { type KeyPlace, Tally } from "./tally.js";
 import { LimitError } from "../../../values/errors.js";
+import { STRUCTURE_TOO_LARGE } from "../../../redis/rdb/source-structure.js";
 
 export interface ImportOptions extends AdminOptions, RedisFlags {
   readonly from: string;

@@ -7,7 +7,7 @@ import { listOf, type Reply, ReplyError } from "../../common/reply-parser.js";
 import { CommandError, EXIT } from "../../common/exit.js";
 import { connectRedis, nameOf, type RedisAddress } from "./address.js";
 import { expiryTimeOf, TOO_LARGE, whyNoPlace } from "./import-target.js";
-import { itemOfDump } from "./rdb/file.js";
+import { itemOfDump } from "./rdb-file.js";
 import { type SourceKey, sourceKeyOf } from "./source-key.js";
 import { type ServerState, stateOf } from "./server-state.js";
 import { isRedisKind, readWithCommands } from "./structure-replies.js";

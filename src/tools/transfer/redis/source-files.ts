@@ -12,10 +12,10 @@ import { ReplayedKeys } from "./aof/keyspace.js";
 import { filesOfSource } from "./aof/manifest.js";
 import { possibleKeys, replay } from "./aof/replay.js";
 import { KeySet } from "../backup/key-set.js";
-import { type ByteSource, RdbBytes } from "./rdb/bytes.js";
-import { beginsWithSnapshot, type FileItem, itemsOfRdb } from "./rdb/file.js";
-import { STRUCTURE_TOO_LARGE } from "./source-key.js";
+import { type ByteSource, RdbBytes } from "../../../redis/rdb/bytes.js";
+import { beginsWithSnapshot, type FileItem, itemsOfRdb } from "./rdb-file.js";
 import { Tally } from "./tally.js";
+import { STRUCTURE_TOO_LARGE } from "../../../redis/rdb/source-structure.js";
 
 /** The share of the JavaScript heap that the touched keys may fill. */
 const MOST_HEAP = 0.7;

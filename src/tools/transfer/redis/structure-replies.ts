@@ -5,9 +5,9 @@
 import { parseId, type StreamId } from "../../../values/structures/stream-id.js";
 import { Stream } from "../../../values/structures/stream.js";
 import { listOf, type Reply, ReplyError } from "../../common/reply-parser.js";
-import { PRODUCERS_LOST } from "./rdb/stream.js";
-import { addElement } from "./rdb/types.js";
-import { type RedisKind, SourceStructure } from "./source-key.js";
+import { PRODUCERS_LOST } from "../../../redis/rdb/stream.js";
+import { addElement } from "../../../redis/rdb/types.js";
+import { type RedisKind, SourceStructure } from "../../../redis/rdb/source-structure.js";
 
 type Call = (...words: readonly string[]) => Promise<Reply>;
 type Fields = Readonly<Record<string, Reply>>;

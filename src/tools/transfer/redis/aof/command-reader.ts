@@ -1,5 +1,5 @@
 /** Reads the commands of an append-only file. Every byte must belong to a command or to an annotation. */
-import type { RdbBytes } from "../rdb/bytes.js";
+import type { RdbBytes } from "../../../../redis/rdb/bytes.js";
 import { CommandError, EXIT } from "../../../common/exit.js";
 
 const LONGEST_LINE = 1024;

@@ -3,9 +3,10 @@
  * meanwhile: where a key had expired, the server has logged a deletion.
  */
 import { TOO_LARGE } from "../import-target.js";
-import type { FileItem } from "../rdb/file.js";
-import { sourceKeyOf, type SourceStructure, STRUCTURE_TOO_LARGE } from "../source-key.js";
+import type { FileItem } from "../rdb-file.js";
+import { sourceKeyOf } from "../source-key.js";
 import { BadCommand } from "./command-reader.js";
+import { type SourceStructure, STRUCTURE_TOO_LARGE } from "../../../../redis/rdb/source-structure.js";
 
 export interface StringEntry {
   readonly kind: "string";

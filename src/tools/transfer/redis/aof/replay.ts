@@ -4,7 +4,7 @@
  * type of its key is noted. Any other command is an error, because it could have changed any key.
  */
 import { addLongDoubles, formatLongDouble, parseLongDouble } from "../../../../values/long-double.js";
-import { itemOfDump } from "../rdb/file.js";
+import { itemOfDump } from "../rdb-file.js";
 import { bitField, bitOperation, setBit } from "./bit-commands.js";
 import { BadCommand, integerOf, type LoggedCommand } from "./command-reader.js";
 import { allowsExpiry, TIMES, timeOf } from "./expiry.js";

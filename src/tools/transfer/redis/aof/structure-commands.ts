@@ -10,11 +10,11 @@ import type { Kind, StructureKind } from "../../../../values/content.js";
 import { LimitError, WrongKind } from "../../../../values/errors.js";
 import type { Keyspace } from "../../../../values/keyspace.js";
 import type { Tree } from "../../../../values/structures/tree.js";
-import { PRODUCERS_LOST } from "../rdb/stream.js";
-import { SourceStructure } from "../source-key.js";
+import { PRODUCERS_LOST } from "../../../../redis/rdb/stream.js";
 import { BadCommand, type LoggedCommand } from "./command-reader.js";
 import { allowsExpiry, TIMES, timeOf } from "./expiry.js";
 import { type Entry, type ReplayedKeys, valueOf } from "./keyspace.js";
+import { SourceStructure } from "../../../../redis/rdb/source-structure.js";
 
 /** SPOP is missing: it chooses at random, so servers log SREM in its place. */
 const OF_ONE_KEY = new Set(

@@ -2,12 +2,19 @@
  * Reads the keys of an RDB file, with their databases and expiry times. Types that a cluster lacks are skipped and
  * counted. Unknown types end the reading, because nothing says how long they are.
  */
-import { CommandError } from "../../../common/exit.js";
-import { expiryTimeOf } from "../import-target.js";
-import { type ByteSource, RdbBytes, sourceOfBytes } from "./bytes.js";
-import { type Dialect, readStructure, skipModule, skipModuleParts, type StructureType, TYPES } from "./types.js";
-import { type SourceKey, sourceKeyOf, SourceStructure } from "../source-key.js";
-import { type KeyPlace, Tally } from "../tally.js";
+import { expiryTimeOf } from "./import-target.js";
+import { type ByteSource, DamagedRdb, RdbBytes, sourceOfBytes } from "../../../redis/rdb/bytes.js";
+import {
+  type Dialect,
+  readStructure,
+  skipModule,
+  skipModuleParts,
+  type StructureType,
+  TYPES,
+} from "../../../redis/rdb/types.js";
+import { type SourceKey, sourceKeyOf } from "./source-key.js";
+import { type KeyPlace, Tally } from "./tally.js";
+import { SourceStructure } from "../../../redis/rdb/source-structure.js";
 
 /** A key that is left out. `why` is usually the name of its type. */
 export interface LeftKey extends KeyPlace {
@@ -46,7 +53,7 @@ export function beginsWithSnapshot(source: ByteSource): boolean {
 
 /**
  * Yields all keys, and leaves `bytes` at the end of the snapshot. `skipped` counts contents that are no keys. Throws a
- * CommandError if the snapshot is damaged or of an unknown form.
+ * DamagedRdb if the snapshot is damaged or of an unknown form.
  */
 export function* itemsOfRdb(bytes: RdbBytes, skipped = new Tally()): Generator<FileItem> {
   const version = Number(bytes.take(MAGIC_BYTES).toString("latin1").replace(/^\D+/, ""));
@@ -119,7 +126,7 @@ function structureInDump(bytes: RdbBytes, type: StructureType): SourceStructure 
   try {
     return readStructure(bytes, type);
   } catch (error) {
-    if (!(error instanceof CommandError)) throw error;
+    if (!(error instanceof DamagedRdb)) throw error;
     return Object.assign(new SourceStructure(type.kind), { flaw: "its DUMP cannot be read" });
   }
 }
@@ -133,7 +140,7 @@ export function streamDatabaseOf(head: Buffer): number | null {
       if (name === "repl-stream-db") return /^\d+$/.test(value) ? Number(value) : null;
     }
   } catch (error) {
-    if (!(error instanceof CommandError)) throw error;
+    if (!(error instanceof DamagedRdb)) throw error;
   }
   return null;
 }

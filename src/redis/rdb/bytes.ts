@@ -2,7 +2,12 @@
  * Reads the basic elements of an RDB file: lengths, strings with their encodings, and the checksum at the end. It reads
  * the file in pieces, so memory is bounded by the longest string that is not skipped.
  */
-import { CommandError, EXIT } from "../../../common/exit.js";
+
+/** The bytes are not in Redis's format. A tool that meets this error ends with the code for bad data. */
+export class DamagedRdb extends Error {
+  readonly code = "DATA";
+  readonly exitCode = 3;
+}
 
 const CHUNK_BYTES = 1 << 20;
 
@@ -55,8 +60,8 @@ export class RdbBytes {
     return this.#source.size - this.position;
   }
 
-  damaged(why: string): CommandError {
-    return new CommandError(EXIT.data, `${this.#source.name}: ${why} at byte ${this.position}`);
+  damaged(why: string): DamagedRdb {
+    return new DamagedRdb(`${this.#source.name}: ${why} at byte ${this.position}`);
   }
 
   /** Returns the next bytes. They stay valid after later calls. */

@@ -1,9 +1,9 @@
 /** The types of values in RDB files other than strings: how to read them, or at least to find their end. */
-import { Hash } from "../../../../values/structures/hash.js";
-import { List } from "../../../../values/structures/list.js";
-import { MemberSet } from "../../../../values/structures/set.js";
-import { SortedSet } from "../../../../values/structures/sorted-set.js";
-import { type RedisKind, SourceStructure } from "../source-key.js";
+import { Hash } from "../../values/structures/hash.js";
+import { List } from "../../values/structures/list.js";
+import { MemberSet } from "../../values/structures/set.js";
+import { SortedSet } from "../../values/structures/sorted-set.js";
+import { type RedisKind, SourceStructure } from "./source-structure.js";
 import type { RdbBytes } from "./bytes.js";
 import { readIntset, readListpack, readZiplist, readZipmap } from "./packed.js";
 import { readStream } from "./stream.js";
