@@ -8,6 +8,7 @@ import { itemOfDump, itemsOfRdb } from "../../src/tools/transfer/redis/rdb-file.
 import { hasRedis } from "../support/redis-server.mjs";
 import { valueOf } from "./contents.js";
 import { startRedis, valueOfItem } from "./redis-servers.js";
+import { openPayload, payloadOf, rdbString } from "../../src/redis/rdb/payload.js";
 
 const SEED = Number(process.env.PLOGDB_SEED ?? 1);
 const PLACE = { database: 0, key: "k", expiryMs: 0 };
@@ -93,4 +94,14 @@ it(`reads a changed value or calls it damaged (PLOGDB_SEED=${SEED})`, () => {
     }
   });
   fc.assert(property, { seed: SEED, numRuns: 1000, unbiased: true });
+});
+
+it("reads a payload that it has written, and no changed one", () => {
+  const property = fc.property(word, fc.nat(), (text, place) => {
+    const payload = payloadOf(rdbString(text));
+    const at = place % payload.length;
+    expect(openPayload(payload)?.body.text()).toBe(text);
+    expect(openPayload(payload.with(at, ~(payload[at] ?? 0)))).toBeNull();
+  });
+  fc.assert(property, { seed: SEED });
 });

@@ -2,6 +2,7 @@
  * Reads the basic elements of an RDB file: lengths, strings with their encodings, and the checksum at the end. It reads
  * the file in pieces, so memory is bounded by the longest string that is not skipped.
  */
+import { Checksum, CHECKSUM_BYTES } from "./checksum.js";
 
 /** The bytes are not in Redis's format. A tool that meets this error ends with the code for bad data. */
 export class DamagedRdb extends Error {
@@ -18,16 +19,6 @@ const INT32 = 2;
 const LZF = 3;
 /** Three bytes of LZF stand for at most 264 bytes. */
 const MAX_LZF_GROWTH = 88;
-
-/** Lookup table for CRC-64 (Jones polynomial, reflected), split into the low and the high 32 bits of each entry. */
-const CRC_LOW = new Uint32Array(256);
-const CRC_HIGH = new Uint32Array(256);
-for (let byte = 0; byte < 256; byte++) {
-  let crc = BigInt(byte);
-  for (let bit = 0; bit < 8; bit++) crc = (crc & 1n) === 1n ? (crc >> 1n) ^ 0x95ac_9329_ac4b_c9b5n : crc >> 1n;
-  CRC_LOW[byte] = Number(crc & 0xffff_ffffn);
-  CRC_HIGH[byte] = Number(crc >> 32n);
-}
 
 /** A file, or bytes in memory. */
 export interface ByteSource {
@@ -46,8 +37,7 @@ export class RdbBytes {
   readonly #source: ByteSource;
   #buffer = Buffer.alloc(0);
   #at = 0;
-  #crcLow = 0;
-  #crcHigh = 0;
+  readonly #checksum = new Checksum();
   /** Bytes read so far. */
   position: number;
 
@@ -109,17 +99,8 @@ export class RdbBytes {
   /** Adds the next bytes to the checksum, and returns where they begin in the buffer. */
   #pass(count: number): number {
     if (count > this.#buffer.length - this.#at) this.#fill(count);
-    const bytes = this.#buffer;
     const at = this.#at;
-    let low = this.#crcLow;
-    let high = this.#crcHigh;
-    for (let i = at; i < at + count; i++) {
-      const index = (low ^ (bytes[i] ?? 0)) & 0xff;
-      low = ((low >>> 8) | (high << 24)) ^ (CRC_LOW[index] ?? 0);
-      high = (high >>> 8) ^ (CRC_HIGH[index] ?? 0);
-    }
-    this.#crcLow = low;
-    this.#crcHigh = high;
+    this.#checksum.add(this.#buffer, at, at + count);
     this.position += count;
     this.#at += count;
     return at;
@@ -129,11 +110,9 @@ export class RdbBytes {
    * Reads the stored checksum, and compares it with the CRC of all bytes before it. A stored zero means no checksum.
    */
   checksum(): void {
-    const [low, high] = [this.#crcLow >>> 0, this.#crcHigh >>> 0];
-    const stored = this.take(8);
-    const [storedLow, storedHigh] = [stored.readUInt32LE(0), stored.readUInt32LE(4)];
-    if (storedLow === 0 && storedHigh === 0) return;
-    if (low !== storedLow || high !== storedHigh) throw this.damaged("the checksum of the file is wrong");
+    const [computed, stored] = [this.#checksum.bytes(), this.take(CHECKSUM_BYTES)];
+    if (stored.some((byte) => byte !== 0) && !stored.equals(computed))
+      throw this.damaged("the checksum of the file is wrong");
   }
 
   u8(): number {
