@@ -9,7 +9,7 @@
  */
 export const PROTOCOL_VERSION = 12;
 /** The newest version that has changed a stored format. No group's level is higher, which keeps the way back open. */
-export const NEWEST_LEVEL = 11;
+export const NEWEST_LEVEL = 12;
 /** A group rises to this level by itself. Higher ones need all nodes of the cluster (P35). */
 export const NEWEST_GROUP_LEVEL = 9;
 /** Peers that support only lower versions are refused. */
@@ -39,6 +39,8 @@ export const DATABASES_VERSION = 8;
 
 /** Stamps, kinds, pages and the fields of transactions. Any node can meet them in a key of any group. */
 export const TRANSACTIONS_LEVEL = 11;
+/** The stored forms and rules of version 0.4.0, which an older node would misread. */
+export const GROWTH_LEVEL = 12;
 
 /** Each version of plogdb, oldest first, with the newest protocol version that it supports. */
 export const RELEASES = [

@@ -1,14 +1,15 @@
 /**
- * Finds out when all nodes of the cluster support the newest level, and then raises the replicas of this node to it
+ * Finds out when all nodes of the cluster support a level, and then raises the replicas of this node to it
  * (P35). Until then, each node can go back to the older release.
  */
 import type { Clock, TimerHandle } from "../base/clock.js";
 import { ByteWriter } from "../base/cursor.js";
-import { NEWEST_LEVEL } from "../base/levels.js";
+import { GROWTH_LEVEL, TRANSACTIONS_LEVEL } from "../base/levels.js";
 import { encodeKeyCall, type LevelCall } from "../codec/key-call.js";
 import type { Relay } from "../mesh/relay.js";
 
 export interface ClusterLevelParts {
+  readonly level: number;
   readonly clock: Clock;
   readonly relay: Pick<Relay, "send">;
   /** The other nodes that have replicas. */
@@ -16,7 +17,7 @@ export interface ClusterLevelParts {
   /** The replicas of this node. Without any, it may not know the whole cluster. */
   readonly replicas: () => readonly { readonly isServing: boolean; readonly knownLevel: number }[];
   /** Called once. */
-  readonly onReached: () => void;
+  readonly onReached: (level: number) => void;
 }
 
 const REPORT_TICKS = 200;
@@ -44,7 +45,7 @@ export class ClusterLevel {
   /** True if the cluster is being upgraded. A node on a new disk at first knows neither this nor the opposite. */
   get isBelow(): boolean {
     if (this.#isReached) return false;
-    const hasOlderPeer = this.#parts.replicas().some(({ knownLevel }) => knownLevel < NEWEST_LEVEL);
+    const hasOlderPeer = this.#parts.replicas().some(({ knownLevel }) => knownLevel < this.#parts.level);
     return hasOlderPeer || this.#reportsWhileServing >= REPORTS_UNTIL_BELOW;
   }
 
@@ -59,7 +60,7 @@ export class ClusterLevel {
     if (this.#isReached) return;
     this.#isReached = true;
     this.close();
-    this.#parts.onReached();
+    this.#parts.onReached(this.#parts.level);
     this.#send("has-level", this.#parts.others());
   }
 
@@ -71,7 +72,7 @@ export class ClusterLevel {
   }
 
   receive(from: string, { type, number }: LevelCall): void {
-    if (number < NEWEST_LEVEL) return;
+    if (number < this.#parts.level) return;
     if (type === "has-level") this.reach();
     else if (this.#isReached) this.#send("has-level", [from]);
     else {
@@ -94,11 +95,56 @@ export class ClusterLevel {
   /** Older releases pass messages of this channel on, and drop those that they do not know. */
   #send(type: LevelCall["type"], to: readonly string[]): void {
     const out = new ByteWriter();
-    encodeKeyCall(out, { type, number: NEWEST_LEVEL });
+    encodeKeyCall(out, { type, number: this.#parts.level });
     this.#parts.relay.send("keys", to, out.copy());
   }
 
   close(): void {
     this.#timer.cancel();
+  }
+}
+
+/** The levels that need all nodes. The higher one is always told first, so that a replica stores only one of them. */
+export class ClusterLevels {
+  readonly transactions: ClusterLevel;
+  readonly growth: ClusterLevel;
+
+  constructor(parts: Omit<ClusterLevelParts, "level">) {
+    const onReached = (level: number): void => {
+      parts.onReached(level);
+      this.transactions.reach();
+    };
+    this.growth = new ClusterLevel({ ...parts, level: GROWTH_LEVEL, onReached });
+    this.transactions = new ClusterLevel({ ...parts, level: TRANSACTIONS_LEVEL });
+  }
+
+  /** The highest level that is reached, or 0. */
+  get reached(): number {
+    return this.growth.isReached ? GROWTH_LEVEL : this.transactions.isReached ? TRANSACTIONS_LEVEL : 0;
+  }
+
+  /** True from the lowest of these levels on. */
+  get isReached(): boolean {
+    return this.transactions.isReached;
+  }
+
+  reach(level: number): void {
+    if (level >= GROWTH_LEVEL) this.growth.reach();
+    else if (level >= TRANSACTIONS_LEVEL) this.transactions.reach();
+  }
+
+  onOpened(replica: { readonly isServing: boolean; raiseLevel(level: number): void }): void {
+    replica.raiseLevel(this.reached);
+    for (const level of [this.growth, this.transactions]) if (!level.isReached) level.onOpened(replica);
+  }
+
+  receive(from: string, call: LevelCall): void {
+    this.growth.receive(from, call);
+    this.transactions.receive(from, call);
+  }
+
+  close(): void {
+    this.growth.close();
+    this.transactions.close();
   }
 }

@@ -28,7 +28,7 @@ import type { Replica } from "../replica/replica.js";
 import type { ReplicaSet } from "./replica-set.js";
 import type { ChangeListener, ReplySink } from "../values/keys.js";
 import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../replica/service.js";
-import { ClusterLevel } from "./cluster-level.js";
+import { ClusterLevels } from "./cluster-level.js";
 import { openTransactions } from "./open-transactions.js";
 import { hashKey } from "../base/hash.js";
 import { hashBytes } from "../base/hash.js";
@@ -77,7 +77,7 @@ export class Node implements KeyService {
   readonly commits: Transactions;
   readonly pages: Pages;
   readonly executor: Executor;
-  readonly #level: ClusterLevel;
+  readonly #level: ClusterLevels;
   readonly #parts: GroupedParts;
   readonly #replicas: ReplicaSet;
   readonly #remote: RemoteKeys;
@@ -101,12 +101,11 @@ export class Node implements KeyService {
       replica.attach({
         transactions: this.commits.figures,
         onBlocked: (key) => this.commits.unblock(key),
-        onLevel: () => this.#level.reach(),
+        onLevel: (level) => this.#level.reach(level),
         pages: this.pages,
         onTreeRemoved: (root) => this.pages.freeTree(root),
       });
-      if (this.#level.isReached) replica.raiseLevel();
-      else this.#level.onOpened(replica);
+      this.#level.onOpened(replica);
       replica.listen(this.#onChange);
     };
     const judge = (): void => {
@@ -140,15 +139,15 @@ export class Node implements KeyService {
     });
   }
 
-  #newLevel(): ClusterLevel {
+  #newLevel(): ClusterLevels {
     const { clock, relay, layout, nodeId } = this.#parts;
-    return new ClusterLevel({
+    return new ClusterLevels({
       clock,
       relay,
       replicas: () => this.#all(),
       others: () => layout.nodeIds.filter((id) => id !== nodeId && layout.hasReplica(id)),
-      onReached: () => {
-        for (const replica of this.#all()) replica.raiseLevel();
+      onReached: (level) => {
+        for (const replica of this.#all()) replica.raiseLevel(level);
       },
     });
   }
@@ -196,7 +195,7 @@ export class Node implements KeyService {
     const { layout, nodeId } = this.#parts;
     return openTransactions({
       ...this.#parts,
-      level: this.#level,
+      level: this.#level.transactions,
       isClosing: () => this.#isClosing,
       rankOf: (key) => this.#reachableHolders(key).indexOf(nodeId),
       readEntry: (key, how, sink) => {
@@ -208,9 +207,9 @@ export class Node implements KeyService {
     });
   }
 
-  /** True once all nodes are known to support the newest protocol level (P35). */
-  get hasNewestLevel(): boolean {
-    return this.#level.isReached;
+  /** The protocol level that all nodes are known to support, from 11 on. Else 0 (P35). */
+  get clusterLevel(): number {
+    return this.#level.reached;
   }
 
   get isCutOff(): boolean {
@@ -259,7 +258,7 @@ export class Node implements KeyService {
   }
 
   #writeHere(key: Key, operation: AnyOperation, sink: ReplySink, tag: number): void {
-    if (isTransactional(operation)) this.#level.reach(); // its sender has reached the level
+    if (isTransactional(operation)) this.#level.transactions.reach(); // its sender has reached the level
     this.#writeAt(this.#parts.layout.groupOf(key), key, operation, sink, tag);
   }
 

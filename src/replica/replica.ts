@@ -350,7 +350,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     node: Pick<TurnLoop, "onBlocked" | "onTreeRemoved"> & {
       readonly pages: PageFigures;
       readonly transactions: TransactionFigures;
-      readonly onLevel: () => void;
+      readonly onLevel: (level: number) => void;
     },
   ): void {
     this.#turns.onBlocked = node.onBlocked;
@@ -358,12 +358,12 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     this.#pages = node.pages;
     this.#transactions = node.transactions;
     this.#sessions.onClusterLevel = node.onLevel;
-    if (this.#parts.identity.level >= NEWEST_LEVEL) node.onLevel();
+    node.onLevel(this.#parts.identity.level);
   }
 
-  /** All nodes of the cluster support the newest level (P35). */
-  raiseLevel(): void {
-    if (!this.#isOver()) this.#sessions.raiseLevel(NEWEST_LEVEL);
+  /** All nodes of the cluster support this level (P35). */
+  raiseLevel(level: number): void {
+    if (!this.#isOver()) this.#sessions.raiseLevel(level);
   }
 
   groupStats(): readonly GroupStats[] {

@@ -2,6 +2,7 @@
  * Whole nodes in one thread, on virtual time. Each is opened by the function that a server calls, on a machine whose
  * clock, sockets, disk and seed are simulated. Callers start, kill and pause the processes here.
  */
+import { NEWEST_LEVEL } from "../base/levels.js";
 import { assert } from "../base/assert.js";
 import { Random } from "../base/random.js";
 import { type ClusterMap, firstMap, type MapNode } from "../map/index.js";
@@ -170,7 +171,7 @@ export class SimulatedNodes {
   get isServing(): boolean {
     return this.members.every(({ process }) => {
       const node = process?.opened?.node;
-      return node?.hasNewestLevel === true && node.stats().state === "serving" && node.now().refusal === null;
+      return node?.clusterLevel === NEWEST_LEVEL && node.stats().state === "serving" && node.now().refusal === null;
     });
   }
 

@@ -11,6 +11,7 @@ function newLevel(others: readonly string[], replicas = [{ isServing: true, know
   const time = new VirtualTime();
   const clock = new VirtualClock(time, new ProcessSwitch(), { wallOffsetMs: 0 });
   const level = new ClusterLevel({
+    level: NEWEST_LEVEL,
     clock,
     relay: { send: () => [] },
     others: () => others,

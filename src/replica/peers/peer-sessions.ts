@@ -112,7 +112,7 @@ export class PeerSessions {
   #nextNoteTick = 0;
   #stallEndedUs = 0;
   /** Called when this replica learns that all nodes of the cluster support the newest level (P35). */
-  onClusterLevel: () => void = () => undefined;
+  onClusterLevel: (level: number) => void = () => undefined;
 
   constructor(host: PeerSessionsHost) {
     this.#host = host;
@@ -420,7 +420,7 @@ export class PeerSessions {
       context.level = Math.max(context.level, level);
     });
     for (const peer of this.peers) this.#reportLevel(peer);
-    if (level === NEWEST_LEVEL) this.onClusterLevel();
+    this.onClusterLevel(level);
   }
 
   #confirmBootstrap(peer: Peer): void {
@@ -430,8 +430,8 @@ export class PeerSessions {
     if (this.#confirmedBootstrap.size < this.peers.length) return;
     identity.bootstrapped = true;
     // The first groups bootstrap only in a new cluster, which has no older release to go back to (P35).
-    if (!this.#host.isAdded && this.peers.every(({ version }) => version >= NEWEST_LEVEL))
-      this.raiseLevel(NEWEST_LEVEL);
+    const level = Math.min(NEWEST_LEVEL, ...this.peers.map(({ version }) => version));
+    if (!this.#host.isAdded && level >= TRANSACTIONS_LEVEL) this.raiseLevel(level);
     this.#host.saveIdentity(() => this.#host.onBootstrapped());
   }
 
