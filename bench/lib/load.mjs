@@ -45,7 +45,7 @@ function keysByShare(keys, shares) {
 }
 
 /** With `sliceMs`, the result has `slices`: operations and p99 of each slice of the measured time. */
-function run(connections, { requests, readShare, keys, shares, warmupMs, measureMs, sliceMs = 0 }) {
+function run(connections, { requests, requestsByNode, readShare, keys, shares, warmupMs, measureMs, sliceMs = 0 }) {
   const lists = shares === undefined ? null : keysByShare(keys, shares);
   return new Promise((resolve) => {
     const latencies = [];
@@ -79,7 +79,9 @@ function run(connections, { requests, readShare, keys, shares, warmupMs, measure
       });
     };
     const loop = (connection, client) => {
-      const senders = requests?.map((commands) => connection.senderOf(commands));
+      const senders = (requestsByNode?.[client % requestsByNode.length] ?? requests)?.map((commands) =>
+        connection.senderOf(commands),
+      );
       let turn = client;
       let sentMs = 0;
       let isRead = false;

@@ -7,7 +7,7 @@ import type { Logger } from "pino";
 import { replicaOrder } from "../config/config.js";
 import type { Address, Durability, NodeEntry } from "../config/index.js";
 import { type OptionNames, warnOfUnknownOptions } from "../config/known-options.js";
-import { NO_PLACEMENT, placementOf } from "../map/placement.js";
+import { GROUPINGS, NO_PLACEMENT, placementOf } from "../map/placement.js";
 import { DEFAULT_SCRUB_BYTES_PER_SECOND, DEFAULT_SIZE_BYTES, largestValueBytes } from "../config/schema.js";
 import { parseAddress, type Parsed, parseName, parseSize } from "../config/units.js";
 import { DEFAULT_REPAIR } from "../replica/common/options.js";
@@ -48,6 +48,8 @@ export interface NodeOptions {
    * has only this node.
    */
   readonly nodes: Readonly<Record<string, string | NodeAddress>>;
+  /** How six or more `nodes` form their first groups. "separate" is faster. Default: "overlapping". Never change it. */
+  readonly groups?: "separate" | "overlapping";
   /** Addresses of some nodes of a running cluster. This node gets keys when it is added, or replaces another one. */
   readonly join?: readonly string[];
   /** The zone of a node that is alone in `nodes`, as with `join`. Otherwise give each node its zone in `nodes`. */
@@ -100,6 +102,7 @@ const NODE_NAMES: OptionNames<NodeOptions> = {
   node: true,
   data: true,
   nodes: true,
+  groups: true,
   join: true,
   zone: true,
   listen: true,
@@ -141,7 +144,9 @@ export function settingsOf(options: NodeOptions): NodeSettings {
   warnOfUnknownOptions("openNode", options, NODE_NAMES);
   const nodes = nodeEntries(options);
   const join = options.join === undefined ? undefined : joinOf(options.join, nodes);
-  const placement = join === undefined ? placementOf(nodes) : NO_PLACEMENT;
+  if (options.groups !== undefined && !GROUPINGS.includes(options.groups))
+    refuse("groups", `is ${GROUPINGS.join(" or ")}`);
+  const placement = join === undefined ? placementOf(nodes, options.groups) : NO_PLACEMENT;
   if (typeof placement === "string") refuse("nodes", placement);
   const own = nodes.find((entry) => entry.id === options.node);
   if (own === undefined) {

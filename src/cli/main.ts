@@ -143,6 +143,7 @@ interface MoveFlags extends ClusterFlags {
   readonly wait?: boolean;
   readonly anyway?: boolean;
   readonly by?: string;
+  readonly overlapping?: boolean;
 }
 
 const moveCommands = async () => import("./admin/move-slots.js");
@@ -172,7 +173,8 @@ function addMoves(cluster: Command): void {
   ).action(async (slots: string, nodes: string, flags: MoveFlags) =>
     finish(await (await moveCommands()).moveSlots(flags, slots, nodes, makeOutput(flags))),
   );
-  moving(cluster.command("rebalance"), "give every group of nodes an equal share of the slots")
+  moving(cluster.command("rebalance"), "form as few groups of nodes as possible, with equal shares of the slots")
+    .option("--overlapping", "keep each node in about four groups")
     .option("--by <slots|bytes>", "what is to be equal", "slots")
     .action(async (flags: MoveFlags) => finish(await (await moveCommands()).rebalance(flags, makeOutput(flags))));
   asking(cluster.command("moves <pause|resume>"), "stop moving slots (pause), or continue (resume)").action(

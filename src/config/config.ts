@@ -175,7 +175,7 @@ function assemble(file: ConfigFile, baseDir: string): ServerConfig {
   const { workers = 1 } = file;
   const machines = machinesOf(file);
   const nodes = machines.flatMap((one) => workerEntries(one, workers)).map((node, replica) => ({ ...node, replica }));
-  const placement = file.join === undefined ? placementOfMachines(machines, workers) : NO_PLACEMENT;
+  const placement = file.join === undefined ? placementOfMachines(machines, workers, file.groups) : NO_PLACEMENT;
   if (typeof placement === "string") throw new Error(`the schema let pass: nodes ${placement}`);
   const sizeBytes = Math.floor((file.storage?.size ?? DEFAULT_SIZE_BYTES) / BLOCK_BYTES) * BLOCK_BYTES;
   return {

@@ -5,7 +5,7 @@
 import { z } from "zod";
 import { byParameter, type ParameterName, parameterText, parseParameter, type ServerParameters } from "./parameters.js";
 import { parsePasswordHash, type PasswordHash } from "./password.js";
-import { placementOfMachines } from "../map/placement.js";
+import { GROUPINGS, placementOfMachines } from "../map/placement.js";
 import { formatAddress, type Address } from "./server-config.js";
 import { formatSize, isLoopback, type Parsed, parseAddress, parseHours, parseName, parseSize, show } from "./units.js";
 import { MOST_WORKERS } from "../base/workers.js";
@@ -204,6 +204,7 @@ const shape = mapOf({
   cluster: name("cluster: demo"),
   node: name("node: n1"),
   workers: countFrom(1, MOST_WORKERS, "workers: 4").optional(),
+  groups: oneOf(GROUPINGS).optional(),
   data: z
     .array(filePath("./data/n1"), { error: listError })
     .min(1, { error: listError })

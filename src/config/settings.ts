@@ -38,6 +38,7 @@ export const SETTINGS: readonly Setting[] = [
   setting("cluster", "--cluster <name>", "cluster id"),
   setting("node", "--node <id>", "id of this node"),
   setting("workers", "--workers <count>", "processes that share the keys of each machine; one per two cores"),
+  setting("groups", "--groups <kind>", "separate or overlapping: the first groups of six or more nodes"),
   setting("data", "--data <path...>", "volumes: directories or block devices"),
   setting("listen", "--listen <host:port>", "address for clients"),
   setting("peer", "--peer <host:port>", "address for the other nodes"),

@@ -58,7 +58,8 @@ export class KnownMap {
   #moving!: readonly SlotRange[];
   #bySlot: readonly GroupInUse[] | null = null;
   #hasAddedGroups = false;
-  #hasWorkers = false;
+  /** No chain of groups joins all nodes. */
+  #isDivided = false;
 
   constructor(nodes: readonly MapNode[] = [], placement: Placement = NO_PLACEMENT) {
     this.#configured = nodes;
@@ -122,7 +123,7 @@ export class KnownMap {
 
   /** True if each node is connected with all others, and not only with those that hold some of the same keys. */
   get areAllConnected(): boolean {
-    return this.hasAddedGroups || this.#hasWorkers || this.nodes.length > MASKED_NODES;
+    return this.hasAddedGroups || this.#isDivided || this.nodes.length > MASKED_NODES;
   }
 
   /** True if slots move or have moved. Slots can move between any two groups, even if these share no node. */
@@ -260,7 +261,9 @@ export class KnownMap {
     this.#ranges = holders(map);
     this.#moving = map.ranges.filter(({ stage }) => stage !== "held");
     this.#hasAddedGroups = map.groups.some(({ isAdded }) => isAdded);
-    this.#hasWorkers = map.groups.some(({ members: [first = ""] }) => workerOf(first).count > 1);
+    const places = map.groups.flatMap(({ members }) => members);
+    const areSeparate = map.groups.length > 1 && new Set(places).size === places.length;
+    this.#isDivided = areSeparate || map.groups.some(({ members: [first = ""] }) => workerOf(first).count > 1);
     this.#bySlot = null;
   }
 }

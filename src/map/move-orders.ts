@@ -19,6 +19,7 @@ import { membersKey, orderedNodes } from "./move-plan.js";
 import type { ConfiguredCluster } from "./replacement.js";
 import { targetGroups } from "./target-groups.js";
 import { machineOf, nodesNamed, shareMachine } from "../base/workers.js";
+import type { Grouping } from "./placement.js";
 
 const USUAL_COPIES = 3;
 const SAME_MACHINE = "one machine would hold two copies of a key: name workers of different machines";
@@ -121,12 +122,17 @@ function cut<T extends SlotInterval>(one: T, { first, last }: SlotInterval): T[]
   return parts.filter((part) => part.first <= part.last);
 }
 
-/** Gives each group an equal share of the slots again, and releases pinned slots. */
-export function rebalanced(map: ClusterMap, first: FirstOrder): ClusterMap | string {
+/** Gives each group an equal share of the slots again, and releases pinned slots. Without `grouping`, most groups stay. */
+export function rebalanced(map: ClusterMap, first: FirstOrder, grouping?: Grouping): ClusterMap | string {
   if (orderedNodes(map).length === 1) return map;
   const begun = withOrder(map, first);
   if (typeof begun === "string") return begun;
-  const next = ordered({ ...begun, order: { ...begun.order, pinned: [] } }, orderedNodes(map));
+  const next = ordered(
+    { ...begun, order: { ...begun.order, pinned: [] } },
+    orderedNodes(map),
+    copiesIn(begun.order),
+    grouping,
+  );
   if (typeof next === "string" || map.order === undefined) return next;
   return JSON.stringify(next.order) === JSON.stringify(map.order) ? map : next;
 }
@@ -183,10 +189,15 @@ function copiesIn({ groups }: MoveOrder): number {
 }
 
 /** The next version, in which the keys are spread over these nodes. */
-function ordered(map: OrderedMap, ids: readonly string[], copies = copiesIn(map.order)): ClusterMap | string {
+function ordered(
+  map: OrderedMap,
+  ids: readonly string[],
+  copies = copiesIn(map.order),
+  grouping?: Grouping,
+): ClusterMap | string {
   const { nodes = [], order } = map;
   const placed = ids.map((id) => ({ id, zone: nodes.find((node) => node.id === id)?.zone ?? id }));
-  const groups = targetGroups(placed, copies, order.groups);
+  const groups = targetGroups(placed, copies, order.groups, grouping);
   if (typeof groups === "string") return `the cluster would ${groups}`;
   const isStaying = ({ members }: { readonly members: readonly string[] }): boolean =>
     members.every((id) => ids.includes(id));

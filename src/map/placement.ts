@@ -22,6 +22,13 @@ export interface PlacedNode {
 
 export type Group = PlacedGroup;
 
+/**
+ * How nodes form groups. "separate": each node is in one, and so has the few peers and large batches of a small cluster.
+ * "overlapping": each is in four, so more nodes share the work of a dead one. Configurations of 0.3.0 mean this.
+ */
+export const GROUPINGS = ["separate", "overlapping"] as const;
+export type Grouping = (typeof GROUPINGS)[number];
+
 export interface Placement {
   readonly groups: readonly Group[];
   /** 32 bits that differ between placements; 0 for a single group. */
@@ -32,7 +39,7 @@ export interface Placement {
 export const NO_PLACEMENT: Placement = { groups: [], digest: 0 };
 
 /** Returns the placement of `nodes`, sorted by id, or a text that names the problem and the fix. */
-export function placementOf(nodes: readonly PlacedNode[]): Placement | string {
+export function placementOf(nodes: readonly PlacedNode[], grouping: Grouping = "overlapping"): Placement | string {
   const count = nodes.length;
   if (count > MOST_NODES) return `has ${count} nodes; at most ${MOST_NODES}`;
   if (count <= LARGEST_SINGLE_GROUP && count % 2 === 1) {
@@ -50,15 +57,19 @@ export function placementOf(nodes: readonly PlacedNode[]): Placement | string {
       "without dividing a zone, as with zones a, b and c of the same size: change the nodes' zones"
     );
   }
-  return withDigest(groupsOf(rows));
+  return withDigest(groupsOf(grouping === "separate" ? columnsOf(rows) : combinationsOf(rows)));
 }
 
 /**
  * The placement for machines with `workers` nodes each. A worker forms its groups only with the workers of the same number.
  * So it has as few groups as its machine would have, and no machine has two copies of a key.
  */
-export function placementOfMachines(machines: readonly PlacedNode[], workers: number): Placement | string {
-  const placement = placementOf(machines);
+export function placementOfMachines(
+  machines: readonly PlacedNode[],
+  workers: number,
+  grouping?: Grouping,
+): Placement | string {
+  const placement = placementOf(machines, grouping);
   if (workers === 1 || typeof placement === "string") return placement;
   if (machines.length < GROUP_SIZE)
     return "has one machine, but workers need three or more: add machines, or remove workers";
@@ -105,8 +116,12 @@ function rowsOf(nodes: readonly PlacedNode[]): string[][] | null {
   return place(0) ? rows : null;
 }
 
+function columnsOf(rows: readonly (readonly string[])[]): string[][] {
+  return (rows[0] ?? []).map((_, column) => rows.map((row) => row[column] ?? ""));
+}
+
 /**
- * Forms the groups. Each node of the first row is combined with one of two neighbouring nodes of the second row, and
+ * Overlapping groups. Each node of the first row is combined with one of two neighbouring nodes of the second row, and
  * one of two of the third row, in all four ways. So each node is in four groups and shares them with at least four
  * other nodes, which take over its load when it dies.
  */
@@ -126,9 +141,8 @@ export function combinationsOf([a = [], b = [], c = []]: readonly (readonly stri
   return all;
 }
 
-function groupsOf(rows: readonly string[][]): Group[] {
+function groupsOf(all: readonly string[][]): Group[] {
   const groups: Group[] = [];
-  const all = combinationsOf(rows);
   for (const [number, members] of all.entries()) {
     const [first, last] = [shareFrom(number, all.length), shareFrom(number + 1, all.length) - 1];
     groups.push({ number, space: freeNamespace(groups, members), members, first, last });

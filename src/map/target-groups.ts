@@ -5,17 +5,16 @@
  * possible remain, so that few slots have to move. Pure functions.
  */
 import { membersKey } from "./move-plan.js";
-import { groupsOfWorkers, MOST_NODES, type PlacedNode } from "./placement.js";
+import { type Grouping, groupsOfWorkers, MOST_NODES, type PlacedNode } from "./placement.js";
 import { machineOf, workerOf } from "../base/workers.js";
 
 /** Limit for the groups of a node. It leaves namespaces in the node's store for old groups while slots move. */
 const MOST_GROUPS_OF_NODE = 12;
-/** A node in this many groups shares them with several others, which take over its work when it dies. */
-const USUAL_GROUPS_OF_NODE = 4;
+const GROUPS_OF_NODE: Readonly<Record<Grouping, number>> = { separate: 1, overlapping: 4 };
 /** How many different group counts are tried, the most promising counts first. */
 const TRIES = 12;
 /**
- * Costs per group by which a node falls below or exceeds USUAL_GROUPS_OF_NODE. For comparison: a node with 10 % more
+ * Costs per group by which a node falls below or exceeds GROUPS_OF_NODE. For comparison: a node with 10 % more
  * than its share costs 0.1.
  */
 const MISSING_GROUP_WEIGHT = 0.1;
@@ -32,12 +31,13 @@ interface Zone {
 
 /**
  * The members of each group, or a text that says why these nodes cannot hold the keys. `copies`: how many nodes hold a
- * key. `present`: the members of the groups that hold keys now.
+ * key. `present`: the members of the groups that hold keys now. A given `grouping` is worth any number of moves.
  */
 export function targetGroups(
   nodes: readonly PlacedNode[],
   copies: number,
   present: readonly (readonly string[])[],
+  grouping?: Grouping,
 ): readonly (readonly string[])[] | string {
   if (nodes.length > MOST_NODES) return `have ${String(nodes.length)} nodes; at most ${String(MOST_NODES)}`;
   if (nodes.length < copies) return `have ${String(nodes.length)} nodes for ${String(copies)} copies of each key`;
@@ -45,10 +45,15 @@ export function targetGroups(
   if (machines.length < copies) return `have ${machines.length} machines for ${copies} copies of each key`;
   const workers = nodes.length / machines.length;
   if (workers === 1 || nodes.some(({ id }) => workerOf(id).count !== workers))
-    return bestGroups(nodes, copies, present);
+    return bestGroups(nodes, copies, present, grouping);
   // All machines have the same workers. These form groups as in the first placement.
   const ofMachines = present.map((members) => members.map(machineOf));
-  const groups = bestGroups(machines, copies, [...new Map(ofMachines.map((one) => [membersKey(one), one])).values()]);
+  const groups = bestGroups(
+    machines,
+    copies,
+    [...new Map(ofMachines.map((one) => [membersKey(one), one])).values()],
+    grouping,
+  );
   return typeof groups === "string" ? groups : groups.flatMap((members) => groupsOfWorkers(members, workers));
 }
 
@@ -56,11 +61,13 @@ function bestGroups(
   nodes: readonly PlacedNode[],
   copies: number,
   present: readonly (readonly string[])[],
+  grouping: Grouping | undefined,
 ): readonly (readonly string[])[] | string {
   const zones = zonesOf(nodes, copies);
+  const moveWeight = grouping === undefined ? MOVE_WEIGHT : 0;
   const costOf = ({ count, cost }: GroupCount, kept: number): number =>
-    cost + MOVE_WEIGHT * (1 - kept / Math.max(count, present.length));
-  const counts = groupCounts(zones)
+    cost + moveWeight * (1 - kept / Math.max(count, present.length));
+  const counts = groupCounts(zones, GROUPS_OF_NODE[grouping ?? groupingOf(present)])
     .map((one) => ({ ...one, least: costOf(one, Math.min(one.count, present.length)) }))
     .toSorted((a, b) => a.least - b.least);
   const candidates = counts.slice(0, TRIES).flatMap((one) => {
@@ -70,6 +77,12 @@ function bestGroups(
   const [best] = candidates.toSorted((a, b) => a.cost - b.cost);
   if (best !== undefined) return best.groups;
   return "have a node with a copy of almost everything, because its zone has few nodes: add nodes there";
+}
+
+/** Separate groups overlap a little too, if the nodes cannot be divided evenly. */
+function groupingOf(groups: readonly (readonly string[])[]): Grouping {
+  const places = groups.flat();
+  return places.length > (GROUPS_OF_NODE.overlapping - 1) * new Set(places).size ? "overlapping" : "separate";
 }
 
 function keptGroups(groups: readonly (readonly string[])[], present: readonly (readonly string[])[]): number {
@@ -115,14 +128,14 @@ interface GroupCount {
   readonly cost: number;
 }
 
-function groupCounts(zones: readonly Zone[]): GroupCount[] {
+function groupCounts(zones: readonly Zone[], usual: number): GroupCount[] {
   const shares = zones.map(({ ids, share }) => share / ids.length);
   const counts: GroupCount[] = [];
   for (let count = 1; count * Math.max(...shares) <= MOST_GROUPS_OF_NODE; count++) {
     const least = Math.min(...shares) * count;
     if (least < 0.999) continue; // each node is in a group
     const excess = Math.max(...shares.map((share) => Math.ceil(share * count - 0.001) / (share * count))) - 1;
-    const more = least - USUAL_GROUPS_OF_NODE;
+    const more = least - usual;
     counts.push({ count, cost: excess + Math.max(more * MORE_GROUP_WEIGHT, -more * MISSING_GROUP_WEIGHT) });
   }
   return counts;

@@ -4,8 +4,8 @@
  * it learns when it has become a member of a group. A member that reaches no majority does the same, because it may
  * have been replaced while it was down. A member that starts asks all nodes too, because its groups may have ended.
  *
- * In a cluster with added groups or workers, and in a very large one, all members are connected. So slots can move
- * between any two groups, and a new map reaches every node at once. map-trust.ts decides which maps count.
+ * In a cluster with added or separate groups or workers, and in a very large one, all members are connected. So slots
+ * can move between any two groups, and a new map reaches every node at once. map-trust.ts decides which maps count.
  *
  * In other clusters, the members of a zone are connected, so that calls on keys stay in their zone. These *shortcuts*
  * carry no other relayed messages.

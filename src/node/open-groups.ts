@@ -141,8 +141,8 @@ function offerOwnCluster({ clusterId, nodeId, self, map, shared }: Parts, done: 
 }
 
 const OTHER_PLACEMENT =
-  "this data directory was written with another placement of slots, because the configuration named other nodes or " +
-  "zones; restore the previous ones";
+  "this data directory was written with another placement of slots, because the configuration named other nodes, " +
+  "zones or groups; restore the previous ones";
 
 /**
  * Compares the placement with the stored one, and stores it on a new disk. A cluster of one group stores no placement.

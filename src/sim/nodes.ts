@@ -6,7 +6,7 @@ import { NEWEST_LEVEL } from "../base/levels.js";
 import { assert } from "../base/assert.js";
 import { Random } from "../base/random.js";
 import { type ClusterMap, firstMap, type MapNode } from "../map/index.js";
-import { NO_PLACEMENT, type Placement, placementOfMachines } from "../map/placement.js";
+import { type Grouping, NO_PLACEMENT, type Placement, placementOfMachines } from "../map/placement.js";
 import type { Node } from "../node/node.js";
 import { type GroupsOptions, type OpenedGroups, openGroups } from "../node/open-groups.js";
 import { StoreOpenError } from "../storage/errors.js";
@@ -56,6 +56,7 @@ export interface NodesOptions extends Partial<Hardware> {
   readonly workers?: number;
   /** Number of zones. By default each machine is a zone of its own. */
   readonly zones?: number;
+  readonly groups?: Grouping;
   readonly tuning?: NodeTuning;
   /** Default: a new one. */
   readonly time?: VirtualTime;
@@ -127,7 +128,7 @@ export class SimulatedNodes {
     const nodes = machines.flatMap(({ id, zone }) =>
       workerNumbers(workers).map((number) => this.add(zone, workerId(id, number, workers)).self),
     );
-    const placement = placementOfMachines(machines, workers);
+    const placement = placementOfMachines(machines, workers, options.groups);
     if (typeof placement === "string") throw new Error(`the cluster ${placement}`);
     this.configured = { nodes, placement };
     this.map = firstMap(placement);

@@ -121,7 +121,7 @@ async function expectDeadKeysKept(cluster: Cluster): Promise<void> {
 }
 
 async function expectDeadKeysForgotten(cluster: Cluster): Promise<void> {
-  // After a restart, a deleted key counts as dead only when the node has learned again that its entry is chosen.
+  // `dead_keys` is an estimate, which can reach 0 a little early.
   await until("all nodes forget the dead keys", async () =>
     (await infos(cluster)).every(
       (info) => info.get("dead_keys") === "0" && Number(info.get("forgotten_keys")) >= DEAD.length,

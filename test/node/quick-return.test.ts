@@ -7,7 +7,7 @@ it("a node that returns on an empty disk before its connections have timed out f
   onTestFinished(() => scene.end());
   scene.operator.carryOut(["three-copies"]);
   scene.until("the first group has ended", () => scene.map.groups.every(({ number }) => number !== 0));
-  scene.untilWhole();
+  scene.run(2500); // until the nodes no longer ask for maps
   const host = scene.host("n1");
   scene.kill(host, "silent");
   scene.wipe(host);

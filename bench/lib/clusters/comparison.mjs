@@ -1,9 +1,9 @@
 // Measures a list of points on plogdb and on other systems, in turns, and relates every rate to that of SET.
 //
 // A point has:
-// - `name`, and `peers`: the other systems that run it, from "other" (the build of --against), "redis" and "etcd";
+// - `name`, and `peers`: the other systems that run it, from "other" (the build of --against), "redis", "etcd" and SIZES;
 // - `requests`: each client sends them by turns. A request is a list of commands, whose words may contain `anyOf`;
-// - optionally `clients`, `isRead`, and `prepare()`, which yields commands that run once before the point;
+// - optionally `clients`, `isRead`, `warmsUp`, and `prepare()`, which yields commands that run once before the point;
 // - instead of `requests`, `load(system, job, options)`, which stands for `measureLoad`.
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
@@ -22,8 +22,15 @@ export const KEYS = 10_000;
 export const VALUE = "v".repeat(120);
 const PREPARE_MS = 60_000;
 
+/** Further clusters of this build, and of the other one. */
+const SIZES = { one: 1, six: 6, nine: 9, "other-one": 1, "other-six": 6 };
+
 /** Always measured, as the unit of `ofSet`. */
-const SET = { name: "set", peers: ["other", "redis"], requests: [[["SET", `string:${anyOf(KEYS)}`, VALUE]]] };
+const SET = {
+  name: "set",
+  peers: ["other", "redis", ...Object.keys(SIZES)],
+  requests: [[["SET", `string:${anyOf(KEYS)}`, VALUE]]],
+};
 
 /** The options of every comparison, for `readBenchOptions`. */
 export function comparisonOptions(points, peers) {
@@ -46,7 +53,15 @@ async function startSystems(home, { size, against, peer }) {
   if (peer.includes("redis") && !hasRedis) throw lacks("redis");
   if (peer.includes("etcd") && etcdVersion() === null) throw lacks("etcd");
   const systems = [await startPlogdb(home, { size })];
-  if (against !== "") systems.push(await startPlogdb(home, { size, command: resolve(against, "dist/cli/main.js") }));
+  const other = { command: resolve(against, "dist/cli/main.js") };
+  if (against !== "") systems.push(await startPlogdb(home, { size, ...other }));
+  for (const name of peer.filter((one) => one in SIZES)) {
+    const isOther = name.startsWith("other");
+    if (isOther && against === "") continue;
+    systems.push(
+      Object.assign(await startPlogdb(home, { size, nodes: SIZES[name], ...(isOther ? other : {}) }), { name }),
+    );
+  }
   if (peer.includes("redis")) systems.push(await startRedis(home));
   if (peer.includes("etcd")) systems.push(await startEtcd(home));
   return systems;
@@ -95,13 +110,18 @@ async function measureAll(home, points, options) {
       .map((system) => ({ point, system, runs: [] })),
   );
   // Transactions and structures use code that SET does not.
-  const first = pairs.find(({ point }) => !point.peers.includes("other") && point.prepare === undefined);
+  const first = pairs.find(
+    ({ point }) => !point.peers.includes("other") && !point.warmsUp && point.prepare === undefined,
+  );
   if (first !== undefined) await measure(first.system, first.point, { ...options, home, seconds: options.warmUp });
   for (let run = 0; run < options.runs; run++) {
     for (const { point, system, runs } of pairs) {
       if (run === 0) await prepare(system, point);
       // The pages that the preparation has replaced are freed some seconds later. That is no cost of the point.
-      if (run === 0 && point.prepare !== undefined && system.name === "plogdb") {
+      const isCold = point.warmsUp
+        ? system.protocol === "resp"
+        : point.prepare !== undefined && system.name === "plogdb";
+      if (run === 0 && isCold) {
         await measure(system, point, { ...options, seconds: options.warmUp });
       }
       runs.push(await measure(system, point, { ...options, home }));

@@ -5,7 +5,7 @@ import { cpuSecondsOf } from "../../../test/support/processes.mjs";
 /** With `tls`, clients and nodes use TLS. `command`: the plogdb command of another checkout. `hosts`: of a Network. */
 export async function startPlogdb(
   dir,
-  { size, cache, nodes = 3, workers = 1, nodeFlags = [], tls = false, command, hosts },
+  { size, cache, nodes = 3, workers = 1, nodeFlags = [], tls = false, command, hosts, groups = "separate" },
 ) {
   const storage = `{ size: ${size}, durability: flush${cache === undefined ? "" : `, cache: ${cache}`} }`;
   const cluster = await Cluster.start({
@@ -13,7 +13,11 @@ export async function startPlogdb(
     nodes,
     workers,
     storage,
-    extra: hosts === undefined ? "logLevel: warn" : "logLevel: warn\nprotectedMode: false",
+    extra: [
+      "logLevel: warn",
+      hosts === undefined ? "" : "protectedMode: false",
+      command === undefined ? `groups: ${groups}` : "", // older releases do not know the option
+    ].join("\n"),
     hosts,
     nodeFlags,
     tls,

@@ -18,6 +18,7 @@ export interface MoveOptions extends AdminOptions {
   readonly anyway?: boolean;
   /** For `rebalance`: what is to be equal, slots or bytes. */
   readonly by?: string;
+  readonly overlapping?: boolean;
 }
 
 export async function addNodes(options: MoveOptions, nodes: readonly string[], output: Output): Promise<ExitCode> {
@@ -61,9 +62,14 @@ export async function moveSlots(options: MoveOptions, slots: string, nodes: stri
 }
 
 export async function rebalance(options: MoveOptions, output: Output): Promise<ExitCode> {
-  const { by = "slots" } = options;
+  const { by = "slots", overlapping = false } = options;
   if (by !== "slots" && by !== "bytes") throw new CommandError(EXIT.usage, `--by ${by}: use slots or bytes`);
-  const order = await giveOrder(options, { kind: by === "slots" ? "rebalance" : "rebalance-bytes" });
+  if (by === "bytes" && overlapping)
+    throw new CommandError(EXIT.usage, "--by bytes keeps the groups: use --overlapping alone first");
+  const bySlots = overlapping
+    ? ({ kind: "rebalance", groups: "overlapping" } as const)
+    : ({ kind: "rebalance" } as const);
+  const order = await giveOrder(options, by === "slots" ? bySlots : { kind: "rebalance-bytes" });
   const left = slotsToMove(order);
   output.event("rebalance", { by, slotsLeft: left });
   output.line(`every group gets an equal share of the ${by}: ${left} slots move`);

@@ -40,6 +40,7 @@ export async function giveOrder(options: AdminOptions, command: MoveCommand): Pr
 
 function wordsOf(command: MoveCommand): string[] {
   if (command.kind === "replace") return ["REPLACE", command.node, command.by];
+  if (command.kind === "rebalance" && command.groups === "overlapping") return ["MOVES", "REBALANCE-OVERLAPPING"];
   const anyway = "isForced" in command && command.isForced === true ? "-ANYWAY" : "";
   const words = ["MOVES", command.kind.toUpperCase() + anyway];
   if (command.kind === "replicas") words.push(String(command.copies));

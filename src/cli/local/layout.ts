@@ -200,6 +200,7 @@ function configText(plan: ClusterPlan, node: LocalNode, sizeBytes: number): stri
     "# changes addresses only. Paths are relative to this file.\n" +
     `cluster: local\nnode: ${node.id}\ndata: [./store]\n` +
     (plan.workers === 1 ? "" : `workers: ${plan.workers}\n`) +
+    (plan.nodes.length > 3 && plan.nodes.length % 3 === 0 ? "groups: separate\n" : "") +
     `listen: ${HOST}:${node.clientPort}\npeer: ${HOST}:${node.peerPort}\nhttp: ${HOST}:${node.httpPort}\n` +
     `nodes:\n${nodes.join("")}` +
     `storage: { size: ${formatBytes(sizeBytes)}, durability: flush }\n`

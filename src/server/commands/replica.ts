@@ -122,6 +122,7 @@ const SYNTAX = error(
 
 function moveCommand(args: Arguments): MoveCommand | null {
   const kind = args.latin1(2).toLowerCase();
+  if (kind === "rebalance-overlapping") return args.argc === 3 ? { kind: "rebalance", groups: "overlapping" } : null;
   if (kind === "rebalance" || kind === "rebalance-bytes" || kind === "pause" || kind === "resume")
     return args.argc === 3 ? { kind } : null;
   if (kind === "add") return args.argc > 3 ? { kind, nodes: wordsFrom(args, 3) } : null;

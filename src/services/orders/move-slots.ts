@@ -29,6 +29,7 @@ import type { NodeReport } from "../monitoring/cluster-report.js";
 import type { ClusterQueries } from "../monitoring/cluster-queries.js";
 import type { SlotSizes } from "./slot-sizes.js";
 import { nodesNamed } from "../../base/workers.js";
+import { GROUPINGS } from "../../map/placement.js";
 
 const nodesShape = z.array(z.string()).readonly();
 const isForced = z.boolean().optional();
@@ -40,7 +41,8 @@ export const moveCommandShape = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("replace"), node: z.string(), by: z.string() }),
   z.object({ kind: z.literal("move"), first: z.int(), last: z.int(), nodes: nodesShape }),
   z.object({ kind: z.literal("rebalance-bytes") }),
-  z.object({ kind: z.enum(["rebalance", "pause", "resume"]) }),
+  z.object({ kind: z.literal("rebalance"), groups: z.enum(GROUPINGS).optional() }),
+  z.object({ kind: z.enum(["pause", "resume"]) }),
 ]);
 export type MoveCommand = z.infer<typeof moveCommandShape>;
 
@@ -130,7 +132,7 @@ function ordered(
     case "move":
       return withPinnedSlots(map, first, command, command.nodes);
     case "rebalance":
-      return rebalanced(map, first);
+      return rebalanced(map, first, command.groups ?? "separate");
     case "pause":
     case "resume":
       return withPause(map, command.kind === "pause");

@@ -30,6 +30,7 @@ export interface NodesPlan {
   /** See NodesOptions. */
   readonly workers?: number;
   readonly zones?: number;
+  readonly groups?: "separate";
   readonly capacityBytes?: number;
   /** Ordered one after the other, while clients work and faults occur. */
   readonly changes: readonly Change[];

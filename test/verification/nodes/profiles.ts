@@ -60,6 +60,7 @@ const ZONES: Profile = {
   plan: (random) => ({
     ...oneOf(random, [
       { nodes: 6, zones: 3 },
+      { nodes: 6, zones: 3, groups: "separate" },
       { nodes: 3, workers: 2 },
     ]),
     changes: oneOf(random, [["replace"], ["replace", "shrink"], ["shrink"]] as const),
