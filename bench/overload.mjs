@@ -40,7 +40,7 @@ function residentMib(system) {
 }
 
 async function once(home) {
-  const system = await startPlogdb(home, { size: "1GiB" });
+  const system = await startPlogdb(home, { size: "1GiB", extra: "timeouts: { overloadMs: 0 }" });
   await fillSystem(system, KEYS, VALUE_BYTES);
   let peak = 0;
   for (const clients of PEAK_CLIENTS) peak = Math.max(peak, await closedLoop(system, clients));

@@ -16,14 +16,14 @@ const GROWN = ["other", "redis", "six", "other-six"];
 
 const jobsThrough = (servers) => (system, job) => measureLoad(system, { ...job, servers }, "queue-load.mjs");
 
-/** With `isDirect`, each connection has only keys for which its node comes first, as those of a cluster client. */
+/** With `isDirect`, each connection has only keys of its node, which no other node gets, as those of a cluster client. */
 const pipelines = (isDirect, setUp) => async (system, job) => {
   const holders = await system.portsBySlot();
   const tags = Array.from({ length: 100 * DEPTH }, (_, at) => `{${at}}`);
   const keysAt = (port) =>
     isDirect
       ? tags
-          .filter((tag) => holders[slotOfKey(Buffer.from(tag))][0] === port)
+          .filter((tag, at) => holders[slotOfKey(Buffer.from(tag))].toSorted()[at % 3] === port)
           .slice(0, DEPTH)
           .map((tag) => `${tag}${anyOf(Math.round(PIPELINE_KEYS / DEPTH / system.ports.length))}`)
       : new Array(DEPTH).fill(`piped:${anyOf(PIPELINE_KEYS)}`);

@@ -38,7 +38,7 @@ export const CONFIG_NAMES: OptionNames<ServerConfig> = {
   },
   repair: { keysPerSecond: true, bytesPerSecond: true, verifySeconds: true },
   collection: true,
-  timeouts: { requestMs: true, cutOffMs: true },
+  timeouts: { requestMs: true, cutOffMs: true, overloadMs: true },
   limits: { maxClients: true, maxPending: true, maxOutputBytes: true },
   parameters: byParameter(() => true as const),
   fastPath: true,

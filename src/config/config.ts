@@ -225,6 +225,7 @@ function assemble(file: ConfigFile, baseDir: string): ServerConfig {
     },
     timeouts: {
       requestMs: file.timeouts?.requestMs ?? 3000,
+      ...(file.timeouts?.overloadMs === undefined ? {} : { overloadMs: file.timeouts.overloadMs }),
       ...(file.timeouts?.cutOffMs === undefined ? {} : { cutOffMs: file.timeouts.cutOffMs }),
     },
     limits: {

@@ -230,6 +230,7 @@ const shape = mapOf({
   collection: collectionShape.optional(),
   timeouts: mapOf({
     requestMs: countFrom(10, 600_000, "requestMs: 3000").optional(),
+    overloadMs: countFrom(0, 86_400_000, "overloadMs: 60000").optional(),
     cutOffMs: countFrom(0, 3_600_000, "cutOffMs: 5000").optional(),
   }).optional(),
   limits: mapOf({

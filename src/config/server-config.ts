@@ -147,6 +147,8 @@ export interface ServerConfig {
      * Default: 5000, or `requestMs` if that is longer.
      */
     readonly cutOffMs?: number;
+    /** Until an overload has lasted this long, clients only wait. Default: 60000. */
+    readonly overloadMs?: number;
   };
   readonly limits: {
     readonly maxClients: number;

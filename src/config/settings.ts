@@ -60,6 +60,7 @@ export const SETTINGS: readonly Setting[] = [
   setting("storage.merge.paused", "--merge-paused <true|false>", "true: merge only when space runs out"),
   setting("storage.scrub.rate", "--scrub-rate <size>", "bytes per second that scrub checks; 0: no scrub"),
   setting("timeouts.requestMs", "--request-ms <ms>", "time limit of a request"),
+  setting("timeouts.overloadMs", "--overload-ms <ms>", "time of overload until the node refuses commands"),
   setting("timeouts.cutOffMs", "--cut-off-ms <ms>", "time without a majority until requests fail at once; 0: never"),
   setting("limits.maxClients", "--max-clients <count>", "client connections at most"),
   setting("limits.maxPending", "--max-pending <count>", "unfinished commands at most"),

@@ -224,8 +224,12 @@ export class Attempt {
 
   #onAnswer(answer: ThreadAnswer): void {
     const [job] = this.#jobs;
-    if (answer.status === "ran") this.#onRun(answer.result);
-    else if (answer.status === "late") this.#end(() => LATE);
+    if (answer.status === "ran") {
+      const { waitedMs = 0 } = answer;
+      this.#sinceTick += waitedMs;
+      for (const one of this.#jobs) one.sinceTick += waitedMs;
+      this.#onRun(answer.result);
+    } else if (answer.status === "late") this.#end(() => LATE);
     else if (this.#jobs.length > 1 || job === undefined) this.#failAlone(LATE);
     else if (answer.hasMissed && !job.stopsAtMiss) {
       job.stopsAtMiss = true;

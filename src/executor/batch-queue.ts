@@ -18,6 +18,8 @@ export interface Batch {
 interface KeyQueue {
   readonly jobs: Job[];
   holder: Batch | null;
+  /** When a batch with this key was last confirmed. */
+  servedTick: number;
 }
 
 export class BatchQueue {
@@ -79,6 +81,23 @@ export class BatchQueue {
     batch.held.push(key);
   }
 
+  /** The batch is confirmed. The time of the jobs behind it counts from now (C31). */
+  onServed({ held }: Batch, tick: number): void {
+    for (const key of held) this.#queueOf(key).servedTick = tick;
+  }
+
+  /** True if the job waits, directly or behind other jobs, for a batch whose time is not over. */
+  isBehindWork(job: Job): boolean {
+    for (let waiting = job; !this.#isNext(waiting, null); ) {
+      const queue = this.#queues.get(waiting.keys[waiting.heldAt] as Key);
+      if (queue?.holder) return queue.holder.jobs.some(({ isOver }) => !isOver);
+      const first = queue?.jobs[0];
+      if (first === undefined || first.number >= waiting.number) return false;
+      waiting = first;
+    }
+    return true;
+  }
+
   release(batch: Batch): void {
     for (const key of batch.held) {
       const queue = this.#queueOf(key);
@@ -96,7 +115,8 @@ export class BatchQueue {
       batch.bytes += job.call.bytes ?? 0;
       for (const key of job.keys) {
         this.hold(batch, key);
-        const { jobs } = this.#queueOf(key);
+        const { jobs, servedTick } = this.#queueOf(key);
+        job.sinceTick = Math.max(job.sinceTick, servedTick);
         const first = jobs.shift();
         assert(first === job, "a job overtakes no other one on its keys (C10)");
         if (jobs[0] !== undefined && jobs[0] !== next.at(-1)) next.push(jobs[0]);
@@ -120,7 +140,7 @@ export class BatchQueue {
   #queueOf(key: Key): KeyQueue {
     let queue = this.#queues.get(key);
     if (queue === undefined) {
-      queue = { jobs: [], holder: null };
+      queue = { jobs: [], holder: null, servedTick: -Infinity };
       this.#queues.set(key, queue);
     }
     return queue;

@@ -77,7 +77,8 @@ export interface ThreadRun {
 }
 
 export type ThreadAnswer =
-  | { readonly status: "ran"; readonly result: RunResult }
+  /** `waitedMs`: for other runs. */
+  | { readonly status: "ran"; readonly result: RunResult; readonly waitedMs?: number }
   /** `hasMissed`: a missing key or page may have led the run astray. */
   | { readonly status: "stopped"; readonly error: Error; readonly hasMissed: boolean }
   /** The run waited too long, and did not begin. */

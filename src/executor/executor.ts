@@ -62,6 +62,7 @@ export class Executor {
     this.#parts = parts;
     this.#parking = new Parking({ ...parts, wake: (job) => this.#wake(job), onWatched: (key) => this.onWatched(key) });
     this.#deadlines = new Deadlines(parts.clock, parts.requestTicks, (job, tick) => {
+      if (job.attempt === null && !job.isCancelled && this.#queue.isBehindWork(job)) return;
       const outcome = job.attempt === null ? this.#outcomeWithoutRun(job, tick) : job.attempt.outcomeAtDeadline(tick);
       if (outcome !== null) this.#finish(job, outcome);
     });
@@ -227,6 +228,7 @@ export class Executor {
 
   #onEnded(jobs: readonly Job[], batch: Batch | null, { outcomes, run, states }: Ending): void {
     assert(outcomes.length === jobs.length, "an attempt decides on each of its jobs");
+    if (batch !== null && states !== null) this.#queue.onServed(batch, this.#parts.clock.tick());
     for (const key of run?.usedKeys ?? []) this.#learn(key, states?.get(key), batch !== null);
     if (states !== null && run !== null && run.events.length > 0) this.onEvents?.(run.events);
     for (const [at, job] of jobs.entries()) {

@@ -10,7 +10,7 @@ export class Job implements CallHandle {
   readonly done: (outcome: CallOutcome) => void;
   /** Rises in the order of arrival. */
   readonly number: number;
-  /** When it arrived or was woken. */
+  /** When it arrived or was woken, plus the time that it has waited for the work of others. */
   sinceTick: number;
   /** The keys to load: the declared ones, and those that its last run used. */
   keys: readonly Key[] = NO_KEYS;

@@ -5,7 +5,7 @@
  * possible remain, so that few slots have to move. Pure functions.
  */
 import { membersKey } from "./move-plan.js";
-import { type Grouping, groupsOfWorkers, MOST_NODES, type PlacedNode } from "./placement.js";
+import { type Grouping, GROUPINGS, groupsOfWorkers, MOST_NODES, type PlacedNode } from "./placement.js";
 import { machineOf, workerOf } from "../base/workers.js";
 
 /** Limit for the groups of a node. It leaves namespaces in the node's store for old groups while slots move. */
@@ -32,6 +32,7 @@ interface Zone {
 /**
  * The members of each group, or a text that says why these nodes cannot hold the keys. `copies`: how many nodes hold a
  * key. `present`: the members of the groups that hold keys now. A given `grouping` is worth any number of moves.
+ * Otherwise the one with fewer moves wins.
  */
 export function targetGroups(
   nodes: readonly PlacedNode[],
@@ -67,7 +68,7 @@ function bestGroups(
   const moveWeight = grouping === undefined ? MOVE_WEIGHT : 0;
   const costOf = ({ count, cost }: GroupCount, kept: number): number =>
     cost + moveWeight * (1 - kept / Math.max(count, present.length));
-  const counts = groupCounts(zones, GROUPS_OF_NODE[grouping ?? groupingOf(present)])
+  const counts = groupCounts(zones, grouping === undefined ? GROUPINGS : [grouping])
     .map((one) => ({ ...one, least: costOf(one, Math.min(one.count, present.length)) }))
     .toSorted((a, b) => a.least - b.least);
   const candidates = counts.slice(0, TRIES).flatMap((one) => {
@@ -77,12 +78,6 @@ function bestGroups(
   const [best] = candidates.toSorted((a, b) => a.cost - b.cost);
   if (best !== undefined) return best.groups;
   return "have a node with a copy of almost everything, because its zone has few nodes: add nodes there";
-}
-
-/** Separate groups overlap a little too, if the nodes cannot be divided evenly. */
-function groupingOf(groups: readonly (readonly string[])[]): Grouping {
-  const places = groups.flat();
-  return places.length > (GROUPS_OF_NODE.overlapping - 1) * new Set(places).size ? "overlapping" : "separate";
 }
 
 function keptGroups(groups: readonly (readonly string[])[], present: readonly (readonly string[])[]): number {
@@ -128,15 +123,17 @@ interface GroupCount {
   readonly cost: number;
 }
 
-function groupCounts(zones: readonly Zone[], usual: number): GroupCount[] {
+function groupCounts(zones: readonly Zone[], groupings: readonly Grouping[]): GroupCount[] {
   const shares = zones.map(({ ids, share }) => share / ids.length);
   const counts: GroupCount[] = [];
   for (let count = 1; count * Math.max(...shares) <= MOST_GROUPS_OF_NODE; count++) {
     const least = Math.min(...shares) * count;
     if (least < 0.999) continue; // each node is in a group
     const excess = Math.max(...shares.map((share) => Math.ceil(share * count - 0.001) / (share * count))) - 1;
-    const more = least - usual;
-    counts.push({ count, cost: excess + Math.max(more * MORE_GROUP_WEIGHT, -more * MISSING_GROUP_WEIGHT) });
+    const costs = groupings
+      .map((grouping) => least - GROUPS_OF_NODE[grouping])
+      .map((more) => Math.max(more * MORE_GROUP_WEIGHT, -more * MISSING_GROUP_WEIGHT));
+    counts.push({ count, cost: excess + Math.min(...costs) });
   }
   return counts;
 }

@@ -29,7 +29,7 @@ function mostResidentMib(cluster: Cluster): number {
 
 describe("a flood of requests", () => {
   it("is rejected with BUSY above the possible throughput, which is maintained", { tags: "slow" }, async () => {
-    await withCluster({}, async (cluster) => {
+    await withCluster({ extra: "timeouts: { overloadMs: 0 }" }, async (cluster) => {
       const common = { ports: cluster.nodes.map(({ plan }) => plan.clientPort), keys: KEYS, valueBytes: 120 };
       const load = { ...common, protocol: "resp", readShare: 0, warmupMs: 2000, measureMs: 3000 };
       const closed = async (): Promise<number> => {

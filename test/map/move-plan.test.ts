@@ -105,7 +105,7 @@ describe("the plan", () => {
     const six = follow(changed(withAddedNodes(map, first, nodesFrom(4, 6))));
     expect(six.moved).toBe(16_384);
     expectDone(six.map);
-    expect([...shares(six.map).values()]).toHaveLength(8);
+    expect([...shares(six.map).values()]).toHaveLength(2);
     const nine = follow(changed(withAddedNodes(six.map, first, nodesFrom(7, 9))));
     expectDone(nine.map);
     const back = follow(changed(withoutNodes(nine.map, first, ["n07", "n08", "n09"])));

@@ -3,7 +3,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { membersKey } from "../../src/map/move-plan.js";
-import { type PlacedNode, placementOf } from "../../src/map/placement.js";
+import { GROUPINGS, type Grouping, type PlacedNode, placementOf } from "../../src/map/placement.js";
 import { targetGroups } from "../../src/map/target-groups.js";
 
 type Groups = readonly (readonly string[])[];
@@ -12,8 +12,8 @@ function nodesOf(count: number, zoneOf: (i: number) => string): PlacedNode[] {
   return Array.from({ length: count }, (_, i) => ({ id: `n${String(i + 1).padStart(3, "0")}`, zone: zoneOf(i) }));
 }
 
-function groupsOf(nodes: readonly PlacedNode[], copies: number, present: Groups = []): Groups {
-  const groups = targetGroups(nodes, copies, present);
+function groupsOf(nodes: readonly PlacedNode[], copies: number, present: Groups = [], grouping?: Grouping): Groups {
+  const groups = targetGroups(nodes, copies, present, grouping);
   if (typeof groups === "string") throw new Error(groups);
   return groups;
 }
@@ -75,7 +75,7 @@ describe("the groups of a cluster", () => {
     );
   });
 
-  it("are those of the first placement while no node joins or leaves", () => {
+  it.each(GROUPINGS)("are those of the first placement while no node joins or leaves: %s", (grouping) => {
     for (const [count, zoneOf] of [
       [6, THREE_ZONES],
       [6, OWN_ZONE],
@@ -84,23 +84,39 @@ describe("the groups of a cluster", () => {
       [300, THREE_ZONES],
     ] as const) {
       const nodes = nodesOf(count, zoneOf);
-      const placement = placementOf(nodes);
+      const placement = placementOf(nodes, grouping);
       if (typeof placement === "string") throw new Error(placement);
       const first = placement.groups.map(({ members }) => members);
       expect(moved(first, groupsOf(nodes, 3, first)), `${String(count)} nodes`).toBe(0);
     }
   });
 
+  it.each([6, 9, 30])(
+    "of %i nodes become separate, and overlap again, without a new group that is not needed",
+    (count) => {
+      const nodes = nodesOf(count, THREE_ZONES);
+      const placement = placementOf(nodes);
+      if (typeof placement === "string") throw new Error(placement);
+      const first = placement.groups.map(({ members }) => members);
+      const separate = groupsOf(nodes, 3, first, "separate");
+      expect(separate.flat().toSorted()).toEqual(nodes.map(({ id }) => id));
+      expect(moved(first, separate)).toBe(0.75);
+      expect(groupsOf(nodes, 3, separate, "separate")).toEqual(separate);
+      expect(moved(separate, groupsOf(nodes, 3, separate, "overlapping"))).toBe(0.75);
+      expect(groupsOf(nodesOf(count + 3, THREE_ZONES), 3, separate).slice(0, -1)).toEqual(separate);
+    },
+  );
+
   it("stay the same as far as possible when nodes join or leave one by one", () => {
     for (const zoneOf of [OWN_ZONE, THREE_ZONES]) {
-      let present = groupsOf(nodesOf(6, zoneOf), 3);
+      let present = groupsOf(nodesOf(6, zoneOf), 3, [], "overlapping");
       for (const count of [7, 8, 9, 10, 11, 12, 11, 10, 9, 8, 7, 6]) {
         const next = groupsOf(nodesOf(count, zoneOf), 3, present);
         // Each group of a node that joins or leaves changes, and few others.
         expect(moved(present, next), `${String(count)} nodes`).toBeLessThan(0.6);
         present = next;
       }
-      const large = groupsOf(nodesOf(300, zoneOf), 3);
+      const large = groupsOf(nodesOf(300, zoneOf), 3, [], "overlapping");
       expect(moved(large, groupsOf(nodesOf(301, zoneOf), 3, large))).toBeLessThan(0.015);
       expect(moved(large, groupsOf(nodesOf(299, zoneOf), 3, large))).toBeLessThan(0.015);
     }

@@ -34,6 +34,19 @@ function randomCommands(random: Random): string[][] {
   return Array.from({ length: 200 }, () => forms[random.below(forms.length)]?.() ?? []).flat();
 }
 
+describe("a burst of scripts that takes longer than a request may", { tags: "slow" }, () => {
+  it.each([
+    ["one key", () => "k"],
+    ["different keys", (at: number) => `k${at}`],
+  ])("waits and is not refused: %s", async (_, keyOf) => {
+    const { connect } = await startTestServer({ timeouts: { requestMs: 2500 } });
+    const slow = "for i = 1, 6e6 do end return redis.call('incr', KEYS[1])";
+    const clients = Array.from({ length: 90 }, connect);
+    const replies = await Promise.all(clients.map((client, at) => client.ask("EVAL", slow, "1", keyOf(at))));
+    expect(replies.filter((reply) => typeof reply !== "number")).toEqual([]);
+  });
+});
+
 describe("a pipeline", () => {
   it("gets the same replies as its commands one by one", async () => {
     const { connect } = await startTestServer();

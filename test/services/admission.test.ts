@@ -6,6 +6,8 @@ import { SystemClock } from "../../src/node/system-clock.js";
 import { Admission, type Waiter } from "../../src/services/common/admission.js";
 import { Backlog } from "../../src/server/connection/backlog.js";
 import { InputShare } from "../../src/server/state/input-share.js";
+import { ProcessSwitch } from "../../src/sim/process-switch.js";
+import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.js";
 
 const MOST = 16_384;
 const REQUEST_MS = 3000;
@@ -163,17 +165,49 @@ describe("clients beyond the bound", () => {
     expect(admission.waiting).toBe(0);
   });
 
-  it("are refused only if they flood the node together with many others", () => {
+  it("are refused only if they flood the node", () => {
     const [soonUs, laterUs] = [1000, REQUEST_MS * 1000];
-    const isStale = (inputAtUs: number, clients: number): boolean => {
+    const isStale = (inputAtUs: number): boolean => {
       const backlog = new Backlog(REQUEST_MS);
       backlog.begin(1);
       backlog.onInput(inputAtUs);
-      return backlog.isStale(laterUs, clients);
+      return backlog.isStale(laterUs);
     };
-    expect(isStale(laterUs, 1000)).toBe(true);
-    expect(isStale(soonUs, 1000), "waits for its replies").toBe(false);
-    expect(isStale(laterUs, 10), "a few long pipelines").toBe(false);
+    expect(isStale(laterUs)).toBe(true);
+    expect(isStale(soonUs), "waits for its replies").toBe(false);
+  });
+
+  /** The node serves 100 operations a second. Returns the seconds in which it has refused clients. */
+  function refusalsIn(seconds: number, arrivalsAt: (step: number) => number): number[] {
+    const time = new VirtualTime();
+    const clock = new VirtualClock(time, new ProcessSwitch(), { wallOffsetMs: 0 });
+    const admission = new Admission({ most: 1, requestMs: REQUEST_MS, clock, soon: (run) => clock.defer(run) });
+    const refusals = new Set<number>();
+    for (let step = 0; step < seconds * 100; step++) {
+      for (let left = arrivalsAt(step); left > 0; left--) {
+        const waiter = {
+          onAdmitted: () => admission.begin(),
+          expire: () => refusals.add(Math.floor(time.nowUs / 1e6)),
+        };
+        if (admission.admits(waiter)) admission.begin();
+      }
+      if (admission.inFlight > 0) {
+        admission.end();
+        admission.onServed();
+      }
+      time.runUntil(time.nowUs + 10_000);
+    }
+    expect(admission.waiting).toBeLessThan(1000);
+    return [...refusals];
+  }
+
+  it("are not refused in a burst, however long it takes", () => {
+    expect(refusalsIn(100, (step) => (step === 0 ? 9000 : 0))).toEqual([]);
+  });
+
+  it("are refused after a minute of overload, but not in a later burst", () => {
+    const arrivalsAt = (step: number): number => (step < 6200 ? 2 : step === 8000 ? 1500 : 0);
+    expect(refusalsIn(100, arrivalsAt)).toEqual([60, 61, 62, 63, 64]);
   });
 });
 

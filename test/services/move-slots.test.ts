@@ -70,7 +70,7 @@ describe("an order to move slots", () => {
     const cluster = new Cluster(3, 3);
     expect(await cluster.order({ kind: "add", nodes: ["n4", "n5", "n6"] })).toBeNull();
     expect(orderedNodes(cluster.map)).toEqual(["n1", "n2", "n3", "n4", "n5", "n6"]);
-    expect(cluster.map.order?.groups).toHaveLength(8);
+    expect(cluster.map.order?.groups).toHaveLength(2);
     expect(cluster.map.lineage).toMatch(/^[0-9a-f]{16}$/);
     const { version } = cluster.map;
     expect(await cluster.order({ kind: "add", nodes: ["n5"] })).toBeNull();

@@ -5,7 +5,7 @@ import { cpuSecondsOf } from "../../../test/support/processes.mjs";
 /** With `tls`, clients and nodes use TLS. `command`: the plogdb command of another checkout. `hosts`: of a Network. */
 export async function startPlogdb(
   dir,
-  { size, cache, nodes = 3, workers = 1, nodeFlags = [], tls = false, command, hosts, groups = "separate" },
+  { size, cache, nodes = 3, workers = 1, nodeFlags = [], tls = false, command, hosts, groups = "separate", extra = "" },
 ) {
   const storage = `{ size: ${size}, durability: flush${cache === undefined ? "" : `, cache: ${cache}`} }`;
   const cluster = await Cluster.start({
@@ -15,6 +15,7 @@ export async function startPlogdb(
     storage,
     extra: [
       "logLevel: warn",
+      extra,
       hosts === undefined ? "" : "protectedMode: false",
       command === undefined ? `groups: ${groups}` : "", // older releases do not know the option
     ].join("\n"),

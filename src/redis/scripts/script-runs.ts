@@ -24,6 +24,8 @@ import type { Clock } from "../../base/clock.js";
 const CACHE_BYTES = 32 * 1024 * 1024;
 /** After this time no further run of a message begins. So each run has nearly the whole time limit. */
 const MESSAGE_MS = 5;
+/** After this time a run takes no further call, so that many short scripts do not reach the limit of one. */
+const BATCH_MS = 200;
 
 export type ProgramRun = Run<PortableCall>;
 
@@ -73,7 +75,12 @@ export class ScriptRuns {
       guesses: this.#guesses,
       onMiss: this.#onMiss,
     };
-    const result = runCalls(input, parts, programs.length, (at, keyspace) => this.#runCall(programs[at], keyspace));
+    const untilMs = this.#clock.tick() + BATCH_MS;
+    const result = runCalls(input, parts, programs.length, (at, keyspace) => {
+      const results = this.#runCall(programs[at], keyspace);
+      if (this.#clock.tick() > untilMs) keyspace.hold(Number.POSITIVE_INFINITY);
+      return results;
+    });
     for (const { name, bytes } of result.pages) this.#cache.set(name, decodePage(bytes));
     const sent = portable(result);
     this.#guesses.learn(input.states, sent);

@@ -46,7 +46,7 @@ export interface ScriptHost {
   readonly clock: Clock;
   now(): Now;
   receivers(): ReceiverCounts | undefined;
-  /** A run that waits for longer does not begin. */
+  /** A run does not begin if the thread has completed no other one while it has waited for so long. */
   readonly maxWaitMs: number;
 }
 
@@ -77,6 +77,8 @@ export class ScriptThread implements RunThread {
   #timer: TimerHandle | null = null;
   #isClosed = false;
   #readyMs = 0;
+  #sentMs = 0;
+  #servedMs = 0;
 
   constructor(host: ScriptHost) {
     this.#host = host;
@@ -119,6 +121,7 @@ export class ScriptThread implements RunThread {
     const fitting = this.#waiting.slice(0, MESSAGE_RUNS).filter(({ batch }) => (bytes += batch.bytes) <= MESSAGE_BYTES);
     this.#sent = this.#waiting.splice(0, Math.max(1, fitting.length));
     this.#watch(process.cpuUsage(), MAX_RUN_MS);
+    this.#sentMs = this.#host.clock.tick();
     this.#progress.fill(0);
     const receivers = this.#host.receivers()?.takeChanges(this.#informed === worker ? "known" : "new");
     this.#informed = worker;
@@ -139,7 +142,9 @@ export class ScriptThread implements RunThread {
   }
 
   #takeLate(): readonly Waiting[] {
-    const count = this.#waiting.findIndex(({ sinceMs }) => this.#host.clock.tick() - sinceMs <= this.#host.maxWaitMs);
+    const count = this.#waiting.findIndex(
+      ({ sinceMs }) => this.#host.clock.tick() - Math.max(sinceMs, this.#servedMs) <= this.#host.maxWaitMs,
+    );
     return this.#waiting.splice(0, count < 0 ? this.#waiting.length : count);
   }
 
@@ -157,11 +162,7 @@ export class ScriptThread implements RunThread {
         this.#isReady = true;
         for (const one of this.#waiting) one.sinceMs = Math.min(one.sinceMs, this.#host.clock.tick());
         if (this.#readyMs === 0) this.#readyMs = this.#host.clock.tick();
-      } else
-        this.#finish(
-          0,
-          message.map((result) => ({ status: "ran", result: withErrors(result) })),
-        );
+      } else this.#onResults(message);
       this.#next();
     });
     worker.on("exit", () => {
@@ -171,6 +172,15 @@ export class ScriptThread implements RunThread {
       if (worker === this.#worker) this.#fail(broken(error.message));
     });
     return worker;
+  }
+
+  #onResults(results: readonly RunResult[]): void {
+    this.#servedMs = this.#host.clock.tick();
+    const waitOf = (at: number): number => this.#sentMs - (this.#sent[at]?.sinceMs ?? this.#sentMs);
+    this.#finish(
+      0,
+      results.map((result, at) => ({ status: "ran", result: withErrors(result), waitedMs: waitOf(at) })),
+    );
   }
 
   /** Ends the thread and its current run. If the thread had not started, the waiting runs fail too. */

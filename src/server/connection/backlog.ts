@@ -6,11 +6,6 @@
 
 /** The part of a request's timeout after which the commands of a flooding client are stale. */
 const STALE_SHARE = 1 / 6;
-/**
- * Commands are refused as stale only if at least this many clients wait. With fewer, each has a large share of the
- * node, and a long pipeline delays only its own client.
- */
-const MANY_CLIENTS = 64;
 
 export class Backlog {
   /** Since when commands have waited without interruption; 0 = none waits. */
@@ -50,8 +45,8 @@ export class Backlog {
   }
 
   /** True: refuse the waiting commands, so that the node can answer newer ones in time. */
-  isStale(nowUs: number, waitingClients: number): boolean {
-    const isStale = this.#isFlooding && nowUs - this.#sinceUs > this.#staleUs && waitingClients >= MANY_CLIENTS;
+  isStale(nowUs: number): boolean {
+    const isStale = this.#isFlooding && nowUs - this.#sinceUs > this.#staleUs;
     if (isStale) this.#isFinal = false;
     return isStale;
   }

@@ -314,7 +314,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   /** The node can take this connection's next commands. */
   onAdmitted(): void {
     const { admission } = this.#context;
-    if (this.#backlog.isStale(this.#context.nowUs(), admission.waiting)) this.#pipeline.isRefusing = true;
+    if (admission.isShedding && this.#backlog.isStale(this.#context.nowUs())) this.#pipeline.isRefusing = true;
     if (this.#phase === "open" && !this.#isHeld) this.#pump();
     this.#send();
   }

@@ -284,7 +284,8 @@ export class Pipeline implements OrderOwner, WorkOwner {
   }
 
   endRound({ sequence, sinceUs }: PendingReply, failed: string | null): void {
-    if (failed !== null) this.#context.admission.onFailed(sinceUs);
+    if (failed === null) this.#context.admission.onServed();
+    else this.#context.admission.onFailed(sinceUs);
     if (sequence === null || !this.order.onRoundEnded(sequence, failed)) return;
     if (this.isClosed) this.order.advance();
     else this.#owner.onReady();

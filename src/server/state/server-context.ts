@@ -100,6 +100,7 @@ export class ServerContext {
     this.admission = new Admission({
       most: limits.maxInFlight,
       requestMs: config.timeouts.requestMs,
+      overloadMs: config.timeouts.overloadMs,
       maxBytes: limits.maxInFlightBytes,
       clock: this.clock,
       soon: platform.soon,

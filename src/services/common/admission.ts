@@ -6,7 +6,8 @@
  * throughput, because one flush serves many writes; then the bound rises again.
  *
  * Clients take turns in the order in which they began to wait (round robin), a few operations each. So a client with
- * one command waits for one short turn of each other client, however many commands they have pipelined.
+ * one command waits for one short turn of each other client, however many commands they have pipelined. They wait for
+ * as long as the node serves others, unless the overload does not end.
  */
 import { type Clock, every, type TimerHandle } from "../../base/clock.js";
 
@@ -39,12 +40,15 @@ const OPERATIONS_PER_TURN = 4;
  */
 const SHARE_US = 4000;
 const EXPIRY_CHECK_MS = 100;
+/** With fewer waiting clients, each has a large share of the node, and a long pipeline delays only its own client. */
+const MANY_CLIENTS = 64;
+const OVERLOAD_MS = 60_000;
 
 /** A connection or request that waits for its turn. */
 export interface Waiter {
   /** The node can take more operations: begins them synchronously, while `admits` returns true. */
   onAdmitted(): void;
-  /** No turn came within a request's timeout. */
+  /** No turn came within a request's timeout, and the node serves nobody or sheds load. */
   expire(): void;
 }
 
@@ -59,6 +63,8 @@ export interface AdmissionOptions {
   readonly most: number;
   /** The timeout of a request, and of the wait for a turn. */
   readonly requestMs: number;
+  /** The node sheds load when many clients have waited for this long. */
+  readonly overloadMs?: number | undefined;
   /** Bound for the bytes of values at the node. */
   readonly maxBytes?: number;
   readonly clock: Clock;
@@ -86,6 +92,11 @@ export class Admission {
   #peak = 0;
   #windowUs = 0;
   #isOverloaded = false;
+  /** An operation has succeeded since the last check, and when a check last found that. */
+  #hasServed = false;
+  #servedUs = -Infinity;
+  /** The latest period in which many clients have waited, without a pause as long as a request's timeout. */
+  readonly #crowded = { fromUs: 0, toUs: -Infinity };
 
   constructor(options: AdmissionOptions) {
     const { most, requestMs, maxBytes } = options;
@@ -105,6 +116,12 @@ export class Admission {
     return this.#waiting.size;
   }
 
+  /** The overload is no burst any more. So commands are refused that would get their replies too late. */
+  get isShedding(): boolean {
+    const { fromUs, toUs } = this.#crowded;
+    return this.#waiting.size >= MANY_CLIENTS && toUs - fromUs >= (this.#options.overloadMs ?? OVERLOAD_MS) * 1000;
+  }
+
   isWaiting(waiter: Waiter): boolean {
     return this.#waiting.size > 0 && this.#waiting.has(waiter);
   }
@@ -116,9 +133,18 @@ export class Admission {
   admits(waiter: Waiter, bytes = 0): boolean {
     const isNext = this.#turnOf === waiter ? this.#turnLeft > 0 : this.#waiting.size === 0;
     if (isNext && this.#fits(bytes)) return true;
-    if (!this.#waiting.has(waiter)) this.#waiting.set(waiter, { bytes, sinceUs: this.#options.clock.microseconds() });
-    this.#timer ??= every(this.#options.clock, EXPIRY_CHECK_MS, this.#expire);
+    if (!this.#waiting.has(waiter)) this.#enqueue(waiter, bytes);
     return false;
+  }
+
+  #enqueue(waiter: Waiter, bytes: number): void {
+    const { clock, requestMs } = this.#options;
+    const sinceUs = clock.microseconds();
+    if (this.#timer === null) this.#hasServed = false;
+    this.#timer ??= every(clock, EXPIRY_CHECK_MS, this.#expire);
+    if (this.#waiting.set(waiter, { bytes, sinceUs }).size < MANY_CLIENTS) return;
+    if (sinceUs - this.#crowded.toUs > requestMs * 1000) this.#crowded.fromUs = sinceUs;
+    this.#crowded.toUs = sinceUs;
   }
 
   leave(waiter: Waiter): void {
@@ -182,6 +208,10 @@ export class Admission {
     this.#isScheduled = false;
   };
 
+  onServed(): void {
+    this.#hasServed = true;
+  }
+
   /**
    * An operation that began at this time has failed. If it has used up its whole time, the next ones probably will too. So
    * clients that have waited behind it are refused now, and not after a second timeout (C31).
@@ -193,9 +223,12 @@ export class Admission {
   }
 
   readonly #expire = (afterMs = this.#options.requestMs): void => {
-    const oldestUs = this.#options.clock.microseconds() - afterMs * 1000;
+    const nowUs = this.#options.clock.microseconds();
+    if (this.#hasServed) this.#servedUs = nowUs;
+    this.#hasServed = false;
+    const oldestUs = nowUs - afterMs * 1000;
     for (const [waiter, { sinceUs }] of this.#waiting) {
-      if (sinceUs > oldestUs) break;
+      if (sinceUs > oldestUs || (this.#servedUs > oldestUs && !this.isShedding)) break;
       this.#waiting.delete(waiter);
       waiter.expire();
     }
