@@ -41,7 +41,9 @@ export class Guesses {
       this.#old.delete(key);
       return;
     }
-    this.#young.set(key, content);
+    const { value } = content;
+    // A part of a buffer would keep all of it in memory.
+    this.#young.set(key, value.byteOffset === 0 ? content : { ...content, value: new Uint8Array(value) });
     this.#bytes += BYTES_PER_KEY + key.length + content.value.length;
     if (this.#bytes < GENERATION_BYTES) return;
     this.#old = this.#young;

@@ -40,8 +40,3 @@ export interface RunsMessage<Program> {
 
 /** What a call has thrown. An error would lose its class on the way. */
 export type Thrown = { readonly limit: string } | { readonly reply: string };
-
-/** A message between threads carries the whole buffer of which some bytes are a part, so such bytes are copied first. */
-export function ownBytes(bytes: Uint8Array): Uint8Array {
-  return bytes.length === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes);
-}

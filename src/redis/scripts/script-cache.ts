@@ -2,7 +2,7 @@
  * The scripts that clients can run by SHA-1 (EVALSHA). Those of SCRIPT LOAD stay until SCRIPT FLUSH. Those that only EVAL has
  * brought have a space of their own, from which the least recently used one is evicted.
  */
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 
 export const MAX_LOADED_BYTES = 256 * 2 ** 20;
 const MAX_EVALUATED_BYTES = 32 * 2 ** 20;
@@ -10,7 +10,7 @@ const MAX_EVALUATED_BYTES = 32 * 2 ** 20;
 const ENTRY_BYTES = 320;
 
 export function shaOf(text: Uint8Array): string {
-  return createHash("sha1").update(text).digest("hex");
+  return hash("sha1", text);
 }
 
 export interface CachedScript {

@@ -8,18 +8,11 @@ import type { Keyspace } from "../../values/keyspace.js";
 import { decodePage, type Page, PageCache, PageNames } from "../../values/structures/tree.js";
 import { type PortableCall, type ProgramResult, runPrograms, thrownText } from "../calls/program.js";
 import { TextArguments } from "../resp/stored-arguments.js";
-import {
-  HAS_MISSED,
-  ownBytes,
-  type Run,
-  RUN_INDEX,
-  type RunsMessage,
-  type Thrown,
-  type WorkerSettings,
-} from "./protocol.js";
+import { HAS_MISSED, type Run, RUN_INDEX, type RunsMessage, type Thrown, type WorkerSettings } from "./protocol.js";
 import { ScriptEnvironment } from "./script-commands.js";
 import { ScriptMachine } from "./script-machine.js";
 import type { Clock } from "../../base/clock.js";
+import { type Packed, Packer, Unpacker } from "./packing.js";
 
 const CACHE_BYTES = 32 * 1024 * 1024;
 /** After this time no further run of a message begins. So each run has nearly the whole time limit. */
@@ -35,6 +28,8 @@ export class ScriptRuns {
   readonly #machine: ScriptMachine;
   readonly #cache = new PageCache(CACHE_BYTES);
   readonly #guesses = new Guesses();
+  readonly #packer = new Packer();
+  readonly #unpacker = new Unpacker();
   readonly #names: PageNames;
   readonly #clock: Pick<Clock, "tick">;
 
@@ -44,6 +39,10 @@ export class ScriptRuns {
     this.#environment = new ScriptEnvironment(settings);
     this.#machine = new ScriptMachine(settings, this.#environment);
     this.#names = new PageNames(settings.pageSeed);
+  }
+
+  answer(message: Packed): Packed {
+    return this.#packer.pack(this.runFirst(this.#unpacker.unpack(message) as RunsMessage<PortableCall>));
   }
 
   /** The results of the first runs, at least of one. */
@@ -117,12 +116,9 @@ export class ScriptRuns {
 }
 
 function portable(result: RunResult): RunResult {
-  for (const [key, { next, call }] of result.changes) {
-    if (next !== null) result.changes.set(key, { next: { ...next, value: ownBytes(next.value) }, call });
-  }
+  if (!result.calls.some(({ isThrown }) => isThrown)) return result;
   return {
     ...result,
-    pages: result.pages.map(({ name, bytes }) => ({ name, bytes: ownBytes(bytes) })),
     calls: result.calls.map((call) => (call.isThrown ? { ...call, value: thrownOf(call.value) } : call)),
   };
 }

@@ -11,18 +11,11 @@ import { LimitError } from "../../values/errors.js";
 import { PAGE_SEED_BYTES } from "../../values/structures/page-names.js";
 import { CallStopped } from "../calls/program.js";
 import type { ScriptLine } from "../calls/script-call.js";
-import {
-  HAS_MISSED,
-  ownBytes,
-  type Run,
-  RUN_INDEX,
-  type RunsMessage,
-  type Thrown,
-  type WorkerSettings,
-} from "./protocol.js";
+import { HAS_MISSED, type Run, RUN_INDEX, type RunsMessage, type Thrown, type WorkerSettings } from "./protocol.js";
 import { ScriptCache } from "./script-cache.js";
 import type { ReceiverCounts } from "../../base/receiver-counts.js";
 import type { Clock, TimerHandle } from "../../base/clock.js";
+import { type Packed, Packer, Unpacker } from "./packing.js";
 
 /** Limit of the processor time of a run. */
 export const MAX_RUN_MS = 1000;
@@ -70,6 +63,7 @@ export class ScriptThread implements RunThread {
   readonly #progress = new Int32Array(new SharedArrayBuffer(8));
   readonly #waiting: Waiting[] = [];
   #worker: Worker | null = null;
+  #packer = new Packer();
   /** The thread that has a copy of the subscriptions. */
   #informed: Worker | null = null;
   #isReady = false;
@@ -125,7 +119,7 @@ export class ScriptThread implements RunThread {
     this.#progress.fill(0);
     const receivers = this.#host.receivers()?.takeChanges(this.#informed === worker ? "known" : "new");
     this.#informed = worker;
-    worker.postMessage({ runs: this.#sent.map(portable), receivers } satisfies RunsMessage<unknown>);
+    worker.postMessage(this.#packer.pack({ runs: this.#sent.map(portable), receivers } satisfies RunsMessage<unknown>));
   }
 
   /**
@@ -154,15 +148,17 @@ export class ScriptThread implements RunThread {
       pageSeed: randomBytes(PAGE_SEED_BYTES),
       progress: this.#progress,
     });
+    const unpacker = new Unpacker();
+    this.#packer = new Packer();
     // An idle thread does not keep the process running.
     worker.unref();
-    worker.on("message", (message: "ready" | readonly RunResult[]) => {
+    worker.on("message", (message: "ready" | Packed) => {
       if (worker !== this.#worker) return;
       if (message === "ready") {
         this.#isReady = true;
         for (const one of this.#waiting) one.sinceMs = Math.min(one.sinceMs, this.#host.clock.tick());
         if (this.#readyMs === 0) this.#readyMs = this.#host.clock.tick();
-      } else this.#onResults(message);
+      } else this.#onResults(unpacker.unpack(message) as readonly RunResult[]);
       this.#next();
     });
     worker.on("exit", () => {
@@ -212,15 +208,11 @@ function stopped(reply: string): Extract<ThreadAnswer, { status: "stopped" }> {
 }
 
 function portable({ batch, programs, clockRefusal }: Waiting): Run<unknown> {
-  const states = new Map(batch.input.states);
-  for (const [key, { content, stamp, position }] of states) {
-    states.set(key, { content: content && { ...content, value: ownBytes(content.value) }, stamp, position });
-  }
-  const pages = new Map([...batch.pages].map(([name, bytes]) => [name, ownBytes(bytes)]));
-  return { input: { ...batch.input, states }, limits: batch.limits, pages, programs, clockRefusal };
+  return { input: batch.input, limits: batch.limits, pages: batch.pages, programs, clockRefusal };
 }
 
 function withErrors(result: RunResult): RunResult {
+  if (!result.calls.some(({ isThrown }) => isThrown)) return result;
   const errorOf = (thrown: Thrown): Error =>
     "limit" in thrown ? new LimitError(thrown.limit) : new CallStopped(thrown.reply);
   return {

@@ -4,14 +4,14 @@
  */
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "../../base/assert.js";
-import type { RunsMessage, WorkerSettings } from "./protocol.js";
+import type { WorkerSettings } from "./protocol.js";
 import { ScriptRuns } from "./script-runs.js";
-import type { PortableCall } from "../calls/program.js";
+import type { Packed } from "./packing.js";
 
 const port = parentPort;
 assert(port !== null, "this module runs in a thread of its own");
 const runs = new ScriptRuns(workerData as WorkerSettings);
 
-port.on("message", (message: RunsMessage<PortableCall>) => port.postMessage(runs.runFirst(message)));
+port.on("message", (message: Packed) => port.postMessage(runs.answer(message)));
 
 port.postMessage("ready");

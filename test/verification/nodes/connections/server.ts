@@ -86,8 +86,8 @@ export class SimulatedServer {
     const worker = new EventEmitter();
     const answer = (message: unknown): void =>
       this.#after(this.#random.below(500), () => worker.emit("message", message));
-    const postMessage = (message: Parameters<ScriptRuns["runFirst"]>[0]): void =>
-      answer(structuredClone(runs.runFirst(structuredClone(message))));
+    const postMessage = (message: Parameters<ScriptRuns["answer"]>[0]): void =>
+      answer(structuredClone(runs.answer(structuredClone(message))));
     answer("ready");
     return Object.assign(worker, {
       postMessage,
