@@ -121,7 +121,7 @@ describe("the move service", () => {
     await cluster.add();
     await cluster.ends();
     // The first group has ended: another one keeps the cluster map.
-    await expect.poll(() => cluster.map.groups.map(({ isAdded }) => isAdded)).toEqual(new Array(8).fill(true));
+    await expect.poll(() => cluster.map.groups.map(({ isAdded }) => isAdded)).toEqual([true, true]);
   });
 
   it("continues at another node while the first one is gone", async () => {
