@@ -4,7 +4,13 @@
  */
 import type { Random } from "../../../src/base/random.js";
 import { type ClusterMap, mapHolders, withReplacement } from "../../../src/map/index.js";
-import { withAddedNodes, withCopies, withExchangedNode, withoutNodes } from "../../../src/map/move-orders.js";
+import {
+  rebalanced,
+  withAddedNodes,
+  withCopies,
+  withExchangedNode,
+  withoutNodes,
+} from "../../../src/map/move-orders.js";
 import { moveProgress } from "../../../src/map/move-progress.js";
 import { oneOf, shuffled } from "../draw.js";
 import type { Host, SimulatedNodes } from "../../../src/sim/nodes.js";
@@ -101,8 +107,17 @@ export class Operator {
       case "grow": {
         const spares = Array.from({ length: members.length === 1 ? 2 : 6 - members.length }, () => cluster.add());
         const added = spares.map(({ self }) => self);
-        return { spares, edit: (map) => withAddedNodes(map, first, added) };
+        // Overlapping groups are the harder case.
+        const edit: Order["edit"] = (map) => {
+          const grown = withAddedNodes(map, first, added);
+          if (grown === map || typeof grown === "string") return grown;
+          const next = rebalanced(grown, first, "overlapping");
+          return typeof next === "string" ? next : { ...next, version: grown.version };
+        };
+        return { spares, edit };
       }
+      case "separate":
+        return { spares: [], edit: (map) => rebalanced(map, first, "separate") };
       case "shrink": {
         const all = shuffled(this.#random, members).map(({ id }) => id);
         const staying = [...new Map(all.map((id) => [machineOf(id), id])).values()].slice(0, 3);

@@ -21,8 +21,8 @@ export interface Profile {
   readonly mutants?: readonly NodesMutant[];
 }
 
-/** "grow" adds nodes until there are six, or three after a single one. "shrink" removes all but three. */
-export type Change = "grow" | "replace" | "shrink" | "three-copies";
+/** "grow" adds nodes until there are six, or three after a single one. "shrink" removes all but three. "separate" rebalances. */
+export type Change = "grow" | "replace" | "shrink" | "three-copies" | "separate";
 
 export interface NodesPlan {
   /** Nodes at the start: 1, 3 or 5 in one group, or 6 in eight groups. */
