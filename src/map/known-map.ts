@@ -10,7 +10,7 @@ import { groupOfMapKey, isDataKey, type Key } from "../base/key.js";
 import type { PeerAddress } from "../net/options.js";
 import { NO_NAMESPACE } from "../storage/namespace.js";
 import { decodeMap, encodeMap, firstMap } from "./stored-map.js";
-import { NO_PLACEMENT, type Placement } from "./placement.js";
+import { areSeparate, NO_PLACEMENT, type Placement } from "./placement.js";
 import { isReplacedIn } from "./replacement.js";
 import {
   BOOTSTRAP_GROUP,
@@ -261,9 +261,8 @@ export class KnownMap {
     this.#ranges = holders(map);
     this.#moving = map.ranges.filter(({ stage }) => stage !== "held");
     this.#hasAddedGroups = map.groups.some(({ isAdded }) => isAdded);
-    const places = map.groups.flatMap(({ members }) => members);
-    const areSeparate = map.groups.length > 1 && new Set(places).size === places.length;
-    this.#isDivided = areSeparate || map.groups.some(({ members: [first = ""] }) => workerOf(first).count > 1);
+    const members = map.groups.map((group) => group.members);
+    this.#isDivided = areSeparate(members) || members.some(([first = ""]) => workerOf(first).count > 1);
     this.#bySlot = null;
   }
 }

@@ -31,7 +31,12 @@ export interface FirstOrder extends ConfiguredCluster {
 }
 
 /** Adds nodes, which get an equal share of the keys. */
-export function withAddedNodes(map: ClusterMap, first: FirstOrder, added: readonly MapNode[]): ClusterMap | string {
+export function withAddedNodes(
+  map: ClusterMap,
+  first: FirstOrder,
+  added: readonly MapNode[],
+  grouping?: Grouping,
+): ClusterMap | string {
   const present = orderedNodes(map);
   const others = added.filter(({ id }) => !present.includes(id));
   if (others.length === 0) return map;
@@ -40,7 +45,7 @@ export function withAddedNodes(map: ClusterMap, first: FirstOrder, added: readon
   const begun = withOrder(map, first);
   if (typeof begun === "string") return begun;
   const nodes = withKnownNodes(map, begun.nodes, others);
-  return ordered({ ...begun, nodes }, [...present, ...others.map(({ id }) => id)]);
+  return ordered({ ...begun, nodes }, [...present, ...others.map(({ id }) => id)], copiesIn(begun.order), grouping);
 }
 
 /** Removes nodes, which give all their keys to others. */

@@ -14,6 +14,8 @@ import {
   type SlotRange,
 } from "./cluster-map.js";
 import { beginCopy, cancelCopy, withGroup } from "./map-changes.js";
+import { SLOTS } from "../base/hash-slot.js";
+import { areSeparate } from "./placement.js";
 
 /** Slots that are to be held by a group of these nodes. */
 export interface PlannedMove extends SlotInterval {
@@ -186,10 +188,18 @@ const GROUPS_OF_SAME_NODES = 2;
 /**
  * Returns a test for groups that must give all their slots away. That includes the first group of a cluster that began
  * with one group: its keys have no namespace, so its digests cover the keys of all groups of a node.
+ *
+ * A group of the first placement cannot receive slots. So when groups become separate, its nodes form a second one for the
+ * larger part of their share. The first one then leaves too, because one group is cheaper than two.
  */
 function leavingTest(map: ClusterMap, byNodes: GroupsByNodes): (group: MapGroup) => boolean {
-  return ({ number, members }) => {
+  const wanted = map.order?.groups ?? [];
+  const leastSlots = areSeparate(wanted) ? SLOTS / wanted.length / 2 : 0;
+  const held = new Map<number, number>();
+  for (const range of map.ranges) held.set(range.group, (held.get(range.group) ?? 0) + sizeOf(range));
+  return ({ number, members, isAdded }) => {
     if (number === BOOTSTRAP_GROUP && map.placement === 0) return true;
+    if (!isAdded && (held.get(number) ?? 0) < leastSlots) return true;
     const newer = (byNodes.get(membersKey(members)) ?? []).filter((one) => one.number > number);
     return newer.length >= GROUPS_OF_SAME_NODES;
   };

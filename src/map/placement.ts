@@ -116,6 +116,12 @@ function rowsOf(nodes: readonly PlacedNode[]): string[][] | null {
   return place(0) ? rows : null;
 }
 
+/** True for several groups, of which no two have a member in common. */
+export function areSeparate(groups: readonly (readonly string[])[]): boolean {
+  const places = groups.flat();
+  return groups.length > 1 && new Set(places).size === places.length;
+}
+
 function columnsOf(rows: readonly (readonly string[])[]): string[][] {
   return (rows[0] ?? []).map((_, column) => rows.map((row) => row[column] ?? ""));
 }

@@ -99,7 +99,7 @@ class Cluster {
     const placement = { digest: 0 };
     await mapAfter((done) =>
       this.mapOf("n1").change(
-        (map) => withAddedNodes(map, { nodes: NODES.slice(0, 3), placement, lineage: "1" }, added),
+        (map) => withAddedNodes(map, { nodes: NODES.slice(0, 3), placement, lineage: "1" }, added, "overlapping"),
         done,
       ),
     );
@@ -121,7 +121,7 @@ describe("the move service", () => {
     await cluster.add();
     await cluster.ends();
     // The first group has ended: another one keeps the cluster map.
-    await expect.poll(() => cluster.map.groups.map(({ isAdded }) => isAdded)).toEqual([true, true]);
+    await expect.poll(() => cluster.map.groups.map(({ isAdded }) => isAdded)).toEqual(new Array(8).fill(true));
   });
 
   it("continues at another node while the first one is gone", async () => {

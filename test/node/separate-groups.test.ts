@@ -20,7 +20,9 @@ it.each(["separate", "overlapping"] as const)("nodes that begin with %s groups",
   onTestFinished(() => scene.end());
   appendToAll(scene, "n1");
   if (groups === "overlapping") scene.operator.carryOut(["separate"]);
-  scene.until("each node has one group", () => scene.hosts.every(({ id }) => scene.node(id).groupStats().length === 1));
+  expect(scene.runUntil(() => scene.hosts.every(({ id }) => scene.node(id).groupStats().length === 1), 60_000)).toBe(
+    true,
+  );
   scene.kill(scene.host("n1"));
   scene.run(100);
   for (const id of ["n2", "n4"]) appendToAll(scene, id);

@@ -107,14 +107,7 @@ export class Operator {
       case "grow": {
         const spares = Array.from({ length: members.length === 1 ? 2 : 6 - members.length }, () => cluster.add());
         const added = spares.map(({ self }) => self);
-        // Overlapping groups are the harder case.
-        const edit: Order["edit"] = (map) => {
-          const grown = withAddedNodes(map, first, added);
-          if (grown === map || typeof grown === "string") return grown;
-          const next = rebalanced(grown, first, "overlapping");
-          return typeof next === "string" ? next : { ...next, version: grown.version };
-        };
-        return { spares, edit };
+        return { spares, edit: (map) => withAddedNodes(map, first, added, "overlapping") }; // the harder case
       }
       case "separate":
         return { spares: [], edit: (map) => rebalanced(map, first, "separate") };
