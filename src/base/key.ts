@@ -21,6 +21,8 @@ const CLUSTER_NAMESPACE = "c";
 export const NODE_NAMESPACE = "n";
 /** Namespace of the pages of large structures. Two bytes with the slot of the page's owner follow it (C15). */
 export const PAGE_NAMESPACE = "p";
+/** Namespace of settings that clients change for the whole cluster. These keys have a slot, but no client can name them. */
+const SETTING_NAMESPACE = "s";
 
 /** What the keys of a database begin with. */
 export function databaseNamespace(database: number): string {
@@ -61,6 +63,10 @@ export function groupOfMapKey(key: Key): number {
   return Number(key.slice(MAP_PREFIX.length)) || 0;
 }
 
+export function settingKey(name: string): Key {
+  return (SETTING_NAMESPACE + name) as Key;
+}
+
 export function nodeKey(name: string): Key {
   return (NODE_NAMESPACE + name) as Key;
 }
@@ -83,9 +89,9 @@ export function isPageKey(key: Key): boolean {
   return key.startsWith(PAGE_NAMESPACE);
 }
 
-/** True for a client's key or a page. These keys have a slot, move with it, and are forgotten when they are dead. */
+/** True for a client's key, a page or a setting. These keys have a slot, move with it, and are forgotten when they are dead. */
 export function isDataKey(key: Key): boolean {
-  return isUserKey(key) || isPageKey(key);
+  return isUserKey(key) || isPageKey(key) || key.startsWith(SETTING_NAMESPACE);
 }
 
 /** The database of a client's key; -1 for any other key. */

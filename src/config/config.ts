@@ -192,7 +192,22 @@ function assemble(file: ConfigFile, baseDir: string): ServerConfig {
     nodes,
     ...(file.join === undefined ? {} : { join: file.join }),
     placement,
-    users: Object.entries(file.users ?? {}).map(([name, { role, password }]) => ({ name, role, password })),
+    users: Object.entries(file.users ?? {}).map(
+      ([
+        name,
+        {
+          role,
+          rules,
+          password: [password, ...otherPasswords],
+        },
+      ]) => ({
+        name,
+        role,
+        password,
+        ...(otherPasswords.length === 0 ? {} : { otherPasswords }),
+        ...(rules === undefined ? {} : { rules }),
+      }),
+    ),
     tls: tlsFiles(file.tls, baseDir),
     httpTls: tlsFiles(file.httpTls, baseDir),
     peerTls: peerTlsFiles(file, baseDir),

@@ -9,6 +9,7 @@ export type { ServerParameters };
 export type ParameterName = keyof ServerParameters;
 
 export const DEFAULT_PARAMETERS: ServerParameters = {
+  "acllog-max-len": 128,
   "command-order": "connection",
   "latency-monitor-threshold": 0,
   "latency-tracking": true,
@@ -27,6 +28,7 @@ const MAX_TIME = 2 ** 31 - 1;
 const CLASSES_OF_A = "g$lshzxetd";
 
 const PARSERS: { readonly [Name in ParameterName]: (text: string) => Parsed<ServerParameters[Name]> } = {
+  "acllog-max-len": integer(0, MAX_SLOW_ENTRIES),
   "command-order": commandOrder,
   "latency-monitor-threshold": integer(0, MAX_TIME),
   "latency-tracking": yesOrNo,

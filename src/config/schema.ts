@@ -152,9 +152,9 @@ const storageShape = mapOf({
   scrub: scrubShape.optional(),
 });
 
-const passwordHash = read((input): Parsed<PasswordHash> => {
-  const parsed = typeof input === "string" ? parsePasswordHash(input) : null;
-  if (parsed !== null) return { ok: true, value: parsed };
+const passwordHashes = read((input): Parsed<readonly [PasswordHash, ...PasswordHash[]]> => {
+  const [first, ...others] = [input].flat().map((one) => (typeof one === "string" ? parsePasswordHash(one) : null));
+  if (first && others.every((one) => one !== null)) return { ok: true, value: [first, ...others] };
   // The value can be the password itself, so the message does not repeat it.
   return { ok: false, problem: "is not the hash of a password; use the output of `plogdb hash-password`" };
 }, "password: scrypt$16384$8$1$...");
@@ -166,7 +166,11 @@ const usersError = (issue: { readonly code?: string }) =>
     : undefined;
 
 const userShape = z.strictObject(
-  { role: oneOf(["read", "write", "admin"]), password: passwordHash },
+  {
+    role: oneOf(["read", "write", "admin"]),
+    password: passwordHashes,
+    rules: z.string({ error: 'must be a text, as in rules: "~app:* &app:*"' }).optional(),
+  },
   { error: usersError },
 );
 

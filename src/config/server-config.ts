@@ -42,6 +42,10 @@ export interface UserEntry {
   readonly name: string;
   readonly role: Role;
   readonly password: PasswordHash;
+  /** They are right too, so that a password can be replaced without a pause. */
+  readonly otherPasswords?: readonly PasswordHash[];
+  /** In the language of ACL SETUSER. They change what the role allows. */
+  readonly rules?: string;
 }
 
 export interface TlsFiles {
@@ -61,6 +65,8 @@ export interface PeerTlsFiles {
 
 /** What CONFIG SET changes, by the names of Redis. */
 export interface ServerParameters {
+  /** Entries of ACL LOG at one node. */
+  readonly "acllog-max-len": number;
   /** The order in which the commands of a new connection take effect: on all keys, or only for each key. */
   readonly "command-order": "connection" | "key";
   /** In ms. 0: LATENCY records nothing. */

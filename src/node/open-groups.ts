@@ -72,6 +72,7 @@ export interface OpenedGroups {
   readonly layout: KnownMap;
   readonly relay: Relay;
   readonly store: Store;
+  readonly notes: NodeNotes;
   /** Connected nodes that are in no group. */
   readonly spares: () => readonly MapNode[];
   readonly limits: StoreLimits;
@@ -237,7 +238,7 @@ function start(parts: Parts, opened: OnGroups): void {
       set.emptyReleased();
       service.start();
       store.bulk.loadCache();
-      opened({ node, map: service, layout: map, relay, store, limits, spares: () => contacts.spares, close });
+      opened({ node, map: service, layout: map, relay, store, notes, limits, spares: () => contacts.spares, close });
     });
   });
 }

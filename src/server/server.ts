@@ -5,7 +5,7 @@
 import type { Logger } from "pino";
 import { slotOfName } from "../base/hash-slot.js";
 import { type Address, formatAddress, type ServerConfig } from "../config/index.js";
-import { openServices, type ServedNode, followLargestValue } from "../services/services.js";
+import { openServices, type ServedNode, type Services, followLargestValue } from "../services/services.js";
 import { listedSlots } from "./state/cluster-view.js";
 import { CommandTable } from "../redis/plans/command-table.js";
 import { COMMANDS } from "./commands/commands.js";
@@ -23,7 +23,7 @@ import { failureOf } from "./log-output.js";
 import { isReady } from "../services/monitoring/readiness.js";
 
 /** The parts of a replica that a server uses. */
-export type OpenNode = ServedNode & Pick<RunningNode, "facts" | "failed" | "renewCertificates" | "close">;
+export type OpenNode = ServedNode & Pick<RunningNode, "facts" | "notes" | "failed" | "renewCertificates" | "close">;
 
 /** Opens the replica of a configuration. Rejects with an OpenError. */
 export type NodeOpener = (config: ServerConfig, log: Logger) => Promise<OpenNode>;
@@ -105,7 +105,7 @@ export async function startServer(
     await Promise.all([resp.close(), probes.close(), httpAddress === null ? undefined : http?.close()]);
     throw error;
   }
-  const detach = attachNode(context, replica, log);
+  const detach = await attachWithSettings(context, replica, log);
   log.info({ client: formatAddress(client), ...replica.facts }, "listening for clients");
   let closing: Promise<void> | null = null;
   const end = async (): Promise<void> => {
@@ -125,20 +125,36 @@ export async function startServer(
     shutdownAsked,
     adopt: (socket) => resp.adopt(socket),
     reload: ({ users, tls, httpTls, peerTls }) => {
-      context.vitals.certificates = checkRenewal(config, { ...config, tls, httpTls, peerTls });
+      const certificates = checkRenewal(config, { ...config, tls, httpTls, peerTls });
+      context.users.replace(users);
+      context.vitals.certificates = certificates;
       if (peerTls !== null) replica.renewCertificates(peerTls);
       if (tls !== null) resp.renewCertificates(tls);
       if (httpTls !== null) http?.renewCertificates(httpTls);
-      context.users.replace(users);
-      resp.closeRevoked();
     },
     close,
     [Symbol.asyncDispose]: close,
   };
 }
 
-/** Ends the recovery: commands reach the node from now on. Returns the function that ends its services. */
-export function attachNode(context: ServerContext, replica: ServedNode, log: Logger): () => void {
+/** Ends the recovery once the stored users are known. Returns the function that ends the node's services. */
+async function attachWithSettings(context: ServerContext, replica: OpenNode, log: Logger): Promise<() => void> {
+  const { users, clients, feed, sharedScripts } = context;
+  const services = connectNode(context, replica, log);
+  const host = { ...services, service: replica.service, notes: replica.notes };
+  await users.open(host);
+  // Until now, "default" seemed to need no password.
+  if (users.initial === null)
+    for (const client of clients) if (client.user?.name === "default" && client.user.entry === null) client.destroy();
+  context.node = services;
+  return () => {
+    // Clients that wait for changes would delay the end.
+    for (const part of [feed, users, sharedScripts, services]) part.close();
+  };
+}
+
+/** Opens the services of a node for a server. Commands reach them once they are its `node`. */
+export function connectNode(context: ServerContext, replica: ServedNode, log: Logger): Services {
   const { config, source, admission, feed, vitals, clock } = context;
   followLargestValue(replica, context.limits.maxValueBytes, log, (maxValueBytes) => {
     context.limits = { ...context.limits, maxValueBytes };
@@ -150,13 +166,9 @@ export function attachNode(context: ServerContext, replica: ServedNode, log: Log
   const { requestMs } = config.timeouts;
   const onCutOff = (): void => closeSubscribers(context, log);
   const services = openServices(replica, { config, source, requestMs, admission, feed, vitals, log, onCutOff });
-  context.node = services;
   context.sharedScripts.attach(services);
-  return () => {
-    feed.close(); // clients that wait for changes would delay the end
-    context.sharedScripts.close();
-    services.close();
-  };
+  context.clusterClients.attach(services);
+  return services;
 }
 
 function probesOf(context: ServerContext, log: Logger): ProbeListener {

@@ -53,7 +53,7 @@ export type NodeFacts = Readonly<Record<string, string | number | boolean | null
 
 /** A replica that has recovered its data and listens for its peers. */
 export interface RunningNode {
-  readonly service: KeyService & Pick<Node, "executor" | "commits" | "pages">;
+  readonly service: KeyService & Pick<Node, "executor" | "commits" | "pages" | "clusterLevel">;
   readonly map: ClusterMapService;
   /** The nodes and groups of the cluster, as of the newest map. */
   readonly layout: KnownMap;
@@ -65,6 +65,7 @@ export interface RunningNode {
   /** The largest value that all stores take; less than configured if one was created with a small size. */
   readonly maxValueBytes: number;
   readonly placeWarnings?: readonly PlaceWarning[];
+  readonly notes?: OpenedGroups["notes"];
   readonly storeLimits?: OpenedGroups["limits"];
   /** Resolves if the node stops because of an error. */
   readonly failed: Promise<OpenError>;
@@ -121,6 +122,7 @@ export async function openRunningNode(
       return service.maxValueBytes;
     },
     placeWarnings,
+    notes: opened.notes,
     storeLimits: opened.limits,
     failed,
     renewCertificates: (files) => sockets.renewCertificates(peerTlsOf(files)),

@@ -31,7 +31,7 @@ import type { NodeSettings, RunningNode } from "./replica.js";
 
 /** The parts of an open node that the services use. */
 export interface ServedNode extends Pick<RunningNode, "layout" | "spares" | "map" | "relay" | "placeWarnings"> {
-  readonly service: KeyService & ReachedParts;
+  readonly service: KeyService & ReachedParts & { readonly clusterLevel: number };
   readonly maxValueBytes?: number;
   readonly storeLimits?: RunningNode["storeLimits"];
 }

@@ -19,6 +19,7 @@ import { Draft } from "../../src/values/draft.js";
 import { NO_FIELDS, type TransactionFields } from "../../src/values/transaction-fields.js";
 import { naiveExecutor, type NaiveSettings } from "./naive-executor.js";
 import type { AnyOperation, LiveValue, Operation, ReadOutcome, WriteOutcome } from "../../src/values/operation.js";
+import { NEWEST_LEVEL } from "../../src/base/levels.js";
 
 const EMPTY = new Uint8Array(0);
 /** Every number of the statistics. */
@@ -40,6 +41,7 @@ const NEW_KEY: Stored = {
 };
 
 export class NaiveService implements KeyService {
+  clusterLevel = NEWEST_LEVEL;
   servesAllKeys = true;
   isCutOff = false;
   holds = (): boolean => true;

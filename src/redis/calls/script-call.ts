@@ -1,5 +1,5 @@
 /** A script as a part of a program: its arguments, and what it reports besides its reply. */
-import type { Role } from "../../config/index.js";
+import type { Denial } from "../access/rights.js";
 
 /** A script with its arguments. */
 export interface ScriptCall {
@@ -12,7 +12,8 @@ export interface ScriptCall {
   readonly args: readonly string[];
   /** The error that writing commands get; null: they are allowed. */
   readonly writeRefusal: string | null;
-  readonly role: Role;
+  /** `Rights.portable` of its user. */
+  readonly rights: string | null;
   /** Some client has sent MONITOR. */
   readonly isMonitored: boolean;
   /** The client uses RESP3. */
@@ -42,4 +43,6 @@ export interface ScriptTrace {
   readonly shown: readonly (readonly [database: number, text: string])[];
   readonly messages: readonly ScriptMessage[];
   readonly lines: readonly ScriptLine[];
+  /** For ACL LOG. */
+  readonly denials?: readonly Denial[] | undefined;
 }

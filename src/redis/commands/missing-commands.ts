@@ -6,3 +6,18 @@ export const MISSING_COMMANDS: ReadonlySet<string> = new Set([
   ...["dump", "restore", "restore-asking", "migrate", "swapdb", "fcall", "fcall_ro"],
   ...["hexpire", "hexpireat", "hpexpire", "hpexpireat", "hpersist", "hgetdel", "hgetex", "hsetex"],
 ]);
+
+const OTHERS: ReadonlySet<string> = new Set([
+  ...["save", "bgsave", "bgrewriteaof", "replicaof", "slaveof", "sync", "psync", "replconf", "failover", "lolwut"],
+  ...["pfdebug", "pfselftest", "module", "module|list", "module|load", "module|loadex", "module|unload"],
+  ...["doctor", "stats", "malloc-stats", "purge"].map((word) => `memory|${word}`),
+  ...["doctor", "graph", "histogram"].map((word) => `latency|${word}`),
+  ...["failover", "forget", "links", "meet", "myshardid", "replicas", "replicate", "reset", "setslot", "slaves"].map(
+    (word) => `cluster|${word}`,
+  ),
+]);
+
+/** Access rules that were written for Redis may name commands that plogdb lacks. */
+export function isOtherCommandOfRedis(name: string): boolean {
+  return MISSING_COMMANDS.has(name) || OTHERS.has(name);
+}

@@ -7,7 +7,7 @@ import type { DataHandler, HelpPlan } from "./data-plan.js";
 
 export type Flags = readonly CommandFlag[];
 type Traits<Run> = Partial<
-  Pick<CommandSpec<Run>, "keys" | "tips" | "categories" | "subcommands" | "isOrdered" | "role">
+  Pick<CommandSpec<Run>, "keys" | "tips" | "categories" | "subcommands" | "isOrdered" | "role" | "reach">
 >;
 
 /** `since` is the version that introduced the command: of Redis, or of plogdb for its own commands. */
@@ -37,6 +37,7 @@ export function entries<Run = DataHandler>(
     summary,
     isOrdered: false,
     role: null,
+    reach: null,
     handler,
     subcommands: [],
     ...traits,
@@ -74,6 +75,7 @@ export const tips = (...all: readonly string[]): { readonly tips: readonly strin
 
 export const ANY_TIME: Flags = ["loading", "stale"];
 export const ADMIN: Flags = ["admin", "noscript", "loading", "stale"];
+export const FILTERED = { reach: "filtered" } as const;
 export const ORDERED = { isOrdered: true };
 export const VARYING = tips("nondeterministic_output");
 export const AGGREGATED = tips("request_policy:multi_shard", "response_policy:agg_sum");
@@ -90,5 +92,12 @@ export function help(container: string, since: string, traits: Traits<DataHandle
     out.simple(`${title} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`);
     for (const { spec } of all) out.simple(`${spec.name.slice(container.length + 1).toUpperCase()}: ${spec.summary}`);
   };
-  return [`${container}|help`, 2, since, "Lists the subcommands.", () => ({ kind: "reply", render }), traits];
+  return [
+    `${container}|help`,
+    2,
+    since,
+    "Lists the subcommands.",
+    () => ({ kind: "reply", render }),
+    { reach: "nothing", ...traits },
+  ];
 }

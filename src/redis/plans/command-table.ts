@@ -8,6 +8,7 @@ import type { ServerParameters } from "../../config/parameters.js";
 import { type Arguments, hashName } from "../resp/stored-arguments.js";
 import { Durations } from "./durations.js";
 import { indexesOf, type KeyPlaces } from "./key-places.js";
+import { type CommandRule, type Reach, ruleOf } from "./command-rule.js";
 
 export type CommandFlag =
   | "write"
@@ -48,6 +49,8 @@ export interface CommandSpec<Run = unknown> {
   readonly isOrdered: boolean;
   /** The lowest role that may run the command. Null: it follows from the flags. */
   readonly role: Role | null;
+  /** For access rules. Null: only the keys in its arguments. */
+  readonly reach: Reach | null;
   /** Null: the command does nothing itself, and only groups its subcommands. */
   readonly handler: Run | null;
   readonly subcommands: readonly CommandSpec<Run>[];
@@ -62,6 +65,7 @@ export class Command<Run = unknown> {
   readonly needsUser: boolean;
   /** The lowest role that may run the command. */
   readonly role: Role;
+  readonly rule: CommandRule;
   readonly subcommands: CommandIndex<Run> | null;
   calls = 0;
   /** Refused before it ran. */
@@ -75,6 +79,7 @@ export class Command<Run = unknown> {
   constructor(spec: CommandSpec<Run>) {
     const { flags, subcommands } = spec;
     this.spec = spec;
+    this.rule = ruleOf(spec);
     this.word = spec.name.slice(spec.name.indexOf("|") + 1);
     this.runsDuringRecovery = flags.includes("loading");
     this.needsUser = !flags.includes("no_auth");

@@ -1,5 +1,5 @@
 /** Messages between the server and its thread for scripts. */
-import type { Role } from "../../config/index.js";
+import type { CommandRule } from "../plans/command-rule.js";
 import type { ThreadRun } from "../../executor/call.js";
 import type { ServerLimits } from "../limits.js";
 import type { CountChanges } from "../../base/receiver-counts.js";
@@ -7,12 +7,10 @@ import type { CountChanges } from "../../base/receiver-counts.js";
 /** Settings of the thread, which do not change. */
 export interface WorkerSettings {
   readonly limits: ServerLimits;
-  /** The names of all commands and subcommands of the server. Scripts can call only some of them. */
-  readonly commands: readonly string[];
+  /** Of all commands and subcommands of the server. Scripts can call only some of them. */
+  readonly rules: readonly CommandRule[];
   /** Those that the scripts of Redis cannot call either. */
   readonly noscript: readonly string[];
-  /** Those of them that a role does not allow. */
-  readonly forbidden: Readonly<Record<Role, readonly string[]>>;
   /** The version of Redis that scripts see. */
   readonly redisVersion: string;
   /** Limit of Lua's memory: code, values and libraries. */

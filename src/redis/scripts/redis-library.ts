@@ -25,11 +25,9 @@ export class RedisLibrary {
   readonly fields: Library;
   /** The script has called redis.setresp(3). */
   resp3 = false;
-  readonly #settings: WorkerSettings;
   #running: Running | null = null;
 
   constructor(settings: WorkerSettings) {
-    this.#settings = settings;
     this.fields = {
       call: (lua) => (this.#command(lua) ? 1 : lua.raise()),
       pcall: (lua) => {
@@ -106,12 +104,10 @@ export class RedisLibrary {
   #checkCommand(lua: LuaStack): number {
     const words = wordsOf(lua);
     if (typeof words === "string") raise(lua, words);
-    const { commands, forbidden } = this.#settings;
-    const [first = "", second] = words.slice(0, 2).map((word) => word.toLowerCase());
-    const isSubcommand = second !== undefined && commands.some((one) => one.startsWith(`${first}|`));
-    const name = isSubcommand ? `${first}|${second}` : first;
-    if (!commands.includes(name)) raise(lua, "ERR Invalid command passed to redis.acl_check_cmd()");
-    return lua.pushBoolean(!forbidden[this.#script().call.role].includes(name));
+    const isAllowed = this.#script().commands.isAllowed(words);
+    return isAllowed === null
+      ? raise(lua, "ERR Invalid command passed to redis.acl_check_cmd()")
+      : lua.pushBoolean(isAllowed);
   }
 }
 

@@ -15,6 +15,9 @@ import type { WorkerSettings } from "./protocol.js";
 import { TraceRecorder } from "./script-trace.js";
 import { ReceiverCounts } from "../../base/receiver-counts.js";
 import { MISSING_COMMANDS } from "../commands/missing-commands.js";
+import type { Key } from "../../base/key.js";
+import { Rights } from "../access/rights.js";
+import type { CommandRule } from "../plans/command-rule.js";
 
 const UNKNOWN = "ERR Unknown Redis command called from script";
 const WRONG_ARITY = "ERR Wrong number of args calling Redis command from script";
@@ -30,7 +33,7 @@ const MAX_FRUITLESS_MISSES = 64;
 
 /** What all scripts of a thread share. */
 export class ScriptEnvironment {
-  readonly names: ReadonlySet<string>;
+  readonly rules: ReadonlyMap<string, CommandRule>;
   readonly runner = new CommandRunner(() => this.limits);
   readonly noscript: ReadonlySet<string>;
   readonly receivers = new ReceiverCounts();
@@ -41,9 +44,9 @@ export class ScriptEnvironment {
   stopsAtMiss = false;
   readonly commands = dataCommandTable();
 
-  constructor({ limits, commands, noscript }: WorkerSettings) {
+  constructor({ limits, rules, noscript }: WorkerSettings) {
     this.noscript = new Set(noscript);
-    this.names = new Set(commands);
+    this.rules = new Map(rules.map((rule) => [rule.name, rule]));
     this.limits = limits;
   }
 }
@@ -55,6 +58,7 @@ export class ScriptCommands {
   readonly #environment: ScriptEnvironment;
   readonly #keyspace: Keyspace;
   readonly #writeRefusal: string | null;
+  readonly #rights: Rights | null;
   #database: number;
   #fruitless = 0;
   /** The error of the last refused command, if the scripts of Redis can call it. */
@@ -66,6 +70,7 @@ export class ScriptCommands {
     this.#environment = environment;
     this.#keyspace = keyspace;
     this.#writeRefusal = writeRefusal;
+    this.#rights = call.rights === null ? null : Rights.from(call.rights);
     this.#database = call.database;
   }
 
@@ -74,7 +79,7 @@ export class ScriptCommands {
     const args = new TextArguments(words);
     const command = this.#environment.commands.resolve(args);
     const name = command?.spec.name ?? args.latin1(0).toLowerCase();
-    const refusal = this.#refusal(command, name, args.argc);
+    const refusal = this.#refusal(command, name, args);
     if (refusal !== null) {
       const isLacking = refusal === NOT_ALLOWED ? !this.#environment.noscript.has(name) : MISSING_COMMANDS.has(name);
       this.#failure = isLacking ? refusal : null;
@@ -100,10 +105,32 @@ export class ScriptCommands {
     return this.#failure !== null && error.startsWith(this.#failure);
   }
 
-  #refusal(command: Command | null, name: string, argc: number): string | null {
+  /** What the user's rules say of a command. Null: there is no such command. */
+  isAllowed(words: readonly string[]): boolean | null {
+    const { commands, rules } = this.#environment;
+    const args = new TextArguments(words);
+    const [first = "", second] = words.slice(0, 2).map((word) => word.toLowerCase());
+    const isSubcommand = second !== undefined && [...rules.keys()].some((one) => one.startsWith(`${first}|`));
+    const rule = commands.resolve(args)?.rule ?? rules.get(isSubcommand ? `${first}|${second}` : first);
+    return rule === undefined ? null : (this.#rights?.denial(rule, args, this.#database) ?? null) === null;
+  }
+
+  #denial(rule: CommandRule | undefined, args: Arguments, planned?: readonly Key[]): string | null {
+    if (this.#rights === null) return null;
+    if (rule === undefined) return NOT_ALLOWED;
+    const denial = this.#rights.denial(rule, args, this.#database, planned);
+    if (denial === null) return null;
+    this.trace.onDenied(denial);
+    return denial.text ?? `ERR ACL failure in script: ${this.#rights.explain(denial, "brief")}`;
+  }
+
+  #refusal(command: Command | null, name: string, args: Arguments): string | null {
+    const { argc } = args;
     const takes = command?.takes(argc) ?? WITHOUT_KEY.get(name)?.includes(argc);
-    if (takes === undefined) return this.#environment.names.has(name) ? NOT_ALLOWED : UNKNOWN;
+    if (takes === undefined) return this.#environment.rules.has(name) ? NOT_ALLOWED : UNKNOWN;
     if (!takes) return WRONG_ARITY;
+    const denied = this.#denial(command?.rule ?? this.#environment.rules.get(name), args);
+    if (denied !== null) return denied;
     if (command === null) return name.endsWith("publish") ? this.#writeRefusal : null;
     const { flags } = command.spec;
     if (showsVersion(command) || flags.includes("no_multi")) return NOT_ALLOWED;
@@ -142,7 +169,10 @@ export class ScriptCommands {
 
   #runOnKeys(command: Command<DataHandler>, args: Arguments, options: { readonly resp3: boolean }): CommandReply {
     const { runner, now, limits } = this.#environment;
-    const plan = runner.plan(command, args, { database: this.#database, isScript: true }, now);
+    const owner = { database: this.#database, isScript: true, visibleKeys: this.#rights?.visibleKeys(this.#database) };
+    const plan = runner.plan(command, args, owner, now);
+    const denied = plan.kind === "call" ? this.#denial(command.rule, args, plan.keys) : null;
+    if (denied !== null) return { error: denied };
     for (const key of keysOf(plan)) {
       if (key.length - 1 > limits.maxKeyBytes)
         throw new LimitError(`key is too long (the limit is ${limits.maxKeyBytes} bytes)`);

@@ -6,9 +6,12 @@ import type { CommandCounts, ScriptCall, ScriptLine, ScriptMessage, ScriptTrace 
 import { monitorText } from "../plans/monitor-line.js";
 import { errorCode } from "../resp/reply-writer.js";
 import type { Arguments } from "../resp/stored-arguments.js";
+import type { Denial } from "../access/rights.js";
 
 /** MONITOR misses further commands of the script. */
 const MAX_SHOWN = 1000;
+/** ACL LOG misses further refusals. */
+const MAX_DENIALS = 16;
 
 const [CALLS, REJECTED, FAILED] = [1, 2, 3] as const;
 
@@ -19,6 +22,7 @@ export class TraceRecorder {
   readonly #errors: Record<string, number> = {};
   readonly #shown: [number, string][] = [];
   readonly #call: ScriptCall;
+  #denials: Denial[] | undefined;
 
   constructor(call: ScriptCall) {
     this.#call = call;
@@ -40,6 +44,11 @@ export class TraceRecorder {
     this.#count(error);
   }
 
+  onDenied(denial: Denial): void {
+    this.#denials ??= [];
+    if (this.#denials.length < MAX_DENIALS) this.#denials.push(denial);
+  }
+
   /** The error of a command has become the reply of the script, and counts only as that. */
   onPassedOn(error: string): void {
     const code = errorCode(error);
@@ -56,6 +65,7 @@ export class TraceRecorder {
       commands: this.#commands,
       errors: this.#errors,
       shown: this.#shown,
+      denials: this.#denials,
     };
   }
 

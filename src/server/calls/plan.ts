@@ -36,7 +36,8 @@ export interface ServerFacts extends DataFacts {
   /** For commands whose plan depends on the other nodes. */
   readonly cluster: ClusterFacts;
   readonly scripts: { readonly cache: Pick<ScriptCache, "isFull" | "find"> };
-  readonly users: Pick<Users, "areConfigured" | "has">;
+  readonly users: Pick<Users, "areConfigured" | "all" | "find" | "firstRules">;
+  readonly commands: ServerContext["commands"];
   /** The index of the keys that this node holds; null during recovery. */
   readonly service: (KeyLists & NodeReports) | null;
 }
@@ -166,6 +167,25 @@ export function pushing(apply: Apply): Plan {
   return { kind: "change", apply, isPush: true };
 }
 
+/** A request whose work is a promise. It resolves with a result, or with the text of an error. */
+export function awaiting<Result>(
+  work: (server: ServerState, node: Services) => Promise<Result | string>,
+  render: Renderer<Result>,
+): AskPlan {
+  let result: Result | string = LOADING.text;
+  return {
+    kind: "ask",
+    begin: (answer, node, server) => {
+      void work(server, node).then((found) => {
+        result = found;
+        answer("");
+      });
+    },
+    render: (out, _text, server, client) =>
+      typeof result === "string" ? out.error(result) : render(out, result, server, client),
+  };
+}
+
 export const LOADING = failure("LOADING the node is recovering its data");
 export const NO_GROUPS = failure(
   "LOADING the node has joined the cluster and waits for the cluster map, which names the holders of all keys",
@@ -188,3 +208,7 @@ export function answerNow(out: ReplyWriter, plan: ImmediatePlan, client: Client,
 
 /** Declares commands that need more than keys. */
 export const serverEntries = entries<Handler>;
+
+/** The same for commands that touch no key or channel, unless their row says so. */
+export const keylessEntries: typeof serverEntries = (group, flags, all) =>
+  serverEntries(group, flags, all).map((spec) => ({ ...spec, reach: spec.reach ?? "nothing" }));

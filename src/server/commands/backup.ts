@@ -69,10 +69,12 @@ const exportKeys: Handler = (args, _client, server) => {
 };
 
 /** The request comes in pieces, because it can be longer than an argument. */
-const backup: Handler = (args) => {
+const backup: Handler = (args, { user }) => {
   const pieces = Array.from({ length: args.argc - 2 }, (_, at) => args.bytes(at + 2));
   const request = decodeCall(requestShape, Buffer.concat(pieces));
   if (request === null) return SYNTAX_ERROR;
+  if (request.call === "write" && user?.rights.mayWriteAll !== true)
+    return error("NOPERM No permissions to access a key");
   return {
     kind: "ask",
     overlaps: true,
@@ -83,8 +85,10 @@ const backup: Handler = (args) => {
   };
 };
 
+const ALL_KEYS = { ...VARYING, reach: "databases" } as const;
+
 export const BACKUP_ENTRIES: readonly CommandEntry<Handler>[] = [
-  ["replica|backup", -3, "0.3.0", "Serves a request of a backup, restore, import or export.", backup, VARYING],
-  ["replica|digests", 5, "0.2.0", "Returns the digests of a group's hash buckets, for backups.", digests, VARYING],
-  ["replica|export", -6, "0.2.0", "Returns keys of a group with their values, for backups.", exportKeys, VARYING],
+  ["replica|backup", -3, "0.3.0", "Serves a request of a backup, restore, import or export.", backup, ALL_KEYS],
+  ["replica|digests", 5, "0.2.0", "Returns the digests of a group's hash buckets, for backups.", digests, ALL_KEYS],
+  ["replica|export", -6, "0.2.0", "Returns keys of a group with their values, for backups.", exportKeys, ALL_KEYS],
 ];

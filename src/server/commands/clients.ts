@@ -4,7 +4,8 @@ import type { Client, ClientFacts } from "../state/client.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import { BAD_NAME, cString, digitsAt, isPlain, NOT_INTEGER, SYNTAX_ERROR } from "../../redis/plans/arguments.js";
 import { ADMIN, ANY_TIME, flags, help, VARYING } from "../../redis/plans/command-entry.js";
-import { change, type Handler, OK, reply, type ServerFacts, serverEntries } from "../calls/plan.js";
+import { change, type Handler, OK, reply, type ServerFacts, keylessEntries } from "../calls/plan.js";
+import { describeClient, userNameOf } from "../state/client-lines.js";
 
 /** Reads the name only for the reply, because an earlier command of the same transaction can change it. */
 const getName: Handler = (_args, client) =>
@@ -61,35 +62,7 @@ const setOrder: Handler = (args) => {
   });
 };
 
-function secondsSince(nowMs: number, thenMs: number): string {
-  return String(Math.max(0, Math.floor((nowMs - thenMs) / 1000)));
-}
-
-/** As in Redis, a connection belongs to "default" until it authenticates. */
-function userNameOf({ user }: ClientFacts): string {
-  return user?.name ?? "default";
-}
-
-function describe(client: ClientFacts): string {
-  const nowMs = Date.now();
-  const flags =
-    (client.isMonitor ? "O" : "") +
-    (client.isBlocked ? "b" : "") +
-    (client.subscriptions > 0 ? "P" : "") +
-    (client.queuedCommands === null ? "" : "x");
-  const channels = client.subscriptions - client.patterns - client.shardChannels;
-  return (
-    `id=${client.id} addr=${client.remoteAddress} laddr=${client.localAddress} fd=-1 name=${client.name} ` +
-    `age=${secondsSince(nowMs, client.connectedAtMs)} idle=${secondsSince(nowMs, client.lastInputMs)} ` +
-    `flags=${flags || "N"} db=${client.database} sub=${channels} psub=${client.patterns} ssub=${client.shardChannels} multi=${client.queuedCommands ?? -1} ` +
-    `qbuf=${client.pendingInputBytes} qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 ` +
-    `oll=${client.pendingReplies} omem=${client.pendingOutputBytes} tot-mem=0 events=r ` +
-    `cmd=${client.lastCommand} user=${userNameOf(client)} redir=-1 resp=${client.resp3 ? "3" : "2"} ` +
-    `lib-name=${client.libName} lib-ver=${client.libVersion}\n`
-  );
-}
-
-const info: Handler = (_args, client) => reply((out) => out.verbatim(describe(client)));
+const info: Handler = (_args, client) => reply((out) => out.verbatim(describeClient(client)));
 
 type Filter = (one: ClientFacts) => boolean;
 
@@ -106,7 +79,7 @@ function typeFilter(name: string): Filter | ErrorPlan {
 const list: Handler = (args) => {
   const filter = listFilter(args);
   if (typeof filter !== "function") return filter;
-  return reply((out, { clients }) => out.verbatim([...clients].filter(filter).map(describe).join("")));
+  return reply((out, { clients }) => out.verbatim([...clients].filter(filter).map(describeClient).join("")));
 };
 
 function listFilter(args: Arguments): Filter | ErrorPlan {
@@ -177,7 +150,7 @@ function killFilter(args: Arguments, at: number, { users }: ServerFacts): Filter
   if (args.is(at, "laddr")) return ({ localAddress }) => localAddress === value;
   if (args.is(at, "type")) return typeFilter(value);
   if (args.is(at, "user")) {
-    if (value !== "default" && !users.has(value)) return error(`ERR No such user '${cString(value)}'`);
+    if (users.find(value) === null) return error(`ERR No such user '${cString(value)}'`);
     return (one) => userNameOf(one) === value;
   }
   return SYNTAX_ERROR;
@@ -198,7 +171,7 @@ const unblock: Handler = (args) => {
 };
 
 const CLIENT = [
-  ...serverEntries("connection", flags("noscript", "loading", "stale"), [
+  ...keylessEntries("connection", flags("noscript", "loading", "stale"), [
     ["client|getname", 2, "2.6.9", "Returns the name of the connection.", getName],
     ["client|id", 2, "5.0.0", "Returns the number of the connection.", getId],
     ["client|info", 2, "6.2.0", "Describes the connection.", info, VARYING],
@@ -208,15 +181,15 @@ const CLIENT = [
     ["client|setname", 3, "2.6.9", "Names the connection.", setName],
     ["client|no-touch", 3, "7.2.0", "Accepted without effect: no access times are kept.", switchNothing],
   ]),
-  ...serverEntries("connection", ADMIN, [
+  ...keylessEntries("connection", ADMIN, [
     ["client|kill", -3, "2.4.0", "Closes connections.", kill],
     ["client|list", -2, "2.4.0", "Describes the open connections.", list, VARYING],
     ["client|unblock", -3, "5.0.0", "Ends the blocking command of a connection at this node.", unblock],
     ["client|no-evict", 3, "7.0.0", "Accepted without effect: no connection is ever evicted.", switchNothing],
   ]),
-  ...serverEntries("connection", ANY_TIME, [help("client", "5.0.0")]),
+  ...keylessEntries("connection", ANY_TIME, [help("client", "5.0.0")]),
 ];
 
-export const CLIENT_COMMANDS = serverEntries("connection", flags(), [
+export const CLIENT_COMMANDS = keylessEntries("connection", flags(), [
   ["client", -2, "2.4.0", "Commands about client connections.", null, { subcommands: CLIENT }],
 ]);

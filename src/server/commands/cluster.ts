@@ -14,7 +14,7 @@ import { writeKeys } from "./cluster-scan.js";
 import { clusterNodeId, type Member, members, type SlotRange, slotRanges, slotsServed } from "../state/cluster-view.js";
 import { ANY_TIME, AS_CONNECTION, flags, help, ORDERED, VARYING } from "../../redis/plans/command-entry.js";
 import { refusalOfList } from "./incomplete-lists.js";
-import { type Handler, OK, reply, serverEntries } from "../calls/plan.js";
+import { type Handler, OK, reply, keylessEntries } from "../calls/plan.js";
 import { type ReplyData, writeData } from "../../redis/plans/reply-data.js";
 import { findKeys } from "./scan.js";
 
@@ -137,10 +137,10 @@ function slotAt(args: Arguments): number | ErrorPlan {
   return slot >= 0 && slot < SLOTS ? slot : error("ERR Invalid slot");
 }
 
-const VARYING_ORDERED = { ...VARYING, ...ORDERED };
+const VARYING_ORDERED = { ...VARYING, ...ORDERED, reach: "database" } as const;
 
 const CLUSTER = [
-  ...serverEntries("cluster", ANY_TIME, [
+  ...keylessEntries("cluster", ANY_TIME, [
     help("cluster", "5.0.0"),
     ["cluster|info", 2, "3.0.0", "Returns the state of the cluster and its counters.", () => info, VARYING],
     ["cluster|keyslot", 3, "3.0.0", "Returns the slot of a key.", keySlot],
@@ -149,7 +149,7 @@ const CLUSTER = [
     ["cluster|shards", 2, "7.0.0", "Returns each master with its slots and replicas.", () => shards, VARYING],
     ["cluster|slots", 2, "3.0.0", "Returns the nodes to ask for each range of slots.", () => slots, VARYING],
   ]),
-  ...serverEntries("cluster", flags("stale"), [
+  ...keylessEntries("cluster", flags("stale"), [
     ["cluster|countkeysinslot", 3, "3.0.0", "Counts the keys of a slot at this node.", countKeysInSlot, ORDERED],
     ["cluster|getkeysinslot", 4, "3.0.0", "Returns keys of a slot at this node.", getKeysInSlot, VARYING_ORDERED],
   ]),
@@ -159,14 +159,14 @@ const CLUSTER = [
 const accept: Handler = () => OK;
 
 export const CLUSTER_COMMANDS = [
-  ...serverEntries("cluster", flags("fast"), [
+  ...keylessEntries("cluster", flags("fast"), [
     ["asking", 1, "3.0.0", "Accepted without effect: every replica serves its keys.", accept, AS_CONNECTION],
   ]),
-  ...serverEntries("cluster", flags("loading", "stale", "fast"), [
+  ...keylessEntries("cluster", flags("loading", "stale", "fast"), [
     ["readonly", 1, "3.0.0", "Accepted without effect: every replica serves strong reads.", accept, AS_CONNECTION],
     ["readwrite", 1, "3.0.0", "Accepted without effect: every replica serves writes.", accept, AS_CONNECTION],
   ]),
-  ...serverEntries("cluster", flags(), [
+  ...keylessEntries("cluster", flags(), [
     ["cluster", -2, "3.0.0", "Commands about the cluster.", null, { subcommands: CLUSTER }],
   ]),
 ];

@@ -15,10 +15,12 @@ import { REPLICA_COMMANDS } from "./replica.js";
 import { SCAN_COMMANDS } from "./scan.js";
 import { SCRIPTING_COMMANDS } from "./scripting.js";
 import { TRANSACTION_COMMANDS } from "./transactions.js";
+import { ACL_COMMANDS } from "./acl.js";
 
 export const COMMANDS: readonly CommandSpec<Handler>[] = [
   ...CONNECTION_COMMANDS,
   ...CLIENT_COMMANDS,
+  ...ACL_COMMANDS,
   ...TRANSACTION_COMMANDS,
   ...SCRIPTING_COMMANDS,
   ...DATA_COMMANDS,

@@ -17,7 +17,7 @@ import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import { cString, SYNTAX_ERROR, wordsFrom } from "../../redis/plans/arguments.js";
 import { ADMIN, ANY_TIME, flags, help, ON_ALL_NODES } from "../../redis/plans/command-entry.js";
 import { globMatches } from "../../base/glob.js";
-import { change, type Handler, reply, type ServerState, serverEntries } from "../calls/plan.js";
+import { change, type Handler, reply, type ServerState, keylessEntries } from "../calls/plan.js";
 import { writeData } from "../../redis/plans/reply-data.js";
 
 const VALUES: Readonly<Record<string, (server: ServerState) => string>> = {
@@ -85,15 +85,15 @@ const resetStat = change((out, _client, server) => {
 const rewrite = error("ERR the configuration file belongs to the operator and is not written by the server");
 
 const CONFIG = [
-  ...serverEntries("server", ADMIN, [
+  ...keylessEntries("server", ADMIN, [
     ["config|get", -3, "2.0.0", "Returns parameters.", get],
     ["config|resetstat", 2, "2.0.0", "Resets the counters of INFO.", () => resetStat],
     ["config|rewrite", 2, "2.8.0", "Refused: the file belongs to the operator.", () => rewrite],
     ["config|set", -4, "2.0.0", "Sets some of the parameters until the next start.", set, ON_ALL_NODES],
   ]),
-  ...serverEntries("server", ANY_TIME, [help("config", "5.0.0")]),
+  ...keylessEntries("server", ANY_TIME, [help("config", "5.0.0")]),
 ];
 
-export const CONFIG_COMMANDS = serverEntries("server", flags(), [
+export const CONFIG_COMMANDS = keylessEntries("server", flags(), [
   ["config", -2, "2.0.0", "Commands about parameters.", null, { subcommands: CONFIG }],
 ]);

@@ -16,7 +16,16 @@ import {
   databaseAt,
 } from "../../redis/plans/arguments.js";
 import { flags, ORDERED, tips } from "../../redis/plans/command-entry.js";
-import { change, type Handler, OK, type Plan, reply, LOADING, type ServerFacts, serverEntries } from "../calls/plan.js";
+import {
+  change,
+  type Handler,
+  OK,
+  type Plan,
+  reply,
+  LOADING,
+  type ServerFacts,
+  keylessEntries,
+} from "../calls/plan.js";
 import { writeData } from "../../redis/plans/reply-data.js";
 
 const NO_PASSWORD = error(
@@ -48,35 +57,47 @@ const ping: Handler = (args, { resp3, subscriptions }) => {
 
 const echo: Handler = (args) => reply((out) => out.bulk(args.bytes(1)));
 
-/** Without users in the configuration, "default" needs no password; as in Redis, a password alone is then an error. */
-const auth: Handler = (args, _client, { users }) => {
+/** As in Redis, a password alone is an error while "default" needs none. */
+const auth: Handler = (args, client, server) => {
   if (args.argc > 3) return SYNTAX_ERROR;
-  if (users.areConfigured) {
-    const name = args.argc === 3 ? args.latin1(1) : "default";
-    return authenticate(name, args.latin1(args.argc - 1), (out) => out.simple("OK"));
-  }
-  if (args.argc === 2) return NO_PASSWORD;
-  return args.latin1(1) === "default" ? OK : WRONG_PASSWORD;
+  if (args.argc === 2 && server.users.find("default")?.rules.passwords === null)
+    return server.service === null ? LOADING : NO_PASSWORD;
+  const name = args.argc === 3 ? args.latin1(1) : "default";
+  if (isAlready(client, name)) return OK;
+  return authenticate(name, args.latin1(args.argc - 1), server, (out) => out.simple("OK"));
 };
 
+/** Such a login changes nothing, so it also works in a transaction. */
+function isAlready({ user }: ClientFacts, name: string): boolean {
+  return user?.name === name && user.rules.isOn && user.rules.passwords === null;
+}
+
 /** `welcome` replies when the password is right. */
-function authenticate(name: string, password: string, welcome: (out: ReplyWriter, client: Client) => void): Plan {
-  let user: User | null = null;
+function authenticate(
+  name: string,
+  password: string,
+  server: ServerFacts,
+  welcome: (out: ReplyWriter, client: Client) => void,
+): Plan {
+  const known = server.users.find(name);
+  // The stored users are not known yet, and clients give up after WRONGPASS.
+  if (server.service === null && known?.rules.isOn !== true) return LOADING;
+  let verdict: User | "wrong" | "busy" = "wrong";
   return {
     kind: "authenticate",
     begin: (answer, { users }) => {
-      users.verify(name, password, (verdict) => {
-        user = users.find(name);
-        answer(verdict);
+      void users.verify(name, password).then((found) => {
+        verdict = found;
+        answer("");
       });
     },
-    render: (out, verdict, { users, refusedClients }, client) => {
-      if (verdict === "wrong") refusedClients.onLogin(name, client.remoteAddress);
+    render: (out, _text, { users, refusedClients }, client) => {
+      if (verdict === "wrong") refusedClients.onLogin(name, client);
       if (verdict === "busy") out.error("BUSY too many passwords are being checked; try again");
-      // The configuration may have changed since the check: then `find` returns another user, or none.
-      else if (verdict === "wrong" || user === null || users.find(name) !== user) out.error(WRONG_PASSWORD.text);
+      // The users may have changed since the check: then `find` returns another user, or none.
+      else if (verdict === "wrong" || users.find(name) !== verdict) out.error(WRONG_PASSWORD.text);
       else {
-        client.authenticateAs(user);
+        client.authenticateAs(verdict);
         welcome(out, client);
       }
     },
@@ -99,10 +120,8 @@ const hello: Handler = (args, client, server) => {
     greet(out, greeted);
   };
   if (refused !== null) return refused;
-  if (user !== null && password !== null) {
-    if (server.users.areConfigured) return authenticate(user, password, welcome);
-    if (user !== "default") return WRONG_PASSWORD;
-  }
+  if (user !== null && password !== null && !isAlready(client, user))
+    return authenticate(user, password, server, welcome);
   return client.user === null ? HELLO_FIRST : change(welcome);
 };
 
@@ -171,17 +190,17 @@ const reset = change((out, client, { users, monitors, feed, settings }) => {
 const ON_ALL_SHARDS = tips("request_policy:all_shards", "response_policy:all_succeeded");
 
 export const CONNECTION_COMMANDS = [
-  ...serverEntries("connection", flags("noscript", "loading", "stale", "fast", "no_auth", "allow_busy"), [
+  ...keylessEntries("connection", flags("noscript", "loading", "stale", "fast", "no_auth", "allow_busy"), [
     ["auth", -2, "1.0.0", "Authenticates the connection.", auth, ORDERED],
     ["hello", -1, "6.0.0", "Selects RESP2 or RESP3, and can authenticate.", hello, ORDERED],
     ["quit", -1, "1.0.0", "Closes the connection.", () => quit],
     ["reset", 1, "6.2.0", "Returns the connection to its initial state.", () => reset, ORDERED],
   ]),
-  ...serverEntries("connection", flags("loading", "stale", "fast"), [
+  ...keylessEntries("connection", flags("loading", "stale", "fast"), [
     ["echo", 2, "1.0.0", "Returns its argument.", echo],
-    ["select", 2, "1.0.0", "Selects the database, 0 to 15.", select],
+    ["select", 2, "1.0.0", "Selects the database, 0 to 15.", select, { reach: "selected" }],
   ]),
-  ...serverEntries("connection", flags("fast"), [
+  ...keylessEntries("connection", flags("fast"), [
     ["ping", -1, "1.0.0", "Returns PONG, or its argument.", ping, ON_ALL_SHARDS],
   ]),
 ];

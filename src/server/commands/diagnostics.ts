@@ -10,6 +10,7 @@ import { cString, digitsAt, NOT_INTEGER, SYNTAX_ERROR, wordsFrom } from "../../r
 import {
   ADMIN,
   ANY_TIME,
+  FILTERED,
   flags,
   type Flags,
   help,
@@ -17,7 +18,7 @@ import {
   tips,
   VARYING,
 } from "../../redis/plans/command-entry.js";
-import { change, type Handler, reply, serverEntries } from "../calls/plan.js";
+import { change, type Handler, reply, keylessEntries } from "../calls/plan.js";
 import { type ReplyData, writeData } from "../../redis/plans/reply-data.js";
 
 const USUAL_ENTRIES = 10;
@@ -25,7 +26,7 @@ const USUAL_HOT_KEYS = 16;
 /** Further monitors are refused. */
 const MAX_MONITORS = 8;
 
-const getSlowLog: Handler = (args) => {
+const getSlowLog: Handler = (args, { user }) => {
   if (args.argc > 3) {
     const shown = cString(args.latin1(1)).slice(0, 128);
     return error(`ERR unknown subcommand or wrong number of arguments for '${shown}'. Try SLOWLOG HELP.`);
@@ -34,7 +35,9 @@ const getSlowLog: Handler = (args) => {
   if (wanted < -1) return error("ERR count should be greater than or equal to -1");
   return reply((out, { slowLog }) => {
     const shown = wanted === -1 ? slowLog.entries : slowLog.entries.slice(0, wanted);
-    const entry = ({ id, atSeconds, durationUs, words, address, clientName }: SlowEntry): ReplyData => {
+    const entry = ({ id, atSeconds, durationUs, address, clientName, ...command }: SlowEntry): ReplyData => {
+      const words =
+        user?.rights.seesAll === true || user?.name === command.user ? command.words : command.words.slice(0, 1);
       return [id, atSeconds, durationUs, words.map((word) => Buffer.from(word, "latin1")), address, clientName];
     };
     writeData(out, shown.map(entry));
@@ -73,13 +76,13 @@ const resetLatency: Handler = (args) =>
   });
 
 /** HOTKEYS [COUNT n]: name, approximate number of recent operations, and by how much that may be too high. */
-const hotkeys: Handler = (args) => {
+const hotkeys: Handler = (args, { user }) => {
   const hasCount = args.argc === 3 && args.is(1, "count");
   if (args.argc > 1 && !hasCount) return SYNTAX_ERROR;
   const most = hasCount ? Number(digitsAt(args, 2) ?? 0) : USUAL_HOT_KEYS;
   if (most < 1) return NOT_INTEGER;
   return reply((out, context) => {
-    const top = context.vitals.hotKeys.top(most);
+    const top = context.vitals.hotKeys.top(most).filter(({ key }) => user?.rights.mayRead(key));
     const listed = top.map(({ key, count, excess }) => [Buffer.from(clientBytes(key), "latin1"), count, excess]);
     writeData(out, listed);
   });
@@ -97,36 +100,37 @@ const monitor = change((out, client, { monitors }) => {
 const ADMIN_ANYWHERE: Flags = ["admin", "loading", "stale"];
 
 const OF_EVERY_NODE = tips("nondeterministic_output", "request_policy:all_nodes", "response_policy:special");
-const SLOWLOG_OF_NODES = tips("request_policy:all_nodes", "nondeterministic_output");
+const HOT = { ...VARYING, ...FILTERED };
+const SLOWLOG_OF_NODES = { ...tips("request_policy:all_nodes", "nondeterministic_output"), ...FILTERED };
 const SUM_OF_NODES = tips("request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output");
 
 const SLOWLOG = [
-  ...serverEntries("server", ADMIN_ANYWHERE, [
+  ...keylessEntries("server", ADMIN_ANYWHERE, [
     ["slowlog|get", -2, "2.2.12", "Returns the latest slow commands.", getSlowLog, SLOWLOG_OF_NODES],
     ["slowlog|len", 2, "2.2.12", "Returns the length of the slow log.", () => slowLogLength, SUM_OF_NODES],
     ["slowlog|reset", 2, "2.2.12", "Clears the slow log.", () => resetSlowLog, ON_ALL_NODES],
   ]),
-  ...serverEntries("server", ANY_TIME, [help("slowlog", "6.2.0")]),
+  ...keylessEntries("server", ANY_TIME, [help("slowlog", "6.2.0")]),
 ];
 
 const LATENCY = [
-  ...serverEntries("server", ADMIN, [
+  ...keylessEntries("server", ADMIN, [
     ["latency|history", 3, "2.8.13", "Returns the latency events of one kind.", latencyHistory, OF_EVERY_NODE],
     ["latency|latest", 2, "2.8.13", "Returns the latest latency event of every kind.", () => latest, OF_EVERY_NODE],
     ["latency|reset", -2, "2.8.13", "Clears latency events.", resetLatency, ON_ALL_NODES],
   ]),
-  ...serverEntries("server", ANY_TIME, [help("latency", "2.8.13")]),
+  ...keylessEntries("server", ANY_TIME, [help("latency", "2.8.13")]),
 ];
 
 export const DIAGNOSTIC_COMMANDS = [
-  ...serverEntries("server", flags(), [
+  ...keylessEntries("server", flags(), [
     ["latency", -2, "2.8.13", "Commands about latency events.", null, { subcommands: LATENCY }],
     ["slowlog", -2, "2.2.12", "Commands about slow commands.", null, { subcommands: SLOWLOG }],
   ]),
-  ...serverEntries("server", ADMIN, [
-    ["hotkeys", -1, "0.1.0", "Returns the most used keys of this node, with approximate counts.", hotkeys, VARYING],
+  ...keylessEntries("server", ADMIN, [
+    ["hotkeys", -1, "0.1.0", "Returns the most used keys of this node, with approximate counts.", hotkeys, HOT],
   ]),
-  ...serverEntries("server", flags(...ADMIN, "no_multi"), [
-    ["monitor", 1, "1.0.0", "Streams the received commands.", () => monitor],
+  ...keylessEntries("server", flags(...ADMIN, "no_multi"), [
+    ["monitor", 1, "1.0.0", "Streams the received commands.", () => monitor, FILTERED],
   ]),
 ];

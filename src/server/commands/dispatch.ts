@@ -8,7 +8,7 @@ import type { ClientFacts } from "../state/client.js";
 import type { ServerLimits } from "../../redis/limits.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import type { ServerContext } from "../state/server-context.js";
-import { mayDo } from "../state/users.js";
+import { permittedPlan, refusalByRules } from "./permissions.js";
 import { cString, wrongArity } from "../../redis/plans/arguments.js";
 import { Routing } from "../state/cluster-view.js";
 import type { Command, CommandTable } from "../../redis/plans/command-table.js";
@@ -84,21 +84,19 @@ export class Dispatcher {
       if (!runsInTransaction(command)) return queue(session, transaction, command, args, context);
     }
     session.command = command;
-    return spec.handler?.(args, session, context) ?? wrongArity(spec.name);
+    const plan = spec.handler?.(args, session, context) ?? wrongArity(spec.name);
+    return permittedPlan(plan, session, command, args, context);
   }
 
   #refusal(client: Session & ClientFacts, args: Arguments, command: Command): ErrorPlan | null {
     const { limits, service, layout } = this.#context;
     const { spec } = command;
-    const { user } = client;
-    if (command.needsUser) {
-      if (user === null) return NO_AUTH;
-      if (!mayDo(user, command.role)) {
-        return error(`NOPERM User ${user.name} has no permissions to run the '${spec.name}' command`);
-      }
-    }
+    if (command.needsUser && client.user === null) return NO_AUTH;
     if (args.oversized > 0) return tooLarge(args, client, limits);
     if (!command.takes(args.argc)) return wrongArity(spec.name);
+    const database = client.transaction?.database ?? client.database;
+    const denied = refusalByRules(client, command, args, database, this.#context);
+    if (denied !== null) return denied;
     if (spec.group === "cluster" && client.mode === "standalone") return NO_CLUSTER;
     if (!client.resp3 && client.subscriptions > 0 && !WHILE_SUBSCRIBED.has(spec.name)) {
       const allowed = "only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context";

@@ -18,6 +18,7 @@ import { answerNow, change, isKeyPlan, type KeyPlan, type Plan, reply, isStepPla
 import { renderSteps, stepsOf } from "../../redis/plans/plan-steps.js";
 import { writeFailure, writeRefused } from "../../redis/plans/replies.js";
 import { CROSSKEY, NOT_ALLOWED, type Queued, type Transaction, type TransactionOwner } from "./transactions.js";
+import { permittedPlan, refusalByRules } from "./permissions.js";
 
 const BROKEN = error("EXECABORT Transaction discarded because of previous errors.");
 /** Many clients show only the error of EXEC, so it repeats the reason. */
@@ -32,16 +33,22 @@ export function planExec(client: TransactionOwner, transaction: Transaction, con
   client.endTransaction();
   if (transaction.isBroken) return transaction.isCrossKey ? BROKEN_BY_CROSSKEY : BROKEN;
   if (watch?.hasFailed === true) return NOT_EXECUTED;
+  const refusals: Plan[] = [];
   const all = transaction.queued.map((queued): QueuedPlan => {
     const { command, args } = queued;
     command.calls++;
     client.database = queued.database;
     if (context.monitors.size > 0) showMonitors(client, args, command, context);
-    return { ...queued, plan: command.spec.handler?.(args, client, context) ?? NOT_ALLOWED };
+    // The rules can have changed since the command was queued. Then a part of the transaction must not commit.
+    const denied = refusalByRules(client, command, args, queued.database, context);
+    const planned = denied ?? command.spec.handler?.(args, client, context) ?? NOT_ALLOWED;
+    const plan = permittedPlan(planned, client, command, args, context);
+    if (denied !== null || plan !== planned) refusals.push(plan);
+    return { ...queued, plan };
   });
   client.database = database; // a queued SELECT takes effect with the others
   const failed = all.find(({ plan }) => plan.kind === "error" && plan.isFailure === true);
-  return failed?.plan ?? new Execution(all, client, context).plan(watch, transaction.bytes);
+  return refusals[0] ?? failed?.plan ?? new Execution(all, client, context).plan(watch, transaction.bytes);
 }
 
 class Execution {

@@ -29,6 +29,6 @@ const OF_SHARDS = {
 };
 
 export const FLUSH_COMMANDS = serverEntries("server", flags("write", "no_multi"), [
-  ["flushall", -1, "1.0.0", "Removes all keys of all databases.", flushall, OF_SHARDS],
-  ["flushdb", -1, "1.0.0", "Removes all keys of the database.", flushdb, OF_SHARDS],
+  ["flushall", -1, "1.0.0", "Removes all keys of all databases.", flushall, { ...OF_SHARDS, reach: "databases" }],
+  ["flushdb", -1, "1.0.0", "Removes all keys of the database.", flushdb, { ...OF_SHARDS, reach: "database" }],
 ]);

@@ -18,10 +18,10 @@ import {
   tips,
   VARYING,
 } from "../../redis/plans/command-entry.js";
-import type { Command, CommandSpec } from "../../redis/plans/command-table.js";
+import type { Command } from "../../redis/plans/command-table.js";
 import { globMatches } from "../../base/glob.js";
 import { areMovable, indexesOf, type KeyPlaces } from "../../redis/plans/key-places.js";
-import { change, type Handler, reply, serverEntries } from "../calls/plan.js";
+import { change, type Handler, reply, keylessEntries } from "../calls/plan.js";
 import { type ReplyData, writeData } from "../../redis/plans/reply-data.js";
 
 const info: Handler = (args, { mode }) => {
@@ -63,19 +63,19 @@ const list: Handler = (args) => {
   if (filter === null) return SYNTAX_ERROR;
   const isFiltered = args.argc > 2;
   return reply((out, { commands }) => {
-    const listed = (isFiltered ? commands.withSubcommands : commands.all).filter(({ spec }) => filter(spec));
+    const listed = (isFiltered ? commands.withSubcommands : commands.all).filter(({ rule }) => filter(rule));
     out.set(listed.length);
     for (const { spec } of listed) out.text(spec.name);
   });
 };
 
-function listFilter(args: Arguments): ((spec: CommandSpec) => boolean) | null {
+function listFilter(args: Arguments): ((rule: Command["rule"]) => boolean) | null {
   if (args.argc === 2) return () => true;
   if (args.argc !== 5 || !args.is(2, "filterby")) return null;
   const value = args.latin1(4).toLowerCase();
   if (args.is(3, "module")) return () => false;
-  if (args.is(3, "aclcat")) return (spec) => categoriesOf(spec).includes(`@${value}`);
-  return args.is(3, "pattern") ? (spec) => globMatches(value, spec.name) : null;
+  if (args.is(3, "aclcat")) return ({ categories }) => categories.includes(`@${value}`);
+  return args.is(3, "pattern") ? ({ name }) => globMatches(value, name) : null;
 }
 
 /** The commands that the arguments from `index` on name; null for an unknown one. */
@@ -146,7 +146,7 @@ function describe(out: ReplyWriter, command: Command): void {
   out.integer(fixed[0]?.first ?? 0);
   out.integer(fixed.at(-1)?.last ?? 0);
   out.integer(fixed[0]?.step ?? 0);
-  words(out, categoriesOf(spec));
+  words(out, command.rule.categories);
   out.set(spec.tips.length);
   for (const tip of spec.tips) out.text(tip);
   out.set(keys.length);
@@ -154,42 +154,6 @@ function describe(out: ReplyWriter, command: Command): void {
   const subcommands = command.subcommands?.all ?? [];
   out.set(subcommands.length);
   for (const subcommand of subcommands) describe(out, subcommand);
-}
-
-const DATA_CATEGORIES = [
-  "@set",
-  "@sortedset",
-  "@list",
-  "@hash",
-  "@string",
-  "@bitmap",
-  "@hyperloglog",
-  "@geo",
-  "@stream",
-];
-
-/** In the order of Redis. */
-const CATEGORIES = [
-  ...["@keyspace", "@read", "@write", ...DATA_CATEGORIES, "@pubsub", "@admin", "@fast", "@slow", "@blocking"],
-  ...["@dangerous", "@connection", "@transaction", "@scripting"],
-];
-
-function categoriesOf(spec: CommandSpec): readonly string[] {
-  const { flags, group, categories, handler } = spec;
-  const held = new Set(categories);
-  if (flags.includes("readonly")) held.add("@read");
-  if (flags.includes("write")) held.add("@write");
-  if (flags.includes("admin")) held.add("@admin").add("@dangerous");
-  const ofGroup = `@${group.replace("-", "")}`;
-  if (DATA_CATEGORIES.includes(ofGroup) && handler !== null) held.add(ofGroup);
-  if (group === "generic" && handler !== null) held.add("@keyspace");
-  if (flags.includes("pubsub")) held.add("@pubsub");
-  if (flags.includes("blocking")) held.add("@blocking");
-  if (group === "transactions") held.add("@transaction");
-  if (group === "connection" && handler !== null) held.add("@connection");
-  if (group === "scripting" && handler !== null) held.add("@scripting");
-  held.add(flags.includes("fast") ? "@fast" : "@slow");
-  return CATEGORIES.filter((category) => held.has(category));
 }
 
 function keySpecification(out: ReplyWriter, places: KeyPlaces): void {
@@ -227,7 +191,7 @@ const INFO = {
   ...tips("nondeterministic_output", "request_policy:all_shards", "response_policy:special"),
 };
 
-const COMMAND = serverEntries("server", ANY_TIME, [
+const COMMAND = keylessEntries("server", ANY_TIME, [
   ["command|count", 2, "2.8.13", "Returns how many commands there are.", () => count, AS_CONNECTION],
   ["command|docs", -2, "7.0.0", "Describes the purpose of commands.", docs, LISTED],
   ["command|getkeys", -3, "2.8.13", "Returns the keys in a full command.", getKeys(false), AS_CONNECTION],
@@ -238,15 +202,15 @@ const COMMAND = serverEntries("server", ANY_TIME, [
 ]);
 
 export const INTROSPECTION_COMMANDS = [
-  ...serverEntries("server", ANY_TIME, [
+  ...keylessEntries("server", ANY_TIME, [
     ["command", -1, "2.8.13", "Describes all commands.", () => describeAll, { subcommands: COMMAND, ...LISTED }],
     ["info", -1, "1.0.0", "Returns facts and counters of the server.", info, INFO],
   ]),
-  ...serverEntries("server", flags("loading", "stale", "fast"), [
+  ...keylessEntries("server", flags("loading", "stale", "fast"), [
     ["time", 1, "2.6.0", "Returns the server's time.", () => time, VARYING],
   ]),
-  ...serverEntries("server", ADMIN, [["debug", -2, "1.0.0", "Refused.", () => debug]]),
-  ...serverEntries("server", flags(...ADMIN, "no_multi", "allow_busy"), [
+  ...keylessEntries("server", ADMIN, [["debug", -2, "1.0.0", "Refused.", () => debug]]),
+  ...keylessEntries("server", flags(...ADMIN, "no_multi", "allow_busy"), [
     ["shutdown", -1, "1.0.0", "Answers pending commands and stops the node.", shutdown],
   ]),
 ];

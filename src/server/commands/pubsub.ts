@@ -28,7 +28,16 @@ import {
   wordsFrom,
 } from "../../redis/plans/arguments.js";
 import { slotRanges } from "../state/cluster-view.js";
-import { ANY_TIME, flags, type Flags, help, keysAt, oneKey, ORDERED } from "../../redis/plans/command-entry.js";
+import {
+  ANY_TIME,
+  FILTERED,
+  flags,
+  type Flags,
+  help,
+  keysAt,
+  oneKey,
+  ORDERED,
+} from "../../redis/plans/command-entry.js";
 import { type Handler, pushing, reply, type ServerFacts, type ServerState, serverEntries } from "../calls/plan.js";
 import { writeData } from "../../redis/plans/reply-data.js";
 import { renderRead } from "../../redis/plans/replies.js";
@@ -116,8 +125,10 @@ function counting(
         `ERR unknown subcommand or wrong number of arguments for '${cString(args.latin1(1))}'. Try PUBSUB HELP.`,
       );
     }
+    const own = (all: Counts): Counts =>
+      new Map([...all].filter(([name]) => client.user?.rights.mayHear(name, "channel")));
     const atOnce = (out: ReplyWriter, { feed }: ServerState): void =>
-      write(out, countHere(feed.subscriptions, { of, names }), names);
+      write(out, own(countHere(feed.subscriptions, { of, names })), names);
     const scope = scopeOf(client, server);
     if (scope !== "all") return reply(scope === "own" ? atOnce : (out) => write(out, new Map(), names));
     let counts: Counts | null = null;
@@ -133,7 +144,7 @@ function counting(
       render: (out) => {
         if (counts === null)
           out.error(`ERR too many channels or patterns (the limit is ${MAX_NAME_BYTES} bytes of names per node)`);
-        else write(out, counts, names);
+        else write(out, own(counts), names);
       },
     };
   };
@@ -179,6 +190,7 @@ const vwait: Handler = (args, client) => {
     },
     render: (out, outcome, server) => {
       if (outcome === null) out.nullArray();
+      else if (client.user?.rights.mayRead(key) !== true) out.error("NOPERM No permissions to access a key");
       else renderChanged(out, outcome, server);
     },
   };
@@ -198,28 +210,32 @@ const SUBSCRIBING: Flags = ["pubsub", "noscript", "loading", "stale", "no_multi"
 
 const PUBSUB = [
   ...serverEntries("pubsub", flags("pubsub", "loading", "stale"), [
-    ["pubsub|channels", -2, "2.8.0", "Lists the channels with subscribers by name.", channels],
-    ["pubsub|numpat", 2, "2.8.0", "Counts the patterns with subscribers.", numpat],
-    ["pubsub|numsub", -2, "2.8.0", "Counts the subscribers of channels.", numsub],
-    ["pubsub|shardchannels", -2, "7.0.0", "Lists the sharded channels with subscribers.", shardChannels],
-    ["pubsub|shardnumsub", -2, "7.0.0", "Counts the subscribers of sharded channels.", shardNumsub],
+    ["pubsub|channels", -2, "2.8.0", "Lists the channels with subscribers by name.", channels, FILTERED],
+    ["pubsub|numpat", 2, "2.8.0", "Counts the patterns with subscribers.", numpat, FILTERED],
+    ["pubsub|numsub", -2, "2.8.0", "Counts the subscribers of channels.", numsub, FILTERED],
+    ["pubsub|shardchannels", -2, "7.0.0", "Lists the sharded channels with subscribers.", shardChannels, FILTERED],
+    ["pubsub|shardnumsub", -2, "7.0.0", "Counts the subscribers of sharded channels.", shardNumsub, FILTERED],
   ]),
   ...serverEntries("pubsub", ANY_TIME, [help("pubsub", "6.2.0")]),
 ];
 
-const WRITING = { role: "write" } as const;
+const WRITING = { role: "write", reach: "channel" } as const;
 const TO_SHARD = { ...WRITING, ...oneKey("not_key") };
-const SHARDS = { ...ORDERED, ...keysAt(1, -1, 1, "not_key") };
+const TO_CHANNELS = { ...ORDERED, reach: "channels" } as const;
+const TO_PATTERNS = { ...ORDERED, reach: "patterns" } as const;
+const LEAVING = { ...ORDERED, reach: "nothing" } as const;
+const TO_SHARDS = { ...TO_CHANNELS, ...keysAt(1, -1, 1, "not_key") };
+const FROM_SHARDS = { ...TO_SHARDS, ...LEAVING };
 const AWAITED = { ...oneKey("RO access"), ...ORDERED };
 
 export const PUBSUB_COMMANDS = [
   ...serverEntries("pubsub", SUBSCRIBING, [
-    ["psubscribe", -2, "2.0.0", "Subscribes to channels by pattern.", subscribe("pattern", "psubscribe"), ORDERED],
-    ["punsubscribe", -1, "2.0.0", "Cancels PSUBSCRIBE.", unsubscribe("pattern", "punsubscribe"), ORDERED],
-    ["ssubscribe", -2, "7.0.0", "Subscribes to sharded channels.", subscribe("shard", "ssubscribe"), SHARDS],
-    ["sunsubscribe", -1, "7.0.0", "Cancels SSUBSCRIBE.", unsubscribe("shard", "sunsubscribe"), SHARDS],
-    ["subscribe", -2, "2.0.0", "Subscribes to channels by name.", subscribe("channel", "subscribe"), ORDERED],
-    ["unsubscribe", -1, "2.0.0", "Cancels SUBSCRIBE.", unsubscribe("channel", "unsubscribe"), ORDERED],
+    ["psubscribe", -2, "2.0.0", "Subscribes to channels by pattern.", subscribe("pattern", "psubscribe"), TO_PATTERNS],
+    ["punsubscribe", -1, "2.0.0", "Cancels PSUBSCRIBE.", unsubscribe("pattern", "punsubscribe"), LEAVING],
+    ["ssubscribe", -2, "7.0.0", "Subscribes to sharded channels.", subscribe("shard", "ssubscribe"), TO_SHARDS],
+    ["sunsubscribe", -1, "7.0.0", "Cancels SSUBSCRIBE.", unsubscribe("shard", "sunsubscribe"), FROM_SHARDS],
+    ["subscribe", -2, "2.0.0", "Subscribes to channels by name.", subscribe("channel", "subscribe"), TO_CHANNELS],
+    ["unsubscribe", -1, "2.0.0", "Cancels SUBSCRIBE.", unsubscribe("channel", "unsubscribe"), LEAVING],
   ]),
   ...serverEntries("pubsub", flags("pubsub", "loading", "stale", "fast"), [
     ["publish", 3, "2.0.0", "Sends a message to the subscribers of a channel at all nodes.", publish, WRITING],

@@ -12,7 +12,7 @@ import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import { SYNTAX_ERROR, wordsFrom } from "../../redis/plans/arguments.js";
 import { BACKUP_ENTRIES } from "./backup.js";
 import { ADMIN, ANY_TIME, flags, help, VARYING } from "../../redis/plans/command-entry.js";
-import { type AskPlan, type Handler, LOADING, reply, serverEntries } from "../calls/plan.js";
+import { type AskPlan, type Handler, LOADING, reply, keylessEntries } from "../calls/plan.js";
 
 const ownStatus = reply((out, { node }) => {
   if (node === null) out.error(LOADING.text);
@@ -144,7 +144,7 @@ const moves: Handler = (args) => {
 };
 
 const REPLICA = [
-  ...serverEntries("server", flags(...ADMIN, "no_multi"), [
+  ...keylessEntries("server", flags(...ADMIN, "no_multi"), [
     [
       "replica|accept-loss",
       2,
@@ -161,9 +161,9 @@ const REPLICA = [
     ["replica|verify", 2, "0.1.0", "Compares all data with the other replicas now.", () => verify, VARYING],
     ...BACKUP_ENTRIES,
   ]),
-  ...serverEntries("server", ANY_TIME, [help("replica", "0.1.0")]),
+  ...keylessEntries("server", ANY_TIME, [help("replica", "0.1.0")]),
 ];
 
-export const REPLICA_COMMANDS = serverEntries("server", flags(), [
+export const REPLICA_COMMANDS = keylessEntries("server", flags(), [
   ["replica", -2, "0.1.0", "Commands about this replica.", null, { subcommands: REPLICA }],
 ]);

@@ -4,11 +4,10 @@ import type { ClientFacts } from "../state/client.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import { READ_ONLY } from "../../redis/scripts/shebang.js";
 import { MAX_LOADED_BYTES, shaOf } from "../../redis/scripts/script-cache.js";
-import { mayDo } from "../state/users.js";
 import { digitsAt, keyAt, NOT_INTEGER, wordsFrom } from "../../redis/plans/arguments.js";
 import { countedKeys, flags, help, ON_ALL_NODES, tips } from "../../redis/plans/command-entry.js";
 import { writeData } from "../../redis/plans/reply-data.js";
-import { type AskPlan, type Handler, OK, serverEntries } from "../calls/plan.js";
+import { type AskPlan, type Handler, keylessEntries, OK, serverEntries } from "../calls/plan.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 
 const NEGATIVE = error("ERR Number of keys can't be negative");
@@ -30,7 +29,7 @@ function keyCount(args: Arguments): number | ErrorPlan {
 
 function writeRefusal({ user }: ClientFacts, isReadOnly: boolean): string | null {
   if (isReadOnly) return READ_ONLY;
-  return user !== null && mayDo(user, "write") ? null : NO_PERMISSION;
+  return user !== null && user.role !== "read" ? null : NO_PERMISSION;
 }
 
 /** The plan of a script whose text or SHA-1 is the first argument. */
@@ -48,7 +47,7 @@ function evaluation(isReadOnly: boolean, isBySha: boolean): Handler {
       keys: words.slice(0, count),
       args: words.slice(count),
       writeRefusal: writeRefusal(client, isReadOnly),
-      role: client.user?.role ?? "read",
+      rights: client.user?.rights.portable ?? null,
       resp3: client.resp3,
       isLoad: false,
     };
@@ -60,7 +59,7 @@ const ONLY_COMPILED = {
   keys: [],
   args: [],
   writeRefusal: null,
-  role: "read",
+  rights: null,
   isLoad: true,
 } as const;
 
@@ -116,15 +115,15 @@ const IN_ONE_SHARD = tips("request_policy:all_shards", "response_policy:one_succ
 const kill: Handler = () => NONE_RUNNING;
 
 const SCRIPT = [
-  ...serverEntries("scripting", flags("noscript"), [
+  ...keylessEntries("scripting", flags("noscript"), [
     ["script|exists", -3, "2.6.0", "Returns which scripts are loaded.", exists, IN_ALL_SHARDS],
     ["script|debug", 3, "3.2.0", "Refused, except for NO.", (args) => (args.is(2, "no") ? OK : NO_DEBUGGER)],
     ["script|flush", -2, "2.6.0", "Makes all nodes forget all scripts.", flush, { ...ON_ALL_NODES, role: "write" }],
   ]),
-  ...serverEntries("scripting", flags("noscript", "stale"), [
+  ...keylessEntries("scripting", flags("noscript", "stale"), [
     ["script|load", 3, "2.6.0", "Loads a script at all nodes and returns its SHA-1.", load, ON_ALL_NODES],
   ]),
-  ...serverEntries("scripting", flags("noscript", "allow_busy"), [
+  ...keylessEntries("scripting", flags("noscript", "allow_busy"), [
     ["script|kill", 2, "2.6.0", "Never needed: a script that takes too long is stopped.", kill, IN_ONE_SHARD],
   ]),
   ...serverEntries("scripting", flags("loading", "stale"), [help("script", "5.0.0")]),

@@ -12,7 +12,7 @@ import { coversCluster } from "./cluster-scan.js";
 import { flags, keysAt, ORDERED } from "../../redis/plans/command-entry.js";
 import type { Command } from "../../redis/plans/command-table.js";
 import type { ManyKeys } from "../../redis/plans/many-keys.js";
-import { change, type Handler, type Plan, type Renderer, reply, serverEntries } from "../calls/plan.js";
+import { change, type Handler, type Plan, type Renderer, reply, keylessEntries } from "../calls/plan.js";
 import { readRefused } from "../../redis/plans/replies.js";
 import { selectedDatabase } from "./connection.js";
 
@@ -45,16 +45,16 @@ export class Transaction {
   /** The command that could not be queued named a second key, in a cluster with an older release. */
   isCrossKey = false;
   /** The database for the next queued command. */
-  #database: number;
+  database: number;
   readonly #keys = new Set<Key>();
 
   constructor(database: number) {
-    this.#database = database;
+    this.database = database;
   }
 
   /** Queues a copy of the command; returns the error when it cannot be queued. */
   add(command: Command<Handler>, args: Arguments, watch: Watch | null, context: ServerContext): ErrorPlan | null {
-    const database = this.#database;
+    const database = this.database;
     // EXEC will refuse a broken transaction, so its further commands need no memory.
     if (this.isBroken) return null;
     if (this.#keys.size === 0) for (const key of watch?.keys.keys() ?? []) this.#keys.add(key);
@@ -70,7 +70,7 @@ export class Transaction {
     context.queuedBytes += bytes;
     this.queued.push({ command, args: StoredArguments.copyOf(args), database });
     const selected = command.spec.name === "select" ? selectedDatabase(args, context) : null;
-    if (typeof selected === "number") this.#database = selected;
+    if (typeof selected === "number") this.database = selected;
     return null;
   }
 
@@ -180,13 +180,13 @@ const watch: Handler = (args, client) => {
 const WATCHED = { ...keysAt(1, -1, 1, "RO"), ...ORDERED };
 
 export const TRANSACTION_COMMANDS = [
-  ...serverEntries("transactions", flags("noscript", "loading", "stale", "fast", "allow_busy"), [
+  ...keylessEntries("transactions", flags("noscript", "loading", "stale", "fast", "allow_busy"), [
     ["discard", 1, "2.0.0", "Drops the transaction.", discard],
     ["multi", 1, "1.2.0", "Starts a transaction.", multi],
     ["unwatch", 1, "2.2.0", "Stops watching.", () => forgetWatch, ORDERED],
     ["watch", -2, "2.2.0", "Makes the next EXEC fail if one of the keys changes before it.", watch, WATCHED],
   ]),
-  ...serverEntries("transactions", flags("noscript", "loading", "stale", "skip_slowlog"), [
+  ...keylessEntries("transactions", flags("noscript", "loading", "stale", "skip_slowlog"), [
     ["exec", 1, "1.2.0", "Executes the queued commands as one atomic change.", () => error("ERR EXEC without MULTI")],
   ]),
 ];

@@ -30,6 +30,8 @@ import { encodeMessage } from "./messages.js";
 import { Pipeline, type PipelineOwner } from "./pipeline.js";
 import type { CommandOrderName } from "../../config/server-config.js";
 import { FailurePause, type PauseOwner } from "./failure-pause.js";
+import type { Key } from "../../base/key.js";
+import { blockingCommands, forbiddenSubscriptions, mayMonitor, mayStay } from "./revocation.js";
 
 /**
  * open: reads commands. draining: answers the commands it has read. ended: has sent everything and closed its side.
@@ -170,6 +172,14 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     return this.#context.feed.subscriptions.namesOf(this, "shard").length;
   }
 
+  get visibleKeys(): readonly string[] | undefined {
+    return this.user === null ? [] : this.user.rights.visibleKeys(this.database);
+  }
+
+  mayRead(key: Key): boolean {
+    return this.user?.rights.mayRead(key) === true;
+  }
+
   get isMonitor(): boolean {
     return this.#context.monitors.has(this);
   }
@@ -190,9 +200,21 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
 
   authenticateAs(user: User | null): void {
     this.user = user;
-    if (user?.role !== "admin") this.#context.monitors.delete(this);
+    const { monitors, feed } = this.#context;
+    if (!mayMonitor(user, this.#context)) monitors.delete(this);
+    for (const [kind, name] of forbiddenSubscriptions(this, this.#context)) feed.subscriptions.remove(this, kind, name);
     const { parser, unauthenticatedParser } = this.#context.limits;
     this.#parser.limits = user === null ? unauthenticatedParser : parser;
+  }
+
+  onUsersChanged(): void {
+    const { user } = this;
+    if (user === null) return;
+    const waiting = this.#plan === null || this.command === null ? [] : [{ command: this.command, args: this.#parser }];
+    if (mayStay(this, user, [...waiting, ...blockingCommands(this.#pipeline.replies)], this.#context)) return;
+    // The client that has made the change still gets its reply.
+    if (this.lastCommand.startsWith("acl|") && this.pendingReplies > 0) this.quit();
+    else this.destroy();
   }
 
   beginTransaction(): void {

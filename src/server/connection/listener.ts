@@ -105,15 +105,6 @@ export class RespListener {
     for (const { secure } of this.#ports) secure?.setSecureContext(secureOptions("tls", files));
   }
 
-  /** Closes connections whose user has been removed or changed. */
-  closeRevoked(): void {
-    const { users } = this.#context;
-    for (const connection of this.#connections) {
-      const { user } = connection;
-      if (user !== null && users.find(user.name) !== user) connection.destroy();
-    }
-  }
-
   /**
    * Resolves with the addresses in use: first the configured one for clients, then that for cluster clients, if there is
    * one. Rejects with an OpenError, and then listens nowhere.

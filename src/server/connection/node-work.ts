@@ -16,6 +16,8 @@ import { idOfTag, indexOfTag, type PendingReply, tagOf } from "./pending-reply.j
 import { roundOf } from "./rounds.js";
 import type { Services } from "../../services/services.js";
 import type { Key } from "../../base/key.js";
+import type { Denial } from "../../redis/access/rights.js";
+import { userNameOf } from "../state/client-lines.js";
 
 const LARGE_REPLY_BYTES = 16 << 10;
 
@@ -287,10 +289,15 @@ export class NodeWork implements ReplySink {
         pending.isSilent = true;
         this.#client.quit();
       }
+      for (const { denials = [] } of result.traces) for (const denial of denials) this.#onDenial(denial);
       this.#owner.hold(pending, result.replyBytes);
       this.#answer(pending, result.blocked !== null && ending === "error" ? UNBLOCKED : { status: "ok", result });
     }
     this.#owner.endRound(first, null);
+  }
+
+  #onDenial(denial: Denial): void {
+    this.#context.refusedClients.onDenial(denial, userNameOf(this.#client), this.#client, "lua");
   }
 
   #onFailed(first: PendingReply, round: readonly PendingReply[], failure: CallFailure, hasScript: boolean): void {

@@ -8,11 +8,13 @@
  */
 import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
-import type { Role } from "../../config/index.js";
+import { assert } from "../../base/assert.js";
+import { TextArguments } from "../../redis/resp/stored-arguments.js";
 import type { ServerContext } from "../state/server-context.js";
-import { mayDo, type User } from "../state/users.js";
+import type { User } from "../state/users.js";
 import { HttpError } from "./http-error.js";
 import type { RequestTarget } from "./request-target.js";
+import { recovering } from "./key-operations.js";
 
 /** Kubernetes completes the name of a pod with the domain of its cluster. */
 const plainName = (host: string): string =>
@@ -36,27 +38,46 @@ export function checkHost({ config }: Pick<ServerContext, "config">, { host }: P
 
 /** The user of the request's Basic credentials. Rejects with an HttpError. */
 export async function userOf(
-  { users, counters, refusedClients }: ServerContext,
+  { users, counters, refusedClients, node }: ServerContext,
   { headers, socket }: IncomingMessage,
 ): Promise<User> {
-  if (users.initial !== null) return users.initial;
   const [, encoded = ""] = /^basic +([A-Za-z0-9+/=]+)$/i.exec(headers.authorization ?? "") ?? [];
   const credentials = Buffer.from(encoded, "base64").toString("latin1");
   const colon = credentials.indexOf(":");
-  if (colon < 0) throw new HttpError(401, "NOAUTH", "Authentication required");
   const name = credentials.slice(0, colon);
-  const verdict = await new Promise<string>((resolve) => users.verify(name, credentials.slice(colon + 1), resolve));
+  const isKnown = colon >= 0 && users.find(name) !== null;
+  // While there are no users, credentials are ignored. A proxy may pass its own on.
+  if (users.initial !== null && (colon < 0 || users.all.length === 1)) return users.initial;
+  if (colon < 0) throw new HttpError(401, "NOAUTH", "Authentication required");
+  if (node === null && !isKnown) throw recovering();
+  const verdict = await users.verify(name, credentials.slice(colon + 1));
   if (verdict === "busy") throw new HttpError(503, "BUSY", "too many passwords are being checked; try again later");
-  const user = users.find(name);
-  if (verdict === "ok" && user !== null) return user;
+  if (verdict !== "wrong") return verdict;
   counters.failedHandshakes++;
-  refusedClients.onLogin(name, socket.remoteAddress);
+  refusedClients.onLogin(name, socket.remoteAddress ?? "?");
   throw new HttpError(401, "WRONGPASS", "invalid username-password pair");
 }
 
-/** Throws an HttpError. */
-export function checkRole(user: User, role: Role): void {
-  if (mayDo(user, role)) return;
-  const what = role === "write" ? "may not write" : `needs the role ${role} for this`;
-  throw new HttpError(403, "NOPERM", `user ${user.name} ${what}`);
+/** Throws an HttpError unless the user may send this Redis command now. */
+export type Permit = (words: readonly string[], database?: number) => void;
+
+/** A request needs the rights of the commands that do the same. Rejects with an HttpError. */
+export async function accessOf(
+  context: ServerContext,
+  request: IncomingMessage,
+): Promise<{ user: User; permit: Permit }> {
+  const { commands, users, refusedClients, node } = context;
+  const user = await userOf(context, request);
+  if (node === null) throw recovering();
+  const permit: Permit = (words, database = 0) => {
+    if (users.find(user.name) !== user) throw new HttpError(401, "WRONGPASS", "the user was removed or replaced");
+    const args = new TextArguments(words);
+    const command = commands.resolve(args);
+    assert(command !== null, "a route names a command that exists");
+    const denial = user.rights.denial(command.rule, args, database);
+    if (denial === null) return;
+    refusedClients.onDenial(denial, user.name, request.socket.remoteAddress ?? "?", "http");
+    throw new HttpError(403, "NOPERM", user.rights.explain(denial, "brief"));
+  };
+  return { user, permit };
 }

@@ -5,7 +5,7 @@
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { clientBytes, DATABASES, databaseOf } from "../../base/key.js";
-import { formatAddress, type Role } from "../../config/index.js";
+import { formatAddress } from "../../config/index.js";
 import { mapAfter, readKey } from "../../node/promises.js";
 import { SLOTS } from "../../map/index.js";
 import { MapError } from "../../node/cluster-map-service.js";
@@ -21,7 +21,7 @@ import type { ClusterQueries } from "../../services/monitoring/cluster-queries.j
 import { problemsOfCluster } from "../../services/monitoring/problems.js";
 import type { ServerContext } from "../state/server-context.js";
 import type { User } from "../state/users.js";
-import { checkHost, checkRole, userOf } from "./access.js";
+import { accessOf, checkHost, type Permit } from "./access.js";
 import { absent, badRequest, HttpError } from "./http-error.js";
 import { encodeValue } from "./json-value.js";
 import { contentsOf } from "./key-contents.js";
@@ -40,26 +40,39 @@ interface Call {
   readonly queries: ClusterQueries;
   readonly target: RequestTarget;
   readonly user: User;
+  readonly permit: Permit;
 }
 
 interface Route {
   /** The exact path. If it ends with a slash, it matches all paths with this prefix. */
   readonly path: string;
-  /** The role that each method needs. */
-  readonly methods: Readonly<Record<string, Role>>;
+  readonly methods: readonly string[];
+  /** The command that its user must be allowed. Without one, `run` checks the key or database. */
+  readonly needs?: string;
   /** Returns null if there is nothing to report. */
   readonly run: (call: Call, method: string) => Promise<object | null>;
 }
 
+const READING = ["GET", "HEAD"];
+
 const ROUTES: readonly Route[] = [
-  { path: "/v1/cluster", methods: { GET: "read", HEAD: "read" }, run: clusterReport },
-  { path: "/v1/hotkeys", methods: { GET: "admin", HEAD: "admin" }, run: hotKeysReport },
-  { path: "/v1/scan", methods: { GET: "read", HEAD: "read" }, run: scanReport },
-  { path: CONTENTS_PATH, methods: { GET: "read", HEAD: "read" }, run: contentsReport },
-  { path: PLOG_PATH, methods: { GET: "read", HEAD: "read" }, run: plogReport },
-  { path: "/v1/cluster/verification", methods: { PUT: "admin" }, run: verify },
-  { path: DRAINED_PATH, methods: { PUT: "admin", DELETE: "admin" }, run: drain },
+  { path: "/v1/cluster", methods: READING, run: clusterReport },
+  { path: "/v1/hotkeys", methods: READING, needs: "hotkeys", run: hotKeysReport },
+  { path: "/v1/scan", methods: READING, run: scanReport },
+  { path: CONTENTS_PATH, methods: READING, run: contentsReport },
+  { path: PLOG_PATH, methods: READING, run: plogReport },
+  { path: "/v1/cluster/verification", methods: ["PUT"], needs: "replica|verify", run: verify },
+  { path: DRAINED_PATH, methods: ["PUT", "DELETE"], needs: "replica|drain", run: drain },
 ];
+
+/** The command that reads a whole value of each type. */
+const READ_BY: Readonly<Record<string, string>> = {
+  hash: "hgetall",
+  list: "lrange",
+  set: "smembers",
+  zset: "zrange",
+  stream: "xrange",
+};
 
 /** Null: the path belongs to none of these routes. */
 export function clusterRoute(path: string): Route | null {
@@ -69,7 +82,7 @@ export function clusterRoute(path: string): Route | null {
 /** Answers every request, or closes its connection. */
 export async function respondCluster(
   context: ServerContext,
-  { methods, run }: Route,
+  { methods, needs, run }: Route,
   target: RequestTarget,
   request: IncomingMessage,
   response: ServerResponse,
@@ -77,17 +90,16 @@ export async function respondCluster(
   try {
     checkHost(context, target);
     const method = request.method ?? "";
-    const role = Object.hasOwn(methods, method) ? methods[method] : undefined;
-    if (role === undefined) {
-      const allowed = Object.keys(methods).join(", ");
+    if (!methods.includes(method)) {
+      const allowed = methods.join(", ");
       response.setHeader("allow", allowed);
       throw new HttpError(405, "ERR", `this path has the methods ${allowed}`);
     }
-    const user = await userOf(context, request);
-    checkRole(user, role);
+    const { user, permit } = await accessOf(context, request);
+    if (needs !== undefined) permit(needs.split("|"));
     const queries = context.node?.queries;
     if (queries === undefined) throw recovering();
-    const answer = await run({ context, queries, target, user }, method);
+    const answer = await run({ context, queries, target, user, permit }, method);
     if (answer === null) send(request, response, 204);
     else sendJson(request, response, 200, answer);
   } catch (error) {
@@ -122,8 +134,8 @@ async function clusterReport({ context, queries, target, user }: Call): Promise<
   };
 }
 
-async function hotKeysReport({ queries }: Call): Promise<HotKeysReport> {
-  const keys = await queries.hotKeys();
+async function hotKeysReport({ queries, user }: Call): Promise<HotKeysReport> {
+  const keys = (await queries.hotKeys()).filter(({ key }) => user.rights.mayRead(key));
   return {
     keys: keys.map(({ key, count, excess }) => {
       return { name: encodeValue(Buffer.from(clientBytes(key), "latin1")), database: databaseOf(key), count, excess };
@@ -138,7 +150,8 @@ function databaseIn({ query }: RequestTarget): number {
   return database;
 }
 
-async function scanReport({ context: { node }, target }: Call): Promise<ScanReport> {
+async function scanReport({ context: { node }, target, user, permit }: Call): Promise<ScanReport> {
+  permit(["scan"], databaseIn(target));
   if (node === null) throw recovering();
   const { clusterKeys } = node;
   const cursor = target.query.get("cursor") ?? "0";
@@ -152,13 +165,16 @@ async function scanReport({ context: { node }, target }: Call): Promise<ScanRepo
     throw new HttpError(503, code, words.join(" "));
   }
   return {
-    keys: page.keys.map((key) => encodeValue(Buffer.from(clientBytes(key), "latin1"))),
+    keys: page.keys
+      .filter((key) => user.rights.mayRead(key))
+      .map((key) => encodeValue(Buffer.from(clientBytes(key), "latin1"))),
     cursor: String(page.next),
   };
 }
 
-async function plogReport({ context: { limits, service }, queries, target }: Call): Promise<PlogReport> {
+async function plogReport({ context: { limits, service }, queries, target, permit }: Call): Promise<PlogReport> {
   const key = keyOf(target, limits.maxKeyBytes, PLOG_PATH, databaseIn(target));
+  permit(["plog", clientBytes(key)], databaseOf(key));
   const report = await queries.plog(key);
   if (report === null) throw new HttpError(503, "NOQUORUM", "no node that holds the key answers; try again later");
   if (!target.query.has("read") || service === null) return report;
@@ -168,8 +184,9 @@ async function plogReport({ context: { limits, service }, queries, target }: Cal
   return { ...report, read };
 }
 
-async function contentsReport({ context, target }: Call): Promise<ContentsReport> {
+async function contentsReport({ context, target, permit }: Call): Promise<ContentsReport> {
   const key = keyOf(target, context.limits.maxKeyBytes, CONTENTS_PATH, databaseIn(target));
+  permit(["type", clientBytes(key)], databaseOf(key));
   const from = target.query.get("from") ?? "0";
   if (!/^\d{1,14}$/.test(from)) throw badRequest("?from takes the number of rows to skip");
   const contents = await new KeyOperations(context).call({
@@ -178,6 +195,7 @@ async function contentsReport({ context, target }: Call): Promise<ContentsReport
     run: (keyspace) => contentsOf(keyspace, key, Number(from)),
   });
   if (contents === null) throw absent();
+  permit([READ_BY[contents.type] ?? "get", clientBytes(key)], databaseOf(key));
   return contents;
 }
 

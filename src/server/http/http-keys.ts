@@ -6,10 +6,10 @@
  * access.ts says who may use it.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Key } from "../../base/key.js";
+import { clientBytes, type Key } from "../../base/key.js";
 import { type Condition, type Expiring, NO_EXPIRY, type Operation } from "../../values/operation.js";
 import type { ServerContext } from "../state/server-context.js";
-import { checkHost, checkRole, userOf } from "./access.js";
+import { accessOf, checkHost, type Permit } from "./access.js";
 import { parseRange } from "./byte-range.js";
 import { absent, badRequest, HttpError, refused, valueTooLarge, wrongType } from "./http-error.js";
 import { encodeValue, JSON_TYPE } from "./json-value.js";
@@ -54,18 +54,17 @@ export class HttpKeys {
     try {
       checkHost(this.#context, target);
       const key = keyOf(target, this.#context.limits.maxKeyBytes);
-      const user = await userOf(this.#context, request);
+      const { permit } = await accessOf(this.#context, request);
       switch (request.method) {
         case "GET":
         case "HEAD":
-          await this.#get(key, target, request, response);
+          await this.#get(key, permit, target, request, response);
           return;
         case "PUT":
-          checkRole(user, "write");
-          await this.#put(key, target, request, response);
+          await this.#put(key, permit, target, request, response);
           return;
         case "DELETE":
-          checkRole(user, "write");
+          permit(["del", clientBytes(key)]);
           await this.#delete(key, request, response);
           return;
         default:
@@ -77,10 +76,18 @@ export class HttpKeys {
     }
   }
 
-  async #get(key: Key, target: RequestTarget, request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #get(
+    key: Key,
+    permit: Permit,
+    target: RequestTarget,
+    request: IncomingMessage,
+    response: ServerResponse,
+  ): Promise<void> {
+    permit(["get", clientBytes(key)]);
     const preconditions = preconditionsOf(request);
     const found =
       (await this.#waitForChange(key, target, preconditions, response)) ?? (await this.#operations.read(key));
+    permit(["get", clientBytes(key)]); // the rules can change during a wait
     // An absent key is 404 whatever the preconditions are (RFC 9110 section 13.2.1).
     if (!found.found) throw absent();
     if (found.kind !== "string") throw wrongType(found.kind);
@@ -134,7 +141,14 @@ export class HttpKeys {
     });
   }
 
-  async #put(key: Key, target: RequestTarget, request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #put(
+    key: Key,
+    permit: Permit,
+    target: RequestTarget,
+    request: IncomingMessage,
+    response: ServerResponse,
+  ): Promise<void> {
+    permit(["set", clientBytes(key), ""]);
     if (request.headers["content-range"] !== undefined) {
       // Storing the part would delete the rest of the value (RFC 9110 section 14.5).
       throw badRequest(
@@ -145,6 +159,7 @@ export class HttpKeys {
     const expiryNow = expiryOf(target, this.#context);
     const condition = await this.#conditionOf(key, preconditions);
     const value = await readValue(this.#context, request, response);
+    permit(["set", clientBytes(key), ""]); // the body can take minutes
     const version = await this.#write(key, preconditions, condition, (held) => {
       return { kind: "set", value, ...expiryNow(), condition: held, returnOld: false };
     });

@@ -1,12 +1,12 @@
 /** POST /v1/transaction: conditions on any keys, and the reads and writes for either result, all at one moment. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { z } from "zod";
-import { type Key, userKey } from "../../base/key.js";
+import { clientBytes, type Key, userKey } from "../../base/key.js";
 import { LimitError } from "../../values/errors.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { NO_EXPIRY } from "../../values/operation.js";
 import type { ServerContext } from "../state/server-context.js";
-import { checkHost, checkRole, userOf } from "./access.js";
+import { accessOf, checkHost } from "./access.js";
 import { badRequest, HttpError, refused } from "./http-error.js";
 import { encodeValue, isJson, JSON_TYPE } from "./json-value.js";
 import { KeyOperations } from "./key-operations.js";
@@ -20,6 +20,7 @@ export const TRANSACTION_PATH = "/v1/transaction";
 /** Of the body, and of the values in the answer. */
 const MAX_BYTES = 4 << 20;
 const MAX_STEPS = 1000;
+const COMMAND_OF = { get: "get", put: "set", delete: "del" };
 
 function requestShape(encoding: "utf-8" | "base64") {
   const bytes = z
@@ -73,11 +74,12 @@ export async function respondTransaction(
     // A page of another site cannot send this type without the server's consent (CORS).
     const type = request.headers["content-type"] ?? "";
     if (!isJson(type) || type.includes(",")) throw new HttpError(415, "ERR", `send Content-Type: ${JSON_TYPE}`);
-    const user = await userOf(context, request);
+    const { permit } = await accessOf(context, request);
     const given = parse(await readJson(context, request, response, MAX_BYTES));
     const steps = given.success.concat(given.failure);
     const access = steps.every(({ op }) => op === "get") ? "read" : "write";
-    checkRole(user, access);
+    for (const { key } of given.conditions) permit(["get", clientBytes(key)]);
+    for (const { op, key } of steps) permit([COMMAND_OF[op], clientBytes(key)]);
     const { refusal } = context.now();
     if (refusal !== null && steps.some((step) => "ttlMs" in step))
       throw refused({ code: "NOQUORUM", message: refusal });

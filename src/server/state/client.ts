@@ -43,6 +43,8 @@ export interface ClientFacts {
   readonly database: number;
   /** Null: not authenticated; then only AUTH, HELLO, QUIT and RESET run. */
   readonly user: User | null;
+  /** The patterns of the keys that lists show in the selected database. Undefined: all. */
+  readonly visibleKeys: readonly string[] | undefined;
   readonly watch: Watch | null;
   /** Commands queued since MULTI; null outside of a transaction. */
   readonly queuedCommands: number | null;
@@ -73,6 +75,8 @@ export interface Client extends ClientFacts, Subscriber {
   database: number;
   watch: Watch | null;
   authenticateAs(user: User | null): void;
+  /** Closes the connection if its user is gone, or may no longer receive what it waits for. */
+  onUsersChanged(): void;
   beginTransaction(): void;
   /** Drops the queued commands and the watched keys. */
   endTransaction(): void;

@@ -4,6 +4,8 @@ import { monitorText } from "../../redis/plans/monitor-line.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import type { ClientFacts } from "./client.js";
 import type { ServerContext } from "./server-context.js";
+import { keyAt } from "../../redis/plans/arguments.js";
+import type { User } from "./users.js";
 
 type Monitored = Pick<ServerContext, "monitors" | "counters">;
 
@@ -11,11 +13,25 @@ type Monitored = Pick<ServerContext, "monitors" | "counters">;
 export function showMonitors(client: ClientFacts, args: Arguments, command: Command, server: Monitored): void {
   const { flags, name } = command.spec;
   if (flags.includes("admin") || name === "auth" || name === "hello") return;
-  sendToMonitors(server, client.database, client.remoteAddress, monitorText(args));
+  // The arguments of a script, or a pattern of SORT, can be about any keys.
+  const isPlain = command.rule.keys.length > 0 && !flags.includes("movablekeys");
+  const isFor = (viewer: User): boolean =>
+    viewer === client.user ||
+    (isPlain && command.keyIndexes(args).every((at) => viewer.rights.mayRead(keyAt(args, at, client))));
+  sendToMonitors(server, client.database, client.remoteAddress, monitorText(args), isFor);
 }
 
-/** A monitor that reads too slowly misses lines, which are counted. */
-export function sendToMonitors({ monitors, counters }: Monitored, database: number, from: string, text: string): void {
+/** A monitor that reads too slowly misses lines, which are counted. `isFor` decides for users who may not read everything. */
+export function sendToMonitors(
+  { monitors, counters }: Monitored,
+  database: number,
+  from: string,
+  text: string,
+  isFor: (viewer: User) => boolean = () => false,
+): void {
   const line = Buffer.from(`+${(Date.now() / 1000).toFixed(6)} [${database} ${from}] ${text}\r\n`, "latin1");
-  for (const one of monitors) if (!one.push(line)) counters.monitorLinesDropped++;
+  for (const one of monitors) {
+    const { user } = one;
+    if (user !== null && (user.rights.seesAll || isFor(user)) && !one.push(line)) counters.monitorLinesDropped++;
+  }
 }

@@ -1,21 +1,40 @@
-/** Counts and logs the clients that fail at TLS or at their login. A flood of them must not fill the log. */
+/** Counts and logs the clients that fail at TLS, at their login or at their rules. A flood of them must not fill the log. */
 import type { Logger } from "pino";
 import type { Clock } from "../../base/clock.js";
 import type { Users } from "./users.js";
+import type { Denial } from "../../redis/access/rights.js";
+import type { AccessEvent, AccessLog } from "./access-log.js";
+import type { ClientFacts } from "./client.js";
+import { describeClient, describeRequest } from "./client-lines.js";
+import type { Settings } from "./settings.js";
 
 const QUIET_MS = 10_000;
 
-type Counter = "failedLogins" | "failedHandshakes";
+const DENIED = {
+  command: "deniedCommands",
+  key: "deniedKeys",
+  database: "deniedKeys",
+  channel: "deniedChannels",
+} as const;
+
+type Counter = "failedLogins" | "failedHandshakes" | (typeof DENIED)[Denial["reason"]];
+
+/** A connection, or the address of a client of HTTP. */
+type Origin = ClientFacts | string;
+
+const addressOf = (from: Origin): string => (typeof from === "string" ? from : from.remoteAddress);
 
 interface Server {
   readonly clock: Clock;
   readonly counters: Record<Counter, number>;
   readonly users: Users;
+  readonly accessLog: AccessLog;
+  readonly settings: Settings;
 }
 
 export class RefusedClients {
   readonly #server: Server;
-  readonly #dueMs: Record<Counter, number> = { failedLogins: 0, failedHandshakes: 0 };
+  readonly #dueMs: Partial<Record<Counter, number>> = {};
   log: Logger | null = null;
 
   constructor(server: Server) {
@@ -23,12 +42,24 @@ export class RefusedClients {
   }
 
   /** An unknown name is not shown, because it can be a password in the wrong place. */
-  onLogin(name: string, client: string | undefined): void {
-    this.#note(
-      "failedLogins",
-      client,
-      `a login as ${this.#server.users.has(name) ? name : "an unknown user"} has failed`,
-    );
+  onLogin(name: string, from: Origin): void {
+    const known = this.#server.users.find(name)?.name;
+    const context = typeof from === "string" ? "http" : "toplevel";
+    this.#record({ reason: "auth", context, object: "AUTH", username: known ?? "(unknown)" }, from);
+    this.#note("failedLogins", addressOf(from), `a login as ${known ?? "an unknown user"} has failed`);
+  }
+
+  /** Names of keys can be secrets, so only ACL LOG has them. */
+  onDenial({ reason, object }: Denial, username: string, from: Origin, context: AccessEvent["context"]): void {
+    this.#record({ reason, context, object, username }, from);
+    const what = reason === "command" ? `the command ${object}` : `a ${reason}`;
+    this.#note(DENIED[reason], addressOf(from), `the rules of user ${username} have refused ${what}; see ACL LOG`);
+  }
+
+  #record(event: Omit<AccessEvent, "client">, from: Origin): void {
+    const { accessLog, clock, settings } = this.#server;
+    const client = typeof from === "string" ? describeRequest(from, event.username) : describeClient(from).trimEnd();
+    accessLog.add({ ...event, client }, Math.floor(clock.wallMs()), settings.parameters["acllog-max-len"]);
   }
 
   onHandshake(error: NodeJS.ErrnoException, client: string | undefined): void {
@@ -40,7 +71,7 @@ export class RefusedClients {
 
   #note(counter: Counter, client: string | undefined, text: string): void {
     const [total, nowMs] = [++this.#server.counters[counter], this.#server.clock.microseconds() / 1000];
-    const isDue = nowMs >= this.#dueMs[counter];
+    const isDue = nowMs >= (this.#dueMs[counter] ?? 0);
     if (isDue) this.#dueMs[counter] = nowMs + QUIET_MS;
     this.log?.[isDue ? "warn" : "debug"]({ client, total }, text);
   }

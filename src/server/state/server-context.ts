@@ -1,7 +1,7 @@
 /** State that all connections of one server share. It is created once per server. */
 import type { Clock } from "../../base/clock.js";
 import { empty } from "../../base/lists.js";
-import type { Role, ServerConfig } from "../../config/index.js";
+import type { ServerConfig } from "../../config/index.js";
 import { KnownMap } from "../../node/index.js";
 import type { KeyService, Now } from "../../replica/service.js";
 import { Admission } from "../../services/common/admission.js";
@@ -26,6 +26,9 @@ import { Users } from "./users.js";
 import { SharedScripts } from "./shared-scripts.js";
 import { RecentWrites } from "./recent-writes.js";
 import { RefusedClients } from "./refused-clients.js";
+import { portableRule } from "../../redis/plans/command-rule.js";
+import { AccessLog } from "./access-log.js";
+import { ClusterClients } from "./cluster-clients.js";
 
 export interface Flushable {
   /** Sends finished replies, and continues with delayed input. */
@@ -44,6 +47,8 @@ export class ServerContext {
   readonly settings: Settings;
   readonly users: Users;
   readonly refusedClients: RefusedClients = new RefusedClients(this);
+  readonly accessLog = new AccessLog();
+  readonly clusterClients: ClusterClients = new ClusterClients(this);
   readonly rates = new Rates();
   readonly recentWrites = new RecentWrites();
   readonly slowLog = new SlowLog();
@@ -94,7 +99,7 @@ export class ServerContext {
     this.limits = limits;
     this.commands = commands;
     this.settings = new Settings(limits, config.parameters);
-    this.users = new Users(config.users);
+    this.users = new Users(config.users, commands);
     this.feed = new ChangeFeed();
     this.feed.enable(this.settings.parameters["notify-keyspace-events"]);
     this.admission = new Admission({
@@ -105,16 +110,16 @@ export class ServerContext {
       clock: this.clock,
       soon: platform.soon,
     });
-    const namesFor = (...roles: readonly Role[]): readonly string[] =>
-      commands.withSubcommands.filter(({ role }) => roles.includes(role)).map(({ spec }) => spec.name);
+    this.users.onChange = () => {
+      for (const client of this.clients) client.onUsersChanged();
+    };
     // Opening the store can lower the limit for values. The thread for scripts starts later, and reads the limits then.
     const settings: ScriptHost["settings"] = () => ({
       limits: this.limits,
-      commands: namesFor("read", "write", "admin"),
+      rules: commands.withSubcommands.map(({ rule }) => portableRule(rule)),
       noscript: commands.withSubcommands
         .filter(({ spec }) => spec.flags.includes("noscript"))
         .map(({ spec }) => spec.name),
-      forbidden: { read: namesFor("write", "admin"), write: namesFor("admin"), admin: [] },
       redisVersion: REDIS_VERSION,
       maxMemoryBytes: scriptMemoryBytes(limits),
     });

@@ -16,6 +16,9 @@ export const SERVER_COUNTERS = [
   ["monitorLinesDropped", "Lines of MONITOR that a slow client missed."],
   ["notificationsMissed", "Messages that a slow subscriber missed."],
   ["keyByKey", "Commands (MSET, MGET, DEL, EXISTS) that were past a limit of transactions, and went key by key."],
+  ["deniedCommands", "Requests that were refused, because their user may not run the command."],
+  ["deniedKeys", "Requests that were refused, because their user may not use a key or database."],
+  ["deniedChannels", "Requests that were refused, because their user may not use a channel."],
 ] as const;
 
 type ServerCounters = Record<(typeof SERVER_COUNTERS)[number][0], number>;

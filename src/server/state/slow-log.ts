@@ -15,6 +15,7 @@ export interface SlowEntry {
   readonly words: readonly string[];
   readonly address: string;
   readonly clientName: string;
+  readonly user: string | undefined;
 }
 
 const SHOWN_KEYS = 8;
@@ -36,8 +37,8 @@ export class SlowLog {
   }
 
   add(entry: Omit<SlowEntry, "id">, most: number): void {
-    const { atSeconds, durationUs, words, address, clientName } = entry;
-    this.#entries.push({ id: this.#nextId++, atSeconds, durationUs, words, address, clientName });
+    const { atSeconds, durationUs, words, address, clientName, user } = entry;
+    this.#entries.push({ id: this.#nextId++, atSeconds, durationUs, words, address, clientName, user });
     this.#most = Math.min(most, MAX_SLOW_ENTRIES);
     if (this.#entries.length >= 2 * this.#most) this.trim(most);
   }
@@ -71,7 +72,10 @@ export function noteSlow(
   const words = name.includes("|") ? name.split("|") : [name];
   addKeys(words, keys);
   const clientName = startOf(client.name, SHOWN_NAME);
-  slowLog.add({ atSeconds, durationUs, words, address: client.remoteAddress, clientName }, settings.slowLogEntries);
+  slowLog.add(
+    { atSeconds, durationUs, words, address: client.remoteAddress, clientName, user: client.user?.name },
+    settings.slowLogEntries,
+  );
 }
 
 /** The first characters of a text, as a copy: a slice would keep all of it in memory, for example a large key. */

@@ -1,113 +1,182 @@
 /**
- * Users of the RESP port and their rights. Without configured users, every connection has the default user, who may do
- * everything. A configuration file must then keep the port on loopback, unless it sets `tls.clientCa` or
- * `protectedMode: false`. With configured users, each connection must authenticate (AUTH, or HELLO ... AUTH).
+ * The users of a server: those of its configuration, and those that ACL SETUSER has stored in the cluster. The configuration
+ * wins, so its users are always a way in. Without any, "default" begins with all rights and no password. A configuration file
+ * must then keep the port on loopback, unless it sets `tls.clientCa` or `protectedMode: false`.
  */
-import { createHmac, randomBytes } from "node:crypto";
-import { type Role, type UserEntry, verifyPassword } from "../../config/index.js";
+import { timingSafeEqual } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
+import { z } from "zod";
+import { assert } from "../../base/assert.js";
+import type { Role, UserEntry } from "../../config/index.js";
+import type { PasswordHash } from "../../config/password.js";
+import { Rights } from "../../redis/access/rights.js";
+import { applyRules, hashOf, newRules, type UserRules } from "../../redis/access/rules.js";
+import type { CommandTable } from "../../redis/plans/command-table.js";
+import { OpenError } from "../../services/common/open-error.js";
+import { type SettingHost, SharedSetting } from "../../services/common/shared-setting.js";
+import { PasswordChecks } from "./password-checks.js";
 
+/** The object lasts while its connections may stay open. Its fields follow the changes of its rules. */
 export interface User {
   readonly name: string;
+  readonly rules: UserRules;
+  readonly rights: Rights;
+  /** A summary of its commands. "admin": all. "write": some that write. */
   readonly role: Role;
+  /** Null: it is not in the configuration. */
+  readonly entry: UserEntry | null;
 }
 
-/**
- * A password check needs much CPU time. This many run at once, and MAX_WAITING more wait. Further ones are rejected.
- */
-const MAX_RUNNING = 2;
-const MAX_WAITING = 64;
-/**
- * Correct passwords are cached as keyed hashes, so that scrypt runs once per password. The HMAC key exists only in this
- * process.
- */
-const MAX_CACHED = 1000;
-
-const DEFAULT_USER: User = { name: "default", role: "admin" };
-const RANK: Readonly<Record<Role, number>> = { read: 0, write: 1, admin: 2 };
-
-export type Verdict = "ok" | "wrong" | "busy";
+const selectorShape = z.object({
+  commands: z.array(z.string()),
+  keys: z.array(z.tuple([z.string(), z.int()])),
+  channels: z.array(z.string()),
+  databases: z.int(),
+});
+const passwords = z.array(z.string().length(64)).nullable();
+const rulesShape = z.object({ isOn: z.boolean(), passwords, root: selectorShape, selectors: z.array(selectorShape) });
+const storedShape = z.array(z.tuple([z.string(), rulesShape]));
+type Stored = z.infer<typeof storedShape>;
 
 export class Users {
-  #entries: ReadonlyMap<string, UserEntry> = new Map();
-  readonly #secret = randomBytes(32);
-  readonly #cachedHashes = new Set<string>();
-  readonly #waiting: (() => void)[] = [];
-  #running = 0;
+  /** Called after users were changed or removed. */
+  onChange: () => void = () => undefined;
+  readonly #commands: CommandTable;
+  readonly #checks = new PasswordChecks();
+  readonly #open: UserRules;
+  #configured: readonly (readonly [UserEntry, UserRules])[] = [];
+  #stored: Stored = [];
+  #all = new Map<string, User>();
+  #setting: SharedSetting<Stored> | null = null;
 
-  constructor(entries: readonly UserEntry[]) {
+  /** Throws an OpenError, as does `replace`. */
+  constructor(entries: readonly UserEntry[], commands: CommandTable) {
+    this.#commands = commands;
+    this.#open = { ...configuredRules({ name: "default", role: "admin" }, commands), passwords: null };
     this.replace(entries);
   }
 
-  /** Replaces the users after the configuration was read again. */
+  /** Resolves when the stored users are known. */
+  open(host: SettingHost): Promise<void> {
+    this.#setting = new SharedSetting("users", storedShape, host, (stored) => {
+      this.#stored = stored;
+      this.#rebuild();
+    });
+    return this.#setting.open();
+  }
+
+  close(): void {
+    this.#setting?.close();
+  }
+
+  /** Replaces the users of the configuration. */
   replace(entries: readonly UserEntry[]): void {
-    const before = this.#entries;
-    // An unchanged user stays the same object, so that its connections remain open.
-    this.#entries = new Map(entries.map((entry) => [entry.name, sameAs(entry, before.get(entry.name)) ?? entry]));
-    this.#cachedHashes.clear();
+    this.#configured = entries.map((entry) => [entry, configuredRules(entry, this.#commands)]);
+    this.#rebuild();
+  }
+
+  /** Changes the stored users. `change` and the result are null, or an error. */
+  update(change: (users: Map<string, UserRules>) => string | null): Promise<string | null> {
+    assert(this.#setting !== null, "users change only at an open node");
+    return this.#setting.update((stored) => {
+      const users = new Map(stored);
+      return change(users) ?? [...users];
+    });
+  }
+
+  /** The rules of a user that is not stored yet. */
+  firstRules(name: string): UserRules {
+    return name === "default" && !this.areConfigured ? this.#open : newRules();
+  }
+
+  #rebuild(): void {
+    const wanted = new Map([["default", this.firstRules("default")], ...this.#stored]);
+    // What was stored while the port was on loopback must not leave it open later.
+    if (this.areConfigured && wanted.get("default")?.passwords === null) wanted.set("default", newRules());
+    for (const [{ name }, rules] of this.#configured) wanted.set(name, rules);
+    this.#all = new Map([...wanted].map(([name, rules]) => [name, this.#userWith(name, rules)]));
+    this.onChange();
+  }
+
+  #userWith(name: string, rules: UserRules): User {
+    const entry = this.#configured.find(([one]) => one.name === name)?.[0] ?? null;
+    const old = this.#all.get(name);
+    const isShut = name === "default" && this.areConfigured && old?.rules.passwords === null;
+    const stays = old !== undefined && !isShut && continues(old.entry, entry);
+    if (stays && isDeepStrictEqual(old.rules, rules)) return Object.assign(old, { entry });
+    const rights = new Rights(name, [rules.root, ...rules.selectors]);
+    const all = this.#commands.withSubcommands;
+    const allowed = all.filter(({ rule }) => rights.mayRun(rule));
+    const role =
+      allowed.length === all.length ? "admin" : allowed.some((one) => one.role === "write") ? "write" : "read";
+    const user: User = { name, rules, rights, role, entry };
+    return stays ? Object.assign(old, user) : user;
   }
 
   get areConfigured(): boolean {
-    return this.#entries.size > 0;
+    return this.#configured.length > 0;
   }
 
-  /** True if the configuration names this user. */
-  has(name: string): boolean {
-    return this.#entries.has(name);
+  get all(): readonly User[] {
+    return [...this.#all.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
   /** The user of a new connection. Null: it must authenticate first. */
   get initial(): User | null {
-    return this.areConfigured ? null : DEFAULT_USER;
+    const user = this.find("default");
+    return user?.rules.isOn === true && user.rules.passwords === null ? user : null;
   }
 
-  /** The present state of a user. Null: there is no such user. */
   find(name: string): User | null {
-    return this.areConfigured ? (this.#entries.get(name) ?? null) : DEFAULT_USER;
+    return this.#all.get(name) ?? null;
   }
 
-  /** Calls `done` once, after this call has returned. An unknown name takes as long as a wrong password. */
-  verify(name: string, password: string, done: (verdict: Verdict) => void): void {
-    const entry = this.#entries.get(name);
-    const keyedHash = createHmac("sha256", this.#secret).update(`${name}\0${password}`).digest("base64");
-    if (entry !== undefined && this.#cachedHashes.has(keyedHash)) {
-      queueMicrotask(() => done("ok"));
-      return;
-    }
-    const [any] = this.#entries.values();
-    const against = entry ?? any;
-    if (against === undefined || this.#waiting.length >= MAX_WAITING) {
-      queueMicrotask(() => done(against === undefined ? "wrong" : "busy"));
-      return;
-    }
-    const run = (): void => {
-      this.#running++;
-      const check = async (): Promise<Verdict> => {
-        const isRight = await verifyPassword(password, against.password);
-        // The configuration can have changed in the meantime.
-        if (!isRight || entry === undefined || this.#entries.get(name) !== entry) return "wrong";
-        if (this.#cachedHashes.size >= MAX_CACHED) this.#cachedHashes.clear();
-        this.#cachedHashes.add(keyedHash);
-        return "ok";
-      };
-      const finish = (verdict: Verdict): void => {
-        this.#running--;
-        this.#waiting.shift()?.();
-        done(verdict);
-      };
-      check().then(finish, () => {
-        finish("busy"); // scrypt got no memory
-      });
-    };
-    if (this.#running < MAX_RUNNING) run();
-    else this.#waiting.push(run);
+  /** An unknown name takes as long as a wrong password. */
+  async verify(name: string, password: string): Promise<User | "wrong" | "busy"> {
+    const user = this.find(name);
+    const given = Buffer.from(hashOf(password));
+    const isRight = user?.rules.passwords?.some((hash) => timingSafeEqual(Buffer.from(hash), given)) ?? true;
+    if (user?.rules.isOn === true && isRight) return user;
+    const any = this.#configured[0]?.[0].password;
+    if (any === undefined) return "wrong";
+    const entry = user?.rules.isOn === true ? user.entry : null;
+    const decoy = { ...any, hash: Buffer.alloc(any.hash.length) };
+    const verdict = await this.#checks.verify(password, entry === null ? [decoy] : hashesOf(entry));
+    if (verdict !== "ok") return verdict;
+    // The configuration can have changed in the meantime.
+    return user !== null && this.find(name) === user ? user : "wrong";
   }
 }
 
-function sameAs({ role, password }: UserEntry, old: UserEntry | undefined): UserEntry | null {
-  if (old === undefined || old.role !== role) return null;
-  return old.password.hash.equals(password.hash) && old.password.salt.equals(password.salt) ? old : null;
+function hashesOf({ password, otherPasswords = [] }: UserEntry): readonly PasswordHash[] {
+  return [password, ...otherPasswords];
 }
 
-export function mayDo(user: User, role: Role): boolean {
-  return RANK[user.role] >= RANK[role];
+/** Connections stay open if their user keeps its role and all its passwords. */
+function continues(old: UserEntry | null, next: UserEntry | null): boolean {
+  if (old === null || next === null) return old === next;
+  return (
+    old.role === next.role && hashesOf(old).every(({ hash }) => hashesOf(next).some((one) => one.hash.equals(hash)))
+  );
+}
+
+/** A role gives commands. It also gives all keys and all channels, unless the rules name some. */
+export function configuredRules(
+  { name, role, rules = "" }: Omit<UserEntry, "password">,
+  commands: CommandTable,
+): UserRules {
+  const words: readonly string[] =
+    Buffer.from(rules)
+      .toString("latin1")
+      .match(/[^ \t-\r]+/g) ?? [];
+  const names = (pattern: RegExp): boolean => words.some((word) => pattern.test(word));
+  const above: readonly Role[] = role === "read" ? ["write", "admin"] : role === "write" ? ["admin"] : [];
+  const others = commands.withSubcommands.filter(({ spec }) => spec.role !== null && above.includes(spec.role));
+  const base = ["on", names(/^\(?[~%]/) ? "" : "~*", names(/^\(?&/) ? "" : "&*", "+@all"];
+  const denied = [...above.map((one) => `-@${one}`), ...others.map(({ spec }) => `-${spec.name}`)];
+  const result = names(/^([<>#!]|nopass$)/i)
+    ? "passwords belong under password, as the output of `plogdb hash-password`"
+    : applyRules(newRules(), [...base, ...denied, ...words], commands);
+  if (typeof result === "string") throw new OpenError("CONFIG", `users.${name}.rules: ${result}`);
+  return result;
 }

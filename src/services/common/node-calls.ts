@@ -29,6 +29,11 @@ const KINDS = [
   "shard-publish",
   "receivers",
   "scripts",
+  "users",
+  "pause",
+  "clients",
+  "change-stream",
+  "invalidate",
 ] as const;
 export type CallKind = (typeof KINDS)[number];
 

@@ -115,9 +115,10 @@ export class ChangeFeed {
   }
 
   /** `eventClass`: the letter in notify-keyspace-events that enables the event. */
-  #publishEvent(key: Key, eventClass: string, event: string, isFor: Receives): void {
+  #publishEvent(key: Key, eventClass: string, event: string, isAtPort: Receives): void {
     const classes = this.#classes;
     if (!hasEventClass(classes, eventClass)) return;
+    const isFor: Receives = (client) => isAtPort(client) && client.mayRead?.(key) !== false;
     const name = clientBytes(key);
     const database = databaseOf(key);
     if (classes.includes("K")) this.publish(`__keyspace@${database}__:${name}`, Buffer.from(event, "latin1"), isFor);

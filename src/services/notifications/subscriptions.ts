@@ -1,5 +1,6 @@
 /** The channels and patterns that clients subscribe to with SUBSCRIBE, SSUBSCRIBE and PSUBSCRIBE. */
 import { globMatches } from "../../base/glob.js";
+import type { Key } from "../../base/key.js";
 
 /** Most channels and patterns of one client. */
 export const MAX_SUBSCRIPTIONS = 1024;
@@ -28,6 +29,8 @@ export interface Delivery {
 
 export interface Subscriber {
   readonly audience: Audience;
+  /** Notifications name only such keys. Absent: all. */
+  mayRead?(key: Key): boolean;
   deliver(delivery: Delivery): void;
 }
 

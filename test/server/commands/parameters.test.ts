@@ -8,6 +8,7 @@ import { bulk, errorLike, OK } from "../sessions.js";
 
 /** For each parameter, a value that is not its default. */
 const VALUES: Readonly<Record<string, string>> = {
+  "acllog-max-len": "9",
   "command-order": "key",
   "latency-monitor-threshold": "5",
   "latency-tracking": "no",

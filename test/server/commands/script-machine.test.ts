@@ -11,17 +11,23 @@ import type { Thrown } from "../../../src/redis/scripts/protocol.js";
 import { ScriptRuns } from "../../../src/redis/scripts/script-runs.js";
 import { NOT_READ_ONLY, READ_ONLY } from "../../../src/redis/scripts/shebang.js";
 import { testConfig } from "../harness.js";
+import { Rights } from "../../../src/redis/access/rights.js";
+import { CommandTable } from "../../../src/redis/plans/command-table.js";
+import { COMMANDS } from "../../../src/server/commands/commands.js";
+import { configuredRules } from "../../../src/server/state/users.js";
 
 const MAX_MEMORY_BYTES = 32 * 2 ** 20;
 const SHA = "a-sha";
 const NOW_MS = 1_700_000_000_123;
 const KEY = userKey("k");
 
+const TABLE = new CommandTable(COMMANDS);
+const WRITER = new Rights("app", [configuredRules({ name: "app", role: "write" }, TABLE).root]).portable;
+
 const SETTINGS = {
   limits: limitsFrom(testConfig()),
-  commands: ["get", "multi", "config", "config|set", "set"],
+  rules: TABLE.withSubcommands.map(({ rule }) => rule),
   noscript: ["multi", "config|set"],
-  forbidden: { read: ["set", "config|set"], write: ["config|set"], admin: [] },
   redisVersion: "7.2.0",
   maxMemoryBytes: MAX_MEMORY_BYTES,
   pageSeed: new Uint8Array(12),
@@ -33,7 +39,7 @@ const machine = new ScriptRuns(SETTINGS, { tick: () => 1 });
 function callOf(text: string, change: Partial<ScriptCall> = {}): ScriptCall {
   const args = ["7", "\xff\0"];
   const call = { database: 0, text: Buffer.from(text), sha: SHA, keys: ["k"], args };
-  return { ...call, writeRefusal: null, role: "write", isMonitored: false, resp3: false, isLoad: false, ...change };
+  return { ...call, writeRefusal: null, rights: WRITER, isMonitored: false, resp3: false, isLoad: false, ...change };
 }
 
 let seed = 0;

@@ -257,7 +257,7 @@ describe("the user of a script", () => {
     expect(await client.ask("AUTH", "look")).toEqual(OK);
     expect(await client.ask("EVAL", GET, "1", "n")).toBeNull();
     expect(await client.ask("EVAL", INCR, "1", "n")).toEqual(
-      errorLike(/^ERR The user executing the script can't run this command/),
+      errorLike(/^ERR ACL failure in script: User default has no permissions to run the 'incr/),
     );
   });
 });

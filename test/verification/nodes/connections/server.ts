@@ -13,7 +13,7 @@ import { ScriptRuns } from "../../../../src/redis/scripts/script-runs.js";
 import { COMMANDS } from "../../../../src/server/commands/commands.js";
 import { Dispatcher } from "../../../../src/server/commands/dispatch.js";
 import { Connection } from "../../../../src/server/connection/connection.js";
-import { attachNode } from "../../../../src/server/server.js";
+import { connectNode } from "../../../../src/server/server.js";
 import { ServerContext } from "../../../../src/server/state/server-context.js";
 import { simulatedPlatform } from "../../../../src/services/common/platform.js";
 import { type Host, type NodeProcess, REQUEST_MS } from "../../../../src/sim/nodes.js";
@@ -70,7 +70,7 @@ export class SimulatedServer {
     process.clock.after(random.below(40), () => {
       // The server's own answer needs promises, which do not run within a seed.
       const { whyNeeded } = opened.map;
-      attachNode(context, { ...opened, service: opened.node }, log);
+      context.node = connectNode(context, { ...opened, service: opened.node }, log);
       opened.map.whyNeeded = whyNeeded;
       onAttached();
     });

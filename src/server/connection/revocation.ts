@@ -1,0 +1,41 @@
+/** Applies new rules to what a connection has begun earlier: subscriptions, MONITOR and commands that wait. */
+import type { Command } from "../../redis/plans/command-table.js";
+import type { Arguments } from "../../redis/resp/stored-arguments.js";
+import type { SubscriptionKind } from "../../services/notifications/subscriptions.js";
+import type { Client } from "../state/client.js";
+import type { ServerContext } from "../state/server-context.js";
+import type { User } from "../state/users.js";
+import type { PendingReply } from "./pending-reply.js";
+
+interface Waiting {
+  readonly command: Command;
+  readonly args: Arguments;
+}
+
+export function mayStay(client: Client, user: User, waiting: readonly Waiting[], server: ServerContext): boolean {
+  if (server.users.find(user.name) !== user || (client.isMonitor && !mayMonitor(user, server))) return false;
+  if (waiting.some(({ command, args }) => user.rights.denial(command.rule, args, client.database) !== null))
+    return false;
+  return forbiddenSubscriptions(client, server).length === 0;
+}
+
+export function mayMonitor(user: User | null, { commands }: ServerContext): boolean {
+  const monitor = commands.byName("monitor");
+  return monitor !== null && user?.rights.mayRun(monitor.rule) === true;
+}
+
+export function forbiddenSubscriptions(
+  client: Client,
+  { feed }: ServerContext,
+): (readonly [SubscriptionKind, string])[] {
+  return (["channel", "shard", "pattern"] as const)
+    .flatMap((kind) => feed.subscriptions.namesOf(client, kind).map((name) => [kind, name] as const))
+    .filter(([kind, name]) => client.user?.rights.mayHear(name, kind) !== true);
+}
+
+export function blockingCommands(replies: readonly PendingReply[]): Waiting[] {
+  return replies.flatMap(({ command, program, isDone }) => {
+    if (command === null || program === null || program.timeoutMs === null || isDone) return [];
+    return program.parts.flatMap((part) => ("args" in part ? [{ command, args: part.args }] : []));
+  });
+}

@@ -1,0 +1,38 @@
+/** A connection as CLIENT LIST and ACL LOG describe it. */
+import type { ClientFacts } from "./client.js";
+
+function secondsSince(nowMs: number, thenMs: number): string {
+  return String(Math.max(0, Math.floor((nowMs - thenMs) / 1000)));
+}
+
+/** As in Redis, a connection belongs to "default" until it authenticates. */
+export function userNameOf({ user }: ClientFacts): string {
+  return user?.name ?? "default";
+}
+
+export function describeClient(client: ClientFacts): string {
+  const nowMs = Date.now();
+  const flags =
+    (client.isMonitor ? "O" : "") +
+    (client.isBlocked ? "b" : "") +
+    (client.subscriptions > 0 ? "P" : "") +
+    (client.queuedCommands === null ? "" : "x");
+  const channels = client.subscriptions - client.patterns - client.shardChannels;
+  return (
+    `id=${client.id} addr=${client.remoteAddress} laddr=${client.localAddress} fd=-1 name=${client.name} ` +
+    `age=${secondsSince(nowMs, client.connectedAtMs)} idle=${secondsSince(nowMs, client.lastInputMs)} ` +
+    `flags=${flags || "N"} db=${client.database} sub=${channels} psub=${client.patterns} ssub=${client.shardChannels} multi=${client.queuedCommands ?? -1} ` +
+    `qbuf=${client.pendingInputBytes} qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 ` +
+    `oll=${client.pendingReplies} omem=${client.pendingOutputBytes} tot-mem=0 events=r ` +
+    `cmd=${client.lastCommand} user=${userNameOf(client)} redir=-1 resp=${client.resp3 ? "3" : "2"} ` +
+    `lib-name=${client.libName} lib-ver=${client.libVersion}\n`
+  );
+}
+
+/** A request of HTTP, with the fields that clients need to parse the line. */
+export function describeRequest(address: string, user: string): string {
+  const unused = "age idle db sub psub qbuf qbuf-free argv-mem obl oll omem tot-mem"
+    .split(" ")
+    .map((name) => `${name}=0`);
+  return `id=0 addr=${address} multi=-1 ${unused.join(" ")} user=${user}`;
+}

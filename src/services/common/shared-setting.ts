@@ -1,0 +1,175 @@
+/**
+ * A value that all nodes need at once and that seldom changes, such as the users. A hidden key orders the changes. Each node
+ * keeps a copy in memory and in a note, so that it has the value also without a majority. A node passes a newer copy on to
+ * every node that is not known to have it. While nothing changes, nothing is read or sent.
+ */
+import { z } from "zod";
+import type { Clock, TimerHandle } from "../../base/clock.js";
+import { settingKey } from "../../base/key.js";
+import { GROWTH_LEVEL, releasesWith } from "../../base/levels.js";
+import type { NodeNotes } from "../../node/node-notes.js";
+import { readKey, writeKey } from "../../node/promises.js";
+import type { KeyService } from "../../replica/service.js";
+import { NO_EXPIRY } from "../../values/operation.js";
+import type { CallKind, NodeCalls } from "./node-calls.js";
+import { decodeMessage, encodeMessage } from "./node-message.js";
+
+const SILENCE_MS = 1000;
+/** A start waits so long for the copies of other nodes. Those before version 0.4.0 never answer. */
+const START_MS = 250;
+const CHECK_MS = 250;
+/** A change gives up after losing against so many others. */
+const MAX_TRIES = 32;
+
+export interface SettingHost {
+  readonly calls: NodeCalls;
+  readonly clock: Clock;
+  readonly service: KeyService & { readonly clusterLevel: number };
+  readonly notes: Pick<NodeNotes, "read" | "save"> | undefined;
+  readonly others: () => readonly string[];
+}
+
+interface Copy<Value> {
+  /** Counts the changes. The version of the key could fall, when an operator accepts a loss. */
+  readonly generation: number;
+  /** Missing in a message if its receiver does not need it. */
+  readonly value?: Value | undefined;
+}
+
+export class SharedSetting<Value extends object> {
+  readonly #name: CallKind;
+  readonly #shape: z.ZodType<Copy<Value>>;
+  readonly #host: SettingHost;
+  readonly #onChange: (value: Value) => void;
+  #copy: Copy<Value> = { generation: 0 };
+  /** The generation that each node has reported since it was last out of reach. */
+  readonly #known = new Map<string, number>();
+  readonly #asked = new Set<string>();
+  #saved: Promise<boolean> = Promise.resolve(true);
+  #updates: Promise<unknown> = Promise.resolve();
+  #timer: TimerHandle | null = null;
+  #isClosed = false;
+
+  constructor(name: CallKind, shape: z.ZodType<Value>, host: SettingHost, onChange: (value: Value) => void) {
+    this.#name = name;
+    this.#shape = z.object({ generation: z.int().min(0), value: shape.optional() });
+    this.#host = host;
+    this.#onChange = onChange;
+  }
+
+  /** Resolves when this node has its stored copy, or a newer one of the nodes that answer. */
+  async open(): Promise<void> {
+    const { notes, calls, others } = this.#host;
+    const note = await new Promise<Uint8Array | null>((resolve) =>
+      notes ? notes.read(this.#name, resolve) : resolve(null),
+    );
+    this.#copy = (note && decodeMessage(this.#shape, note)) ?? this.#copy;
+    if (this.#copy.value !== undefined) this.#onChange(this.#copy.value);
+    calls.serve(this.#name, this.#shape, async (copy) => {
+      this.#adopt(copy);
+      await this.#saved;
+      return this.#copyFor(copy.generation);
+    });
+    await Promise.all(others().map((node) => this.#exchange(node, START_MS)));
+    this.#check();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+  }
+
+  /**
+   * `change` returns the next value, or an error, and may run several times. Resolves with an error that begins with its code,
+   * or with null when all nodes that answer have the value.
+   */
+  update(change: (value: Value | undefined) => Value | string): Promise<string | null> {
+    const committed = this.#updates.then(() => this.#commit(change));
+    this.#updates = committed;
+    return committed.then(async (problem) => {
+      if (problem !== null) return problem;
+      await Promise.all([this.#saved, ...this.#lacking().map((node) => this.#exchange(node, SILENCE_MS))]);
+      return null;
+    });
+  }
+
+  async #commit(change: (value: Value | undefined) => Value | string): Promise<string | null> {
+    const { service } = this.#host;
+    const key = settingKey(this.#name);
+    if (service.clusterLevel < GROWTH_LEVEL) return `ERR this works once all nodes run ${releasesWith(GROWTH_LEVEL)}`;
+    for (let tries = 0; tries < MAX_TRIES && !this.#isClosed; tries++) {
+      const read = await readKey(service, key);
+      if (read.status !== "ok") return `${read.code} ${read.message}`;
+      this.#adopt(decodeMessage(this.#shape, read.value));
+      const value = change(this.#copy.value);
+      if (typeof value === "string") return value;
+      const copy = { generation: this.#copy.generation + 1, value };
+      const condition = { kind: "version", version: read.version } as const;
+      const set = {
+        kind: "set",
+        value: encodeMessage(copy),
+        expiryMs: NO_EXPIRY,
+        condition,
+        returnOld: false,
+      } as const;
+      const outcome = await writeKey(service, key, set);
+      if (outcome.status === "unknown") return `UNKNOWN ${outcome.message}`;
+      if (outcome.status === "not-applied") return `${outcome.code} ${outcome.message}`;
+      if (outcome.status === "ok") {
+        this.#adopt(copy);
+        return null;
+      }
+      if (outcome.reason === "too-large")
+        return `ERR the ${this.#name} would exceed storage.maxValue; nothing was changed`;
+    }
+    return "BUSY other changes came first; try again";
+  }
+
+  #adopt(copy: Copy<Value> | null): void {
+    if (copy?.value === undefined || copy.generation <= this.#copy.generation || this.#isClosed) return;
+    this.#copy = copy;
+    this.#onChange(copy.value);
+    this.#saved = this.#saved.then(() => this.#save());
+  }
+
+  #save(): Promise<boolean> {
+    const { notes } = this.#host;
+    if (notes === undefined || this.#isClosed) return Promise.resolve(true);
+    return new Promise((resolve) =>
+      notes.save(this.#name, encodeMessage(this.#copy), (status) => resolve(status === "ok")),
+    );
+  }
+
+  #copyFor(generation: number): Copy<Value> {
+    return generation < this.#copy.generation ? this.#copy : { generation: this.#copy.generation };
+  }
+
+  #lacking(): readonly string[] {
+    return this.#host.others().filter((node) => (this.#known.get(node) ?? -1) < this.#copy.generation);
+  }
+
+  #exchange(node: string, silenceMs: number): Promise<void> {
+    const copy = this.#copyFor(this.#known.get(node) ?? 0);
+    this.#asked.add(node);
+    return new Promise((resolve) => {
+      this.#host.calls.ask(this.#name, [node], encodeMessage(copy), silenceMs, (answers) => {
+        const bytes = answers.get(node);
+        // A node inside a program answers with no bytes. So does one that starts, which then asks by itself.
+        const answer = bytes === undefined ? null : (decodeMessage(this.#shape, bytes) ?? copy);
+        if (answer !== null) this.#known.set(node, answer.generation);
+        this.#asked.delete(node);
+        this.#adopt(answer);
+        resolve();
+      });
+    });
+  }
+
+  #check(): void {
+    if (this.#isClosed) return;
+    const { clock, service } = this.#host;
+    for (const node of this.#known.keys()) if (!service.isReachable(node)) this.#known.delete(node);
+    for (const node of this.#lacking()) if (!this.#asked.has(node)) void this.#exchange(node, SILENCE_MS);
+    this.#saved = this.#saved.then((isSaved) => isSaved || this.#save());
+    this.#timer = clock.after(CHECK_MS, () => this.#check());
+  }
+}
