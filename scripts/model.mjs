@@ -10,6 +10,7 @@ import { hasCommand, root, secondsSince } from "./steps.mjs";
 
 const command = npmScript("model", "Searches the Spin models of the protocol.")
   .option("--sample", "search only the first scope of each model")
+  .option("--only <models...>", "search only these models, such as rounds")
   .option("--large", "also search scopes of some million states")
   .option("--mutants", "search the mutants of the models; each must break an assertion");
 alsoNamed(command, "--canaries", "mutants");
@@ -43,6 +44,9 @@ const SCOPES = {
   "slots move beside a write, and a process dies": ["moving", "WRITES=1 CRASHES=1"],
   "slots move beside a write, and a disk is lost": ["moving", "WRITES=1 LOSSES=1"],
   "two rounds with checked reads, a write and a read": ["rounds", "ROUNDS=2"],
+  "a checked transaction while its keys come and go": ["checks", "RIVAL=0 CHANGES=4"],
+  "a checked transaction, a rival of either kind, and a read": ["checks", "CHANGES=0"],
+  "a call travels, and its host makes two attempts": ["hosts", "ATTEMPTS=2"],
   "two transactions, their resolvers, a write and a read": ["transactions", "CHANGES=1"],
   "the cluster map moves, and a process dies": ["home", "MAPS=3 CRASHES=1"],
   "the cluster map moves and returns, and a disk is lost": ["home", "MAPS=4 CRASHES=0 LOSSES=1"],
@@ -59,6 +63,7 @@ const LARGE = {
   "two proposers of two phases and a crash": ["plogdb", "POSITIONS=1 CRASHES=1 WRITES=3 READER=3"],
   "two transactions and two writes": ["transactions", "CHANGES=2"],
   "two transactions with one primary key": ["transactions", "CHANGES=2 PRIMARY2=0"],
+  "a checked transaction, a rival, a read and a write": ["checks", "CHANGES=1"],
   "three transactions": ["transactions", "TRANSACTIONS=3 CHANGES=0"],
   "a record is damaged twice": ["repair", "KIND=3 LOSSES=2"],
   "slots move beside two writes": ["moving", "WRITES=2"],
@@ -120,6 +125,18 @@ const MUTANTS = {
   CHECK_PASSES_INTENT: ["rounds", "ROUNDS=2"],
   READ_DOES_NOT_WAIT: ["rounds", "ROUNDS=2"],
   PRIMARY_BEFORE_READ: ["rounds", "ROUNDS=2"],
+  ONE_LOOK: ["checks", "RIVAL=0 CHANGES=4"],
+  CHECK_PASSES_HOLDER: ["checks", "CHANGES=0"],
+  PRIMARY_WITHOUT_INTENT: ["checks", "CHANGES=0"],
+  READ_PASSES_HOLDER: ["checks", "CHANGES=0"],
+  DECIDES_UNCONFIRMED: ["hosts", "ATTEMPTS=2"],
+  NO_RECORD_FOR_ONE_KEY: ["hosts", "ATTEMPTS=2"],
+  DROPS_UNRECEIVED: ["hosts", "ATTEMPTS=2"],
+  CONFIRMS_OLDER_OFFER: ["hosts", "ATTEMPTS=2"],
+  ASKS_WITHOUT_ABORT: ["hosts", "ATTEMPTS=2"],
+  WITNESS_IGNORED: ["hosts", "ATTEMPTS=2"],
+  CONFIRMS_AFTER_RECALL: ["hosts", "ATTEMPTS=2"],
+  DROPS_WITHOUT_WITNESS: ["hosts", "ATTEMPTS=2"],
   HOME_UNCHECKED: ["home", "MAPS=4 CRASHES=0"],
   VERSION_OF_ANOTHER_GROUP: ["home", "MAPS=5 CRASHES=0"],
   FIRST_UNCONDITIONAL: ["home", "MAPS=4 CRASHES=0"],
@@ -193,6 +210,7 @@ const results = [];
 const searched = new Set();
 for (const [name, [model, defines]] of Object.entries(searches)) {
   if (options.sample && searched.has(model)) continue;
+  if (options.only?.includes(model) === false) continue;
   searched.add(model);
   const result = search(model, [...defines.split(" "), ...(options.mutants ? [name] : [])]);
   results.push({ name, ...result });
