@@ -74,7 +74,7 @@ export interface MapMessage {
  * What a relayed message contains: a message between the servers of the nodes, operations on keys that other nodes
  * hold, or a message about moving slots. Part of the wire format: append only.
  */
-export const RELAY_CHANNELS = ["servers", "keys", "moves"] as const;
+export const RELAY_CHANNELS = ["servers", "keys", "moves", "calls"] as const;
 export type RelayChannel = (typeof RELAY_CHANNELS)[number];
 
 /** A message that peers pass on until it reaches its targets. Only for peers that support protocol version 8. */

@@ -53,6 +53,7 @@ const KINDS = [
   "drop-records",
   "claim",
   "release",
+  "follow",
 ] as const satisfies readonly (AnyOperation | Step)["kind"][];
 const CONDITIONS = [
   "none",

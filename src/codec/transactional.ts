@@ -26,12 +26,13 @@ const change: Format<Content | null> = {
     return null;
   },
 };
-const transaction = { write: writeTransaction, read: readTransaction };
+export const transaction = { write: writeTransaction, read: readTransaction };
 const writer = record<Writer>({ name: text, sinceMs: varint });
 
 const FORMATS: Formats = {
   replace: record({ stamp: varint, writer, next: change }),
   place: record({ stamp: varint, writer, transaction, next }),
+  follow: record({ id: text, stamp: varint, writer, transaction, next }),
   commit: record({ writer, transaction, finished: list(text), keys: blob, next: change }),
   abort: record({ transaction }),
   resolve: record({ id: text, isCommitted: flag }),

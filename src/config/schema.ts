@@ -240,6 +240,9 @@ const shape = mapOf({
   limits: mapOf({
     maxClients: countFrom(1, 1_000_000, "maxClients: 10000").optional(),
     maxPending: countFrom(1, 1_000_000, "maxPending: 16384").optional(),
+    maxCallKeys: countFrom(1024, 8_000_000, "maxCallKeys: 1000000").optional(),
+    maxCallSize: sizeFrom(2 ** 20, "maxCallSize: 256MiB").optional(),
+    scriptMs: countFrom(10, 600_000, "scriptMs: 1000").optional(),
     maxOutput: sizeFrom(64 * 1024, "maxOutput: 64MiB").optional(),
   }).optional(),
   parameters: mapOf(byParameter(parameter)).optional(),

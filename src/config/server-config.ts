@@ -162,6 +162,12 @@ export interface ServerConfig {
     readonly maxPending: number;
     /** Limit for the replies that wait for one slow client. Beyond it, the connection is closed. */
     readonly maxOutputBytes: number;
+    /** Keys of one command, transaction or script. Default: 1,000,000. */
+    readonly maxCallKeys?: number;
+    /** Bytes that one of them reads, and bytes that it writes. Default: 256 MiB. */
+    readonly maxCallBytes?: number;
+    /** Processor time of a script. It gets as much again for each 10,000 keys that it uses. Default: 1000. */
+    readonly scriptMs?: number;
   };
   /** The values with which the parameters of CONFIG SET begin. */
   readonly parameters?: Partial<ServerParameters>;

@@ -65,6 +65,9 @@ export const SETTINGS: readonly Setting[] = [
   setting("limits.maxClients", "--max-clients <count>", "client connections at most"),
   setting("limits.maxPending", "--max-pending <count>", "unfinished commands at most"),
   setting("limits.maxOutput", "--max-output <size>", "unread replies of one client at most"),
+  setting("limits.maxCallKeys", "--max-call-keys <count>", "keys of one script or transaction at most"),
+  setting("limits.maxCallSize", "--max-call-size <size>", "what one script or transaction reads, or writes, at most"),
+  setting("limits.scriptMs", "--script-ms <ms>", "time of a script, and as much again for each 10,000 keys"),
   setting("fastPath", "--fast-path <true|false>", "false: every request takes the general path"),
   setting("logLevel", "--log-level <level>", "silent, error, warn, info or debug"),
 ];

@@ -8,14 +8,16 @@ import type { Key } from "../base/key.js";
 import type { Random } from "../base/random.js";
 import type { KeyState } from "../values/content.js";
 import { LimitError } from "../values/errors.js";
+import { MAX_CLAIM_MS } from "../values/transaction-fields.js";
 import { type CallFailure, type CallOutcome, NeedsUpgrade, type ThreadAnswer } from "./call.js";
 import type { Contention } from "./contention.js";
 import { hasGuessedRight, hasPages } from "./guesses.js";
 import type { Job } from "./job.js";
+import { Latch } from "./latch.js";
 import { tooManyBytes } from "./limits.js";
 import { Loads, type PageStore, type Refusal } from "./loads.js";
 import { type RunResult, runCalls, stoppedRun } from "./run.js";
-import { type Branch, type CommitOutcome, type Commits, WITHDRAWN } from "./transactions/commits.js";
+import { type Branch, type CommitOutcome, type Commits, type Terms, WITHDRAWN } from "./transactions/commits.js";
 import { intentBytesOf, sumOf } from "./transactions/limits.js";
 import type { RunInput } from "./workspace.js";
 
@@ -35,6 +37,11 @@ const STEP_MS_PER_KEY = 1;
 const STEP_BYTES_PER_MS = 4096;
 /** A run that is younger than this is not repeated for the sake of its expiry times. */
 const FRESH_MS = 50;
+
+/** Pages up to this size are written beside the intents. More would keep other writers waiting (C16). */
+const PAGE_BYTES_BESIDE = 1 << 20;
+/** A large attempt claims at most this many keys, because it has to renew each claim (T21). */
+const MAX_LARGE_CLAIMS = 256;
 
 const STALLED: Refusal = {
   status: "not-applied",
@@ -102,6 +109,8 @@ export class Attempt {
   #runs = 0;
   #confirmations = 0;
   #hasEnded = false;
+  /** Null unless the attempt is large (T21). */
+  #endAnnouncement: (() => void) | null = null;
   /** The time of the last run. */
   #nowMs = 0;
   /** From this tick on, the present step counts as stalled. Runs and loads of pages have limits of their own. */
@@ -186,8 +195,29 @@ export class Attempt {
     // One strong read both loads and confirms a batch that reads one key.
     const readsOne = all.length === 1 && jobs.every(({ call }) => call.access === "read");
     this.#beginStep(keys.length, 0);
+    this.#becomesLarge(all.length);
     if (readsOne || this.#needsStrongLoads()) this.#loads.loadKeys(keys, "strong", () => this.#runCalls());
     else this.#loadPast(keys, () => this.#runCalls());
+  }
+
+  /** True once, when the attempt turns out to be large. */
+  #becomesLarge(keys: number): boolean {
+    const { commits } = this.#parts;
+    if (keys < commits.options.largeKeys || this.#endAnnouncement !== null || !commits.isEnabled) return false;
+    this.#endAnnouncement = commits.announce(() => this.#claimed.slice(0, MAX_LARGE_CLAIMS), this.#ageMs());
+    return true;
+  }
+
+  /** Others use the declared keys of a script most, and a loss there would be costly. `done`: true if one has changed. */
+  #claimDeclared(done: (hasChanged: boolean) => void): void {
+    const declared = this.#jobs.flatMap(({ call }) =>
+      call.access === "write" && call.hasClaims !== true ? call.keys : [],
+    );
+    const keys = [...new Set(declared.slice(0, MAX_LARGE_CLAIMS))].filter((key) => !this.#claimed.includes(key));
+    this.#claimed = this.#claimed.concat(keys);
+    this.#loads.loadKeys(keys, { ageMs: this.#ageMs(), claimMs: MAX_CLAIM_MS }, (changed) => {
+      done(changed.length > 0 || this.#loads.refused.size > 0);
+    });
   }
 
   #loadPast(keys: readonly Key[], done: () => void): void {
@@ -205,7 +235,16 @@ export class Attempt {
     const jobs = this.#jobs;
     const { nowMs, maxValueBytes, recordsEvents } = this.#parts.settings();
     const stopsAtMiss = jobs.some((job) => job.stopsAtMiss);
-    const input = { states: this.#loads.states, nowMs, maxValueBytes, recordsEvents, stopsAtMiss, seed: this.#seed };
+    const callLimits = this.#parts.commits.options.limits;
+    const input = {
+      states: this.#loads.states,
+      nowMs,
+      maxValueBytes,
+      callLimits,
+      recordsEvents,
+      stopsAtMiss,
+      seed: this.#seed,
+    };
     const thread = jobs.find(({ call }) => call.needsThread === true)?.call.thread;
     this.#runs++;
     this.#nowMs = nowMs;
@@ -245,9 +284,11 @@ export class Attempt {
     this.#run = run;
     if (this.#hasFailed()) return;
     const { clock, requestTicks } = this.#parts;
+    const loadingTicks = LOADING_TIMEOUTS * requestTicks + run.usedKeys.length * STEP_MS_PER_KEY;
     if (run.missedKeys.length === 0 && !run.isVoid) this.#decide(run);
-    else if (this.#runs > 1 && clock.tick() - this.#sinceTick > LOADING_TIMEOUTS * requestTicks) this.#end(() => LATE);
-    else this.#loadMisses(run);
+    else if (this.#runs > 1 && clock.tick() - this.#sinceTick > loadingTicks) this.#end(() => LATE);
+    else if (!this.#becomesLarge(run.usedKeys.length)) this.#loadMisses(run);
+    else this.#claimDeclared((hasChanged) => this.#loadMisses(hasChanged ? { ...run, isVoid: true } : run));
   }
 
   #loadMisses(run: RunResult): void {
@@ -283,7 +324,7 @@ export class Attempt {
   #hasFailed(): boolean {
     const { refused, isTooLarge } = this.#loads;
     const run = this.#run;
-    if (isTooLarge) this.#failAlone({ status: "thrown", error: tooManyBytes() });
+    if (isTooLarge) this.#failAlone({ status: "thrown", error: tooManyBytes(this.#parts.commits.options.limits) });
     else if (refused.size > 0 && run?.usedKeys.some((key) => refused.has(key)) === true) {
       this.#end((at) => run.calls[at]?.keys.map((key) => refused.get(key)).find(Boolean) ?? null);
     } else return false;
@@ -298,14 +339,12 @@ export class Attempt {
     } else if (!this.#parts.commits.isEnabled && needsUpgrade(run)) {
       this.#failAlone({ status: "thrown", error: new NeedsUpgrade() });
     } else if (run.changes.size === 0) this.#confirm(run);
-    else if (run.pages.length === 0) this.#commit(run);
+    else if (run.pages.length === 0 || (run.usedKeys.length > 1 && bytesOfPages(run) <= PAGE_BYTES_BESIDE))
+      this.#commit(run, run.pages);
     else {
-      this.#beginStep(
-        run.pages.length,
-        run.pages.reduce((sum, { bytes }) => sum + bytes.length, 0),
-      );
+      this.#beginStep(run.pages.length, bytesOfPages(run));
       this.#parts.pages.write(run.pages, (refusal) => {
-        if (refusal === null) this.#commit(run);
+        if (refusal === null) this.#commit(run, []);
         else this.#onCommitted(run, [], { status: "not-applied", code: refusal.code, message: refusal.message });
       });
     }
@@ -331,7 +370,8 @@ export class Attempt {
     });
   }
 
-  #commit(run: RunResult): void {
+  /** `unwritten`: the pages that are written beside the intents. The decision waits for them (C16). */
+  #commit(run: RunResult, unwritten: RunResult["pages"]): void {
     assert(!this.#hasEnded, "an attempt that has ended commits nothing");
     assert(run === this.#run, "only the last run of an attempt commits");
     assert(run.spoilers.length === 0, "no call of a committed run has failed after a change (C6)");
@@ -352,16 +392,29 @@ export class Attempt {
     });
     const meter = this.#jobs[0]?.call.meter;
     meter?.begin();
-    const bytes = sumOf(branches, intentBytesOf);
+    const bytes = sumOf(branches, intentBytesOf) + (unwritten.length > 0 ? bytesOfPages(run) : 0);
+    const written = new Latch();
+    let refusal: Refusal | null = null;
     const onOutcome = (outcome: CommitOutcome): void => {
       meter?.end();
-      this.#onCommitted(run, branches, outcome);
+      // Pages that are still on their way cannot be discarded.
+      written.whenOpen(() => this.#onCommitted(run, branches, refusal ?? outcome));
     };
+    const terms: Terms = {
+      whenReady: (then) => written.whenOpen(then),
+      mayDecide: () => {
+        if (refusal !== null || !this.mayDecide(run)) return false;
+        this.#beginStep(branches.length, bytes, UNDECIDED);
+        return true;
+      },
+    };
+    if (unwritten.length === 0) written.open();
     this.#beginStep(branches.length, bytes);
-    commits.commit(branches, this.#ageMs(), clock.tick() + requestTicks, onOutcome, () => {
-      if (!this.mayDecide(run)) return false;
-      this.#beginStep(branches.length, bytes, UNDECIDED);
-      return true;
+    commits.commit(branches, this.#ageMs(), Math.max(clock.tick() + requestTicks, this.#stalledTick), onOutcome, terms);
+    if (unwritten.length === 0) return;
+    this.#parts.pages.write(unwritten, (problem) => {
+      refusal = problem && { status: "not-applied", code: problem.code, message: problem.message };
+      written.open();
     });
   }
 
@@ -423,7 +476,10 @@ export class Attempt {
     for (const [at, job] of this.#jobs.entries()) {
       const used = run.calls[at]?.keys ?? [];
       job.losses += Math.max(1, this.#confirmations);
-      job.contested = job.losses >= MAX_LOSSES ? used : used.filter((key) => lost.has(key));
+      const isLarge = this.#endAnnouncement !== null && used.length > MAX_LARGE_CLAIMS;
+      job.contested = job.losses >= MAX_LOSSES && !isLarge ? used : used.filter((key) => lost.has(key));
+      // A large attempt can take longer than the time limit, and its call must get further ones.
+      if (isLarge && job.losses <= 2 * MAX_LOSSES) job.sinceTick += tick - this.#sinceTick;
     }
     this.#exemptFromRelease(run.usedKeys); // the next attempt renews these claims
     this.#end(() => null);
@@ -447,7 +503,8 @@ export class Attempt {
       const [stamp, tick] = [this.#loads.states.get(key)?.stamp ?? 0, clock.tick()];
       contention.onUsed(key, run.changes.has(key) ? stamp - 1 : stamp, stamp, tick, tick - this.#sinceTick);
     }
-    if (run.changes.size > 0) this.#exemptFromRelease(run.usedKeys); // the commit has ended these claims
+    // The commit has ended these claims, unless a renewal came after it.
+    if (run.changes.size > 0 && this.#endAnnouncement === null) this.#exemptFromRelease(run.usedKeys);
     this.#end((at) => {
       const call = run.calls[at];
       if (call === undefined) return null;
@@ -458,9 +515,14 @@ export class Attempt {
   #end(outcomeOf: (index: number) => CallOutcome | null, states: Ending["states"] = null): void {
     assert(!this.#hasEnded, "an attempt ends once");
     this.#hasEnded = true;
+    this.#endAnnouncement?.();
     if (this.#claimed.length > 0) this.#parts.commits.release(this.#claimed);
     this.#owner.onEnded({ outcomes: this.#jobs.map((_, at) => outcomeOf(at)), run: this.#run, states });
   }
+}
+
+function bytesOfPages({ pages }: RunResult): number {
+  return pages.reduce((sum, { bytes }) => sum + bytes.length, 0);
 }
 
 function keysOf(jobs: readonly Job[]): readonly Key[] {

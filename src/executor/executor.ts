@@ -14,7 +14,7 @@ import type { Call, CallFailure, CallHandle, CallOutcome } from "./call.js";
 import { Contention } from "./contention.js";
 import { Deadlines } from "./deadlines.js";
 import { Job } from "./job.js";
-import { MAX_CALL_KEYS, MAX_WAITING_CALLS, tooManyKeys } from "./limits.js";
+import { MAX_WAITING_CALLS, tooManyKeys } from "./limits.js";
 import { Parking, type Sighting } from "./parking.js";
 import { RecentStates } from "./recent-states.js";
 import type { RunResult } from "./run.js";
@@ -136,7 +136,8 @@ export class Executor {
 
   #refusal({ call, keys }: Job): CallFailure | null {
     if (this.#isClosed) return CLOSED;
-    if (keys.length > MAX_CALL_KEYS) return { status: "thrown", error: tooManyKeys() };
+    const { limits } = this.#parts.commits.options;
+    if (keys.length > limits.keys) return { status: "thrown", error: tooManyKeys(limits) };
     return call.wait !== undefined && this.#parking.size >= MAX_WAITING_CALLS ? TOO_MANY_WAIT : null;
   }
 
@@ -238,7 +239,7 @@ export class Executor {
       if (job.isOver) continue;
       if (outcome?.status === "ok" && run?.calls[at]?.isChange === true) job.call.onChanged?.(run.calls[at].keys);
       if (outcome === null) {
-        job.expect(run?.calls[at]?.keys.slice(0, MAX_CALL_KEYS) ?? []);
+        job.expect(run?.calls[at]?.keys.slice(0, this.#parts.commits.options.limits.keys) ?? []);
         this.#enqueue(job);
       } else if (outcome.status !== "ok" || job.call.wait?.until(outcome.result) !== false) this.#finish(job, outcome);
       else if (job.isCancelled || run === null || states === null) this.#finish(job, outcome);

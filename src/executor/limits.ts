@@ -3,22 +3,42 @@ import { LimitError } from "../values/errors.js";
 
 const MIB = 1024 * 1024;
 
-export const MAX_CALL_KEYS = 16_384;
-/** Of the values and pages that a call loads, and of those that it writes. */
-export const MAX_CALL_BYTES = 64 * MIB;
+export interface CallLimits {
+  readonly keys: number;
+  /** Of the values and pages that a call loads, and of those that it writes. The names of its keys may have a quarter. */
+  readonly bytes: number;
+}
+
+/** The defaults of the settings. */
+export const MAX_CALL_KEYS = 1_000_000;
+export const MAX_CALL_BYTES = 256 * MIB;
+export const DEFAULT_CALL_LIMITS: CallLimits = { keys: MAX_CALL_KEYS, bytes: MAX_CALL_BYTES };
+
+export function callLimitsOf(limits?: { readonly maxCallKeys?: number; readonly maxCallBytes?: number }): CallLimits {
+  return { keys: limits?.maxCallKeys ?? MAX_CALL_KEYS, bytes: limits?.maxCallBytes ?? MAX_CALL_BYTES };
+}
+
+/** A run begins no further call beyond this number of keys. */
+export const MAX_RUN_KEYS = 8192;
 export const MAX_BATCH_CALLS = 256;
 /** A batch takes no further call beyond these, for its keys and for its arguments or results. */
 export const MAX_BATCH_KEYS = 1024;
 export const MAX_BATCH_BYTES = 4 * MIB;
 export const MAX_WAITING_CALLS = 10_000;
 
-export function tooManyKeys(): LimitError {
-  return new LimitError(`a command, transaction or script may use at most ${MAX_CALL_KEYS} keys`);
+export function tooManyKeys({ keys } = DEFAULT_CALL_LIMITS): LimitError {
+  return new LimitError(`a command, transaction or script may use at most ${keys} keys (limits.maxCallKeys)`);
 }
 
-export function tooManyBytes(): LimitError {
+export function tooManyNames({ bytes }: CallLimits): LimitError {
   return new LimitError(
-    `a command, transaction or script may read or write at most ${MAX_CALL_BYTES / MIB} MiB; ` +
+    `the keys of a command, transaction or script may have at most ${bytes / 4 / MIB} MiB (a quarter of limits.maxCallSize)`,
+  );
+}
+
+export function tooManyBytes({ bytes } = DEFAULT_CALL_LIMITS): LimitError {
+  return new LimitError(
+    `a command, transaction or script may read or write at most ${bytes / MIB} MiB (limits.maxCallSize); ` +
       "work in parts, with HSCAN, SSCAN, ZSCAN, or a shorter LRANGE or XRANGE",
   );
 }

@@ -12,7 +12,6 @@ import {
   type TreeLimits,
 } from "../values/structures/tree.js";
 import type { CallFailure, Meter } from "./call.js";
-import { MAX_CALL_BYTES } from "./limits.js";
 import type { Commits, Loaded } from "./transactions/commits.js";
 
 const PORTION = 128;
@@ -64,7 +63,7 @@ export class Loads implements PageSource {
 
   /** A single value is never too large. */
   get isTooLarge(): boolean {
-    return this.#bytes > MAX_CALL_BYTES && this.states.size + this.pages.size > 1;
+    return this.#bytes > this.#commits.options.limits.bytes && this.states.size + this.pages.size > 1;
   }
 
   get(name: Key): Page | undefined {
@@ -123,7 +122,7 @@ export class Loads implements PageSource {
         }
         loadFrom(from + PORTION);
       };
-      this.#store.load(names, take, MAX_CALL_BYTES - this.#bytes);
+      this.#store.load(names, take, this.#commits.options.limits.bytes - this.#bytes);
     };
     loadFrom(0);
   }
@@ -134,7 +133,7 @@ export class Loads implements PageSource {
    */
   #withNeighbours(missed: ReadonlyMap<Key, Key>): ReadonlyMap<Key, Key> {
     const wanted = new Map(missed);
-    if (this.#bytes > MAX_CALL_BYTES / 4) return wanted;
+    if (this.#bytes > this.#commits.options.limits.bytes / 4) return wanted;
     for (const name of this.pages.keys()) {
       const page = this.get(name);
       if (page?.node.children.some(({ target }) => typeof target === "string" && missed.has(target)) !== true) continue;

@@ -14,7 +14,7 @@ import {
   type TreeLimits,
 } from "../values/structures/tree.js";
 import type { Draft } from "./draft.js";
-import { MAX_CALL_BYTES, tooManyBytes } from "./limits.js";
+import { tooManyBytes } from "./limits.js";
 import {
   type Footprint,
   type KeyEvent,
@@ -146,7 +146,8 @@ function sealAll(workspace: Workspace, parts: RunParts): Writes {
     // A page names the stamp on which its attempt depends, and a missed key has none yet (C15).
     if (draft.base === undefined && writes.pages.length > pagesBefore) workspace.isVoid = true;
   }
-  if (writes.pages.reduce((sum, { bytes }) => sum + bytes.length, 0) > MAX_CALL_BYTES) throw tooManyBytes();
+  if (writes.pages.reduce((sum, { bytes }) => sum + bytes.length, 0) > workspace.limits.bytes)
+    throw tooManyBytes(workspace.limits);
   return workspace.isVoid ? noWrites() : writes;
 }
 

@@ -12,7 +12,15 @@ import { NO_EXPIRY, type Step } from "../values/operation.js";
 import type { StepAnswer } from "../values/steps.js";
 import { type Page, PAGE_MISS, type PageSource, type Tree } from "../values/structures/tree.js";
 import { Draft } from "./draft.js";
-import { MAX_BATCH_BYTES, MAX_CALL_BYTES, MAX_CALL_KEYS, tooManyBytes, tooManyKeys } from "./limits.js";
+import {
+  type CallLimits,
+  DEFAULT_CALL_LIMITS,
+  MAX_BATCH_BYTES,
+  MAX_RUN_KEYS,
+  tooManyBytes,
+  tooManyKeys,
+  tooManyNames,
+} from "./limits.js";
 
 const MAX_KEY_BYTES = 16 * 1024;
 
@@ -21,6 +29,7 @@ export interface RunInput {
   readonly states: ReadonlyMap<Key, KeyState>;
   readonly nowMs: number;
   readonly maxValueBytes: number;
+  readonly callLimits?: CallLimits | undefined;
   /** The same in all runs of an attempt, so that a random choice does not miss other pages each time. */
   readonly seed: number;
   /** A key that was not loaded ends its call, as a missing page does. Otherwise its content is guessed (C8). */
@@ -32,6 +41,8 @@ export interface WorkspaceParts {
   readonly pages: PageSource;
   /** Called once for each key or page that the run lacks. */
   readonly onMiss?: () => void;
+  /** Called with the number of keys that the run has used, whenever it rises. */
+  readonly onKeys?: (count: number) => void;
   /** What a missed key is taken for. Without it, such a key counts as absent. */
   readonly guesses?: { get(key: Key, nowMs: number): Content | null };
 }
@@ -52,6 +63,7 @@ export interface Footprint {
 export class Workspace implements Keyspace {
   readonly nowMs: number;
   readonly maxValueBytes: number;
+  readonly limits: CallLimits;
   readonly drafts = new Map<Key, Draft>();
   readonly missedKeys: Key[] = [];
   readonly guesses: (Content | null)[] = [];
@@ -72,6 +84,7 @@ export class Workspace implements Keyspace {
   #used: Draft[] = [];
   #pagesRead: Set<Key> | null = null;
   #random: Random | null = null;
+  #nameBytes = 0;
   #readBytes = 0;
   #writtenBytes = 0;
   #heldBytes = 0;
@@ -80,13 +93,14 @@ export class Workspace implements Keyspace {
   constructor(input: RunInput, parts: WorkspaceParts) {
     this.nowMs = input.nowMs;
     this.maxValueBytes = input.maxValueBytes;
+    this.limits = input.callLimits ?? DEFAULT_CALL_LIMITS;
     this.#input = input;
     this.#parts = parts;
   }
 
   /** False after a call has seen a new stamp: a further change of that key would get the same stamp. */
   get takesMoreCalls(): boolean {
-    return !this.#hasShownNewStamp && this.#heldBytes < MAX_BATCH_BYTES && this.drafts.size < MAX_CALL_KEYS / 2;
+    return !this.#hasShownNewStamp && this.#heldBytes < MAX_BATCH_BYTES && this.drafts.size < MAX_RUN_KEYS;
   }
 
   endCall(): Footprint {
@@ -105,6 +119,7 @@ export class Workspace implements Keyspace {
     this.#pagesRead = null;
     this.#random = null;
     this.#heldBytes += this.#writtenBytes;
+    this.#nameBytes = 0;
     this.#readBytes = 0;
     this.#writtenBytes = 0;
     return { keys, isChange };
@@ -253,7 +268,7 @@ export class Workspace implements Keyspace {
 
   #countWritten(bytes: number): void {
     this.#writtenBytes += bytes;
-    if (this.#writtenBytes > Math.max(MAX_CALL_BYTES, this.maxValueBytes)) throw tooManyBytes();
+    if (this.#writtenBytes > Math.max(this.limits.bytes, this.maxValueBytes)) throw tooManyBytes(this.limits);
   }
 
   #use(key: Key): Draft {
@@ -263,7 +278,8 @@ export class Workspace implements Keyspace {
     if (draft.call !== this.#call) {
       draft.call = this.#call;
       draft.revisionBefore = draft.revision;
-      if (this.#used.push(draft) > MAX_CALL_KEYS) throw tooManyKeys();
+      if (this.#used.push(draft) > this.limits.keys) throw tooManyKeys(this.limits);
+      if ((this.#nameBytes += key.length) > this.limits.bytes / 4) throw tooManyNames(this.limits);
     }
     if (draft.base === undefined && this.#input.stopsAtMiss) {
       this.isVoid = true;
@@ -280,6 +296,7 @@ export class Workspace implements Keyspace {
     const content = base === undefined ? (this.#parts.guesses?.get(key, this.nowMs) ?? null) : base.content;
     const draft = new Draft(key, base, content);
     this.drafts.set(key, draft);
+    this.#parts.onKeys?.(this.drafts.size);
     if (draft.base === undefined) {
       this.missedKeys.push(key);
       this.guesses.push(content);
@@ -300,7 +317,7 @@ export class Workspace implements Keyspace {
     if (read.has(name)) return page;
     read.add(name);
     this.#readBytes += page.byteLength;
-    if (this.#readBytes > MAX_CALL_BYTES) throw tooManyBytes();
+    if (this.#readBytes > this.limits.bytes) throw tooManyBytes(this.limits);
     return page;
   }
 }

@@ -36,6 +36,8 @@ import { Random } from "../base/random.js";
 import { Executor } from "../executor/executor.js";
 import { Pages } from "../executor/pages/pages.js";
 import { DEFAULT_PAGES, type PageOptions } from "../executor/pages/parts.js";
+import { type CommitOptions, DEFAULT_COMMITS } from "../executor/transactions/commits.js";
+import { CallChannel } from "../router/call-channel.js";
 import { CompletedRead } from "../executor/transactions/reads.js";
 import type { Transactions } from "../executor/transactions/transactions.js";
 import type { StoreLimits } from "../mesh/store-limits.js";
@@ -45,6 +47,7 @@ export interface ValueOptions {
   readonly maxValueBytes: (leastExtentBytes: number) => number;
   /** 96 random bits for the names of pages, drawn at this start. */
   readonly pageSeed: Uint8Array;
+  readonly commits?: Partial<CommitOptions>;
   readonly pages?: Partial<PageOptions>;
 }
 
@@ -80,6 +83,7 @@ export class Node implements KeyService {
   readonly #level: ClusterLevels;
   readonly #parts: GroupedParts;
   readonly #replicas: ReplicaSet;
+  readonly #calls: CallChannel;
   readonly #remote: RemoteKeys;
   readonly #local = new LocalWrites();
   readonly #leaving: Once;
@@ -94,6 +98,10 @@ export class Node implements KeyService {
     this.#parts = parts;
     this.#replicas = parts.set;
     this.#level = this.#newLevel();
+    this.#calls = new CallChannel(parts, (from, message) => {
+      this.#level.growth.reach(); // its sender has reached the level
+      if (message.type === "large") this.commits.large.onAnnounced(from, message.ids);
+    });
     this.commits = this.#newTransactions();
     this.pages = this.#newPages();
     this.executor = this.#newExecutor();
@@ -102,6 +110,7 @@ export class Node implements KeyService {
         transactions: this.commits.figures,
         onBlocked: (key) => this.commits.unblock(key),
         onLevel: (level) => this.#level.reach(level),
+        pausesCollection: () => this.commits.large.wantsPause(),
         pages: this.pages,
         onTreeRemoved: (root) => this.pages.freeTree(root),
       });
@@ -196,6 +205,12 @@ export class Node implements KeyService {
     return openTransactions({
       ...this.#parts,
       level: this.#level.transactions,
+      options: { ...DEFAULT_COMMITS, ...this.#parts.commits },
+      hasGrowthLevel: () => this.#level.growth.isReached,
+      announce: (ids) => {
+        for (const id of layout.nodeIds)
+          if (id !== nodeId) this.#calls.send(id, { type: "large", ids }, () => undefined);
+      },
       isClosing: () => this.#isClosing,
       rankOf: (key) => this.#reachableHolders(key).indexOf(nodeId),
       readEntry: (key, how, sink) => {
@@ -253,6 +268,7 @@ export class Node implements KeyService {
 
   write(key: Key, operation: AnyOperation, sink: ReplySink, tag: number): void {
     const group = this.#parts.layout.groupOf(key);
+    if (!isTransactional(operation)) this.commits.resolutions.flush(); // it might wait for one of them (T19)
     if (this.#isRemote(group, key)) this.#remote.begin(key, operation, sink, tag);
     else this.#writeAt(group, key, operation, this.#local, this.#local.add(group, key, operation, sink, tag));
   }
@@ -461,7 +477,9 @@ export class Node implements KeyService {
 
   /** May be called repeatedly. */
   close(done: () => void): void {
+    this.commits.resolutions.flush();
     this.#isClosing = true;
+    this.#calls.close();
     this.#level.close();
     this.commits.close();
     this.executor.close();

@@ -288,6 +288,12 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     return this.#context;
   }
 
+  /** To the nearest peer; 0 while none is measured. */
+  get leastRoundTripUs(): number {
+    const least = Math.min(...this.#sessions.peers.map(({ leastRoundTripUs }) => leastRoundTripUs));
+    return Number.isFinite(least) ? least : 0;
+  }
+
   readonly keysInMemory: TurnLoop["keysInMemory"] = (span, limit) =>
     this.#isOver() ? { keys: [], until: span.until } : this.#turns.keysInMemory(span, limit);
 
@@ -350,11 +356,13 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     node: Pick<TurnLoop, "onBlocked" | "onTreeRemoved"> & {
       readonly pages: PageFigures;
       readonly transactions: TransactionFigures;
+      readonly pausesCollection: () => boolean;
       readonly onLevel: (level: number) => void;
     },
   ): void {
     this.#turns.onBlocked = node.onBlocked;
     this.#turns.onTreeRemoved = node.onTreeRemoved;
+    this.#collection.isPaused = node.pausesCollection;
     this.#pages = node.pages;
     this.#transactions = node.transactions;
     this.#sessions.onClusterLevel = node.onLevel;

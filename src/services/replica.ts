@@ -25,28 +25,30 @@ import type { MapNode } from "../map/cluster-map.js";
 import type { ClusterMapService } from "../node/cluster-map-service.js";
 import type { Node } from "../node/node.js";
 import { openNativeStore } from "../storage/native/open-native.js";
+import { callLimitsOf } from "../executor/limits.js";
 import { PAGE_SEED_BYTES } from "../values/structures/page-names.js";
 import { asOpenError, OpenError } from "./common/open-error.js";
 import { peerTlsOf } from "./common/tls.js";
 import { type PlaceWarning, placeWarningsOf } from "../storage/places/place.js";
 
 /** The parts of a configuration that a replica needs. */
-export type NodeSettings = Pick<
-  ServerConfig,
-  | "clusterId"
-  | "nodeId"
-  | "data"
-  | "peer"
-  | "nodes"
-  | "join"
-  | "placement"
-  | "storage"
-  | "repair"
-  | "fastPath"
-  | "collection"
-  | "timeouts"
-  | "peerTls"
->;
+export type NodeSettings = Partial<Pick<ServerConfig, "limits">> &
+  Pick<
+    ServerConfig,
+    | "clusterId"
+    | "nodeId"
+    | "data"
+    | "peer"
+    | "nodes"
+    | "join"
+    | "placement"
+    | "storage"
+    | "repair"
+    | "fastPath"
+    | "collection"
+    | "timeouts"
+    | "peerTls"
+  >;
 
 /** Properties of an opened node, for ready lines and logs. */
 export type NodeFacts = Readonly<Record<string, string | number | boolean | null>>;
@@ -98,6 +100,7 @@ export async function openRunningNode(
     ...{ clusterId, nodeId, nodes, placement, join, repair, collection, ...timeouts, events, log },
     fastPath: settings.fastPath ?? true,
     maxValueBytes: (extentBytes: number) => Math.min(settings.storage.maxValueBytes, largestValueIn(extentBytes)),
+    commits: { limits: callLimitsOf(settings.limits) },
     pageSeed: randomBytes(PAGE_SEED_BYTES),
   };
   const clock = new SystemClock();

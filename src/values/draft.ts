@@ -95,6 +95,8 @@ export class Draft {
         return this.#replace(operation.stamp, operation.next, operation.writer);
       case "place":
         return this.#place(operation);
+      case "follow":
+        return this.#follow(operation);
       case "commit":
         return this.#commit(operation);
       case "abort":
@@ -129,7 +131,7 @@ export class Draft {
         : { exists: true, value: next.value, version, expiryMs: next.expiryMs, kind: next.kind };
   }
 
-  #place({ stamp, next, transaction, writer }: Of<"place">): FailReason | null {
+  #place({ stamp, next, transaction, writer }: Of<"place" | "follow">): FailReason | null {
     const { fields } = this;
     if (fields.intents.some((intent) => intent.transaction.id === transaction.id)) return "unchanged";
     if (this.live.version !== stamp) return "version";
@@ -140,14 +142,25 @@ export class Draft {
     return null;
   }
 
+  #follow(operation: Of<"follow">): FailReason | null {
+    const { live, fields } = this;
+    this.#resolve({ kind: "resolve", id: operation.id, isCommitted: true });
+    const reason = this.isExpired() ? "version" : this.#place(operation);
+    if (reason !== null) [this.live, this.fields] = [live, fields];
+    return reason;
+  }
+
   #commit({ transaction, next, writer, keys, finished }: Of<"commit">): FailReason | null {
     const verdict = verdictOf(transaction, this.live.version, this.fields);
     if (verdict !== "undecided") return verdict;
-    const reason = this.#replace(transaction.stamp, next, writer);
+    const { id } = transaction;
+    const isHeld = this.fields.intents[0]?.transaction.id === id; // then its intent has the new value (T18)
+    const reason = isHeld
+      ? this.#resolve({ kind: "resolve", id, isCommitted: true })
+      : this.#replace(transaction.stamp, next, writer);
     if (reason !== null) return reason;
     this.#dropRecords(finished);
-    if (keys.length > 0)
-      this.fields = { ...this.fields, records: [...this.fields.records, { id: transaction.id, keys }] };
+    if (keys.length > 0) this.fields = { ...this.fields, records: [...this.fields.records, { id, keys }] };
     return null;
   }
 

@@ -100,6 +100,15 @@ export type TransactionalOperation =
       readonly transaction: Transaction;
       readonly next: Next;
     }
+  /** "resolve" of the committed transaction `id`, and then "place". If that fails, it changes nothing (T19). */
+  | {
+      readonly kind: "follow";
+      readonly id: string;
+      readonly stamp: number;
+      readonly writer: Writer;
+      readonly transaction: Transaction;
+      readonly next: Next;
+    }
   /** At the primary key: "replace", with a record of `keys`. It also drops the records `finished` (T3). */
   | {
       readonly kind: "commit";
@@ -121,6 +130,7 @@ export function isTransactional(operation: AnyOperation | Step): operation is Tr
   switch (operation.kind) {
     case "replace":
     case "place":
+    case "follow":
     case "commit":
     case "abort":
     case "resolve":

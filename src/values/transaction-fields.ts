@@ -18,6 +18,13 @@ export interface Transaction {
   readonly graceMs: number;
 }
 
+/** Lets any node find the outcome of a transaction, also after its last intent has ended (H4). */
+export interface Receipt {
+  readonly transaction: Transaction;
+  /** A stamp of its witness from before the decision. */
+  readonly witnessStamp: number;
+}
+
 /** The new content of a key. Null deletes the key. */
 export type Next = Content | null | "unchanged";
 

@@ -215,7 +215,9 @@ describe("a script", () => {
     const script =
       "for i = 0, 170 do local t = {} for j = 1, 100 do t[j] = i .. ':' .. j end redis.call('del', 'a', unpack(t)) end";
     await client.ask("SET", "a", "1");
-    expect(await client.ask("EVAL", script, "0")).toEqual(errorLike(/at most 16384 keys; nothing was changed/));
+    expect(await client.ask("EVAL", script, "0")).toEqual(
+      errorLike(/at most 16384 keys \(limits.maxCallKeys\); nothing was changed/),
+    );
     expect(await client.ask("EXISTS", "a")).toBe(1);
   });
 });

@@ -44,7 +44,13 @@ export function testConfig(): ServerConfig {
     },
     repair: { keysPerSecond: 20_000, bytesPerSecond: 64 * 2 ** 20, verifySeconds: 60 },
     timeouts: { requestMs: 3000 },
-    limits: { maxClients: 100, maxPending: 4096, maxOutputBytes: 64 * 2 ** 20 },
+    limits: {
+      maxClients: 100,
+      maxPending: 4096,
+      maxOutputBytes: 64 * 2 ** 20,
+      maxCallKeys: 16_384,
+      maxCallBytes: 64 * 2 ** 20,
+    },
     logLevel: "silent",
   };
 }

@@ -5,6 +5,7 @@ import { Random } from "../../src/base/random.js";
 import { Executor } from "../../src/executor/executor.js";
 import type { PageStore } from "../../src/executor/loads.js";
 import type { TransactionHost } from "../../src/executor/transactions/host.js";
+import { DEFAULT_COMMITS } from "../../src/executor/transactions/commits.js";
 import { Transactions } from "../../src/executor/transactions/transactions.js";
 import { PageCache, PageNames, treeLimits } from "../../src/values/structures/tree.js";
 
@@ -33,7 +34,13 @@ export function naiveExecutor(
 ): { executor: Executor; commits: Transactions; pages: PageStore; storedPages: Map<Key, Uint8Array> } {
   const common = { clock, requestTicks, wallMs: () => Date.now() };
   const host = { ...keys, ...common, name: "naive.", isClosing: () => false, retryTimeoutTicks: () => 10 };
-  const commits = new Transactions({ ...host, maxEntryBytes: () => maxValueBytes }, (done) => done([]));
+  const alone = {
+    hasGrowthLevel: () => true,
+    isDistant: () => false,
+    announce: () => undefined,
+    options: { ...DEFAULT_COMMITS, limits: { keys: 16_384, bytes: 64 << 20 } },
+  };
+  const commits = new Transactions({ ...host, ...alone, maxEntryBytes: () => maxValueBytes }, (done) => done([]));
   commits.close(); // ends only its sweep
   const storedPages = new Map<Key, Uint8Array>();
   const drop = (all: readonly { name: Key }[]): void => all.forEach(({ name }) => storedPages.delete(name));

@@ -5,6 +5,44 @@
 import type { Key } from "../../base/key.js";
 import type { Content, KeyState } from "../../values/content.js";
 import type { RefuseCode } from "../../values/operation.js";
+import type { Receipt } from "../../values/transaction-fields.js";
+import { type CallLimits, DEFAULT_CALL_LIMITS } from "../limits.js";
+
+/** Safety depends on none of these. */
+export interface CommitOptions {
+  readonly limits: CallLimits;
+  /** From this number on, the keys that were only read are checked (T18). */
+  readonly checkedKeys: number;
+  /** Names beyond this size go into lists, and not into the record (T20). */
+  readonly recordBytes: number;
+  /** From this number of keys on, an attempt is announced (T21). */
+  readonly largeKeys: number;
+}
+
+export const DEFAULT_COMMITS: CommitOptions = {
+  limits: DEFAULT_CALL_LIMITS,
+  checkedKeys: 3,
+  recordBytes: 16 << 10,
+  largeKeys: 2048,
+};
+
+/** What the decision of a commit waits for, besides its own steps. */
+export interface Terms {
+  /** Calls `then` when `mayDecide` can be asked, perhaps at once. */
+  whenReady(then: () => void): void;
+  /** Asked just before the one write that can commit. If it returns false, the attempt has lost on no key. */
+  mayDecide(): boolean;
+  /** Other nodes must be able to find the outcome without this one (H3). */
+  readonly receipt?: ReceiptHolders | undefined;
+}
+
+export interface ReceiptHolders {
+  onIssued(receipt: Receipt): void;
+  /** Calls `then` if none of them will ask any more. */
+  whenReceived(then: () => void): void;
+}
+
+export const NO_TERMS: Terms = { whenReady: (then) => then(), mayDecide: () => true };
 
 /** The part of a commit on one key (T1). */
 export interface Branch {
@@ -44,21 +82,23 @@ export interface Commits {
    * load, and `commit` takes only one branch, with a string.
    */
   readonly isEnabled: boolean;
+  readonly options: CommitOptions;
   /** "past" allows any state that a key once had, which usually needs no message (C7). */
   load(keys: readonly Key[], how: "past" | "strong", done: (all: readonly Loaded[]) => void): void;
   /** A strong load that also asks younger writers at other nodes to wait (C4). */
   claim(keys: readonly Key[], ageMs: number, durationMs: number, done: (all: readonly Loaded[]) => void): void;
   /** Ends claims. A commit that succeeds ends those on all its branches by itself. */
   release(keys: readonly Key[]): void;
-  /**
-   * One attempt, which changes at least one key. `ageMs`: the time since the oldest call arrived (T13). `mayDecide` is
-   * asked just before the one write that can commit. If it returns false, the attempt has lost on no key.
-   */
+  /** Tells all nodes of a large attempt, and renews its claims, until the returned function is called (T21). */
+  announce(claimed: () => readonly Key[], ageMs: number): () => void;
+  /** Aborts a transaction of another node unless it is decided, and reports its outcome (H4). */
+  inquire(receipt: Receipt, done: (outcome: "committed" | "aborted" | "unknown") => void): void;
+  /** One attempt, which changes at least one key. `ageMs`: the time since the oldest call arrived (T13). */
   commit(
     branches: readonly Branch[],
     ageMs: number,
     deadlineTick: number,
     done: (outcome: CommitOutcome) => void,
-    mayDecide?: () => boolean,
+    terms?: Terms,
   ): void;
 }

@@ -7,11 +7,14 @@ import type { Key } from "../../base/key.js";
 import type { KeyState } from "../../values/content.js";
 import type { ReadOutcome, WriteOutcome } from "../../values/operation.js";
 import { packKeys, SPARE_BYTES, type Transaction, type Verdict, type Writer } from "../../values/transaction-fields.js";
-import { type Branch, type CommitOutcome, WITHDRAWN } from "./commits.js";
+import { type Branch, type CommitOutcome, type Terms, WITHDRAWN } from "./commits.js";
+import { isList, type KeyList, listsOf, witnessOf } from "./hidden-keys.js";
+import type { LargeAttempts } from "./large-attempts.js";
+import type { Resolutions } from "./resolutions.js";
 import { mapWindowed, type TransactionHost } from "./host.js";
-import { type Change, intentBytesOf, isChange, sumOf } from "./limits.js";
+import { type Change, type Checks, chooseChecks, intentBytesOf, isChange, sumOf } from "./limits.js";
 import { HOLDING, type IntentReads } from "./reads.js";
-import { type Resolver, STILL_LOCKED } from "./resolver.js";
+import { RESOLVED_AT_ONCE, type Resolver, STILL_LOCKED } from "./resolver.js";
 
 /** A finished record waits this long for the next commit of its key, which drops it without a write of its own. */
 const RECORD_DELAY_TICKS = 20;
@@ -19,6 +22,9 @@ const GRACE_RETRY_TIMEOUTS = 4;
 /** A large transaction gets more time, as if it placed this much per millisecond. */
 const KEYS_PER_MS = 4;
 const BYTES_PER_MS = 16 << 10;
+
+/** Then the checked keys get read intents, which no collection disturbs. */
+const MAX_CHECK_ROUNDS = 4;
 
 const TOO_LATE: CommitOutcome = {
   status: "not-applied",
@@ -41,11 +47,20 @@ export interface Request {
   readonly writer: Writer;
   readonly deadlineTick: number;
   readonly done: (outcome: CommitOutcome) => void;
-  readonly mayDecide: () => boolean;
+  readonly terms: Terms;
 }
 
-export interface Attempt extends Omit<Request, "mayDecide"> {
+export interface Attempt extends Request {
   readonly transaction: Transaction;
+  readonly checks: Checks;
+  /** What the record names. */
+  readonly named: readonly Key[];
+  /** The lists between the record and the changed keys, the lowest first (T20). */
+  readonly levels: readonly (readonly KeyList[])[];
+  /** Null unless the attempt is large (T21). */
+  readonly endAnnouncement: (() => void) | null;
+  /** The present round of checks has found an absent key with a higher stamp. */
+  mustRecheck: boolean;
   /** The keys that may have an intent. */
   readonly placed: Key[];
   readonly lost: Key[];
@@ -60,10 +75,18 @@ export function stateAfter({ base, next }: Branch, position = base.position): Ke
   return { content: next, stamp: base.stamp + 1, position };
 }
 
+function absentAt({ stamp, position }: Pick<KeyState, "stamp" | "position">): KeyState {
+  return { content: null, stamp, position };
+}
+
+const NEVER_WRITTEN = absentAt({ stamp: 0, position: 0 });
+
 export class Coordinator {
   readonly #host: TransactionHost;
   readonly #resolver: Resolver;
   readonly #reads: IntentReads;
+  readonly #large: LargeAttempts;
+  readonly #resolutions: Resolutions;
   /** By primary key: the records whose transactions have no intent left. */
   #finished = new Map<Key, string[]>();
   /** For each committed transaction whose intents are being resolved: the callbacks that wait for that. */
@@ -71,7 +94,15 @@ export class Coordinator {
   #isDropDue = false;
   #last = 0;
 
-  constructor(host: TransactionHost, resolver: Resolver, reads: IntentReads) {
+  constructor(
+    host: TransactionHost,
+    resolver: Resolver,
+    reads: IntentReads,
+    large: LargeAttempts,
+    resolutions: Resolutions,
+  ) {
+    this.#large = large;
+    this.#resolutions = resolutions;
     this.#reads = reads;
     this.#host = host;
     this.#resolver = resolver;
@@ -79,56 +110,110 @@ export class Coordinator {
 
   begin(request: Request): void {
     assert(request.branches.includes(request.primary), "the primary key is one of the transaction (T1)");
-    const { branches, primary, writer, deadlineTick, done } = request;
+    const { branches, primary, terms } = request;
+    const attempt = this.#newAttempt(request);
+    const { isChecked, holdsPrimary } = attempt.checks;
+    const withIntent = branches.filter((branch) => (branch === primary ? holdsPrimary : !isChecked(branch)));
+    const lists = attempt.levels
+      .flat()
+      .map((list): Branch => ({ ...list, base: NEVER_WRITTEN, needsOnlyAbsence: true }));
+    const claimed = withIntent.filter(({ isClaimed }) => isClaimed === true);
+    const others = withIntent.filter(({ isClaimed }) => isClaimed !== true).concat(lists);
+    const decide = (): void => {
+      assert(attempt.lost.length === 0, "an attempt that has lost a key is not decided (T2)");
+      assert(attempt.refusal === null, "an attempt with a refused intent is not decided (T2)");
+      if (terms.mayDecide()) this.decide(attempt);
+      else this.rollBack(attempt, WITHDRAWN);
+    };
+    const check = (): void => this.#checkAll(attempt, branches.filter(isChecked), 1, () => terms.whenReady(decide));
+    this.#resolutions.onBegin();
+    if (terms.receipt !== undefined) this.#issueReceipt(attempt);
+    // An attempt whose claims an older writer has taken must not put intents in that writer's way at other keys.
+    this.#forAll(attempt, claimed, "place", () => this.#forAll(attempt, others, "place", check));
+    this.#resolutions.flush();
+  }
+
+  #newAttempt(request: Request): Attempt {
+    const host = this.#host;
+    const { branches, primary, writer, deadlineTick, done, terms } = request;
     const { stamp, position } = primary.base;
-    const isChecked = ({ role }: Branch): boolean => role === "look" && primary.role === "last";
-    const checked = branches.filter(isChecked);
-    const id = this.#host.name + (++this.#last).toString(36) + (checked.length > 0 ? HOLDING : "");
+    const checks = chooseChecks(branches, primary, host);
+    const id = host.name + (++this.#last).toString(36) + (branches.some(checks.isChecked) ? HOLDING : "");
     const transaction = { id, primary: primary.key, stamp, position, graceMs: this.#graceOf(request) };
-    const attempt: Attempt = {
+    const changed = branches.filter((branch) => branch !== primary && isChange(branch)).map(({ key }) => key);
+    const { named, levels } = listsOf(
+      transaction,
+      changed,
+      host.hasGrowthLevel() ? host.options.recordBytes : Infinity,
+    );
+    const isLarge = branches.length >= host.options.largeKeys || transaction.graceMs >= host.requestTicks;
+    return {
       branches,
       primary,
       writer,
       deadlineTick,
       done,
+      terms,
       transaction,
+      checks,
+      named: terms.receipt === undefined ? named : [...named, witnessOf(transaction)],
+      levels,
+      endAnnouncement: isLarge ? this.#large.begin(id) : null,
+      mustRecheck: false,
       placed: [],
       lost: [],
       positions: new Map(),
       rebased: null,
       refusal: null,
     };
-    const forAll = (some: readonly Branch[], step: "place" | "check", then: () => void): void => {
-      mapWindowed<Branch, null>(
-        some,
-        (branch, end) => this[step](attempt, branch, () => end(null)),
-        () => {
-          if (attempt.refusal !== null) this.rollBack(attempt, attempt.refusal);
-          else if (attempt.lost.length > 0) this.rollBack(attempt, { status: "lost", keys: attempt.lost });
-          else if (this.#isLate(attempt)) this.rollBack(attempt, TOO_LATE);
-          else then();
-        },
-      );
-    };
-    const withIntent = (areClaimed: boolean): Branch[] =>
-      branches.filter(
-        (branch) => branch !== primary && !isChecked(branch) && (branch.isClaimed === true) === areClaimed,
-      );
-    const decide = (): void => {
-      assert(attempt.lost.length === 0, "an attempt that has lost a key is not decided (T2)");
-      assert(attempt.refusal === null, "an attempt with a refused intent is not decided (T2)");
-      if (request.mayDecide()) this.decide(attempt);
-      else this.rollBack(attempt, WITHDRAWN);
-    };
-    // An attempt whose claims an older writer has taken must not put intents in that writer's way at other keys.
-    forAll(withIntent(true), "place", () => forAll(withIntent(false), "place", () => forAll(checked, "check", decide)));
   }
 
-  /** All intents are chosen. If the key still has its stamp, it had its value at that moment (T17). */
-  check(attempt: Attempt, { key, base }: Branch, done: () => void): void {
+  /** Any past stamp of the witness is safe, and every key once had the stamp 0. */
+  #issueReceipt({ transaction, terms }: Attempt): void {
+    this.#host.read(witnessOf(transaction), "past", (witness) => {
+      terms.receipt?.onIssued({ transaction, witnessStamp: witness.status === "ok" ? witness.stamp : 0 });
+    });
+  }
+
+  /** A small attempt tries the other keys after a loss too, so that the next one knows all keys that it has to claim. */
+  #forAll(attempt: Attempt, some: readonly Branch[], step: "place" | "check", then: () => void): void {
+    const isLarge = attempt.endAnnouncement !== null;
+    mapWindowed<Branch, void>(
+      some,
+      (branch, end) => {
+        if (attempt.refusal !== null || (isLarge && attempt.lost.length > 0)) end();
+        else this[step](attempt, attempt.rebased?.get(branch.key) ?? branch, end);
+      },
+      () => {
+        if (attempt.refusal !== null) this.rollBack(attempt, attempt.refusal);
+        else if (attempt.lost.length > 0)
+          this.rollBack(attempt, { status: "lost", keys: attempt.lost.filter((key) => !isList(key)) });
+        else if (this.#isLate(attempt)) this.rollBack(attempt, TOO_LATE);
+        else then();
+      },
+    );
+  }
+
+  /** Keys that were absent at different times may never have been absent together. So a whole round must pass (T18). */
+  #checkAll(attempt: Attempt, checked: readonly Branch[], round: number, then: () => void): void {
+    attempt.mustRecheck = false;
+    this.#forAll(attempt, checked, round > MAX_CHECK_ROUNDS ? "place" : "check", () => {
+      if (attempt.mustRecheck) this.#checkAll(attempt, checked, round + 1, then);
+      else then();
+    });
+  }
+
+  /** All intents are chosen. If the key still has its stamp, it had its value when this round began (T17, T18). */
+  check(attempt: Attempt, branch: Branch, done: () => void): void {
+    const { key, base, needsOnlyAbsence } = branch;
     const judge = (now: ReadOutcome): void => {
-      if (now.status === "refused" && now !== STILL_LOCKED) attempt.refusal ??= { ...now, status: "not-applied" };
-      else if (now.status !== "ok" || now.stamp !== base.stamp) attempt.lost.push(key);
+      if (now === STILL_LOCKED) attempt.lost.push(key);
+      else if (now.status === "refused") attempt.refusal ??= { ...now, status: "not-applied" };
+      else if (now.stamp !== base.stamp) {
+        if (now.found || needsOnlyAbsence !== true || !attempt.checks.holdsPrimary) attempt.lost.push(key);
+        else (attempt.rebased ??= new Map()).set(key, { ...branch, base: absentAt(now) });
+        attempt.mustRecheck = true;
+      }
       done();
     };
     this.#host.read(key, "strong", (found) => this.#reads.complete(key, found, judge, "refuse"));
@@ -147,16 +232,13 @@ export class Coordinator {
     return this.#host.clock.tick() >= deadlineTick;
   }
 
-  /** The other keys are tried after a loss too, so that the next attempt knows all keys that it has to claim. */
   place(attempt: Attempt, branch: Branch, done: () => void): void {
     const { key, base, next } = branch;
     const { transaction, writer } = attempt;
-    if (attempt.refusal !== null) {
-      done();
-      return;
-    }
-    this.#host.write(key, { kind: "place", stamp: base.stamp, writer, transaction, next }, (outcome) => {
-      if (outcome.status === "failed" && outcome.reason === "version" && branch.needsOnlyAbsence === true) {
+    // The transaction names the stamp of its primary key.
+    const mayRebase = branch.needsOnlyAbsence === true && key !== transaction.primary;
+    this.#resolutions.place(key, { kind: "place", stamp: base.stamp, writer, transaction, next }, (outcome) => {
+      if (outcome.status === "failed" && outcome.reason === "version" && mayRebase) {
         this.#rebase(attempt, branch, done);
         return;
       }
@@ -178,7 +260,7 @@ export class Coordinator {
         done();
         return;
       }
-      const branch = { key, next, base: { content: null, stamp: now.stamp, position: now.position } };
+      const branch = { key, next, base: absentAt(now) };
       (attempt.rebased ??= new Map()).set(key, branch);
       this.place(attempt, branch, done);
     });
@@ -186,11 +268,12 @@ export class Coordinator {
 
   /** All intents are chosen. The transaction is committed when this write is (T3). */
   decide(attempt: Attempt): void {
-    const { branches, primary, transaction, writer } = attempt;
-    const keys = packKeys(branches.filter((branch) => branch !== primary && isChange(branch)).map(({ key }) => key));
+    const { named, primary, transaction, writer } = attempt;
+    const keys = packKeys(named);
     const finished = this.#finished.get(primary.key) ?? [];
     this.#finished.delete(primary.key);
     const follow = (verdict: Verdict): void => {
+      if (verdict !== "committed") attempt.endAnnouncement?.();
       if (verdict === "committed") this.finish(attempt, keys.length);
       else if (verdict === "aborted") this.rollBack(attempt, { status: "lost", keys: [primary.key] });
       else if (verdict === "over") this.#explainOver(attempt);
@@ -228,31 +311,53 @@ export class Coordinator {
   }
 
   /** The transaction can never commit, because its decision was not sent or has failed. */
-  rollBack({ transaction: { id }, placed, done }: Attempt, outcome: CommitOutcome): void {
+  rollBack({ transaction: { id }, placed, done, endAnnouncement }: Attempt, outcome: CommitOutcome): void {
     this.#resolver.remember(id, "aborted");
     this.#resolver.resolveAll(id, placed, "aborted", () => undefined);
+    endAnnouncement?.();
     done(outcome);
   }
 
-  /** The writes that end the intents leave before the reply. So the node's next transaction follows them directly. */
-  finish(
-    { transaction: { id, primary }, branches, placed, positions, rebased, done }: Attempt,
-    recordBytes: number,
-  ): void {
+  /** The writes that end the intents leave before the node's next transaction, or with it (T14, T19). */
+  finish(attempt: Attempt, recordBytes: number): void {
+    const { transaction, branches, positions, rebased, terms, done } = attempt;
+    const { id, primary } = transaction;
     this.#resolver.remember(id, "committed");
     const waiting: (() => void)[] = [];
+    const drop = (): void => (recordBytes < SPARE_BYTES / 4 ? this.#dropLater(primary, id) : this.#drop(primary, [id]));
     this.finishing.add(waiting);
-    this.#resolver.resolveAll(id, placed, "committed", (areEnded) => {
+    this.#resolvePlaced(attempt, (areEnded) => {
       this.finishing.delete(waiting);
       for (const run of waiting) run();
+      attempt.endAnnouncement?.();
       if (!areEnded || recordBytes === 0) return;
-      if (recordBytes < SPARE_BYTES / 2) this.#dropLater(primary, id);
-      else this.#drop(primary, [id]);
+      this.#endLists(id, attempt.levels, () =>
+        terms.receipt === undefined ? drop() : terms.receipt.whenReceived(drop),
+      );
     });
     done({
       status: "ok",
       states: branches.map((branch) => stateAfter(rebased?.get(branch.key) ?? branch, positions.get(branch.key))),
     });
+  }
+
+  #resolvePlaced({ transaction: { id, primary }, placed }: Attempt, done: (areEnded: boolean) => void): void {
+    const keys = placed.filter((key) => key !== primary && !isList(key));
+    if (this.#resolutions.onCommitted() && keys.length <= RESOLVED_AT_ONCE) {
+      const add = (key: Key, end: (isEnded: boolean) => void): void => this.#resolutions.add(key, id, end);
+      mapWindowed(keys, add, (all) => done(!all.includes(false)), RESOLVED_AT_ONCE);
+    } else this.#resolver.resolveAll(id, keys, "committed", done);
+  }
+
+  /** Each list ends after those that it names. If a write fails, the sweep does the rest. */
+  #endLists(id: string, [lowest, ...higher]: Attempt["levels"], then: () => void): void {
+    if (lowest === undefined) then();
+    else {
+      const keys = lowest.map(({ key }) => key);
+      this.#resolver.resolveAll(id, keys, "aborted", (areEnded) => {
+        if (areEnded) this.#endLists(id, higher, then);
+      });
+    }
   }
 
   #dropLater(primary: Key, id: string): void {

@@ -2,6 +2,7 @@
 import type { Clock } from "../../base/clock.js";
 import type { Key } from "../../base/key.js";
 import type { AnyOperation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
+import type { CommitOptions } from "./commits.js";
 
 export type Found = Extract<ReadOutcome, { readonly status: "ok" }>;
 
@@ -12,6 +13,13 @@ export interface TransactionHost {
   readonly requestTicks: number;
   /** False during an upgrade. A node that does not know its level yet refuses every read and write (P35). */
   isEnabled(): boolean;
+  /** True once all nodes follow T18 to T21. */
+  hasGrowthLevel(): boolean;
+  /** A round trip between replicas takes milliseconds. */
+  isDistant(): boolean;
+  /** Tells the other nodes which large attempts are under way here (T21). */
+  announce(ids: readonly string[]): void;
+  readonly options: CommitOptions;
   /** After that, every read and write is refused. */
   isClosing(): boolean;
   /** The time of the cluster (P25). */

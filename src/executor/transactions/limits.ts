@@ -1,11 +1,13 @@
-/** The limits of one transaction, and the choice of its primary key (T1). */
+/** The limits of one transaction, the choice of its primary key (T1), and of the keys that it checks (T17, T18). */
 import type { Content } from "../../values/content.js";
 import type { Branch } from "./commits.js";
-import { MAX_CALL_BYTES, MAX_CALL_KEYS } from "../limits.js";
+import { LENGTH_BYTES } from "./hidden-keys.js";
+import type { TransactionHost } from "./host.js";
 
-const MAX_NAME_BYTES = 1 << 20;
-/** Upper bound for the length in front of a name in a transaction record. */
-const LENGTH_BYTES = 3;
+/** Between sites, a round of checks costs more time than this many times as many read intents. */
+const DISTANT_FACTOR = 10;
+/** A read intent writes the value again. This much of it costs about as much as a further key. */
+const BYTES_PER_KEY = 8192;
 
 export interface Change extends Branch {
   readonly next: Content | null;
@@ -33,17 +35,19 @@ export function sumOf(branches: readonly Branch[], bytesOf: (branch: Branch) => 
  * it is the key whose intent would not fit, else the one that lets looks be checked (T17), else the first changed key.
  * It must have space for the record.
  */
-export function choosePrimary(branches: readonly Branch[], maxEntryBytes: number): Change | string {
-  if (branches.length > MAX_CALL_KEYS) return `a transaction has at most ${MAX_CALL_KEYS} keys`;
-  if (sumOf(branches, ({ key }) => key.length - 1) > MAX_NAME_BYTES)
-    return "the keys of a transaction have at most 1 MiB";
-  if (sumOf(branches, newBytesOf) > MAX_CALL_BYTES) return "a transaction writes at most 64 MiB";
+export function choosePrimary(branches: readonly Branch[], host: TransactionHost): Change | string {
+  const { limits, recordBytes: maxRecordBytes } = host.options;
+  const maxEntryBytes = host.maxEntryBytes();
+  if (branches.length > limits.keys) return `a transaction has at most ${limits.keys} keys`;
+  if (sumOf(branches, newBytesOf) > Math.max(limits.bytes, maxEntryBytes))
+    return `a transaction writes at most ${limits.bytes / 2 ** 20} MiB`;
   const changes = branches.filter(isChange);
   const longestName = changes.reduce((most, { key }) => Math.max(most, key.length), 0);
   const large = changes.filter((change) => intentBytesOf(change) + longestName > maxEntryBytes);
   if (large.length > 1)
     return `in a transaction, only one key may have over ${maxEntryBytes} bytes in its old and new value together`;
-  const recordBytes = sumOf(changes, ({ key }) => key.length + LENGTH_BYTES);
+  const nameBytes = sumOf(changes, ({ key }) => key.length + LENGTH_BYTES);
+  const recordBytes = host.hasGrowthLevel() ? Math.min(nameBytes, maxRecordBytes) : nameBytes;
   const last = changes.find(({ role }) => role === "last");
   const primary = (large.length > 0 ? large : last === undefined ? changes : [last, ...changes]).find(
     (one) => newBytesOf(one) + recordBytes <= maxEntryBytes,
@@ -51,4 +55,25 @@ export function choosePrimary(branches: readonly Branch[], maxEntryBytes: number
   return (
     primary ?? `the names of the keys that a transaction changes must fit into ${maxEntryBytes} bytes beside a value`
   );
+}
+
+export interface Checks {
+  readonly isChecked: (branch: Branch) => boolean;
+  /** The primary key gets an intent too (T18). */
+  readonly holdsPrimary: boolean;
+}
+
+const LOOKS: Checks = { isChecked: ({ role }) => role === "look", holdsPrimary: false };
+const NOTHING: Checks = { isChecked: () => false, holdsPrimary: false };
+/** A contended key gets an intent, which also ends its claim. */
+const ALL_READS: Checks = { isChecked: (one) => !isChange(one) && one.isClaimed !== true, holdsPrimary: true };
+
+export function chooseChecks(branches: readonly Branch[], primary: Change, host: TransactionHost): Checks {
+  const few = primary.role === "last" ? LOOKS : NOTHING;
+  const saved = sumOf(branches, (one) =>
+    ALL_READS.isChecked(one) && !few.isChecked(one) ? 1 + intentBytesOf(one) / BYTES_PER_KEY : 0,
+  );
+  const cost = host.options.checkedKeys + Math.floor(intentBytesOf(primary) / BYTES_PER_KEY);
+  if (saved < cost || !host.hasGrowthLevel() || (saved < DISTANT_FACTOR * cost && host.isDistant())) return few;
+  return intentBytesOf(primary) + primary.key.length <= host.maxEntryBytes() ? ALL_READS : few;
 }

@@ -1,6 +1,6 @@
 /**
  * Reads of keys that have an intent (T9). They write nothing and wait for nobody, unless the value has expired (T10), or
- * the transaction holds its keys (T17).
+ * the transaction holds its keys (T17, T18).
  */
 import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
@@ -8,6 +8,7 @@ import type { TransactionFigures } from "../../replica/common/transaction-figure
 import type { Content } from "../../values/content.js";
 import type { ReplySink } from "../../values/keys.js";
 import { NO_EXPIRY, type ReadOutcome } from "../../values/operation.js";
+import { isList } from "./hidden-keys.js";
 import { type Found, pause, type TransactionHost } from "./host.js";
 import { type Refused, type Resolver, STILL_LOCKED } from "./resolver.js";
 import type { Transaction, Verdict } from "../../values/transaction-fields.js";
@@ -38,13 +39,13 @@ export class IntentReads {
   /** Turns what a replica has returned into the state of the key. `done` may be called at once. */
   complete(key: Key, found: ReadOutcome, done: (outcome: ReadOutcome) => void, ifHeld: IfHeld = "wait"): void {
     const intent = found.status === "ok" ? found.transactions.intents.at(0) : undefined;
-    if (found.status !== "ok" || intent === undefined || intent.next === "unchanged") {
+    if (found.status !== "ok" || intent === undefined || intent.next === "unchanged" || isList(key)) {
       this.#answer(key, found, done);
       return;
     }
     const { transaction, next } = intent;
     this.#figures.readsMet++;
-    this.#verdictOf(transaction, ifHeld, this.#host.clock.tick(), (verdict) => {
+    this.#verdictOf(key, transaction, ifHeld, this.#host.clock.tick(), (verdict) => {
       if (typeof verdict !== "string") done(verdict);
       else if (verdict === "committed") this.#answer(key, changed(found, next), done);
       else if (verdict !== "over") this.#answer(key, found, done);
@@ -54,17 +55,23 @@ export class IntentReads {
   }
 
   #verdictOf(
+    key: Key,
     transaction: Transaction,
     ifHeld: IfHeld,
     sinceTick: number,
     done: (verdict: Verdict | Refused) => void,
   ): void {
     const [host, resolver] = [this.#host, this.#resolver];
-    const again = (): void => pause(host, sinceTick, () => this.#verdictOf(transaction, ifHeld, sinceTick, done));
+    // An attempt that has lost removes its intents, and leaves no trace at its primary key.
+    const onKey = (now: ReadOutcome): void => {
+      if (now.status === "ok" && now.transactions.intents[0]?.transaction.id !== transaction.id) done("over");
+      else this.#verdictOf(key, transaction, ifHeld, sinceTick, done);
+    };
+    const again = (): void => pause(host, sinceTick, () => host.read(key, "strong", onKey));
     resolver.query(transaction, (verdict) => {
       if (verdict !== "undecided" || ifHeld === "pass" || !transaction.id.endsWith(HOLDING)) done(verdict);
       else if (ifHeld === "refuse" || host.clock.tick() - sinceTick >= host.requestTicks) done(STILL_LOCKED);
-      else if (resolver.ageOf(transaction.id) < transaction.graceMs) again();
+      else if (!resolver.isOverdue(transaction)) again();
       else resolver.abort(transaction, again);
     });
   }

@@ -7,13 +7,17 @@ import type { Key } from "../../base/key.js";
 import type { TransactionFigures } from "../../replica/common/transaction-figures.js";
 import type { ReadOutcome } from "../../values/operation.js";
 import {
+  intendedOf,
   isCrowded,
+  type Receipt,
   type Transaction,
   type TransactionRecord,
   unpackKeys,
   type Verdict,
   verdictOf,
 } from "../../values/transaction-fields.js";
+import { isList, isWitness, RAISE_STAMP, witnessOf } from "./hidden-keys.js";
+import type { LargeAttempts } from "./large-attempts.js";
 import { isDecided, mapWindowed, pause, type TransactionHost } from "./host.js";
 
 export type Refused = Extract<ReadOutcome, { readonly status: "refused" }>;
@@ -25,7 +29,7 @@ export const STILL_LOCKED: Refused = {
 };
 
 /** The intents of a usual batch all end at once. Otherwise the next batch of its node would overtake some, and lose (T14). */
-const RESOLVED_AT_ONCE = 1536;
+export const RESOLVED_AT_ONCE = 1536;
 
 /** A map that keeps at least its RECENT newest items, and at most twice as many. */
 const RECENT = 8192;
@@ -47,10 +51,12 @@ class Recent<Value> {
 export class Resolver {
   readonly #host: TransactionHost;
   readonly #figures: TransactionFigures;
+  readonly #large: LargeAttempts;
   readonly #verdicts = new Recent<Verdict>();
   readonly #firstSeenTicks = new Recent<number>();
 
-  constructor(host: TransactionHost, figures: TransactionFigures) {
+  constructor(host: TransactionHost, figures: TransactionFigures, large: LargeAttempts) {
+    this.#large = large;
     this.#host = host;
     this.#figures = figures;
   }
@@ -66,6 +72,11 @@ export class Resolver {
     const firstTick = this.#firstSeenTicks.get(id) ?? tick;
     this.#firstSeenTicks.set(id, firstTick);
     return tick - firstTick;
+  }
+
+  /** True if the grace period has ended, and the coordinator does not announce that it is still at work (T6, T21). */
+  isOverdue({ id, graceMs }: Transaction): boolean {
+    return this.ageOf(id) >= graceMs && !this.#large.has(id);
   }
 
   /** Finds the verdict without changing anything. `done` may be called at once. */
@@ -93,12 +104,32 @@ export class Resolver {
     });
   }
 
+  /** A record with a receipt is dropped only after its holders have the outcome, or after its witness has changed (H5). */
+  inquire(receipt: Receipt, untilTick: number, done: (outcome: "committed" | "aborted" | "unknown") => void): void {
+    const host = this.#host;
+    const again = (): void => {
+      if (host.clock.tick() >= untilTick || host.isClosing()) done("unknown");
+      else host.clock.after(host.retryTimeoutTicks(), () => this.inquire(receipt, untilTick, done));
+    };
+    this.abort(receipt.transaction, (verdict) => {
+      if (verdict === "undecided") again();
+      else if (verdict !== "over") done(verdict);
+      else {
+        host.read(witnessOf(receipt.transaction), "strong", (witness) => {
+          if (witness.status !== "ok") again();
+          else done(witness.stamp === receipt.witnessStamp ? "aborted" : "unknown");
+        });
+      }
+    });
+  }
+
   /** Tries once to end an intent. An undecided transaction is aborted when its time of grace is over (T6). */
   resolve(key: Key, transaction: Transaction, done: (isEnded: boolean) => void): void {
-    const { id, graceMs } = transaction;
-    const isOverdue = this.ageOf(id) >= graceMs;
+    const { id } = transaction;
+    const isOverdue = this.isOverdue(transaction);
     const follow = (verdict: Verdict | Refused): void => {
       if (verdict === "undecided" || typeof verdict !== "string") done(false);
+      else if (verdict === "committed" && isList(key)) this.endList(id, key, done);
       else {
         this.#host.write(key, { kind: "resolve", id, isCommitted: verdict === "committed" }, (outcome) => {
           if (outcome.status === "ok") this.#figures.resolved++;
@@ -124,11 +155,48 @@ export class Resolver {
     );
   }
 
+  /** Does all that must precede the end of a record or a list with these names. */
+  #endNamed(id: string, keys: readonly Key[], done: (areEnded: boolean) => void): void {
+    const isHidden = (key: Key): boolean => isList(key) || isWitness(key);
+    const ofClients = keys.filter((key) => !isHidden(key));
+    this.resolveAll(id, ofClients, "committed", (areResolved) => {
+      let areEnded = areResolved;
+      const endHidden = (key: Key, next: (result: null) => void): void => {
+        const end = (isEnded: boolean): void => {
+          areEnded = isEnded;
+          next(null);
+        };
+        if (!areEnded) end(false);
+        else if (isList(key)) this.endList(id, key, end);
+        else this.raiseWitness(key, end);
+      };
+      mapWindowed(keys.filter(isHidden), endHidden, () => done(areEnded), 1);
+    });
+  }
+
+  raiseWitness(key: Key, done: (isRaised: boolean) => void): void {
+    this.#host.write(key, RAISE_STAMP, ({ status }) => done(status === "ok"));
+  }
+
+  /** The list of a committed transaction ends after all that it names, and leaves no value (T20). */
+  endList(id: string, list: Key, done: (isEnded: boolean) => void): void {
+    this.#host.read(list, "strong", (found) => {
+      const names = found.status === "ok" ? intendedOf(found.transactions) : null;
+      if (names === null || names === "unchanged") done(found.status === "ok");
+      else {
+        this.#endNamed(id, unpackKeys(names.value), (areEnded) => {
+          if (areEnded) this.resolveAll(id, [list], "aborted", done);
+          else done(false);
+        });
+      }
+    });
+  }
+
   /** Finishes committed transactions: a record is dropped only after the last write intent (T5). */
   finish(primary: Key, records: readonly TransactionRecord[], done: (areEnded: boolean) => void): void {
     mapWindowed<TransactionRecord, boolean>(
       records,
-      ({ id, keys }, end) => this.resolveAll(id, unpackKeys(keys), "committed", end),
+      ({ id, keys }, end) => this.#endNamed(id, unpackKeys(keys), end),
       (ended) => {
         const ids = records.filter((_record, at) => ended[at]).map(({ id }) => id);
         if (ids.length === 0) done(records.length === 0);

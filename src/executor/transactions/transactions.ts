@@ -3,13 +3,23 @@ import { releasesWith, TRANSACTIONS_LEVEL } from "../../base/levels.js";
 import type { Key } from "../../base/key.js";
 import { TransactionFigures } from "../../replica/common/transaction-figures.js";
 import type { Operation, ReadOutcome } from "../../values/operation.js";
-import type { Writer } from "../../values/transaction-fields.js";
+import { MAX_CLAIM_MS, type Receipt, type Writer } from "../../values/transaction-fields.js";
 import { Claims } from "./claims.js";
-import { type Branch, type CommitOutcome, type Commits, type Loaded, WITHDRAWN } from "./commits.js";
+import {
+  type Branch,
+  type CommitOptions,
+  type CommitOutcome,
+  type Commits,
+  type Loaded,
+  NO_TERMS,
+  WITHDRAWN,
+} from "./commits.js";
 import { Coordinator, type Request, stateAfter } from "./coordinator.js";
 import { mapWindowed, pause, type TransactionHost } from "./host.js";
 import { type Change, choosePrimary, isChange } from "./limits.js";
 import { IntentReads } from "./reads.js";
+import { LargeAttempts } from "./large-attempts.js";
+import { Resolutions } from "./resolutions.js";
 import { Resolver } from "./resolver.js";
 import { type ListPinned, Sweep } from "./sweep.js";
 import { assert } from "../../base/assert.js";
@@ -36,6 +46,10 @@ type OnCommit = (outcome: CommitOutcome) => void;
 export class Transactions implements Commits {
   readonly figures = new TransactionFigures();
   readonly reads: IntentReads;
+  readonly large: LargeAttempts;
+  readonly resolutions: Resolutions;
+  readonly options: CommitOptions;
+  readonly #resolver: Resolver;
   readonly #host: TransactionHost;
   readonly #claims: Claims;
   readonly #coordinator: Coordinator;
@@ -43,12 +57,17 @@ export class Transactions implements Commits {
   #delayedUntilTick = 0;
 
   constructor(host: TransactionHost, listPinned: ListPinned) {
-    const resolver = new Resolver(host, this.figures);
+    this.options = host.options;
+    this.large = new LargeAttempts(host);
+    this.resolutions = new Resolutions(host);
+    const resolver = (this.#resolver = new Resolver(host, this.figures, this.large));
     this.#host = host;
     this.reads = new IntentReads(host, resolver, this.figures);
     this.#claims = new Claims(host, resolver, this.figures);
-    this.#coordinator = new Coordinator(host, resolver, this.reads);
-    this.#sweep = new Sweep(host, resolver, this.figures, listPinned);
+    this.#coordinator = new Coordinator(host, resolver, this.reads, this.large, this.resolutions);
+    this.#sweep = new Sweep(host, resolver, this.figures, (done) =>
+      this.large.wantsPause() ? done([]) : listPinned(done),
+    );
   }
 
   get isEnabled(): boolean {
@@ -83,7 +102,10 @@ export class Transactions implements Commits {
       return;
     }
     const { clock, requestTicks } = this.#host;
-    this.#claims.claim(keys, this.#writerOf(ageMs), durationMs, clock.tick() + requestTicks - ageMs, (all) => {
+    // A call can be older than the time limit, if it has waited in a queue or made large attempts.
+    const deadlineTick = clock.tick() + Math.max(requestTicks - ageMs, requestTicks / 3);
+    this.resolutions.flush();
+    this.#claims.claim(keys, this.#writerOf(ageMs), durationMs, deadlineTick, (all) => {
       done(all.map((outcome) => loadedOf(outcome, "strong")));
     });
   }
@@ -103,6 +125,24 @@ export class Transactions implements Commits {
     else for (const waiting of finishing) waiting.push(end);
   }
 
+  announce(claimed: () => readonly Key[], ageMs: number): () => void {
+    const writer = this.#writerOf(ageMs);
+    let isRenewing = false;
+    return this.large.begin("", () => {
+      if (isRenewing) return;
+      isRenewing = true;
+      mapWindowed(
+        claimed(),
+        (key, end) => this.#claims.take(key, writer, MAX_CLAIM_MS, end),
+        () => (isRenewing = false),
+      );
+    });
+  }
+
+  inquire(receipt: Receipt, done: Parameters<Commits["inquire"]>[1]): void {
+    this.#resolver.inquire(receipt, this.#host.clock.tick() + this.#host.requestTicks, done);
+  }
+
   /** See Claims. */
   unblock(key: Key): void {
     this.#claims.unblock(key);
@@ -118,7 +158,7 @@ export class Transactions implements Commits {
     ageMs: number,
     deadlineTick: number,
     onOutcome: OnCommit,
-    mayDecide = (): boolean => true,
+    terms = NO_TERMS,
   ): void {
     const done: OnCommit = (outcome) => {
       this.figures[FIGURE_OF[outcome.status]]++;
@@ -127,14 +167,19 @@ export class Transactions implements Commits {
     assert(branches.some(isChange), "a commit changes a key");
     const { clock } = this.#host;
     const writer = this.#writerOf(ageMs);
-    const primary = choosePrimary(branches, this.#host.maxEntryBytes());
+    const primary = choosePrimary(branches, this.#host);
     if (typeof primary === "string") clock.defer(() => done({ status: "too-large", message: primary }));
     else if (!this.isEnabled && (branches.length > 1 || (primary.next?.kind ?? "string") !== "string")) {
       clock.defer(() => done(OLDER_NODES));
-    } else if (branches.length > 1)
-      this.#begin({ branches, primary, writer, deadlineTick, done, mayDecide }, clock.tick());
-    else if (mayDecide()) this.#replace(primary, writer, done);
-    else clock.defer(() => done(WITHDRAWN));
+    } else if (branches.length > 1 || terms.receipt !== undefined)
+      this.#begin({ branches, primary, writer, deadlineTick, done, terms }, clock.tick());
+    else {
+      this.resolutions.flush();
+      terms.whenReady(() => {
+        if (terms.mayDecide()) this.#replace(primary, writer, done);
+        else clock.defer(() => done(WITHDRAWN));
+      });
+    }
   }
 
   #begin(request: Request, arrivedTick: number): void {

@@ -21,8 +21,8 @@ export interface WorkerSettings {
   readonly progress: Int32Array;
 }
 
-/** The places in `progress`: the index of the present run in its message, and 1 once it has missed a key or a page. */
-export const [RUN_INDEX, HAS_MISSED] = [0, 1];
+/** The places in `progress`: the index of the present run in its message, 1 once it has missed a key or a page, and its keys. */
+export const [RUN_INDEX, HAS_MISSED, USED_KEYS] = [0, 1, 2];
 
 export interface Run<Program> extends Omit<ThreadRun, "bytes"> {
   readonly programs: readonly Program[];

@@ -8,7 +8,15 @@ import type { Keyspace } from "../../values/keyspace.js";
 import { decodePage, type Page, PageCache, PageNames } from "../../values/structures/tree.js";
 import { type PortableCall, type ProgramResult, runPrograms, thrownText } from "../calls/program.js";
 import { TextArguments } from "../resp/stored-arguments.js";
-import { HAS_MISSED, type Run, RUN_INDEX, type RunsMessage, type Thrown, type WorkerSettings } from "./protocol.js";
+import {
+  HAS_MISSED,
+  type Run,
+  RUN_INDEX,
+  USED_KEYS,
+  type RunsMessage,
+  type Thrown,
+  type WorkerSettings,
+} from "./protocol.js";
 import { ScriptEnvironment } from "./script-commands.js";
 import { ScriptMachine } from "./script-machine.js";
 import type { Clock } from "../../base/clock.js";
@@ -73,6 +81,7 @@ export class ScriptRuns {
       limits,
       guesses: this.#guesses,
       onMiss: this.#onMiss,
+      onKeys: this.#onKeys,
     };
     const untilMs = this.#clock.tick() + BATCH_MS;
     const result = runCalls(input, parts, programs.length, (at, keyspace) => {
@@ -85,6 +94,10 @@ export class ScriptRuns {
     this.#guesses.learn(input.states, sent);
     return sent;
   }
+
+  readonly #onKeys = (count: number): void => {
+    this.#settings.progress[USED_KEYS] = count;
+  };
 
   readonly #onMiss = (): void => {
     this.#environment.misses++;

@@ -3,31 +3,42 @@
  * (batches with a script) that have waited, and is ended when a run takes too long.
  */
 import { randomBytes } from "node:crypto";
-import { Worker } from "node:worker_threads";
+import { type ResourceLimits, Worker } from "node:worker_threads";
 import type { RunThread, ThreadAnswer, ThreadRun } from "../../executor/call.js";
+import type { ServerConfig } from "../../config/index.js";
+import { type CallLimits, callLimitsOf } from "../../executor/limits.js";
 import type { RunResult } from "../../executor/run.js";
 import type { Now } from "../../replica/service.js";
 import { LimitError } from "../../values/errors.js";
 import { PAGE_SEED_BYTES } from "../../values/structures/page-names.js";
 import { CallStopped } from "../calls/program.js";
 import type { ScriptLine } from "../calls/script-call.js";
-import { HAS_MISSED, type Run, RUN_INDEX, type RunsMessage, type Thrown, type WorkerSettings } from "./protocol.js";
+import {
+  HAS_MISSED,
+  type Run,
+  RUN_INDEX,
+  USED_KEYS,
+  type RunsMessage,
+  type Thrown,
+  type WorkerSettings,
+} from "./protocol.js";
 import { ScriptCache } from "./script-cache.js";
 import type { ReceiverCounts } from "../../base/receiver-counts.js";
 import type { Clock, TimerHandle } from "../../base/clock.js";
 import { type Packed, Packer, Unpacker } from "./packing.js";
 
-/** Limit of the processor time of a run. */
-export const MAX_RUN_MS = 1000;
+/** The default limit of the processor time of a run. It gets that time again for each KEYS_PER_LIMIT keys that it uses. */
+const SCRIPT_MS = 1000;
+const KEYS_PER_LIMIT = 10_000;
 
 /** Limits for a message with several runs. Those that the thread does not reach are sent again. */
 const MESSAGE_RUNS = 32;
 const MESSAGE_BYTES = 64 << 10;
 
 /** Limit of the thread's memory outside of Lua: arguments, values and replies. */
-const RESOURCE_LIMITS = { maxOldGenerationSizeMb: 512 };
-
-const SLOW = `ERR the script was stopped after ${MAX_RUN_MS} ms, and nothing was changed`;
+function resourceLimitsOf({ keys, bytes }: CallLimits): ResourceLimits {
+  return { maxOldGenerationSizeMb: Math.ceil(256 + (4 * bytes + 512 * keys) / 2 ** 20) };
+}
 
 function broken(why: string): string {
   return `ERR the script did not run, and nothing was changed: ${why}`;
@@ -37,6 +48,7 @@ export interface ScriptHost {
   /** Called at each start of the thread. */
   settings(): Omit<WorkerSettings, "pageSeed" | "progress">;
   readonly clock: Clock;
+  readonly limits?: ServerConfig["limits"];
   now(): Now;
   receivers(): ReceiverCounts | undefined;
   /** A run does not begin if the thread has completed no other one while it has waited for so long. */
@@ -58,9 +70,12 @@ export class ScriptThread implements RunThread {
   onLine: (line: ScriptLine) => void = () => undefined;
   /** A simulation replaces it, to run scripts on virtual time. */
   newWorker = (workerData: WorkerSettings): Worker =>
-    new Worker(new URL("./worker.js", import.meta.url), { workerData, resourceLimits: RESOURCE_LIMITS });
+    new Worker(new URL("./worker.js", import.meta.url), {
+      workerData,
+      resourceLimits: resourceLimitsOf(callLimitsOf(this.#host.limits)),
+    });
   readonly #host: ScriptHost;
-  readonly #progress = new Int32Array(new SharedArrayBuffer(8));
+  readonly #progress = new Int32Array(new SharedArrayBuffer(12));
   readonly #waiting: Waiting[] = [];
   #worker: Worker | null = null;
   #packer = new Packer();
@@ -114,25 +129,31 @@ export class ScriptThread implements RunThread {
     let bytes = 0;
     const fitting = this.#waiting.slice(0, MESSAGE_RUNS).filter(({ batch }) => (bytes += batch.bytes) <= MESSAGE_BYTES);
     this.#sent = this.#waiting.splice(0, Math.max(1, fitting.length));
-    this.#watch(process.cpuUsage(), MAX_RUN_MS);
     this.#sentMs = this.#host.clock.tick();
     this.#progress.fill(0);
+    this.#watch(process.cpuUsage(), this.#limitMs());
     const receivers = this.#host.receivers()?.takeChanges(this.#informed === worker ? "known" : "new");
     this.#informed = worker;
     worker.postMessage(this.#packer.pack({ runs: this.#sent.map(portable), receivers } satisfies RunsMessage<unknown>));
   }
 
   /**
-   * Ends the run after MAX_RUN_MS of processor time. Only the time of the whole process is known, which is an upper
+   * Ends the run at its limit of processor time. Only the time of the whole process is known, which is an upper
    * bound. Elapsed time would not do: on a busy machine, it would end runs that only waited for a processor.
    */
   #watch(since: NodeJS.CpuUsage, remainingMs: number): void {
     this.#timer = this.#host.clock.after(remainingMs, () => {
       const { user, system } = process.cpuUsage(since);
       const usedMs = (user + system) / 1000;
-      if (usedMs >= MAX_RUN_MS) this.#fail(SLOW);
-      else this.#watch(since, Math.ceil(MAX_RUN_MS - usedMs));
+      const limitMs = this.#limitMs();
+      if (usedMs < limitMs) this.#watch(since, Math.ceil(limitMs - usedMs));
+      else this.#fail(`ERR the script was stopped after ${limitMs} ms, and nothing was changed`);
     });
+  }
+
+  #limitMs(): number {
+    const keys = Math.max(Atomics.load(this.#progress, USED_KEYS), this.#sent[0]?.batch.input.states.size ?? 0);
+    return (this.#host.limits?.scriptMs ?? SCRIPT_MS) * (1 + Math.round(keys / KEYS_PER_LIMIT));
   }
 
   #takeLate(): readonly Waiting[] {

@@ -30,6 +30,8 @@ const LOOK_TICKS = 100;
 const COUNT_TICKS = 100;
 
 export class Collection {
+  /** True while a large attempt relies on the stamps of absent keys (T21). */
+  isPaused = (): boolean => false;
   readonly #host: CollectionHost;
   readonly #options: CollectionOptions;
   readonly #ranges: HashRanges;
@@ -172,7 +174,7 @@ export class Collection {
     if (context.tick < this.#lookTick || slots.isEmpty || this.#host.mustYield()) return;
     this.#lookTick = context.tick + LOOK_TICKS;
     const pace = this.#pace();
-    if (this.#obstacle(pace) !== "") return;
+    if (this.#obstacle(pace) !== "" || this.isPaused()) return;
     const cutoff = cutoffAt(context.wallMs);
     while (this.#collector.running < pace.atOnce) {
       const range = this.#schedule.take(context.tick, store, slots, cutoff, pace);

@@ -1,7 +1,7 @@
 /** MULTI, DISCARD, WATCH and UNWATCH, and the queue of commands that EXEC runs (exec.ts). */
 import { releasesWith, TRANSACTIONS_LEVEL } from "../../base/levels.js";
 import type { Key } from "../../base/key.js";
-import { MAX_CALL_BYTES, MAX_CALL_KEYS, tooManyKeys } from "../../executor/limits.js";
+import { callLimitsOf } from "../../executor/limits.js";
 import { type ErrorPlan, error, failure } from "../../redis/plans/data-plan.js";
 import { bytesOfArguments } from "../calls/program-plan.js";
 import type { Client, Watch } from "../state/client.js";
@@ -25,6 +25,7 @@ const QUEUED = reply((out) => out.simple("QUEUED"));
 /** All commands of a transaction run without a break, while the node does nothing else. */
 const MAX_COMMANDS = 65_536;
 const MAX_WATCHED_BYTES = 1024 * 1024;
+const MAX_WATCHED_KEYS = 16_384;
 /** Memory of a queued argument besides its bytes. */
 const ARGUMENT_BYTES = 64;
 
@@ -74,11 +75,12 @@ export class Transaction {
     return null;
   }
 
-  #exceededLimit(bytes: number, { limits, queuedBytes }: ServerContext): string | null {
+  #exceededLimit(bytes: number, { config, limits, queuedBytes }: ServerContext): string | null {
     const { maxValueBytes, maxPartialBytes } = limits;
-    const maxBytes = Math.max(MAX_CALL_BYTES, maxValueBytes);
+    const call = callLimitsOf(config.limits);
+    const maxBytes = Math.max(call.bytes, maxValueBytes);
     if (this.queued.length >= MAX_COMMANDS) return `the limit is ${MAX_COMMANDS} commands`;
-    if (this.#keys.size > MAX_CALL_KEYS) return `the limit is ${MAX_CALL_KEYS} keys`;
+    if (this.#keys.size > call.keys) return `the limit is ${call.keys} keys`;
     if (this.bytes + bytes > maxBytes) return `the limit is ${maxBytes} bytes`;
     return queuedBytes + bytes > maxPartialBytes ? `all transactions together may have ${maxPartialBytes} bytes` : null;
   }
@@ -148,7 +150,9 @@ const WATCHES_TOO_MUCH: Plan = {
   isWatch: true,
   render: (out, _many, _server, client) => {
     failWatch(client);
-    out.error(`ERR ${tooManyKeys().message}, whose names may have ${MAX_WATCHED_BYTES} bytes`);
+    out.error(
+      `ERR a connection may watch at most ${MAX_WATCHED_KEYS} keys, whose names may have ${MAX_WATCHED_BYTES} bytes`,
+    );
   },
 };
 
@@ -173,7 +177,7 @@ const watch: Handler = (args, client) => {
   // A repeated WATCH keeps the stamp of the first one, so that a change between the two is noticed.
   const keys = [...new Set(keysFrom(args, 1, 1, client))].filter((key) => held?.keys.has(key) !== true);
   const bytes = keys.reduce((sum, key) => sum + key.length, held?.bytes ?? 0);
-  if (keys.length + (held?.keys.size ?? 0) > MAX_CALL_KEYS || bytes > MAX_WATCHED_BYTES) return WATCHES_TOO_MUCH;
+  if (keys.length + (held?.keys.size ?? 0) > MAX_WATCHED_KEYS || bytes > MAX_WATCHED_BYTES) return WATCHES_TOO_MUCH;
   return { kind: "read-many", keys, keeping: "existence", isWatch: true, render: renderWatch };
 };
 

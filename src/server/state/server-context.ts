@@ -125,6 +125,7 @@ export class ServerContext {
     });
     this.scripts = new ScriptThread({
       settings,
+      limits: config.limits,
       clock: this.clock,
       now: () => this.now(),
       receivers: () => this.node?.publisher.receivers.counts,

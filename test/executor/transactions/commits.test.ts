@@ -1,7 +1,6 @@
 /** Goal: commits keep the rules of docs/internals/transactions.md. Method: scripted scenarios on simulated nodes. */
 import { describe, expect, it, onTestFinished } from "vitest";
 import { userKey } from "../../../src/base/key.js";
-import { MAX_CALL_KEYS } from "../../../src/executor/limits.js";
 import { Sweep } from "../../../src/executor/transactions/sweep.js";
 import { MAX_INSTANCE_OPERATIONS } from "../../../src/paxos/key-instance.js";
 import { wallMsAt } from "../../../src/sim/virtual-time.js";
@@ -210,15 +209,16 @@ describe("limits", () => {
     new Scene({ nodes, medium: engineMedium({ extentBytes: 1 << 20 }), capacityBytes: 16 << 20 });
 
   it("allow many keys, and refuse one more than the most", () => {
-    const scene = new Scene({ nodes: LONG ? 6 : 1 });
-    const names = Array.from({ length: LONG ? MAX_CALL_KEYS : 1000 }, (_, at) => `k${at}`.padEnd(40, "."));
+    const limits = { keys: LONG ? 20_000 : 1000, bytes: 64 << 20 };
+    const scene = new Scene({ nodes: LONG ? 6 : 1, tuning: { commits: { limits } } });
+    const names = Array.from({ length: limits.keys }, (_, at) => `k${at}`.padEnd(40, "."));
     const branches = scene.branches(1, Object.fromEntries(names.map((name) => [name, NEW.a])));
     expect(scene.commit(1, branches).status).toBe("ok");
     expect(scene.write(1, names[0] ?? "", append("!")).status).toBe("ok");
     expect(scene.load(1, names).filter(({ content }) => content === null)).toEqual([]);
     scene.untilFinished();
     const base = { content: null, stamp: 0, position: 0 };
-    const tooMany = Array.from({ length: MAX_CALL_KEYS + 1 }, (_, at) => ({ key: userKey(`${at}`), base, next: null }));
+    const tooMany = Array.from({ length: limits.keys + 1 }, (_, at) => ({ key: userKey(`${at}`), base, next: null }));
     expect(scene.commit(1, tooMany).status).toBe("too-large");
   }, 120_000);
 

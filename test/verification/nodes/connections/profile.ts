@@ -1,20 +1,23 @@
 /** The profile "connections" of `npm run sim`: pipelines pass through the parser, the dispatcher and Lua. */
 import { oneOf } from "../../draw.js";
 import type { Profile } from "../profile.js";
+import { drawCommits } from "../transactions/tuning.js";
 import { CONNECTION_MUTANTS } from "./mutants.js";
 import { ConnectionWorkload } from "./workload.js";
 
 export const CONNECTIONS: Profile = {
   name: "connections",
-  plan: (random) =>
-    random.chance(0.6)
+  plan: (random) => ({
+    tuning: drawCommits(random),
+    ...(random.chance(0.6)
       ? { nodes: 3, changes: [], thinkMs: 25, faultyMs: 700, faultEveryMs: 150 }
       : oneOf(random, [
           { nodes: 3, changes: [], thinkMs: 80, faultyMs: 3500, faultEveryMs: 200 },
           { nodes: 3, changes: [], thinkMs: 60, capacityBytes: 6 << 20, faults: ["kill", "pause", "partition"] },
           { nodes: 6, changes: [], thinkMs: 30, faultyMs: 800 },
           { nodes: 3, changes: ["grow"], thinkMs: 150, faultyMs: 500 },
-        ] as const),
+        ] as const)),
+  }),
   workload: (world) => new ConnectionWorkload(world),
   mustOccur: [
     "UNKNOWN",

@@ -37,7 +37,7 @@ export class Mishaps {
     const maybeLater = (chance: number, run: () => void): void => (happens(chance) ? later(run) : run());
     const [commit, load] = [commits.commit.bind(commits), commits.load.bind(commits)];
     const [write, onChange] = [node.write.bind(node), executor.onChange.bind(executor)];
-    commits.commit = (branches, ageMs, deadlineTick, done, mayDecide) => {
+    commits.commit = (branches, ageMs, deadlineTick, done, terms) => {
       const isUnknown = happens(0.05);
       if (isUnknown) later(() => done(UNKNOWN));
       if (isUnknown && happens(0.3)) return;
@@ -51,7 +51,7 @@ export class Mishaps {
             if (happens(0.003)) world.crash(nodeId);
             if (!isUnknown) done(outcome);
           },
-          mayDecide,
+          terms,
         );
       });
     };

@@ -1,6 +1,7 @@
 /** Structures on tiny pages, which are freed without delay, while nodes fail and slots move. */
 import { oneOf } from "../../draw.js";
 import type { Profile } from "../profile.js";
+import { drawCommits } from "../transactions/tuning.js";
 import { STRUCTURE_MUTANTS } from "./mutants.js";
 import { StructureWorkload } from "./workload.js";
 
@@ -15,6 +16,7 @@ export const STRUCTURES: Profile = {
       { nodes: 6, changes: ["shrink"] },
     ] as const),
     tuning: {
+      ...drawCommits(random),
       pages: {
         sizes: { rootBytes: 100, pageBytes: oneOf(random, [128, 256]), maxChildren: 4 },
         cacheBytes: oneOf(random, [0, 0, 10_000]),

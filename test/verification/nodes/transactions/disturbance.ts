@@ -3,6 +3,8 @@
  * answer, arrives again much later, or is the last thing that its node does.
  */
 import type { Key } from "../../../../src/base/key.js";
+import { isList } from "../../../../src/executor/transactions/hidden-keys.js";
+import { HOLDING } from "../../../../src/executor/transactions/reads.js";
 import type { Node } from "../../../../src/node/node.js";
 import { IGNORE_REPLIES, type ReplySink } from "../../../../src/values/keys.js";
 import { type AnyOperation, isTransactional } from "../../../../src/values/operation.js";
@@ -48,6 +50,7 @@ export class Disturbance {
       const isLost = random.chance(chance / 2);
       const onWrite: ReplySink["onWrite"] = (_tag, outcome) => {
         world.log(`${nodeId}: ${operation.kind} ${key} ${idOf(operation)} -> ${JSON.stringify(outcome)}`);
+        if (outcome.status === "ok") this.#count(key, operation);
         if (outcome.status === "ok" && random.chance(this.chance)) this.#replay(key, operation);
         if (random.chance(CRASH_CHANCE)) world.crash(nodeId);
         if (!isLost) sink.onWrite(tag, outcome);
@@ -55,6 +58,12 @@ export class Disturbance {
       if (isLost) perhapsLater(1, () => sink.onWrite(tag, { status: "unknown", message: "the answer was lost" }));
       perhapsLater(isLost ? 0.5 : chance, () => write(key, operation, { ...IGNORE_REPLIES, onWrite }, 0));
     };
+  }
+
+  #count(key: Key, operation: AnyOperation): void {
+    if (operation.kind === "follow") this.#world.count("folded resolutions");
+    if (operation.kind === "commit" && operation.transaction.id.endsWith(HOLDING)) this.#world.count("checked commits");
+    if (operation.kind === "place" && isList(key)) this.#world.count("lists of keys");
   }
 
   #replay(key: Key, operation: AnyOperation): void {

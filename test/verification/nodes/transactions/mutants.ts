@@ -2,7 +2,8 @@
 import type { Key } from "../../../../src/base/key.js";
 import type { Loaded } from "../../../../src/executor/transactions/commits.js";
 import { Coordinator, stateAfter } from "../../../../src/executor/transactions/coordinator.js";
-import { IntentReads } from "../../../../src/executor/transactions/reads.js";
+import { type IfHeld, IntentReads } from "../../../../src/executor/transactions/reads.js";
+import { Resolutions } from "../../../../src/executor/transactions/resolutions.js";
 import { Resolver } from "../../../../src/executor/transactions/resolver.js";
 import { Sweep } from "../../../../src/executor/transactions/sweep.js";
 import { Transactions } from "../../../../src/executor/transactions/transactions.js";
@@ -11,7 +12,7 @@ import type { AnyOperation } from "../../../../src/values/operation.js";
 import { intendedOf, type Verdict } from "../../../../src/values/transaction-fields.js";
 import { around } from "../../swarm/mutants/replaced.js";
 import type { NodesMutant } from "../profile.js";
-import { createdAndDeleted, slowRead } from "./scenarios.js";
+import { createdAndDeleted, deathWithLists, neverAbsentTogether, slowRead } from "./scenarios.js";
 
 type Apply = NodesMutant["apply"];
 
@@ -35,6 +36,12 @@ function without(fields: Partial<Draft["fields"]>): (operation: AnyOperation, dr
 function abortMistakes(real: Verdict, taken: Verdict): Apply {
   return around(Resolver, "abort", (abort, [transaction, done]) =>
     abort(transaction, (verdict) => done(verdict === real ? taken : verdict)),
+  );
+}
+
+function passes(how: IfHeld): Apply {
+  return around(IntentReads, "complete", (complete, [key, found, done, ifHeld = "wait"]) =>
+    complete(key, found, done, ifHeld === how ? "pass" : ifHeld),
   );
 }
 
@@ -121,12 +128,48 @@ const BY_NAME: Record<string, readonly [rule: string, apply: Apply, scenario?: (
     }),
   ],
   "no-sweep": ["T15", around(Sweep, "visit", (_visit, [, done]) => done(0))],
+  "checked-keys-not-read": ["T18", around(Coordinator, "check", (_check, [, , done]) => done())],
+  "checked-primary-without-intent": [
+    "T18",
+    around(Coordinator, "place", (place, [attempt, branch, done]) =>
+      branch === attempt.primary ? done() : place(attempt, branch, done),
+    ),
+  ],
+  "checked-intent-passed-by-read": ["T18", passes("wait")],
+  "checked-intent-passed-by-check": ["T18", passes("refuse")],
+  "checked-with-one-look": [
+    "T18",
+    around(Coordinator, "check", (check, [attempt, branch, done]) =>
+      check(attempt, branch, () => {
+        attempt.mustRecheck = false;
+        done();
+      }),
+    ),
+    neverAbsentTogether,
+  ],
+  "follow-resolves-any-intent": [
+    "T19",
+    before("follow", (operation, { fields }) => ({ ...operation, id: fields.intents[0]?.transaction.id ?? "" })),
+  ],
+  "follow-fails-and-counts-as-resolved": ["T19", around(Resolutions, "hasResolved", () => true)],
+  "list-ends-before-its-keys": [
+    "T20",
+    around(Resolver, "endList", (_end, [id, list, done], resolver) => resolver.resolveAll(id, [list], "aborted", done)),
+    deathWithLists,
+  ],
 };
 
 export const TRANSACTION_MUTANTS: readonly NodesMutant[] = Object.entries(BY_NAME).map(
   ([name, [rule, apply, scenario]]) => ({
     ...{ name, rule, apply },
     ...(scenario === undefined ? {} : { scenario }),
-    plan: { nodes: 3, changes: [], faults: [], thinkMs: 5, clients: 6 },
+    plan: {
+      nodes: 3,
+      changes: [],
+      faults: [],
+      thinkMs: 5,
+      clients: 6,
+      ...(rule === "T18" ? { tuning: { commits: { checkedKeys: 1 } } } : {}),
+    },
   }),
 );

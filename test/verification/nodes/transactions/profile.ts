@@ -2,12 +2,14 @@
 import { oneOf } from "../../draw.js";
 import type { Profile } from "../profile.js";
 import { TRANSACTION_MUTANTS } from "./mutants.js";
+import { drawCommits } from "./tuning.js";
 import { TransactionWorkload } from "./workload.js";
 
 export const TRANSACTIONS: Profile = {
   name: "transactions",
-  plan: (random) =>
-    oneOf(random, [
+  plan: (random) => ({
+    tuning: drawCommits(random),
+    ...oneOf(random, [
       { nodes: 3, changes: [], thinkMs: 5 },
       { nodes: 3, changes: [], thinkMs: 60, faultyMs: 6000 },
       { nodes: 5, changes: [], thinkMs: 10 },
@@ -16,6 +18,7 @@ export const TRANSACTIONS: Profile = {
       { nodes: 6, changes: ["shrink"], thinkMs: 80 },
       { nodes: 3, changes: ["replace"], thinkMs: 30 },
     ] as const),
+  }),
   workload: (world) => new TransactionWorkload(world),
   mustOccur: [
     "several keys changed",
@@ -26,6 +29,10 @@ export const TRANSACTIONS: Profile = {
     "resolved",
     "readsMet",
     "late steps",
+    "checked commits",
+    "folded resolutions",
+    "lists of keys",
+    "large calls",
     "forgotten keys read",
     "grow",
   ],

@@ -1,7 +1,10 @@
 /** Schedules for mutants that a random search seldom catches. Each returns a violation, or null. */
 import { userKey } from "../../../../src/base/key.js";
+import { Coordinator } from "../../../../src/executor/transactions/coordinator.js";
+import { around } from "../../swarm/mutants/replaced.js";
 import type { Keyspace } from "../../../../src/values/keyspace.js";
 import { NodesScene } from "../scene.js";
+import { pinnedKeys } from "./workload.js";
 
 const [A, B] = [userKey("a"), userKey("b")];
 
@@ -38,4 +41,64 @@ export function createdAndDeleted(): string | null {
   const isUnchanged = call(scene, "n1", (keyspace) => keyspace.isUnchanged(A, stamp));
   scene.end();
   return isUnchanged === false ? null : "the key counts as unchanged";
+}
+
+/** One of two keys always exists. A transaction finds each of them absent, at its load and again at its check (T18). */
+export function neverAbsentTogether(): string | null {
+  const scene = new NodesScene(3, { tuning: { commits: { checkedKeys: 1 } } });
+  const { commits } = scene.node("n1");
+  const leaveOnly = (key: typeof A): void => {
+    scene.set("n2", key, "here");
+    call(scene, "n2", (keyspace) => keyspace.delete(key === A ? B : A));
+  };
+  const absent = (key: typeof A) => {
+    const stamp = Number(call(scene, "n2", (keyspace) => keyspace.stampOf(key)));
+    return { key, base: { content: null, stamp, position: 0 }, next: "unchanged", needsOnlyAbsence: true } as const;
+  };
+  const branches = [A, B].map((key) => {
+    leaveOnly(key === A ? B : A);
+    return absent(key);
+  });
+  const held: (() => void)[] = [];
+  const outcomes: string[] = [];
+  const restore = around(Coordinator, "check", (check, all) => void held.push(() => check(...all)))();
+  commits.commit([{ ...absent(userKey("c")), next: null }, ...branches], 0, Infinity, ({ status }) =>
+    outcomes.push(status),
+  );
+  scene.until("the checks begin", () => held.length === 2);
+  restore();
+  for (const [at, check] of held.entries()) {
+    leaveOnly(at === 0 ? B : A);
+    check();
+    scene.run(20);
+  }
+  scene.until("the commit ends", () => outcomes.length > 0);
+  scene.end();
+  return outcomes[0] === "lost" ? null : `the transaction has ended as ${outcomes[0]}`;
+}
+
+/** A coordinator dies after its decision. The sweep finishes its record while some resolutions fail (T20). */
+export function deathWithLists(): string | null {
+  const scene = new NodesScene(3, { tuning: { commits: { recordBytes: 12 } } });
+  const keys = Array.from({ length: 9 }, (_, at) => userKey(`key${at}`));
+  let isFailing = true;
+  for (const id of ["n1", "n2", "n3"]) {
+    const node = scene.node(id);
+    const write = node.write.bind(node);
+    node.write = (key, operation, sink, tag) => {
+      if (!isFailing || operation.kind !== "resolve" || key !== keys[5]) write(key, operation, sink, tag);
+      else if (id !== "n1") scene.time.after(1, () => sink.onWrite(tag, { status: "unknown", message: "" }));
+    };
+  }
+  call(scene, "n1", (keyspace) => keys.map((key) => keyspace.setString(key, Buffer.from("new"))));
+  scene.kill(scene.host("n1"));
+  scene.run(6000);
+  isFailing = false;
+  scene.start(scene.host("n1"));
+  scene.until("the node is back", () => scene.isServing);
+  const values = keys.map((key) => scene.get("n1", key));
+  const isFinished = scene.runUntil(() => pinnedKeys(scene).length === 0, 60_000, 200);
+  scene.end();
+  if (!isFinished) return "keys stay pinned";
+  return values.every((value) => value === "new") ? null : `the keys have ${values.join()}`;
 }

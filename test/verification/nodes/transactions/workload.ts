@@ -62,10 +62,23 @@ export class TransactionWorkload implements Workload {
     const several = (actions: readonly Action[]): Map<string, Action> =>
       new Map(Array.from({ length: 1 + random.below(4) }, () => [name(), oneOf(random, actions)]));
     const roll = random.below(100);
-    if (roll < 45) this.#transact(client, several(["read", "read", "write", "write", "write", "delete"]));
+    if (roll < 3) this.#cleanUp(client);
+    else if (roll < 45) this.#transact(client, several(["read", "read", "write", "write", "write", "delete"]));
     else if (roll < 60) this.#transact(client, several(["read"]));
     else if (roll < 85) this.#get(client, name());
     else this.#swap(client, name());
+  }
+
+  /** Like the script of a job queue: it computes most names, and most of these keys have never existed. */
+  #cleanUp(client: Client): void {
+    const { random } = this.#world;
+    const actions = this.#names.flatMap((name): [string, Action][] => [
+      [name, oneOf(random, ["read", "write", "delete"])],
+      [`${name}:logs`, "delete"],
+      [`${name}:lock`, "delete"],
+    ]);
+    this.#world.count("large calls");
+    this.#transact(client, new Map(actions), 1);
   }
 
   finish(client: Client): void {
@@ -89,7 +102,7 @@ export class TransactionWorkload implements Workload {
   }
 
   /** Each run writes new values. So a run that has lost must leave no trace, and only the last one counts. */
-  #transact(client: Client, actions: ReadonlyMap<string, Action>): void {
+  #transact(client: Client, actions: ReadonlyMap<string, Action>, declared = actions.size): void {
     const world = this.#world;
     const lifeMs = world.random.chance(0.25) ? oneOf(world.random, [1, 10, 30, 100]) : 0;
     let effect = NOTHING;
@@ -109,10 +122,13 @@ export class TransactionWorkload implements Workload {
     };
     const end = this.#begin(client, () => effect);
     const access = [...actions.values()].every((action) => action === "read") ? "read" : "write";
-    client.node.executor.submit({ keys: [...actions.keys()].map(userKey), access, run }, (outcome) => {
-      if (outcome.status === "thrown") world.report("answers", `${client.nodeId}: ${String(outcome.error)}`);
-      end(outcome.status === "thrown" ? "not-applied" : outcome.status);
-    });
+    client.node.executor.submit(
+      { keys: [...actions.keys()].slice(0, declared).map(userKey), access, run },
+      (outcome) => {
+        if (outcome.status === "thrown") world.report("answers", `${client.nodeId}: ${String(outcome.error)}`);
+        end(outcome.status === "thrown" ? "not-applied" : outcome.status);
+      },
+    );
   }
 
   #get(client: Client, name: string): void {

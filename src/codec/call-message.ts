@@ -1,0 +1,95 @@
+/** Messages between the executors of two nodes, from protocol level 12 on. */
+import type { Key } from "../base/key.js";
+import type { Receipt } from "../values/transaction-fields.js";
+import { readDataKey } from "./fields.js";
+import { choice, flag, type Format, list, messages, optional, record, text, varint } from "./format.js";
+import { transaction } from "./transactional.js";
+
+/** What a confirmed run has left of a key. */
+export interface SeenKey {
+  readonly key: Key;
+  readonly stamp: number;
+  readonly exists: boolean;
+}
+
+/** Each `id` names a call among all that ever travel in the cluster. */
+export type CallMessage =
+  /** The large attempts of the sender (T21). */
+  | { readonly type: "large"; readonly ids: readonly string[] }
+  | {
+      readonly type: "call";
+      readonly id: string;
+      readonly keys: readonly Key[];
+      readonly access: "read" | "write";
+      readonly ageMs: number;
+      /** The host may commit it without a confirmation (H6). */
+      readonly isDirect: boolean;
+      /** The origin wants to know what the call has seen of all its keys. */
+      readonly mayWait: boolean;
+      readonly body: string;
+    }
+  /** The call has this result if the transaction commits. `count` rises with each offer for a call. */
+  | {
+      readonly type: "offer";
+      readonly id: string;
+      readonly count: number;
+      readonly receipt: Receipt;
+      readonly result: string;
+    }
+  | { readonly type: "confirm"; readonly id: string; readonly count: number }
+  | {
+      readonly type: "done";
+      readonly id: string;
+      /** Null: that of the last offer. */
+      readonly result: string | null;
+      readonly seen: readonly SeenKey[];
+      /** Other nodes use its keys too. */
+      readonly isShared: boolean;
+    }
+  /** The host makes no further attempt. */
+  | { readonly type: "returned"; readonly id: string; readonly reason: ReturnReason }
+  /** The host still has these calls. */
+  | { readonly type: "working"; readonly ids: readonly string[] }
+  /** The origin confirms nothing more. */
+  | { readonly type: "recall"; readonly id: string }
+  /** The origin has the outcome, and will not ask the primary key. */
+  | { readonly type: "received"; readonly id: string };
+
+/**
+ * - unfit: the call cannot run as a guest, or has thrown
+ * - incomplete: the host lacks something that the body leaves out
+ * - refused: the host does not serve it now
+ * - unknown: its last attempt may commit
+ */
+const RETURN_REASONS = ["unfit", "incomplete", "refused", "unknown"] as const;
+export type ReturnReason = (typeof RETURN_REASONS)[number];
+
+const key: Format<Key> = { write: (out, value) => out.latin1(value), read: readDataKey };
+/** Of any length, with one character per byte. */
+const bytes: Format<string> = { write: (out, value) => out.latin1(value), read: (reader) => reader.latin1() };
+
+/** The order of the types and of their fields is part of the wire format: append only. */
+export const CALL_MESSAGE = messages<CallMessage>({
+  large: record({ ids: list(text) }),
+  call: record({
+    id: text,
+    keys: list(key),
+    access: choice(["read", "write"]),
+    ageMs: varint,
+    isDirect: flag,
+    mayWait: flag,
+    body: bytes,
+  }),
+  offer: record({ id: text, count: varint, receipt: record({ transaction, witnessStamp: varint }), result: bytes }),
+  confirm: record({ id: text, count: varint }),
+  done: record({
+    id: text,
+    result: optional(bytes),
+    seen: list(record({ key, stamp: varint, exists: flag })),
+    isShared: flag,
+  }),
+  returned: record({ id: text, reason: choice(RETURN_REASONS) }),
+  working: record({ ids: list(text) }),
+  recall: record({ id: text }),
+  received: record({ id: text }),
+});

@@ -1,0 +1,14 @@
+/** Thresholds at which calls of a few keys take the ways of large ones. */
+import type { Random } from "../../../../src/base/random.js";
+import type { NodeTuning } from "../../../../src/sim/nodes.js";
+import { oneOf } from "../../draw.js";
+
+export function drawCommits(random: Random): NodeTuning {
+  return {
+    commits: {
+      checkedKeys: oneOf(random, [1, 1, 2, 1000]),
+      recordBytes: oneOf(random, [12, 1000, 1000]),
+      largeKeys: oneOf(random, [4, 1000]),
+    },
+  };
+}
