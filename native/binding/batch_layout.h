@@ -18,7 +18,7 @@ namespace plogdb::layout {
 inline constexpr uint64_t kMaxSafeInteger = (uint64_t{1} << 53) - 1;
 
 // Raised with every change of these buffers or of the store object's methods.
-inline constexpr uint32_t kVersion = 7;
+inline constexpr uint32_t kVersion = 8;
 
 // Request of submit: a sequence of operations, each aligned to 8 bytes. Key and value follow the fixed part, in this
 // order and unaligned.

@@ -69,6 +69,10 @@ class StoreCalls {
   Napi::Value VisitHandles(const Napi::CallbackInfo& info);
   Napi::Value ListUndecided(const Napi::CallbackInfo& info);
   Napi::Value MarkChosen(const Napi::CallbackInfo& info);
+  // indexNames(keys), listNames(prefix, from, keys, slots) and tallyNames(database). See name_calls.cc.
+  Napi::Value IndexNames(const Napi::CallbackInfo& info);
+  Napi::Value ListNames(const Napi::CallbackInfo& info);
+  Napi::Value TallyNames(const Napi::CallbackInfo& info);
 
  private:
   bool RequireStore(Napi::Env env, const char* method) const;

@@ -14,6 +14,7 @@
 
 #include "include/block_device.h"
 #include "include/key_span.h"
+#include "include/names.h"
 #include "include/status.h"
 #include "include/value_ref.h"
 
@@ -351,6 +352,14 @@ class Store {
   // Replaces `*out` by the first keys of the span: at most `limit`, and fewer if they are long. Returns true if the
   // span has more. BuildOrder must have returned true.
   virtual bool ListOrdered(const KeySpan& span, size_t limit, KeyList* out) const = 0;
+
+  // Adds about `limit` further keys to the index of names, and returns true when it has all. Writes keep the added keys
+  // current (D33). These three calls are for one thread at a time, and for the headers of a replica.
+  virtual bool IndexNames(size_t limit) = 0;
+  // Fills an empty page. Until the index is complete, that takes a walk over all keys.
+  virtual void ListNames(const NameQuery& query, NamePage* out) const = 0;
+  // Counts the keys that begin with `database`, all at one moment. Returns false until the index is complete.
+  virtual bool TallyNames(std::string_view database, NameTally* out) const = 0;
 
   // Copies the digests of buckets first, first + 1, ... into `out`. Two stores with the same keys, positions and record
   // hashes have the same digests (D20). BucketOfKey gives the bucket of a key. kInvalidArgument: the range exceeds

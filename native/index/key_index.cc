@@ -51,6 +51,7 @@ void KeyIndex::PrefetchValue(uint64_t hash) const { Lock(hash)->PrefetchValue(Ta
 
 bool KeyIndex::Apply(const Record& record, uint64_t hash, bool push, DeadRecords* dead, const PlaceOrder* order) {
   if (push) EvictFor(hash, record.value);
+  if (names_.has_crowded()) SplitNames();
   const Locked shard = Lock(hash);
   KeyShard::Edit edit;
   shard->Begin(record.key, hash, &edit);
@@ -429,6 +430,7 @@ void KeyIndex::FitCache() {
 
 void KeyIndex::AddStats(StoreStats* stats) const {
   stats->index_bytes += sizeof(*this) + pages_.memory_bytes() + slots_.memory_bytes() + order_.memory_bytes();
+  stats->index_bytes += names_.memory_bytes();
   stats->cache_limit += budget_.limit();
   stats->tombstones += tombstones_.records.load(std::memory_order_relaxed);
   for (const auto& one : shards_) {

@@ -161,6 +161,11 @@ class KeyIndex {
   bool BuildOrder(size_t limit);
   const KeyOrder& order() const { return order_; }
 
+  // See the methods of Store.
+  bool IndexNames(size_t limit);
+  void ListNames(const NameQuery& query, NamePage* out) const;
+  bool TallyNames(std::string_view database, NameTally* out) const;
+
   // See Store::CountLive.
   void CountLive(uint8_t database, std::span<uint32_t, kHashSlots> out) const { slots_.Copy(database, out); }
 
@@ -193,6 +198,8 @@ class KeyIndex {
 
   Locked Lock(uint64_t hash) const { return Locked(*shards_[ShardOfHash(hash)]); }
   void EvictFor(uint64_t hash, const ValueRef& value);
+  void SplitNames();  // the caller holds no lock
+  void PrefetchNames(std::span<const uint32_t> hashes) const;
   static void LoadAnother(KeyShard* shard, uint64_t hash, const uint8_t* packed, LoadObserver* observer);
 
   template <typename Visit>
@@ -225,6 +232,9 @@ class KeyIndex {
   TombstoneTotal tombstones_;
   KeyOrder order_;
   uint64_t order_cursor_ = 0;  // the keys with lower hashes are in order_
+  NameIndex names_;
+  size_t named_shards_ = 0;  // names_ has all keys of the shards below
+  std::mutex split_mutex_;
   std::array<std::unique_ptr<LockedShard>, kShards> shards_;
   std::atomic<uint32_t> next_to_evict_{0};  // relaxed: shards may take turns in any order
 };

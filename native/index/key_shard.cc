@@ -88,6 +88,7 @@ bool KeyShard::Begin(std::string_view key, uint64_t hash, Edit* out) {
   Prefetch(hash);  // End changes the digest
   const bool found = Get(key, hash, out);
   if (found) out->before = ContributionOf(out->entry);
+  if (found && TagOfHash(hash) < named_below_) out->presence = PresenceOf(out->entry);
   return found;
 }
 
@@ -206,6 +207,7 @@ void KeyShard::End(Edit* edit, Slot* fresh, const ValueRef& value) {
     if (budget_->Admits(charge) && budget_->Take(charge)) fresh->cached = cache_.Insert(value, TagOfHash(entry.hash));
   }
   Count(entry.key, entry.hash, edit->before, ContributionOf(entry));  // before Store, which can free the key's memory
+  if (TagOfHash(entry.hash) < named_below_) names_->Change(entry.key, entry.hash, edit->presence, PresenceOf(entry));
   Store(edit);
   Compact();
 }
@@ -247,6 +249,26 @@ void KeyShard::UnpackAt(size_t at, KeyEntry* out) const {
   if (at + kAhead < table_.end() && table_.Ref(at + kAhead) != 0) PrefetchLines(arena_.At(table_.Ref(at + kAhead)), 3);
   UnpackEntry(arena_.At(table_.Ref(at)), out);
   out->hash = KeyHash(AsBytes(out->key));
+}
+
+bool KeyShard::IndexNames(NameIndex* names, size_t* limit) {
+  names_ = names;
+  size_t at = table_.NextFrom(table_.Find(static_cast<uint32_t>(named_below_)));
+  for (; at < table_.end(); at = table_.NextFrom(at + 1)) {
+    if (*limit == 0 && table_.Tag(at) >= named_below_) return false;
+    named_below_ = (table_.Tag(at) | (kShards - 1)) + 1;  // keys with equal short hashes are added together
+    KeyEntry entry;
+    UnpackAt(at, &entry);
+    names->Change(entry.key, entry.hash, Presence::kAbsent, PresenceOf(entry));
+    if (*limit > 0) --*limit;
+  }
+  named_below_ = UINT64_MAX;
+  return true;
+}
+
+void KeyShard::PrefetchFrom(uint32_t tag) const {
+  const size_t at = table_.NextFrom(table_.Find(tag));
+  if (at < table_.end()) PrefetchLines(arena_.At(table_.Ref(at)), 3);
 }
 
 void KeyShard::PrefetchEntry(uint32_t tag) const {

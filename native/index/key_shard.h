@@ -14,6 +14,7 @@
 #include "index/key_entry.h"
 #include "index/key_order.h"
 #include "index/key_table.h"
+#include "index/name_index.h"
 #include "index/slab_arena.h"
 #include "index/slot_counts.h"
 #include "index/value_cache.h"
@@ -89,6 +90,7 @@ class KeyShard {
     size_t bytes = 0;  // length of the packed entry
     size_t at = 0;     // position in the table
     Contribution before;
+    Presence presence = Presence::kAbsent;  // before the change, in the index of names
   };
 
   KeyShard(CacheBudget* budget, PagePool* pages, SlotCounts* slots, TombstoneTotal* tombstones, KeyOrder* order,
@@ -132,9 +134,14 @@ class KeyShard {
   // in the bucket, at least 1.
   size_t VisitDue(uint32_t bucket, uint32_t now, KeyVisitor visit, void* context);
 
+  // Adds about `*limit` further keys to `names`, and subtracts them. Changes of added keys go there too. Returns true
+  // when all keys are added.
+  bool IndexNames(NameIndex* names, size_t* limit);
+
   void Reserve(size_t keys) { table_.Reserve(keys); }
   void Fit() { table_.Fit(); }
   void PrefetchEntry(uint32_t tag) const;
+  void PrefetchFrom(uint32_t tag) const;  // the first entry with this tag or a higher one
   void PrefetchValue(uint32_t tag) const;
 
   Sums& sums() { return sums_; }
@@ -158,6 +165,8 @@ class KeyShard {
   SlotCounts* const slots_;           // of all shards; null for stores that do not count by slot
   TombstoneTotal* const tombstones_;  // of all shards
   KeyOrder* const order_;             // of all shards
+  NameIndex* names_ = nullptr;        // of all shards
+  uint64_t named_below_ = 0;          // it has the keys with lower tags
   KeyTable table_;
   SlabArena arena_;
   SieveQueue cache_;

@@ -20,9 +20,6 @@ constexpr std::array<uint16_t, 256> MakeTable() {
 
 constexpr std::array<uint16_t, 256> kTable = MakeTable();
 
-// The key of a page begins with this character, and its slot in two bytes (src/base/key.ts).
-constexpr char kPagePrefix = 'p';
-
 uint32_t SlotOfStoredKey(std::string_view key) {
   if (key[0] != kPagePrefix || key.size() < 3) return SlotOfKey(key.substr(1));
   return (uint32_t{static_cast<uint8_t>(key[1])} << 8 | static_cast<uint8_t>(key[2])) % kHashSlots;

@@ -1,4 +1,4 @@
-// Numbers of live keys by database and hash slot, for DBSIZE. A replica's keys begin with a character that names their
+// Numbers of live keys by database and hash slot, for INFO. A replica's keys begin with a character that names their
 // database; the rest of the key decides its slot, as in Redis Cluster (src/base/hash-slot.ts). The pages of
 // structures count like a database of their own, so that a move knows the size of its slots.
 #pragma once
@@ -13,6 +13,9 @@
 #include "include/store.h"
 
 namespace plogdb {
+
+// The key of a page begins with this character, and its slot in two bytes (src/base/key.ts).
+inline constexpr char kPagePrefix = 'p';
 
 // Returns the hash slot of a key. `name` is the key without its namespace prefix and its database character.
 uint32_t SlotOfKey(std::string_view name);

@@ -62,6 +62,9 @@ class StoreImpl : public Store, private WriterObserver {
     return index_.IterateDue(cursor, until, limit, now, visit, context);
   }
   Status Digests(uint32_t first, std::span<uint64_t> out) const override;
+  bool IndexNames(size_t limit) override { return index_.IndexNames(limit); }
+  void ListNames(const NameQuery& query, NamePage* out) const override { index_.ListNames(query, out); }
+  bool TallyNames(std::string_view database, NameTally* out) const override { return index_.TallyNames(database, out); }
   bool BuildOrder(size_t limit) override { return index_.BuildOrder(limit); }
   bool ListOrdered(const KeySpan& span, size_t limit, KeyList* out) const override {
     return index_.order().List(span, limit, out);

@@ -8,7 +8,7 @@
 import { HEADER_BYTES } from "../store.js";
 
 export const LAYOUT = {
-  version: 7,
+  version: 8,
   opPut: 0,
   opMark: 1,
   opRead: 2,

@@ -1,0 +1,115 @@
+// Lists of names (D33). The hash table has the order of ranks, so a walk of it serves a prefix that many keys have. For
+// any other prefix, the index of names says which entries to visit.
+#include <algorithm>
+
+#include "index/key_index.h"
+
+namespace plogdb {
+namespace {
+
+constexpr size_t kMostNameBytes = 256 << 10;
+constexpr size_t kMostExamined = 16 << 10;  // entries for one page
+constexpr size_t kFewLeaves = 64;
+constexpr size_t kWalkedPerName = 8;  // a walk that finds fewer names gives up
+
+// Fills a page from the entries that it is shown, in the order of hashes.
+class NameCollector {
+ public:
+  NameCollector(const NameQuery& query, NamePage* page)
+      : query_(query),
+        page_(page),
+        skipped_(NamespaceBytes(query.prefix) + 1),
+        shift_(skipped_ > 1 ? 32 : 36),
+        first_(skipped_ > 1 ? uint64_t{AsBytes(query.prefix)[1]} << 60 : 0) {}
+
+  // The lowest hash of a rank.
+  uint64_t HashOf(uint32_t rank) const {
+    const uint64_t hash = first_ + (uint64_t{rank} << shift_);
+    return rank == kRanks && hash == 0 ? kIterationEnd : hash;
+  }
+  uint32_t RankOf(uint64_t hash) const {
+    return hash >= HashOf(kRanks) ? kRanks : static_cast<uint32_t>((hash - first_) >> shift_);
+  }
+
+  bool done() const {
+    return page_->next == kRanks || page_->keys.size() >= query_.limit || page_->keys.bytes() >= kMostNameBytes;
+  }
+
+  // Takes all keys of the page's next rank, and skips the ranks without keys that follow.
+  void TakeRank(const KeyIndex& index) {
+    const uint32_t rank = page_->next;
+    page_->next = RankOf(index.Walk(HashOf(rank), HashOf(rank + 1), UINT64_MAX, [&](const KeyEntry& entry) {
+      if (!entry.key.starts_with(query_.prefix) || PresenceOf(entry) == Presence::kAbsent) return true;
+      if (!query_.slots.empty() && query_.slots[SlotOfKey(entry.key.substr(skipped_))] == 0) return true;
+      page_->keys.Add(entry.key);
+      page_->facts.emplace_back(FactsOf(entry)).rank = rank;
+      return true;
+    }));
+  }
+
+ private:
+  const NameQuery& query_;
+  NamePage* const page_;
+  const size_t skipped_;
+  const unsigned shift_;
+  const uint64_t first_;
+};
+
+}  // namespace
+
+void KeyIndex::PrefetchNames(std::span<const uint32_t> hashes) const {
+  for (const uint32_t hash : hashes) Prefetch(uint64_t{hash} << 32);
+  for (const uint32_t hash : hashes) Lock(uint64_t{hash} << 32)->PrefetchFrom(TagOfHash(uint64_t{hash} << 32));
+}
+
+void KeyIndex::SplitNames() {
+  // Other writers wait here before their next record, so they cannot spoil each attempt.
+  const std::lock_guard<std::mutex> lock(split_mutex_);
+  KeyList keys;
+  for (NameIndex::Crowded leaf; names_.NextCrowded(&leaf); keys.Clear()) {
+    PrefetchNames(leaf.hashes);
+    for (const uint32_t hash : leaf.hashes) {
+      Walk(uint64_t{hash} << 32, uint64_t{hash} << 32 | UINT32_MAX, UINT64_MAX, [&](const KeyEntry& entry) {
+        const bool in_leaf = entry.key >= leaf.low && (!leaf.high || entry.key < *leaf.high);
+        if (in_leaf && PresenceOf(entry) != Presence::kAbsent) keys.Add(entry.key);
+        return true;
+      });
+    }
+    names_.Split(leaf, keys);
+  }
+}
+
+bool KeyIndex::IndexNames(size_t limit) {
+  while (named_shards_ < kShards && Locked(*shards_[named_shards_])->IndexNames(&names_, &limit)) ++named_shards_;
+  SplitNames();
+  return named_shards_ == kShards;
+}
+
+void KeyIndex::ListNames(const NameQuery& query, NamePage* out) const {
+  NameCollector collector(query, out);
+  out->next = query.from;
+  const bool indexed = named_shards_ == kShards;
+  if (!indexed || names_.HasMoreLeaves(query.prefix, kFewLeaves)) {
+    const size_t most = indexed ? std::min(kMostExamined, kWalkedPerName * query.limit) : kMostExamined;
+    for (size_t walked = 0; walked < most && !collector.done(); ++walked) collector.TakeRank(*this);
+  }
+  if (!indexed || collector.done()) return;
+  // The first and the last leaf have other keys too.
+  const size_t count = (query.slots.empty() ? 1 : kWalkedPerName) * query.limit + 2 * NameIndex::kLeafKeys + 1;
+  const auto hashes = names_.Lowest(query.prefix, ShortHash(collector.HashOf(out->next)), count);
+  for (const uint32_t hash : hashes) {
+    const uint32_t rank = collector.RankOf(uint64_t{hash} << 32);
+    if (rank < out->next) continue;
+    out->next = rank;
+    if (collector.done()) return;
+    collector.TakeRank(*this);
+  }
+  if (hashes.size() < count) out->next = kRanks;
+}
+
+bool KeyIndex::TallyNames(std::string_view database, NameTally* out) const {
+  if (named_shards_ == kShards) names_.Tally(database, out);
+  return named_shards_ == kShards;
+}
+
+}  // namespace plogdb
