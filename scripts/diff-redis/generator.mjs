@@ -391,7 +391,6 @@ function different(e) {
   e.add(text(random.pick(["COMMAND", "CLIENT", "CONFIG", "SLOWLOG", "LATENCY"])), text("HELP"));
   e.add(text("INFO"), ...random.pick([[], [text("server")], [text("all")]]));
   e.add(text("CONFIG"), text("GET"), text(random.pick(["maxmemory", "save", "databases", "*", "nope"])));
-  e.add(text("DBSIZE"));
   e.add(text("DEBUG"), text("SLEEP"), text("0"));
   e.add(text("COMMAND"), text("COUNT"));
 }

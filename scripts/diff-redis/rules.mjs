@@ -80,10 +80,9 @@ export const RULES = [
   },
   {
     name: "figures",
-    commands: "INFO, CONFIG GET, SLOWLOG GET/LEN, DBSIZE",
-    reason:
-      "The values describe another program. In a cluster of one group, DBSIZE counts the keys that this node holds.",
-    applies: names("INFO", "CONFIG GET", "SLOWLOG GET", "SLOWLOG LEN", "DBSIZE"),
+    commands: "INFO, CONFIG GET, SLOWLOG GET/LEN",
+    reason: "The values describe another program.",
+    applies: names("INFO", "CONFIG GET", "SLOWLOG GET", "SLOWLOG LEN"),
     allows: (reply) => bothFine(reply) && reply.ours[0] === reply.theirs[0],
   },
   {
@@ -128,9 +127,9 @@ export const RULES = [
   },
   {
     name: "not-queued",
-    commands: "SCAN, KEYS, RANDOMKEY, FLUSHDB, FLUSHALL, PLOG, MONITOR between MULTI and EXEC",
-    reason: "They concern all keys, other nodes or other clients, so they cannot be a part of one atomic change.",
-    applies: names("SCAN", "KEYS"),
+    commands: "PLOG, MONITOR between MULTI and EXEC",
+    reason: "They concern other nodes or other clients, so they cannot be a part of one atomic change.",
+    applies: names("PLOG", "MONITOR"),
     allows: oursSays("ERR Command not allowed inside a transaction"),
   },
   {
@@ -209,14 +208,6 @@ export const RULES = [
     allows: null,
   },
   {
-    name: "learned-later",
-    commands: "SCAN, KEYS, DBSIZE",
-    reason:
-      "They list the keys that this node holds; with several groups, they can also ask other nodes. A node can learn of a new key a moment after a majority has acknowledged it.",
-    applies: () => true,
-    allows: null,
-  },
-  {
     name: "undecided",
     commands: "all",
     reason:
@@ -268,13 +259,6 @@ export const RULES = [
     reason: "A bulk string must end with CRLF. Redis accepts any two bytes, and can then misread the next command.",
     applies: () => true,
     allows: oursSays("ERR Protocol error: expected CRLF after a bulk string"),
-  },
-  {
-    name: "guarded-keys",
-    commands: "KEYS",
-    reason: "Refused at a node with more than 10,000 keys, or 20,000 including deleted ones.",
-    applies: () => true,
-    allows: null,
   },
 ];
 

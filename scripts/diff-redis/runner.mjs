@@ -10,9 +10,6 @@ const RAW_MS = 300;
 /** First byte of a missing reply: "(". */
 const NO_MORE = 0x28;
 const BATCH = 32;
-/** Number of attempts until a node knows a key that the other two have (rule "learned-later"). */
-const LEARNING_TRIES = 40;
-const LEARNING_MS = 50;
 /** Replies of an overloaded node. The episode is then repeated. */
 const UNDECIDED = /^-(UNKNOWN|NOQUORUM|BUSY|LOADING) /;
 /** Redis can give this reply to a valid SORT after another client has sent a number that is out of range. */
@@ -218,13 +215,7 @@ async function runOnce({ items, resp }, ports, intended) {
         if (item.raw !== undefined && !answers[0].equals(answers[1])) {
           answers = await both((side) => askRaw(side.port, item.raw, REPLY_MS));
         }
-        const theirs = answers[1];
-        let mine = answers[0];
-        for (let i = 0; (item.scan ?? item.keys) !== undefined && !mine.equals(theirs) && i < LEARNING_TRIES; i++) {
-          await pause(LEARNING_MS);
-          mine = await ask(sides[0]);
-          if (mine.equals(theirs)) judge.count("learned-later");
-        }
+        const [mine, theirs] = answers;
         const sent = item.args === undefined ? [item.raw ?? Buffer.from("SCAN")] : sides[0].args(item.args);
         judge.judge(item, sent, mine, theirs);
         at++;

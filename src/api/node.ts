@@ -468,9 +468,7 @@ export class PlogNode {
   /**
    * Lists the keys of the whole cluster, in no particular order. The list is no snapshot: each key existed at some
    * moment of the listing. A key comes exactly once if it was written before the call, and nothing tries to delete it.
-   * If keys move to other nodes meanwhile, the listing rejects with BUSY; it can miss keys that move in its last moment.
-   *
-   * It examines all keys, unless the nodes have `storage.ordered` and at most 10,000 keys of a group have the prefix.
+   * It examines only the keys that have the prefix.
    *
    * @example
    * ```js

@@ -64,7 +64,7 @@ export interface NodeOptions {
     readonly size?: number | string;
     /** Allocates files completely when the node opens, instead of in steps. Default: false. */
     readonly preallocate?: boolean;
-    /** Keeps an ordered index in memory, so that `keys` need not examine all keys for a prefix. Default: false. */
+    /** Has no effect: every node indexes its keys by name. */
     readonly ordered?: boolean;
     /** When a write is acknowledged. "flush", the default: when a majority has flushed it to disk. */
     readonly durability?: Durability;

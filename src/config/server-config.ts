@@ -128,7 +128,7 @@ export interface ServerConfig {
     readonly keepsSize?: boolean;
     /** Allocates files completely at the start, instead of in steps. */
     readonly preallocate?: boolean;
-    /** Keeps an ordered index of the keys in memory, for listings by prefix. */
+    /** Has no effect. */
     readonly ordered?: boolean;
     readonly durability: Durability;
     readonly cacheBytes: number;

@@ -4,7 +4,7 @@ import { workerId, workerNumbers } from "../base/workers.js";
 import type { Address, NodeEntry, ServerConfig } from "./server-config.js";
 
 const BLOCK_BYTES = 4096;
-/** Without a port for cluster clients, SCAN would list only a part of the keys. So workers always have one. */
+/** Without a port for cluster clients, they would get each key from every master. So workers always have one. */
 const CLUSTER_PORT_OFFSET = 50;
 
 type Entry = Omit<NodeEntry, "replica">;

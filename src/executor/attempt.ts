@@ -20,6 +20,8 @@ import { type RunResult, runCalls, stoppedRun } from "./run.js";
 import { type Branch, type CommitOutcome, type Commits, type Terms, WITHDRAWN } from "./transactions/commits.js";
 import { intentBytesOf, sumOf } from "./transactions/limits.js";
 import type { RunInput } from "./workspace.js";
+import { runTask } from "../base/task.js";
+import { type Lister, ListLoads } from "./lists/list-loads.js";
 
 /** A call claims all its keys after it has lost, or has failed to confirm its reads, this often. */
 const MAX_LOSSES = 3;
@@ -77,6 +79,7 @@ export interface AttemptParts {
   settings(): Pick<RunInput, "nowMs" | "maxValueBytes" | "recordsEvents">;
   /** A past state that needs no load. */
   recent(key: Key): KeyState | undefined;
+  lister(): Lister | null;
   onDamaged(key: Key): void;
 }
 
@@ -106,6 +109,7 @@ export class Attempt {
   #sinceTick: number;
   #claimed: readonly Key[] = [];
   #run: RunResult | null = null;
+  #lists: ListLoads | undefined;
   #runs = 0;
   #confirmations = 0;
   #hasEnded = false;
@@ -244,6 +248,7 @@ export class Attempt {
       recordsEvents,
       stopsAtMiss,
       seed: this.#seed,
+      lists: this.#lists,
     };
     const thread = jobs.find(({ call }) => call.needsThread === true)?.call.thread;
     this.#runs++;
@@ -316,7 +321,22 @@ export class Attempt {
         loads.refused.set(key, DAMAGED);
         this.#parts.onDamaged(key);
       }
+      this.#loadLists(changed.length > 0);
+    });
+  }
+
+  /** A count must be younger than all states, because the run corrects it by them (L6). */
+  #loadLists(hasNewStates: boolean): void {
+    const { missedLists = [], missedKeys = [] } = this.#run ?? {};
+    if (hasNewStates || missedKeys.length > 0) this.#lists?.counts.clear();
+    if (missedLists.length === 0) {
       this.#runCalls();
+      return;
+    }
+    this.#lists ??= new ListLoads();
+    runTask(this.#parts.clock, this.#lists.load(this.#parts.lister(), missedLists), (failure) => {
+      if (failure === null) this.#runCalls();
+      else this.#failAlone(failure);
     });
   }
 
@@ -364,6 +384,7 @@ export class Attempt {
     this.#beginStep(usedKeys.length, this.#loads.bytes);
     this.#loads.loadKeys(usedKeys, "strong", (changed) => {
       if (this.#hasFailed()) return;
+      this.#lists = undefined;
       if (changed.length === 0) this.#succeed(run);
       else if (++this.#confirmations < MAX_LOSSES) this.#runCalls();
       else this.#lose(run, changed);

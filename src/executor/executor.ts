@@ -19,6 +19,7 @@ import { Parking, type Sighting } from "./parking.js";
 import { RecentStates } from "./recent-states.js";
 import type { RunResult } from "./run.js";
 import type { KeyEvent } from "./workspace.js";
+import type { Lister } from "./lists/list-loads.js";
 
 /** Timers cannot be longer than 2^31 ms. */
 const LONGEST_TIMER_MS = 2 ** 30;
@@ -42,6 +43,8 @@ export class Executor {
   onEvents: ((events: readonly KeyEvent[]) => void) | null = null;
   /** A call may soon wait for this key. If the node does not hold it, somebody should report its changes to `check`. */
   onWatched: (key: Key) => void = () => undefined;
+  /** While it is null, calls cannot list keys. */
+  lister: Lister | null = null;
   /** Calls that have found nothing, and wait. */
   waiting = 0;
   /** Reads of a structure that lacked a page. */
@@ -75,6 +78,7 @@ export class Executor {
         recordsEvents: this.onEvents !== null,
       }),
       recent: (key) => this.#recent.get(key, parts.wallMs),
+      lister: () => this.lister,
       onDamaged: () => this.damagedReads++,
     };
   }

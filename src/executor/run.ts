@@ -23,6 +23,7 @@ import {
   Workspace,
   type WorkspaceParts,
 } from "./workspace.js";
+import type { MissedList } from "./lists/list-loads.js";
 
 export interface RunParts extends WorkspaceParts {
   readonly names: PageNames;
@@ -58,6 +59,8 @@ export interface RunResult extends Writes {
   readonly guesses: readonly (Content | null)[];
   /** With their owners. */
   readonly missedPages: ReadonlyMap<Key, Key>;
+  /** Undefined: the run has used no list of keys. */
+  readonly missedLists?: readonly MissedList[] | undefined;
   /** The run must be repeated after its misses are loaded, even if all guesses are right. */
   readonly isVoid: boolean;
   readonly usesStamps: boolean;
@@ -90,6 +93,7 @@ export function runCalls(
     const { keys, isChange } = workspace.endCall();
     calls.push({ keys, isChange, value, isThrown });
   }
+  const missedLists = workspace.missedLists();
   let writes: Writes | null = null;
   try {
     if (!workspace.isVoid && !calls.some(isSpoiler)) writes = sealAll(workspace, parts);
@@ -107,6 +111,7 @@ export function runCalls(
     missedKeys,
     guesses,
     missedPages,
+    missedLists,
     isVoid,
     usesStamps,
     looks: workspace.looks(),

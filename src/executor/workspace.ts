@@ -21,6 +21,8 @@ import {
   tooManyKeys,
   tooManyNames,
 } from "./limits.js";
+import type { LoadedLists, MissedList } from "./lists/list-loads.js";
+import { RunLists } from "./lists/run-lists.js";
 
 const MAX_KEY_BYTES = 16 * 1024;
 
@@ -35,6 +37,7 @@ export interface RunInput {
   /** A key that was not loaded ends its call, as a missing page does. Otherwise its content is guessed (C8). */
   readonly stopsAtMiss: boolean;
   readonly recordsEvents: boolean;
+  readonly lists?: LoadedLists | undefined;
 }
 
 export interface WorkspaceParts {
@@ -76,6 +79,7 @@ export class Workspace implements Keyspace {
   usesStamps = false;
   readonly #input: RunInput;
   readonly #parts: WorkspaceParts;
+  #lists: RunLists | null = null;
   #call = 0;
   #command = 0;
   #part = 0;
@@ -254,6 +258,33 @@ export class Workspace implements Keyspace {
     this.isVoid ||= base === undefined;
     this.usesStamps = true;
     return base === undefined || (revision === 0 && base.stamp === stamp);
+  }
+
+  lists(): RunLists {
+    const { lists: loaded, states, stopsAtMiss } = this.#input;
+    const onMiss = (): void => {
+      this.isVoid = true;
+      this.#parts.onMiss?.();
+      if (stopsAtMiss) throw PAGE_MISS;
+    };
+    return (this.#lists ??= new RunLists({
+      loaded,
+      states,
+      drafts: this.drafts,
+      use: (key) => this.kindOf(key),
+      onMiss,
+    }));
+  }
+
+  /** Ends the run's use of lists. A missed key can contradict them, whatever it was taken for (L6). */
+  missedLists(): readonly MissedList[] | undefined {
+    if (this.#lists === null) return undefined;
+    this.isVoid ||= this.missedKeys.length > 0;
+    for (const key of this.#lists.readAhead(this.missedKeys)) {
+      this.missedKeys.push(key);
+      this.guesses.push(null);
+    }
+    return [...this.#lists.missed.values()];
   }
 
   notify(key: Key, eventClass: string, event: string): void {

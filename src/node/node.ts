@@ -3,16 +3,15 @@
  * the replica of the key's group. If this node has no replica of that group, the operation goes to a node that has one.
  * The groups can change while the node runs.
  */
-import { isDataKey, type Key, rawKey } from "../base/key.js";
+import { isDataKey, type Key } from "../base/key.js";
 import { REMOTE_LEVEL } from "../base/levels.js";
 import { type AnyOperation, isTransactional } from "../values/operation.js";
-import { keyInNamespace, NAMESPACES, namespaceOf, namespacePrefix } from "../storage/namespace.js";
 import type { Store } from "../storage/store.js";
 import type { Clock } from "../base/clock.js";
 import type { ClusterTime } from "../replica/common/cluster-time.js";
 import type { GroupKeys } from "../replica/group-keys.js";
-import { countBySlot, countLiveKeys, scanLiveKeys } from "../replica/key-scan.js";
-import { type KeysInMemory, keysOfAll } from "../replica/loop/keys-in-memory.js";
+import { countBySlot, countLiveKeys } from "../replica/key-counts.js";
+import type { GroupNames } from "../replica/group-names.js";
 import type { Refusal } from "../replica/loop/requests.js";
 import { Once } from "../base/once.js";
 import { mergeFindings, noFindings, type PassFindings } from "../replica/repair/findings.js";
@@ -72,9 +71,8 @@ export interface GroupedParts extends ValueOptions {
   readonly onClosed: (done: () => void) => void;
 }
 
-/** Replaces the name of a stored key that a scan must leave out. */
-const NO_KEY = rawKey("");
-const ALL_PREFIXES = ["", ...Array.from({ length: NAMESPACES }, (_, namespace) => namespacePrefix(namespace))];
+const NAMES_PER_STEP = 1024;
+const NAMES_PAUSE_MS = 2;
 
 export class Node implements KeyService {
   readonly commits: Transactions;
@@ -146,6 +144,7 @@ export class Node implements KeyService {
       this.#local.reroute(this.#remote, this.#isRerouted.bind(this));
       this.#remote.onLayout();
     });
+    this.#indexNames();
   }
 
   #newLevel(): ClusterLevels {
@@ -441,35 +440,16 @@ export class Node implements KeyService {
     return countBySlot(this.#parts.store, database);
   }
 
-  /** Scans the keys of all groups in one walk of the store. */
-  scanKeys(cursor: bigint, limit: number, visit: (key: Key) => void, prefix = ""): bigint {
-    const only = this.#only();
-    if (only !== null) return only.scanKeys(cursor, limit, visit, prefix);
-    const { store, layout } = this.#parts;
-    const serving = this.#all().find((replica) => replica.isServing);
-    if (serving === undefined) return 0n;
-    const nameOf = layout.hasAddedGroups ? this.#nameHere : keyInNamespace;
-    const keysInMemory = keysOfAll(this.#replicas.all.map(([group, replica]) => this.#keysInMemory(group, replica)));
-    const source = { store, wallMs: serving.facts.wallMs, keysInMemory, nameOf, prefix, namespaces: ALL_PREFIXES };
-    return scanLiveKeys(source, cursor, limit, visit);
+  groupNames(group: number): GroupNames | null {
+    return this.#replicas.get(group)?.groupNames(group) ?? null;
   }
 
-  /** The keys in a replica's memory that its group decides. */
-  #keysInMemory(group: number, replica: Replica): KeysInMemory {
-    return (span, limit) => {
-      const { keys, until } = replica.keysInMemory(span, limit);
-      return { keys: keys.filter((key) => this.#parts.layout.groupOf(key) === group), until };
-    };
+  /** The node serves meanwhile. Lists are right, but walk over all keys (D33). */
+  #indexNames(): void {
+    const { store, clock } = this.#parts;
+    if (this.#isClosing || store.stats().state !== "open" || store.bulk.indexNames(NAMES_PER_STEP)) return;
+    clock.after(NAMES_PAUSE_MS, () => this.#indexNames());
   }
-
-  /**
-   * The store can hold a key for two groups of this node. Only the copy of the group that decides the key is listed.
-   */
-  readonly #nameHere = (stored: Key): Key => {
-    const { layout } = this.#parts;
-    const key = keyInNamespace(stored);
-    return layout.group(layout.groupOf(key))?.space === namespaceOf(stored) ? key : NO_KEY;
-  };
 
   groupKeys(group: number): GroupKeys | null {
     return this.#replicas.get(group)?.groupKeys(group) ?? null;

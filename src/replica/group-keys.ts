@@ -1,23 +1,20 @@
 /**
- * Lists the clients' keys that this replica holds, in bounded pages. SCAN of a whole cluster needs the names of live
- * keys. Backups need keys with their values, by digest bucket: a backup compares the digests of a majority to find out
- * which buckets this replica holds completely.
+ * Lists the clients' keys that this replica holds with their values, in bounded pages and by digest bucket. A backup
+ * compares the digests of a majority to find out which buckets this replica holds completely.
  */
 import { isUserKey, type Key } from "../base/key.js";
 import { heldState, loadPLog } from "../codec/key-records.js";
-import { CLASS_LIVE, CLASS_PAGE, isChosenTombstone, mayBeLive } from "../codec/record.js";
+import { CLASS_PAGE, isChosenTombstone, mayBeLive } from "../codec/record.js";
 import type { Context } from "../paxos/context.js";
 import { decodeExpected, type Entry } from "../paxos/entry.js";
 import { needsSeeks } from "../storage/bulk.js";
 import { DiskOrder } from "../storage/disk-order.js";
 import { newestRecord, resultAt } from "../storage/loaded-key.js";
-import { DIGEST_BUCKETS, type LoadedKey, type Store } from "../storage/store.js";
+import type { LoadedKey, Store } from "../storage/store.js";
 import type { PinnedKeys } from "./loop/pinned-keys.js";
 import type { OpenSlots } from "./gate/open-slots.js";
 import type { HashRanges } from "./gate/ranges.js";
 import { rangeOfBucket } from "./gate/survey.js";
-import { indexedKeys, mostIndexed } from "./key-scan.js";
-import { type KeysInMemory, stillOnPage } from "./loop/keys-in-memory.js";
 import { digestBytes } from "./repair/answers.js";
 import type { NodeStats } from "./stats/statistics.js";
 
@@ -58,7 +55,7 @@ export interface DiskPage extends Omit<KeyPage, "next"> {
 /** Each call begins to read the next page. */
 export type DiskPager = (done: (page: DiskPage) => void) => void;
 
-/** Limit for the stored names in a page of `list`, so that no call takes long and no message is large. */
+/** Limit for the stored names in a page of `measure`, so that no call takes long and no message is large. */
 const NAME_BYTES = 256 << 10;
 
 export interface NamePage {
@@ -74,7 +71,6 @@ interface Parts {
   readonly context: Context;
   readonly ranges: HashRanges;
   readonly slots: OpenSlots;
-  readonly keysInMemory: KeysInMemory;
   readonly pinned: PinnedKeys;
 }
 
@@ -101,45 +97,7 @@ export class GroupKeys {
     return state === "serving" && mode === "voter" && !restoring && !lossOpen;
   }
 
-  /** True after a loss of all state, until every key is restored (P31). Much cheaper than `isComplete`. */
-  get isLossOpen(): boolean {
-    return this.#parts.context.lossOpen;
-  }
-
-  /**
-   * True if this replica has compared all keys with the others since it was last cut off, and fetched what it had
-   * missed. The only replica of a group misses nothing.
-   */
-  get hasCompared(): boolean {
-    const { hasCompared, peers } = this.#stats();
-    return hasCompared || peers.length === 1;
-  }
-
-  /**
-   * Visits the live keys among about `limit` keys from `place` on; 0n is the beginning. A place is a point in the order
-   * of the keys' hashes, which is the same at all replicas. It is a multiple of PLACE_UNIT (storage/store.ts). It is
-   * below 2^60 if the group has a namespace. Keys that do not begin with `prefix` may be left out.
-   */
-  list(place: bigint, limit: number, visit: (key: Key) => void, prefix = ""): NamePage {
-    const { store, slots, keysInMemory } = this.#parts;
-    const begin = store.placeOfBucket(0);
-    if (begin + place >= store.placeOfBucket(DIGEST_BUCKETS)) return { examined: 0, next: null };
-    const indexed = place === 0n && prefix !== "" ? indexedKeys(store, [prefix], limit) : null;
-    const stored = indexed?.filter((key) => !slots.isElsewhere(key)) ?? [];
-    const { examined, next } =
-      indexed === null
-        ? this.#listStored(place, limit, (key) => stored.push(key))
-        : { examined: indexed.length, next: null };
-    const span = { from: begin + place, until: next === null ? null : begin + next, prefix };
-    const page = keysInMemory(span, indexed === null ? limit : mostIndexed(limit));
-    const inMemory = page.keys.filter((key) => !slots.isElsewhere(key));
-    const keys = new Set([...stillOnPage(store, stored, span, page), ...inMemory]);
-    for (const key of keys) visit(key);
-    return { examined: Math.max(examined, keys.size), next: page.until === null ? null : page.until - begin };
-  }
-
-  /** Like `list`, without the keys whose records are still on their way to the disk. */
-  #listStored(place: bigint, limit: number, visit: (key: Key) => void, withPages = false): NamePage {
+  #listStored(place: bigint, limit: number, visit: (key: Key) => void): NamePage {
     const store = this.#store;
     const { slots, context } = this.#parts;
     const { wallMs } = context;
@@ -150,7 +108,7 @@ export class GroupKeys {
       const before = examined;
       store.iterate(cursor, Math.min(KEYS_PER_STEP, limit - examined), (key, _position, header) => {
         examined++;
-        const isListed = isUserKey(key) ? mayBeLive(header, wallMs) : withPages && header[0] === CLASS_PAGE;
+        const isListed = isUserKey(key) ? mayBeLive(header, wallMs) : header[0] === CLASS_PAGE;
         if (!isListed || slots.isElsewhere(key)) return;
         bytes += key.length;
         visit(key);
@@ -160,10 +118,10 @@ export class GroupKeys {
     return { examined, next: cursor.done ? null : cursor.position - begin };
   }
 
-  /** Visits stored live keys and the pages of structures, with the sizes of their entries. Otherwise like `list`. */
+  /** Visits the live keys and pages among about `limit` keys, with the sizes of their entries. The first place is 0n. */
   measure(place: bigint, limit: number, visit: (key: Key, entryBytes: number) => void): NamePage {
     const found: Key[] = [];
-    const page = this.#listStored(place, limit, (key) => found.push(key), true);
+    const page = this.#listStored(place, limit, (key) => found.push(key));
     if (found.length > 0) this.#store.load(found, this.#results);
     for (const [at, key] of found.entries()) {
       const { slots, slot } = resultAt(this.#results, at);
@@ -212,14 +170,6 @@ export class GroupKeys {
       place = cursor.position;
     }
     return { ...page, next: place };
-  }
-
-  /** False while the index, from which lists and counts come, contradicts a read that has found this position. */
-  reflects(key: Key, { found, position }: { readonly found: boolean; readonly position: number }): boolean {
-    this.#store.load([key], this.#results, 0);
-    const { slots, slot, corrupt } = resultAt(this.#results, 0);
-    const newest = slot[slots - 1];
-    return corrupt || (newest?.header[0] === CLASS_LIVE) === found || (newest?.position ?? 0) > position;
   }
 
   get needsSeeks(): boolean {

@@ -23,7 +23,11 @@ import { repairDamaged } from "./damaged-records.js";
 import { Expiry } from "./expiry/expiry.js";
 import { GroupKeys } from "./group-keys.js";
 import { Inspections } from "./inspect.js";
-import { countBySlot, countLiveKeys, scanLiveKeys } from "./key-scan.js";
+import { countBySlot, countLiveKeys } from "./key-counts.js";
+import { GroupNames } from "./group-names.js";
+import { isReady } from "./peers/peers.js";
+import { majorityOf } from "../paxos/quorum.js";
+import { RELAY_VERSION } from "../base/levels.js";
 import { ClientTable } from "./loop/client-table.js";
 import { EventLoopStall } from "./loop/event-loop-stall.js";
 import { LATE_TICKS, type Pulse } from "./loop/pulse.js";
@@ -294,9 +298,6 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     return Number.isFinite(least) ? least : 0;
   }
 
-  readonly keysInMemory: TurnLoop["keysInMemory"] = (span, limit) =>
-    this.#isOver() ? { keys: [], until: span.until } : this.#turns.keysInMemory(span, limit);
-
   countKeys(): number {
     return countLiveKeys(this.#parts.store);
   }
@@ -305,17 +306,23 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     return countBySlot(this.#parts.store, database);
   }
 
-  scanKeys(cursor: bigint, limit: number, visit: (key: Key) => void, prefix = ""): bigint {
-    const source = { store: this.#parts.store, wallMs: this.#context.wallMs, keysInMemory: this.keysInMemory };
-    return this.#isOver() ? 0n : scanLiveKeys({ ...source, prefix }, cursor, limit, visit);
+  groupNames(group: number): GroupNames | null {
+    if (this.#refusal() !== null || group !== this.#parts.group) return null;
+    const { mayVote, lossOpen, replicas } = this.#context;
+    const ready = this.#sessions.peers.filter(isReady);
+    return new GroupNames({
+      names: this.#parts.store.bulk,
+      slots: this.#turns.slots,
+      wallMs: this.now().wallMs,
+      hasAllVotes: mayVote && !lossOpen,
+      isConfirmed: ready.length + 1 >= majorityOf(replicas),
+      hasMutePeer: ready.some(({ version }) => version < RELAY_VERSION),
+    });
   }
 
   groupKeys(group: number): GroupKeys | null {
     return this.isServing && group === this.#parts.group
-      ? new GroupKeys(
-          { ...this.#parts, slots: this.#turns.slots, keysInMemory: this.keysInMemory, pinned: this.#turns.pinned },
-          () => this.stats(),
-        )
+      ? new GroupKeys({ ...this.#parts, slots: this.#turns.slots, pinned: this.#turns.pinned }, () => this.stats())
       : null;
   }
 

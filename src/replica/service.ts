@@ -9,6 +9,7 @@ import type { Now } from "./common/cluster-time.js";
 import type { GroupKeys } from "./group-keys.js";
 import type { PassFindings } from "./repair/findings.js";
 import type { NodeStats } from "./stats/statistics.js";
+import type { GroupNames } from "./group-names.js";
 
 export type { NodeStats, Now };
 
@@ -47,12 +48,8 @@ export interface KeyLists {
   countKeys(): number;
   /** The same for one database, by hash slot. */
   countBySlot(database: number): Uint32Array;
-  /**
-   * Visits the live user keys among about `limit` keys from `cursor` on (0 = the beginning). Returns the next cursor, 0
-   * at the end. A key that exists during the whole scan is visited exactly once. Keys that do not begin with
-   * `prefix` may be left out.
-   */
-  scanKeys(cursor: bigint, limit: number, visit: (key: Key) => void, prefix?: string): bigint;
+  /** The names of one group, for lists. Null: this node is no member, or does not serve. */
+  groupNames(group: number): GroupNames | null;
   /** The keys of one group, for backups. Null: this node is no member, or does not serve. */
   groupKeys(group: number): GroupKeys | null;
 }

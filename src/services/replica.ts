@@ -5,7 +5,6 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
 import type { Logger } from "pino";
-import type { Clock } from "../base/clock.js";
 import { RECORD_HASH_OFFSET } from "../codec/record.js";
 import { largestValueIn, type PeerTlsFiles, type ServerConfig } from "../config/index.js";
 import { sendWith } from "../net/byte-stream.js";
@@ -78,7 +77,6 @@ export interface RunningNode {
 
 /** `storage.maxValue` limits the clients of this node. From other nodes, the store takes all that its extents allow. */
 const MAX_ENTRY_BYTES = 16 << 20;
-const ORDERED_PER_STEP = 20_000;
 /** The longest wait for the comparison of clocks. It exceeds the pause between two attempts to connect to a peer. */
 const MOST_CLOCK_WAIT_MS = 600;
 const CLOCK_POLL_MS = 5;
@@ -106,7 +104,7 @@ export async function openRunningNode(
   const clock = new SystemClock();
   const sockets = new TcpSockets(settings.peer, peerTls === null ? null : peerTlsOf(peerTls));
   const seed = Math.floor(Math.random() * 0x1_0000_0000);
-  const machine = { clock, sockets, seed, openStore: storeOpener(settings, clock), ...overrides };
+  const machine = { clock, sockets, seed, openStore: storeOpener(settings), ...overrides };
   const opened = await new Promise<OpenedGroups | Error>((resolve) => openGroups(options, machine, resolve));
   if (opened instanceof Error) throw asOpenError(opened);
   if (overrides.openStore === undefined) sendWith(loadAddon().send); // the store has loaded the engine
@@ -142,7 +140,7 @@ async function awaitClusterTime(service: KeyService): Promise<void> {
     await setTimeout(CLOCK_POLL_MS);
 }
 
-function storeOpener({ nodeId, data, storage }: NodeSettings, clock: Clock): Machine["openStore"] {
+function storeOpener({ nodeId, data, storage }: NodeSettings): Machine["openStore"] {
   const options = {
     nodeId,
     digestOffset: RECORD_HASH_OFFSET,
@@ -159,11 +157,7 @@ function storeOpener({ nodeId, data, storage }: NodeSettings, clock: Clock): Mac
   };
   return (sink, done) => {
     openNativeStore(options, sink, (error, store) => {
-      const order = (): void => {
-        if (storage.ordered === true && store?.buildOrder(ORDERED_PER_STEP) === false) clock.after(1, order);
-        else done(store ?? error ?? new OpenError("IO", "the store did not open"));
-      };
-      order();
+      done(store ?? error ?? new OpenError("IO", "the store did not open"));
     });
   };
 }

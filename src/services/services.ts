@@ -90,8 +90,9 @@ export function openServices(node: ServedNode, settings: ServiceSettings): Servi
   const queries = new ClusterQueries({ ...background, hotKeys, load, report: () => nodeReport(reported) });
   const slotSizes = new SlotSizes({ ...parts, storeLimits });
   map.whyNeeded = (id, done) => void whyNeeded({ map, queries }, id).then(done);
-  const flush = new Flush(parts);
   const clusterKeys = new ClusterKeys({ ...parts, requestMs, random });
+  const flush = new Flush({ ...parts, requestMs, random }, clusterKeys);
+  executor.lister = clusterKeys;
   const orders = new Orders({ config, source, layout, map, spares, queries, slotSizes, clock }, calls);
   // A refused read ends the waits for its key.
   const health = watchHealth(reported, { onGroupCutOff: () => feed.waits?.readAll(), onCutOff }, settings.log);

@@ -13,6 +13,7 @@ import type { Node } from "../node/node.js";
 import type { Operation, ReadOutcome, WriteOutcome } from "../values/operation.js";
 import type { Host, SimulatedNodes } from "./nodes.js";
 import { wallMsAt } from "./virtual-time.js";
+import type { GroupNames } from "../replica/group-names.js";
 
 export class LastingService implements ReplicaService {
   readonly holds = (): boolean => true;
@@ -124,8 +125,8 @@ export class LastingService implements ReplicaService {
     return this.#node()?.countBySlot(database) ?? new Uint32Array(SLOTS);
   }
 
-  scanKeys(cursor: bigint, limit: number, visit: (key: Key) => void): bigint {
-    return this.#node()?.scanKeys(cursor, limit, visit) ?? 0n;
+  groupNames(group: number): GroupNames | null {
+    return this.#node()?.groupNames(group) ?? null;
   }
 
   groupKeys(group: number): GroupKeys | null {

@@ -206,6 +206,9 @@ class NamespacedStore implements Store {
       listPlaces: bulk.listPlaces.bind(bulk),
       listUndecided: bulk.listUndecided.bind(bulk),
       markChosen: bulk.markChosen.bind(bulk),
+      indexNames: bulk.indexNames.bind(bulk),
+      listNames: (prefix, from, limit, slots) => bulk.listNames(this.#prefix + prefix, from, limit, slots),
+      tallyNames: (database) => bulk.tallyNames(this.#prefix + database),
       visitHandles: (handles, visit) => bulk.visitHandles(handles, this.#visitorOf(visit)),
       read: (records, done) => {
         const stored = records.map(({ key, position }) => ({ key: this.#inStore(key), position }));
@@ -366,11 +369,6 @@ class NamespacedStore implements Store {
 
   placeOfKey(key: Key): bigint {
     return this.#store.placeOfKey(this.#inStore(key));
-  }
-
-  keysWithPrefix(prefix: string, headerClass: number, budget: { keys: number; bytes: number }): Key[] | null {
-    const keys = this.#store.keysWithPrefix?.(this.#prefix + prefix, headerClass, budget);
-    return keys?.filter((key) => namespaceOf(key) === this.#number).map(keyInNamespace) ?? null;
   }
 
   iterate(cursor: Cursor, limit: number, visit: KeyVisitor): void {

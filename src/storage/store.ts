@@ -7,6 +7,7 @@
  * Results arrive through callbacks (`StoreSink`), not promises.
  */
 import type { Key } from "../base/key.js";
+import type { NameAccess } from "./names.js";
 
 /** Size of the caller's record header. The header of every current record is in memory. */
 export const HEADER_BYTES = 64;
@@ -439,15 +440,6 @@ export interface Store {
   placeOfKey(key: Key): bigint;
 
   /**
-   * From the ordered index: the keys with this prefix whose newest header begins with `headerClass`, which is not 0.
-   * Null: the store has no such index, or the keys of all classes with this prefix exceed the budget. The call takes
-   * what it examines from the budget.
-   *
-   * @internal
-   */
-  keysWithPrefix?(prefix: string, headerClass: number, budget: { keys: number; bytes: number }): Key[] | null;
-
-  /**
    * Visits the newest records of about `limit` keys and advances the cursor. The order is that of the keys' hashes. A
    * key that exists during the whole iteration is visited exactly once, any other key at most once. `visit` may use the
    * store.
@@ -556,7 +548,7 @@ export type BulkValues = readonly (Uint8Array | null)[];
  * Calls for work on many keys, so that it needs no seek for each. disk-order.ts and chosen-ranges.ts build on them. The
  * walks take a cursor of `Store.beginIteration`, and examine about `limit` keys.
  */
-export interface BulkAccess {
+export interface BulkAccess extends NameAccess {
   /** Begins to fill the cache in the background. `stats().cache` shows the progress (D29). */
   loadCache(): void;
   /**

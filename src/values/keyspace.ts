@@ -7,6 +7,7 @@ import type { Kind, StructureKind } from "./content.js";
 import type { Step } from "./operation.js";
 import type { StepAnswer } from "./steps.js";
 import type { Tree } from "./structures/tree.js";
+import type { KeyLists } from "./key-lists.js";
 
 export interface Keyspace {
   /** The wall clock. It stands still during a run. */
@@ -41,6 +42,7 @@ export interface Keyspace {
   stampOf(key: Key): number;
   /** True if the key has not changed since it had this stamp. */
   isUnchanged(key: Key, stamp: number): boolean;
+  lists(): KeyLists;
   /** Announces a keyspace event after the commit. `eventClass` is its letter in notify-keyspace-events. */
   notify(key: Key, eventClass: string, event: string): void;
   /** Separates the commands of a call: a structure that is empty by now loses its expiry and its `meta`. */

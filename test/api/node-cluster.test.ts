@@ -14,8 +14,6 @@ import { replaceMachine } from "../../src/cli/admin/replace-machine.js";
 import { backupCluster } from "../../src/tools/transfer/backup/cluster-backup.js";
 import { restoreCluster } from "../../src/tools/transfer/backup/cluster-restore.js";
 import type { KeyState, PlogNode, Watch } from "../../src/index.js";
-import { rawKey } from "../../src/base/key.js";
-import { type MemberPage, PageUnion } from "../../src/services/keys/page-union.js";
 import { Printed } from "../backup/nodes.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 import { text } from "./outcomes.js";
@@ -59,29 +57,6 @@ describe("keys", () => {
     }
     const [listed] = await Promise.all([sorted(first.keys({ prefix: "old" })), fill(first, "more", 400)]);
     expect(listed).toEqual(keys);
-  });
-
-  it("joins the pages of members that differ, with each key once", () => {
-    const member = fc.record({ places: fc.uniqueArray(fc.nat(30)), size: fc.integer({ min: 1, max: 12 }) });
-    const property = fc.property(fc.array(member, { minLength: 1, maxLength: 3 }), (members) => {
-      const union = new PageUnion();
-      const listed: string[] = [];
-      for (let from: string | null = "0"; from !== null; ) {
-        const pages = members.map(({ places, size }): MemberPage => {
-          const left = places.filter((place) => place >= Number(from)).sort((a, b) => a - b);
-          return {
-            keys: left.slice(0, size).map(String).map(rawKey),
-            examined: 1,
-            next: left[size]?.toString() ?? null,
-          };
-        });
-        const page = union.join(pages);
-        listed.push(...page.keys);
-        from = page.next;
-      }
-      expect(listed.sort()).toEqual([...new Set(members.flatMap(({ places }) => places.map(String)))].sort());
-    });
-    fc.assert(property, { numRuns: 500 });
   });
 
   it("rejects at a node that has not found its cluster, instead of listing nothing", async () => {

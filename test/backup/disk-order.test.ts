@@ -15,11 +15,15 @@ import { Printed, TestCluster } from "./nodes.js";
 const PAIRS = Array.from({ length: 2400 }, (_, at) => [`k${at}`, `v${at}`] as const);
 const ALL = [0, 1, 2];
 
+async function storedAt(cluster: TestCluster, node: number): Promise<number> {
+  return Number(/keys=(\d+)/.exec(JSON.stringify(await cluster.ask(node, "INFO", "keyspace")))?.[1]);
+}
+
 async function filled(): Promise<TestCluster> {
   const cluster = await TestCluster.start(3, { store: "mechanical" });
   await cluster.fill(0, PAIRS);
   for (const node of ALL)
-    await until("all have the keys", async () => (await cluster.ask(node, "DBSIZE")) === PAIRS.length);
+    await until("all have the keys", async () => (await storedAt(cluster, node)) === PAIRS.length);
   return cluster;
 }
 
@@ -66,7 +70,7 @@ it("`cluster wait` ends when a restarted node has caught up, and the node report
   await expect(wait("soon")).rejects.toThrow(/whole number of seconds/);
   await cluster.open(2);
   expect(await wait("200")).toBe(0);
-  expect(await cluster.ask(2, "DBSIZE")).toBe(PAIRS.length);
+  expect(await storedAt(cluster, 2)).toBe(PAIRS.length);
   expect(JSON.stringify(await cluster.ask(2, "REPLICA", "STATUS"))).toContain("values-on-disk");
 });
 

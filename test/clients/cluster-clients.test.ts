@@ -184,12 +184,12 @@ describe.each(LONG ? [3, 6] : [6])("cluster clients of %d nodes", { tags: "slow"
       expect(await first.must("FLUSHALL")).toBe("OK");
       await first.must("CLUSTER", "SLOTS");
       expect(await first.must("MULTI")).toBe("OK");
-      await expect(first.must("DBSIZE")).rejects.toThrow("not allowed inside a transaction"); // it asks other nodes
-      await expect(first.must("EXEC")).rejects.toThrow("EXECABORT");
+      await first.must("DBSIZE");
+      expect(await first.must("EXEC")).toEqual([0]);
       for (const name of names) expect(await first.must("SET", name, "1")).toBe("OK");
       for (const node of cluster.nodes) {
         const client = await node.connect();
-        await until("it knows all keys", async () => (await client.must("DBSIZE")) === KEYS);
+        expect(await client.must("DBSIZE")).toBe(KEYS);
         expect(((await client.must("KEYS", "one:*")) as string[]).toSorted()).toEqual(names.toSorted());
         expect(await client.must("KEYS", "one:7")).toEqual(["one:7"]);
         expect(await client.must("SCAN", "0", "TYPE", "hash")).toEqual([expect.any(String), []]);

@@ -10,6 +10,7 @@ import type { Operation } from "../../src/values/operation.js";
 import { List } from "../../src/values/structures/list.js";
 import { type NodesOptions, SimulatedNodes } from "../../src/sim/nodes.js";
 import { storedPages } from "../verification/nodes/structures/audit.js";
+import { storedKeys } from "../support/stored-keys.js";
 
 const KEY = userKey("list");
 const ELEMENT = "e".repeat(1000);
@@ -53,11 +54,10 @@ describe("pages", () => {
     const seen = new Set<Key>();
     const see = (key: Key) => void seen.add(key);
     node.listen(see);
-    // The lists also cover keys that are only in memory, so they are read while the pages are written.
+    // The lists also cover undecided keys, so they are read while the pages are written.
     for (let us = 0; us < 5000; us += 100) {
       cluster.time.after(us, () => {
-        node.scanKeys(0n, 1000, see);
-        node.groupKeys(0)?.list(0n, 1000, see);
+        storedKeys(node).forEach(see);
       });
     }
     push(200);

@@ -38,7 +38,10 @@ function liveKeys(cluster: SimulatedCluster, replica: number): number {
 
 function scanned(cluster: SimulatedCluster, replica: number): string[] {
   const found: string[] = [];
-  cluster.opened(replica)?.scanKeys(0n, 100_000, (key) => found.push(key));
+  cluster
+    .opened(replica)
+    ?.groupKeys(0)
+    ?.measure(0n, 100_000, (key) => found.push(key));
   return found.toSorted();
 }
 

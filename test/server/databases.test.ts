@@ -101,6 +101,7 @@ describe("a database", () => {
     const own = names.filter((name) => slotOfKey(Buffer.from(name)) < half);
     for (const name of own) await client.ask("SET", name, "v");
     expect(service.countKeys()).toBe(own.length);
+    await client.must("CLUSTER", "SLOTS");
     expect(await client.ask("DBSIZE")).toBe(own.length);
     expect((await client.ask("KEYS", "*")) as unknown[]).toHaveLength(own.length);
   });

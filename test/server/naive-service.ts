@@ -2,7 +2,6 @@
 // before their answer, and answers in random order, so the order that a client sees is made by the server. Tests can
 // force outcomes.
 import { NUMBERS } from "../../src/node/index.js";
-import type { GroupKeys } from "../../src/replica/group-keys.js";
 import { noFindings, type PassFindings } from "../../src/replica/repair/findings.js";
 import { Random } from "../../src/base/random.js";
 import { SLOTS, slotOfName } from "../../src/base/hash-slot.js";
@@ -20,6 +19,9 @@ import { NO_FIELDS, type TransactionFields } from "../../src/values/transaction-
 import { naiveExecutor, type NaiveSettings } from "./naive-executor.js";
 import type { AnyOperation, LiveValue, Operation, ReadOutcome, WriteOutcome } from "../../src/values/operation.js";
 import { NEWEST_LEVEL } from "../../src/base/levels.js";
+import { GroupNames } from "../../src/replica/group-names.js";
+import { MemoryNames } from "../../src/sim/store/memory-names.js";
+import { HEADER_BYTES } from "../../src/storage/store.js";
 
 const EMPTY = new Uint8Array(0);
 /** Every number of the statistics. */
@@ -205,16 +207,23 @@ export class NaiveService implements KeyService {
     return counts;
   }
 
-  scanKeys(cursor: bigint, limit: number, visit: (key: Key) => void): bigint {
-    // As in the index of a store, deleted keys stay and count towards the limit.
-    const all = [...this.#values];
-    const from = Number(cursor >> 26n);
-    for (const [key, { exists }] of all.slice(from, from + limit)) if (exists) visit(key);
-    return from + limit < all.length ? BigInt(from + limit) << 26n : 0n;
+  /** Its records are undecided, so that lists read each key. */
+  groupNames(): GroupNames {
+    const records = [{ position: 1, current: new Uint8Array(HEADER_BYTES), corrupt: false }];
+    const held = [...this.#values].filter(([, { exists, fields }]) => exists || fields.intents.length > 0);
+    const names = new MemoryNames(() => held.map(([key]) => [key, records]));
+    const slots = { isOn: false, isOpenIn: () => true };
+    return new GroupNames({
+      names,
+      slots,
+      wallMs: Date.now(),
+      hasAllVotes: true,
+      isConfirmed: true,
+      hasMutePeer: false,
+    });
   }
 
-  /** Has only what SCAN of a single node needs. */
-  groupKeys: KeyService["groupKeys"] = () => ({ isLossOpen: false, reflects: () => true }) as unknown as GroupKeys;
+  groupKeys: KeyService["groupKeys"] = () => null;
 
   /** Answers everything that was held back. */
   release(): void {

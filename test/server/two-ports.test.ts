@@ -4,17 +4,13 @@ import { createServer } from "node:net";
 import { Redis } from "ioredis";
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { ServerConfig } from "../../src/config/index.js";
-import type { GroupKeys } from "../../src/replica/group-keys.js";
 import type { ClusterMap } from "../../src/map/cluster-map.js";
 import { listenOn } from "../../src/server/connection/listener.js";
 import { SLOTS } from "../../src/map/index.js";
 import { mapOf } from "../support/map.js";
-import type { RespClient } from "../support/resp-client.mjs";
 import { freePort } from "../support/processes.mjs";
 import { openClient, startTestServer, testConfig } from "./harness.js";
 import { error, errorLike } from "./sessions.js";
-
-const KEYS = 300;
 
 async function twoPorts(): Promise<Pick<ServerConfig, "nodes"> & { readonly port: number }> {
   const port = await freePort();
@@ -78,63 +74,15 @@ describe("a second port for clients", () => {
     }
   });
 
-  it("lists a part of the keys, and the first port all keys, also at a node that holds all", async () => {
+  it("refuses lists at both ports while no other member of the groups answers", async () => {
     const { port, nodes } = await twoPorts();
-    const { connect, layout, service } = await startTestServer({ nodes });
-    service.isReachable = () => true;
-    service.groupKeys = () => {
-      const list: GroupKeys["list"] = (_place, _limit, visit) => {
-        service.scanKeys(0n, KEYS, visit);
-        return { examined: KEYS, next: null };
-      };
-      return {
-        isComplete: true,
-        hasCompared: true,
-        isLossOpen: false,
-        list,
-        reflects: () => true,
-      } as unknown as GroupKeys;
-    };
-    const [one, master] = [connect(), openClient(port)];
-    const names = Array.from({ length: KEYS }, (_, i) => `key:${i}`).toSorted();
-    for (const name of names) await one.must("SET", name, "1");
+    const { client, layout } = await startTestServer({ nodes, timeouts: { requestMs: 50 } });
     layout.adopt(twoGroups(port));
-    const listedAt = async (client: RespClient): Promise<readonly unknown[][]> => {
-      const [, scanned] = (await client.must("SCAN", "0", "COUNT", "1000")) as [string, string[]];
-      return [scanned.toSorted(), ((await client.must("KEYS", "*")) as string[]).toSorted()];
-    };
-    expect(await one.must("DBSIZE")).toBe(KEYS);
-    expect(await listedAt(one)).toEqual([names, names]);
-    const own = Number(await master.must("DBSIZE"));
-    expect(own).toBeGreaterThan(KEYS / 6);
-    expect(own).toBeLessThan(KEYS / 2);
-    for (const listed of await listedAt(master)) expect(listed).toHaveLength(own);
-  });
-
-  it("refuses its part of the keys only while this node restores a group of that part", async () => {
-    const { port, nodes } = await twoPorts();
-    const { layout, service } = await startTestServer({ nodes });
-    service.isReachable = () => true;
-    const restoring = (group: number): void => {
-      service.groupKeys = (one) => ({ isLossOpen: one === group }) as unknown as GroupKeys;
-    };
-    // The first member of a group is the first to ask for its lowest slots. The second group has only one slot.
-    const both = twoGroups(port);
-    const groups = both.groups.map((group) => (group.number === 2 ? { ...group, members: ["n4", "n2", "n1"] } : group));
-    const ranges = [
-      { first: 0, last: SLOTS - 2, group: 1 },
-      { first: SLOTS - 1, last: SLOTS - 1, group: 2 },
-    ];
-    layout.adopt(mapOf(2, both.nodes ?? [], groups, ranges));
-    const master = openClient(port);
-    const incomplete = errorLike(/^LOADING .* incomplete/);
-    restoring(2);
-    expect(await master.must("SCAN", "0")).toEqual(["0", []]);
-    expect(await master.must("CLUSTER", "GETKEYSINSLOT", "0", "1")).toEqual([]);
-    expect(await master.ask("CLUSTER", "GETKEYSINSLOT", String(SLOTS - 1), "1")).toEqual(incomplete);
-    restoring(1);
-    expect(await master.ask("SCAN", "0")).toEqual(incomplete);
-    expect(await master.ask("KEYS", "*")).toEqual(incomplete);
+    for (const one of [client, openClient(port)]) {
+      for (const words of [["SCAN", "0"], ["KEYS", "*"], ["DBSIZE"], ["RANDOMKEY"]]) {
+        expect(await one.ask(...words)).toEqual(errorLike(/^NOQUORUM no majority of n1, n2/));
+      }
+    }
   });
 
   it("shares the users and the limit of connections with the first", async () => {

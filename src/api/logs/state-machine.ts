@@ -10,11 +10,11 @@ import { type Done, LogCalls, type LogPosition, ok } from "../../executor/logs/l
 import { WrongKind } from "../../values/errors.js";
 import { callError } from "../errors.js";
 import { checkOptions } from "../node/arguments.js";
-import type { Pages } from "../node/keys.js";
 import { abortedBy } from "../node/watch.js";
 import { bufferOf, entityOf, keyOf, snapshotOf, wholeOf } from "./arguments.js";
 import { type LogHost, resultOf } from "./host.js";
 import type { AppliedIndex, StateMachine, StateMachineOptions } from "./types.js";
+import { RANKS } from "../../values/key-lists.js";
 
 const NAMES: OptionNames<StateMachineOptions> = {
   prefix: true,
@@ -53,7 +53,7 @@ export function startMachine(host: LogHost, options: StateMachineOptions, logs: 
     calls: new LogCalls(host.submit),
     database: application.database(),
     clock,
-    list: logs === "one" ? (_, done) => done({ keys: [prefix], next: 0n }) : listing(host, prefix, isFollowed),
+    list: logs === "one" ? (_, done) => done({ keys: [prefix], next: 0 }) : listing(host, prefix, isFollowed),
     onFailure: (key, failure) => {
       const isNoLog = failure.status === "thrown" && failure.error instanceof WrongKind;
       if (logs === "one" || !isNoLog) application.report(key, failure);
@@ -87,17 +87,12 @@ function checkFunctions(options: StateMachineOptions): void {
   }
 }
 
-/** After a failure, a new listing continues at the same cursor. The next scan finds the logs that this misses. */
 function listing(host: LogHost, prefix: Key, isFollowed: (key: Key) => boolean): FollowerParts["list"] {
-  let pages: Pages | null = null;
+  const pages = host.pages(clientBytes(prefix));
   return (cursor, done) => {
-    if (pages === null || cursor === 0n) pages = host.pages(clientBytes(prefix));
     pages(cursor).then(
-      ({ keys, next }) => done({ keys: keys.filter(isFollowed), next }),
-      () => {
-        pages = null;
-        done(null);
-      },
+      ({ keys, next }) => done({ keys: keys.filter(isFollowed), next: next === RANKS ? 0 : next }),
+      () => done(null),
     );
   };
 }

@@ -64,10 +64,8 @@ export async function doctor({ config, dir, ...login }: DoctorOptions, output: O
 export function checkClientPorts({ nodes, placement }: Pick<ServerConfig, "nodes" | "placement">): readonly Finding[] {
   const without = nodes.filter(({ clusterClientPort }) => clusterClientPort === undefined).map(({ id }) => id);
   if (placement.groups.length === 1 || without.length === 0) return [];
-  const text = `SCAN, KEYS and DBSIZE of ${without.join(", ")} cover only a part of the keys`;
-  return [
-    note("client ports", text, "add clusterClientPort to every node, so that clients with a single address see all"),
-  ];
+  const text = `SCAN, KEYS and DBSIZE of ${without.join(", ")} can show a cluster client each key at every master`;
+  return [note("client ports", text, "add clusterClientPort to every node, if cluster clients list keys")];
 }
 
 function report(findings: readonly Finding[], output: Output): void {

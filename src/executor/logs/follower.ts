@@ -13,13 +13,13 @@ import { type Done, ok } from "./log-calls.js";
 
 export interface ListedLogs {
   readonly keys: readonly Key[];
-  /** 0n after the last page. */
-  readonly next: bigint;
+  /** 0 after the last page. */
+  readonly next: number;
 }
 
 export interface FollowerParts extends DeliveryParts {
-  /** Lists a page of the followed keys; the first cursor is 0n. Null: the page is not available now. */
-  readonly list: (cursor: bigint, done: (page: ListedLogs | null) => void) => void;
+  /** Lists a page of the followed keys; the first cursor is 0. Null: the page is not available now. */
+  readonly list: (cursor: number, done: (page: ListedLogs | null) => void) => void;
   readonly entriesPerSecond: number;
   readonly logsPerSecond: number;
   /** The pause between two scans. */
@@ -64,7 +64,7 @@ export class Follower {
   constructor(parts: FollowerParts) {
     this.#parts = parts;
     this.#delivery = new Delivery(parts);
-    this.#scanAfter(0, () => this.#list(0n));
+    this.#scanAfter(0, () => this.#list(0));
   }
 
   /** The log may have changed. */
@@ -157,7 +157,7 @@ export class Follower {
     for (const { done } of served) done(ok(applied));
   }
 
-  #list(cursor: bigint): void {
+  #list(cursor: number): void {
     this.#parts.list(cursor, (page) => {
       if (page === null) this.#scanAfter(SCAN_STEP_MS, () => this.#list(cursor));
       else this.#scan(page, 0);
@@ -171,7 +171,7 @@ export class Follower {
     for (const key of keys) this.#enqueue(key);
     const delayMs = Math.max(SCAN_STEP_MS, Math.ceil((1000 * keys.length) / logsPerSecond));
     if (from + count < page.keys.length) this.#scanAfter(delayMs, () => this.#scan(page, from + count));
-    else this.#scanAfter(page.next === 0n ? Math.max(delayMs, rescanMs) : delayMs, () => this.#list(page.next));
+    else this.#scanAfter(page.next === 0 ? Math.max(delayMs, rescanMs) : delayMs, () => this.#list(page.next));
   }
 
   #scanAfter(delayMs: number, run: () => void): void {

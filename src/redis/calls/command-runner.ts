@@ -13,6 +13,7 @@ import { ReplyWriter, replyTooLarge } from "../resp/reply-writer.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import { type Blocked, CallStopped, type CommandReply } from "./program.js";
 import { stringTooLarge } from "../plans/replies.js";
+import { LIST_CALLS } from "../commands/key-lists.js";
 
 export interface RunOptions {
   readonly resp3: boolean;
@@ -24,7 +25,7 @@ let dataCommands: CommandTable<DataHandler> | undefined;
 
 /** The commands on data, for callers without a server. */
 export function dataCommandTable(): CommandTable<DataHandler> {
-  return (dataCommands ??= new CommandTable(DATA_COMMANDS));
+  return (dataCommands ??= new CommandTable([...DATA_COMMANDS, ...LIST_CALLS]));
 }
 
 export function keysOf(plan: DataPlan | { readonly keys: readonly Key[] }): readonly Key[] {

@@ -16,6 +16,8 @@ import type { ManyKeys } from "./many-keys.js";
 export interface DatabaseOwner {
   readonly database: number;
   readonly isScript?: boolean;
+  /** Lists have only the keys that match one of these patterns. Default: all keys. */
+  readonly visibleKeys?: readonly string[] | undefined;
 }
 
 export interface DataFacts {

@@ -37,7 +37,6 @@ import type { ClientTable } from "./client-table.js";
 import type { EventLoopStall } from "./event-loop-stall.js";
 import { HeldMessages } from "./held-messages.js";
 import { type OpenInstance, InstanceTable, isForCurrentInstance } from "./instance-table.js";
-import { type KeysInMemory, keysInMemory } from "./keys-in-memory.js";
 import { PinnedKeys } from "./pinned-keys.js";
 import { removeMessagesFrom, Loader } from "./loader.js";
 import { Pauses } from "./pauses.js";
@@ -107,7 +106,6 @@ export class TurnLoop {
   readonly pauses: Pauses;
   readonly gate: Gate;
   readonly slots: OpenSlots;
-  readonly keysInMemory: KeysInMemory;
   #inputs: QueuedInput[] = [];
   /** The queue has writes that were held back. Later writes must not overtake them (P15). */
   #hasResumed = false;
@@ -154,7 +152,6 @@ export class TurnLoop {
       sendElsewhere: (one) => this.pauses.refuse([one.input], "elsewhere"),
     });
     this.pinned = new PinnedKeys(instances, host.store);
-    this.keysInMemory = keysInMemory(instances, host);
     this.pauses = new Pauses({ instances, loader, wheel, reply: this.#reply.bind(this), turns: this });
     const onUnreadable = this.pauses.reopenDamaged.bind(this.pauses);
     this.#outlines = new OutlineReads({ instances, loader, enqueue: this.enqueue.bind(this), onUnreadable });

@@ -84,6 +84,8 @@ export interface AskPlan {
    * without `atOnce` is refused in a transaction.
    */
   readonly atOnce?: (out: ReplyWriter, server: ServerState) => void;
+  /** Replaces this plan in a transaction. */
+  readonly asCall?: CallPlan;
   readonly begin: (answer: Answer, node: Services, server: ServerState) => void;
   readonly render: Renderer<string>;
 }

@@ -3,20 +3,22 @@
  * the master of a slot is here the node to ask first (cluster-view.ts); the other nodes of its group serve the slot
  * too.
  */
-import { slotOfName } from "../../base/hash-slot.js";
-import { databaseOf } from "../../base/key.js";
+import type { Key } from "../../base/key.js";
 import { SLOTS, slotOfKey } from "../../map/index.js";
 import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import type { ServerContext } from "../state/server-context.js";
 import { digitsAt, NOT_INTEGER } from "../../redis/plans/arguments.js";
-import { writeKeys } from "./cluster-scan.js";
 import { clusterNodeId, type Member, members, type SlotRange, slotRanges, slotsServed } from "../state/cluster-view.js";
 import { ANY_TIME, AS_CONNECTION, flags, help, ORDERED, VARYING } from "../../redis/plans/command-entry.js";
-import { refusalOfList } from "./incomplete-lists.js";
-import { type Handler, OK, reply, keylessEntries } from "../calls/plan.js";
+import { type Handler, OK, reply, type ServerFacts, keylessEntries } from "../calls/plan.js";
 import { type ReplyData, writeData } from "../../redis/plans/reply-data.js";
-import { findKeys } from "./scan.js";
+import { countPlan, keysPlan } from "./scan.js";
+import { filterOf, writeKeys } from "../../redis/commands/key-lists.js";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
+import type { Slots } from "../../replica/group-names.js";
+import { MOST_NAMES } from "../../services/keys/questions.js";
+import { type KeyFilter, RANKS } from "../../values/key-lists.js";
 
 const info = reply((out, context) => {
   const all = members(context);
@@ -110,24 +112,48 @@ function nodeLine(member: Member, ranges: readonly SlotRange[], epoch: number): 
 
 const keySlot: Handler = (args) => reply((out) => out.integer(slotOfKey(args.bytes(2))));
 
-const countKeysInSlot: Handler = (args, { database }, { service }) => {
-  const slot = slotAt(args);
+/** A transaction cannot wait for other nodes. It gets the keys that this node stores, in at most so many steps. */
+const STORED_STEPS = 20;
+
+/** As in Redis, a node has no keys in the slots of others. */
+function ifHeld(slot: number, { cluster: { layout, config } }: ServerFacts): Slots {
+  return layout.bySlot[slot]?.members.includes(config.nodeId) === true ? [{ first: slot, last: slot }] : [];
+}
+
+function writeStored(out: ReplyWriter, filter: KeyFilter, slot: number, most: number, server: ServerFacts): void {
+  const names = server.service?.groupNames(server.cluster.layout.bySlot[slot]?.number ?? -1) ?? null;
+  const keys: Key[] = [];
+  for (let [from, steps] = [0, 0]; names !== null && from < RANKS && keys.length < most; steps++) {
+    if (steps === STORED_STEPS || !names.source.hasAllVotes || filter.visible !== undefined) {
+      out.error("ERR this node cannot list the slot at once; send the command outside of a transaction");
+      return;
+    }
+    const page = names.list(filter, ifHeld(slot, server), from, MOST_NAMES);
+    keys.push(...page.keys);
+    from = page.next;
+  }
+  writeKeys(out, keys.slice(0, most));
+}
+
+const countKeysInSlot: Handler = (args, client, server) => {
+  const [slot, filter] = [slotAt(args), filterOf(client)];
   if (typeof slot !== "number") return slot;
-  const count = service?.countBySlot(database)[slot] ?? 0;
-  return reply((out) => out.integer(count));
+  const plan = countPlan(filter, ifHeld(slot, server));
+  if (filter.visible !== undefined) return plan;
+  return { ...plan, atOnce: (out) => out.integer(server.service?.countBySlot(filter.database)[slot] ?? 0) };
 };
 
-const getKeysInSlot: Handler = (args, { database }, { cluster, service }) => {
-  const slot = slotAt(args);
+const getKeysInSlot: Handler = (args, client, server) => {
+  const [slot, filter] = [slotAt(args), filterOf(client)];
   if (typeof slot !== "number") return slot;
-  const count = digitsAt(args, 3);
-  if (count === null) return NOT_INTEGER;
-  if (Number(count) < 0) return error("ERR Invalid number of keys");
-  const refusal = refusalOfList(cluster, (other) => other === slot);
-  if (refusal !== null) return refusal;
-  const found = findKeys(service, (key) => databaseOf(key) === database && slotOfName(key) === slot, Number(count));
-  if ("kind" in found) return found;
-  return reply((out) => writeKeys(out, found));
+  const digits = digitsAt(args, 3);
+  if (digits === null) return NOT_INTEGER;
+  const most = Number(digits);
+  if (most < 0) return error("ERR Invalid number of keys");
+  return {
+    ...keysPlan(filter, ifHeld(slot, server), most),
+    atOnce: (out) => writeStored(out, filter, slot, most, server),
+  };
 };
 
 function slotAt(args: Arguments): number | ErrorPlan {

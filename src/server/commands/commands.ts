@@ -6,7 +6,6 @@ import { CONFIG_COMMANDS } from "./config.js";
 import { CONNECTION_COMMANDS } from "./connection.js";
 import { DATA_COMMANDS } from "../../redis/commands/data-commands.js";
 import { DIAGNOSTIC_COMMANDS } from "./diagnostics.js";
-import { FLUSH_COMMANDS } from "./flush.js";
 import { INTROSPECTION_COMMANDS } from "./introspection.js";
 import type { Handler } from "../calls/plan.js";
 import { PLOG_COMMANDS } from "./plog.js";
@@ -25,7 +24,6 @@ export const COMMANDS: readonly CommandSpec<Handler>[] = [
   ...SCRIPTING_COMMANDS,
   ...DATA_COMMANDS,
   ...PLOG_COMMANDS,
-  ...FLUSH_COMMANDS,
   ...SCAN_COMMANDS,
   ...PUBSUB_COMMANDS,
   ...CLUSTER_COMMANDS,

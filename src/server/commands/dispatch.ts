@@ -35,12 +35,7 @@ export interface Session extends TransactionOwner {
   command: Command | null;
   lastCommand: string;
   knowsCluster: boolean;
-  /** See NodeWork. */
-  areWritesListed(): boolean;
 }
-
-/** The groups whose ordered commands list, count or flush keys. */
-const LISTING: ReadonlySet<string> = new Set(["generic", "server", "cluster"]);
 
 /** Commands that only cluster clients send. */
 const OF_CLUSTER_CLIENTS: ReadonlySet<string> = new Set([
@@ -74,7 +69,7 @@ export class Dispatcher {
     const { spec } = command;
     if (spec.keys.length === 0 && session.audience === "any" && OF_CLUSTER_CLIENTS.has(spec.name))
       session.knowsCluster = true;
-    if (spec.isOrdered && !(isSettled && (!LISTING.has(spec.group) || session.areWritesListed()))) return null;
+    if (spec.isOrdered && !isSettled) return null;
     const { transaction } = session;
     if (transaction !== null) {
       if (spec.name === "exec") {

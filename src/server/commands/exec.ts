@@ -44,7 +44,7 @@ export function planExec(client: TransactionOwner, transaction: Transaction, con
     const planned = denied ?? command.spec.handler?.(args, client, context) ?? NOT_ALLOWED;
     const plan = permittedPlan(planned, client, command, args, context);
     if (denied !== null || plan !== planned) refusals.push(plan);
-    return { ...queued, plan };
+    return { ...queued, plan: plan.kind === "ask" ? (plan.asCall ?? plan) : plan };
   });
   client.database = database; // a queued SELECT takes effect with the others
   const failed = all.find(({ plan }) => plan.kind === "error" && plan.isFailure === true);

@@ -5,13 +5,14 @@ import type { PlogReport } from "../../services/monitoring/cluster-report.js";
 import { plogReport } from "../../services/monitoring/plog-report.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import { keyAt } from "../../redis/plans/arguments.js";
-import { coversCluster } from "./cluster-scan.js";
 import { type AskPlan, type Handler, serverEntries } from "../calls/plan.js";
 import { writeData } from "../../redis/plans/reply-data.js";
 
 const plog: Handler = (args, client, server) => {
   const key = keyAt(args, 1, client);
-  const isElsewhere = coversCluster(client, server) && server.cluster.service?.holds(key) === false;
+  const { layout, config } = server.cluster;
+  const passesOn = client.audience === "single" || !layout.isMember(config.nodeId);
+  const isElsewhere = passesOn && server.cluster.service?.holds(key) === false;
   if (isElsewhere) return plogOfOthers(key);
   return { kind: "inspect", key, render: (out, views) => writeReport(out, plogReport(views)) };
 };

@@ -8,7 +8,6 @@ import type { Client, Watch } from "../state/client.js";
 import { type Arguments, StoredArguments } from "../../redis/resp/stored-arguments.js";
 import type { ServerContext } from "../state/server-context.js";
 import { keyAt, keysFrom } from "../../redis/plans/arguments.js";
-import { coversCluster } from "./cluster-scan.js";
 import { flags, keysAt, ORDERED } from "../../redis/plans/command-entry.js";
 import type { Command } from "../../redis/plans/command-table.js";
 import type { ManyKeys } from "../../redis/plans/many-keys.js";
@@ -109,8 +108,7 @@ export function queue(
   args: Arguments,
   context: ServerContext,
 ): Plan {
-  const { flags, name } = command.spec;
-  const isAllowed = !flags.includes("no_multi") && !(name === "dbsize" && coversCluster(client, context));
+  const isAllowed = !command.spec.flags.includes("no_multi");
   const refused = isAllowed ? transaction.add(command, args, client.watch, context) : failure(NOT_ALLOWED.text);
   if (refused === null) return QUEUED;
   transaction.isBroken = true;

@@ -188,10 +188,6 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     return this.#pipeline.work.isBlocked;
   }
 
-  areWritesListed(): boolean {
-    return this.#pipeline.work.areWritesListed(() => this.#schedule());
-  }
-
   // ---- changes by commands
 
   unblock(reply: "timeout" | "error"): void {

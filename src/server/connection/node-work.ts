@@ -15,7 +15,6 @@ import type { ServerContext } from "../state/server-context.js";
 import { idOfTag, indexOfTag, type PendingReply, tagOf } from "./pending-reply.js";
 import { roundOf } from "./rounds.js";
 import type { Services } from "../../services/services.js";
-import type { Key } from "../../base/key.js";
 import type { Denial } from "../../redis/access/rights.js";
 import { userNameOf } from "../state/client-lines.js";
 
@@ -46,8 +45,6 @@ export interface WorkOwner extends Waiter {
 }
 
 export class NodeWork implements ReplySink {
-  /** Whether lists of keys show all writes of this connection. */
-  #listed: "all" | "behind" | "catching up" = "all";
   readonly #context: ServerContext;
   readonly #client: Client;
   readonly #owner: WorkOwner;
@@ -123,40 +120,12 @@ export class NodeWork implements ReplySink {
     }
   }
 
-  // ---- lists of keys
-
-  /** False while a list or count of keys could miss a write of this connection. `onListed` is called when that has ended. */
-  areWritesListed(onListed: () => void): boolean {
-    const { node, recentWrites } = this.#context;
-    if (this.#listed !== "behind" || node === null) return this.#listed === "all";
-    const keys = recentWrites.take(this.#client.id);
-    this.#listed = "catching up";
-    node.commits.whenSettled(() => {
-      void node.clusterKeys.catchUp(keys).then(() => {
-        this.#listed = "all";
-        onListed();
-      });
-    });
-    return false;
-  }
-
-  #onWritten(key: Key): void {
-    this.#listed = "behind";
-    this.#context.recentWrites.add(this.#client.id, key);
-  }
-
-  readonly #onChanged = (keys: readonly Key[]): void => {
-    for (const key of keys) this.#onWritten(key);
-  };
-
   // ---- operations on single keys
 
   onWrite(tag: number, outcome: WriteOutcome): void {
     this.#context.admission.end();
     const pending = this.#owner.replies[idOfTag(tag)];
     if (pending === undefined) return;
-    const key = pending.plan?.kind === "write" ? pending.plan.key : pending.many?.keys[indexOfTag(tag)];
-    if (outcome.status === "ok" && key !== undefined) this.#onWritten(key);
     if (pending.many !== null) {
       pending.many.addWrite(outcome);
       this.#continueMany(pending, pending.many);
@@ -256,7 +225,6 @@ export class NodeWork implements ReplySink {
   #call(first: PendingReply, round: readonly PendingReply[], { executor }: Services): void {
     const { admission } = this.#context;
     const call = new ProgramCall(round.map(programOf), this.#client.resp3, this.#context);
-    call.onChanged = this.#onChanged;
     admission.begin(call.operations);
     const handle = executor.submit(call, (outcome) => {
       const ending = this.#blocking?.ending;

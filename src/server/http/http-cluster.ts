@@ -28,6 +28,7 @@ import { contentsOf } from "./key-contents.js";
 import { KeyOperations, recovering } from "./key-operations.js";
 import { keyOf, type RequestTarget } from "./request-target.js";
 import { send, sendError, sendJson } from "./responses.js";
+import { cursorOfRank, rankOfCursor } from "../../values/key-lists.js";
 
 const PLOG_PATH = "/v1/plog/";
 const CONTENTS_PATH = "/v1/contents/";
@@ -155,20 +156,19 @@ async function scanReport({ context: { node }, target, user, permit }: Call): Pr
   if (node === null) throw recovering();
   const { clusterKeys } = node;
   const cursor = target.query.get("cursor") ?? "0";
-  if (!/^\d{1,20}$/.test(cursor) || !clusterKeys.isCursor(BigInt(cursor))) {
+  if (!/^\d{1,20}$/.test(cursor)) {
     throw badRequest("?cursor takes 0, or the cursor of the last answer");
   }
   const pattern = Buffer.from(target.query.get("match") ?? "*").toString("latin1");
-  const page = await clusterKeys.page(BigInt(cursor), { database: databaseIn(target), pattern, count: SCAN_COUNT });
-  if (typeof page === "string") {
-    const [code = "ERR", ...words] = page.split(" ");
-    throw new HttpError(503, code, words.join(" "));
-  }
+  const filter = { database: databaseIn(target), pattern };
+  const page = await clusterKeys.readPage(filter, rankOfCursor(BigInt(cursor)), SCAN_COUNT);
+  if ("code" in page)
+    throw page.code === "ERR" ? badRequest(page.message) : new HttpError(503, page.code, page.message);
   return {
     keys: page.keys
       .filter((key) => user.rights.mayRead(key))
       .map((key) => encodeValue(Buffer.from(clientBytes(key), "latin1"))),
-    cursor: String(page.next),
+    cursor: cursorOfRank(page.next),
   };
 }
 

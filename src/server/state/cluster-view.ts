@@ -193,6 +193,13 @@ export function listedSlots(context: ClusterFacts): readonly boolean[] | null {
   return context.layout.groups.length === 1 ? null : recentRanges(context).own;
 }
 
+/** The same as intervals. Null: the node lists all keys of the cluster, as one in no group does. */
+export function listedIntervals(context: ClusterFacts): readonly SlotRange[] | null {
+  if (context.layout.groups.length === 1 || !context.layout.isMember(context.config.nodeId)) return null;
+  const { ranges, own } = recentRanges(context);
+  return ranges.filter((range) => range.members.slice(0, own === null ? undefined : 1).some(({ isSelf }) => isSelf));
+}
+
 export interface RoutedClient extends Pick<ClientFacts, "audience" | "watch"> {
   /**
    * The client can follow redirections: it uses the port for cluster clients, or has sent a command that only cluster

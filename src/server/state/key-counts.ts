@@ -1,4 +1,4 @@
-/** The number of keys that DBSIZE and INFO show for this node. */
+/** The number of keys that INFO shows for this node. */
 import { listedSlots } from "./cluster-view.js";
 import type { ServerContext } from "./server-context.js";
 

@@ -24,7 +24,6 @@ import { SlowLog } from "./slow-log.js";
 import { REDIS_VERSION } from "../../services/common/version.js";
 import { Users } from "./users.js";
 import { SharedScripts } from "./shared-scripts.js";
-import { RecentWrites } from "./recent-writes.js";
 import { RefusedClients } from "./refused-clients.js";
 import { portableRule } from "../../redis/plans/command-rule.js";
 import { AccessLog } from "./access-log.js";
@@ -50,7 +49,6 @@ export class ServerContext {
   readonly accessLog = new AccessLog();
   readonly clusterClients: ClusterClients = new ClusterClients(this);
   readonly rates = new Rates();
-  readonly recentWrites = new RecentWrites();
   readonly slowLog = new SlowLog();
   readonly latencyEvents = new LatencyEvents();
   /** Every open connection, oldest first. */

@@ -18,8 +18,8 @@ import { writeKeyValue } from "../../codec/key-value.js";
 import type { LoadedPage } from "../../executor/pages/pages.js";
 import type { Loaded } from "../../executor/transactions/commits.js";
 import type { ReadOutcome } from "../../values/operation.js";
-import type { ClusterKeysHost } from "../keys/cluster-keys.js";
-import { readEach } from "../keys/existing-keys.js";
+import type { KeysHost } from "../keys/questions.js";
+import { readEach } from "./read-each.js";
 import { encodeMessage } from "../common/node-message.js";
 import type { DiskPage, GroupKeys, KeyPage } from "../../replica/group-keys.js";
 import { DiskPages } from "./disk-pages.js";
@@ -32,7 +32,7 @@ const SILENCE_MS = 3000;
 const ANSWER_BYTES = 512 << 10;
 const NO_MEMBER = { problem: "LOADING this node does not serve the group" };
 
-type Host = Pick<ClusterKeysHost, "service" | "calls" | "admission" | "layout" | "nodeId"> &
+type Host = Pick<KeysHost, "service" | "calls" | "admission" | "layout" | "nodeId"> &
   WriteHost & { readonly mapVersion: () => number };
 
 export class BackupCalls {

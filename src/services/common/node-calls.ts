@@ -7,6 +7,7 @@ import { type Clock, every } from "../../base/clock.js";
 import { Calls } from "../../mesh/calls.js";
 import type { Relay } from "../../node/index.js";
 import { decodeMessage, encodeMessage } from "./node-message.js";
+import { runTask, type Task } from "../../base/task.js";
 
 /** Part of the wire format: append only. */
 const KINDS = [
@@ -122,11 +123,24 @@ export class NodeCalls {
    * which is sent as JSON unless it is bytes.
    */
   serve<Request>(kind: CallKind, shape: z.ZodType<Request>, run: (request: Request) => Promise<unknown>): void {
+    this.#serveBy(kind, shape, (request, done) => void run(request).then(done));
+  }
+
+  /** The same without promises, so that it also runs within a seed of the simulator. */
+  serveTask<Request>(kind: CallKind, shape: z.ZodType<Request>, run: (request: Request) => Task<unknown>): void {
+    this.#serveBy(kind, shape, (request, done) => runTask(this.#clock, run(request), done));
+  }
+
+  #serveBy<Request>(
+    kind: CallKind,
+    shape: z.ZodType<Request>,
+    run: (request: Request, done: (result: unknown) => void) => void,
+  ): void {
     this.handle(kind, (bytes, { progress, answer }) => {
       const request = decodeMessage(shape, bytes);
       if (request === null) return;
       const timer = every(this.#clock, PROGRESS_MS, progress);
-      void run(request).then((result) => {
+      run(request, (result) => {
         timer.cancel();
         answer(result instanceof Uint8Array ? result : encodeMessage(result));
       });

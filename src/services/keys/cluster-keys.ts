@@ -1,339 +1,208 @@
 /**
- * Lists the keys of a whole cluster of several groups, for clients that know a single address. No node has all keys. So
- * the client's node goes through the groups in order, and asks one member of each group for a page of keys.
- *
- * Every key belongs to one group, and all members of a group list its keys in the same order. So a listing contains
- * each key once. A client can continue it at another node, and if a member dies, another member continues it. A member
- * that reaches no majority of its group lists nothing, because it may have missed keys. If no member can list a group
- * completely, the listing fails.
- *
- * While slots move between groups, a listing can miss keys of those slots, or return them twice. Slots nearly always
- * move to a group that was added later, and later groups are listed later, so misses are rare.
+ * Lists and counts the keys of the cluster, from a majority of each group. docs/internals/lists.md has the rules. Between
+ * two pages, no node keeps anything of a list.
  */
 import { z } from "zod";
-import type { Clock } from "../../base/clock.js";
-import { databaseOf, type Key } from "../../base/key.js";
-import type { KnownMap } from "../../node/index.js";
-import type { KeyService } from "../../replica/service.js";
-import { NO_NAMESPACE } from "../../storage/namespace.js";
-import { PLACE_UNIT } from "../../storage/store.js";
-import { globMatches } from "../../base/glob.js";
-import type { Admission } from "../common/admission.js";
-import { sleep } from "../common/timers.js";
-import { readEach, selectExisting } from "./existing-keys.js";
-import type { NodeCalls } from "../common/node-calls.js";
-import { encodeMessage, keyShape } from "../common/node-message.js";
-import { prefixOfPattern } from "./key-prefix.js";
-import type { PageUnion } from "./page-union.js";
-import { majorityOf } from "../../paxos/quorum.js";
+import type { Key } from "../../base/key.js";
+import { runTask, type Task, waitFor, waitForAll } from "../../base/task.js";
+import type { Lister, ListProblem } from "../../executor/lists/list-loads.js";
+import type { SlotInterval } from "../../map/cluster-map.js";
+import { ALL_SLOTS, type MemberPage, type MemberTally, type Slots } from "../../replica/group-names.js";
+import { type KeyFilter, partOfPage, type RankedPage, RANKS } from "../../values/key-lists.js";
+import { type JoinedPage, joinPages, joinTallies, partsOf } from "./agreement.js";
+import { answerEarlierOrder, earlierOrderShape, type Estimate } from "./earlier-releases.js";
+import { findAbsent } from "./existing-keys.js";
+import { GroupPoll } from "./group-poll.js";
+import { type Answer, answerAsMember, type KeysHost, MOST_NAMES, type Question, questionShape } from "./questions.js";
 
-/** A member that reports nothing for this long is not waited for. */
-const SILENCE_MS = 1000;
+const RETRY_MS = 20;
+/** Each group is asked for this many names beyond its share, because the shares of a short page are far from equal. */
+const SPARE_NAMES = 10;
+/** A page ends when its names have this size. */
+const PAGE_BYTES = 1 << 20;
+/** A whole list is read in pages of this many names. */
+const WALK_NAMES = 2000;
+/** Whole lists beyond their first page. Further ones wait, which bounds the memory for their results. */
+const MOST_WALKS = 4;
+/** A count compares digests this often. Then it lists the slots that still differ. */
+const COUNT_ROUNDS = 8;
+/** A random key is drawn from this many neighbours. */
+const RANDOM_AMONG = 16;
 
-/** Pause before all members of a group are asked again. */
-const RETRY_MS = 50;
-/** A member waits this long for its disk to store what it has just learned. A full disk never does. */
-const STORE_MS = 1000;
-const FRESH_PER_ORDER = 256;
-/** One page covers at most this many groups. Most clusters have fewer groups, so a small cluster fits into one page. */
-const GROUPS_PER_PAGE = 8;
+const CLOSING: ListProblem = { code: "LOADING", message: "the node is closing" };
+const NO_MAP: ListProblem = { code: "LOADING", message: "this node does not know yet which nodes hold the keys" };
 
-const countShape = z.int().nonnegative();
-/** A decimal number: the place from which a group's keys are listed. Earlier releases refuse places from 2^60 on. */
-const placeShape = z
-  .string()
-  .regex(/^\d{1,20}$/)
-  .refine((text) => BigInt(text) < 2n ** 64n && BigInt(text) % PLACE_UNIT === 0n);
+const requestShape = z.union([questionShape, earlierOrderShape]);
 
-/**
- * Places in a namespace are below 2^60, and a cursor contains them unchanged. But the first group of a cluster can be
- * without a namespace, and many clients keep a cursor in a signed 64-bit number. So the cursor of a higher place has bit
- * 60 set, and keeps the place's four top bits in low bits, which are zero in all places. Earlier releases refuse it.
- */
-const HIGH = 2n ** 60n;
-const TOPS = 16n;
-
-function packPlace(place: bigint): bigint {
-  return place < HIGH ? place : HIGH + (place % HIGH) + (place / HIGH) * PLACE_UNIT;
-}
-
-function unpackPlace(packed: bigint): bigint {
-  if (packed < HIGH) return packed;
-  const top = (packed / PLACE_UNIT) % TOPS;
-  return top * HIGH + (packed % HIGH) - top * PLACE_UNIT;
-}
-
-/** What a member is asked for. */
-const orderShape = z.object({
-  group: countShape,
-  databases: z.array(countShape).readonly(),
-  /** The member only catches up on these keys. One before version 0.4.0 ignores them. */
-  fresh: z.array(keyShape).optional(),
-  /** Null: the member only counts the keys. */
-  list: z
-    .object({ pattern: z.string().nullable(), place: placeShape, count: countShape, type: z.string().nullish() })
-    .nullable(),
-});
-type Order = z.infer<typeof orderShape>;
-
-const listedShape = z.object({
-  keys: z.array(keyShape).readonly(),
-  examined: countShape,
-  /** Missing from an earlier release, which ignores `type` and holds only strings. */
-  knowsTypes: z.boolean().optional(),
-  /** Null: the group has no further keys. */
-  next: placeShape.nullable(),
-});
-const countedShape = z.object({ count: countShape });
-/** The member cannot answer, and another one may. */
-const refusedShape = z.object({ problem: z.string() });
-type Answer = z.infer<typeof listedShape> | z.infer<typeof countedShape> | z.infer<typeof refusedShape>;
-
-interface PlacedGroup {
-  readonly number: number;
-  readonly place: number;
-}
-
-export interface WantedKeys {
-  readonly database: number;
-  readonly pattern: string | null;
-  /** The kind of value. Default: any. */
-  readonly type?: string | null;
-  /** Index entries to examine. */
-  readonly count: number;
-  /** With it, a majority of each group lists its keys, so that no acknowledged write is missed. Default: one member. */
-  readonly union?: PageUnion;
-}
-
-export interface KeyPage {
-  readonly keys: readonly Key[];
-  /** 0n: this was the last page. Below 2^61. */
-  readonly next: bigint;
-}
-
-export interface ClusterKeysHost {
-  readonly service: KeyService;
-  readonly calls: NodeCalls;
-  readonly clock: Clock;
-  readonly random: () => number;
-  readonly admission: Admission;
-  readonly layout: KnownMap;
-  readonly nodeId: string;
-  readonly requestMs: number;
-  /** The number of hops to a node. */
-  readonly distanceTo: (nodeId: string) => number;
-}
-
-export class ClusterKeys {
-  readonly #host: ClusterKeysHost;
+export class ClusterKeys implements Lister {
+  readonly #host: KeysHost;
+  readonly #waitingWalks: (() => void)[] = [];
+  #walks = 0;
   #isClosed = false;
 
-  constructor(host: ClusterKeysHost) {
+  constructor(host: KeysHost) {
     this.#host = host;
-    host.calls.serve("keys", orderShape, (order) => this.#serve(order));
+    host.calls.serveTask("keys", requestShape, (request) => this.#serve(request));
   }
 
-  /** Requests in progress end with an error. */
+  *#serve(request: z.infer<typeof requestShape>): Task<unknown> {
+    const host = this.#host;
+    return "filter" in request ? answerAsMember(host, request) : yield* answerEarlierOrder(request, this, host.layout);
+  }
+
+  /** Lists in progress end with an error. */
   close(): void {
     this.#isClosed = true;
   }
 
-  /**
-   * The groups that hold keys. Each has a `place`, which identifies it in cursors. Normally the place is the group's
-   * number, so the removal of a group does not change the places of the others. If any number is too large for a
-   * cursor, each group's place is its index in the list of groups instead.
-   */
-  #groups(): readonly PlacedGroup[] {
-    const { groups, ranges } = this.#host.layout;
-    const holders = new Set(ranges.map(({ group }) => group));
-    const areSmall = groups.every(({ number }) => number < Number(PLACE_UNIT));
-    const placed = groups.map(({ number }, at) => ({ number, place: areSmall ? number : at }));
-    return placed.filter(({ number }) => holders.has(number));
+  /** Like `page`, for callers that use promises. */
+  readPage(filter: KeyFilter, from: number, count: number): Promise<RankedPage | ListProblem> {
+    return new Promise((resolve) => runTask(this.#host.clock, this.page(filter, from, count), resolve));
   }
 
-  /**
-   * A cursor is the sum of two parts: the group's `place`, which is below PLACE_UNIT, and the position among the
-   * group's keys, which is a multiple of PLACE_UNIT.
-   */
-  isCursor(cursor: bigint): boolean {
-    const { layout } = this.#host;
-    // A cursor can name a group that was removed after the cursor was returned.
-    const isKnown = layout.hasAddedGroups || Number(cursor % PLACE_UNIT) < layout.groups.length;
-    return cursor < 2n * HIGH && isKnown;
-  }
-
-  /** A random place in a random group. */
-  randomCursor(): bigint {
-    const groups = this.#groups();
-    const group = groups[Math.floor(this.#host.random() * groups.length)];
-    if (group === undefined) return 0n;
-    const places = this.#host.layout.group(group.number)?.space === NO_NAMESPACE ? TOPS * HIGH : HIGH;
-    return packPlace((places >> 32n) * BigInt(Math.floor(this.#host.random() * 2 ** 32))) + BigInt(group.place);
-  }
-
-  /** True if the page before this cursor has listed its groups completely. */
-  isBetweenGroups(cursor: bigint): boolean {
-    return cursor < PLACE_UNIT;
-  }
-
-  /** `cursor`: 0n, or `next` of the page before. Resolves with the text of an error if a group does not answer. */
-  async page(cursor: bigint, { database, pattern, type, count, union }: WantedKeys): Promise<KeyPage | string> {
-    const keys: Key[] = [];
-    const first = Number(cursor % PLACE_UNIT);
-    const groups = this.#groups().filter(({ place }) => place >= first);
-    let within = groups[0]?.place === first ? unpackPlace(cursor - BigInt(first)) : 0n;
-    let left = count;
-    for (const [at, { number, place }] of groups.entries()) {
-      if (left <= 0 || at === GROUPS_PER_PAGE) return { keys, next: BigInt(place) };
-      const list = { pattern, type, place: String(within), count: left };
-      const needed = union === undefined ? 1 : majorityOf(this.#host.layout.membersOf(number).length);
-      const pages = await this.#ask({ group: number, databases: [database], list }, listedShape, needed);
-      if (typeof pages === "string") return pages;
-      const listed = union?.join(pages) ?? pages[0];
-      if (pages[0].knowsTypes === true || (type ?? "string") === "string") keys.push(...listed.keys);
-      if (listed.next !== null) return { keys, next: packPlace(BigInt(listed.next)) + BigInt(place) };
-      left -= listed.examined;
-      within = 0n;
-    }
-    return { keys, next: 0n };
-  }
-
-  /** The number of keys in the databases, or the text of an error. */
-  async count(databases: readonly number[]): Promise<number | string> {
-    const orders = this.#groups().map(({ number }) => ({ group: number, databases, list: null }));
-    let sum = 0;
-    for (const counted of await Promise.all(orders.map((order) => this.#ask(order, countedShape)))) {
-      if (typeof counted === "string") return counted;
-      sum += counted[0].count;
-    }
-    return sum;
-  }
-
-  /** Resolves when the members that would list these keys have their newest states, or have failed to get them. */
-  async catchUp(keys: Iterable<Key>): Promise<void> {
-    const { layout, nodeId, service } = this.#host;
-    const byGroup = new Map<number, Key[]>();
-    for (const key of keys) {
-      const group = layout.groupOf(key);
-      if (byGroup.get(group)?.push(key) === undefined) byGroup.set(group, [key]);
-    }
-    const inform = async (member: string, group: number, all: readonly Key[]): Promise<void> => {
-      for (let at = 0; at < all.length; at += FRESH_PER_ORDER) {
-        const answer = await this.#askMember(member, {
-          group,
-          databases: [],
-          list: null,
-          fresh: all.slice(at, at + FRESH_PER_ORDER),
-        });
-        if (!countedShape.safeParse(answer).success) return;
+  /** The matches among about `count` keys that have the fixed start of the pattern. */
+  *page(filter: KeyFilter, from: number, count: number, slots = ALL_SLOTS): Task<RankedPage | ListProblem> {
+    const page = { keys: [] as Key[], ranks: [] as number[], next: from };
+    for (let [left, bytes] = [count, 0]; left >= 1 && page.next < RANKS && bytes < PAGE_BYTES; ) {
+      const joined = yield* this.#askForNames(filter, page.next, left, slots);
+      if ("code" in joined) return joined;
+      const { keys, ranks, next } = partOfPage(joined, 0, count - page.keys.length);
+      const absent = yield* this.absentAmong(
+        keys.filter((key) => joined.doubtful.has(key)),
+        filter,
+      );
+      if ("code" in absent) return absent;
+      for (const [at, key] of keys.entries()) {
+        if (absent.has(key)) continue;
+        page.keys.push(key);
+        page.ranks.push(ranks[at] ?? 0);
+        bytes += key.length;
       }
+      page.next = next;
+      left -= Math.max(joined.examined, keys.length, 1);
+    }
+    return page;
+  }
+
+  *walk(
+    filter: KeyFilter,
+    from: number,
+    visit: (page: RankedPage) => boolean,
+    slots = ALL_SLOTS,
+  ): Task<ListProblem | null> {
+    let page = yield* this.page(filter, from, WALK_NAMES, slots);
+    if ("code" in page) return page;
+    if (!visit(page) || page.next === RANKS) return null;
+    if (++this.#walks > MOST_WALKS) yield (resume) => this.#waitingWalks.push(resume);
+    do page = yield* this.page(filter, page.next, WALK_NAMES, slots);
+    while (!("code" in page) && visit(page) && page.next < RANKS);
+    this.#walks--;
+    this.#waitingWalks.shift()?.();
+    return "code" in page ? page : null;
+  }
+
+  /** Of the filter, only `database` and `visible` may be set. Expired keys can count until they are removed (L4). */
+  *count(filter: KeyFilter, slots = ALL_SLOTS): Task<number | ListProblem> {
+    const isTally = (answer: Answer | Estimate): answer is MemberTally | Estimate =>
+      "counts" in answer || "count" in answer;
+    let [count, open] = [0, slots];
+    for (let round = 0; round < COUNT_ROUNDS && filter.visible === undefined && this.#problem() === null; round++) {
+      const questions = this.#byGroup(open).map((part) => ({ ...part, filter, page: null }));
+      const answers = yield* this.#poll(questions, isTally);
+      if ("code" in answers && answers.code !== "BUSY") break;
+      if (!("code" in answers)) {
+        const joined = questions.map((question, at) => joinTallies(answers[at] ?? [], question.slots));
+        const absent = yield* this.absentAmong(
+          joined.flatMap(({ doubtful }) => doubtful),
+          filter,
+        );
+        if ("code" in absent) return absent;
+        count = joined.reduce((sum, one) => sum + one.count, count - absent.size);
+        open = joined.flatMap((one) => one.open).sort((a, b) => a.first - b.first);
+        if (open.length === 0) return count;
+        if (joined.reduce((sum, one) => sum + one.openCount, count) <= MOST_NAMES) break;
+        open = open.flatMap(partsOf);
+      }
+      yield (resume) => this.#host.clock.after("code" in answers ? RETRY_MS : 1 + round, resume);
+    }
+    const add = ({ keys }: RankedPage): boolean => {
+      count += keys.length;
+      return true;
     };
-    // Any member can be the one that lists a key. A node that holds all keys lists by itself.
-    const isAsked = (id: string): boolean => id === nodeId || (!layout.holdsAllKeys(nodeId) && service.isReachable(id));
-    await Promise.all(
-      [...byGroup].flatMap(([group, all]) =>
-        layout
-          .membersOf(group)
-          .filter(isAsked)
-          .map((id) => inform(id, group, all)),
-      ),
-    );
+    return (yield* this.walk(filter, 0, add, open)) ?? count;
   }
 
-  /** A strong read makes this node fetch what it lacks. */
-  async #learn(group: number, keys: readonly Key[]): Promise<Answer> {
-    const { service, admission, clock } = this.#host;
-    const states: { readonly found: boolean; readonly position: number }[] = [];
-    const problem = await readEach(
-      service,
-      admission,
-      keys,
-      (at, { found, position }) => (states[at] = { found, position }),
-    );
-    if (problem !== null) return { problem };
-    const untilMs = clock.tick() + STORE_MS;
-    for (const [at, key] of keys.entries()) {
-      const state = states[at];
-      while (state !== undefined && !this.#isClosed && service.groupKeys(group)?.reflects(key, state) === false) {
-        if (clock.tick() > untilMs) return { problem: "BUSY the disk is behind" };
-        await sleep(clock, 1);
+  /** Null: no key matches. */
+  *randomKey(filter: KeyFilter): Task<Key | null | ListProblem> {
+    const { random } = this.#host;
+    const start = Math.floor(random() * RANKS);
+    const found = new Set<Key>();
+    let count = RANDOM_AMONG;
+    for (const [from, end] of [
+      [start, RANKS],
+      [0, start],
+    ] as const) {
+      for (let next = from; next < end && found.size < RANDOM_AMONG; count = Math.min(2 * count, WALK_NAMES)) {
+        const page = yield* this.page(filter, next, count);
+        if ("code" in page) return page;
+        for (const key of page.keys) found.add(key);
+        next = page.next;
       }
     }
-    return { count: 0 };
+    return [...found][Math.floor(random() * found.size)] ?? null;
   }
 
-  /** Asks the members of a group one after the other, and repeats that until `needed` have answered or time is up. */
-  async #ask<Expected>(
-    order: Order,
-    shape: z.ZodType<Expected>,
-    needed = 1,
-  ): Promise<readonly [Expected, ...Expected[]] | string> {
-    const { requestMs, service, nodeId, layout, distanceTo } = this.#host;
-    // The nearest member is asked first, as it is for operations on the group's keys.
-    const members = layout.membersOf(order.group).toSorted((a, b) => distanceTo(a) - distanceTo(b));
-    const untilMs = this.#host.clock.tick() + requestMs;
-    let problem = `NOQUORUM no answer from ${members.join(", ")}, which hold a part of the keys`;
-    const answers = new Map<string, Expected>();
-    do {
-      const running = members.filter((id) => id === nodeId || service.isReachable(id));
-      // Waiting for a member that seems to be down costs time, so such members are asked last.
-      for (const member of [...running, ...members]) {
-        if (this.#isClosed) return "LOADING the node is closing";
-        if (answers.has(member)) continue;
-        const answer = await this.#askMember(member, order);
-        const expected = shape.safeParse(answer);
-        if (expected.success && answers.size + 1 >= needed) return [expected.data, ...answers.values()];
-        if (expected.success) answers.set(member, expected.data);
-        problem = refusedShape.safeParse(answer).data?.problem ?? problem;
+  *absentAmong(keys: readonly Key[], filter: KeyFilter): Task<ReadonlySet<Key> | ListProblem> {
+    if (keys.length === 0) return new Set();
+    return yield* waitFor<ReadonlySet<Key> | ListProblem>((done) => findAbsent(this.#host, keys, filter, done));
+  }
+
+  /** Repeats the question, each time by the newest map, until all groups have answered or time is up. */
+  *#askForNames(filter: KeyFilter, from: number, count: number, slots: Slots): Task<JoinedPage | ListProblem> {
+    const { clock, requestMs, service } = this.#host;
+    const isPage = (answer: Answer | Estimate): answer is MemberPage => "ranks" in answer && answer.next > from;
+    const untilTick = clock.tick() + requestMs;
+    for (;;) {
+      const problem = this.#problem();
+      if (problem !== null) return problem;
+      const parts = this.#byGroup(slots);
+      const page = { from, limit: Math.min(MOST_NAMES, Math.ceil(count / parts.length) + SPARE_NAMES) };
+      const answers = yield* this.#poll(
+        parts.map((part) => ({ ...part, filter, page })),
+        isPage,
+      );
+      if (!("code" in answers)) return joinPages(answers, from);
+      if (answers.code === "ERR" || clock.tick() >= untilTick || service.isCutOff) return answers;
+      yield (resume) => clock.after(RETRY_MS, resume);
+    }
+  }
+
+  #problem(): ListProblem | null {
+    return this.#isClosed ? CLOSING : this.#host.layout.ranges.length === 0 ? NO_MAP : null;
+  }
+
+  *#poll<Wanted extends Answer | Estimate>(
+    questions: readonly Question[],
+    isWanted: (answer: Answer | Estimate) => answer is Wanted,
+  ): Task<readonly (readonly Wanted[])[] | ListProblem> {
+    const polls = questions.map((question) => new GroupPoll(this.#host, question, isWanted));
+    const answers: (readonly Wanted[])[] = [];
+    for (const result of yield* waitForAll(polls.map((poll) => poll.begin.bind(poll)))) {
+      if ("code" in result) return result;
+      answers.push(result);
+    }
+    return answers;
+  }
+
+  #byGroup(wanted: Slots): readonly Pick<Question, "group" | "slots">[] {
+    const byGroup = new Map<number, SlotInterval[]>();
+    for (const range of this.#host.layout.ranges) {
+      for (const { first, last } of wanted) {
+        if (last < range.first || first > range.last) continue;
+        const common = { first: Math.max(first, range.first), last: Math.min(last, range.last) };
+        if (byGroup.get(range.group)?.push(common) === undefined) byGroup.set(range.group, [common]);
       }
-      await sleep(this.#host.clock, RETRY_MS);
-    } while (this.#host.clock.tick() <= untilMs && !service.isCutOff);
-    return problem;
-  }
-
-  async #askMember(member: string, order: Order): Promise<unknown> {
-    const { nodeId, calls } = this.#host;
-    if (member === nodeId) return this.#serve(order);
-    // Only members that run an earlier release read `isStrict`. It makes them answer only if they have compared their
-    // keys with the other members.
-    const request = encodeMessage({ ...order, isStrict: true });
-    return (await calls.query("keys", [member], request, z.unknown(), SILENCE_MS)).get(member);
-  }
-
-  /** Answers as a member of the group. */
-  async #serve({ group: number, databases, list, fresh }: Order): Promise<Answer> {
-    if (fresh !== undefined) return this.#learn(number, fresh);
-    const { service, admission, layout, nodeId } = this.#host;
-    const members = layout.membersOf(number);
-    const reached = members.filter((id) => id === nodeId || service.isReachable(id));
-    if (reached.length * 2 <= members.length) {
-      return { problem: `NOQUORUM ${nodeId} reaches no majority of the nodes that hold a part of the keys` };
     }
-    const held = service.groupKeys(number);
-    if (held?.isComplete !== true || !held.hasCompared) {
-      return { problem: `LOADING ${nodeId} does not have all data yet` };
-    }
-    if (list === null) {
-      const { bySlot } = layout;
-      const isOwn = (slot: number): boolean => bySlot[slot]?.number === number;
-      return { count: databases.reduce((sum, database) => sum + countIf(isOwn, service.countBySlot(database)), 0) };
-    }
-    const { pattern } = list;
-    const found: Key[] = [];
-    const visit = (key: Key): void => {
-      // While slots move, a member has keys that its group holds no more, or not yet.
-      if (!databases.includes(databaseOf(key)) || layout.groupOf(key) !== number) return;
-      if (pattern === null || globMatches(pattern, key.slice(1))) found.push(key);
-    };
-    const prefix = databases.length === 1 ? prefixOfPattern(databases[0] ?? 0, pattern) : "";
-    const { examined, next } = held.list(BigInt(list.place), list.count, visit, prefix);
-    const existing = await selectExisting(service, admission, found, list.type);
-    return "problem" in existing
-      ? existing
-      : { ...existing, examined, knowsTypes: true, next: next === null ? null : String(next) };
+    return [...byGroup].map(([group, slots]) => ({ group, slots }));
   }
-}
-
-function countIf(isCounted: (slot: number) => boolean, bySlot: Uint32Array): number {
-  return bySlot.reduce((keys, count, slot) => (isCounted(slot) ? keys + count : keys), 0);
 }

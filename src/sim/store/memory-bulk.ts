@@ -5,6 +5,7 @@ import type { BulkAccess, BulkValues, RecordName } from "../../storage/bulk.js";
 import type { Cursor, KeyVisitor } from "../../storage/store.js";
 import type { MemoryDisk, MemoryRecord } from "./memory-disk.js";
 import { MemoryCursor } from "./memory-scan.js";
+import { MemoryNames } from "./memory-names.js";
 
 // Byte 1 of a header, as the engine reads it.
 const [FLAG_CHOSEN, FLAG_ENTRY] = [1, 4];
@@ -15,12 +16,13 @@ export interface BulkHost {
   readonly loadCache: () => void;
 }
 
-export class MemoryBulk implements BulkAccess {
+export class MemoryBulk extends MemoryNames implements BulkAccess {
   readonly #host: BulkHost;
   readonly #handles = new Map<Key, number>();
   readonly #keys: Key[] = [];
 
   constructor(host: BulkHost) {
+    super(() => host.disk.keys);
     this.#host = host;
   }
 

@@ -5,6 +5,7 @@ import type { DiskTools, Medium } from "./disk-tools.js";
 import { LAYOUT, layoutDifference } from "./layout.js";
 import { StoreOpenError } from "../errors.js";
 import type { MergeOptions, ScrubOptions } from "../store.js";
+import type { NameAccess } from "../names.js";
 
 export interface AddonVolume {
   readonly path: string;
@@ -60,7 +61,7 @@ export interface AddonFailure {
 }
 
 /** The calls on an open store. native/binding/store_calls.h describes them. */
-export interface StoreCalls {
+export interface StoreCalls extends NameAccess {
   load(
     request: ArrayBuffer,
     requestBytes: number,

@@ -5,6 +5,7 @@ import type { Cursor, KeyVisitor } from "../store.js";
 import type { OpenHandle } from "./addon.js";
 import { NativeCursor, visitScanned } from "./native-cursor.js";
 import { RequestWriter } from "./request-writer.js";
+import type { StoredNames, StoredTally } from "../names.js";
 
 /** A call of `read`, whose records have consecutive tags. */
 interface Reading {
@@ -57,6 +58,18 @@ export class NativeBulk implements BulkAccess {
 
   visitHandles(handles: readonly number[], visit: KeyVisitor): void {
     visitScanned(this.#handle.visitHandles(new Float64Array(handles).buffer), visit);
+  }
+
+  indexNames(limit: number): boolean {
+    return this.#handle.indexNames(limit);
+  }
+
+  listNames(prefix: string, from: number, limit: number, slots?: ArrayBuffer): StoredNames {
+    return this.#handle.listNames(prefix, from, limit, slots);
+  }
+
+  tallyNames(database: string): StoredTally | null {
+    return this.#handle.tallyNames(database);
   }
 
   listUndecided(cursor: Cursor, limit: number): Float64Array {

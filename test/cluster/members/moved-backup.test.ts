@@ -44,9 +44,7 @@ async function expectValues(nodes: readonly ClusterNode[], values: ReadonlyMap<s
     [...values.keys()].map(async (key) => [key, await answered(client, "GET", key)] as const),
   );
   expect(new Map(found)).toEqual(values);
-  // Each node counts the slots for which it is listed first.
-  const counts = await Promise.all(clients.map((one) => answered(one, "DBSIZE")));
-  expect(counts.reduce<number>((sum, count) => sum + Number(count), 0)).toBe(values.size);
+  for (const one of clients) expect(await answered(one, "DBSIZE")).toBe(values.size);
   for (const one of clients) one.close();
 }
 

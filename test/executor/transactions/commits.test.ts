@@ -10,6 +10,7 @@ import { LONG } from "../../support/cluster.mjs";
 import { engineMedium } from "../../verification/swarm/engine-medium.js";
 import { replaced } from "../../verification/swarm/mutants/replaced.js";
 import { Scene, text } from "./scene.js";
+import { storedKeys } from "../../support/stored-keys.js";
 
 const append = (value: string): Operation => ({ kind: "append", value: Buffer.from(value), maxBytes: 1 << 20 });
 const OLD = { a: text("old"), b: text("old") };
@@ -64,7 +65,7 @@ describe("a transaction", () => {
     scene.stopBefore("commit", 1, { a: null, b: null });
     scene.run(50);
     const listed: string[] = [];
-    scene.node(2).scanKeys(0n, 1000, (key) => listed.push(key), "u");
+    listed.push(...storedKeys(scene.node(2)));
     expect(listed.sort()).toEqual(["ua", "ub"]);
   });
 

@@ -80,21 +80,6 @@ function duplicate(name: string): Reply {
 
 playSessions("commands answer as Redis does", SESSIONS);
 
-describe("KEYS", () => {
-  it("is refused at a node whose index is full of deleted keys", async () => {
-    const { client } = await startTestServer();
-    for (let round = 0; round < 21; round++) {
-      const keys = Array.from({ length: 1000 }, (_, index) => `k${round}.${index}`);
-      client.send(["MSET", ...keys.flatMap((key) => [key, ""])], ["DEL", ...keys]);
-    }
-    await client.receiveMany(42);
-    expect(await client.ask("DBSIZE")).toBe(0);
-    expect(await client.ask("KEYS", "*")).toEqual({
-      error: "ERR this node holds too many keys to search all of them (at most 10000); use SCAN",
-    });
-  });
-});
-
 describe("SCAN", () => {
   it("returns every key exactly once", async () => {
     const { client } = await startTestServer();

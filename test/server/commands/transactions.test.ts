@@ -85,7 +85,7 @@ const SESSIONS: Sessions = {
     ["PING x", QUEUED],
     ["EXEC", [bulk("x")]],
     ["MULTI", OK],
-    ["SCAN 0", error("ERR Command not allowed inside a transaction")],
+    ["MONITOR", error("ERR Command not allowed inside a transaction")],
     ["EXEC", ABORTED],
   ],
   "a transaction uses several keys, kinds and databases": [

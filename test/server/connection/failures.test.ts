@@ -93,7 +93,7 @@ describe("a failure", () => {
       ["GETEX", "other", "EX", "60"],
       ["SETRANGE", "n", "2000000", "x"],
       ["SETBIT", "n", "20000000", "1"],
-      ["KEYS", "*"],
+      ["PLOG", "n"],
       ["RESTORE", "other", "0", "x"],
     ]) {
       client.send(...multi(["INCR", "n"], words));

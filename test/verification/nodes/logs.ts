@@ -180,7 +180,7 @@ class LogWorkload implements Workload {
       database: this.#databaseOf(nodeId, applied, clock),
       list: (cursor, done) =>
         done(
-          random.chance(0.1) ? null : { keys: LOG_KEYS.slice(Number(cursor), Number(cursor) + 2), next: 2n - cursor },
+          random.chance(0.1) ? null : { keys: LOG_KEYS.slice(Number(cursor), Number(cursor) + 2), next: 2 - cursor },
         ),
       onFailure: (key, failure) => {
         if (failure.status === "thrown" && failure.error instanceof PlogError)

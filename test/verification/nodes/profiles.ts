@@ -11,6 +11,7 @@ import { REPLACEMENT_MUTANTS } from "./replacement-mutants.js";
 import { ROUTER_MUTANTS } from "./router-mutants.js";
 import { STRUCTURES } from "./structures/profile.js";
 import { TRANSACTIONS } from "./transactions/profile.js";
+import { LISTS } from "./lists/profile.js";
 
 const workload: Profile["workload"] = (world) => new KeyWorkload(world);
 
@@ -81,4 +82,5 @@ export const NODE_PROFILES: readonly Profile[] = [
   TRANSACTIONS,
   MIXED,
   CONNECTIONS,
+  LISTS,
 ];

@@ -96,6 +96,9 @@ class DrivenHandle implements OpenHandle {
   readonly keyHash: OpenHandle["keyHash"];
   readonly digests: OpenHandle["digests"];
   readonly buildOrder: OpenHandle["buildOrder"];
+  readonly indexNames: OpenHandle["indexNames"];
+  readonly listNames: OpenHandle["listNames"];
+  readonly tallyNames: OpenHandle["tallyNames"];
   readonly range: OpenHandle["range"];
   readonly countLive: OpenHandle["countLive"];
   readonly listPlaces: OpenHandle["listPlaces"];
@@ -123,6 +126,9 @@ class DrivenHandle implements OpenHandle {
     this.keyHash = below.keyHash.bind(below);
     this.digests = below.digests.bind(below);
     this.buildOrder = below.buildOrder.bind(below);
+    this.indexNames = below.indexNames.bind(below);
+    this.listNames = below.listNames.bind(below);
+    this.tallyNames = below.tallyNames.bind(below);
     this.range = below.range.bind(below);
     this.countLive = below.countLive.bind(below);
     this.listPlaces = below.listPlaces.bind(below);

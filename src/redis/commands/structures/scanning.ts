@@ -3,11 +3,11 @@
  * Redis, a compact structure is returned in one step.
  */
 import type { ScanStep } from "../../../values/structures/member-hash.js";
-import { globMatches } from "../../../base/glob.js";
 import type { DataHandler } from "../../plans/data-plan.js";
 import type { DataType } from "./data-types.js";
 import { writeItems } from "./shapes.js";
 import { command, refuse, SYNTAX, type Words } from "../../plans/words.js";
+import { matchesWithin, MAX_MATCH_STEPS } from "../../../values/key-lists.js";
 
 const USUAL = { pattern: "*", count: 10 };
 /** A larger COUNT is reduced to this. */
@@ -29,6 +29,9 @@ function optionsOf(words: Words): typeof USUAL {
   return { pattern, count };
 }
 
+/** No usual pattern needs more, so such work does not count towards the limit. */
+const STEPS_PER_BYTE = 8;
+
 export function scanning<Item, Structure extends Scannable<Item>>(
   type: DataType<Structure>,
   whole: (structure: Structure) => readonly Item[],
@@ -40,7 +43,9 @@ export function scanning<Item, Structure extends Scannable<Item>>(
       const { pattern, count } = structure.size === 0 ? USUAL : optionsOf(words);
       const step =
         cursor === 0 && structure.isCompact() ? { items: whole(structure), cursor } : structure.scan(cursor, count);
-      const matching = step.items.map(textsOf).filter(([name]) => pattern === "*" || globMatches(pattern, name));
+      const all = step.items.map(textsOf);
+      const work = { steps: all.reduce((steps, [name]) => steps + STEPS_PER_BYTE * name.length, MAX_MATCH_STEPS) };
+      const matching = all.filter(([name]) => matchesWithin(pattern, name, work));
       out.array(2);
       out.latin1(String(step.cursor));
       writeItems(out, matching.flat());

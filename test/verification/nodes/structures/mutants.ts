@@ -12,6 +12,7 @@ import { type Sealed, Tree } from "../../../../src/values/structures/tree.js";
 import { replaced } from "../../swarm/mutants/replaced.js";
 import type { NodesMutant, NodesPlan } from "../profile.js";
 import { Mishaps } from "./mishaps.js";
+import { storedKeys } from "../../../support/stored-keys.js";
 
 type Undo = () => void;
 type Method = (...args: never[]) => unknown;
@@ -102,7 +103,8 @@ function believeOwnStore(applies: (how: "past" | "strong") => boolean): Undo {
   return atEachNode((node) =>
     wrap(node.commits, "load", (load) => (keys, how, done) => {
       const lacking = new Set(applies(how) ? keys.filter(isUserKey) : []);
-      if (lacking.size > 0) node.scanKeys(0n, 100_000, (key) => lacking.delete(key));
+      if (lacking.size > 0)
+        for (const key of node.groupStats().flatMap(({ group }) => storedKeys(node, group))) lacking.delete(key);
       const believed = (one: Loaded, at: number): Loaded =>
         one.status === "ok" && lacking.has(keys[at] as Key) ? { ...one, content: null } : one;
       load(keys, lacking.size > 0 ? "strong" : how, (all) => done(all.map(believed)));

@@ -177,6 +177,7 @@ class CommandKeys implements Keyspace {
   readonly random = unused;
   readonly apply = unused;
   readonly copy = unused;
+  readonly lists = unused;
   readonly stampOf = unused;
   readonly isUnchanged = unused;
   readonly notify = (): void => undefined;

@@ -1,0 +1,111 @@
+// Lists and counts of names (D33), against a model.
+#include <map>
+#include <set>
+#include <thread>
+
+#include "test/cases/index_fixture.h"
+#include "test/fixture.h"
+#include "test/harness.h"
+
+namespace plogdb::test {
+namespace {
+
+constexpr uint32_t kHashOffset = 40;
+
+void SetPresence(KeyIndex* index, const std::string& key, uint64_t lsn, Presence presence) {
+  Record record = MakeRecord(lsn, lsn, lsn);
+  record.key = key;
+  record.header[0] = presence == Presence::kLive ? kLiveClass : 2;
+  record.header[kFlagsOffset] = presence == Presence::kDoubtful ? kEntryFlag : kChosenFlag | kEntryFlag;
+  record.header[kHeaderFormatOffset] = kDeadlineFormat;
+  DeadRecords dead;
+  index->Apply(record, HashOf(key), false, &dead);
+}
+
+using Presences = std::map<std::string, Presence>;
+
+Presences ListAll(const KeyIndex& index, const std::string& prefix, size_t limit, size_t* pages = nullptr) {
+  Presences found;
+  for (uint32_t from = 0; from < kRanks;) {
+    NamePage page;
+    index.ListNames({prefix, from, limit, {}}, &page);
+    for (size_t i = 0; i < page.keys.size(); ++i) {
+      CHECK(page.facts[i].rank >= from && page.facts[i].rank < page.next);
+      CHECK(found.emplace(page.keys[i], page.facts[i].live_until > 0 ? Presence::kLive : Presence::kDoubtful).second);
+    }
+    from = page.next;
+    if (pages != nullptr) ++*pages;
+  }
+  return found;
+}
+
+CASE("threads: names that are indexed during writes are listed and counted exactly (D33)") {
+  const std::array<std::string, 3> databases = {"u", std::string("\xff\0u", 3), "\xff\x0f\x01"};
+  KeyIndex index(0, kHashOffset);
+  std::array<Presences, 2> models;
+  const auto write = [&](size_t writer, uint64_t first, uint32_t percent_deleted) {
+    SimRandom random(settings().seed + writer + first);
+    for (uint64_t lsn = first; lsn < first + 40'000; ++lsn) {
+      const std::string key = databases[random.Below(5) % 4 % 3] + std::to_string(2 * random.Below(9'000) + writer);
+      models[writer].erase(key);
+      if (!random.Chance(percent_deleted)) {
+        SetPresence(&index, key, lsn, models[writer][key] = random.Chance(20) ? Presence::kDoubtful : Presence::kLive);
+      } else if (random.Chance(50)) {
+        SetPresence(&index, key, lsn, Presence::kAbsent);
+      } else {
+        Drop(&index, key, lsn);
+      }
+    }
+  };
+  const auto compare = [&](const std::string& prefix, size_t limit) {
+    Presences expected;
+    for (const auto& model : models) {
+      for (auto it = model.lower_bound(prefix); it != model.end() && it->first.starts_with(prefix); ++it)
+        expected.insert(*it);
+    }
+    CHECK(ListAll(index, prefix, limit) == expected);
+    return expected;
+  };
+  write(0, 1, 10);
+  compare("u1", 100);
+  for (const uint32_t percent_deleted : {10u, 95u, 100u}) {
+    std::thread one(write, 0, percent_deleted * 100'000, percent_deleted);
+    std::thread other(write, 1, percent_deleted * 100'000, percent_deleted);
+    while (!index.IndexNames(50)) ListAll(index, databases[1] + "77", 1000);
+    one.join();
+    other.join();
+    for (const std::string& database : databases) {
+      for (const char* start : {"1", "25", "777", "x"}) compare(database + start, 7);
+      const Presences all = compare(database, 100);
+      NameTally tally;
+      REQUIRE(index.TallyNames(database, &tally));
+      size_t keys = 0;
+      size_t doubtful = tally.doubtful.size();
+      for (const SlotTally& slot : tally.tallies) {
+        keys += slot.keys;
+        doubtful += slot.unnamed;
+      }
+      for (const auto& [key, presence] : all) doubtful -= presence == Presence::kDoubtful ? 1 : 0;
+      CHECK(keys == all.size() && doubtful == 0);
+    }
+  }
+}
+
+CASE("names with a rare prefix come in one page, and long names cost a few bytes each (D33)") {
+  constexpr uint64_t kKeys = 100'000;
+  const std::string start = "u" + std::string(60, 'x');
+  KeyIndex index(0, kHashOffset);
+  for (uint64_t i = 1; i <= kKeys; ++i) SetPresence(&index, start + std::to_string(i) + start, i, Presence::kLive);
+  StoreStats before;
+  StoreStats after;
+  index.AddStats(&before);
+  while (!index.IndexNames(1000)) {
+  }
+  index.AddStats(&after);
+  CHECK(after.index_bytes - before.index_bytes < 9 * kKeys);
+  size_t pages = 0;
+  CHECK(ListAll(index, start + "4711", 12, &pages).size() == 11 && pages == 1);
+}
+
+}  // namespace
+}  // namespace plogdb::test

@@ -1,0 +1,110 @@
+/** One replica's part in a list or count of keys: what its durable records say. A majority of such answers decides (L2). */
+import { SLOTS } from "../base/hash-slot.js";
+import { databaseNamespace, type Key } from "../base/key.js";
+import type { SlotInterval } from "../map/cluster-map.js";
+import type { NameAccess } from "../storage/names.js";
+import { KINDS } from "../values/content.js";
+import { hasType, type KeyFilter, MAX_MATCH_STEPS, NameFilter, type RankedPage } from "../values/key-lists.js";
+import type { OpenSlots } from "./gate/open-slots.js";
+
+/** Rising, and without overlaps. */
+export type Slots = readonly SlotInterval[];
+
+export const ALL_SLOTS: Slots = [{ first: 0, last: SLOTS - 1 }];
+
+/** The matching keys that may exist. */
+export interface MemberPage extends RankedPage {
+  /** The indexes of those that may also be absent, expired or of another type. */
+  readonly doubtful: readonly number[];
+  /** The number of names that were compared with the pattern. */
+  readonly examined: number;
+}
+
+export interface MemberTally {
+  /** For each interval, the number of keys that may exist. */
+  readonly counts: readonly number[];
+  /** For each interval, a digest of their names. -1: `doubtful` is incomplete there. */
+  readonly digests: readonly number[];
+  /** Those that may also be absent. It can have keys of other slots. */
+  readonly doubtful: readonly Key[];
+}
+
+export interface NameSource {
+  readonly names: NameAccess;
+  readonly slots: Pick<OpenSlots, "isOn" | "isOpenIn">;
+  readonly wallMs: number;
+  /** The store has each vote that the replica has given, or shows for which keys it may not (P30, P31). */
+  readonly hasAllVotes: boolean;
+  /** With the peers that have compared its disk with their memory, the replica is a majority (P29). */
+  readonly isConfirmed: boolean;
+  /** A peer runs version 0.1.0, which answers no question of a service. */
+  readonly hasMutePeer: boolean;
+}
+
+/** Valid until the caller returns to the event loop. */
+export class GroupNames {
+  readonly source: NameSource;
+
+  constructor(source: NameSource) {
+    this.source = source;
+  }
+
+  /** False while one of the slots is frozen, has left the group, or is not imported yet (L3). */
+  takesPartIn(intervals: Slots): boolean {
+    const { slots } = this.source;
+    return !slots.isOn || intervals.every((interval) => slots.isOpenIn(interval));
+  }
+
+  /** Examines about `limit` names. Throws a LimitError if the pattern takes too long for one of them. */
+  list(filter: KeyFilter, slots: Slots, from: number, limit: number): MemberPage {
+    const { names, wallMs, hasMutePeer } = this.source;
+    const wanted = new NameFilter(filter);
+    const { keys, facts, next } = names.listNames(wanted.prefix, from, limit, maskOf(slots));
+    const page = { keys: [] as Key[], ranks: [] as number[], doubtful: [] as number[], examined: keys.length, next };
+    for (const [at, key] of keys.entries()) {
+      const rank = facts[3 * at] ?? 0;
+      if (wanted.steps > MAX_MATCH_STEPS && rank !== facts[3 * at - 3]) return { ...page, examined: at, next: rank };
+      const isLive = !hasMutePeer && wallMs < (facts[3 * at + 1] ?? 0) * 1000;
+      const kind = KINDS[facts[3 * at + 2] ?? 0] ?? "string";
+      if ((isLive && !hasType(filter, kind)) || !wanted.matches(key)) continue;
+      if (!isLive) page.doubtful.push(page.keys.length);
+      page.keys.push(key);
+      page.ranks.push(rank);
+    }
+    return page;
+  }
+
+  /** Null for a short time after the start, until the store has indexed its names. */
+  tally(database: number, intervals: Slots): MemberTally | null {
+    const stored = this.source.names.tallyNames(databaseNamespace(database));
+    if (stored === null) return null;
+    const { slots, tallies, doubtful } = stored;
+    const [counts, digests]: [number[], number[]] = [[], []];
+    let at = 0;
+    for (const { first, last } of intervals) {
+      let [count, digest, unnamed] = [0, 0, 0];
+      while ((slots[at] ?? SLOTS) < first) at++;
+      for (; (slots[at] ?? SLOTS) <= last; at++) {
+        count += tallies[3 * at] ?? 0;
+        digest += tallies[3 * at + 1] ?? 0;
+        unnamed += tallies[3 * at + 2] ?? 0;
+      }
+      counts.push(count);
+      digests.push(unnamed > 0 ? -1 : digest);
+    }
+    return { counts, digests, doubtful };
+  }
+}
+
+const MASK = new Uint8Array(SLOTS);
+
+function maskOf(slots: Slots): ArrayBuffer | undefined {
+  if (slots[0]?.first === 0 && slots[0].last === SLOTS - 1) return undefined;
+  MASK.fill(0);
+  for (const { first, last } of slots) MASK.fill(1, first, last + 1);
+  return MASK.buffer;
+}
+
+export function hasSlot(slots: Slots, slot: number): boolean {
+  return slots.some(({ first, last }) => first <= slot && slot <= last);
+}

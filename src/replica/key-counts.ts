@@ -1,0 +1,13 @@
+/** The numbers of keys whose newest stored record has a value, for statistics. */
+import { databaseNamespace } from "../base/key.js";
+import { CLASS_LIVE } from "../codec/record.js";
+import type { Store } from "../storage/store.js";
+
+export function countLiveKeys(store: Store): number {
+  return store.stats().keysByClass[CLASS_LIVE] ?? 0;
+}
+
+/** The number of live keys of a client's database, by hash slot. */
+export function countBySlot(store: Store, database: number): Uint32Array {
+  return store.countLive(databaseNamespace(database));
+}

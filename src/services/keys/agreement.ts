@@ -1,0 +1,76 @@
+/** What follows from the answers of a majority of a group (L2, L4). */
+import { slotOfName } from "../../base/hash-slot.js";
+import type { Key } from "../../base/key.js";
+import type { SlotInterval } from "../../map/cluster-map.js";
+import { hasSlot, type MemberPage, type MemberTally, type Slots } from "../../replica/group-names.js";
+import { RANKS, type RankedPage } from "../../values/key-lists.js";
+import type { Estimate } from "./earlier-releases.js";
+
+/** An interval in which members differ is compared again in this many parts. */
+const PARTS = 32;
+
+export interface JoinedPage extends RankedPage {
+  /** Only a read shows whether these keys belong on the page. */
+  readonly doubtful: ReadonlySet<Key>;
+  readonly examined: number;
+}
+
+/** Joins the pages that a majority of each group has listed from one rank on. It ends where the shortest one ends. */
+export function joinPages(groups: readonly (readonly MemberPage[])[], from: number): JoinedPage {
+  const next = groups.flat().reduce((end, page) => Math.min(end, page.next), RANKS);
+  const found = new Map<Key, { readonly key: Key; readonly rank: number; lacking: number }>();
+  const doubtful = new Set<Key>();
+  let examined = 0;
+  for (const pages of groups) {
+    for (const page of pages) {
+      examined += (page.examined * (next - from)) / (page.next - from) / pages.length;
+      for (const [at, key] of page.keys.entries()) {
+        const [rank, known] = [page.ranks[at] ?? RANKS, found.get(key)];
+        if (known !== undefined) known.lacking--;
+        else if (rank < next) found.set(key, { key, rank, lacking: pages.length - 1 });
+      }
+      for (const key of page.doubtful.flatMap((at) => page.keys[at] ?? [])) doubtful.add(key);
+    }
+  }
+  const all = [...found.values()].sort((a, b) => a.rank - b.rank);
+  for (const { key, lacking } of all) if (lacking > 0) doubtful.add(key);
+  return { keys: all.map(({ key }) => key), ranks: all.map(({ rank }) => rank), next, doubtful, examined };
+}
+
+export interface JoinedTally {
+  /** The keys in the intervals on which the members agree. */
+  readonly count: number;
+  /** Those of them that may be absent. */
+  readonly doubtful: readonly Key[];
+  /** The other intervals. */
+  readonly open: Slots;
+  /** About how many keys they have. */
+  readonly openCount: number;
+}
+
+/** Beside an earlier release, the number of a single member has to do. */
+export function joinTallies(answers: readonly (MemberTally | Estimate)[], intervals: Slots): JoinedTally {
+  const tallies = answers.filter((answer) => "counts" in answer);
+  const [first] = tallies;
+  if (first === undefined) {
+    return { count: answers.find((answer) => "count" in answer)?.count ?? 0, doubtful: [], open: [], openCount: 0 };
+  }
+  const [agreed, open]: [SlotInterval[], SlotInterval[]] = [[], []];
+  let [count, openCount] = [0, 0];
+  for (const [at, interval] of intervals.entries()) {
+    const [keys = 0, digest = -1] = [first.counts[at], first.digests[at]];
+    const isAgreed = digest >= 0 && tallies.every((one) => one.counts[at] === keys && one.digests[at] === digest);
+    (isAgreed ? agreed : open).push(interval);
+    if (isAgreed) count += keys;
+    else openCount += Math.max(...tallies.map(({ counts }) => counts[at] ?? 0));
+  }
+  const doubtful = [...new Set(tallies.flatMap((one) => one.doubtful))];
+  return { count, doubtful: doubtful.filter((key) => hasSlot(agreed, slotOfName(key))), open, openCount };
+}
+
+export function partsOf({ first, last }: SlotInterval): Slots {
+  const size = Math.ceil((last - first + 1) / PARTS);
+  const parts: SlotInterval[] = [];
+  for (let at = first; at <= last; at += size) parts.push({ first: at, last: Math.min(last, at + size - 1) });
+  return parts;
+}

@@ -1,0 +1,90 @@
+/** Asks a majority of a group one question. Each member is asked at most once, and only if it is needed. */
+import type { ListProblem } from "../../executor/lists/list-loads.js";
+import { majorityOf } from "../../paxos/quorum.js";
+import { decodeMessage, encodeMessage } from "../common/node-message.js";
+import { earlierOrder, type Estimate, readEarlierAnswer } from "./earlier-releases.js";
+import { type Answer, answerAsMember, answerShape, type KeysHost, type Question } from "./questions.js";
+
+/** A member that is silent for this long is not waited for. */
+const SILENCE_MS = 1000;
+/** Without a majority of answers after this time, all other members are asked too. */
+const HEDGE_MS = 30;
+
+export class GroupPoll<Wanted extends Answer | Estimate> {
+  readonly #host: KeysHost;
+  readonly #question: Question;
+  readonly #isWanted: (answer: Answer | Estimate) => answer is Wanted;
+  readonly #answers: Wanted[] = [];
+  /** The best one is the first. */
+  readonly #unasked: string[];
+  readonly #needed: number;
+  #open = 0;
+  /** This node's own refusal says more than the silence of others. */
+  #isOwnDue = false;
+  #problem: ListProblem;
+  #done: ((result: readonly Wanted[] | ListProblem) => void) | null = null;
+
+  constructor(host: KeysHost, question: Question, isWanted: (answer: Answer | Estimate) => answer is Wanted) {
+    const { layout, service, nodeId, distanceTo } = host;
+    const members = layout.group(question.group)?.replicas ?? [];
+    const costOf = (id: string): number => (id === nodeId ? 0 : service.isReachable(id) ? distanceTo(id) : 1000);
+    this.#host = host;
+    this.#question = question;
+    this.#isWanted = isWanted;
+    this.#unasked = members.toSorted((a, b) => costOf(a) - costOf(b));
+    this.#needed = service.groupNames(question.group)?.source.hasMutePeer === true ? 1 : this.quorumOf(members.length);
+    const message = `no majority of ${members.join(", ")} answers, which hold a part of the keys`;
+    this.#problem = { code: "NOQUORUM", message };
+  }
+
+  quorumOf(members: number): number {
+    return majorityOf(members);
+  }
+
+  /** `done` may be called at once. */
+  begin(done: (result: readonly Wanted[] | ListProblem) => void): void {
+    const hedge = this.#host.clock.after(HEDGE_MS, () => this.#askUpTo(Infinity));
+    this.#done = (result) => {
+      this.#done = null;
+      hedge.cancel();
+      done(result);
+    };
+    this.#askUpTo(this.#needed);
+  }
+
+  #askUpTo(count: number): void {
+    while (this.#done !== null && this.#answers.length + this.#open < count && this.#unasked.length > 0) {
+      this.#ask(this.#unasked.shift() ?? "");
+    }
+    if (this.#answers.length >= this.#needed) this.#done?.(this.#answers);
+    else if (this.#answers.length + this.#open < this.#needed && !this.#isOwnDue) this.#done?.(this.#problem);
+  }
+
+  #ask(member: string): void {
+    const [{ calls, layout, nodeId, requestMs }, question] = [this.#host, this.#question];
+    this.#open++;
+    if (member === nodeId) {
+      // The others work meanwhile.
+      this.#isOwnDue = true;
+      this.#askUpTo(this.#needed);
+      this.#isOwnDue = false;
+      this.#take(answerAsMember(this.#host, question));
+      return;
+    }
+    const request = encodeMessage({ ...earlierOrder(question, layout), ...question });
+    calls.ask("keys", [member], request, Math.min(SILENCE_MS, requestMs), (answers) => {
+      const bytes = answers.get(member);
+      if (bytes === undefined) this.#take(null);
+      else this.#take(decodeMessage(answerShape, bytes) ?? readEarlierAnswer(bytes, question, layout));
+    });
+  }
+
+  #take(answer: Answer | Estimate | null): void {
+    if (this.#done === null) return;
+    this.#open--;
+    if (answer !== null && "code" in answer) this.#problem = answer;
+    else if (answer !== null && this.#isWanted(answer)) this.#answers.push(answer);
+    if (this.#problem.code === "ERR") this.#done(this.#problem);
+    else this.#askUpTo(this.#needed);
+  }
+}

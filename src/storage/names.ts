@@ -1,0 +1,35 @@
+/** The keys of a replica that may have a value, as its store lists and counts them (D33). They come without a namespace. */
+import type { Key } from "../base/key.js";
+
+export interface StoredNames {
+  /** By rising rank. */
+  readonly keys: readonly Key[];
+  /**
+   * Three numbers for each key: its rank, a second, and the number of a kind. By its records, the key has a value of that
+   * kind before that second. The second is 0 if only a read can tell.
+   */
+  readonly facts: ArrayLike<number>;
+  /** The page has all wanted keys below this rank. */
+  readonly next: number;
+}
+
+export interface StoredTally {
+  /** The slots that have keys, rising. */
+  readonly slots: ArrayLike<number>;
+  /** Three numbers for each of them: its keys, the sum of their hashes, and its doubtful keys that `doubtful` lacks. */
+  readonly tallies: ArrayLike<number>;
+  /** Counted keys that may have no value. */
+  readonly doubtful: readonly Key[];
+}
+
+export interface NameAccess {
+  /** Adds about `limit` further keys to the index of names. True: it has all, and writes keep it current. */
+  indexNames(limit: number): boolean;
+  /**
+   * Up to about `limit` keys from a rank on. `prefix` names at least a database. `slots` has a byte for each slot, which
+   * is 0 if its keys are not wanted.
+   */
+  listNames(prefix: string, from: number, limit: number, slots?: ArrayBuffer): StoredNames;
+  /** `database`: what its keys begin with. Null until the index is complete. */
+  tallyNames(database: string): StoredTally | null;
+}

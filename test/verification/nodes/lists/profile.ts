@@ -1,0 +1,65 @@
+/** The profile "lists" of `npm run sim`, and mutants that each break one rule of docs/internals/lists.md. */
+import { RunLists } from "../../../../src/executor/lists/run-lists.js";
+import { GroupNames } from "../../../../src/replica/group-names.js";
+import { ClusterKeys } from "../../../../src/services/keys/cluster-keys.js";
+import { GroupPoll } from "../../../../src/services/keys/group-poll.js";
+import { oneOf } from "../../draw.js";
+import { around } from "../../swarm/mutants/replaced.js";
+import type { NodesMutant, Profile } from "../profile.js";
+import { ListWorkload } from "./workload.js";
+
+const BUSY = {
+  nodes: 3,
+  changes: [],
+  thinkMs: 15,
+  faultyMs: 700,
+  faults: ["slow-disk", "clog"],
+  faultEveryMs: 100,
+} as const;
+
+const MUTANTS: readonly NodesMutant[] = [
+  { name: "one-member-lists", rule: "L2", plan: BUSY, apply: around(GroupPoll, "quorumOf", () => 1) },
+  {
+    name: "doubtful-keys-unread",
+    rule: "L2",
+    plan: BUSY,
+    apply: around(ClusterKeys, "absentAmong", (absentAmong, [, filter]) => absentAmong([], filter)),
+  },
+  {
+    name: "lists-moved-slots",
+    rule: "L3",
+    plan: { nodes: 3, changes: ["grow"], thinkMs: 60, faults: ["partition", "clog", "pause"], faultEveryMs: 100 },
+    apply: around(GroupNames, "takesPartIn", () => true),
+  },
+  {
+    name: "counts-without-digests",
+    rule: "L4",
+    plan: { ...BUSY, faults: ["partition", "clog", "slow-disk"] },
+    apply: around(GroupNames, "tally", (tally, all) => {
+      const found = tally(...all);
+      return found && { ...found, doubtful: [], digests: found.digests.map(() => 0) };
+    }),
+  },
+  {
+    name: "count-ignores-own-keys",
+    rule: "L6",
+    plan: BUSY,
+    apply: around(RunLists, "count", (count, all) => count(...all) - 1),
+  },
+];
+
+export const LISTS: Profile = {
+  name: "lists",
+  plan: (random) =>
+    oneOf(random, [
+      { nodes: 3, changes: [], thinkMs: 25, faultyMs: 700, faultEveryMs: 150 },
+      { nodes: 3, changes: [], thinkMs: 80, faultyMs: 3000, faultEveryMs: 200 },
+      { nodes: 5, changes: [], thinkMs: 40, faultyMs: 1000 },
+      { nodes: 6, groups: "separate", changes: [], thinkMs: 30, faultyMs: 800 },
+      { nodes: 3, changes: ["grow"], thinkMs: 150, faultyMs: 500 },
+      { nodes: 3, changes: ["replace"], thinkMs: 100, faultyMs: 500 },
+    ] as const),
+  workload: (world) => new ListWorkload(world),
+  mustOccur: ["KEYS", "SCAN", "DBSIZE", "RANDOMKEY", "FLUSHDB", "script", "MULTI", "kill", "grow", "replace"],
+  mutants: MUTANTS,
+};
