@@ -14,9 +14,10 @@ import { NO_FIELDS, readFields, writeFields } from "../values/transaction-fields
 /**
  * The outcome repeats the `number` of its operation. Older releases know only "read" and "read-outcome", which lack the
  * kind, the stamp and the fields of transactions. They drop a message of an unknown type.
+ * "read-past" is a "read-entry" for any state that the key once had (C7). It needs level 12.
  */
 export type KeyCall =
-  | { readonly type: "read" | "read-entry"; readonly number: number; readonly key: Key }
+  | { readonly type: "read" | "read-entry" | "read-past"; readonly number: number; readonly key: Key }
   | { readonly type: "write"; readonly number: number; readonly key: Key; readonly operation: AnyOperation }
   | { readonly type: "read-outcome" | "entry-outcome"; readonly number: number; readonly outcome: ReadOutcome }
   | { readonly type: "write-outcome"; readonly number: number; readonly outcome: WriteOutcome }
@@ -38,6 +39,7 @@ const TYPES = [
   "entry-outcome",
   "supports",
   "has-level",
+  "read-past",
 ] as const satisfies readonly KeyCall["type"][];
 
 export function encodeKeyCall(out: ByteWriter, call: KeyCall): void {
@@ -46,6 +48,7 @@ export function encodeKeyCall(out: ByteWriter, call: KeyCall): void {
   switch (call.type) {
     case "read":
     case "read-entry":
+    case "read-past":
       out.latin1(call.key);
       return;
     case "write":
@@ -87,6 +90,7 @@ function decodeFields(reader: ByteReader, type: KeyCall["type"], number: number)
   switch (type) {
     case "read":
     case "read-entry":
+    case "read-past":
       return { type, number, key: readDataKey(reader) };
     case "write": {
       const key = readDataKey(reader);

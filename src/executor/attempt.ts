@@ -409,7 +409,7 @@ export class Attempt {
       // A contended key gets an intent, which also ends its claim.
       const role =
         key === run.looks?.primary ? "last" : !isClaimed && run.looks?.keys.has(key) === true ? "look" : undefined;
-      return { key, base, next, isClaimed, needsOnlyAbsence, role };
+      return { key, base, next, isClaimed, needsOnlyAbsence, role, isBlind: isBlind(run, key, base) };
     });
     const meter = this.#jobs[0]?.call.meter;
     meter?.begin();
@@ -553,6 +553,13 @@ function keysOf(jobs: readonly Job[]): readonly Key[] {
 /** Pages name the stamp of their attempt, so their root may be committed only on that stamp (C15). */
 function needsItsStamp(next: Branch["next"]): boolean {
   return next !== null && next !== "unchanged" && hasPages(next);
+}
+
+/** Only strings qualify, because the pages of a run and its garbage depend on the base. */
+function isBlind({ changes, usesStamps }: RunResult, key: Key, { content }: KeyState): boolean {
+  const change = changes.get(key);
+  if (change?.isOverwritten !== true || usesStamps) return false;
+  return change.next?.kind === "string" && (content === null || content.kind === "string");
 }
 
 function needsUpgrade({ usedKeys, changes }: RunResult): boolean {

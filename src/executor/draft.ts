@@ -17,6 +17,8 @@ export class Draft {
   tree: Tree | null = null;
   /** The value does not descend from that of `base`. */
   isReplaced = false;
+  /** Its first use was a SET that sees nothing of the old state. */
+  isOverwritten = false;
   /** A call has seen the stamp. */
   isStampShown = false;
   /** The latest call and command that used the key, and `revision` before that call. */

@@ -40,6 +40,8 @@ export interface Change {
   readonly next: Content | null;
   /** The index of the last call that changed the key. */
   readonly call: number;
+  /** The run has seen nothing of the key's old content. */
+  readonly isOverwritten?: boolean;
 }
 
 interface Writes {
@@ -168,5 +170,9 @@ function seal(draft: Draft, { names, limits }: RunParts, { changes, pages, garba
     for (const dropped of sealed.garbage) garbage.push(dropped);
   }
   if (old !== null && old.kind !== "string" && draft.isReplaced) garbage.push(...garbageOf(old.value));
-  changes.set(key, { next: kind === null ? null : { kind, value, expiryMs }, call: draft.changedBy });
+  changes.set(key, {
+    next: kind === null ? null : { kind, value, expiryMs },
+    call: draft.changedBy,
+    isOverwritten: draft.isOverwritten,
+  });
 }

@@ -23,6 +23,7 @@ import {
 } from "./limits.js";
 import type { LoadedLists, MissedList } from "./lists/list-loads.js";
 import { RunLists } from "./lists/run-lists.js";
+import { isBlind } from "../paxos/outline.js";
 
 const MAX_KEY_BYTES = 16 * 1024;
 
@@ -189,6 +190,7 @@ export class Workspace implements Keyspace {
   }
 
   apply(key: Key, step: Step): StepAnswer {
+    const isFirst = !this.drafts.has(key);
     const draft = this.#use(key);
     draft.dropEmptyTree();
     const { kind, value, expiryMs } = draft;
@@ -201,6 +203,7 @@ export class Workspace implements Keyspace {
       if (!next.exists) draft.replace(null);
       else if (next.kind === "string") this.#putString(draft, next.value, next.expiryMs);
       else draft.setExpiry(next.expiryMs);
+      if (isFirst && step.kind === "set") draft.isOverwritten = step.condition.kind === "none" && isBlind(step);
     }
     const refusal = evaluation.applied ? null : evaluation.reason;
     return { kind: "write", refusal, result: evaluation.result, version: versionOf(draft) };

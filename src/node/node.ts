@@ -214,7 +214,8 @@ export class Node implements KeyService {
       rankOf: (key) => this.#reachableHolders(key).indexOf(nodeId),
       readEntry: (key, how, sink) => {
         const group = layout.groupOf(key);
-        if (this.#isRemote(group, key)) this.#remote.readUnordered(key, sink, 0);
+        if (this.#isRemote(group, key))
+          this.#remote.readUnordered(key, sink, 0, this.#level.growth.isReached ? how : "strong");
         else this.#readLocal(group, key, sink, 0, how);
       },
       write: (key, operation, sink) => this.write(key, operation, sink, 0),
@@ -303,11 +304,11 @@ export class Node implements KeyService {
     else replica.read(key, this.#mayMove(replica, key) ? new LocalRead(this.#remote, key, sink, tag) : sink, tag, how);
   }
 
-  #readHere(key: Key, sink: ReplySink, tag: number): void {
+  #readHere(key: Key, sink: ReplySink, tag: number, how: "past" | "strong"): void {
     const group = this.#parts.layout.groupOf(key);
     const replica = this.#replicas.get(group);
     if (replica === undefined) this.#refuseRead(group, sink, tag);
-    else replica.read(key, sink, tag);
+    else replica.read(key, sink, tag, how);
   }
 
   #refuseRead(group: number, sink: ReplySink, tag: number): void {

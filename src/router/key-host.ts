@@ -4,18 +4,21 @@
  */
 import { assert } from "../base/assert.js";
 import type { KeyCall } from "../codec/key-call.js";
-import type { Keys, ReplySink } from "../values/keys.js";
+import type { ReplySink } from "../values/keys.js";
 import type { AnyOperation, ReadOutcome, WriteOutcome } from "../values/operation.js";
 import type { Clock } from "../base/clock.js";
 import type { Key } from "../base/key.js";
 import type { CallOutbox } from "./call-outbox.js";
 
-export type KeyRequest = Extract<KeyCall, { readonly type: "read" | "read-entry" | "write" }>;
+export type KeyRequest = Extract<KeyCall, { readonly key: Key }>;
 
 export interface KeyHostParts {
   readonly clock: Clock;
   /** The keys of this node's own groups. */
-  readonly keys: Pick<Keys, "read"> & { write(key: Key, operation: AnyOperation, sink: ReplySink, tag: number): void };
+  readonly keys: {
+    read(key: Key, sink: ReplySink, tag: number, how: "past" | "strong"): void;
+    write(key: Key, operation: AnyOperation, sink: ReplySink, tag: number): void;
+  };
   readonly requestTicks: number;
 }
 
@@ -51,7 +54,8 @@ export class KeyHost implements ReplySink {
   serve(node: string, request: KeyRequest): void {
     const tag = this.#freeTags.pop() ?? this.#callers.length;
     this.#callers[tag] = { node, number: request.number, type: request.type };
-    if (request.type !== "write") this.#parts.keys.read(request.key, this, tag);
+    if (request.type !== "write")
+      this.#parts.keys.read(request.key, this, tag, request.type === "read-past" ? "past" : "strong");
     else this.#parts.keys.write(request.key, request.operation, this, tag);
   }
 
@@ -59,7 +63,7 @@ export class KeyHost implements ReplySink {
     const { node, number, type } = this.#take(tag);
     const needsEntry =
       outcome.status === "ok" && (outcome.kind !== "string" || outcome.transactions.intents.length > 0);
-    if (type === "read-entry") this.#answer(node, { type: "entry-outcome", number, outcome });
+    if (type !== "read") this.#answer(node, { type: "entry-outcome", number, outcome });
     else this.#answer(node, { type: "read-outcome", number, outcome: needsEntry ? BELOW_LEVEL : outcome });
   }
 

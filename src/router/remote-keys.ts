@@ -171,8 +171,8 @@ export class RemoteKeys {
   }
 
   /** A read that waits for no write of its key. Such a write may be blocked until this read has ended (T8). */
-  readUnordered(key: Key, sink: ReplySink, tag: number): void {
-    this.#enter(key, null, sink, tag, null);
+  readUnordered(key: Key, sink: ReplySink, tag: number, how: "past" | "strong" = "strong"): void {
+    this.#enter(key, how === "past" ? how : null, sink, tag, null);
   }
 
   /**
@@ -196,11 +196,12 @@ export class RemoteKeys {
     return { ...IGNORE_REPLIES, onWrite };
   }
 
-  #enter(key: Key, operation: AnyOperation | null, sink: ReplySink, tag: number, queue: QueueName | null): Call {
+  #enter(key: Key, what: AnyOperation | "past" | null, sink: ReplySink, tag: number, queue: QueueName | null): Call {
     const { clock, requestTicks } = this.#parts;
     const own = ++this.#last;
     const number = this.#parts.firstCall + own;
-    const type = this.#parts.level?.isReached === true ? "read-entry" : "read";
+    const operation = what === "past" ? null : what;
+    const type = what === "past" ? "read-past" : this.#parts.level?.isReached === true ? "read-entry" : "read";
     const message = this.#outbox.encode(
       operation === null ? { type, number, key } : { type: "write", number, key, operation },
     );

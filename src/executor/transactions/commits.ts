@@ -54,6 +54,8 @@ export interface Branch {
   readonly isClaimed?: boolean;
   /** `base` is absent, and any other absent state of the key would have given the same run. */
   readonly needsOnlyAbsence?: boolean;
+  /** Any other string in place of `base`, or none, would have given the same run. */
+  readonly isBlind?: boolean;
   /** "look": a check can replace its intent, if the primary key is the one with "last", which changes after all looks (T17). */
   readonly role?: "look" | "last" | undefined;
 }

@@ -1,6 +1,6 @@
 /**
  * Commits several keys: intents at the secondary keys, then the decision at the primary key, then the reply (T2 to T5).
- * An attempt never waits for another transaction, so intents cause no deadlock. All state here may be lost at any time.
+ * An attempt waits for others only briefly (T22), so intents cause no deadlock. All state here may be lost at any time.
  */
 import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
@@ -25,6 +25,9 @@ const BYTES_PER_MS = 16 << 10;
 
 /** Then the checked keys get read intents, which no collection disturbs. */
 const MAX_CHECK_ROUNDS = 4;
+
+/** An attempt waits for at most one in so many of its keys. With more conflicts, the attempts probably wait for each other. */
+const KEYS_PER_WAIT = 4;
 
 const TOO_LATE: CommitOutcome = {
   status: "not-applied",
@@ -64,6 +67,9 @@ export interface Attempt extends Request {
   /** The keys that may have an intent. */
   readonly placed: Key[];
   readonly lost: Key[];
+  /** The blind branches whose intents have failed, and how many of them may still be tried again (T22). */
+  readonly hindered: Branch[];
+  waitsLeft: number;
   /** The positions of the entries that this attempt has written. */
   readonly positions: Map<Key, number>;
   rebased: Map<Key, Branch> | null;
@@ -80,6 +86,12 @@ function absentAt({ stamp, position }: Pick<KeyState, "stamp" | "position">): Ke
 }
 
 const NEVER_WRITTEN = absentAt({ stamp: 0, position: 0 });
+
+/** The intent of the branch is certainly not placed. */
+function onFailed({ hindered, lost, transaction }: Attempt, branch: Branch): void {
+  if (branch.isBlind === true && branch.isClaimed !== true && branch.key !== transaction.primary) hindered.push(branch);
+  else lost.push(branch.key);
+}
 
 export class Coordinator {
   readonly #host: TransactionHost;
@@ -162,6 +174,8 @@ export class Coordinator {
       mustRecheck: false,
       placed: [],
       lost: [],
+      hindered: [],
+      waitsLeft: branches.length / KEYS_PER_WAIT,
       positions: new Map(),
       rebased: null,
       refusal: null,
@@ -176,7 +190,7 @@ export class Coordinator {
   }
 
   /** A small attempt tries the other keys after a loss too, so that the next one knows all keys that it has to claim. */
-  #forAll(attempt: Attempt, some: readonly Branch[], step: "place" | "check", then: () => void): void {
+  #forAll(attempt: Attempt, some: readonly Branch[], step: "place" | "placeAgain" | "check", then: () => void): void {
     const isLarge = attempt.endAnnouncement !== null;
     mapWindowed<Branch, void>(
       some,
@@ -185,10 +199,14 @@ export class Coordinator {
         else this[step](attempt, attempt.rebased?.get(branch.key) ?? branch, end);
       },
       () => {
+        const hindered = attempt.hindered.splice(0);
+        attempt.waitsLeft -= hindered.length;
+        if (attempt.waitsLeft < 0 || attempt.lost.length > 0) for (const { key } of hindered) attempt.lost.push(key);
         if (attempt.refusal !== null) this.rollBack(attempt, attempt.refusal);
         else if (attempt.lost.length > 0)
           this.rollBack(attempt, { status: "lost", keys: attempt.lost.filter((key) => !isList(key)) });
         else if (this.#isLate(attempt)) this.rollBack(attempt, TOO_LATE);
+        else if (hindered.length > 0) this.#forAll(attempt, hindered, "placeAgain", then);
         else then();
       },
     );
@@ -243,8 +261,8 @@ export class Coordinator {
         return;
       }
       if (outcome.status === "not-applied") attempt.refusal ??= outcome;
-      else if (outcome.status === "failed" && outcome.reason !== "unchanged") attempt.lost.push(key);
-      else attempt.placed.push(key);
+      else if (outcome.status !== "failed" || outcome.reason === "unchanged") attempt.placed.push(key);
+      else onFailed(attempt, branch);
       if (outcome.status === "ok") attempt.positions.set(key, outcome.position);
       if (outcome.status === "unknown") attempt.lost.push(key);
       if (this.#isLate(attempt)) attempt.refusal ??= outcome.status === "unknown" ? NOT_PLACED : TOO_LATE;
@@ -253,16 +271,38 @@ export class Coordinator {
   }
 
   /** Collections raise the stamps of absent keys. An attempt on many of them would otherwise lose again and again (T2). */
-  #rebase(attempt: Attempt, { key, next }: Branch, done: () => void): void {
+  #rebase(attempt: Attempt, failed: Branch, done: () => void): void {
+    const { key, next } = failed;
     this.#host.read(key, "strong", (now) => {
       if (now.status !== "ok" || now.found) {
-        attempt.lost.push(key);
+        onFailed(attempt, failed);
         done();
         return;
       }
       const branch = { key, next, base: absentAt(now) };
       (attempt.rebased ??= new Map()).set(key, branch);
       this.place(attempt, branch, done);
+    });
+  }
+
+  /** Waits until the key has no intent, and takes its state then as the base (T22). */
+  placeAgain(attempt: Attempt, failed: Branch, done: () => void): void {
+    const { key } = failed;
+    this.#resolver.drain(key, this.#host.clock.tick() + attempt.transaction.graceMs / 2, (now) => {
+      if (now.status !== "ok" || now.kind !== "string") {
+        attempt.lost.push(key);
+        done();
+        return;
+      }
+      const { found, kind, value, expiryMs, stamp, position } = now;
+      const branch = { ...failed, base: { content: found ? { kind, value, expiryMs } : null, stamp, position } };
+      (attempt.rebased ??= new Map()).set(key, branch);
+      if (intentBytesOf(branch) + attempt.primary.key.length <= this.#host.maxEntryBytes())
+        this.place(attempt, branch, done);
+      else {
+        attempt.lost.push(key);
+        done();
+      }
     });
   }
 
