@@ -26,7 +26,7 @@ const STEPS = [
     "sim of nodes",
     "sim",
     "--profile",
-    "nodes,moves,replacement,zones,transactions,structures,logs,mixed,connections",
+    "nodes,moves,replacement,zones,transactions,structures,tasks,logs,mixed,connections",
     "--seeds",
     scaled(2000),
   ],

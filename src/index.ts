@@ -26,7 +26,7 @@ export type { Fields, WaitOptions } from "./api/node/structures/common.js";
 export type { ExpiresAt, NodeExpiry } from "./api/node/arguments.js";
 export type { Listing } from "./kv/listing.js";
 export type { NodeTransaction, NodeTransactionOptions } from "./api/node/transaction.js";
-export type { Kind } from "./values/content.js";
+export type { ShownKind as Kind } from "./values/content.js";
 export type { KeyState, Watch, WatchOptions } from "./api/node/watch.js";
 export type { NodeBackupOptions, NodeBackupResult } from "./api/node/backup.js";
 export type { MoveOptions } from "./api/node/members.js";

@@ -25,7 +25,7 @@ const oursSays = (text) => (reply) => isError(reply.ours) && reply.ours.toString
 const withoutLimits = (bytes) =>
   bytes
     .toString("latin1")
-    .replaceAll(/storage\.maxValue is \d+ bytes/g, "proto-max-bulk-len")
+    .replaceAll(/(?<=allowed size \()512 MiB/g, "proto-max-bulk-len")
     .replace(/ \([^()]*the limit is [^()]*\)/, "");
 
 /** The elements of an encoded array, set or map. Null: the reply is something else. */
@@ -246,7 +246,7 @@ export const RULES = [
     name: "limits",
     commands: "all",
     reason:
-      "A key has at most 16 KiB, a value storage.maxValue (at most 15.8 MiB), and a command 131,072 arguments. Redis allows 512 MiB and 2^31 arguments. Each refusal names its limit, and comes as soon as the length has arrived.",
+      "A key has at most 16 KiB, an argument storage.maxValue (at most 15.8 MiB), and a command 131,072 arguments. Redis allows 512 MiB and 2^31 arguments. Each refusal names its limit, and comes as soon as the length has arrived.",
     applies: () => true,
     allows: (reply) =>
       oursSays("ERR key is too long")(reply) ||

@@ -55,6 +55,7 @@ export function failureError(reason: FailReason): PlogError | null {
     case "too-large":
       return new PlogError("TOO_LARGE", "the value would exceed its limit", "not-applied");
     case "wrong-kind":
+    case "paged":
       return wrongTypeError("not-applied");
     case "not-float":
     case "not-finite":

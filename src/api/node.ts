@@ -17,10 +17,11 @@ import {
   NO_EXPIRY,
   type Operation,
   type ReadOutcome,
+  type Step,
   valueBytes,
   type WriteOutcome,
 } from "../values/operation.js";
-import type { Kind } from "../values/content.js";
+import type { ShownKind as Kind } from "../values/content.js";
 import { runAdmitted } from "../services/common/run-admitted.js";
 import type { MoveCommand } from "../services/orders/move-slots.js";
 import type { Bytes } from "../kv/bytes.js";
@@ -68,6 +69,8 @@ import { READY_POLL_MS, StartGate } from "./node/start-gate.js";
 import { sleep } from "../services/common/timers.js";
 import { EXPIRY_NAMES } from "../kv/expiry.js";
 import { warnOfUnknownOptions } from "../config/known-options.js";
+import { needsPages } from "../executor/paged-calls.js";
+import { writeOutcomeOf } from "../values/steps.js";
 
 export { type Bytes, MAX_KEY_BYTES, type SetOptions };
 
@@ -192,8 +195,8 @@ export class PlogNode {
    * ```
    */
   async getWithVersion(key: Bytes): Promise<Versioned | null> {
-    const outcome = await this.#read(keyOf(key));
-    return outcome.found ? versionedOf(outcome) : null;
+    const inner = keyOf(key);
+    return this.#versionedOf(inner, await this.#read(inner));
   }
 
   /**
@@ -461,7 +464,7 @@ export class PlogNode {
       if (this.#closing !== null) throw closedError();
       if (outcome === null) continue;
       if (outcome.status === "refused") throw readError(outcome);
-      return outcome.found ? versionedOf(outcome) : null;
+      return this.#versionedOf(inner, outcome);
     }
   }
 
@@ -534,7 +537,7 @@ export class PlogNode {
       clock: this.#replica.clock,
       closed: this.#closed.signal,
       whyUninformed: () => this.#failure ?? (this.#gate.isOpen ? whyUninformed(this.#replica) : null),
-      read: (key) => this.#read(key).then((outcome) => (outcome.found ? versionedOf(outcome) : null)),
+      read: (key) => this.#read(key).then((outcome) => this.#versionedOf(key, outcome)),
       waitForChange: (key, version, signal) => this.#waitForChange(key, version, signal),
     };
   }
@@ -726,6 +729,17 @@ export class PlogNode {
     return outcome;
   }
 
+  #versionedOf(key: Key, read: ReadAnswer): Promise<Versioned | null> | Versioned | null {
+    if (read.kind !== "paged") return read.found ? versionedOf(read) : null;
+    return this.#calls.onKey(key, "read", (keyspace) => {
+      const value = keyspace.string(key);
+      return (
+        value &&
+        versionedOf({ kind: "string", value, version: keyspace.stampOf(key), expiryMs: keyspace.expiryOf(key) })
+      );
+    });
+  }
+
   async #read(key: Key): Promise<ReadAnswer> {
     const outcome = await this.#run(undefined, () =>
       runAdmitted(this.#replica.admission, 0, () => readKey(this.#service, key)),
@@ -735,14 +749,16 @@ export class PlogNode {
   }
 
   /** An operation that needs the cluster's time is made when the node has started. */
-  async #write(key: Bytes, given: Operation | (() => Operation)): Promise<WriteAnswer> {
+  async #write(key: Bytes, given: (Operation & Step) | (() => Operation)): Promise<WriteAnswer> {
     const inner = keyOf(key);
-    const outcome = await this.#run("not-applied", () => {
+    let outcome = await this.#run("not-applied", () => {
       const operation = typeof given === "function" ? given() : given;
       return runAdmitted(this.#replica.admission, valueBytes(operation), () =>
         writeKey(this.#service, inner, operation),
       );
     });
+    if (typeof given !== "function" && needsPages(given, outcome))
+      outcome = await this.#calls.onKey(inner, "write", (keyspace) => writeOutcomeOf(keyspace.apply(inner, given), 0));
     if (outcome.status === "not-applied" || outcome.status === "unknown") throw writeError(outcome);
     const error = outcome.status === "failed" ? failureError(outcome.reason) : null;
     if (error !== null) throw error;
@@ -793,7 +809,12 @@ function whyUninformed(node: ServingNode): PlogError | null {
 }
 
 /** Copies the value, because the entry's bytes may still be needed for messages to peers. */
-function versionedOf({ kind, value, version, expiryMs }: ReadAnswer): Versioned {
+function versionedOf({
+  kind,
+  value,
+  version,
+  expiryMs,
+}: Pick<ReadAnswer, "kind" | "value" | "version" | "expiryMs">): Versioned {
   if (kind !== "string") throw wrongTypeError(undefined);
   return { value: new Uint8Array(value), version, expiresAtMs: expiryMs === NO_EXPIRY ? undefined : expiryMs };
 }

@@ -30,7 +30,7 @@ export type { NodeList } from "./node/structures/list.js";
 export type { NodeSet } from "./node/structures/set.js";
 export type { NodeSortedSet, ScoredMember } from "./node/structures/sorted-set.js";
 export type { NodeTransaction, NodeTransactionOptions } from "./node/transaction.js";
-export type { Kind } from "../values/content.js";
+export type { ShownKind as Kind } from "../values/content.js";
 export type { KeyState, Watch, WatchOptions } from "./node/watch.js";
 export { WEATHER_KINDS, type WeatherKind };
 

@@ -22,6 +22,9 @@ import { intentBytesOf, sumOf } from "./transactions/limits.js";
 import type { RunInput } from "./workspace.js";
 import { runTask } from "../base/task.js";
 import { type Lister, ListLoads } from "./lists/list-loads.js";
+import { AttemptTasks } from "./tasks/attempt-tasks.js";
+import type { TaskSlots } from "./tasks/task-slots.js";
+import type { TaskInput } from "./tasks/run-tasks.js";
 
 /** A call claims all its keys after it has lost, or has failed to confirm its reads, this often. */
 const MAX_LOSSES = 3;
@@ -44,6 +47,8 @@ const FRESH_MS = 50;
 const PAGE_BYTES_BESIDE = 1 << 20;
 /** A large attempt claims at most this many keys, because it has to renew each claim (T21). */
 const MAX_LARGE_CLAIMS = 256;
+/** A run on the event loop may compute as long as the reading of this many elements takes (C43). */
+const MAX_WORK = 2 ** 16;
 
 const STALLED: Refusal = {
   status: "not-applied",
@@ -72,6 +77,7 @@ export interface AttemptParts {
   readonly commits: Commits;
   readonly pages: PageStore;
   readonly contention: Contention;
+  readonly taskSlots: TaskSlots;
   readonly clock: Clock;
   readonly random: Random;
   readonly requestTicks: number;
@@ -110,6 +116,8 @@ export class Attempt {
   #claimed: readonly Key[] = [];
   #run: RunResult | null = null;
   #lists: ListLoads | undefined;
+  #tasks: AttemptTasks | null = null;
+  #isOverworked = false;
   #runs = 0;
   #confirmations = 0;
   #hasEnded = false;
@@ -237,7 +245,16 @@ export class Attempt {
     if (this.#hasFailed()) return;
     const { pages } = this.#parts;
     const jobs = this.#jobs;
-    const { nowMs, maxValueBytes, recordsEvents } = this.#parts.settings();
+    const { nowMs: presentMs, maxValueBytes, recordsEvents } = this.#parts.settings();
+    const nowMs = this.#tasks?.fixedNowMs ?? presentMs;
+    const spare = jobs[0]?.call.thread?.forLongRuns;
+    const thread =
+      jobs.find(({ call }) => call.needsThread === true)?.call.thread ?? (this.#isOverworked ? spare : undefined);
+    const tasks: TaskInput = {
+      done: this.#tasks?.done ?? [],
+      longElements: jobs.some((job) => job.prefersTasks) ? 0 : pages.limits.longElements,
+      maxWork: thread === undefined && spare !== undefined ? MAX_WORK : Infinity,
+    };
     const stopsAtMiss = jobs.some((job) => job.stopsAtMiss);
     const callLimits = this.#parts.commits.options.limits;
     const input = {
@@ -249,8 +266,8 @@ export class Attempt {
       stopsAtMiss,
       seed: this.#seed,
       lists: this.#lists,
+      tasks,
     };
-    const thread = jobs.find(({ call }) => call.needsThread === true)?.call.thread;
     this.#runs++;
     this.#nowMs = nowMs;
     this.#stalledTick = Infinity;
@@ -290,10 +307,32 @@ export class Attempt {
     if (this.#hasFailed()) return;
     const { clock, requestTicks } = this.#parts;
     const loadingTicks = LOADING_TIMEOUTS * requestTicks + run.usedKeys.length * STEP_MS_PER_KEY;
+    this.#isOverworked ||= run.tasks?.isOverworked === true;
     if (run.missedKeys.length === 0 && !run.isVoid) this.#decide(run);
+    else if (run.tasks?.missed) this.#openTasks().perform(run.tasks.missed, run.tasks.used, run.usedKeys, this.#nowMs);
     else if (this.#runs > 1 && clock.tick() - this.#sinceTick > loadingTicks) this.#end(() => LATE);
     else if (!this.#becomesLarge(run.usedKeys.length)) this.#loadMisses(run);
     else this.#claimDeclared((hasChanged) => this.#loadMisses(hasChanged ? { ...run, isVoid: true } : run));
+  }
+
+  #openTasks(): AttemptTasks {
+    return (this.#tasks ??= new AttemptTasks(this.#parts, {
+      loads: this.#loads,
+      claims: this.#jobs.some(({ call, losses }) => call.access === "write" || losses > 0),
+      ageMs: () => this.#ageMs(),
+      runAgain: () => {
+        this.#sinceTick = this.#parts.clock.tick();
+        this.#runCalls();
+      },
+      onLost: (keys) => this.#lose(this.#run ?? stoppedRun(keys, null), keys),
+      onDamaged: (key) => this.#onDamaged(key),
+      onFailed: (failure) => this.#failAlone(failure),
+    }));
+  }
+
+  #onDamaged(key: Key): void {
+    this.#loads.refused.set(key, DAMAGED);
+    this.#parts.onDamaged(key);
   }
 
   #loadMisses(run: RunResult): void {
@@ -318,8 +357,7 @@ export class Attempt {
     loads.loadKeys(incomplete, "strong", (changed) => {
       for (const key of incomplete) {
         if (changed.includes(key) || loads.refused.has(key) || loads.isTooLarge) continue;
-        loads.refused.set(key, DAMAGED);
-        this.#parts.onDamaged(key);
+        this.#onDamaged(key);
       }
       this.#loadLists(changed.length > 0);
     });
@@ -397,6 +435,7 @@ export class Attempt {
     assert(run === this.#run, "only the last run of an attempt commits");
     assert(run.spoilers.length === 0, "no call of a committed run has failed after a change (C6)");
     const { commits, clock, requestTicks } = this.#parts;
+    this.#tasks?.endRenewals();
     const claimed = this.#claimed.length === 0 ? null : new Set(this.#claimed);
     const branches = run.usedKeys.map((key): Branch => {
       const base = this.#loads.states.get(key);
@@ -457,6 +496,7 @@ export class Attempt {
 
   #onCommitted(run: RunResult, branches: readonly Branch[], outcome: CommitOutcome): void {
     const { pages } = this.#parts;
+    if (outcome.status === "ok" || outcome.status === "unknown") this.#tasks?.keep(run.tasks?.used ?? 0);
     if (outcome.status === "ok") {
       assert(outcome.states.length === branches.length, "a commit returns the state of each key");
       if (run.garbage.length > 0) pages.free(run.garbage);
@@ -538,7 +578,20 @@ export class Attempt {
     this.#hasEnded = true;
     this.#endAnnouncement?.();
     if (this.#claimed.length > 0) this.#parts.commits.release(this.#claimed);
-    this.#owner.onEnded({ outcomes: this.#jobs.map((_, at) => outcomeOf(at)), run: this.#run, states });
+    this.#tasks?.end();
+    const outcomes = this.#jobs.map((job, at) => this.#afterLongJobs(job, outcomeOf(at)));
+    this.#owner.onEnded({ outcomes, run: this.#run, states });
+  }
+
+  /** Few elements can have too many bytes for a run, but not for a task. Long jobs do not count against a deadline (C41). */
+  #afterLongJobs(job: Job, outcome: CallOutcome | null): CallOutcome | null {
+    const isAtLimit = outcome?.status === "thrown" && outcome.error instanceof LimitError;
+    const triesTasks = isAtLimit && !job.prefersTasks && this.#run?.tasks?.hasShortJobs === true;
+    if (outcome !== null && !triesTasks) return outcome;
+    job.prefersTasks ||= triesTasks;
+    if ((triesTasks || this.#tasks !== null || this.#isOverworked) && job.restarts++ < MAX_LOSSES)
+      job.sinceTick = this.#parts.clock.tick();
+    return null;
   }
 }
 

@@ -88,5 +88,7 @@ export type ThreadAnswer =
 export interface RunThread {
   /** The time since its first start ended. Calls do not run out of time while it starts. */
   readonly readyForMs: number;
+  /** Another thread, for calls that need none but compute for long (C43). */
+  readonly forLongRuns?: RunThread | undefined;
   run(run: ThreadRun, calls: readonly unknown[], done: (answer: ThreadAnswer) => void): void;
 }

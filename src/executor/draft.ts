@@ -3,9 +3,11 @@ import type { Key } from "../base/key.js";
 import type { Content, KeyState, Kind, StructureKind } from "../values/content.js";
 import { WrongKind } from "../values/errors.js";
 import { NO_EXPIRY } from "../values/operation.js";
-import { type PageSource, Tree } from "../values/structures/tree.js";
+import { type Garbage, garbageOf, type PageSource, Tree } from "../values/structures/tree.js";
+import type { WrittenTree } from "../values/tasks/work.js";
 
 export const NO_BYTES = new Uint8Array(0);
+const NO_GARBAGE: readonly Garbage[] = [];
 
 export class Draft {
   readonly key: Key;
@@ -30,6 +32,9 @@ export class Draft {
   /** The first part of the run that did more than look at the key, and the last one that used it; -1 = none. */
   neededFrom = -1;
   lastPart = -1;
+  /** Pages that the results of tasks have replaced, or that were such results. */
+  garbage: readonly Garbage[] = NO_GARBAGE;
+  #isFromTask = false;
   #kind: Kind | null;
   #edits = 0;
 
@@ -50,7 +55,8 @@ export class Draft {
   get kind(): Kind | null {
     const { tree } = this;
     if (tree === null) return this.#kind;
-    const exists = this.#kind === "stream" || this.#kind === "log" ? tree.meta !== "" : tree.size > 0;
+    const exists =
+      this.#kind === "stream" || this.#kind === "log" || this.#kind === "paged" ? tree.meta !== "" : tree.size > 0;
     return exists ? this.#kind : null;
   }
 
@@ -72,12 +78,27 @@ export class Draft {
     this.#reset(content);
   }
 
+  /** Takes the tree that a task has written, and keeps the expiry. */
+  adopt(kind: StructureKind, { root, garbage, isEdit }: WrittenTree & { isEdit: boolean }, pages: PageSource): void {
+    const [existed, { expiryMs }] = [this.kind !== null, this];
+    if (isEdit) {
+      this.garbage = this.garbage.concat(this.tree?.garbage ?? [], garbage);
+      this.#edits = this.revision;
+      this.value = root;
+    } else this.#reset({ kind, value: root, expiryMs });
+    this.tree = Tree.open(root, pages);
+    this.#isFromTask = true;
+    if (existed || this.kind !== null) this.#edits++;
+  }
+
   setExpiry(expiryMs: number): void {
     this.#edits++;
     this.expiryMs = expiryMs;
   }
 
   #reset(content: Content | null): void {
+    if (this.#isFromTask) this.garbage = this.garbage.concat(garbageOf(this.value));
+    this.#isFromTask = false;
     this.#edits = this.revision;
     this.tree = null;
     this.isReplaced = true;

@@ -20,6 +20,7 @@ import { RecentStates } from "./recent-states.js";
 import type { RunResult } from "./run.js";
 import type { KeyEvent } from "./workspace.js";
 import type { Lister } from "./lists/list-loads.js";
+import { TaskSlots } from "./tasks/task-slots.js";
 
 /** Timers cannot be longer than 2^31 ms. */
 const LONGEST_TIMER_MS = 2 ** 30;
@@ -72,6 +73,7 @@ export class Executor {
     this.#attemptParts = {
       ...parts,
       contention: new Contention(),
+      taskSlots: new TaskSlots(),
       settings: () => ({
         nowMs: parts.wallMs(),
         maxValueBytes: parts.maxValueBytes(),

@@ -22,6 +22,10 @@ export class Job implements CallHandle {
   /** A batch with this job failed as a whole. */
   isAlone = false;
   stopsAtMiss = false;
+  /** It has met a limit of runs, so even its short jobs become tasks (C41). */
+  prefersTasks = false;
+  /** How often it has got its whole time again, after an attempt with long jobs. */
+  restarts = 0;
   /** The last result, if it was not final. */
   provisional: CallOutcome | null = null;
   timer: TimerHandle | null = null;

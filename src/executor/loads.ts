@@ -35,7 +35,7 @@ export interface PageStore {
   /** The pages that a commit has replaced. */
   free(garbage: readonly Garbage[]): void;
   /** The pages of an attempt that certainly failed. */
-  discard(pages: readonly NewPage[]): void;
+  discard(pages: readonly Pick<NewPage, "name">[]): void;
 }
 
 export class Loads implements PageSource {

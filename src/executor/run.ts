@@ -24,6 +24,7 @@ import {
   type WorkspaceParts,
 } from "./workspace.js";
 import type { MissedList } from "./lists/list-loads.js";
+import type { TaskReport } from "./tasks/run-tasks.js";
 
 export interface RunParts extends WorkspaceParts {
   readonly names: PageNames;
@@ -67,6 +68,7 @@ export interface RunResult extends Writes {
   readonly isVoid: boolean;
   readonly usesStamps: boolean;
   readonly looks: Looks | null;
+  readonly tasks: TaskReport | null;
   /**
    * The indexes of calls that failed after a change. There is no rollback within a run, so the run is of no use, and
    * each of these calls must run alone.
@@ -117,6 +119,7 @@ export function runCalls(
     isVoid,
     usesStamps,
     looks: workspace.looks(),
+    tasks: workspace.tasks.report,
     spoilers,
     changes,
     pages,
@@ -129,7 +132,7 @@ export function runCalls(
 export function stoppedRun(keys: readonly Key[], error: unknown): RunResult {
   const calls = [{ keys, isChange: false, value: error, isThrown: true }];
   const misses = { missedKeys: [], guesses: [], missedPages: new Map<Key, Key>(), isVoid: false, usesStamps: true };
-  return { ...noWrites(), ...misses, calls, usedKeys: keys, looks: null, spoilers: [], events: [] };
+  return { ...noWrites(), ...misses, calls, usedKeys: keys, looks: null, tasks: null, spoilers: [], events: [] };
 }
 
 function isSpoiler(call: CallResult | undefined): boolean {
@@ -175,4 +178,5 @@ function seal(draft: Draft, { names, limits }: RunParts, { changes, pages, garba
     call: draft.changedBy,
     isOverwritten: draft.isOverwritten,
   });
+  for (const dropped of draft.garbage) garbage.push(dropped);
 }

@@ -4,13 +4,13 @@
  */
 import type { Key } from "../base/key.js";
 import { Random } from "../base/random.js";
-import type { Content, KeyState, Kind, StructureKind } from "../values/content.js";
-import { LimitError, WrongKind } from "../values/errors.js";
+import { type Content, type KeyState, type ShownKind, shownKind, type StructureKind } from "../values/content.js";
+import { LimitError } from "../values/errors.js";
 import { evaluate } from "../values/evaluate.js";
-import type { Keyspace } from "../values/keyspace.js";
+import type { Keyspace, TaskTarget } from "../values/keyspace.js";
 import { NO_EXPIRY, type Step } from "../values/operation.js";
 import type { StepAnswer } from "../values/steps.js";
-import { type Page, PAGE_MISS, type PageSource, type Tree } from "../values/structures/tree.js";
+import { type Page, PAGE_MISS, type PageSource, Tree, type TreeLimits } from "../values/structures/tree.js";
 import { Draft } from "./draft.js";
 import {
   type CallLimits,
@@ -24,6 +24,11 @@ import {
 import type { LoadedLists, MissedList } from "./lists/list-loads.js";
 import { RunLists } from "./lists/run-lists.js";
 import { isBlind } from "../paxos/outline.js";
+import { checkValueLength, DraftString, isString } from "./draft-string.js";
+import { RunTasks, type TaskInput } from "./tasks/run-tasks.js";
+import type { Task } from "../values/tasks/task.js";
+import { COPY_TREE } from "../values/tasks/copies.js";
+import { rootWithLength } from "../values/structures/paged-string.js";
 
 const MAX_KEY_BYTES = 16 * 1024;
 
@@ -39,10 +44,13 @@ export interface RunInput {
   readonly stopsAtMiss: boolean;
   readonly recordsEvents: boolean;
   readonly lists?: LoadedLists | undefined;
+  readonly tasks?: TaskInput;
 }
 
 export interface WorkspaceParts {
   readonly pages: PageSource;
+  /** Without them, no string moves into pages. */
+  readonly limits?: TreeLimits;
   /** Called once for each key or page that the run lacks. */
   readonly onMiss?: () => void;
   /** Called with the number of keys that the run has used, whenever it rises. */
@@ -74,6 +82,7 @@ export class Workspace implements Keyspace {
   /** With their owners. */
   readonly missedPages = new Map<Key, Key>();
   readonly events: KeyEvent[] = [];
+  readonly tasks: RunTasks;
   /** The run must be repeated, even if all guesses are right. */
   isVoid = false;
   /** A result may depend on stamps, and not only on contents. */
@@ -101,6 +110,7 @@ export class Workspace implements Keyspace {
     this.limits = input.callLimits ?? DEFAULT_CALL_LIMITS;
     this.#input = input;
     this.#parts = parts;
+    this.tasks = new RunTasks(input.tasks);
   }
 
   /** False after a call has seen a new stamp: a further change of that key would get the same stamp. */
@@ -136,6 +146,7 @@ export class Workspace implements Keyspace {
 
   beginPart(kind: "look" | "any"): void {
     this.#part++;
+    this.tasks.work = 0;
     this.#isLooking = kind === "look";
     this.#hasLooked ||= this.#isLooking;
   }
@@ -162,12 +173,13 @@ export class Workspace implements Keyspace {
     return this.#random.next32() / 2 ** 32;
   }
 
-  kindOf(key: Key): Kind | null {
-    return this.#use(key).kind;
+  kindOf(key: Key): ShownKind | null {
+    const { kind } = this.#use(key);
+    return kind && shownKind(kind);
   }
 
   tree(key: Key, kind: StructureKind): Tree {
-    return this.#use(key).openTree(kind, { get: (name) => this.#page(name, key) });
+    return this.#use(key).openTree(kind, this.#pagesOf(key));
   }
 
   create(key: Key, kind: StructureKind): Tree {
@@ -178,14 +190,47 @@ export class Workspace implements Keyspace {
   string(key: Key): Uint8Array | null {
     const { kind, value } = this.#use(key);
     if (kind === null) return null;
-    if (kind !== "string") throw new WrongKind();
-    return value;
+    return kind === "string" ? value : this.parts(key).read(0, Infinity);
+  }
+
+  parts(key: Key): DraftString {
+    return new DraftString(this, this.#use(key), this.#parts.limits);
+  }
+
+  isLong(elements: number): boolean {
+    return this.tasks.isLong(elements);
+  }
+
+  readonly spend = (work: number): void => {
+    if (!this.tasks.spend(work)) this.#miss();
+  };
+
+  perform<Input, Result>(
+    { name }: Task<Input, Result>,
+    input: Input,
+    keys: readonly Key[],
+    target?: TaskTarget,
+  ): Result {
+    const sources = keys.map((key) => {
+      const { kind } = this.#use(key);
+      return (kind === null || kind === "string" ? Tree.open(null, this.#parts.pages) : this.tree(key, kind)).image();
+    });
+    const draft = target && this.#use(target.key);
+    // An order must rest on no guess, and its pages name the stamp of their owner (C15).
+    if (this.isVoid || this.missedKeys.length > 0) this.#miss();
+    const origin = draft?.base === undefined ? null : { owner: draft.key, base: draft.base.stamp };
+    const { result, written } =
+      this.tasks.take({ name, input, sources, origin }, [...new Set(keys.concat(draft?.key ?? []))]) ?? this.#miss();
+    if (written !== null && target !== undefined) {
+      draft?.adopt(target.kind, written, this.#pagesOf(target.key));
+      this.usesStamps = true;
+    }
+    // The order has the name of this task.
+    return result as Result;
   }
 
   setString(key: Key, value: Uint8Array): void {
-    if (value.length > this.maxValueBytes) {
-      throw new LimitError(`string exceeds maximum allowed size (storage.maxValue is ${this.maxValueBytes} bytes)`);
-    }
+    checkValueLength(value.length, this);
     this.#putString(this.#use(key), value, this.expiryOf(key));
   }
 
@@ -193,11 +238,13 @@ export class Workspace implements Keyspace {
     const isFirst = !this.drafts.has(key);
     const draft = this.#use(key);
     draft.dropEmptyTree();
-    const { kind, value, expiryMs } = draft;
+    const { kind, tree, expiryMs } = draft;
+    const value = kind === "paged" && tree !== null ? rootWithLength(tree) : draft.value;
     const exists = kind !== null;
     const live = { exists, kind: kind ?? "string", value, version: versionOf(draft), expiryMs };
     if (step.kind === "read") return { kind: "read", live };
-    const evaluation = evaluate(step, live, this.nowMs);
+    const mayNeedPages = kind === "paged" || ((step.kind === "append" || step.kind === "set-range") && isString(draft));
+    const evaluation = mayNeedPages ? this.parts(key).evaluate(step, live) : evaluate(step, live, this.nowMs);
     if (evaluation.applied) {
       const { next } = evaluation;
       if (!next.exists) draft.replace(null);
@@ -235,15 +282,7 @@ export class Workspace implements Keyspace {
     if (kind === null) target.replace(null);
     else if (kind === "string") this.#putString(target, value, expiryMs);
     else {
-      // A page belongs to one key, so the elements are copied (C16).
-      const source = this.tree(from, kind);
-      const elements = source.range(0, source.size);
-      const tree = this.create(to, kind);
-      for (const [sortKey, element] of elements) {
-        this.#countWritten(sortKey.length + element.length);
-        tree.add(sortKey, element);
-      }
-      tree.meta = source.meta;
+      this.#copyTree(from, to, kind);
       target.setExpiry(expiryMs);
     }
   }
@@ -292,6 +331,33 @@ export class Workspace implements Keyspace {
 
   notify(key: Key, eventClass: string, event: string): void {
     if (this.#input.recordsEvents) this.events.push([key, eventClass, event]);
+  }
+
+  #miss(): never {
+    if (!this.isVoid) this.#parts.onMiss?.();
+    this.isVoid = true;
+    throw PAGE_MISS;
+  }
+
+  #pagesOf(owner: Key): PageSource {
+    return { get: (name) => this.#page(name, owner), spend: this.spend };
+  }
+
+  /** A page belongs to one key, so the elements are copied (C16). */
+  #copyTree(from: Key, to: Key, kind: StructureKind): void {
+    const source = this.tree(from, kind);
+    // A high tree with few elements has large ones.
+    if (this.isLong(source.height > 1 ? Infinity : source.size)) {
+      this.perform(COPY_TREE, null, [from], { key: to, kind });
+      return;
+    }
+    const elements = source.range(0, source.size);
+    const tree = this.create(to, kind);
+    for (const [sortKey, element] of elements) {
+      this.#countWritten(sortKey.length + element.length);
+      tree.add(sortKey, element);
+    }
+    tree.meta = source.meta;
   }
 
   #putString(draft: Draft, value: Uint8Array, expiryMs: number): void {

@@ -4,7 +4,7 @@
  * The groups can change while the node runs.
  */
 import { isDataKey, type Key } from "../base/key.js";
-import { REMOTE_LEVEL } from "../base/levels.js";
+import { GROWTH_LEVEL, REMOTE_LEVEL } from "../base/levels.js";
 import { type AnyOperation, isTransactional } from "../values/operation.js";
 import type { Store } from "../storage/store.js";
 import type { Clock } from "../base/clock.js";
@@ -187,6 +187,7 @@ export class Node implements KeyService {
       commits: this.commits,
       seed: pageSeed,
       maxValueBytes: () => this.maxValueBytes,
+      pagesStrings: () => this.clusterLevel >= GROWTH_LEVEL,
       isOwnShare: (name) => {
         const holders = this.#reachableHolders(name);
         return holders[hashKey(name) % holders.length] === nodeId;

@@ -1,9 +1,15 @@
 /** What a key holds, and the stamp by which a change of it is noticed. */
 
-/** The index of a kind is stored and sent: append only (C3). */
-export const KINDS = ["string", "hash", "list", "set", "zset", "stream", "log"] as const;
+/** The index of a kind is stored and sent: append only (C3). "paged" is a string that lies in a tree (C40). */
+export const KINDS = ["string", "hash", "list", "set", "zset", "stream", "log", "paged"] as const;
 export type Kind = (typeof KINDS)[number];
 export type StructureKind = Exclude<Kind, "string">;
+/** The kinds that clients know. */
+export type ShownKind = Exclude<Kind, "paged">;
+
+export function shownKind(kind: Kind): ShownKind {
+  return kind === "paged" ? "string" : kind;
+}
 
 export interface Content {
   readonly kind: Kind;

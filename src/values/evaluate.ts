@@ -33,16 +33,17 @@ const INTEGER = /^(?:0|-?[1-9][0-9]{0,18})$/;
  */
 const WORK_PER_ANSWER = 4;
 /** Longer values do not count as numbers. */
-const MAX_NUMBER_BYTES = 5 * 1024;
+export const MAX_NUMBER_BYTES = 5 * 1024;
 
 /** True if the operation looks at the bytes of the value, which only a string allows (C3). */
-function needsString(operation: Operation): boolean {
+export function needsString(operation: Operation): boolean {
   if ("returnOld" in operation && operation.returnOld) return true;
   if ("condition" in operation) return "value" in operation.condition || "digest" in operation.condition;
   return "delta" in operation || "value" in operation || operation.kind === "touch";
 }
 
 export function evaluate(operation: Operation, live: LiveValue, wallMs: number): Evaluation {
+  if (live.kind === "paged" && (operation.kind === "steps" || needsString(operation))) return failed("paged", null);
   if (live.kind !== "string" && needsString(operation)) return failed("wrong-kind", null);
   switch (operation.kind) {
     case "set":
@@ -190,9 +191,9 @@ function evaluateTouch(expiryMs: number, live: LiveValue, wallMs: number): Evalu
 function evaluateSetRange(operation: Extract<Operation, { kind: "set-range" }>, live: LiveValue): Evaluation {
   const { offset, value, maxBytes } = operation;
   if (value.length === 0) return failed("unchanged", live.value.length);
-  const end = offset + value.length;
+  const end = Math.max(live.value.length, offset + value.length);
   if (end > maxBytes) return failed("too-large", null);
-  const next = new Uint8Array(Math.max(live.value.length, end));
+  const next = new Uint8Array(end);
   next.set(live.value);
   next.set(value, offset);
   return applied(replaced(live, next, live.expiryMs), next.length);

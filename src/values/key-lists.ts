@@ -2,7 +2,7 @@
 import { globMatches, type GlobWork } from "../base/glob.js";
 import { clientBytes, databaseKey, type Key } from "../base/key.js";
 import { LimitError } from "./errors.js";
-import type { Kind } from "./content.js";
+import { type Kind, shownKind } from "./content.js";
 
 /** Keys are listed by their ranks, which are hashes below this number. A key has the same rank at every node (L1). */
 export const RANKS = 2 ** 28;
@@ -48,7 +48,7 @@ export function matchesWithin(pattern: string, name: string, work: GlobWork): bo
 
 /** `kind` is null for an absent key. */
 export function hasType({ type }: KeyFilter, kind: Kind | null): boolean {
-  return kind !== null && (type === undefined || type === kind);
+  return kind !== null && (type === undefined || type === shownKind(kind));
 }
 
 /** Applies a filter, except for its type. */

@@ -3,11 +3,28 @@
  * states that never existed together; only the result of a confirmed run leaves the executor (C6, C9).
  */
 import type { Key } from "../base/key.js";
-import type { Kind, StructureKind } from "./content.js";
+import type { ShownKind, StructureKind } from "./content.js";
 import type { Step } from "./operation.js";
 import type { StepAnswer } from "./steps.js";
 import type { Tree } from "./structures/tree.js";
 import type { KeyLists } from "./key-lists.js";
+import type { Task } from "./tasks/task.js";
+import type { ByteRanges } from "./structures/paged-string.js";
+
+/** A string that is read and changed in parts. It is valid until its key changes in another way. */
+export interface StringParts extends ByteRanges {
+  /** Zeros fill a gap before `offset`. Throws LimitError. */
+  write(offset: number, bytes: Uint8Array): void;
+  /** The whole string, unless it lies in pages. */
+  readonly plain: Uint8Array | null;
+  /** False while an older node may be in the cluster. */
+  readonly mayBePaged: boolean;
+}
+
+export interface TaskTarget {
+  readonly key: Key;
+  readonly kind: StructureKind;
+}
 
 export interface Keyspace {
   /** The wall clock. It stands still during a run. */
@@ -16,7 +33,7 @@ export interface Keyspace {
   /** Uniform in [0, 1). */
   random(): number;
   /** Null: the key is absent. */
-  kindOf(key: Key): Kind | null;
+  kindOf(key: Key): ShownKind | null;
   /**
    * The structure of a key, or an empty one if the key is absent. Throws WrongKind. The key exists while the tree has
    * elements; a stream or a log exists while its tree has `meta`.
@@ -26,6 +43,17 @@ export interface Keyspace {
   create(key: Key, kind: StructureKind): Tree;
   /** Null: the key is absent. Throws WrongKind. The caller must not change the bytes. */
   string(key: Key): Uint8Array | null;
+  /** An absent key is an empty string. Throws WrongKind. */
+  parts(key: Key): StringParts;
+  /** True if a job on so many elements should be a task. */
+  isLong(elements: number): boolean;
+  /**
+   * The result of a task on the trees of `sources`; a key without a tree has an empty one. A tree that the task writes
+   * replaces the value of `target`, which keeps its expiry. Until the task is done, this throws as for a missing page (C41).
+   */
+  perform<Input, Result>(task: Task<Input, Result>, input: Input, sources: readonly Key[], target?: TaskTarget): Result;
+  /** Announces a computation that takes as long as reading so many elements. Trees announce their own (C43). */
+  spend(work: number): void;
   /** Replaces a value of any kind, and keeps its expiry. */
   setString(key: Key, value: Uint8Array): void;
   /** Evaluates an operation as a proposer does. A caller that shows the version in the answer must call `stampOf`. */

@@ -220,6 +220,7 @@ export const FAIL_REASONS = [
   "committed",
   "aborted",
   "over",
+  "paged",
 ] as const;
 export type FailReason = (typeof FAIL_REASONS)[number];
 

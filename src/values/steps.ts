@@ -9,10 +9,13 @@ import {
   FAIL_REASONS,
   type FailReason,
   type LiveValue,
+  type ReadOutcome,
   type Result,
   resultBytes,
+  type WriteOutcome,
 } from "./operation.js";
 import { KINDS } from "./content.js";
+import { NO_FIELDS } from "./transaction-fields.js";
 
 /** The answer of one step. A read returns the value as it was at that step. */
 export type StepAnswer =
@@ -108,4 +111,23 @@ function readResult(reader: ByteReader): Result {
       reader.failed = true;
       return null;
   }
+}
+
+/** In place of an outcome that did not arrive in a readable form. */
+export const LOST_READ: ReadOutcome = { status: "refused", code: "FAILED", message: "the answer was lost" };
+export const LOST_WRITE: WriteOutcome = { status: "unknown", message: "the outcome was lost" };
+
+// An answer of the wrong kind may come from a peer, so nothing is asserted.
+
+export function readOutcomeOf(answer: StepAnswer | undefined, position: number): ReadOutcome {
+  if (answer?.kind !== "read") return LOST_READ;
+  const { exists: found, kind, value, version, expiryMs } = answer.live;
+  return { status: "ok", found, kind, value, version, expiryMs, position, stamp: version, transactions: NO_FIELDS };
+}
+
+export function writeOutcomeOf(answer: StepAnswer | undefined, position: number): WriteOutcome {
+  if (answer?.kind !== "write") return LOST_WRITE;
+  const { refusal: reason, result, version } = answer;
+  if (reason === null) return { status: "ok", position, version, result };
+  return { status: "failed", reason, version, result };
 }

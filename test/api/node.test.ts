@@ -12,11 +12,17 @@ import { freshDisk, memoryOpener } from "../server/memory-replica.js";
 import { NaiveService } from "../server/naive-service.js";
 import { text } from "./outcomes.js";
 
-async function openThree(): Promise<readonly [PlogNode, PlogNode, PlogNode]> {
+async function openThree(maxValue?: string): Promise<readonly [PlogNode, PlogNode, PlogNode]> {
   const ports = await freePorts(3);
   const nodes = Object.fromEntries(ports.map((port, index) => [`n${index + 1}`, `127.0.0.1:${port}`]));
   const open = async (node: string): Promise<PlogNode> => {
-    const settings = settingsOf({ cluster: "test", node, data: "/nowhere", nodes });
+    const settings = settingsOf({
+      cluster: "test",
+      node,
+      data: "/nowhere",
+      nodes,
+      ...(maxValue && { storage: { maxValue } }),
+    });
     return new PlogNode(serve(await memoryOpener(freshDisk(Number(node.slice(1))))(settings), settings, silent));
   };
   const three = await Promise.all([open("n1"), open("n2"), open("n3")]);
@@ -45,6 +51,20 @@ describe("three nodes", () => {
     expect(await a.delete("k")).toBe(true);
     expect(await b.delete("k")).toBe(false);
     expect(await c.has("k")).toBe(false);
+  });
+
+  it("append beyond the largest value, and read such a string", async () => {
+    const [a, b, c] = await openThree("64KiB");
+    const part = "0123456789".repeat(6000);
+    await a.set("k", part);
+    // A new cluster agrees on its level within moments.
+    await expect.poll(() => a.append("k", part), { timeout: 60_000 }).toBe(120_000);
+    expect(await b.append("k", "!")).toBe(120_001);
+    await c.transaction(async (tx) => (await tx.get("k"))?.length === 120_001 && tx.expire("k", { ttlMs: 1e6 }));
+    expect(await c.type("k")).toBe("string");
+    expect(await b.waitForChange("k", 1)).toMatchObject({ version: 4, expiresAtMs: expect.any(Number) });
+    expect(text(await a.get("k"))).toBe(`${part}${part}!`);
+    await expect(a.increment("k")).rejects.toMatchObject({ code: "NOT_INTEGER" });
   });
 
   it("count exactly, through whichever node", async () => {

@@ -62,6 +62,7 @@ export async function fillWithAllTypes(client: Client, count: number): Promise<v
     const scores = words.flatMap((word, at) => [String(at / 10), word]);
     await client.must("ZADD", `${size} zset`, "inf", "top", "-inf", "bottom", "1e300", "high", ...scores);
   }
+  for (const at of [0, 150_000, 1_200_000]) await client.must("SETRANGE", "long string", String(at), long.join("\0"));
   for (const width of [8, 12, 14]) await client.must("SADD", `integers ${width}`, ...INTEGERS.slice(0, width));
   const entries = many.slice(0, 110).map((word, i) => ["XADD", "stream", `${i + 1}-${200 - i}`, `f${i % 2}`, word]);
   await Promise.all(entries.map((words) => client.must(...words)));

@@ -87,8 +87,8 @@ describe.runIf(hasRedis)("an import", () => {
     await client.must("MSET", "", "", "\xff\0\r\n", "1", "k".repeat(16_384), "1", "k".repeat(16_385), "1");
     await run(client, "set distant 1 pxat 9223372036854775807; setrange large 900000 a; select 17; set a 1");
     expect(await importOnce(cluster, address, printed)).toBe(0);
-    const left = { "key above 16 KiB": 1, "value above storage.maxValue": 1, "database above 15": 1 };
-    expect(printed.events.find(({ event }) => event === "copied")).toMatchObject({ keys: 4, left });
+    const left = { "key above 16 KiB": 1, "database above 15": 1 };
+    expect(printed.events.find(({ event }) => event === "copied")).toMatchObject({ keys: 5, left });
     await cluster.ask(0, "FLUSHALL");
     await run(client, "acl setuser default resetkeys ~distant");
     expect(await importOnce(cluster, address)).toBe(1);

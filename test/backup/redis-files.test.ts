@@ -138,7 +138,7 @@ describe("an append-only file", () => {
     expect(await importFromFile({ config: cluster.config, from, isOnce: false, isVerified: true }, printed)).toBe(1);
     expect(printed.events.filter(({ event }) => event !== "progress")).toMatchObject([
       { event: "replayed", commands: 7, applied: 7 },
-      { event: "copied", keys: 18, left: { "value above storage.maxValue": 1 } },
+      { event: "copied", keys: 19 },
       { event: "shortened", count: 1 },
       { event: "verified", different: 0, missing: 0, additional: 1 },
     ]);

@@ -91,7 +91,8 @@ describe.runIf(hasRedis)("a running Redis server", () => {
     expect(changes).toBeGreaterThanOrEqual(200);
     expect(printed.events.at(-1)).toMatchObject({ event: "verified", different: 0, missing: 0, additional: 0 });
     const switched = printed.events.find(({ event }) => event === "switched");
-    expect(switched).toMatchObject({ left: { "value above storage.maxValue": 1 }, flushes: 1 });
+    expect(switched).toMatchObject({ flushes: 1 });
+    expect(await cluster.ask(0, "STRLEN", "k1700")).toBe(200 * 1024);
     expect(await cluster.ask(0, "EXISTS", "k200", "k1000", "h")).toBe(3);
     await client.ask("SELECT", "0");
     expect(await cluster.ask(0, "GET", "k1200")).toEqual(await client.ask("GET", "k1200"));

@@ -39,10 +39,10 @@ describe("structures", () => {
     const [source, full, next] = [await TestCluster.start(3), newPath(), newPath()];
     const client = source.connect(0);
     await fillWithAllTypes(client, 2000);
-    expect(await backup(source, full)).toMatchObject({ keys: 15 });
+    expect(await backup(source, full)).toMatchObject({ keys: 16 });
     await client.must("LPOP", "large list");
     await client.must("DEL", "small set");
-    expect(await backup(source, next, full)).toMatchObject({ keys: 14 });
+    expect(await backup(source, next, full)).toMatchObject({ keys: 15 });
     const copy = (await restored(next)).client;
     for (const one of [client, copy]) await one.must("RPUSH", "large list", "after");
     expect(await contentsOf(copy)).toEqual(await contentsOf(client));

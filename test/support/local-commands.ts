@@ -12,25 +12,43 @@ import { TextArguments } from "../../src/redis/resp/stored-arguments.js";
 import type { KeyState } from "../../src/values/content.js";
 import { LimitError } from "../../src/values/errors.js";
 import type { Keyspace } from "../../src/values/keyspace.js";
-import { decodePage, type Page, PageNames, type TreeLimits, treeLimits } from "../../src/values/structures/tree.js";
+import {
+  decodePage,
+  type Garbage,
+  garbageOf,
+  type NewPage,
+  type Page,
+  PageCache,
+  PageNames,
+  treeLimits,
+  type TreeLimits,
+} from "../../src/values/structures/tree.js";
 import { testConfig } from "../server/harness.js";
 import type { RespValue } from "./reply.js";
 import { decodeReply, plainValue } from "./resp.mjs";
+import { type TaskOutcome, TaskRunner } from "../../src/executor/tasks/task-runner.js";
+import type { DoneTask, TaskOrder } from "../../src/values/tasks/task.js";
+import { garbageBelow } from "../../src/values/structures/page.js";
+import type { PageStore } from "../../src/executor/loads.js";
+import type { DataPlan } from "../../src/redis/plans/data-plan.js";
 
 const TABLE = new CommandTable(DATA_COMMANDS);
 
 export class LocalCommands {
   nowMs = 1_700_000_000_000;
   resp3 = false;
-  /** Of the latest call: how often it ran, how many pages it read, and its events. */
+  /** Of the latest call: how often it ran, how many pages it read and wrote, and its events. */
   runs = 0;
   pagesRead = 0;
+  pagesWritten = 0;
+  /** The names of all tasks so far. */
+  readonly tasks: string[] = [];
   events: readonly KeyEvent[] = [];
   readonly states = new Map<Key, KeyState>();
   readonly #limits = limitsFrom(testConfig());
   readonly #runner = new CommandRunner(() => this.#limits);
   readonly #tree: TreeLimits;
-  readonly #pages = new Map<Key, Page>();
+  readonly #pages = new Map<Key, Uint8Array>();
   readonly #names = new PageNames("local-commands");
   #seed = 0;
 
@@ -42,47 +60,107 @@ export class LocalCommands {
     return plainValue(decodeReply(Buffer.from(this.raw(words), "latin1")));
   }
 
-  /** The encoded reply. Nothing blocks, as in a transaction. */
-  raw(words: readonly (string | number)[]): string {
-    const args = new TextArguments(words.map(String));
-    const first = TABLE.find(args, 0);
-    const command = first?.subcommands?.find(args, 1) ?? first;
-    if (command === null) throw new Error(`no data command: ${args.latin1(0)}`);
-    if (!command.takes(args.argc)) return `-${wrongArity(command.spec.name).text}\r\n`;
-    const plan = this.#runner.plan(command, args, { database: 0 }, { wallMs: this.nowMs, refusal: null });
+  /** The encoded replies of a transaction. Nothing blocks. */
+  raw(...commands: readonly (readonly (string | number)[])[]): string {
+    const plans = commands.map((words) => this.#plan(words));
     try {
-      const reply = this.call((keyspace) => this.#runner.run(plan, keyspace, { resp3: this.resp3 }));
-      return typeof reply === "string" ? reply : `-${reply.error}\r\n`;
+      const replies = this.call((keyspace) =>
+        plans.map((plan) => this.#runner.run(plan, keyspace, { resp3: this.resp3 })),
+      );
+      return replies.map((reply) => (typeof reply === "string" ? reply : `-${reply.error}\r\n`)).join("");
     } catch (error) {
       if (error instanceof LimitError) return `-ERR ${error.message}; nothing was changed\r\n`;
       throw error;
     }
   }
 
+  #plan(words: readonly (string | number)[]): DataPlan {
+    const args = new TextArguments(words.map(String));
+    const first = TABLE.find(args, 0);
+    const command = first?.subcommands?.find(args, 1) ?? first;
+    if (command === null) throw new Error(`no data command: ${args.latin1(0)}`);
+    if (!command.takes(args.argc)) return wrongArity(command.spec.name);
+    return this.#runner.plan(command, args, { database: 0 }, { wallMs: this.nowMs, refusal: null });
+  }
+
   call<Result>(run: (keyspace: Keyspace) => Result): Result {
     const { states, nowMs } = this;
     const { maxValueBytes } = this.#limits;
-    const input = { states, nowMs, maxValueBytes, seed: ++this.#seed, stopsAtMiss: false, recordsEvents: true };
+    const tasks = { done: [] as DoneTask[], longElements: this.#tree.longElements, maxWork: Infinity };
+    this.pagesRead = this.pagesWritten = 0;
+    const input = { tasks, states, nowMs, maxValueBytes, seed: ++this.#seed, stopsAtMiss: false, recordsEvents: true };
     const pages = new Map<Key, Page | undefined>();
     for (this.runs = 1; ; this.runs++) {
       const result = runCalls(input, { pages, names: this.#names, limits: this.#tree }, 1, (_, keys) => run(keys));
       for (const key of result.missedKeys) states.set(key, { content: null, stamp: 0, position: 0 });
-      for (const name of result.missedPages.keys()) pages.set(name, this.#stored(name));
+      for (const name of result.missedPages.keys()) pages.set(name, decodePage(this.#stored(name)));
+      if (result.tasks?.missed) tasks.done.push(this.#perform(result.tasks.missed.order));
       if (result.isVoid) continue;
-      for (const { name, bytes } of result.pages) this.#pages.set(name, decodePage(bytes));
-      for (const { name } of result.garbage) this.#pages.delete(name);
+      this.#write(result.pages);
+      this.#free(result.garbage);
       for (const [key, { next }] of result.changes) {
         const stamp = (states.get(key)?.stamp ?? 0) + 1;
         states.set(key, { content: next, stamp, position: stamp });
       }
-      this.pagesRead = pages.size;
+      this.pagesRead += pages.size;
       this.events = result.events;
       if (result.calls[0]?.isThrown === true) throw result.calls[0].value;
       return result.calls[0]?.value as Result;
     }
   }
 
-  #stored(name: Key): Page {
+  /** The number of stored pages that no key reaches. Throws if a key lacks a page. */
+  countOrphans(): number {
+    const roots = [...this.states.values()].flatMap(({ content }) =>
+      content === null || content.kind === "string" ? [] : garbageOf(content.value),
+    );
+    const reached = this.#below(roots);
+    for (const name of reached) this.#stored(name);
+    return this.#pages.size - reached.length;
+  }
+
+  #below(all: readonly Garbage[]): Key[] {
+    return all.flatMap(({ name, isSubtree }) => [
+      name,
+      ...(isSubtree ? this.#below(garbageBelow(decodePage(this.#stored(name)).node)) : []),
+    ]);
+  }
+
+  #write(pages: readonly NewPage[]): void {
+    this.pagesWritten += pages.length;
+    for (const { name, bytes } of pages) this.#pages.set(name, bytes);
+  }
+
+  #free(garbage: readonly Garbage[]): void {
+    for (const name of this.#below(garbage)) this.#pages.delete(name);
+  }
+
+  #perform(order: TaskOrder): DoneTask {
+    const [steps, outcomes] = [[] as (() => void)[], [] as TaskOutcome[]];
+    const store: PageStore = {
+      cache: new PageCache(0),
+      names: this.#names,
+      limits: this.#tree,
+      load: (names, done) => {
+        this.pagesRead += names.length;
+        done(names.map((name) => this.#stored(name)));
+      },
+      write: (pages, done) => {
+        this.#write(pages);
+        done(null);
+      },
+      free: (garbage) => this.#free(garbage),
+      discard: (pages) => pages.forEach(({ name }) => this.#pages.delete(name)),
+    };
+    this.tasks.push(order.name);
+    new TaskRunner(store, { defer: (step) => steps.push(step) }, order, (outcome) => outcomes.push(outcome));
+    while (steps.length > 0) steps.pop()?.();
+    const [outcome] = outcomes;
+    if (typeof outcome === "object" && "order" in outcome) return outcome;
+    throw typeof outcome === "object" && "error" in outcome ? outcome.error : new Error("the task has failed");
+  }
+
+  #stored(name: Key): Uint8Array {
     const page = this.#pages.get(name);
     if (page === undefined) throw new Error("a tree reaches a page that was freed");
     return page;

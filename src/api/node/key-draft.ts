@@ -105,7 +105,7 @@ export class KeyDraft {
     const kind = workspace.kindOf(key);
     this.isChanged = true;
     this.#expiryMs = workspace.expiryOf(key);
-    if (kind === null || kind === "string") {
+    if (kind === null || (kind === "string" && workspace.parts(key).plain !== null)) {
       const value = workspace.string(key);
       this.#changes = [
         value === null ? (keyspace) => keyspace.delete(key) : (keyspace) => keyspace.setString(key, value),

@@ -1,7 +1,7 @@
 /** What the function of a transaction can do. transact.ts runs and commits it. */
 import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
-import type { Kind } from "../../values/content.js";
+import type { ShownKind as Kind } from "../../values/content.js";
 import type { Step } from "../../values/operation.js";
 import type { StepAnswer } from "../../values/steps.js";
 import type { Bytes } from "../../kv/bytes.js";

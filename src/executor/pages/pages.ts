@@ -42,12 +42,12 @@ export class Pages implements PageFigures {
     this.names = new PageNames(parts.seed);
   }
 
-  /** They change when a node with a smaller store joins. */
+  /** They change when a node with a smaller store joins, and at the end of an upgrade. */
   get limits(): TreeLimits {
     const maxValueBytes = this.#parts.maxValueBytes();
     if (this.#limits?.maxValueBytes !== maxValueBytes)
       this.#limits = { ...treeLimits(maxValueBytes), ...this.#parts.options.sizes };
-    return this.#limits;
+    return this.#parts.pagesStrings() ? this.#limits : { ...this.#limits, plainBytes: Infinity };
   }
 
   /** One result per name; the names differ. The list ends early when its pages exceed `maxBytes`. */
@@ -66,7 +66,7 @@ export class Pages implements PageFigures {
   }
 
   /** Frees the new pages of an attempt that has certainly failed. */
-  discard(pages: readonly NewPage[]): void {
+  discard(pages: readonly Pick<NewPage, "name">[]): void {
     this.#freeing.add(
       pages.map(({ name }) => ({ name, isSubtree: false })),
       "now",

@@ -14,6 +14,8 @@ import type { Arguments } from "../resp/stored-arguments.js";
 import { type Blocked, CallStopped, type CommandReply } from "./program.js";
 import { stringTooLarge } from "../plans/replies.js";
 import { LIST_CALLS } from "../commands/key-lists.js";
+import { applyStep } from "../../executor/paged-calls.js";
+import { readEach } from "../../values/structures/elements.js";
 
 export interface RunOptions {
   readonly resp3: boolean;
@@ -78,7 +80,14 @@ export class CommandRunner {
   #runSteps(plan: StepPlan, keyspace: Keyspace): void {
     const keys = keysOf(plan);
     const facts = { limits: this.#limits(), now: () => ({ wallMs: keyspace.nowMs, refusal: null }) };
-    const answers = stepsOf(plan).map((step, at) => keyspace.apply(keys[at] as Key, step));
+    const wanted = "wanted" in plan ? plan.wanted : undefined;
+    let [at, bytes] = [0, 0];
+    const answers = readEach(stepsOf(plan), (step) => {
+      const answer = applyStep(keyspace, keys[at++] as Key, step, wanted, facts.limits.maxOutputBytes);
+      if (wanted === "all" && answer.kind === "read") bytes += answer.live.value.length;
+      if (bytes > facts.limits.maxOutputBytes) throw replyTooLarge(facts.limits.maxOutputBytes);
+      return answer;
+    });
     if (answers.some((answer) => answer.kind === "write" && answer.refusal === "too-large"))
       throw new CallStopped(stringTooLarge(facts.limits.maxValueBytes));
     renderSteps(this.#out, plan, answers, 0, facts);

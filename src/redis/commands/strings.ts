@@ -37,23 +37,26 @@ import {
   renderNumber,
   renderNumberAsText,
   renderOldValue,
+  renderPart,
   renderRead,
   renderSet,
   renderValue,
   renderVersion,
   renderVersioned,
-  stringTooLarge,
 } from "../plans/replies.js";
 import { IF_ABSENT, type Options, positiveExpiry, readOptions, TIME_FORMS, UNCONDITIONAL } from "./set-options.js";
+import { MAX_STRING_BYTES, STRING_TOO_LONG } from "../../values/structures/paged-string.js";
+import type { Span } from "../plans/words.js";
 
-const get: DataHandler = (args, client) => read(keyAt(args, 1, client), renderValue);
+const get: DataHandler = (args, client) => read(keyAt(args, 1, client), renderValue, "all");
 const strlen: DataHandler = (args, client) => read(keyAt(args, 1, client), renderLength);
-const vget: DataHandler = (args, client) => read(keyAt(args, 1, client), renderVersioned);
+const vget: DataHandler = (args, client) => read(keyAt(args, 1, client), renderVersioned, "all");
 
 const mget: DataHandler = (args, client) => ({
   kind: "read-many",
   keys: keysFrom(args, 1, 1, client),
   keeping: "values",
+  wanted: "all",
   render: renderManyValues,
 });
 
@@ -62,9 +65,7 @@ const renderDigest = renderRead((out, { found, value }) => {
   else out.null();
 });
 
-const digest: DataHandler = (args, client) => read(keyAt(args, 1, client), renderDigest);
-
-const EMPTY = new Uint8Array(0);
+const digest: DataHandler = (args, client) => read(keyAt(args, 1, client), renderDigest, "all");
 
 const getrange: DataHandler = (args, client) => {
   const [from, to] = [digitsAt(args, 2), digitsAt(args, 3)];
@@ -72,17 +73,18 @@ const getrange: DataHandler = (args, client) => {
   const [first, last] = [Number(from), Number(to)];
   // Two different 64-bit integers can round to the same number. In that case they are compared as BigInts.
   const isBackwards = first < 0 && last < 0 && (first > last || (first === last && BigInt(from) > BigInt(to)));
-  return read(
-    keyAt(args, 1, client),
-    renderRead((out, { value }) => out.bulk(isBackwards ? EMPTY : rangeOf(value, first, last))),
+  const wanted = (length: number): Span => (isBackwards ? [0, 0] : rangeOf(length, first, last));
+  const render = renderPart((out, { kind, value }) =>
+    out.bulk(kind === "paged" ? value : value.subarray(...wanted(value.length))),
   );
+  return read(keyAt(args, 1, client), render, wanted);
 };
 
 /** Both ends are included; negative ones count from the end. */
-function rangeOf(value: Uint8Array, first: number, last: number): Uint8Array {
-  const from = Math.max(0, first < 0 ? value.length + first : first);
-  const to = Math.min(value.length - 1, Math.max(0, last < 0 ? value.length + last : last));
-  return from > to ? EMPTY : value.subarray(from, to + 1);
+function rangeOf(length: number, first: number, last: number): Span {
+  const from = Math.max(0, first < 0 ? length + first : first);
+  const to = Math.min(length - 1, Math.max(0, last < 0 ? length + last : last));
+  return from > to ? [0, 0] : [from, to + 1];
 }
 
 // ---- numbers
@@ -184,14 +186,14 @@ const getex: DataHandler = (args, client, facts) => {
   const options = readOptions(args, 2, "getex");
   if ("kind" in options) return options;
   const { deadline, timeIndex } = options;
-  if (deadline === null || deadline === "keep") return read(key, renderValue);
+  if (deadline === null || deadline === "keep") return read(key, renderValue, "all");
   const expiry = deadline === "drop" ? NEVER : positiveExpiry(args, timeIndex, TIME_FORMS[deadline], "getex", facts);
   if (!("kind" in expiry)) return write(key, { kind: "touch", ...expiry }, renderOldValue);
   if (expiry.isFailure === true) return expiry;
   // As Redis: an invalid time is an error only if the key exists.
   return read(
     key,
-    renderRead((out, { found }) => {
+    renderPart((out, { found }) => {
       if (found) out.error(expiry.text);
       else out.null();
     }),
@@ -206,9 +208,8 @@ const append: DataHandler = (args, client, facts) =>
     renderNumber,
   );
 
-/** Beyond this length Redis refuses a string too. That error is no failure, and lets later commands run (C29). */
-const LONGEST_IN_REDIS = 512 * 2 ** 20;
-const renderTooLong = renderRead((out, _read, { limits }) => out.error(stringTooLarge(limits.maxValueBytes)));
+/** Redis has this error too. So it is no failure, and lets later commands run (C29). */
+const renderTooLong = renderPart((out) => out.error(`ERR ${STRING_TOO_LONG}`));
 
 const setrange: DataHandler = (args, client, facts) => {
   const refused = refusedValue(args, 3, facts);
@@ -217,9 +218,9 @@ const setrange: DataHandler = (args, client, facts) => {
   if (digits === null) return NOT_INTEGER;
   if (digits.startsWith("-")) return error("ERR offset is out of range");
   const maxBytes = facts.limits.maxValueBytes;
-  if (args.bytesOf(3) > 0 && Number(digits) + args.bytesOf(3) > LONGEST_IN_REDIS)
+  if (args.bytesOf(3) > 0 && Number(digits) + args.bytesOf(3) > MAX_STRING_BYTES)
     return read(keyAt(args, 1, client), renderTooLong);
-  const offset = Math.min(Number(digits), maxBytes + 1);
+  const offset = Math.min(Number(digits), MAX_STRING_BYTES);
   return write(keyAt(args, 1, client), { kind: "set-range", offset, value: args.bytes(3), maxBytes }, renderNumber);
 };
 

@@ -11,6 +11,7 @@ import type { ReplyWriter } from "../resp/reply-writer.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import type { CommandTable } from "./command-table.js";
 import type { ManyKeys } from "./many-keys.js";
+import type { WantedBytes } from "../../executor/paged-calls.js";
 
 /** The client or script whose database contains the keys. */
 export interface DatabaseOwner {
@@ -55,6 +56,8 @@ export interface ErrorPlan {
 export interface ReadPlan {
   readonly kind: "read";
   readonly key: Key;
+  /** Of a string in pages. Undefined: the renderer gets its root. */
+  readonly wanted: WantedBytes | undefined;
   readonly render: DataRenderer<ReadOutcome>;
 }
 
@@ -73,6 +76,8 @@ export interface ReadManyPlan {
   readonly keys: readonly Key[];
   /** "existence": values are dropped as they arrive. */
   readonly keeping: "values" | "existence";
+  /** See ReadPlan. */
+  readonly wanted?: "all";
   readonly isWatch?: undefined;
   readonly render: DataRenderer<ManyKeys>;
 }
@@ -112,8 +117,8 @@ export function failure(text: string): ErrorPlan {
   return { kind: "error", text, isFailure: true };
 }
 
-export function read(key: Key, render: DataRenderer<ReadOutcome>): ReadPlan {
-  return { kind: "read", key, render };
+export function read(key: Key, render: DataRenderer<ReadOutcome>, wanted?: WantedBytes): ReadPlan {
+  return { kind: "read", key, wanted, render };
 }
 
 export function write(key: Key, operation: Operation, render: DataRenderer<WriteOutcome>): WritePlan {

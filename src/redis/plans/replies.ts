@@ -10,15 +10,13 @@ import type { ReplyWriter } from "../resp/reply-writer.js";
 import { NOT_INTEGER } from "./arguments.js";
 import { error, type DataRenderer, type DataFacts } from "./data-plan.js";
 import type { ManyKeys } from "./many-keys.js";
+import { shownKind } from "../../values/content.js";
+import { lengthOfRoot } from "../../values/structures/paged-string.js";
 
 type ReadOk = Extract<ReadOutcome, { status: "ok" }>;
 
 const WRONG_TYPE = `WRONGTYPE ${new WrongKind().message}`;
 export const NOT_FLOAT = error("ERR value is not a valid float");
-
-/** In place of an outcome that did not arrive in a readable form. */
-export const LOST_READ: ReadOutcome = { status: "refused", code: "FAILED", message: "the answer was lost" };
-export const LOST_WRITE: WriteOutcome = { status: "unknown", message: "the outcome was lost" };
 
 /** Clients act on the prefix of an error. FAILED (the disk failed) becomes the general prefix ERR. */
 export function refusal(code: RefuseCode, message: string): string {
@@ -50,6 +48,7 @@ export function writeFailure(out: ReplyWriter, reason: FailReason, { limits }: D
       out.error(stringTooLarge(limits.maxValueBytes));
       return;
     case "wrong-kind":
+    case "paged":
       out.error(WRONG_TYPE);
       return;
     case "not-float":
@@ -154,6 +153,14 @@ export function renderRead(write: WriteRead): DataRenderer<ReadOutcome> {
   });
 }
 
+/** The same for a plan that does not want all bytes of a string in pages. */
+export function renderPart(write: WriteRead): DataRenderer<ReadOutcome> {
+  return renderAnyRead((out, read, facts) => {
+    if (shownKind(read.kind) === "string") write(out, read, facts);
+    else out.error(WRONG_TYPE);
+  });
+}
+
 /** A renderer for reads that succeeded; a refused one is answered with its error. */
 function renderAnyRead(write: WriteRead): DataRenderer<ReadOutcome> {
   return (out, outcome, facts) => {
@@ -167,9 +174,11 @@ export const renderValue = renderRead((out, { found, value }) => {
   else out.null();
 });
 
-export const renderLength = renderRead((out, { value }) => out.integer(value.length));
+export const renderLength = renderPart((out, { kind, value }) =>
+  out.integer(kind === "paged" ? lengthOfRoot(value) : value.length),
+);
 
-export const renderType = renderAnyRead((out, { found, kind }) => out.simple(found ? kind : "none"));
+export const renderType = renderAnyRead((out, { found, kind }) => out.simple(found ? shownKind(kind) : "none"));
 
 /** -2: no such key; -1: no expiry time. */
 function renderExpiry(answer: (expiryMs: number, facts: DataFacts) => number): DataRenderer<ReadOutcome> {

@@ -1,12 +1,12 @@
 /**
- * Limits on the work of one command. Commands run on the event loop of the node, so each checks the size of its job
- * before it begins. `instead` completes the advice "use ...".
+ * Limits on the work of one command. A run has its whole job in memory, so a command checks the size before it
+ * begins. Tasks have no such limits. `instead` completes the advice "use ...".
  */
 import { LimitError } from "../../values/errors.js";
 
 /** Elements that a command returns, sorts or combines. */
 const MAX_ELEMENTS = 2 ** 20;
-/** Elements that it stores, or removes one by one. Each takes several times as long as a read. */
+/** Elements that it makes pending in a stream. Each takes several times as long as a read. */
 const MAX_CHANGES = 2 ** 18;
 const MAX_MIB = 64;
 

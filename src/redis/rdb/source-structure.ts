@@ -3,7 +3,7 @@ import { getHeapStatistics } from "node:v8";
 import type { StructureKind } from "../../values/content.js";
 import { Tree } from "../../values/structures/tree.js";
 
-export type RedisKind = Exclude<StructureKind, "log">;
+export type RedisKind = Exclude<StructureKind, "log" | "paged">;
 
 /** The elements of a tree in memory must fit into one string, and take several times their size until then. */
 const MOST_BYTES = Math.min(400 << 20, getHeapStatistics().heap_size_limit / 10);

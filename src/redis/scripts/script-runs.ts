@@ -21,6 +21,7 @@ import { ScriptEnvironment } from "./script-commands.js";
 import { ScriptMachine } from "./script-machine.js";
 import type { Clock } from "../../base/clock.js";
 import { type Packed, Packer, Unpacker } from "./packing.js";
+import { timeLimit } from "../calls/time-limit.js";
 
 const CACHE_BYTES = 32 * 1024 * 1024;
 /** After this time no further run of a message begins. So each run has nearly the whole time limit. */
@@ -117,7 +118,10 @@ export class ScriptRuns {
     assert(call !== undefined, "a run has programs for each call");
     const environment = this.#environment;
     const { runner, limits, now } = environment;
+    const hasScript = call.programs.some(({ parts }) => parts.some((part) => "script" in part));
+    const checkTime = hasScript ? null : timeLimit(performance.now());
     return runPrograms(call.programs, keyspace, { limits, clock: this.#clock }, (part, traces) => {
+      checkTime?.();
       if ("error" in part) return part;
       if ("script" in part) return this.#machine.run(part.script, keyspace, traces);
       const args = new TextArguments(part.words);

@@ -74,6 +74,7 @@ export class ScriptThread implements RunThread {
       workerData,
       resourceLimits: resourceLimitsOf(callLimitsOf(this.#host.limits)),
     });
+  readonly forLongRuns: ScriptThread | undefined;
   readonly #host: ScriptHost;
   readonly #progress = new Int32Array(new SharedArrayBuffer(12));
   readonly #waiting: Waiting[] = [];
@@ -89,8 +90,11 @@ export class ScriptThread implements RunThread {
   #sentMs = 0;
   #servedMs = 0;
 
-  constructor(host: ScriptHost) {
+  /** Runs of "commands" have no scripts. Their thread starts only when one of them computes for long (C43). */
+  constructor(host: ScriptHost, runs: "scripts" | "commands" = "scripts") {
     this.#host = host;
+    if (runs === "scripts")
+      this.forLongRuns = new ScriptThread({ ...host, receivers: () => undefined, maxWaitMs: Infinity }, "commands");
   }
 
   get readyForMs(): number {
@@ -108,7 +112,7 @@ export class ScriptThread implements RunThread {
     this.#isClosed = true;
     const worker = this.#worker;
     this.#fail(broken("the server is closing"));
-    await worker?.terminate();
+    await Promise.all([worker?.terminate(), this.forLongRuns?.close()]);
   }
 
   #next(): void {
@@ -131,7 +135,8 @@ export class ScriptThread implements RunThread {
     this.#sent = this.#waiting.splice(0, Math.max(1, fitting.length));
     this.#sentMs = this.#host.clock.tick();
     this.#progress.fill(0);
-    this.#watch(process.cpuUsage(), this.#limitMs());
+    // The limits of commands and transactions bound a run without scripts.
+    if (this.forLongRuns !== undefined) this.#watch(process.cpuUsage(), this.#limitMs());
     const receivers = this.#host.receivers()?.takeChanges(this.#informed === worker ? "known" : "new");
     this.#informed = worker;
     worker.postMessage(this.#packer.pack({ runs: this.#sent.map(portable), receivers } satisfies RunsMessage<unknown>));

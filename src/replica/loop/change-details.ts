@@ -2,6 +2,7 @@
 import { type Entry, requestsOf } from "../../paxos/entry.js";
 import { NO_EXPIRY } from "../../values/operation.js";
 import { isOutline, roundedExpiry } from "../../paxos/outline.js";
+import { shownKind } from "../../values/content.js";
 
 export const CREATED = 1;
 /** The key has a new expiry time. */
@@ -14,7 +15,7 @@ export const STRUCTURE = 8;
 /** `before`: null if the key had no value, or an expired one. */
 export function changeDetails(before: Entry | null, after: Entry): number {
   if (after.tombstone) return 0;
-  return lifetimeDetails(before, after) | (after.kind === "string" ? 0 : STRUCTURE);
+  return lifetimeDetails(before, after) | (shownKind(after.kind) === "string" ? 0 : STRUCTURE);
 }
 
 function lifetimeDetails(before: Entry | null, after: Entry): number {

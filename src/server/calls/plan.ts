@@ -9,13 +9,14 @@ import type { Key } from "../../base/key.js";
 import type { ScriptCall } from "../../redis/calls/script-call.js";
 import { entries } from "../../redis/plans/command-entry.js";
 import {
-  type ErrorPlan,
-  type ReadManyPlan,
-  type WriteManyPlan,
   type CallPlan,
-  failure,
   type DataFacts,
+  type ErrorPlan,
+  failure,
+  type ReadManyPlan,
   type StepPlan,
+  type WriteManyPlan,
+  type WritePlan,
 } from "../../redis/plans/data-plan.js";
 import type { KeyLists, NodeReports, PLogView } from "../../replica/service.js";
 import type { Services } from "../../services/services.js";
@@ -152,8 +153,22 @@ export interface ProgramPlan extends Program<Part> {
   readonly render: Renderer<CallOutcome<ProgramResult>>;
 }
 
+/** A transaction as one operation of the kind "steps". */
+export interface StepsPlan extends WritePlan {
+  /** For a string in pages (C40). */
+  readonly asProgram: () => ProgramPlan;
+}
+
 /** Answers later. */
-export type PendingPlan = StepPlan | WatchPlan | InspectPlan | AskPlan | AuthenticatePlan | WaitPlan | ProgramPlan;
+export type PendingPlan =
+  | StepPlan
+  | StepsPlan
+  | WatchPlan
+  | InspectPlan
+  | AskPlan
+  | AuthenticatePlan
+  | WaitPlan
+  | ProgramPlan;
 
 export type Plan = ImmediatePlan | PendingPlan | CallPlan | ScriptPlan;
 

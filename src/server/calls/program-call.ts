@@ -3,40 +3,17 @@ import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import type { Call, Meter, RunThread, Wait } from "../../executor/call.js";
 import type { ScriptTrace } from "../../redis/calls/script-call.js";
-import { LimitError } from "../../values/errors.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { wordsFrom } from "../../redis/plans/arguments.js";
 import { sendToMonitors } from "../state/monitors.js";
 import type { Part, ProgramPlan } from "./plan.js";
 import type { ServerContext } from "../state/server-context.js";
 import { CommandRunner } from "../../redis/calls/command-runner.js";
-import {
-  type PortablePart,
-  type PortableCall,
-  type ProgramResult,
-  runPrograms,
-  SLOW_MS,
-} from "../../redis/calls/program.js";
+import { type PortableCall, type PortablePart, type ProgramResult, runPrograms } from "../../redis/calls/program.js";
+import { timeLimit } from "../../redis/calls/time-limit.js";
 
 /** Below the usual bound of admission, so that one call on many keys does not make all other clients wait. */
 const MAX_OPERATIONS = 128;
-
-/** A transaction runs on the node's event loop. The limits of its single commands do not bound their sum. */
-const MAX_TRANSACTION_MS = 3000;
-
-/** Returns a check that throws at the limit. It counts processor time, so that a busy machine does not end a short run. */
-function timeLimit(sinceMs: number): () => void {
-  let before: NodeJS.CpuUsage | undefined;
-  let checkMs = sinceMs + SLOW_MS;
-  return () => {
-    if (performance.now() < checkMs) return;
-    checkMs = performance.now() + SLOW_MS;
-    const { user, system } = process.cpuUsage((before ??= process.cpuUsage()));
-    if (Math.min((user + system) / 1000, performance.now() - sinceMs) > MAX_TRANSACTION_MS) {
-      throw new LimitError(`a transaction may compute for at most ${MAX_TRANSACTION_MS} ms`);
-    }
-  };
-}
 
 const RUNNERS = new WeakMap<ServerContext, CommandRunner>();
 

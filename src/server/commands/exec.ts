@@ -4,7 +4,7 @@
  */
 import type { Key } from "../../base/key.js";
 import type { CallOutcome } from "../../executor/call.js";
-import { error } from "../../redis/plans/data-plan.js";
+import { error, type WritePlan } from "../../redis/plans/data-plan.js";
 import { type Condition, MAX_STEPS, type WriteOutcome } from "../../values/operation.js";
 import { readStepAnswers } from "../../values/steps.js";
 import { keysOf } from "../../redis/calls/command-runner.js";
@@ -14,7 +14,16 @@ import type { Client, Watch } from "../state/client.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import { showMonitors } from "../state/monitors.js";
 import type { ServerContext } from "../state/server-context.js";
-import { answerNow, change, isKeyPlan, type KeyPlan, type Plan, reply, isStepPlan } from "../calls/plan.js";
+import {
+  answerNow,
+  change,
+  isKeyPlan,
+  isStepPlan,
+  type KeyPlan,
+  type Plan,
+  type ProgramPlan,
+  reply,
+} from "../calls/plan.js";
 import { renderSteps, stepsOf } from "../../redis/plans/plan-steps.js";
 import { writeFailure, writeRefused } from "../../redis/plans/replies.js";
 import { CROSSKEY, NOT_ALLOWED, type Queued, type Transaction, type TransactionOwner } from "./transactions.js";
@@ -82,27 +91,26 @@ class Execution {
     const isAlone = !hasRequest && this.#client.pendingReplies === 0;
     const fitsEntry = isAlone && keys.length === 1 && bytes <= context.limits.maxValueBytes;
     const steps = fitsEntry && keys[0] !== undefined ? this.#asSteps(keys[0], watch, isBarrier) : null;
-    return (
-      steps ?? {
-        kind: "program",
-        keys,
-        parts: onKeys.map((one) => partOf(one, context)),
-        watches: watched.map(([key, { stamp, version }]) => [key, hasStamps ? stamp : version]),
-        versioned: onKeys.flatMap(({ command, plan }) => (showsVersion(command) ? keysOf(plan) : [])),
-        access: onKeys.some(mayWrite) ? "write" : "read",
-        counted: onKeys.some(mayWrite) ? [] : keys,
-        bytes,
-        usesAnyKey: hasRequest || onKeys.some(mayUseAnyKey),
-        isBarrier,
-        timeoutMs: null,
-        series: null,
-        onExecuted: () => this.#publish(),
-        render: (out, outcome) => this.#renderProgram(out, outcome),
-      }
-    );
+    const asProgram = (): ProgramPlan => ({
+      kind: "program",
+      keys,
+      parts: onKeys.map((one) => partOf(one, context)),
+      watches: watched.map(([key, { stamp, version }]) => [key, hasStamps ? stamp : version]),
+      versioned: onKeys.flatMap(({ command, plan }) => (showsVersion(command) ? keysOf(plan) : [])),
+      access: onKeys.some(mayWrite) ? "write" : "read",
+      counted: onKeys.some(mayWrite) ? [] : keys,
+      bytes,
+      usesAnyKey: hasRequest || onKeys.some(mayUseAnyKey),
+      isBarrier,
+      timeoutMs: null,
+      series: null,
+      onExecuted: () => this.#publish(),
+      render: (out, outcome) => this.#renderProgram(out, outcome),
+    });
+    return steps === null ? asProgram() : { ...steps, asProgram };
   }
 
-  #asSteps(key: Key, watch: Watch | null, isBarrier: boolean): Plan | null {
+  #asSteps(key: Key, watch: Watch | null, isBarrier: boolean): WritePlan | null {
     const plans = this.#onKeys.map(({ plan }) => plan);
     if (!plans.every(isStepPlan)) return null;
     const { limits, node } = this.#context;

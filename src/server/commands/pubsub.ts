@@ -41,6 +41,7 @@ import {
 import { type Handler, pushing, reply, type ServerFacts, type ServerState, serverEntries } from "../calls/plan.js";
 import { writeData } from "../../redis/plans/reply-data.js";
 import { renderRead } from "../../redis/plans/replies.js";
+import { isPaged, readByCall } from "../../executor/paged-calls.js";
 
 const MAX_WAIT_MS = 3_600_000;
 
@@ -184,9 +185,13 @@ const vwait: Handler = (args, client) => {
   }
   return {
     kind: "wait",
-    begin: (answer, { feed: { waits } }, isWanted) => {
+    begin: (answer, { feed: { waits }, node, limits }, isWanted) => {
+      const onChanged = (outcome: ReadOutcome | null): void => {
+        if (node !== null && isPaged(outcome)) readByCall(node.executor, key, "all", limits.maxOutputBytes, answer);
+        else answer(outcome);
+      };
       if (waits === null || waits.isFull) answer(TOO_MANY_WAITS);
-      else waits.add(key, version, timeoutMs, isWanted, answer);
+      else waits.add(key, version, timeoutMs, isWanted, onChanged);
     },
     render: (out, outcome, server) => {
       if (outcome === null) out.nullArray();

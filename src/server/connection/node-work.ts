@@ -17,6 +17,8 @@ import { roundOf } from "./rounds.js";
 import type { Services } from "../../services/services.js";
 import type { Denial } from "../../redis/access/rights.js";
 import { userNameOf } from "../state/client-lines.js";
+import { changesPart, isPaged, needsPages, onlyIfPlain, readByCall, writeByCall } from "../../executor/paged-calls.js";
+import { asStep } from "../../redis/plans/plan-steps.js";
 
 const LARGE_REPLY_BYTES = 16 << 10;
 
@@ -89,7 +91,11 @@ export class NodeWork implements ReplySink {
     else if (plan.kind === "read" || plan.kind === "write") {
       admission.begin();
       if (plan.kind === "read") node.service.read(plan.key, this, tagOf(first, 0));
-      else node.service.write(plan.key, plan.operation, this, tagOf(first, 0));
+      else {
+        const { key, operation } = plan;
+        const plain = changesPart(operation) ? onlyIfPlain(operation, node.pages.limits.plainBytes) : operation;
+        node.service.write(key, plain, this, tagOf(first, 0));
+      }
     } else if (plan.kind === "read-many") this.#continueMany(first, new ManyKeys(plan.keys, null, plan.keeping));
     else if (plan.kind === "write-many") this.#continueMany(first, new ManyKeys(plan.keys, plan.operations));
     else this.#request(first, plan);
@@ -123,7 +129,23 @@ export class NodeWork implements ReplySink {
   // ---- operations on single keys
 
   onWrite(tag: number, outcome: WriteOutcome): void {
-    this.#context.admission.end();
+    const { node, admission, limits } = this.#context;
+    const pending = this.#owner.replies[idOfTag(tag)];
+    const plan = pending?.plan;
+    admission.end();
+    if (pending === undefined || plan?.kind !== "write" || node === null || !needsPages(plan.operation, outcome))
+      this.#takeWrite(tag, outcome);
+    else if (!("asProgram" in plan))
+      writeByCall(node.executor, plan.key, asStep(plan.operation), limits.maxOutputBytes, (last) =>
+        this.#takeWrite(tag, last),
+      );
+    else {
+      pending.plan = pending.program = plan.asProgram();
+      this.#call(pending, [pending], node);
+    }
+  }
+
+  #takeWrite(tag: number, outcome: WriteOutcome): void {
     const pending = this.#owner.replies[idOfTag(tag)];
     if (pending === undefined) return;
     if (pending.many !== null) {
@@ -139,8 +161,21 @@ export class NodeWork implements ReplySink {
   }
 
   onRead(tag: number, outcome: ReadOutcome): void {
-    const { admission, counters } = this.#context;
+    const { node, admission, limits } = this.#context;
+    const plan = isPaged(outcome) ? this.#owner.replies[idOfTag(tag)]?.plan : undefined;
     admission.end();
+    if (node !== null && (plan?.kind === "read" || plan?.kind === "read-many")) {
+      const [key, wanted] = [plan.kind === "read" ? plan.key : plan.keys[indexOfTag(tag)], plan.wanted];
+      if (key !== undefined && wanted !== undefined) {
+        readByCall(node.executor, key, wanted, limits.maxOutputBytes, (last) => this.#takeRead(tag, last));
+        return;
+      }
+    }
+    this.#takeRead(tag, outcome);
+  }
+
+  #takeRead(tag: number, outcome: ReadOutcome): void {
+    const { counters } = this.#context;
     const pending = this.#owner.replies[idOfTag(tag)];
     if (pending === undefined) return;
     if (outcome.status === "ok") {

@@ -1,6 +1,6 @@
 /** Passes the outcome of a plan to its renderer. */
 import type { PendingPlan } from "../calls/plan.js";
-import { LOST_READ, LOST_WRITE } from "../../redis/plans/replies.js";
+import { LOST_READ, LOST_WRITE } from "../../values/steps.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import type { ServerContext } from "../state/server-context.js";
 import type { Client } from "../state/client.js";

@@ -26,6 +26,9 @@ import { keyOf, type RequestTarget } from "./request-target.js";
 import { send, sendError, sendJson } from "./responses.js";
 import type { UnreadOutput } from "./unread-output.js";
 import { whyTooEarly } from "../../base/expiry-time.js";
+import { type ByteRanges, rangesOf } from "../../values/structures/paged-string.js";
+import { shownKind } from "../../values/content.js";
+import type { Keyspace } from "../../values/keyspace.js";
 
 const BYTES_TYPE = "application/octet-stream";
 const METHODS = "GET, HEAD, PUT, DELETE";
@@ -90,10 +93,13 @@ export class HttpKeys {
     permit(["get", clientBytes(key)]); // the rules can change during a wait
     // An absent key is 404 whatever the preconditions are (RFC 9110 section 13.2.1).
     if (!found.found) throw absent();
-    if (found.kind !== "string") throw wrongType(found.kind);
-    this.#unread.check(found.value.length);
-    this.#unread.add(found.value.length, response);
-    const { version, expiryMs } = found;
+    if (shownKind(found.kind) !== "string") throw wrongType(found.kind);
+    const shown =
+      found.kind === "paged" ? await this.#readPaged(key, request) : shownOf(request, rangesOf(found.value), found);
+    const heldBytes = Math.max(found.value.length, shown.bytes.length);
+    this.#unread.check(heldBytes);
+    this.#unread.add(heldBytes, response);
+    const { version, expiryMs } = shown;
     response.setHeader("etag", `"${version}"`);
     if (expiryMs !== NO_EXPIRY && expiryMs <= LAST_DATE_MS) {
       response.setHeader("expires", new Date(expiryMs).toUTCString());
@@ -101,10 +107,22 @@ export class HttpKeys {
     const failed = failedPrecondition(preconditions, version);
     if (failed === "if-match") throw preconditionFailed(version);
     if (failed === "if-none-match") send(request, response, 304);
-    else if ((request.headers.accept ?? "").toLowerCase().includes(JSON_TYPE)) {
+    else if (wantsJson(request)) {
       const expiresAtMs = expiryMs === NO_EXPIRY ? null : expiryMs;
-      sendJson(request, response, 200, { ...encodeValue(found.value), version, expiresAtMs });
-    } else sendBytes(request, response, found);
+      sendJson(request, response, 200, { ...encodeValue(shown.bytes), version, expiresAtMs });
+    } else sendBytes(request, response, shown);
+  }
+
+  /** Reads only the pages of the requested range. */
+  #readPaged(key: Key, request: IncomingMessage): Promise<Shown> {
+    const run = (keyspace: Keyspace): Shown => {
+      if (keyspace.kindOf(key) === null) throw absent();
+      const text = keyspace.parts(key);
+      if (wantsJson(request) && text.length > MAX_JSON_BYTES)
+        throw new HttpError(406, "ERR", `a value of more than ${MAX_JSON_BYTES} bytes is only sent as ${BYTES_TYPE}`);
+      return shownOf(request, text, { version: keyspace.stampOf(key), expiryMs: keyspace.expiryOf(key) });
+    };
+    return this.#operations.call({ keys: [key], access: "read", run });
   }
 
   /**
@@ -235,12 +253,34 @@ function expiryOf({ query }: RequestTarget, context: ServerContext): () => Expir
 }
 
 /** Sends the whole value, or the part that Range requests. */
-function sendBytes(request: IncomingMessage, response: ServerResponse, { value, version }: ReadResult): void {
-  const { length } = value;
-  const body = Buffer.from(value.buffer, value.byteOffset, length);
+/** JSON is made in one piece, and can be six times as long as the value. */
+const MAX_JSON_BYTES = 16 << 20;
+
+type Versioned = Pick<ReadResult, "version" | "expiryMs">;
+
+interface Shown extends Versioned {
+  /** Of the whole value. */
+  readonly length: number;
+  readonly range: ReturnType<typeof parseRange>;
+  readonly bytes: Uint8Array;
+}
+
+function wantsJson({ headers }: IncomingMessage): boolean {
+  return (headers.accept ?? "").toLowerCase().includes(JSON_TYPE);
+}
+
+function shownOf(request: IncomingMessage, text: ByteRanges, { version, expiryMs }: Versioned): Shown {
+  const { length } = text;
   // Range is defined for GET alone (RFC 9110 section 14.2).
-  const isRangeRequest = request.method === "GET" && allowsRange(request.headers["if-range"], version);
+  const isRangeRequest =
+    request.method === "GET" && !wantsJson(request) && allowsRange(request.headers["if-range"], version);
   const range = isRangeRequest ? parseRange(request.headers.range, length) : null;
+  const bytes = range === "unsatisfiable" ? text.read(0, 0) : text.read(range?.start ?? 0, range?.end ?? length);
+  return { version, expiryMs, length, range, bytes };
+}
+
+function sendBytes(request: IncomingMessage, response: ServerResponse, { length, range, bytes }: Shown): void {
+  const body = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   response.setHeader("accept-ranges", "bytes");
   if (range === null) {
     send(request, response, 200, BYTES_TYPE, body);
@@ -249,6 +289,6 @@ function sendBytes(request: IncomingMessage, response: ServerResponse, { value, 
     throw new HttpError(416, "ERR", `the value has ${length} bytes, and the range begins behind them`);
   } else {
     response.setHeader("content-range", `bytes ${range.start}-${range.end - 1}/${length}`);
-    send(request, response, 206, BYTES_TYPE, body.subarray(range.start, range.end));
+    send(request, response, 206, BYTES_TYPE, body);
   }
 }

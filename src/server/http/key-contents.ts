@@ -1,6 +1,6 @@
 /** A page of the contents of a key of any type, as rows of texts. Long texts are cut. */
 import type { Key } from "../../base/key.js";
-import type { Kind } from "../../values/content.js";
+import type { ShownKind as Kind } from "../../values/content.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { Hash } from "../../values/structures/hash.js";
 import { List } from "../../values/structures/list.js";
@@ -11,13 +11,14 @@ import { idText } from "../../values/structures/stream-id.js";
 import { Stream } from "../../values/structures/stream.js";
 import type { ContentsReport } from "../../services/monitoring/cluster-report.js";
 import { encodeValue } from "./json-value.js";
+import type { ByteRanges } from "../../values/structures/paged-string.js";
 
 const PAGE_ROWS = 25;
 const SHOWN_BYTES = 1024;
 /** The id of a stream's entry, and 32 fields with their values. */
 const SHOWN_CELLS = 65;
 
-type Row = readonly (string | Uint8Array)[];
+type Row = readonly (string | ByteRanges)[];
 
 /** Null: the key is absent. */
 export function contentsOf(keyspace: Keyspace, key: Key, from: number): ContentsReport | null {
@@ -35,7 +36,7 @@ export function contentsOf(keyspace: Keyspace, key: Key, from: number): Contents
 }
 
 function rowsOf(keyspace: Keyspace, key: Key, kind: Kind, from: number): readonly [size: number, rows: readonly Row[]] {
-  if (kind === "string") return [1, [[keyspace.string(key) ?? ""]].slice(from)];
+  if (kind === "string") return [1, [[keyspace.parts(key)]].slice(from)];
   const [tree, to] = [keyspace.tree(key, kind), from + PAGE_ROWS];
   const numbered = (first: number, all: readonly string[]): Row[] => all.map((one, at) => [String(first + at), one]);
   switch (kind) {
@@ -64,8 +65,8 @@ function rowsOf(keyspace: Keyspace, key: Key, kind: Kind, from: number): readonl
   }
 }
 
-function cellOf(text: string | Uint8Array): ContentsReport["rows"][number]["cells"][number] {
+function cellOf(text: string | ByteRanges): ContentsReport["rows"][number]["cells"][number] {
   const shown =
-    typeof text === "string" ? Buffer.from(text.slice(0, SHOWN_BYTES), "latin1") : text.subarray(0, SHOWN_BYTES);
+    typeof text === "string" ? Buffer.from(text.slice(0, SHOWN_BYTES), "latin1") : text.read(0, SHOWN_BYTES);
   return { ...encodeValue(shown), bytes: text.length };
 }

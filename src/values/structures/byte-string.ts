@@ -19,6 +19,12 @@ export function toByteString(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
 }
 
+/** Writes the text into `bytes`, as far as it fits. */
+export function writeByteString(bytes: Uint8Array, at: number, text: string): void {
+  for (let from = Math.max(0, -at), to = Math.min(text.length, bytes.length - at); from < to; from++)
+    bytes[at + from] = text.charCodeAt(from);
+}
+
 /** A small result shares its buffer with others. */
 export function toBytes(text: string): Uint8Array {
   assert(!NOT_A_BYTE.test(text), "a tree holds byte strings");

@@ -57,7 +57,7 @@ export class Hash {
   set(field: string, value: string): boolean {
     const key = hashed(field);
     const old = this.#tree.get(key);
-    if (old === undefined) this.#append(key, value);
+    if (old === undefined) this.append(key, value);
     else this.#tree.set(key, old.slice(0, serialBytes(old)) + value);
     return old === undefined;
   }
@@ -66,7 +66,7 @@ export class Hash {
   add(field: string, value: string): boolean {
     const key = hashed(field);
     if (this.#tree.get(key) !== undefined) return false;
-    this.#append(key, value);
+    this.append(key, value);
     return true;
   }
 
@@ -96,7 +96,8 @@ export class Hash {
     return areFewAnd(this, ORDERED_FIELDS, (field) => field.every((text) => text.length <= COMPACT_BYTES));
   }
 
-  #append(key: string, value: string): void {
+  /** Adds a field that is certainly new. `key` has its hash before it. */
+  append(key: string, value: string): void {
     const tree = this.#tree;
     const serial = tree.meta === "" ? varint(0) : tree.meta;
     tree.add(key, serial + value);

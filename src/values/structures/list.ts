@@ -104,14 +104,20 @@ export class List {
   }
 
   /**
-   * Removes the `count` occurrences, at least 1, that are nearest to `end`. Returns how many there were. `check` learns
-   * their number so far, and may throw before anything is removed.
+   * Removes the `count` occurrences, at least 1, that are nearest to `end`. Returns how many there were. `isTooLong` learns
+   * how many elements were examined and found so far. If it returns true, nothing is removed and the result is null.
    */
-  remove(element: string, end: End, count: number, check?: (found: number) => void): number {
+  remove(
+    element: string,
+    end: End,
+    count: number,
+    isTooLong?: (examined: number, found: number) => boolean,
+  ): number | null {
     const keys: string[] = [];
+    let examined = 0;
     for (const chunk of chunksOf(this.#tree, end === "left" ? "forward" : "backward")) {
       for (const candidate of chunk) if (candidate[1] === element && keys.length < count) keys.push(candidate[0]);
-      check?.(keys.length);
+      if (isTooLong?.((examined += chunk.length), keys.length) === true) return null;
       if (keys.length >= count) break;
     }
     for (const key of keys) this.#tree.delete(key);

@@ -48,6 +48,8 @@ export interface Page extends PageOrigin {
 export interface PageSource {
   /** Undefined if the page is not at hand. The source notes the name, so that the page is loaded for the next run. */
   get(name: Key): Page | undefined;
+  /** Learns of work before it is done, in units of the reading of one element. It may throw PAGE_MISS (C43). */
+  spend?(work: number): void;
 }
 
 export interface NewPage {

@@ -27,7 +27,7 @@ const COMPACT_MEMBERS = 128;
 const bits = new DataView(new ArrayBuffer(SCORE_BYTES));
 
 /** "after": the next byte string, which is above this score and not above any higher one. */
-function scoreText(score: number, side: Side = "before"): string {
+export function scoreText(score: number, side: Side = "before"): string {
   bits.setFloat64(0, score === 0 ? 0 : score);
   const inverted = score < 0 ? -1 : 0;
   const low = ((bits.getInt32(4) ^ inverted) >>> 0) + (side === "after" ? 1 : 0);
@@ -43,7 +43,20 @@ function scoreIn(text: string, from: number): number {
 }
 
 const memberKey = (member: string): string => BY_MEMBER + hashed(member);
-const scoredOf = ([key]: Element): Scored => [key.slice(1 + SCORE_BYTES), scoreIn(key, 1)];
+/** Of an element in the order of the scores. */
+export const scoredOf = ([key]: Element): Scored => [key.slice(1 + SCORE_BYTES), scoreIn(key, 1)];
+
+/** A member with its hash before it, and its score. Sets and sorted sets have these in the same order. */
+export type Hashed = readonly [hashed: string, score: number];
+
+export const hashedOf = ([key, score]: Element): Hashed => [key.slice(1), scoreIn(score, 0)];
+export const memberElement = ([member, score]: Hashed): Element => [BY_MEMBER + member, scoreText(score)];
+
+/** The other element of the same member. */
+export function twinOf([key, value]: Element): Element {
+  if (key.startsWith(BY_MEMBER)) return [BY_SCORE + value + key.slice(1 + HASH_BYTES), ""];
+  return [memberKey(key.slice(1 + SCORE_BYTES)), key.slice(1, 1 + SCORE_BYTES)];
+}
 
 export class SortedSet {
   readonly #tree: Tree;
@@ -139,14 +152,11 @@ export class SortedSet {
 
   /** Removes the members from rank `from` to below `to`, and returns them. */
   deleteRange(from: number, to: number): Scored[] {
-    const removed = this.range(from, to);
-    if (removed.length === 0) return removed;
-    const keys = removed.map(([member]) => memberKey(member));
     const first = this.size + Math.max(0, from);
-    this.#tree.need(keys);
-    this.#tree.deleteRange(first, first + removed.length);
-    for (const key of keys) this.#tree.delete(key);
-    return removed;
+    const removed = this.#tree.range(first, this.size + to);
+    if (removed.length > 0) this.#tree.deleteRange(first, first + removed.length);
+    for (const element of removed) this.#tree.remove(twinOf(element));
+    return removed.map(scoredOf);
   }
 
   /** About `count` members, at least 1. */

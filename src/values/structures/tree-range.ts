@@ -18,17 +18,25 @@ interface Reading {
   readonly pages: PageSource;
   readonly elements: Element[];
   hasMissed: boolean;
+  leavesLeft: number;
 }
 
-/** `pending` are changes above the root, newest first. The ranks are half open and within the tree. */
+/** Only a leaf with a single element can be larger than a page. It counts as this many. */
+const SINGLE_WEIGHT = 8;
+
+/**
+ * `pending` are changes above the root, newest first. The ranks are half open and within the tree. The result
+ * ends early after `maxLeaves`.
+ */
 export function readRange(
   root: TreeNode,
   pending: readonly Changes[],
   pages: PageSource,
   from: number,
   to: number,
+  maxLeaves: number,
 ): Element[] {
-  const reading: Reading = { pages, elements: [], hasMissed: false };
+  const reading: Reading = { pages, elements: [], hasMissed: false, leavesLeft: maxLeaves };
   visit(reading, root, pending.map(whole), from, to);
   if (reading.hasMissed) throw PAGE_MISS;
   return reading.elements;
@@ -58,13 +66,14 @@ function visit(reading: Reading, node: TreeNode, windows: Window[], from: number
       rank = middleRank;
     }
   }
-  for (; index < node.children.length && rank < to; index++) {
+  for (; index < node.children.length && rank < to && reading.leavesLeft > 0; index++) {
     const child = childAt(node, index);
     const inner = windowsOfChild(node, index, windows);
     let count = child.count;
     for (const window of inner) count += window.changes.delta(window.from, window.to);
     if (count <= 0) continue;
     const below = nodeOf(child, node.height - 1, reading.pages);
+    if (node.height === 1 || below === undefined) reading.leavesLeft -= child.count === 1 ? SINGLE_WEIGHT : 1;
     if (below === undefined) reading.hasMissed = true;
     else visit(reading, below, inner, Math.max(0, from - rank), Math.min(count, to - rank));
     rank += count;

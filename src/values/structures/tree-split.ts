@@ -11,11 +11,22 @@ export interface TreeLimits {
   readonly maxChildren: number;
   /** The largest value that the store takes. */
   readonly maxValueBytes: number;
+  /** A job on more elements becomes a task (C41). The steps of a task have sizes in proportion. */
+  readonly longElements: number;
+  /** A longer string moves into pages when a part of it changes (C40). Infinity while a node could not read it there. */
+  readonly plainBytes: number;
 }
 
 export function treeLimits(maxValueBytes: number): TreeLimits {
   const pageBytes = Math.min(8192, Math.floor(maxValueBytes / 4));
-  return { rootBytes: pageBytes >>> 1, pageBytes, maxChildren: 16, maxValueBytes };
+  return {
+    rootBytes: pageBytes >>> 1,
+    pageBytes,
+    maxChildren: 16,
+    maxValueBytes,
+    longElements: 8192,
+    plainBytes: 4 * pageBytes,
+  };
 }
 
 /** The usual size of a reference without its key. */

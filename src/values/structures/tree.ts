@@ -34,6 +34,7 @@ import {
 import { Balancer } from "./tree-balance.js";
 import { type Element, readRange } from "./tree-range.js";
 import { type TreeLimits, unstored } from "./tree-split.js";
+import { imageOfNode, nodeOfImage, type TreeImage } from "./tree-image.js";
 
 export { DamagedStructure } from "./byte-string.js";
 export { PageCache } from "./page-cache.js";
@@ -50,6 +51,10 @@ const PAGE_OVERHEAD_BYTES = 160;
 const LARGE_ELEMENT_BYTES = 8192;
 /** Up to this many elements of a range are removed one by one, which usually writes no page. */
 const SHORT_RANGE = 64;
+/** A lookup or a change takes as long as reading this many elements in order. */
+const RANDOM_WORK = 2;
+/** So many bytes take their reader as long as one more element. */
+const BYTES_PER_WORK = 256;
 
 export interface SealOptions extends PageOrigin {
   readonly names: PageNames;
@@ -70,6 +75,7 @@ export class Tree {
   #meta: string;
   #size: number;
   #changes = 0;
+  #changedBytes = 0;
   /** The newest changes. They are sorted only when a rank is needed. */
   #unsorted: Map<string, Change> | null = null;
   /** Older changes, newest first. Each list is over twice as long as the one before it (Bentley and Saxe, 1980). */
@@ -92,6 +98,35 @@ export class Tree {
     if (root === null) return new Tree(EMPTY_LEAF, "", pages);
     const { node, meta } = decodeRoot(root);
     return new Tree(node, meta, pages);
+  }
+
+  static ofImage({ root, meta, longest }: TreeImage, pages: PageSource): Tree {
+    const tree = new Tree(nodeOfImage(root), meta, pages);
+    [tree.#longestKey, tree.#longestElement] = longest;
+    return tree;
+  }
+
+  image(): TreeImage {
+    return {
+      root: imageOfNode(this.#changedRoot()),
+      meta: this.#meta,
+      longest: [this.#longestKey, this.#longestElement],
+    };
+  }
+
+  /** The pages that removed ranges have cut off. */
+  get garbage(): readonly Garbage[] {
+    return this.#garbage;
+  }
+
+  /** The levels of pages below the root. */
+  get height(): number {
+    return this.#root.height;
+  }
+
+  /** The size of the changes of single elements. */
+  get changedBytes(): number {
+    return this.#changedBytes;
   }
 
   get size(): number {
@@ -123,6 +158,7 @@ export class Tree {
   /** Reports the missing pages of many lookups at once. */
   need(keys: readonly string[]): void {
     if (this.#root.height === 0) return;
+    this.#pages.spend?.(RANDOM_WORK * keys.length);
     let hasMissed = false;
     for (const key of keys) if (this.#lookUp(key) === null) hasMissed = true;
     if (hasMissed) throw PAGE_MISS;
@@ -148,6 +184,11 @@ export class Tree {
     return old;
   }
 
+  /** Like `delete` for an element that is certainly present. It reads no page. */
+  remove([key, value]: Element): void {
+    this.#change(key, value, undefined);
+  }
+
   /** The number of elements below `key`. */
   rank(key: string): number {
     let rank = 0;
@@ -161,11 +202,17 @@ export class Tree {
     }
   }
 
-  /** The elements in a half-open range of ranks, which may reach beyond the tree. */
-  range(fromRank: number, toRank: number): readonly Element[] {
+  /** The elements in a half-open range of ranks, which may reach beyond the tree. They end after `maxLeaves`. */
+  range(fromRank: number, toRank: number, maxLeaves = Infinity): readonly Element[] {
     const from = Math.max(0, fromRank);
     const to = Math.min(this.#size, toRank);
-    return from < to ? readRange(this.#root, this.#pending(), this.#pages, from, to) : [];
+    if (from >= to) return [];
+    this.#pages.spend?.(to - from);
+    const elements = readRange(this.#root, this.#pending(), this.#pages, from, to, maxLeaves);
+    let bytes = 0;
+    for (const element of elements) bytes += element[0].length + element[1].length;
+    this.#pages.spend?.(Math.floor(bytes / BYTES_PER_WORK));
+    return elements;
   }
 
   /** Of a long range, it reads only the pages at both ends. */
@@ -193,16 +240,20 @@ export class Tree {
    */
   seal(at: SealOptions): Sealed {
     this.#checkLimits(at);
-    const { height, children, changes } = this.#root;
-    let pending = Changes.NONE;
-    for (const older of this.#pending()) pending = older.merge(pending);
-    let root = treeNode(height, children, changes.merge(pending));
+    let root = this.#changedRoot();
     const garbage = this.#garbage.slice();
-    if (height > 0 || root.changes.text.length > at.limits.rootBytes) {
+    if (root.height > 0 || root.changes.text.length > at.limits.rootBytes) {
       root = new Balancer(this.#pages, at.limits, this.#urgent, garbage).root(root);
     }
     const pages: NewPage[] = [];
     return { root: encodeRoot(this.#meta, root, storeChildren(root, "", at, pages)), pages, garbage };
+  }
+
+  #changedRoot(): TreeNode {
+    const { height, children, changes } = this.#root;
+    let pending = Changes.NONE;
+    for (const older of this.#pending()) pending = older.merge(pending);
+    return treeNode(height, children, changes.merge(pending));
   }
 
   /** An inner page may have to hold three keys, so no later change fails because of an element that was accepted. */
@@ -237,6 +288,8 @@ export class Tree {
   }
 
   #change(key: string, old: string | undefined, value: string | undefined): void {
+    this.#pages.spend?.(RANDOM_WORK);
+    this.#changedBytes += key.length + (value?.length ?? 0);
     let own: Delta = -1;
     if (value !== undefined) {
       own = old === undefined ? 1 : 0;

@@ -127,7 +127,7 @@ const SESSIONS: Sessions = {
     ["EXISTS none", 0],
     ["SETRANGE s -1 x", error("ERR offset is out of range")],
     ["SETRANGE s abc x", NOT_INTEGER],
-    ["SETRANGE s 600000000 x", error("ERR string exceeds maximum allowed size (storage.maxValue is 1048576 bytes)")],
+    ["SETRANGE s 600000000 x", error("ERR string exceeds maximum allowed size (512 MiB)")],
   ],
   "floating point sums": [
     ["INCRBYFLOAT f 10.5", bulk("10.5")],

@@ -52,7 +52,7 @@ describe("on structures of several hundred pages", () => {
     ["LPOS list none", []],
     ["SRANDMEMBER set 500", []],
     ["ZINTERCARD 2 set zset", []],
-    ["ZREMRANGEBYRANK names 100 600", []],
+    ["ZREMRANGEBYRANK names 100 3100", []],
     ["HMGET hash", some],
     ["SREM set", some],
     ["ZADD zset", some.flatMap((member) => ["1", member])],
@@ -65,23 +65,39 @@ describe("on structures of several hundred pages", () => {
   it.each([
     ["a smaller count", "SRANDMEMBER set -9223372036854775807"],
     ["a smaller count", "HRANDFIELD hash -2000000 WITHVALUES"],
-    ["SSCAN", `SUNIONSTORE few${" set".repeat(60)}`],
-    ["SSCAN or ZSCAN", `ZINTERSTORE few 60${" zset".repeat(60)}`],
+    ["SSCAN", `SUNION${" set".repeat(60)}`],
+    ["SSCAN or ZSCAN", `ZINTER 60${" zset".repeat(60)}`],
     ["GET", "LCS text text"],
-    ["BITOP with fewer keys", `BITOP OR few${" text".repeat(700)}`],
   ])("a huge job is refused before it reads a page, with the advice: %s", (advice, line) => {
     expect(ask(line)).toMatch(new RegExp(`^-ERR .*; use ${advice}`));
     expect(local.pagesRead).toBe(0);
     expect(local.run("SCARD", "few")).toBe(3);
   });
 
-  it("a huge result is not stored", () => {
-    expect(ask(`SORT list BY none${" GET #".repeat(20)} STORE few`)).toMatch(/^-ERR .*more than 262144 elements; use/);
-    expect(local.run("SCARD", "few")).toBe(3);
+  it("a removal reads and writes in proportion to the fewer of the members that go and those that stay", () => {
+    expect(local.run("COPY", "zset", "trimmed")).toBe(1);
+    expect(local.pagesRead).toBeGreaterThan(500);
+    expect(local.run("ZREMRANGEBYRANK", "trimmed", 50, -51)).toBeGreaterThan(19_000);
+    expect(local.pagesRead + local.pagesWritten).toBeLessThan(30);
   });
 
-  it("a bitmap cannot grow beyond the largest value", () => {
-    expect(ask("SETBIT text 4294967295 1")).toContain("storage.maxValue");
+  it("a change of a long string costs what it touches", () => {
+    for (const at of numbers(10)) local.run("APPEND", "long", String(at).repeat(60_000));
+    for (const line of [
+      "SETBIT long 4294967295 1",
+      "SETBIT long 999 0",
+      "BITFIELD long INCRBY u8 #300000 1",
+      "SETRANGE long 70000 abc",
+      "GETRANGE long 69990 70200",
+      "STRLEN long",
+    ]) {
+      expect(ask(line)).not.toMatch(/^-/);
+      expect(local.pagesRead + local.pagesWritten, line).toBeLessThan(12);
+    }
+    expect(local.run("STRLEN", "long")).toBe(2 ** 29);
+    expect(ask("APPEND long x")).toContain("string exceeds maximum allowed size (512 MiB)");
+    expect(ask("GETDEL long")).toContain("GETRANGE");
+    expect(local.run("GETRANGE", "long", 69_999, 70_003)).toBe("1abc1");
   });
 
   it("MEMORY USAGE estimates the bytes of all elements", () => {
@@ -120,16 +136,6 @@ describe("with long elements", () => {
     local.run("HSET", "hash", ...numbers(10).flatMap((at) => [at, long(at)]));
     expect(local.run("HSCAN", "hash", 0, "COUNT", 1)).toHaveProperty("1.length", 2);
     expect(local.pagesRead).toBeLessThan(4);
-  });
-});
-
-describe("LREM", () => {
-  it("refuses to remove a huge number of elements, and removes none", () => {
-    const local = new LocalCommands();
-    local.raw(["RPUSH", "list", ...numbers(2 ** 18 + 1).fill(0)]);
-    expect(local.raw(["LREM", "list", 0, 0])).toMatch(/^-ERR .*more than 262144 elements; use a smaller count/);
-    expect(local.run("LREM", "list", 1, 0)).toBe(1);
-    expect(local.run("LLEN", "list")).toBe(2 ** 18);
   });
 });
 

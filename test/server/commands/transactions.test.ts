@@ -263,7 +263,9 @@ describe("a transaction", () => {
   it("changes nothing if its answers would be too large", async () => {
     const { client } = await startTestServer();
     await client.ask("SET", "a", "x".repeat(500_000));
-    client.send(["MULTI"], ["APPEND", "a", "y"], ...Array.from({ length: 5 }, () => ["GET", "a"]), ["EXEC"]);
+    client.send(["MULTI"], ["SET", "a", "y".repeat(499_999)], ...Array.from({ length: 5 }, () => ["GET", "a"]), [
+      "EXEC",
+    ]);
     expect((await client.receiveMany(8)).at(-1)).toEqual(
       error("ERR string exceeds maximum allowed size (storage.maxValue is 1048576 bytes)"),
     );

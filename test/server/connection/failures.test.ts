@@ -88,13 +88,14 @@ describe("a failure", () => {
   it("of one command refuses its whole transaction or script", async () => {
     const { client, service } = await startTestServer();
     service.clockRefusal = "the time is unknown";
+    await client.must("SETBIT", "full", String(2 ** 32 - 1), "1");
     for (const words of [
       ["EXPIRE", "n", "60"],
       ["GETEX", "other", "EX", "60"],
-      ["SETRANGE", "n", "2000000", "x"],
-      ["SETBIT", "n", "20000000", "1"],
+      ["APPEND", "full", "x"],
+      ["GETDEL", "full"],
       ["PLOG", "n"],
-      ["RESTORE", "other", "0", "x"],
+      ["SWAPDB", "0", "1"],
     ]) {
       client.send(...multi(["INCR", "n"], words));
       expect((await client.receiveMany(4)).at(-1)).toHaveProperty("error");

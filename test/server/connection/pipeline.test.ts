@@ -337,10 +337,11 @@ describe("bounds", () => {
     client.raw(`${"x".repeat((1 << 20) + 1)}\r\n$1\r\nv\r\n`);
     expect(await client.ask("SET", "a", "x".repeat((1 << 20) + 1))).toHaveProperty("error");
     expect(await client.ask("SET", "a", "x".repeat(1 << 20))).toEqual(OK);
+    expect(await client.ask("SETRANGE", "a", String(2 ** 29 - 1), "y")).toBe(2 ** 29);
     expect(await client.ask("APPEND", "a", "y")).toEqual({
-      error: "ERR string exceeds maximum allowed size (storage.maxValue is 1048576 bytes)",
+      error: "ERR string exceeds maximum allowed size (512 MiB)",
     });
-    expect(await client.ask("STRLEN", "a")).toBe(1 << 20);
+    expect(await client.ask("STRLEN", "a")).toBe(2 ** 29);
   });
 
   it("a protocol error is reported behind earlier replies, and closes the connection", async () => {

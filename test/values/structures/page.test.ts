@@ -12,10 +12,11 @@ import {
   PageCache,
   PageNames,
   Tree,
+  treeLimits,
 } from "../../../src/values/structures/tree.js";
 
 const OWNER = userKey("foo");
-const LIMITS = { rootBytes: 70, pageBytes: 70, maxChildren: 4, maxValueBytes: 1000 };
+const LIMITS = { ...treeLimits(1000), rootBytes: 70, pageBytes: 70, maxChildren: 4 };
 const [LONG, LONGER] = ["x".repeat(30), "y".repeat(130)];
 const nameOf = (counter: string) => `p\x2f\x96twelve bytes${counter}`;
 

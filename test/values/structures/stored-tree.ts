@@ -9,11 +9,11 @@ import {
   PAGE_MISS,
   PageNames,
   Tree,
-  type TreeLimits,
   treeLimits,
+  type TreeLimits,
 } from "../../../src/values/structures/tree.js";
 
-export const TINY: TreeLimits = { rootBytes: 96, pageBytes: 160, maxChildren: 4, maxValueBytes: 1 << 20 };
+export const TINY: TreeLimits = { ...treeLimits(1 << 20), rootBytes: 96, pageBytes: 160, maxChildren: 4 };
 
 export class StoredTree {
   readonly stored = new Map<Key, Page>();

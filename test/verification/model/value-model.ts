@@ -213,7 +213,7 @@ function modelConditional(operation: Conditional, value: ModelValue, wallMs: num
       const before = value.text ?? "";
       const part = text(operation.value);
       if (part === "") return refuse("unchanged", before.length);
-      if (operation.offset + part.length > operation.maxBytes) return refuse("too-large");
+      if (Math.max(before.length, operation.offset + part.length) > operation.maxBytes) return refuse("too-large");
       const head = before.slice(0, operation.offset).padEnd(operation.offset, "\0");
       const next = head + part + before.slice(operation.offset + part.length);
       return put(next, value.expiryMs, next.length);

@@ -9,7 +9,7 @@ import { MOVE_MUTANTS } from "./move-mutants.js";
 import type { Profile } from "./profile.js";
 import { REPLACEMENT_MUTANTS } from "./replacement-mutants.js";
 import { ROUTER_MUTANTS } from "./router-mutants.js";
-import { STRUCTURES } from "./structures/profile.js";
+import { STRUCTURES, TASKS } from "./structures/profile.js";
 import { TRANSACTIONS } from "./transactions/profile.js";
 import { LISTS } from "./lists/profile.js";
 
@@ -79,6 +79,7 @@ export const NODE_PROFILES: readonly Profile[] = [
   ZONES,
   LOGS,
   STRUCTURES,
+  TASKS,
   TRANSACTIONS,
   MIXED,
   CONNECTIONS,

@@ -1,8 +1,7 @@
 /** A string as a sequence of bits. Bit 0 is the highest bit of the first byte, and all bits behind the end are 0. */
 import { isInt64 } from "../../../values/int64.js";
-import type { Keyspace } from "../../../values/keyspace.js";
 import { refuse } from "../../plans/words.js";
-import { LimitError } from "../../../values/errors.js";
+import type { ByteRanges } from "../../../values/structures/paged-string.js";
 
 export const NO_BYTES = new Uint8Array(0);
 
@@ -21,18 +20,11 @@ export function setBit(bytes: Uint8Array, offset: number, bit: number): void {
   bytes[offset >>> 3] = ((bytes[offset >>> 3] ?? 0) & ~mask) | (bit * mask);
 }
 
-export function checkLength(bytes: number, { maxValueBytes }: Keyspace): void {
-  if (bytes > maxValueBytes)
-    throw new LimitError(`string exceeds maximum allowed size (storage.maxValue is ${maxValueBytes} bytes)`);
-}
-
-/** A copy with at least this many bits. */
-export function widened(bytes: Uint8Array, bits: number, keyspace: Keyspace): Uint8Array {
-  const length = Math.max(bytes.length, Math.ceil(bits / 8));
-  checkLength(length, keyspace);
-  const copy = new Uint8Array(length);
-  copy.set(bytes);
-  return copy;
+/** A copy of the bytes that contain these bits. */
+export function bytesAround(text: ByteRanges, offset: number, bits: number): Uint8Array {
+  const bytes = new Uint8Array(Math.ceil(((offset % 8) + bits) / 8));
+  bytes.set(text.read(offset >>> 3, (offset >>> 3) + bytes.length));
+  return bytes;
 }
 
 const ONES = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString(2).replaceAll("0", "").length);

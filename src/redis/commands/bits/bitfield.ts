@@ -1,7 +1,8 @@
 /** BITFIELD and BITFIELD_RO: integers of any width at any bit of a string. */
 import type { DataHandler } from "../../plans/data-plan.js";
 import { command, refuse, run, SYNTAX, type Words } from "../../plans/words.js";
-import { bitAt, bitOffset, NO_BYTES, setBit, widened } from "./bit-string.js";
+import { bitAt, bitOffset, bytesAround, NO_BYTES, setBit } from "./bit-string.js";
+import { readEach } from "../../../values/structures/elements.js";
 
 const OVERFLOWS = ["wrap", "sat", "fail"] as const;
 const ARGUMENTS = { get: 2, set: 3, incrby: 3, overflow: 1 };
@@ -47,14 +48,15 @@ function wrapped({ isSigned, bits }: Field, value: bigint): bigint {
   return isSigned ? BigInt.asIntN(bits, value) : BigInt.asUintN(bits, value);
 }
 
+/** `bytes` begin with the first byte of the field. */
 function readField(bytes: Uint8Array, field: Field): bigint {
   let value = 0n;
-  for (let at = 0; at < field.bits; at++) value = (value << 1n) | BigInt(bitAt(bytes, field.offset + at));
+  for (let at = 0; at < field.bits; at++) value = (value << 1n) | BigInt(bitAt(bytes, (field.offset % 8) + at));
   return wrapped(field, value);
 }
 
 function writeField(bytes: Uint8Array, { bits, offset }: Field, value: bigint): void {
-  for (let at = bits - 1, rest = value; at >= 0; at--, rest >>= 1n) setBit(bytes, offset + at, Number(rest & 1n));
+  for (let at = bits - 1, rest = value; at >= 0; at--, rest >>= 1n) setBit(bytes, (offset % 8) + at, Number(rest & 1n));
 }
 
 /** Null: the value does not fit, and the access fails. */
@@ -80,22 +82,23 @@ export function bitfield(mode: "read" | "write"): DataHandler {
     );
     if (mode === "read" && end > 0) refuse("ERR BITFIELD_RO only supports the GET subcommand");
     return run([key], (keyspace, out) => {
-      const stored = keyspace.string(key) ?? NO_BYTES;
-      const bytes = end === 0 ? stored : widened(stored, end, keyspace);
-      let hasChanged = bytes.length > stored.length;
+      const text = keyspace.parts(key);
+      if (text.plain === null) readEach(accesses, ({ offset, bits }) => bytesAround(text, offset, bits));
+      let hasChanged = end > 8 * text.length;
+      if (hasChanged) text.write(Math.ceil(end / 8), NO_BYTES);
       out.array(accesses.length);
       for (const access of accesses) {
+        const bytes = bytesAround(text, access.offset, access.bits);
         const old = readField(bytes, access);
         const next = nextValue(access, old);
         if (next === null) out.null();
         else out.integerDigits(String(access.action === "set" ? old : next));
         if (next === null || next === old) continue;
         writeField(bytes, access, next);
+        text.write(access.offset >>> 3, bytes);
         hasChanged = true;
       }
-      if (!hasChanged) return;
-      keyspace.setString(key, bytes);
-      keyspace.notify(key, "$", "setbit");
+      if (hasChanged) keyspace.notify(key, "$", "setbit");
     });
   });
 }

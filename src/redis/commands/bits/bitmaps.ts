@@ -1,24 +1,29 @@
-/** Commands on the bits of strings. A change writes the whole string. */
+/** Commands on the bits of strings. */
 import { NO_EXPIRY } from "../../../values/operation.js";
 import { allKeys, entries, keysAt, oneKey } from "../../plans/command-entry.js";
 import * as is from "../../plans/traits.js";
 import type { DataPlan } from "../../plans/data-plan.js";
 import { command, refuse, run, type Span, spanOf, SYNTAX, type Words } from "../../plans/words.js";
-import { checkBytes } from "../../plans/work-limits.js";
-import { bitAt, bitOffset, countOnes, findBit, NO_BYTES, setBit, widened } from "./bit-string.js";
+import { bitAt, bitOffset, bytesAround, setBit } from "./bit-string.js";
 import { bitfield } from "./bitfield.js";
+import { measureBits, OPERATORS, storeCombined } from "./long-bitmaps.js";
+import type { Keyspace } from "../../../values/keyspace.js";
+import type { ByteRanges } from "../../../values/structures/paged-string.js";
 
-function measuring(words: Words, ifAbsent: number, measure: (bytes: Uint8Array) => number): DataPlan {
+function measuring(
+  words: Words,
+  ifAbsent: number,
+  measure: (bytes: ByteRanges, keyspace: Keyspace) => number,
+): DataPlan {
   const key = words.key(1);
   return run([key], (keyspace, out) => {
-    const bytes = keyspace.string(key);
-    out.integer(bytes === null ? ifAbsent : measure(bytes));
+    out.integer(keyspace.kindOf(key) === null ? ifAbsent : measure(keyspace.parts(key), keyspace));
   });
 }
 
 const getbit = command((words) => {
   const offset = bitOffset(words.text(2));
-  return measuring(words, 0, (bytes) => bitAt(bytes, offset));
+  return measuring(words, 0, (bytes) => bitAt(bytesAround(bytes, offset, 1), offset % 8));
 });
 
 const setbit = command((words) => {
@@ -27,12 +32,12 @@ const setbit = command((words) => {
   const bit = ["0", "1"].indexOf(words.text(3));
   if (bit < 0) refuse("ERR bit is not an integer or out of range");
   return run([key], (keyspace, out) => {
-    const stored = keyspace.string(key) ?? NO_BYTES;
-    const old = bitAt(stored, offset);
-    if (old !== bit || offset >= 8 * stored.length) {
-      const bytes = widened(stored, offset + 1, keyspace);
-      setBit(bytes, offset, bit);
-      keyspace.setString(key, bytes);
+    const text = keyspace.parts(key);
+    const byte = bytesAround(text, offset, 1);
+    const old = bitAt(byte, offset % 8);
+    if (old !== bit || offset >= 8 * text.length) {
+      setBit(byte, offset % 8, bit);
+      text.write(offset >>> 3, byte);
       keyspace.notify(key, "$", "setbit");
     }
     out.integer(old);
@@ -44,66 +49,46 @@ function unitBitsAt(words: Words, index: number): number {
 }
 
 /** In bits. As with GETRANGE, an end before the string means its first unit. */
-function bitSpan(bytes: Uint8Array, first: number, last: number, unitBits: number): Span {
+function bitSpan(bytes: ByteRanges, first: number, last: number, unitBits: number): Span {
   const units = (8 * bytes.length) / unitBits;
   const [from, to] = spanOf(first, Math.max(last, -units), units);
   return [from * unitBits, to * unitBits];
 }
 
 const bitcount = command((words) =>
-  measuring(words, 0, (bytes) => {
+  measuring(words, 0, (bytes, keyspace) => {
     if (words.length === 3 || words.length > 5) refuse(SYNTAX);
     const [first, last] = words.length === 2 ? [0n, -1n] : [words.bigInteger(2), words.bigInteger(3)];
     if (last < first && first < 0n) return 0;
-    return countOnes(bytes, ...bitSpan(bytes, Number(first), Number(last), unitBitsAt(words, 4)));
+    const bits = bitSpan(bytes, Number(first), Number(last), unitBitsAt(words, 4));
+    return measureBits(keyspace, words.key(1), { bits, wanted: null });
   }),
 );
 
 const bitpos = command((words) => {
   const bit = words.integer(2);
   if (bit !== 0 && bit !== 1) refuse("ERR The bit argument must be 1 or 0.");
-  return measuring(words, bit === 1 ? -1 : 0, (bytes) => {
+  return measuring(words, bit === 1 ? -1 : 0, (bytes, keyspace) => {
     if (words.length > 6) refuse(SYNTAX);
     const first = words.length > 3 ? words.integer(3) : 0;
     const unitBits = unitBitsAt(words, 5);
     const hasEnd = words.length > 4;
     const [from, to] = bitSpan(bytes, first, hasEnd ? words.integer(4) : -1, unitBits);
+    const found = measureBits(keyspace, words.key(1), { bits: [from, to], wanted: bit });
     // Without an end, the search includes the first zero behind the string.
-    return findBit(bytes, bit, from, hasEnd || from === to ? to : to + 1);
+    return found < 0 && bit === 0 && !hasEnd && from < to ? to : found;
   });
 });
-
-const OPERATORS = ["and", "or", "xor", "not"] as const;
-
-function combined(operator: (typeof OPERATORS)[number], sources: readonly Uint8Array[]): Uint8Array {
-  const result = new Uint8Array(sources.reduce((most, { length }) => Math.max(most, length), 0));
-  const shortest = sources.reduce((least, { length }) => Math.min(least, length), result.length);
-  if (operator === "and" || operator === "not") result.fill(255, 0, shortest);
-  for (const source of sources) {
-    for (let at = 0; at < source.length; at++) {
-      const a = result[at] ?? 0;
-      const b = source[at] ?? 0;
-      result[at] = operator === "and" ? a & b : operator === "or" ? a | b : a ^ b;
-    }
-  }
-  return result;
-}
 
 const bitop = command((words) => {
   const operator = words.oneOf(1, OPERATORS);
   if (operator === "not" && words.length > 4) refuse("ERR BITOP NOT must be called with a single source key.");
   const target = words.key(2);
   return run(words.keys(2), (keyspace, out) => {
-    const sources = words.keys(3).map((key) => keyspace.string(key) ?? NO_BYTES);
-    checkBytes(sources, "BITOP with fewer keys");
-    const result = combined(operator, sources);
-    if (result.length === 0) keyspace.delete(target);
-    else {
-      keyspace.setString(target, result);
-      keyspace.setExpiry(target, NO_EXPIRY);
-      keyspace.notify(target, "$", "set");
-    }
-    out.integer(result.length);
+    const length = storeCombined(keyspace, target, operator, words.keys(3));
+    keyspace.setExpiry(target, NO_EXPIRY);
+    if (length > 0) keyspace.notify(target, "$", "set");
+    out.integer(length);
   });
 });
 

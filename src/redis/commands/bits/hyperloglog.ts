@@ -4,7 +4,6 @@ import type { Keyspace } from "../../../values/keyspace.js";
 import { allKeys, entries, keysAt, oneKey } from "../../plans/command-entry.js";
 import * as is from "../../plans/traits.js";
 import { command, refuse, run } from "../../plans/words.js";
-import { checkLength } from "./bit-string.js";
 import { Sketch } from "./sketch.js";
 
 function unionOf(keyspace: Keyspace, keys: readonly Key[]): Sketch {
@@ -19,9 +18,7 @@ function unionOf(keyspace: Keyspace, keys: readonly Key[]): Sketch {
 }
 
 function store(keyspace: Keyspace, key: Key, sketch: Sketch): void {
-  const bytes = sketch.encode();
-  checkLength(bytes.length, keyspace);
-  keyspace.setString(key, bytes);
+  keyspace.setString(key, sketch.encode());
   keyspace.notify(key, "$", "pfadd");
 }
 

@@ -47,6 +47,9 @@ function matchesOf(a: Uint8Array, b: Uint8Array): Match[] {
   return matches;
 }
 
+/** Cells of the table that take as long as reading one element. */
+const CELLS_PER_ELEMENT = 64;
+
 function stringAt(keyspace: Keyspace, key: Key): Uint8Array {
   if ((keyspace.kindOf(key) ?? "string") !== "string") refuse("ERR The specified keys must contain string values");
   return keyspace.string(key) ?? NO_BYTES;
@@ -63,6 +66,7 @@ const lcs = command((words) =>
     }
     if (options.has("len") && options.has("idx"))
       refuse("ERR If you want both the length and indexes, please just use IDX.");
+    keyspace.spend((a.length * b.length) / CELLS_PER_ELEMENT);
     const matches = matchesOf(a, b);
     const common = Buffer.concat(matches.map(({ inA, length }) => a.subarray(inA, inA + length)).reverse());
     if (options.has("idx")) {

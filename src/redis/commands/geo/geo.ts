@@ -15,6 +15,7 @@ import { detailsOf, firstOption, type Form, type Query, queryOf } from "./geo-qu
 import { distanceText, pointAt, unitAt, writePoint } from "./geo-text.js";
 import { contains, coverOf, distance, geohashOf, type Point, pointOf, scoreOf } from "./geometry.js";
 import { LimitError } from "../../../values/errors.js";
+import { STORE_PLACES } from "./geo-task.js";
 
 const geoadd = command((words) => {
   const { options, first } = addOptions(words, ["nx", "xx", "ch"]);
@@ -65,10 +66,14 @@ interface Found {
 
 const INSTEAD = "a smaller area, or COUNT with ANY";
 
-/** The members near the area. With ANY the search can stop early, so they are read in chunks. */
-function* candidates(set: SortedSet, { centre, shape, switches }: Query): Generator<readonly Scored[]> {
+/** The ranks of the members near the area. */
+function spansOf(set: SortedSet, { centre, shape }: Query): Span[] {
   const rankOf = (score: number): number => set.rankOfScore(score, "before");
-  const spans = readEach(coverOf(centre, shape), ([low, high]): Span => [rankOf(low), rankOf(high)]);
+  return readEach(coverOf(centre, shape), ([low, high]): Span => [rankOf(low), rankOf(high)]);
+}
+
+/** With ANY the search can stop early, so the members are read in chunks. */
+function* candidates(set: SortedSet, spans: readonly Span[], { switches }: Query): Generator<readonly Scored[]> {
   let examined = 0;
   if (!switches.has("any")) {
     for (const [from, to] of spans) checkElements((examined += to - from), INSTEAD);
@@ -84,11 +89,11 @@ function* candidates(set: SortedSet, { centre, shape, switches }: Query): Genera
   }
 }
 
-function search(set: SortedSet, query: Query): Found[] {
+function search(set: SortedSet, spans: readonly Span[], query: Query): Found[] {
   const { centre, shape, unit, order, count } = query;
   const enough = query.switches.has("any") ? count : Infinity;
   const found: Found[] = [];
-  for (const chunk of candidates(set, query)) {
+  for (const chunk of candidates(set, spans, query)) {
     for (const [member, score] of chunk) {
       const point = pointOf(score);
       if (found.length < enough && contains(centre, shape, point))
@@ -132,7 +137,12 @@ function searching(form: Form): DataHandler {
     return run([key, ...targetsOf(words, form, limits.maxKeyBytes)], (keyspace, out) => {
       const set = ZSET.open(keyspace, key);
       const query = queryOf(words, form, set);
-      const found = search(set, query);
+      const spans = spansOf(set, query);
+      if (query.target !== null && keyspace.isLong(spans.reduce((sum, [from, to]) => sum + to - from, 0))) {
+        out.integer(ZSET.storeBy(keyspace, query.target, event, STORE_PLACES, { ...query, spans }, [key]));
+        return;
+      }
+      const found = search(set, spans, query);
       const scored = (one: Found): Scored => [one.member, query.storesDistance ? one.distance : one.score];
       if (query.target === null) writeFound(out, found, query);
       else out.integer(storeScored(keyspace, query.target, event, found.map(scored)));

@@ -5,7 +5,6 @@ import { inShownOrder } from "../../../values/structures/set.js";
 import { allKeys, countedKeys, entries, flags, keysAt } from "../../plans/command-entry.js";
 import type { DataHandler } from "../../plans/data-plan.js";
 import {
-  type Aggregate,
   AGGREGATES,
   type Combination,
   countCommon,
@@ -20,6 +19,8 @@ import { byScore, writePairs, writeSet } from "./shapes.js";
 import { storeScored } from "./sorted-sets.js";
 import * as is from "../../plans/traits.js";
 import { command, NO_NUMKEYS, refuse, run, SYNTAX, type Words } from "../../plans/words.js";
+import { type Operator, STORE_COMBINATION, workOf } from "./algebra-task.js";
+import { SortedSet } from "../../../values/structures/sorted-set.js";
 
 type Result = "reply" | "store";
 
@@ -33,11 +34,47 @@ function anySetsAt(keyspace: Keyspace, keys: readonly Key[]): Operand[] {
   );
 }
 
-function ofSets(combine: Combination, result: Result): DataHandler {
+const COMBINATIONS: Readonly<Record<Operator, Combination>> = { union, intersection, difference };
+
+/** Stores the result by a task and returns its size. Null: the job is short. */
+function storeIfLong(
+  keyspace: Keyspace,
+  words: Words,
+  keys: readonly Key[],
+  operator: Operator,
+  { operands: given, aggregate }: Omit<Options, "withScores">,
+  type: typeof SET | typeof ZSET,
+): number | null {
+  if (
+    !keyspace.isLong(
+      workOf(
+        operator,
+        given.map(({ source }) => source.size),
+      ),
+    )
+  )
+    return null;
+  const operands = given.map(({ source, weight }) => ({
+    isSet: !(source instanceof SortedSet),
+    size: source.size,
+    weight,
+  }));
+  const formula = { operator, aggregate, operands, storesSet: type === SET };
+  return type.storeBy(keyspace, words.key(1), words.option(0), STORE_COMBINATION, formula, keys);
+}
+
+function ofSets(operator: Operator, result: Result): DataHandler {
   return command((words) =>
     run(words.keys(1), (keyspace, out) => {
-      const operands = setsAt(keyspace, words.keys(result === "store" ? 2 : 1));
-      const members = inShownOrder(combine(operands, AGGREGATES.sum).map(([member]) => member));
+      const keys = words.keys(result === "store" ? 2 : 1);
+      const operands = setsAt(keyspace, keys);
+      const stored =
+        result === "store" ? storeIfLong(keyspace, words, keys, operator, { operands, aggregate: "sum" }, SET) : null;
+      if (stored !== null) {
+        out.integer(stored);
+        return;
+      }
+      const members = inShownOrder(COMBINATIONS[operator](operands, AGGREGATES.sum).map(([member]) => member));
       if (result === "reply") writeSet(out, members);
       else out.integer(SET.store(keyspace, words.key(1), words.option(0), members, (set, member) => set.add(member)));
     }),
@@ -75,16 +112,16 @@ const zintercard = command((words) => {
 
 interface Options {
   operands: readonly Operand[];
-  aggregate: Aggregate;
+  aggregate: keyof typeof AGGREGATES;
   withScores: boolean;
 }
 
 function optionsFrom(words: Words, first: number, allowed: readonly string[], operands: readonly Operand[]): Options {
-  const options: Options = { operands, aggregate: AGGREGATES.sum, withScores: false };
+  const options: Options = { operands, aggregate: "sum", withScores: false };
   for (let at = first; at < words.length; at++) {
     const option = words.oneOf(at, allowed);
     if (option === "withscores") options.withScores = true;
-    else if (option === "aggregate") options.aggregate = AGGREGATES[words.oneOf(++at, ["sum", "min", "max"])];
+    else if (option === "aggregate") options.aggregate = words.oneOf(++at, ["sum", "min", "max"]);
     else if (at + operands.length >= words.length) refuse(SYNTAX);
     else options.operands = operands.map(({ source }) => ({ source, weight: words.double(++at, NO_WEIGHT) }));
   }
@@ -93,17 +130,20 @@ function optionsFrom(words: Words, first: number, allowed: readonly string[], op
 
 const NO_WEIGHT = "ERR weight value is not a float";
 
-function ofSortedSets(combine: Combination, result: Result): DataHandler {
+function ofSortedSets(operator: Operator, result: Result): DataHandler {
   const countAt = result === "store" ? 2 : 1;
-  const allowed = combine === difference ? [] : ["weights", "aggregate"];
+  const allowed = operator === "difference" ? [] : ["weights", "aggregate"];
   if (result === "reply") allowed.push("withscores");
   return command((words) => {
     const keys = inputKeys(words, countAt);
     return run(words.keys(1, countAt).concat(keys), (keyspace, out) => {
       const options = optionsFrom(words, countAt + 1 + keys.length, allowed, anySetsAt(keyspace, keys));
-      const members = combine(options.operands, options.aggregate);
-      if (result === "reply") writePairs(out, members.toSorted(byScore), options.withScores);
-      else out.integer(storeScored(keyspace, words.key(1), words.option(0), members));
+      const combine = () => COMBINATIONS[operator](options.operands, AGGREGATES[options.aggregate]);
+      if (result === "reply") writePairs(out, combine().toSorted(byScore), options.withScores);
+      else {
+        const stored = storeIfLong(keyspace, words, keys, operator, options, ZSET);
+        out.integer(stored ?? storeScored(keyspace, words.key(1), words.option(0), combine()));
+      }
     });
   });
 }
@@ -115,27 +155,27 @@ const FROM_COUNTED = allKeys(is.STORED, countedKeys(2, "RO access"));
 
 export const ALGEBRA_COMMANDS = [
   ...entries("set", is.READS, [
-    ["sdiff", -2, "1.0.0", "Returns the members that only the first set has.", ofSets(difference, "reply"), ALL],
-    ["sinter", -2, "1.0.0", "Returns the members that all sets have.", ofSets(intersection, "reply"), ALL],
-    ["sunion", -2, "1.0.0", "Returns the members that any set has.", ofSets(union, "reply"), ALL],
+    ["sdiff", -2, "1.0.0", "Returns the members that only the first set has.", ofSets("difference", "reply"), ALL],
+    ["sinter", -2, "1.0.0", "Returns the members that all sets have.", ofSets("intersection", "reply"), ALL],
+    ["sunion", -2, "1.0.0", "Returns the members that any set has.", ofSets("union", "reply"), ALL],
   ]),
   ...entries("set", flags("readonly", "movablekeys"), [
     ["sintercard", -3, "7.0.0", "Counts the result of SINTER.", sintercard, COUNTED],
   ]),
   ...entries("set", is.GROWS, [
-    ["sdiffstore", -3, "1.0.0", "Stores the result of SDIFF.", ofSets(difference, "store"), FROM_ALL],
-    ["sinterstore", -3, "1.0.0", "Stores the result of SINTER.", ofSets(intersection, "store"), FROM_ALL],
-    ["sunionstore", -3, "1.0.0", "Stores the result of SUNION.", ofSets(union, "store"), FROM_ALL],
+    ["sdiffstore", -3, "1.0.0", "Stores the result of SDIFF.", ofSets("difference", "store"), FROM_ALL],
+    ["sinterstore", -3, "1.0.0", "Stores the result of SINTER.", ofSets("intersection", "store"), FROM_ALL],
+    ["sunionstore", -3, "1.0.0", "Stores the result of SUNION.", ofSets("union", "store"), FROM_ALL],
   ]),
   ...entries("sorted-set", flags("readonly", "movablekeys"), [
-    ["zdiff", -3, "6.2.0", "SDIFF with scores.", ofSortedSets(difference, "reply"), COUNTED],
-    ["zinter", -3, "6.2.0", "SINTER with combined scores.", ofSortedSets(intersection, "reply"), COUNTED],
+    ["zdiff", -3, "6.2.0", "SDIFF with scores.", ofSortedSets("difference", "reply"), COUNTED],
+    ["zinter", -3, "6.2.0", "SINTER with combined scores.", ofSortedSets("intersection", "reply"), COUNTED],
     ["zintercard", -3, "7.0.0", "Counts the result of ZINTER.", zintercard, COUNTED],
-    ["zunion", -3, "6.2.0", "SUNION with combined scores.", ofSortedSets(union, "reply"), COUNTED],
+    ["zunion", -3, "6.2.0", "SUNION with combined scores.", ofSortedSets("union", "reply"), COUNTED],
   ]),
   ...entries("sorted-set", flags("write", "denyoom", "movablekeys"), [
-    ["zdiffstore", -4, "6.2.0", "Stores the result of ZDIFF.", ofSortedSets(difference, "store"), FROM_COUNTED],
-    ["zinterstore", -4, "2.0.0", "Stores the result of ZINTER.", ofSortedSets(intersection, "store"), FROM_COUNTED],
-    ["zunionstore", -4, "2.0.0", "Stores the result of ZUNION.", ofSortedSets(union, "store"), FROM_COUNTED],
+    ["zdiffstore", -4, "6.2.0", "Stores the result of ZDIFF.", ofSortedSets("difference", "store"), FROM_COUNTED],
+    ["zinterstore", -4, "2.0.0", "Stores the result of ZINTER.", ofSortedSets("intersection", "store"), FROM_COUNTED],
+    ["zunionstore", -4, "2.0.0", "Stores the result of ZUNION.", ofSortedSets("union", "store"), FROM_COUNTED],
   ]),
 ];

@@ -20,7 +20,7 @@ export type Combination = (operands: readonly Operand[], aggregate: Aggregate) =
 const INSTEAD = "SSCAN or ZSCAN";
 
 /** Infinity times zero, and the sum of opposite infinities, count as zero. */
-const defined = (score: number): number => (Number.isNaN(score) ? 0 : score);
+export const defined = (score: number): number => (Number.isNaN(score) ? 0 : score);
 
 export const AGGREGATES = {
   sum: (total, score) => defined(total + score),

@@ -9,8 +9,9 @@ import { SortedSet } from "../../../values/structures/sorted-set.js";
 import type { Tree } from "../../../values/structures/tree.js";
 import type { DataPlan } from "../../plans/data-plan.js";
 import type { ReplyWriter } from "../../resp/reply-writer.js";
-import { run, type Words } from "../../plans/words.js";
-import { checkChanges } from "../../plans/work-limits.js";
+import { refuse, run, type Words } from "../../plans/words.js";
+import { NO_EXPIRY } from "../../../values/operation.js";
+import type { Task } from "../../../values/tasks/task.js";
 
 export type Notify = (event: string) => void;
 
@@ -55,7 +56,6 @@ export class DataType<Structure> {
     items: readonly Item[],
     add: (to: Structure, item: Item) => void,
   ): number {
-    checkChanges(items.length, "SADD, ZADD or RPUSH with parts of the result");
     if (items.length === 0) keyspace.delete(key);
     else {
       const structure = new this.#view(keyspace.create(key, this.kind));
@@ -63,6 +63,24 @@ export class DataType<Structure> {
       this.notify(keyspace, key, event);
     }
     return items.length;
+  }
+
+  /** The same with the tree that a task writes. The task may return an error reply instead. */
+  storeBy<Input>(
+    this: DataType<{ readonly size: number }>,
+    keyspace: Keyspace,
+    key: Key,
+    event: string,
+    task: Task<Input, unknown>,
+    input: Input,
+    sources: readonly Key[],
+  ): number {
+    const problem = keyspace.perform(task, input, sources, { key, kind: this.kind });
+    if (typeof problem === "string") refuse(problem);
+    keyspace.setExpiry(key, NO_EXPIRY);
+    const { size } = this.open(keyspace, key);
+    if (size > 0) this.notify(keyspace, key, event);
+    return size;
   }
 }
 

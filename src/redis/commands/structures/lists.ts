@@ -8,7 +8,8 @@ import { blockingPop, fromFirst, multiplePop, type Popping, popPlan, timeoutMsAt
 import { writeIntegers, writeItem, writeItems } from "./shapes.js";
 import * as is from "../../plans/traits.js";
 import { command, NOT_POSITIVE, refuse, spanOf, type Words } from "../../plans/words.js";
-import { checkChanges, checkElements, SMALLER_COUNT } from "../../plans/work-limits.js";
+import { checkElements, SMALLER_COUNT } from "../../plans/work-limits.js";
+import { removeOccurrences } from "../../../values/tasks/ranges.js";
 
 const ENDS: readonly End[] = ["left", "right"];
 const PUSH_EVENTS = { left: "lpush", right: "rpush" };
@@ -124,9 +125,9 @@ const orAll = (count: number): number => (count === 0 ? Infinity : count);
 
 const lrem = command((words) => {
   const count = words.integer(2);
-  return LIST.plan(words, (list, out, notify) => {
-    const check = (found: number): void => checkChanges(found, SMALLER_COUNT);
-    const removed = list.remove(words.text(3), count < 0 ? "right" : "left", orAll(Math.abs(count)), check);
+  const wanted = { element: words.text(3), end: count < 0 ? "right" : "left", count: orAll(Math.abs(count)) } as const;
+  return LIST.plan(words, (_list, out, notify, keyspace) => {
+    const removed = removeOccurrences(keyspace, words.key(1), wanted);
     if (removed > 0) notify("lrem");
     out.integer(removed);
   });

@@ -3,7 +3,7 @@
  * would give a new value with this content, although every structure here is a tree.
  */
 import type { Key } from "../../../base/key.js";
-import type { Kind } from "../../../values/content.js";
+import type { ShownKind } from "../../../values/content.js";
 import { isInt64 } from "../../../values/int64.js";
 import type { Keyspace } from "../../../values/keyspace.js";
 import { toByteString } from "../../../values/structures/byte-string.js";
@@ -23,7 +23,10 @@ const USUAL_SAMPLES = 16;
 /** SAMPLES 0, and any larger number, mean this. */
 const MAX_SAMPLES = 1024;
 
-function ofValue(words: Words, answer: (out: ReplyWriter, keyspace: Keyspace, key: Key, kind: Kind) => void): DataPlan {
+function ofValue(
+  words: Words,
+  answer: (out: ReplyWriter, keyspace: Keyspace, key: Key, kind: ShownKind) => void,
+): DataPlan {
   const key = words.key(2);
   return run([key], (keyspace, out) => {
     const kind = keyspace.kindOf(key);
@@ -32,11 +35,11 @@ function ofValue(words: Words, answer: (out: ReplyWriter, keyspace: Keyspace, ke
   });
 }
 
-const ENCODINGS: Readonly<Record<Kind, (keyspace: Keyspace, key: Key) => string>> = {
+const ENCODINGS: Readonly<Record<ShownKind, (keyspace: Keyspace, key: Key) => string>> = {
   string(keyspace, key) {
-    const value = keyspace.string(key);
-    if (value === null || value.length > EMBEDDED_BYTES) return "raw";
-    return isInt64(toByteString(value)) ? "int" : "embstr";
+    const value = keyspace.parts(key);
+    if (value.length > EMBEDDED_BYTES) return "raw";
+    return isInt64(toByteString(value.read(0, value.length))) ? "int" : "embstr";
   },
   list(keyspace, key) {
     let bytes = 0;
@@ -55,8 +58,8 @@ const ENCODINGS: Readonly<Record<Kind, (keyspace: Keyspace, key: Key) => string>
 };
 
 /** The size of a structure is estimated from elements at equal distances. */
-function valueBytes(keyspace: Keyspace, key: Key, kind: Kind, samples: number): number {
-  if (kind === "string") return keyspace.string(key)?.length ?? 0;
+function valueBytes(keyspace: Keyspace, key: Key, kind: ShownKind, samples: number): number {
+  if (kind === "string") return keyspace.parts(key).length;
   const tree = keyspace.tree(key, kind);
   const length = Math.min(samples, tree.size);
   const ranks = Array.from({ length }, (_, at) => Math.floor(((at + 0.5) * tree.size) / length));

@@ -27,6 +27,7 @@ export function sample<Item>(all: Ranked<Item>, count: number, keyspace: Keyspac
   if (size === 0) return [];
   const length = count < 0 ? -count : Math.min(count, size);
   checkElements(length, SMALLER_COUNT);
+  keyspace.spend(length);
   const ranks =
     count < 0
       ? Array.from({ length }, () => Math.floor(keyspace.random() * size))

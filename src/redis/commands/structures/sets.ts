@@ -8,7 +8,7 @@ import { scanning } from "./scanning.js";
 import { writeIntegers, writeItem, writeItems, writeSet } from "./shapes.js";
 import * as is from "../../plans/traits.js";
 import { command, NOT_POSITIVE, refuse, run, SYNTAX } from "../../plans/words.js";
-import { checkChanges, checkElements, SMALLER_COUNT } from "../../plans/work-limits.js";
+import { checkElements, SMALLER_COUNT } from "../../plans/work-limits.js";
 
 function changing(change: "add" | "delete", event: string): DataHandler {
   return command((words) =>
@@ -61,7 +61,7 @@ const spop = command((words) => {
   if (words.length > 3) refuse(SYNTAX);
   const count = words.length === 3 ? words.atLeast(0, 2, NOT_POSITIVE) : 1;
   return SET.plan(words, (set, out, notify, keyspace) => {
-    checkChanges(Math.min(count, set.size), SMALLER_COUNT);
+    checkElements(Math.min(count, set.size), SMALLER_COUNT);
     const members = count >= set.size ? membersOf(set) : sample(set, count, keyspace);
     for (const member of members) set.delete(member);
     if (members.length > 0) notify("spop");

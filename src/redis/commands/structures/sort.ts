@@ -9,24 +9,17 @@ import { cString } from "../../plans/arguments.js";
 import { entries, flags } from "../../plans/command-entry.js";
 import type { KeyPlaces } from "../../plans/key-places.js";
 import { HASH, LIST, SET, ZSET } from "./data-types.js";
-import { leniently, parseDouble } from "../../plans/doubles.js";
 import { compare, writeItems } from "./shapes.js";
 import * as is from "../../plans/traits.js";
 import { command, refuse, run, SYNTAX, type Words } from "../../plans/words.js";
 import { checkBytes, checkElements } from "../../plans/work-limits.js";
+import { type Order, STORE_SORTED, weightOf } from "./sort-task.js";
 
 const INSTEAD = "a sorted set and ZRANGE";
-const NO_NUMBER = "ERR One or more scores can't be converted into double";
 
-interface Options {
-  /** False: a pattern of BY has no star, so the elements keep their order. */
-  isSorted: boolean;
-  isDescending: boolean;
-  isAlpha: boolean;
+interface Options extends Order {
   by: string | null;
   readonly gets: string[];
-  offset: number;
-  count: number;
   target: Key | null;
 }
 
@@ -113,7 +106,7 @@ function sorted(all: Ranked<string>, { by, isAlpha, isDescending, offset, count 
   const rows = elements.map((element, at) => {
     const weight = weights[at];
     if (isAlpha) return { element, number: Number(weight !== undefined), text: weight ?? "" };
-    return { element, number: parseDouble(leniently(weight ?? "0")) ?? refuse(NO_NUMBER), text: element };
+    return { element, number: weightOf(weight ?? "0"), text: element };
   });
   const sign = isDescending ? -1 : 1;
   rows.sort((a, b) => sign * (compare(a.number, b.number) || compare(a.text, b.text)));
@@ -127,6 +120,12 @@ function forSet(options: Options, isInScript: boolean): Options {
   return { ...options, isDescending: false };
 }
 
+/** Patterns name keys, which only a run can read. */
+function isLong(keyspace: Keyspace, size: number, { isSorted, by, gets, count }: Options): boolean {
+  if (gets.length > 0 || (isSorted && by !== null)) return false;
+  return keyspace.isLong(isSorted ? size : Math.min(size, count));
+}
+
 function sorting(access: "read" | "write"): DataHandler {
   return command((words, { limits }, { isScript = false }) => {
     const key = words.key(1);
@@ -135,9 +134,15 @@ function sorting(access: "read" | "write"): DataHandler {
     const plan = run(target === null ? [key] : [key, target], (keyspace, out) => {
       const all = elementsAt(keyspace, key);
       const options = keyspace.kindOf(key) === "set" ? forSet(given, isScript) : given;
+      if (target !== null && isLong(keyspace, all.size, options)) {
+        const input = { ...options, kind: keyspace.kindOf(key), size: all.size };
+        out.integer(LIST.storeBy(keyspace, target, "sortstore", STORE_SORTED, input, [key]));
+        return;
+      }
       const lookUp = lookUpIn(keyspace, words.database, limits.maxKeyBytes);
       const elements = options.isSorted ? sorted(all, options, lookUp) : unsorted(all, options);
       checkElements(elements.length * gets.length, "LIMIT");
+      keyspace.spend(elements.length * gets.length);
       const columns = readEach(gets, (pattern) => lookUp(pattern, elements));
       const values = gets.length === 0 ? elements : elements.flatMap((_, at) => columns.map((column) => column[at]));
       checkBytes(values, "LIMIT");

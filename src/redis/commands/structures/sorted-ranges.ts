@@ -3,7 +3,7 @@
  * So counting, and the offset of LIMIT, take logarithmic time.
  */
 import type { Direction } from "../../../values/structures/elements.js";
-import type { Scored, Side, SortedSet } from "../../../values/structures/sorted-set.js";
+import type { Side, SortedSet } from "../../../values/structures/sorted-set.js";
 import { entries } from "../../plans/command-entry.js";
 import type { DataHandler } from "../../plans/data-plan.js";
 import { ZSET } from "./data-types.js";
@@ -12,7 +12,8 @@ import { writePairs } from "./shapes.js";
 import { storeScored } from "./sorted-sets.js";
 import * as is from "../../plans/traits.js";
 import { command, refuse, run, type Span, spanOf, SYNTAX, type Words } from "../../plans/words.js";
-import { checkChanges, checkElements } from "../../plans/work-limits.js";
+import { checkElements } from "../../plans/work-limits.js";
+import { KEEP_RANKS, removeRanks } from "../../../values/tasks/ranges.js";
 
 type By = "rank" | "score" | "lex";
 /** `including` is the side on which the range ends if it includes the bound. */
@@ -58,7 +59,8 @@ interface Form {
 
 interface Query {
   readonly withScores: boolean;
-  readonly select: (set: SortedSet) => Scored[];
+  readonly direction: Direction;
+  readonly select: (set: SortedSet) => Span;
 }
 
 /** The range at `first`, and the options behind it. */
@@ -78,21 +80,24 @@ function queryAt(words: Words, first: number, form: Readonly<Form>): Query {
     refuse(`${SYNTAX}, LIMIT is only supported in combination with either BYSCORE or BYLEX`);
   if (by === "lex" && withScores) refuse(`${SYNTAX}, WITHSCORES not supported in combination with BYLEX`);
   const range = rangeAt(words, first, by, direction);
-  return { withScores, select: (set) => limited(set, range(set), direction, by === "rank" ? 0 : offset, count) };
+  return { withScores, direction, select: (set) => limited(range(set), direction, by === "rank" ? 0 : offset, count) };
 }
 
-function limited(set: SortedSet, [from, to]: Span, direction: Direction, offset: number, count: number): Scored[] {
+function limited([from, to]: Span, direction: Direction, offset: number, count: number): Span {
   const length = Math.min(to - from - offset, count < 0 ? Infinity : count);
-  if (offset < 0 || length <= 0) return [];
-  checkElements(length, "ZSCAN, or ZRANGE with shorter ranges");
-  if (direction === "forward") return set.range(from + offset, from + offset + length);
-  return set.range(to - offset - length, to - offset).reverse();
+  if (offset < 0 || length <= 0) return [0, 0];
+  return direction === "forward" ? [from + offset, from + offset + length] : [to - offset - length, to - offset];
 }
 
 function reading(form: Form): DataHandler {
   return command((words) => {
-    const { select, withScores } = queryAt(words, 2, form);
-    return ZSET.plan(words, (set, out) => writePairs(out, select(set), withScores));
+    const { select, direction, withScores } = queryAt(words, 2, form);
+    return ZSET.plan(words, (set, out) => {
+      const [from, to] = select(set);
+      checkElements(to - from, "ZSCAN, or ZRANGE with shorter ranges");
+      const members = set.range(from, to);
+      writePairs(out, direction === "forward" ? members : members.reverse(), withScores);
+    });
   });
 }
 
@@ -102,7 +107,12 @@ const backward = (by: By): DataHandler => reading({ by, direction: "backward" })
 const zrangestore = command((words) => {
   const { select } = queryAt(words, 3, { withScores: false });
   return run(words.keys(1, 3), (keyspace, out) => {
-    out.integer(storeScored(keyspace, words.key(1), "zrangestore", select(ZSET.open(keyspace, words.key(2)))));
+    const [target, source] = [words.key(1), words.key(2)];
+    const set = ZSET.open(keyspace, source);
+    const [from, to] = select(set);
+    if (keyspace.isLong(to - from)) ZSET.storeBy(keyspace, target, "zrangestore", KEEP_RANKS, [[from, to]], [source]);
+    else storeScored(keyspace, target, "zrangestore", set.range(from, to));
+    out.integer(to - from);
   });
 });
 
@@ -122,11 +132,7 @@ function removing(by: By): DataHandler {
     return ZSET.plan(words, (set, out, notify, keyspace) => {
       const [from, to] = range(set);
       if (from < to) notify(`zremrangeby${by}`);
-      if (to - from === set.size) keyspace.delete(words.key(1));
-      else {
-        checkChanges(to - from, "ZREMRANGEBYRANK with shorter ranges");
-        set.deleteRange(from, to);
-      }
+      removeRanks(keyspace, words.key(1), [from, to]);
       out.integer(to - from);
     });
   });

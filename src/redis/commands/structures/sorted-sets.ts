@@ -14,7 +14,7 @@ import { scanning } from "./scanning.js";
 import { writeItem, writeItems, writePairs } from "./shapes.js";
 import * as is from "../../plans/traits.js";
 import { command, NOT_POSITIVE, refuse, SYNTAX, type Words } from "../../plans/words.js";
-import { checkChanges, SMALLER_COUNT } from "../../plans/work-limits.js";
+import { checkElements, SMALLER_COUNT } from "../../plans/work-limits.js";
 
 export function storeScored(keyspace: Keyspace, key: Key, event: string, members: readonly Scored[]): number {
   return ZSET.store(keyspace, key, event, members, (set, [member, score]) => set.set(member, score));
@@ -125,7 +125,7 @@ type End = "min" | "max";
 
 function pop(set: SortedSet, end: End, most: number, notify: Notify): Scored[] {
   const count = Math.min(most, set.size);
-  checkChanges(count, SMALLER_COUNT);
+  checkElements(count, SMALLER_COUNT);
   if (count > 0) notify(`zpop${end}`);
   return end === "min" ? set.deleteRange(0, count) : set.deleteRange(set.size - count, set.size).reverse();
 }

@@ -82,6 +82,10 @@ export class KeyClient {
     this.#onProblem = onProblem;
   }
 
+  get maxValueBytes(): number {
+    return this.#nodes.maxValueBytes;
+  }
+
   /**
    * `key` and all other strings have one character per byte (Latin-1). WRONGTYPE is returned as a reply. Throws a
    * CommandError or NotServed.

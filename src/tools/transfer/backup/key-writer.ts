@@ -16,6 +16,7 @@ import { garbageOf, type Tree } from "../../../values/structures/tree.js";
 import type { Word } from "../../common/command-writer.js";
 import { EXIT } from "../../common/exit.js";
 import { type KeyClient, KeyRefused } from "./key-client.js";
+import { partsOfString, stringOfTree } from "./long-strings.js";
 
 /**
  * What happens to a key that the cluster already has with another value or expiry time. With `missing` (write only
@@ -74,14 +75,26 @@ export async function withWholeKey<T>(
     return use(isStructure(item) ? { ...item, tree: copies.treeOf(item.value) } : { ...item, kind: "string" });
   };
   try {
-    return await (isStructure(read) && garbageOf(read.value).length > 0 ? client.amongFew(run) : run());
+    const isLarge = read.kind === "paged" || (isStructure(read) && garbageOf(read.value).length > 0);
+    return await (isLarge ? client.amongFew(run) : run());
   } finally {
     spool.close();
   }
 }
 
+/** A string that is too long for one value is written like a structure. */
+export function pagedItemOf({ value, ...place }: StringItem): StructureItem {
+  return {
+    ...place,
+    kind: "paged",
+    parts: () => partsOfString(value),
+    equals: (tree) => stringOfTree(tree).equals(value),
+  };
+}
+
 /** Expiry times may differ by `toleranceMs`. */
-export async function compareKey(client: KeyClient, item: Item, toleranceMs = 0): Promise<Comparison> {
+export async function compareKey(client: KeyClient, given: Item, toleranceMs = 0): Promise<Comparison> {
+  const item = given.kind === "string" && given.value.length > client.maxValueBytes ? pagedItemOf(given) : given;
   const comparison = await (item.kind === "string"
     ? compareString(client, item, toleranceMs)
     : compareStructure(client, item, toleranceMs));

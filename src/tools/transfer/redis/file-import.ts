@@ -17,6 +17,7 @@ import { itemOf, sizeOf, type SourceKey } from "./source-key.js";
 import { NEWER_STREAM } from "./aof/structure-commands.js";
 import { Tally } from "./tally.js";
 import { STRUCTURE_TOO_LARGE } from "../../../redis/rdb/source-structure.js";
+import { MAX_STRING_BYTES } from "../../../values/structures/paged-string.js";
 
 const GROUP_KEYS = 1000;
 const GROUP_BYTES = 4 << 20;
@@ -25,7 +26,7 @@ const GROUPS_AT_ONCE = 4;
 
 export async function importFromFile(options: ImportOptions, output: Output): Promise<ExitCode> {
   const nodes = await Nodes.of(options);
-  const source = new SourceFiles(options.from, nodes.maxValueBytes);
+  const source = new SourceFiles(options.from, MAX_STRING_BYTES);
   try {
     const running = new FileImport(nodes, source, output);
     const isCopied = await running.copy();
@@ -115,7 +116,7 @@ class FileImport {
 
   /** Null: the key is copied. */
   #whyLeft(item: SourceKey): string | null {
-    if (item.kind === "string" && item.value.length > this.#nodes.maxValueBytes) return TOO_LARGE;
+    if (item.kind === "string" && item.value.length > MAX_STRING_BYTES) return TOO_LARGE;
     return whyNoPlace(item) ?? (isExpired(item) ? "expired" : null);
   }
 

@@ -3,7 +3,7 @@ import { UNFINISHED } from "../../../backup/cluster/calls.js";
 import { DATABASES } from "../../../base/key.js";
 import type { AdminOptions } from "../../common/access.js";
 import { type KeyClient, KeyRefused } from "../backup/key-client.js";
-import { setCommand, writeStructure } from "../backup/key-writer.js";
+import { pagedItemOf, setCommand, type StringItem, writeStructure } from "../backup/key-writer.js";
 import { EXIT } from "../../common/exit.js";
 import type { Output } from "../../common/output.js";
 import { ReplyError } from "../../common/reply-parser.js";
@@ -30,7 +30,7 @@ const LARGE_BYTES = 64 << 10;
 /** For each reason of a refusal. */
 const NAMED_KEYS = 100;
 
-export const TOO_LARGE = "value above storage.maxValue";
+export const TOO_LARGE = "string above 512 MiB";
 
 /** Why a cluster cannot hold this key. Null: it can. */
 export function whyNoPlace({ database, key }: KeyPlace): string | null {
@@ -48,7 +48,7 @@ export class ImportTarget {
   readonly #shortened = new Tally();
   readonly #simplified = new Tally();
   readonly #simplifiedKeys = new KeySet();
-  #lastLarge: Promise<void> = Promise.resolve();
+  #lastLarge: Promise<unknown> = Promise.resolve();
   /** Keys that should have been copied, and were refused by one of the two sides. They make the import fail. */
   readonly refused = new Tally(NAMED_KEYS);
   /** The keys that this import has written. All others belong to someone else. */
@@ -62,22 +62,25 @@ export class ImportTarget {
 
   /** The keys must be different. */
   async write(items: readonly SourceKey[]): Promise<void> {
+    const isPlain = (item: SourceKey): item is StringItem =>
+      item.kind === "string" && item.value.length <= this.#client.maxValueBytes;
     const strings = this.#client.callEach(
-      items.filter((item) => item.kind === "string"),
+      items.filter(isPlain),
       (item) => setCommand(item, "replace"),
       (item, reply) => {
         if (reply instanceof ReplyError) this.refused.add(reply.message, item);
         else this.#onWritten(item);
       },
     );
-    const structures = items.filter((item) => item.kind !== "string").map((item) => this.#tryStructure(item));
+    const structures = items.filter((item) => !isPlain(item)).map((item) => this.#tryStructure(item));
     await Promise.all([strings, ...structures]);
   }
 
-  async #tryStructure(item: StructureKey): Promise<void> {
-    const write = (): Promise<void> => this.#writeStructure(item);
+  async #tryStructure(item: SourceKey): Promise<void> {
+    const write = (): Promise<unknown> =>
+      item.kind === "string" ? writeStructure(this.#client, pagedItemOf(item), "replace") : this.#writeStructure(item);
     try {
-      await (item.bytes < LARGE_BYTES ? write() : (this.#lastLarge = this.#lastLarge.then(write, write)));
+      await (sizeOf(item) < LARGE_BYTES ? write() : (this.#lastLarge = this.#lastLarge.then(write, write)));
       this.#onWritten(item);
     } catch (error) {
       if (!(error instanceof KeyRefused || error instanceof LimitError)) throw error;

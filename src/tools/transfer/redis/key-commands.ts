@@ -13,7 +13,7 @@ import { Stream } from "../../../values/structures/stream.js";
 import type { Tree } from "../../../values/structures/tree.js";
 
 type Command = readonly string[];
-type Kind = Exclude<StructureKind, "log">;
+type Kind = Exclude<StructureKind, "log" | "paged">;
 
 const ELEMENTS_AT_ONCE = 128;
 /** Up to this size, hashes and sets have an order of insertion. */

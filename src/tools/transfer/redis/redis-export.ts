@@ -13,6 +13,7 @@ import { counted, type Output } from "../../common/output.js";
 import { isRedisAddress, parseRedisAddress, type RedisFlags } from "./address.js";
 import { type ExportedKey, type ExportTarget, FileTarget, ServerTarget } from "./export-targets.js";
 import { Tally } from "./tally.js";
+import { stringOfTree } from "../backup/long-strings.js";
 
 export interface ExportOptions extends AdminOptions, RedisFlags {
   readonly to: string;
@@ -54,6 +55,7 @@ async function copyAll(
       if (whole === "absent") return;
       if (whole === "damaged") left.add("damaged", item);
       else if (whole.kind === "log") left.add("Redis has no logs", item);
+      else if (whole.kind === "paged") await write([{ ...whole, kind: "string", value: stringOfTree(whole.tree) }]);
       else await write([whole.kind === "string" ? whole : { ...whole, kind: whole.kind }]);
     });
   const taker: KeyTaker = {

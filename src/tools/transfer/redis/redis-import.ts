@@ -20,6 +20,7 @@ import { KeyFinder } from "./key-finder.js";
 import type { RedisKeys } from "./redis-keys.js";
 import { type Master, RedisServers } from "./redis-servers.js";
 import { currentState, MasterUnknown } from "./server-state.js";
+import { MAX_STRING_BYTES } from "../../../values/structures/paged-string.js";
 
 const POLL_MS = 100;
 /** How often the servers are checked, and new masters are looked for. */
@@ -37,7 +38,7 @@ interface Source {
 export async function importFromRedis(options: ImportOptions, output: Output): Promise<ExitCode> {
   const address = parseRedisAddress(options.from, options);
   const nodes = await Nodes.of(options);
-  const servers = new RedisServers(address, nodes.maxValueBytes);
+  const servers = new RedisServers(address, MAX_STRING_BYTES);
   const running = new RedisImport(nodes, servers, options, output);
   try {
     return await running.run();

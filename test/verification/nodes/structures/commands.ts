@@ -1,4 +1,4 @@
-/** Commands on a pair of lists or sorted sets. Each runs on the real keyspace, and on arrays as its specification. */
+/** Commands on a pair of lists, sorted sets or texts. Each runs on the real keyspace, and on arrays as its specification. */
 import { hashKey } from "../../../../src/base/hash.js";
 import type { Key } from "../../../../src/base/key.js";
 import type { Random } from "../../../../src/base/random.js";
@@ -6,8 +6,10 @@ import type { Keyspace } from "../../../../src/values/keyspace.js";
 import { List } from "../../../../src/values/structures/list.js";
 import { SortedSet } from "../../../../src/values/structures/sorted-set.js";
 import { oneOf } from "../../draw.js";
+import { removeRanks } from "../../../../src/values/tasks/ranges.js";
 
-export type SequenceKind = "list" | "zset";
+/** A text is a string of records that have equal lengths. */
+export type SequenceKind = "list" | "zset" | "text";
 export type Side = 0 | 1;
 /** The elements of both keys. A key that is absent or holds a string has none. */
 export type PairState = [readonly string[], readonly string[]];
@@ -18,6 +20,8 @@ interface Sequence {
   add(elements: readonly string[]): void;
   dropFirst(count: number): void;
   clear(): void;
+  /** Replaces the other key of the pair. */
+  copy(): void;
 }
 
 export interface Command {
@@ -82,6 +86,25 @@ export function drawCommand(random: Random, newElement: () => string): Command {
   ]);
 }
 
+/** Commands that become tasks, also several in one call and after changes of the same call. */
+export function drawLongCommand(random: Random, newElement: () => string): Command {
+  const elements = Array.from({ length: 1 + random.below(20) }, newElement);
+  const onBoth = (...how: Parameters<typeof writing>): Command => ({ ...writing(...how), usesBoth: true });
+  return oneOf(random, [
+    writing("cut", (own) => own.dropFirst(own.size() >> 1)),
+    onBoth("rename", (own) => {
+      own.copy();
+      own.clear();
+    }),
+    onBoth("add, rename and cut", (own, other) => {
+      own.add(elements);
+      own.copy();
+      own.clear();
+      other.dropFirst(other.size() >> 1);
+    }),
+  ]);
+}
+
 export function arraySequence(kind: SequenceKind, state: PairState, side: Side): Sequence {
   const byScore = (a: string, b: string): number => hashKey(a) - hashKey(b) || (a < b ? -1 : 1);
   return {
@@ -89,14 +112,38 @@ export function arraySequence(kind: SequenceKind, state: PairState, side: Side):
     range: (from, to) => state[side].slice(from, to),
     add: (elements) => {
       const all = state[side].concat(elements);
-      state[side] = kind === "list" ? all : all.sort(byScore);
+      state[side] = kind === "zset" ? all.sort(byScore) : all;
     },
     dropFirst: (count) => (state[side] = state[side].slice(count)),
     clear: () => (state[side] = []),
+    copy: () => (state[side === 0 ? 1 : 0] = state[side]),
   };
 }
 
-export function realSequence(kind: SequenceKind, keyspace: Keyspace, key: Key): Sequence {
+const RECORD_BYTES = 15;
+
+function textSequence(keyspace: Keyspace, key: Key): Omit<Sequence, "clear" | "copy"> {
+  const size = (): number => Math.floor(keyspace.parts(key).length / RECORD_BYTES);
+  const read = (from: number, to: number): Uint8Array =>
+    keyspace.parts(key).read(from * RECORD_BYTES, Math.min(to, size()) * RECORD_BYTES);
+  return {
+    size,
+    range: (from, to) => Buffer.from(read(from, to)).toString().split("\0").filter(Boolean),
+    add: (elements) => {
+      const records = elements.map((element) => element.padEnd(RECORD_BYTES, "\0"));
+      keyspace.parts(key).write(size() * RECORD_BYTES, Buffer.from(records.join("")));
+    },
+    dropFirst: (count) => {
+      const rest = read(count, Infinity);
+      keyspace.delete(key);
+      if (rest.length > 0) keyspace.parts(key).write(0, rest);
+    },
+  };
+}
+
+export function realSequence(kind: SequenceKind, keyspace: Keyspace, key: Key, other: Key): Sequence {
+  const whole = { clear: () => keyspace.delete(key), copy: () => keyspace.copy(key, other) };
+  if (kind === "text") return { ...textSequence(keyspace, key), ...whole };
   const exists = (): boolean => keyspace.kindOf(key) === kind;
   const open = (): List | SortedSet => {
     const tree = exists() ? keyspace.tree(key, kind) : keyspace.create(key, kind);
@@ -117,8 +164,8 @@ export function realSequence(kind: SequenceKind, keyspace: Keyspace, key: Key): 
     dropFirst: (count) => {
       const structure = exists() ? open() : null;
       if (structure instanceof List) structure.trim(Math.min(count, structure.size), structure.size);
-      else structure?.deleteRange(0, count);
+      else if (structure !== null) removeRanks(keyspace, key, [0, Math.min(count, structure.size)]);
     },
-    clear: () => keyspace.delete(key),
+    ...whole,
   };
 }

@@ -12,7 +12,7 @@ export function handOff(world: World, client: Client, key: Key): void {
   const { cluster, random } = world;
   const { process } = cluster.host(client.nodeId);
   const elements = Array.from({ length: 1 + random.below(6) }, (_, at) => String(at));
-  const listIn = (keyspace: Keyspace) => realSequence("list", keyspace, key);
+  const listIn = (keyspace: Keyspace) => realSequence("list", keyspace, key, key);
   const received: string[] = [];
   let [left, isPushed] = [elements.length, false];
   const consumers = elements.map(() => {

@@ -13,6 +13,7 @@ import { replaced } from "../../swarm/mutants/replaced.js";
 import type { NodesMutant, NodesPlan } from "../profile.js";
 import { Mishaps } from "./mishaps.js";
 import { storedKeys } from "../../../support/stored-keys.js";
+import { AttemptTasks } from "../../../../src/executor/tasks/attempt-tasks.js";
 
 type Undo = () => void;
 type Method = (...args: never[]) => unknown;
@@ -316,3 +317,22 @@ const BLOCKING = [
 ];
 
 export const STRUCTURE_MUTANTS: readonly NodesMutant[] = [...PAGES, ...STAMPS, ...BLOCKING];
+
+export const TASK_MUTANTS: readonly NodesMutant[] = [
+  mutant("task-pages-freed-in-doubt", "C41", () =>
+    atEachNode((node) =>
+      wrap(node.commits, "commit", (commit) => (branches, age, deadline, done, terms) => {
+        const onOutcome = (outcome: CommitOutcome): void => {
+          const undo = wrap(
+            AttemptTasks.prototype,
+            "keep",
+            (keep) => (used) => keep(outcome.status === "ok" ? used : 0),
+          );
+          done(outcome);
+          undo();
+        };
+        commit(branches, age, deadline, onOutcome, terms);
+      }),
+    ),
+  ),
+];

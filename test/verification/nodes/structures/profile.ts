@@ -2,7 +2,7 @@
 import { oneOf } from "../../draw.js";
 import type { Profile } from "../profile.js";
 import { drawCommits } from "../transactions/tuning.js";
-import { STRUCTURE_MUTANTS } from "./mutants.js";
+import { STRUCTURE_MUTANTS, TASK_MUTANTS } from "./mutants.js";
 import { StructureWorkload } from "./workload.js";
 
 export const STRUCTURES: Profile = {
@@ -42,4 +42,27 @@ export const STRUCTURES: Profile = {
     "pages: fences",
   ],
   mutants: STRUCTURE_MUTANTS,
+};
+
+/** The same with limits so low that strings lie in pages, and that copies, removals and reads become tasks. */
+export const TASKS: Profile = {
+  name: "tasks",
+  plan: (random) => {
+    const plan = STRUCTURES.plan?.(random) ?? {};
+    const sizes = { ...plan.tuning?.pages?.sizes, longElements: oneOf(random, [1, 4]), plainBytes: 40 };
+    return { ...plan, tuning: { ...plan.tuning, pages: { ...plan.tuning?.pages, sizes } } };
+  },
+  workload: (world) => new StructureWorkload(world, [], "long"),
+  mustOccur: [
+    "rename",
+    "cut",
+    "paged string",
+    "one task",
+    "several tasks",
+    "grow",
+    "replace",
+    "shrink",
+    "pages: swept",
+  ],
+  mutants: TASK_MUTANTS,
 };

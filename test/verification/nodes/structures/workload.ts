@@ -16,6 +16,7 @@ import {
   CLEAR,
   type Command,
   drawCommand,
+  drawLongCommand,
   POP,
   READ_BOTH,
   realSequence,
@@ -25,6 +26,7 @@ import {
 import { handOff } from "./hand-off.js";
 import { historyProblem, type PairCall } from "./history.js";
 import { Mishaps } from "./mishaps.js";
+import { Workspace } from "../../../../src/executor/workspace.js";
 
 interface Pair {
   readonly kind: SequenceKind;
@@ -42,6 +44,7 @@ const AUDIT_PAUSE_US = 250_000;
 
 export class StructureWorkload implements Workload {
   readonly #world: World;
+  readonly #isLong: boolean;
   readonly #mishaps: Mishaps;
   readonly #pairs: readonly Pair[];
   readonly #keys: Key[];
@@ -53,11 +56,12 @@ export class StructureWorkload implements Workload {
   #nextAuditUs = 0;
 
   /** `others`: the keys of other workloads that have pages. */
-  constructor(world: World, others: readonly Key[] = []) {
+  constructor(world: World, others: readonly Key[] = [], jobs: "short" | "long" = "short") {
+    this.#isLong = jobs === "long";
     const newKey = (): Key => userKey(`s${++this.#numbers}-${world.random.below(1000)}`);
     this.#world = world;
     this.#mishaps = new Mishaps(world);
-    this.#pairs = (["list", "list", "zset"] as const).map((kind) => ({
+    this.#pairs = (["list", this.#isLong ? "text" : "list", "zset"] as const).map((kind) => ({
       kind,
       keys: [newKey(), newKey()],
       history: [],
@@ -80,13 +84,14 @@ export class StructureWorkload implements Workload {
     } else if (choice < 35) this.#submit(client, pair, side, POP, client.done, 1 + random.below(60));
     else {
       const count = random.chance(0.2) ? 3 : 1;
+      const draw = this.#isLong && random.chance(0.3) ? drawLongCommand : drawCommand;
       const done = afterAll(count, client.done);
       for (let at = 0; at < count; at++)
         this.#submit(
           client,
           pair,
           side,
-          drawCommand(random, () => `element ${++this.#numbers}`),
+          draw(random, () => `element ${++this.#numbers}`),
           done,
         );
     }
@@ -108,8 +113,16 @@ export class StructureWorkload implements Workload {
       start: world.nowUs(),
     };
     let last: Answer | null = null;
-    const run = (keyspace: Keyspace): Answer =>
-      (last = answerOf(command, realSequence(pair.kind, keyspace, own), realSequence(pair.kind, keyspace, other)));
+    let features: string[] = [];
+    const run = (keyspace: Keyspace): Answer => {
+      last = answerOf(
+        command,
+        realSequence(pair.kind, keyspace, own, other),
+        realSequence(pair.kind, keyspace, other, own),
+      );
+      features = keyspace instanceof Workspace ? featuresOf(keyspace) : [];
+      return last;
+    };
     const onUnknown = (): void => {
       if (last !== null && command.access === "write") pair.history.push({ ...call, end: Infinity, answer: last });
     };
@@ -119,7 +132,7 @@ export class StructureWorkload implements Workload {
       if (outcome.status === "thrown" && !(outcome.error instanceof NeedsUpgrade)) throw outcome.error;
       if (outcome.status === "unknown") onUnknown();
       else if (outcome.status === "ok") {
-        world.count(command.name);
+        for (const name of [command.name, ...features]) world.count(name);
         pair.history.push({ ...call, end: world.nowUs(), answer: outcome.result });
         if (command === POP) for (const element of outcome.result.elements) this.#deliver(element);
       } else if (outcome.status === "not-applied" && outcome.code === "CORRUPT")
@@ -216,6 +229,11 @@ export class StructureWorkload implements Workload {
         world.count(`pages: ${name}`, counters?.[name] ?? 0);
     }
   }
+}
+
+function featuresOf({ tasks, drafts }: Workspace): string[] {
+  const paged = [...drafts.values()].some(({ kind }) => kind === "paged") ? ["paged string"] : [];
+  return ["one task", "several tasks"].slice(0, tasks.report?.used ?? 0).concat(paged);
 }
 
 function afterAll(count: number, done: Client["done"]): Client["done"] {

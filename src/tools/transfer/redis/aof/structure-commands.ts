@@ -6,7 +6,7 @@ import { clientBytes, type Key } from "../../../../base/key.js";
 import { CommandRunner, dataCommandTable } from "../../../../redis/calls/command-runner.js";
 import { limitsFrom } from "../../../../redis/limits.js";
 import { StoredArguments } from "../../../../redis/resp/stored-arguments.js";
-import type { Kind, StructureKind } from "../../../../values/content.js";
+import type { ShownKind, StructureKind } from "../../../../values/content.js";
 import { LimitError, WrongKind } from "../../../../values/errors.js";
 import type { Keyspace } from "../../../../values/keyspace.js";
 import type { Tree } from "../../../../values/structures/tree.js";
@@ -178,6 +178,10 @@ class CommandKeys implements Keyspace {
   readonly apply = unused;
   readonly copy = unused;
   readonly lists = unused;
+  readonly parts = unused;
+  readonly perform = unused;
+  readonly isLong = (): boolean => false;
+  readonly spend = (): void => undefined;
   readonly stampOf = unused;
   readonly isUnchanged = unused;
   readonly notify = (): void => undefined;
@@ -187,7 +191,7 @@ class CommandKeys implements Keyspace {
     this.#space = space;
   }
 
-  kindOf(key: Key): Kind | null {
+  kindOf(key: Key): ShownKind | null {
     const entry = this.#entry(key);
     if (entry?.kind === "opaque") throw new BadCommand("reads a key that is left out");
     if (entry?.kind === "structure") return entry.structure.exists ? entry.structure.kind : null;
@@ -202,7 +206,7 @@ class CommandKeys implements Keyspace {
   }
 
   create(key: Key, kind: StructureKind): Tree {
-    const structure = new SourceStructure(kind === "log" ? unused() : kind);
+    const structure = new SourceStructure(kind === "log" || kind === "paged" ? unused() : kind);
     this.#space.keys().set(clientBytes(key), { kind: "structure", structure, expiryMs: 0 });
     this.#opened.add(key);
     return structure.tree;

@@ -1,0 +1,112 @@
+/**
+ * Reads and writes of single strings bypass the executor, but replicas do not look into pages. So an operation that meets
+ * a string in pages, or would make one, changes nothing and is repeated as a call (C40).
+ */
+import type { Key } from "../base/key.js";
+import { LimitError } from "../values/errors.js";
+import type { Keyspace } from "../values/keyspace.js";
+import {
+  type LiveValue,
+  type Operation,
+  type ReadOutcome,
+  type RefuseCode,
+  type Step,
+  valueBytes,
+  type WriteOutcome,
+} from "../values/operation.js";
+import { readOutcomeOf, type StepAnswer, writeOutcomeOf } from "../values/steps.js";
+import { DamagedStructure } from "../values/structures/tree.js";
+import type { Call, CallFailure, CallOutcome } from "./call.js";
+
+/** The bytes that a read needs. With "all", the string appears as a plain one. Otherwise it keeps the kind "paged". */
+export type WantedBytes = "all" | ((length: number) => readonly [from: number, to: number]);
+
+interface Submitter {
+  submit<Result>(call: Call<Result>, done: (outcome: CallOutcome<Result>) => void): unknown;
+}
+
+export function changesPart(operation: Operation | Step): boolean {
+  if (operation.kind === "steps") return operation.steps.some(changesPart);
+  return operation.kind === "append" || operation.kind === "set-range";
+}
+
+/** The operation, but it fails if it changes a part of a string that belongs into pages. */
+export function onlyIfPlain<Some extends Operation | Step>(operation: Some, plainBytes: number): Some {
+  if (operation.kind === "steps")
+    return { ...operation, steps: operation.steps.map((step) => onlyIfPlain(step, plainBytes)) };
+  if (operation.kind !== "append" && operation.kind !== "set-range") return operation;
+  return { ...operation, maxBytes: Math.min(operation.maxBytes, plainBytes) };
+}
+
+export function needsPages(operation: Operation, outcome: WriteOutcome): boolean {
+  return (
+    outcome.status === "failed" &&
+    (outcome.reason === "paged" || (outcome.reason === "too-large" && changesPart(operation)))
+  );
+}
+
+export function isPaged(outcome: ReadOutcome | null): boolean {
+  return outcome?.status === "ok" && outcome.kind === "paged";
+}
+
+/** `Keyspace.apply` whose answer has the wanted bytes in place of a root. It returns at most `maxBytes`. */
+export function applyStep(
+  keyspace: Keyspace,
+  key: Key,
+  step: Step,
+  wanted: WantedBytes | undefined,
+  maxBytes: number,
+): StepAnswer {
+  const returnsOld = step.kind === "touch" || ("returnOld" in step && step.returnOld);
+  if (returnsOld && keyspace.kindOf(key) === "string") checkReturned(keyspace.parts(key).length, maxBytes);
+  const answer = keyspace.apply(key, step);
+  if (answer.kind !== "read" || answer.live.kind !== "paged" || wanted === undefined) return answer;
+  const text = keyspace.parts(key);
+  const [from, to] = wanted === "all" ? [0, text.length] : wanted(text.length);
+  checkReturned(to - from, maxBytes);
+  const live: LiveValue = { ...answer.live, kind: wanted === "all" ? "string" : "paged", value: text.read(from, to) };
+  return { kind: "read", live };
+}
+
+function checkReturned(bytes: number, maxBytes: number): void {
+  if (bytes > maxBytes)
+    throw new LimitError(
+      `the reply is too large (limits.maxOutput is ${maxBytes} bytes); read the string in parts, with GETRANGE`,
+    );
+}
+
+export function readByCall(
+  executor: Submitter,
+  key: Key,
+  wanted: WantedBytes,
+  maxBytes: number,
+  done: (outcome: ReadOutcome) => void,
+): void {
+  const run = (keyspace: Keyspace): StepAnswer => applyStep(keyspace, key, { kind: "read" }, wanted, maxBytes);
+  executor.submit({ keys: [key], access: "read", run }, (outcome) =>
+    done(outcome.status === "ok" ? readOutcomeOf(outcome.result, 0) : { status: "refused", ...refusalOf(outcome) }),
+  );
+}
+
+export function writeByCall(
+  executor: Submitter,
+  key: Key,
+  step: Step,
+  maxBytes: number,
+  done: (outcome: WriteOutcome) => void,
+): void {
+  const run = (keyspace: Keyspace): StepAnswer => applyStep(keyspace, key, step, undefined, maxBytes);
+  executor.submit({ keys: [key], access: "write", bytes: valueBytes(step), run }, (outcome) => {
+    if (outcome.status === "ok") done(writeOutcomeOf(outcome.result, 0));
+    else done(outcome.status === "thrown" ? { status: "not-applied", ...refusalOf(outcome) } : outcome);
+  });
+}
+
+function refusalOf(failure: CallFailure): { readonly code: RefuseCode; readonly message: string } {
+  if (failure.status !== "thrown") return { code: "code" in failure ? failure.code : "BUSY", message: failure.message };
+  const { error } = failure;
+  return {
+    code: error instanceof DamagedStructure ? "CORRUPT" : "FAILED",
+    message: error instanceof Error ? error.message : String(error),
+  };
+}

@@ -1,0 +1,69 @@
+/** The long jobs of one run: which tasks it has used, which one it lacks, and how much it has computed (C41, C43). */
+import { isDeepStrictEqual } from "node:util";
+import type { Key } from "../../base/key.js";
+import type { DoneTask, TaskOrder } from "../../values/tasks/task.js";
+
+/** Plain data, like the report. */
+export interface TaskInput {
+  /** In the order in which earlier runs have asked for them. */
+  readonly done: readonly DoneTask[];
+  /** A job on more elements is a task. */
+  readonly longElements: number;
+  /** A command or transaction that computes more ends the run. */
+  readonly maxWork: number;
+}
+
+export interface TaskReport {
+  /** The run has used the first so many of the done tasks. */
+  used: number;
+  /** The task after these, with its sources and its target. */
+  missed: { readonly order: TaskOrder; readonly keys: readonly Key[] } | null;
+  /** A job ran here that could have been a task. */
+  hasShortJobs: boolean;
+  isOverworked: boolean;
+}
+
+export class RunTasks {
+  /** Null while there is nothing to report. */
+  report: TaskReport | null = null;
+  /** Of the present command or transaction. */
+  work = 0;
+  readonly #input: TaskInput | undefined;
+
+  /** Without an input, all jobs run in place. */
+  constructor(input: TaskInput | undefined) {
+    this.#input = input;
+  }
+
+  isLong(elements: number): boolean {
+    if (this.#input === undefined || elements <= 0) return false;
+    if (elements > this.#input.longElements) return true;
+    this.#report().hasShortJobs = true;
+    return false;
+  }
+
+  /** False: the run must end. */
+  spend(work: number): boolean {
+    this.work += work;
+    if (this.work <= (this.#input?.maxWork ?? Infinity)) return true;
+    this.#report().isOverworked = true;
+    return false;
+  }
+
+  /** A result is used once, so no two trees share its pages (C16). Null: it is missing. */
+  take(order: TaskOrder, keys: readonly Key[]): DoneTask | null {
+    const report = this.#report();
+    const done = this.#input?.done[report.used];
+    // Equal images name the same pages, which never change.
+    if (done !== undefined && isDeepStrictEqual(done.order, order)) {
+      report.used++;
+      return done;
+    }
+    report.missed = { order, keys };
+    return null;
+  }
+
+  #report(): TaskReport {
+    return (this.report ??= { used: 0, missed: null, hasShortJobs: false, isOverworked: false });
+  }
+}
