@@ -5,7 +5,8 @@
  * @module plogdb/level
  */
 import { existsSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
 import { type AbstractDatabaseOptions, AbstractLevel, type AbstractOpenOptions } from "abstract-level";
 import { warnOfUnknownOptions } from "../config/known-options.js";
 import { VOLUME_FILE } from "../storage/native/open-native.js";
@@ -104,8 +105,9 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
     const own = Object.fromEntries(
       Object.entries({ ...this.#options, ...options }).filter(([name]) => name in STORE_NAMES),
     );
+    const snapshotDirectory = exists && !statSync(path).isDirectory() ? tmpdir() : resolve(path);
     try {
-      this.#store = await openStore({ size: "16GiB", ...own, path });
+      this.#store = await openStore({ size: "16GiB", maxTransaction: "1GiB", snapshotDirectory, ...own, path });
     } catch (error) {
       if (!(error instanceof StoreError) || error.code !== "locked") throw error;
       throw Object.assign(new Error(error.message, { cause: error }), { code: "LEVEL_LOCKED" });

@@ -22,7 +22,7 @@ import { readRecords } from "../storage/read-records.js";
 import { DIGEST_BUCKETS, type LoadedKey, type SlotView, type Store } from "../storage/store.js";
 import { loadKey, readRecord } from "./reads.js";
 import type { CallBatch } from "./call-batch.js";
-import { JOURNAL_KEY, keyBytes, type RecordWrite, type StoredRecord } from "./values.js";
+import { isJournalKey, keyBytes, type RecordWrite, type StoredRecord } from "./values.js";
 
 export interface BackupOptions {
   /** Directory of an earlier backup of this store. Only what has changed is written, and unchanged files are shared. */
@@ -172,7 +172,7 @@ class StoreBackup {
       await this.#turn.call(async () => {
         const keys: Key[] = [];
         order.step(KEYS_PER_SCAN, (key) => {
-          if (key !== JOURNAL_KEY) keys.push(key);
+          if (!isJournalKey(key)) keys.push(key);
         });
         if (keys.length > 0) store.load(keys, this.#results);
         const listed = keys.map((key, at) => {

@@ -1,6 +1,7 @@
 /**
  * The earlier states of keys that open snapshots need. Before the first write to a key after a snapshot, the key's
- * value is copied into memory. So a snapshot holds nothing on the disk, and merge never waits for one.
+ * value is copied into memory. So a snapshot holds nothing in the store, and merge never waits for one. If the memory
+ * is used up, the values go to a temporary file, or the oldest snapshots end.
  */
 import type { Key } from "../base/key.js";
 import { StoreError, statusError } from "../storage/errors.js";
@@ -9,21 +10,27 @@ import { expiryOf, NEVER } from "./expiry.js";
 import { stateOf } from "./reads.js";
 import { sortedKeys } from "./sorted-keys.js";
 import type { CallBatch } from "./call-batch.js";
+import { getHeapStatistics } from "node:v8";
+import { Spill, SpilledValue } from "./spill.js";
 
 /** The state of a key before a write. */
 export interface Earlier {
   /** The newest moment before the write. */
   readonly moment: number;
   /** Null: the key was absent. A promise is that of a read from the disk. */
-  readonly value: Uint8Array | null | StoreError | Promise<Uint8Array | StoreError>;
+  value: Uint8Array | null | StoreError | SpilledValue | Promise<Uint8Array | StoreError>;
   readonly expiresAtMs: number;
-  readonly bytes: number;
+  /** Its memory. */
+  bytes: number;
 }
 
 /** What a state counts besides its key and value. */
 const STATE_BYTES = 256;
 /** States that no snapshot needs are dropped when the memory has doubled, but not below this size. */
 const LEAST_TRIM_BYTES = 256 << 10;
+/** The keys of values in a file stay in memory, up to this share of the heap. */
+const HEAP_SHARE = 1 / 2;
+const NO_FILES = new Set<never>();
 
 /** The state that a key had at a moment. Undefined: it was not written since. */
 export function stateAt(states: readonly Earlier[] | undefined, moment: number): Earlier | undefined {
@@ -38,12 +45,14 @@ export class History {
   readonly #turn: CallBatch;
   /** The open moments in rising order, each with its number of users. */
   readonly #open = new Map<number, number>();
+  readonly #spill: Spill | null;
   #newest = 0;
   #wasWritten = false;
   #bytes = 0;
   #trimBytes = 0;
 
-  constructor(store: Store, turn: CallBatch, maxBytes: number) {
+  constructor(store: Store, turn: CallBatch, maxBytes: number, directory?: string) {
+    this.#spill = directory === undefined ? null : new Spill(directory);
     this.#store = store;
     this.#turn = turn;
     this.maxBytes = maxBytes;
@@ -80,6 +89,7 @@ export class History {
   clear(): void {
     this.#open.clear();
     this.states.clear();
+    this.#spill?.keepOnly(NO_FILES);
     this.#bytes = 0;
     this.#trimBytes = 0;
   }
@@ -108,7 +118,9 @@ export class History {
     }
     // A copy, because the value shares its memory with others.
     const value = slot.value?.slice() ?? this.#read(key, slot.position);
-    return { moment, value, expiresAtMs: expiryOf(slot.header), bytes: bytes + slot.valueBytes };
+    const state: Earlier = { moment, value, expiresAtMs: expiryOf(slot.header), bytes: bytes + slot.valueBytes };
+    if (value instanceof Promise && this.#spill !== null) void value.then((read) => (state.value = read));
+    return state;
   }
 
   /** The engine holds the record's place before it sees the write. So only a damaged record is not found. */
@@ -131,6 +143,11 @@ export class History {
         for (const { bytes } of needed) this.#bytes += bytes;
         return needed.length === 0 ? { delete: true } : { value: needed };
       });
+      if (this.#spill !== null && this.#spillTo(this.#spill)) {
+        this.#trimBytes =
+          this.#bytes + Math.max(Math.min(this.#bytes, this.maxBytes), this.#bytes / 8, LEAST_TRIM_BYTES);
+        return;
+      }
       if (this.#bytes <= this.maxBytes) break;
       for (const moment of moments.slice(0, Math.ceil(moments.length / 4))) this.#open.delete(moment);
     }
@@ -139,6 +156,32 @@ export class History {
       Math.max(2 * this.#bytes, LEAST_TRIM_BYTES),
       Math.max(this.maxBytes, this.#bytes * 1.125),
     );
+  }
+
+  /** Moves the values to the file if the memory is used up. False: that is not possible, or not enough. */
+  #spillTo(spill: Spill): boolean {
+    const [held, values]: [Earlier[], Uint8Array[]] = [[], []];
+    const files = new Set<SpilledValue["file"]>();
+    let keyBytes = 0;
+    this.states.forEachPair((key, states) => {
+      for (const state of states) {
+        keyBytes += STATE_BYTES + key.length;
+        if (state.value instanceof SpilledValue) files.add(state.value.file);
+        if (!(state.value instanceof Uint8Array)) continue;
+        held.push(state);
+        values.push(state.value);
+      }
+    });
+    spill.keepOnly(files);
+    if (this.#bytes <= this.maxBytes) return true;
+    const spilled = keyBytes > getHeapStatistics().heap_size_limit * HEAP_SHARE ? null : spill.write(values);
+    if (spilled === null) return false;
+    for (const [at, state] of held.entries()) {
+      state.value = spilled[at] ?? state.value;
+      state.bytes -= values[at]?.length ?? 0;
+      this.#bytes -= values[at]?.length ?? 0;
+    }
+    return true;
   }
 }
 

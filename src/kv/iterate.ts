@@ -10,7 +10,7 @@ import { expiryOf } from "./expiry.js";
 import type { RangeIterator } from "./range.js";
 import { readRecord, stateOf } from "./reads.js";
 import type { CallBatch } from "./call-batch.js";
-import { infoOf, JOURNAL_KEY, keyBytes, type RecordInfo } from "./values.js";
+import { infoOf, isJournalKey, keyBytes, type RecordInfo } from "./values.js";
 
 export interface Entry<Value = Uint8Array> {
   readonly key: Uint8Array;
@@ -41,7 +41,7 @@ async function* steps(store: Store): AsyncGenerator<readonly Key[]> {
     const keys: Key[] = [];
     const nowMs = Date.now();
     store.iterate(cursor, KEYS_PER_STEP, (key, _position, header) => {
-      if (key !== JOURNAL_KEY && expiryOf(header) > nowMs) keys.push(key);
+      if (!isJournalKey(key) && expiryOf(header) > nowMs) keys.push(key);
     });
     yield keys;
     await nextTurn();

@@ -1,17 +1,16 @@
 /**
- * Makes writes atomic across volumes, which the engine does only within one (D6). They are first stored together as the
- * value of one reserved key, then applied, and then that key is deleted. No other write passes meanwhile. An opening
- * that finds the key completes the writes. docs/internals/disk-format.md describes the value.
+ * Makes writes atomic across volumes and runs, which the engine does only within one (D6). They are first stored together
+ * as the value of a reserved key, then applied, and then that key is deleted. No other write passes meanwhile. An opening
+ * that finds the key completes the writes. docs/internals/disk-format.md describes the value and its further parts.
  */
 import { ByteReader, ByteWriter } from "../base/cursor.js";
-import { rawKey } from "../base/key.js";
+import { type Key, rawKey } from "../base/key.js";
 import { StoreError } from "../storage/errors.js";
 import { HEADER_BYTES, type Store } from "../storage/store.js";
 import { readRecord, stateOf } from "./reads.js";
 import { deletionOf, headerOf, JOURNAL_CLASS, JOURNAL_KEY, putOf, type Write } from "./values.js";
-import type { Writer } from "./writer.js";
+import { costOf, type Writer } from "./writer.js";
 
-const HEADER = headerOf(Uint8Array.of(JOURNAL_CLASS));
 const [DELETION, PUT] = [0, 1];
 
 export function encodeJournal(writes: readonly Write[]): Uint8Array {
@@ -23,7 +22,7 @@ export function encodeJournal(writes: readonly Write[]): Uint8Array {
     out.blob(header.subarray(0, header.findLastIndex((byte) => byte !== 0) + 1));
     out.blob(value);
   }
-  return out.copy();
+  return out.view();
 }
 
 /** Null: the bytes are no journal. */
@@ -50,36 +49,82 @@ function spansVolumes(store: Store, writes: readonly Write[]): boolean {
  */
 export async function writeAtomically(writer: Writer, writes: readonly Write[], onTorn: () => void): Promise<void> {
   const { store } = writer;
-  if (!spansVolumes(store, writes)) return writer.apply(writes);
+  const isLarge = writes.length > 1 && costOf(writes) > writer.bounds.maxBatchBytes;
+  if (!isLarge && !spansVolumes(store, writes)) return writer.apply(writes);
   // The journal has only what changes a key, so that an opening can tell for each entry whether it was applied.
   const lastWrites = [...new Map(writes.map((write) => [write.key, write])).values()];
   const changes = lastWrites.filter(({ key, value }) => value !== null || stateOf(store, key) !== null);
-  await writer.apply([putOf(JOURNAL_KEY, encodeJournal(changes), HEADER)]);
+  await storeJournal(writer, encodeJournal(changes));
   try {
     await writer.apply(writes);
   } catch (error) {
-    // Space is reserved on all volumes or on none (D12). After any other error, the journal is still needed.
-    if (error instanceof StoreError && error.code === "disk-full") await deleteJournal(writer);
+    // Space is reserved for all writes or for none (D12). After any other error, the journal is still needed.
+    if (error instanceof StoreError && ["disk-full", "too-large"].includes(error.code)) await deleteJournal(writer);
     else onTorn();
     throw error;
   }
   return deleteJournal(writer);
 }
 
+function partKey(part: number): Key {
+  return part === 0 ? JOURNAL_KEY : rawKey(JOURNAL_KEY + String(part));
+}
+
+/** Part 0 comes last, and makes the journal valid. The others come one after the other, so that no crash leaves a gap. */
+async function storeJournal(writer: Writer, bytes: Uint8Array): Promise<void> {
+  const size = writer.bounds.maxBatchBytes;
+  const last = Math.max(0, Math.ceil(bytes.length / size) - 1);
+  const header = headerOf(Uint8Array.of(JOURNAL_CLASS, 0, 0, 0, last, last >> 8));
+  const storePart = (part: number): Promise<void> =>
+    writer.apply([putOf(partKey(part), bytes.subarray(part * size, (part + 1) * size), header)]);
+  try {
+    for (let part = 1; part <= last; part++) await storePart(part);
+    await storePart(0);
+  } catch (error) {
+    if (error instanceof StoreError && error.code === "disk-full") await deleteJournal(writer);
+    throw error;
+  }
+}
+
+/** In the opposite order. */
+async function deleteParts(writer: Writer): Promise<void> {
+  const exists = (part: number): boolean => stateOf(writer.store, partKey(part)) !== null;
+  if (exists(0)) await writer.apply([deletionOf(JOURNAL_KEY)]);
+  let last = 0;
+  while (exists(last + 1)) last++;
+  for (; last > 0; last--) await writer.apply([deletionOf(partKey(last))]);
+}
+
+/** Null: there is none. Undefined: it is damaged. */
+async function readJournal({ store, turn }: Writer): Promise<{ lsn: number; value: Uint8Array } | null | undefined> {
+  try {
+    const first = await readRecord(store, turn, JOURNAL_KEY, "newest");
+    if (first === null) return null;
+    const [parts, last] = [[first.value], (first.header[4] ?? 0) | ((first.header[5] ?? 0) << 8)];
+    while (parts.length <= last) {
+      const part = await readRecord(store, turn, partKey(parts.length), "newest");
+      if (part === null) return undefined;
+      parts.push(part.value);
+    }
+    return { lsn: first.lsn, value: Buffer.concat(parts) };
+  } catch (error) {
+    if (error instanceof StoreError && error.code === "corrupt") return undefined;
+    throw error;
+  }
+}
+
 /** If the journal stays, no further write may succeed, because the next opening could undo it. */
 async function deleteJournal(writer: Writer): Promise<void> {
-  await writer.apply([deletionOf(JOURNAL_KEY)]).catch((error: unknown) => {
+  await deleteParts(writer).catch((error: unknown) => {
     writer.store.fail(`the journal of a transaction could not be deleted (${String(error)})`);
   });
 }
 
 /** Completes a commit that a crash has interrupted. One that has not changed any key is dropped. */
 export async function replayJournal(writer: Writer): Promise<void> {
-  const { store, turn } = writer;
-  const journal = await readRecord(store, turn, JOURNAL_KEY, "newest").catch((error: unknown) => {
-    if (!(error instanceof StoreError) || error.code !== "corrupt") throw error;
-  });
-  if (journal === null) return;
+  const { store } = writer;
+  const journal = await readJournal(writer);
+  if (journal === null) return deleteParts(writer);
   const writes = journal === undefined ? null : decodeJournal(journal.value);
   if (journal === undefined || writes === null) {
     const text = "the journal of transactions is damaged: if a crash has interrupted one, it may be applied in part";
@@ -93,5 +138,5 @@ export async function replayJournal(writer: Writer): Promise<void> {
     const missing = writes.filter((_write, at) => states[at] !== "applied");
     if (missing.length > 0 && states.some((state) => state !== "missing")) await writer.apply(missing);
   }
-  await writer.apply([deletionOf(JOURNAL_KEY)]);
+  return deleteParts(writer);
 }

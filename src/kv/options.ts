@@ -9,6 +9,7 @@ import { LAYOUT } from "../storage/native/layout.js";
 import type { NativeStoreOptions } from "../storage/native/open-native.js";
 import { DEFAULT_MERGE, type MergeOptions, NO_SCRUB, type ScrubOptions } from "../storage/store.js";
 import { StoreError } from "../storage/errors.js";
+import type { Bounds } from "./writer.js";
 
 /** A number of bytes, or text such as "64MiB". */
 export type Size = number | string;
@@ -95,6 +96,16 @@ export interface StoreOptions {
    * with "snapshot-too-old".
    */
   readonly maxSnapshotMemory?: Size;
+  /**
+   * With it, snapshots do not end at `maxSnapshotMemory`: further values go to temporary files in this directory. Only
+   * their keys stay in memory, up to half of the heap.
+   */
+  readonly snapshotDirectory?: string;
+  /**
+   * Most bytes that a transaction writes, up to 1 GiB. The default is the limit of a batch. A larger transaction is
+   * written twice, and needs up to ten times its size in memory.
+   */
+  readonly maxTransaction?: Size;
   /** Most reads from the disk at a time; default 16. */
   readonly readerThreads?: number;
   /**
@@ -123,6 +134,8 @@ export const STORE_NAMES: OptionNames<StoreOptions> = {
   maxPending: true,
   ordered: true,
   maxSnapshotMemory: true,
+  snapshotDirectory: true,
+  maxTransaction: true,
   readerThreads: true,
   digestOffset: true,
   onDamaged: true,
@@ -132,6 +145,7 @@ export const STORE_NAMES: OptionNames<StoreOptions> = {
 const DEFAULT_MAX_PENDING_BYTES = 64 << 20;
 /** The engine accepts no larger `maxValue`. The limit that follows from the extent size is far lower. */
 const MAX_VALUE_LIMIT = 1 << 30;
+const MAX_ENGINE_BATCH = 1 << 30;
 
 function take<T>(option: string, parsed: Parsed<T>): T {
   if (parsed.ok) return parsed.value;
@@ -171,8 +185,20 @@ export function maxPendingBytes(options: StoreOptions): number {
   return maxPending === undefined ? DEFAULT_MAX_PENDING_BYTES : take("maxPending", parseSize(maxPending));
 }
 
-export function maxSnapshotBytes({ maxSnapshotMemory = "64MiB" }: StoreOptions): number {
-  return take("maxSnapshotMemory", parseSize(maxSnapshotMemory));
+export function transactionBounds(options: StoreOptions): Omit<Bounds, "maxValueBytes" | "maxBatchBytes"> {
+  const { maxSnapshotMemory = "64MiB", maxTransaction = 0, snapshotDirectory } = options;
+  if (typeof (snapshotDirectory ?? "") !== "string" || snapshotDirectory === "")
+    refuse("snapshotDirectory", "must name a directory");
+  return {
+    maxSnapshotBytes: take("maxSnapshotMemory", parseSize(maxSnapshotMemory)),
+    maxTransactionBytes: integer(
+      "maxTransaction",
+      take("maxTransaction", parseSize(maxTransaction)),
+      0,
+      MAX_ENGINE_BATCH,
+    ),
+    snapshotDirectory,
+  };
 }
 
 export function isOn(options: StoreOptions, name: "ordered" | "preload"): boolean {

@@ -46,7 +46,7 @@ import { replayJournal } from "./journal.js";
 import {
   isOn,
   maxPendingBytes,
-  maxSnapshotBytes,
+  transactionBounds,
   MERGE_NAMES,
   type MergeSettings,
   mergeOptions,
@@ -808,12 +808,13 @@ function check(operation: BatchOperation): Write {
 }
 
 /** The limits that depend on the extent size (D1, D6). */
-function boundsOf(facts: StoreFacts, maxValueBytes: number, snapshotBytes: number): Bounds {
+function boundsOf(facts: StoreFacts, maxValueBytes: number, given: ReturnType<typeof transactionBounds>): Bounds {
   const extentBytes = Math.min(...facts.volumes.map((volume) => volume.extentBytes));
   return {
     maxValueBytes: Math.min(maxValueBytes, Math.floor(extentBytes / 4)),
     maxBatchBytes: Math.floor(extentBytes / 8),
-    maxSnapshotBytes: snapshotBytes,
+    ...given,
+    maxTransactionBytes: Math.max(given.maxTransactionBytes, Math.floor(extentBytes / 8)),
   };
 }
 
@@ -836,9 +837,9 @@ const DEFAULT_MAX_VALUE_BYTES = 16 << 20;
 export async function openStore(options: StoreOptions): Promise<KvStore> {
   warnOfSurplus("openStore", arguments.length, 1);
   const native = nativeOptions(options);
-  const [pendingBytes, snapshotBytes, ordered, preload] = [
+  const [pendingBytes, given, ordered, preload] = [
     maxPendingBytes(options),
-    maxSnapshotBytes(options),
+    transactionBounds(options),
     isOn(options, "ordered"),
     isOn(options, "preload"),
   ];
@@ -860,7 +861,7 @@ export async function openStore(options: StoreOptions): Promise<KvStore> {
     });
   });
   if (native[MEDIUM] === undefined && !(QUIET in options)) emitWarnings(placeWarningsOf(store.facts));
-  const bounds = boundsOf(store.facts, native.maxValueBytes ?? DEFAULT_MAX_VALUE_BYTES, snapshotBytes);
+  const bounds = boundsOf(store.facts, native.maxValueBytes ?? DEFAULT_MAX_VALUE_BYTES, given);
   turn = new CallBatch(store, { atomicBytes: bounds.maxBatchBytes, maxPendingBytes: pendingBytes });
   const present = new PresentView(new Writer(store, turn, bounds, (writer) => sweepPeriodically(new WeakRef(writer))));
   const opened = new KvStore(present, { merge: native.merge ?? DEFAULT_MERGE, scrub: native.scrub ?? NO_SCRUB });

@@ -105,9 +105,12 @@ export class Attempt implements StableView, Commit {
     if (refused !== null) throw refused;
     const before = this.#written.get(write.key);
     const others = this.#bytes - (before === undefined ? 0 : costOf([before]));
-    const [bytes, { maxBatchBytes }] = [others + costOf([write]), writer.bounds];
-    if (others > 0 && bytes > maxBatchBytes) {
-      throw new StoreError("too-large", `a transaction writes at most ${maxBatchBytes} bytes, not ${bytes}`);
+    const [bytes, { maxTransactionBytes }] = [others + costOf([write]), writer.bounds];
+    if (others > 0 && bytes > maxTransactionBytes) {
+      throw new StoreError(
+        "too-large",
+        `a transaction writes at most ${maxTransactionBytes} bytes, not ${bytes}; see \`maxTransaction\``,
+      );
     }
     this.#bytes = bytes;
     this.#written.set(write.key, copyOf(write));
@@ -128,7 +131,7 @@ export class Transaction extends Reader {
   }
 
   /**
-   * Sets a value. Throws StoreError "too-large" if the writes to several keys exceed `maxBatchBytes`.
+   * Sets a value. Throws StoreError "too-large" if the writes to several keys exceed `maxTransaction`.
    *
    * @example
    * ```js

@@ -59,9 +59,14 @@ export type BatchOperation =
   | { readonly type: "record"; readonly key: Bytes; readonly record: RecordWrite };
 
 export const NO_HEADER: Uint8Array = new Uint8Array(HEADER_BYTES);
-/** The record of a commit that spans volumes (journal.ts), and the first byte of its header. Callers never see it. */
+/** The record of a commit that spans volumes or runs (journal.ts), and the first byte of its header. Callers never see it. */
 export const JOURNAL_KEY = rawKey("\xff\xff\0plogdb-journal\0\x8d\x1e\xc4\x57");
 export const JOURNAL_CLASS = 0xe8;
+
+/** Also true for the keys of a large journal's further parts. */
+export function isJournalKey(key: Key): boolean {
+  return key.charCodeAt(0) === 0xff && key.startsWith(JOURNAL_KEY);
+}
 
 /** A checked operation. "mark" updates a header. */
 export interface Write {

@@ -7,8 +7,9 @@ import { EXPIRING_CLASS, expiryOf } from "./expiry.js";
 import { type Earlier, stateAt } from "./history.js";
 import { readRecord, stateOf } from "./reads.js";
 import { entriesIn, overlay } from "./sorted-keys.js";
-import { JOURNAL_CLASS, JOURNAL_KEY, MAX_KEY_BYTES } from "./values.js";
+import { JOURNAL_CLASS, isJournalKey, MAX_KEY_BYTES } from "./values.js";
 import type { Writer } from "./writer.js";
+import { SpilledValue } from "./spill.js";
 
 export interface View {
   /** Throws if the view or its store has ended. */
@@ -57,7 +58,7 @@ export class PresentView implements View {
       const key = rawKey(bytes.toString("latin1"));
       const state = stateOf(this.writer.store, key);
       return (
-        key !== JOURNAL_KEY && state !== null && (state === "corrupt" || expiryOf(state.header) > (nowMs ?? Date.now()))
+        !isJournalKey(key) && state !== null && (state === "corrupt" || expiryOf(state.header) > (nowMs ?? Date.now()))
       );
     };
     return this.writer.store.range(span, limit, withValues, isShown);
@@ -178,7 +179,7 @@ export class MomentView implements View {
       }
       const value = this.#exists(earlier) ? await earlier.value : null;
       if (value instanceof StoreError) throw value;
-      return value?.slice() ?? null;
+      return value instanceof SpilledValue ? value.read() : (value?.slice() ?? null);
     });
   }
 
@@ -198,8 +199,7 @@ export class MomentView implements View {
     const isLater = (states?: readonly Earlier[]): boolean => (states?.at(-1)?.moment ?? 0) >= this.#moment;
     for (const key of keys) if (isLater(history.states.get(key))) return true;
     for (const span of spans) {
-      for (const [key, states] of entriesIn(history.states, span))
-        if (key !== JOURNAL_KEY && isLater(states)) return true;
+      for (const [, states] of entriesIn(history.states, span)) if (isLater(states)) return true;
     }
     return false;
   }

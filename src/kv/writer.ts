@@ -5,7 +5,7 @@ import type { Store } from "../storage/store.js";
 import { EXPIRING_CLASS } from "./expiry.js";
 import { History } from "./history.js";
 import { CallBatch } from "./call-batch.js";
-import { JOURNAL_KEY, keyBytes, keyTooLong, type Write } from "./values.js";
+import { isJournalKey, keyBytes, keyTooLong, type Write } from "./values.js";
 import { WriteGate } from "./write-gate.js";
 
 export type Engine = Store & Pick<NativeStore, "buildOrder" | "range" | "fail">;
@@ -13,7 +13,9 @@ export type Engine = Store & Pick<NativeStore, "buildOrder" | "range" | "fail">;
 export interface Bounds {
   readonly maxValueBytes: number;
   readonly maxBatchBytes: number;
+  readonly maxTransactionBytes: number;
   readonly maxSnapshotBytes: number;
+  readonly snapshotDirectory?: string | undefined;
 }
 
 /** A write that has become durable. "expire": the store has deleted an expired key. */
@@ -50,7 +52,7 @@ export class Writer {
     this.turn = turn;
     this.bounds = bounds;
     this.gate = new WriteGate(turn);
-    this.history = new History(store, turn, bounds.maxSnapshotBytes);
+    this.history = new History(store, turn, bounds.maxSnapshotBytes, bounds.snapshotDirectory);
     this.#onExpiring = () => {
       this.mayExpire = true;
       onExpiring(this);
@@ -59,7 +61,7 @@ export class Writer {
   }
 
   tooLarge({ key, value }: Write): StoreError | null {
-    if (key === JOURNAL_KEY) throw new RangeError("this key is reserved for the store's transactions");
+    if (isJournalKey(key)) throw new RangeError("this key is reserved for the store's transactions");
     const { maxValueBytes } = this.bounds;
     if (value === null || value.length <= maxValueBytes) return keyTooLong(key);
     return new StoreError("too-large", `a value has at most ${maxValueBytes} bytes, not ${value.length}`);
@@ -87,7 +89,7 @@ export class Writer {
     const { store, turn, history } = this;
     let spaceClass = CallBatch.leastClass;
     for (const { key, value } of writes) {
-      history.keep(key);
+      if (!isJournalKey(key)) history.keep(key);
       const own = turn.classOf(key, value === null ? null : value.length);
       if (own > spaceClass) spaceClass = own;
     }
@@ -105,7 +107,7 @@ export class Writer {
 
   #announce(writes: readonly Write[], deletion: Change["type"]): void {
     for (const { kind, key } of writes) {
-      if (kind === "mark" || key === JOURNAL_KEY) continue;
+      if (kind === "mark" || isJournalKey(key)) continue;
       const change = { type: kind === "put" ? kind : deletion, key: keyBytes(key) };
       // An exception of a listener is uncaught, and does not make a durable write look failed.
       for (const listener of this.listeners) queueMicrotask(() => listener(change));

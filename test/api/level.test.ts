@@ -46,6 +46,56 @@ it("keeps the order of writes to a key, also above maxPending and after a batch"
   expect(await db.getMany([...absent, "k"])).toEqual([...absent.map(() => undefined), "new"]);
 });
 
+const rowsOf = (count: number, value: string) =>
+  Array.from({ length: count }, (_, at) => ({
+    type: "put" as const,
+    key: String(10_000 + at),
+    value: value + String(at),
+  }));
+
+it("stores a batch of many runs as a whole, or nothing of it if the store is too small", async () => {
+  const db = new PlogLevel(temporaryDirectory(), { size: "32MiB", durability: "none" });
+  onTestFinished(() => db.close());
+  await db.batch(rowsOf(2000, "v".repeat(1000)));
+  for (const count of [800, 2000]) {
+    await expect(db.batch(rowsOf(count, "w".repeat(20_000)))).rejects.toMatchObject({ code: "disk-full" });
+  }
+  await db.put("more", "v");
+  expect(db.store.stats().keys).toBe(2001);
+  expect((await db.values().all()).filter((value) => value.startsWith("v"))).toHaveLength(2001);
+});
+
+it.each(["0", "64MiB"])(
+  "rewrites all rows in the loop of an iterator, which keeps its snapshot (cache: %s)",
+  async (cache) => {
+    const location = temporaryDirectory();
+    const db = new PlogLevel(location, { size: "64MiB", durability: "none", maxSnapshotMemory: "256KiB", cache });
+    onTestFinished(() => db.close());
+    const rows = rowsOf(600, "v".repeat(4000));
+    await db.batch(rows);
+    const files = readdirSync(location);
+    const seen: object[] = [];
+    for await (const [key, value] of db.iterator())
+      await db.put(rows.at(-seen.push({ type: "put", key, value }))?.key ?? "", "new");
+    expect(seen).toEqual(rows);
+    expect([new Set(await db.values().all()), readdirSync(location)]).toEqual([new Set(["new"]), files]);
+  },
+);
+
+it("ends a snapshot whose directory takes no values, and writes all the same", async () => {
+  const location = temporaryDirectory();
+  const db = new PlogLevel(location, {
+    size: "64MiB",
+    maxSnapshotMemory: "256KiB",
+    snapshotDirectory: `${location}/absent`,
+  });
+  onTestFinished(() => db.close());
+  await db.batch(rowsOf(200, "v".repeat(4000)));
+  const snapshot = db.snapshot();
+  await db.batch(rowsOf(200, "new"));
+  await expect(db.get("10000", { snapshot })).rejects.toMatchObject({ code: "snapshot-too-old" });
+});
+
 it("stores the entries of Keyv with their expiry, and clears one namespace", async () => {
   const store = await openStore({ path: temporaryDirectory(), size: "16MiB" });
   onTestFinished(() => store.close());

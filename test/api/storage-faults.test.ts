@@ -32,7 +32,12 @@ function storeWith(
   );
   turn = new CallBatch(inner, { atomicBytes: BOUNDS.maxBatchBytes, maxPendingBytes: 64 << 20 });
   const engine = inner as unknown as Engine; // these tests use no ranges
-  const writer = new Writer(engine, turn, { ...BOUNDS, maxSnapshotBytes: 1 << 20 }, () => undefined);
+  const writer = new Writer(
+    engine,
+    turn,
+    { ...BOUNDS, maxTransactionBytes: 16 << 10, maxSnapshotBytes: 1 << 20 },
+    () => undefined,
+  );
   return { kv: new KvStore(new PresentView(writer), { merge: DEFAULT_MERGE, scrub: NO_SCRUB }), inner, disk };
 }
 

@@ -12,8 +12,12 @@ import { DEFAULT_MERGE, NO_SCRUB } from "../../src/storage/store.js";
 import { EngineDisk } from "../verification/swarm/engine-disk.js";
 import { openEngineStore } from "../verification/swarm/engine-store.js";
 
-const BOUNDS = { maxValueBytes: 16 << 10, maxBatchBytes: 16 << 10, maxSnapshotBytes: 1 << 20 };
-const ROUNDS = 3;
+const BOUNDS = {
+  maxValueBytes: 32 << 10,
+  maxBatchBytes: 16 << 10,
+  maxTransactionBytes: 1 << 20,
+  maxSnapshotBytes: 1 << 20,
+};
 const keysOf = (round: number): string[] => Array.from({ length: 6 }, (_, i) => `${round}:${i}`);
 
 /** Runs a process until `body` ends or the power fails. Then the disk loses what was not flushed. */
@@ -41,51 +45,61 @@ async function runProcess(
     body(new KvStore(new PresentView(writer), { merge: DEFAULT_MERGE, scrub: NO_SCRUB }), writer),
   ]);
   engine.crash();
+  engine.isOutOfSpace = () => false; // a batch of the dead process can still be scheduled
   disk.disarm();
   disk.losePower(seed);
 }
 
 /** Replaces all keys by those of the round. */
-function advance(store: KvStore, round: number): Promise<void> {
+function advance(store: KvStore, round: number, repeats = 500): Promise<void> {
   return store.transaction(async (tx) => {
     for await (const key of tx.keys()) tx.delete(key);
-    for (const key of keysOf(round)) tx.put(key, key.repeat(500));
+    for (const key of keysOf(round)) tx.put(key, key.repeat(repeats));
   });
 }
 
-async function contentOf(store: KvStore): Promise<string> {
+async function contentOf(store: KvStore, repeats = 500): Promise<string> {
   const entries = await store.range().toArray();
-  for (const { key, value } of entries) expect(Buffer.from(value).toString()).toBe(String(key).repeat(500));
+  for (const { key, value } of entries) expect(Buffer.from(value).toString()).toBe(String(key).repeat(repeats));
   return entries.map(({ key }) => String(key)).join();
 }
 
-it.each([1, 2] as const)("transactions on %i volumes are atomic at every power failure", async (volumes) => {
-  let [torn, complete] = [0, 0];
-  for (let seed = 0; complete < 3; seed++) {
-    const disk = new EngineDisk({ seed: seed + 1, volumes });
-    const when = (["before", "within", "after"] as const)[seed % 3] ?? "before";
-    let acknowledged = 0;
-    await runProcess(disk, seed, async (store) => {
-      await advance(store, 0);
-      disk.armPowerCut({ in: 1 + Math.floor(seed / 6), when, seed });
-      for (; acknowledged < ROUNDS; acknowledged++) await advance(store, acknowledged + 1);
-      complete++;
-    });
-    const allowed = [acknowledged, acknowledged + 1].map((round) => keysOf(round).join());
-    await runProcess(disk, seed, async (store, writer) => {
-      if (!allowed.includes(await contentOf(store))) torn++;
-      disk.armPowerCut({ in: 1 + (seed % 5), when, seed });
-      await replayJournal(writer);
-    });
-    await runProcess(disk, seed, async (store, writer) => {
-      await replayJournal(writer);
-      expect(allowed, `seed ${seed}`).toContain(await contentOf(store));
-      expect(store.stats().keys).toBe(keysOf(0).length);
-    });
-    disk.discard();
-  }
-  expect(torn > 0, "without the journal, only several volumes show parts of transactions").toBe(volumes > 1);
-});
+it.each([
+  [1, 500, 3],
+  [2, 500, 3],
+  [1, 9000, 1],
+] as const)(
+  "transactions on %i volumes, with values of %i keys, are atomic at every power failure",
+  async (volumes, repeats, rounds) => {
+    let [torn, complete] = [0, 0];
+    for (let seed = 0; complete < 3; seed++) {
+      const disk = new EngineDisk({ seed: seed + 1, volumes });
+      const when = (["before", "within", "after"] as const)[seed % 3] ?? "before";
+      let acknowledged = 0;
+      await runProcess(disk, seed, async (store) => {
+        await advance(store, 0, repeats);
+        disk.armPowerCut({ in: 1 + Math.floor(seed / 6), when, seed });
+        for (; acknowledged < rounds; acknowledged++) await advance(store, acknowledged + 1, repeats);
+        complete++;
+      });
+      const allowed = [acknowledged, acknowledged + 1].map((round) => keysOf(round).join());
+      await runProcess(disk, seed, async (store, writer) => {
+        if (!allowed.includes(await contentOf(store, repeats))) torn++;
+        disk.armPowerCut({ in: 1 + (seed % 5), when, seed });
+        await replayJournal(writer);
+      });
+      await runProcess(disk, seed, async (store, writer) => {
+        await replayJournal(writer);
+        expect(allowed, `seed ${seed}`).toContain(await contentOf(store, repeats));
+        expect(store.stats().keys).toBe(keysOf(0).length);
+      });
+      disk.discard();
+    }
+    expect(torn > 0, "without the journal, only several volumes or runs show parts of transactions").toBe(
+      volumes > 1 || repeats > 500,
+    );
+  },
+);
 
 it("shows no part of a transaction after one of two volumes has failed", async () => {
   let unreadable = 0;
