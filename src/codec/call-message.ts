@@ -1,4 +1,4 @@
-/** Messages between the executors of two nodes, from protocol level 12 on. */
+/** Messages between the executors of two nodes, from protocol level 12 on. docs/internals/hosts.md has the rules. */
 import type { Key } from "../base/key.js";
 import type { Receipt } from "../values/transaction-fields.js";
 import { readDataKey } from "./fields.js";
@@ -22,8 +22,7 @@ export type CallMessage =
       readonly keys: readonly Key[];
       readonly access: "read" | "write";
       readonly ageMs: number;
-      /** The host may commit it without a confirmation (H6). */
-      readonly isDirect: boolean;
+      readonly way: Way;
       /** The origin wants to know what the call has seen of all its keys. */
       readonly mayWait: boolean;
       readonly body: string;
@@ -35,6 +34,7 @@ export type CallMessage =
       readonly count: number;
       readonly receipt: Receipt;
       readonly result: string;
+      readonly changes: readonly SeenKey[];
     }
   | { readonly type: "confirm"; readonly id: string; readonly count: number }
   | {
@@ -43,13 +43,14 @@ export type CallMessage =
       /** Null: that of the last offer. */
       readonly result: string | null;
       readonly seen: readonly SeenKey[];
-      /** Other nodes use its keys too. */
-      readonly isShared: boolean;
+      readonly changes: readonly SeenKey[];
+      /** The indexes of its keys that are hot at the host. */
+      readonly hot: readonly number[];
     }
   /** The host makes no further attempt. */
-  | { readonly type: "returned"; readonly id: string; readonly reason: ReturnReason }
-  /** The host still has these calls. */
-  | { readonly type: "working"; readonly ids: readonly string[] }
+  | { readonly type: "returned"; readonly id: string; readonly reason: ReturnReason; readonly lacksMajority: boolean }
+  /** The host still has the call. Its age leaves out the wait behind others (C31). */
+  | { readonly type: "working"; readonly id: string; readonly ageMs: number }
   /** The origin confirms nothing more. */
   | { readonly type: "recall"; readonly id: string }
   /** The origin has the outcome, and will not ask the primary key. */
@@ -64,7 +65,16 @@ export type CallMessage =
 const RETURN_REASONS = ["unfit", "incomplete", "refused", "unknown"] as const;
 export type ReturnReason = (typeof RETURN_REASONS)[number];
 
+/**
+ * - hot: other nodes use its keys too
+ * - foreign: the origin does not hold its keys
+ * - direct: the same, and the host commits without a confirmation (H6)
+ */
+const WAYS = ["hot", "foreign", "direct"] as const;
+export type Way = (typeof WAYS)[number];
+
 const key: Format<Key> = { write: (out, value) => out.latin1(value), read: readDataKey };
+const seenKeys = list(record({ key, stamp: varint, exists: flag }));
 /** Of any length, with one character per byte. */
 const bytes: Format<string> = { write: (out, value) => out.latin1(value), read: (reader) => reader.latin1() };
 
@@ -76,20 +86,27 @@ export const CALL_MESSAGE = messages<CallMessage>({
     keys: list(key),
     access: choice(["read", "write"]),
     ageMs: varint,
-    isDirect: flag,
+    way: choice(WAYS),
     mayWait: flag,
     body: bytes,
   }),
-  offer: record({ id: text, count: varint, receipt: record({ transaction, witnessStamp: varint }), result: bytes }),
+  offer: record({
+    id: text,
+    count: varint,
+    receipt: record({ transaction, witnessStamp: varint }),
+    result: bytes,
+    changes: seenKeys,
+  }),
   confirm: record({ id: text, count: varint }),
   done: record({
     id: text,
     result: optional(bytes),
-    seen: list(record({ key, stamp: varint, exists: flag })),
-    isShared: flag,
+    seen: seenKeys,
+    changes: seenKeys,
+    hot: list(varint),
   }),
-  returned: record({ id: text, reason: choice(RETURN_REASONS) }),
-  working: record({ ids: list(text) }),
+  returned: record({ id: text, reason: choice(RETURN_REASONS), lacksMajority: flag }),
+  working: record({ id: text, ageMs: varint }),
   recall: record({ id: text }),
   received: record({ id: text }),
 });

@@ -9,14 +9,15 @@ import type { Random } from "../base/random.js";
 import type { KeyState } from "../values/content.js";
 import { LimitError } from "../values/errors.js";
 import { MAX_CLAIM_MS } from "../values/transaction-fields.js";
-import { type CallFailure, type CallOutcome, NeedsUpgrade, type ThreadAnswer } from "./call.js";
+import { type CallFailure, type CallOutcome, NeedsUpgrade, STALLED, type ThreadAnswer, UNDECIDED } from "./call.js";
 import type { Contention } from "./contention.js";
 import { hasGuessedRight, hasPages } from "./guesses.js";
+import { Offers } from "./hosts/guest.js";
 import type { Job } from "./job.js";
 import { Latch } from "./latch.js";
 import { tooManyBytes } from "./limits.js";
 import { Loads, type PageStore, type Refusal } from "./loads.js";
-import { type RunResult, runCalls, stoppedRun } from "./run.js";
+import { changesOf, type RunResult, runCalls, stoppedRun } from "./run.js";
 import { type Branch, type CommitOutcome, type Commits, type Terms, WITHDRAWN } from "./transactions/commits.js";
 import { intentBytesOf, sumOf } from "./transactions/limits.js";
 import type { RunInput } from "./workspace.js";
@@ -49,17 +50,6 @@ const PAGE_BYTES_BESIDE = 1 << 20;
 const MAX_LARGE_CLAIMS = 256;
 /** A run on the event loop may compute as long as the reading of this many elements takes (C43). */
 const MAX_WORK = 2 ** 16;
-
-const STALLED: Refusal = {
-  status: "not-applied",
-  code: "NOQUORUM",
-  message: "the replicas of a key did not answer in time; nothing was changed",
-};
-
-const UNDECIDED: CallFailure = {
-  status: "unknown",
-  message: "the change was not decided in time; all of it may be applied, or nothing; read before you repeat it",
-};
 
 export const LATE: Refusal = {
   status: "not-applied",
@@ -305,6 +295,11 @@ export class Attempt {
   #onRun(run: RunResult): void {
     this.#run = run;
     if (this.#hasFailed()) return;
+    for (const [at, call] of run.calls.entries()) this.#jobs[at]?.guest?.onRun(call);
+    if (this.#jobs.some(({ guest, isOver }) => guest !== null && isOver)) {
+      this.#end(() => null);
+      return;
+    }
     const { clock, requestTicks } = this.#parts;
     const loadingTicks = LOADING_TIMEOUTS * requestTicks + run.usedKeys.length * STEP_MS_PER_KEY;
     this.#isOverworked ||= run.tasks?.isOverworked === true;
@@ -460,8 +455,10 @@ export class Attempt {
       // Pages that are still on their way cannot be discarded.
       written.whenOpen(() => this.#onCommitted(run, branches, refusal ?? outcome));
     };
+    const offers = this.offersOf(run);
     const terms: Terms = {
-      whenReady: (then) => written.whenOpen(then),
+      receipt: offers,
+      whenReady: (then) => written.whenOpen(offers === undefined ? then : () => offers.whenAnswered(then)),
       mayDecide: () => {
         if (refusal !== null || !this.mayDecide(run)) return false;
         this.#beginStep(branches.length, bytes, UNDECIDED);
@@ -476,6 +473,19 @@ export class Attempt {
       refusal = problem && { status: "not-applied", code: problem.code, message: problem.message };
       written.open();
     });
+  }
+
+  /** The calls of other nodes that change something need a confirmation (H3). One that has ended prevents the decision. */
+  offersOf(run: RunResult): Offers | undefined {
+    let offers: Offers | undefined;
+    for (const [at, { guest, isOver }] of this.#jobs.entries()) {
+      if (guest === null || isOver || guest.call.way === "direct" || run.calls[at]?.isChange !== true) continue;
+      (offers ??= new Offers()).add(
+        guest,
+        changesOf(run, at, (key) => (this.#loads.states.get(key)?.stamp ?? 0) + 1),
+      );
+    }
+    return offers;
   }
 
   /**
@@ -536,6 +546,10 @@ export class Attempt {
     for (const key of keys) contention.onLost(key, tick, tick - this.#sinceTick);
     for (const [at, job] of this.#jobs.entries()) {
       const used = run.calls[at]?.keys ?? [];
+      // The first declared key stands for those that a script computes (H1).
+      const [first] = job.call.keys;
+      if (first !== undefined && used.length > job.call.keys.length && used.some((key) => lost.has(key)))
+        contention.onConflict(first, tick);
       job.losses += Math.max(1, this.#confirmations);
       const isLarge = this.#endAnnouncement !== null && used.length > MAX_LARGE_CLAIMS;
       job.contested = job.losses >= MAX_LOSSES && !isLarge ? used : used.filter((key) => lost.has(key));

@@ -17,14 +17,19 @@ export interface Call<Result = unknown> {
   /** The size of its arguments. */
   readonly bytes?: number;
   run(keyspace: Keyspace): Result;
-  /** Gets all keys that the call has used, when a change of it is committed. */
-  readonly onChanged?: ((keys: readonly Key[]) => void) | undefined;
+  /** Gets the keys of the call that its commit has changed, with their new stamps. */
+  readonly onChanged?: ((changes: readonly (readonly [Key, number])[]) => void) | undefined;
   readonly wait?: Wait<Result> | undefined;
   /** Where the call can run instead of `run`, so that it can share a batch with a call that needs this thread. */
   readonly thread?: RunThread;
   readonly needsThread?: boolean;
   /** The call as plain data, for its thread. */
   portable?(): unknown;
+  /**
+   * The call as JSON data, with which another node can run it (H1). Its results must be JSON data too. "brief" leaves out what
+   * that node probably has.
+   */
+  pack?(form: "brief" | "whole"): unknown;
   /** Counts the loads and commits of batches that begin with this call. */
   readonly meter?: Meter | undefined;
 }
@@ -50,6 +55,17 @@ export type CallFailure =
   | { readonly status: "unknown"; readonly message: string };
 
 export type CallOutcome<Result = unknown> = { readonly status: "ok"; readonly result: Result } | CallFailure;
+
+export const STALLED: CallFailure = {
+  status: "not-applied",
+  code: "NOQUORUM",
+  message: "the replicas of a key did not answer in time; nothing was changed",
+};
+
+export const UNDECIDED: CallFailure = {
+  status: "unknown",
+  message: "the change was not decided in time; all of it may be applied, or nothing; read before you repeat it",
+};
 
 export interface CallHandle {
   /** A result of the call was not final, and it has not ended. */

@@ -23,6 +23,12 @@ interface Contended {
 
 export class Contention {
   readonly #keys = new Map<Key, Contended>();
+  /** Another writer has changed the key, which this node uses too. */
+  readonly onConflict: (key: Key, tick: number) => void;
+
+  constructor(onConflict: Contention["onConflict"]) {
+    this.onConflict = onConflict;
+  }
 
   among(keys: readonly Key[], tick: number): readonly Key[] {
     return this.#keys.size === 0 ? [] : keys.filter((key) => (this.#keys.get(key)?.untilTick ?? 0) > tick);
@@ -36,6 +42,7 @@ export class Contention {
   }
 
   onLost(key: Key, tick: number, attemptMs: number): void {
+    this.onConflict(key, tick);
     if (this.#keys.size >= MAX_KEYS) this.#keys.clear();
     const longestMs = Math.max(attemptMs, DECAY * (this.#keys.get(key)?.attemptMs ?? 0));
     this.#keys.set(key, { untilTick: tick + MEMORY_MS, usesLeft: 1, stamp: -1, attemptMs: longestMs });
@@ -47,6 +54,7 @@ export class Contention {
     if (known === undefined) return;
     // The attempt that repeats a lost one says nothing about further writers.
     if (known.stamp >= 0) known.usesLeft = known.stamp === before ? known.usesLeft - 1 : QUIET_USES;
+    if (known.stamp >= 0 && known.stamp !== before) this.onConflict(key, tick);
     known.stamp = after;
     known.untilTick = tick + Math.min(MEMORY_MS, MIN_CLAIM_MS + 10 * attemptMs);
     known.attemptMs = Math.max(attemptMs, DECAY * known.attemptMs);

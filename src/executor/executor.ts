@@ -2,22 +2,28 @@
  * The executor of a node: it runs calls on copies of their keys, and commits the result on condition that no key has
  * changed (optimistic concurrency control). docs/internals/executor.md has the rules.
  *
- * This file moves jobs between their three places: the queues (batch-queue.ts), an attempt (attempt.ts) and the parking
- * (parking.ts). The executor knows neither groups nor Paxos nor the protocols of clients.
+ * This file moves jobs between their four places: the queues (batch-queue.ts), an attempt (attempt.ts), the parking
+ * (parking.ts) and another node (hosts/). The executor knows neither Paxos nor the protocols of clients.
  */
 import { assert } from "../base/assert.js";
 import type { Key } from "../base/key.js";
+import type { SeenKey } from "../codec/call-message.js";
 import type { KeyState } from "../values/content.js";
 import { Attempt, type AttemptParts, type Ending, LATE } from "./attempt.js";
 import { type Batch, BatchQueue } from "./batch-queue.js";
 import type { Call, CallFailure, CallHandle, CallOutcome } from "./call.js";
 import { Contention } from "./contention.js";
 import { Deadlines } from "./deadlines.js";
+import type { Guest } from "./hosts/guest.js";
+import type { Unpack } from "./hosts/guests.js";
+import { Hosts } from "./hosts/hosts.js";
+import type { Neighbours } from "./hosts/parts.js";
+import type { Arrival } from "./hosts/trips.js";
 import { Job } from "./job.js";
 import { MAX_WAITING_CALLS, tooManyKeys } from "./limits.js";
 import { Parking, type Sighting } from "./parking.js";
 import { RecentStates } from "./recent-states.js";
-import type { RunResult } from "./run.js";
+import { changesOf, type RunResult } from "./run.js";
 import type { KeyEvent } from "./workspace.js";
 import type { Lister } from "./lists/list-loads.js";
 import { TaskSlots } from "./tasks/task-slots.js";
@@ -33,6 +39,7 @@ const TOO_MANY_WAIT: CallFailure = {
 };
 
 export interface ExecutorParts extends Pick<AttemptParts, "commits" | "pages" | "clock" | "random" | "requestTicks"> {
+  readonly neighbours: Neighbours;
   readonly wallMs: () => number;
   readonly maxValueBytes: () => number;
   /** True if `onChange` is called for the key. */
@@ -46,6 +53,9 @@ export class Executor {
   onWatched: (key: Key) => void = () => undefined;
   /** While it is null, calls cannot list keys. */
   lister: Lister | null = null;
+  /** While it is null, this node runs no calls of others. */
+  unpack: Unpack | null = null;
+  readonly hosts: Hosts;
   /** Calls that have found nothing, and wait. */
   waiting = 0;
   /** Reads of a structure that lacked a page. */
@@ -70,10 +80,19 @@ export class Executor {
       const outcome = job.attempt === null ? this.#outcomeWithoutRun(job, tick) : job.attempt.outcomeAtDeadline(tick);
       if (outcome !== null) this.#finish(job, outcome);
     });
+    this.hosts = new Hosts({
+      ...parts,
+      isInUse: (key) => this.#queue.has(key) || this.#parking.has(key),
+      unpack: () => this.unpack,
+      admit: (call, guest, done) => this.#admit(call, done, guest),
+      finish: (job, failure) => this.#finish(job, failure),
+      onDone: (job, arrival) => this.#onArrival(job, arrival),
+      onBack: (job) => this.#enqueue(job),
+    });
     this.#attemptParts = {
       ...parts,
-      contention: new Contention(),
       taskSlots: new TaskSlots(),
+      contention: new Contention((key, tick) => this.hosts.routes.hot.onConflict(key, tick)),
       settings: () => ({
         nowMs: parts.wallMs(),
         maxValueBytes: parts.maxValueBytes(),
@@ -106,9 +125,13 @@ export class Executor {
 
   /** Calls `done` once, never during this call. */
   submit<Result>(call: Call<Result>, done: (outcome: CallOutcome<Result>) => void): CallHandle {
+    return this.#admit(call, done as Job["done"], null); // a job only gets results of its own call
+  }
+
+  #admit(call: Call, done: Job["done"], guest: Guest | null): Job {
     const { clock } = this.#parts;
-    // A job only gets results of its own call.
-    const job = new Job(call, done as Job["done"], ++this.#jobs, clock.tick(), this.#onCancel);
+    const job = new Job(call, done, ++this.#jobs, clock.tick() - (guest?.call.ageMs ?? 0), this.#onCancel);
+    job.guest = guest;
     const refusal = this.#refusal(job);
     if (refusal !== null) {
       clock.defer(() => done(refusal));
@@ -119,7 +142,7 @@ export class Executor {
       if (call.wait.timeoutMs > 0) this.#cancelAfter(job, call.wait.timeoutMs);
     }
     this.#deadlines.add(job);
-    this.#enqueue(job);
+    this.#dispatch(job);
     return job;
   }
 
@@ -137,6 +160,7 @@ export class Executor {
   /** Refuses all calls that are not in an attempt. */
   close(): void {
     this.#isClosed = true;
+    this.hosts.close();
     for (const job of this.#parking.jobs) if (this.#parking.isParked(job)) this.#finish(job, CLOSED);
   }
 
@@ -161,13 +185,30 @@ export class Executor {
   #wake(job: Job): void {
     job.sinceTick = this.#parts.clock.tick();
     this.#deadlines.add(job);
-    this.#enqueue(job);
+    this.#dispatch(job);
+  }
+
+  /** A read of one key has no conflicts, and takes one trip anyway. */
+  #dispatch(job: Job): void {
+    const { guest, call, keys } = job;
+    const isLoneRead = call.access === "read" && keys.length <= 1 && !keys.some((key) => this.#parking.hasWoken(key));
+    const place = guest !== null ? "hot" : isLoneRead || this.#isClosed ? "stays" : this.hosts.dispatch(job);
+    job.isHot = place === "hot";
+    if (place !== "sent") this.#enqueue(job);
+  }
+
+  /** A host has confirmed a run of the job. */
+  #onArrival(job: Job, { result, changes, seen }: Arrival): void {
+    for (const { key, stamp, exists } of changes) this.onChange(key, stamp, exists);
+    // If the host has died, what the call has seen is unknown. Then any state of its keys wakes it.
+    const sightings = seen.length > 0 ? seen : job.keys.map((key) => ({ key, stamp: -1, exists: true }));
+    this.#onResult(job, result, changes, sightings);
   }
 
   /** A reader queues behind woken calls, so that it does not see an element that a blocked client is about to take. */
   #enqueue(job: Job): void {
     assert(job.attempt === null, "a job is never both in an attempt and in a queue");
-    const isFree = job.call.access === "read" && job.losses === 0;
+    const isFree = job.call.access === "read" && job.losses === 0 && !job.isHot;
     if (isFree && !job.keys.some((key) => this.#parking.hasWoken(key))) this.#readers.push(job);
     else this.#queue.add(job);
     this.#schedule();
@@ -243,16 +284,27 @@ export class Executor {
       assert(outcome?.status !== "ok" || states !== null, "only a confirmed run has results (C9)");
       job.attempt = null;
       if (job.isOver) continue;
-      if (outcome?.status === "ok" && run?.calls[at]?.isChange === true) job.call.onChanged?.(run.calls[at].keys);
       if (outcome === null) {
         job.expect(run?.calls[at]?.keys.slice(0, this.#parts.commits.options.limits.keys) ?? []);
         this.#enqueue(job);
-      } else if (outcome.status !== "ok" || job.call.wait?.until(outcome.result) !== false) this.#finish(job, outcome);
-      else if (job.isCancelled || run === null || states === null) this.#finish(job, outcome);
-      else if (this.#isClosed) this.#finish(job, CLOSED);
-      else this.#park(job, outcome, seenBy(at, run, states));
+      } else if (outcome.status !== "ok" || run === null || states === null) this.#finish(job, outcome);
+      else {
+        const mayWait = job.call.wait !== undefined || job.guest?.call.mayWait === true;
+        const changes = changesOf(run, at, (key) => states.get(key)?.stamp ?? 0);
+        this.#onResult(job, outcome.result, changes, mayWait ? seenBy(at, run, states) : []);
+      }
     }
     this.#release(batch);
+  }
+
+  #onResult(job: Job, result: unknown, changes: readonly SeenKey[], seen: readonly SeenKey[]): void {
+    const { call, guest } = job;
+    const outcome = { status: "ok", result } as const;
+    if (guest !== null) [guest.changes, guest.seen] = [changes, seen];
+    if (changes.length > 0) call.onChanged?.(changes.map(({ key, stamp }) => [key, stamp]));
+    if (call.wait?.until(result) !== false || job.isCancelled) this.#finish(job, outcome);
+    else if (this.#isClosed) this.#finish(job, CLOSED);
+    else this.#park(job, outcome, new Map(seen.map((one) => [one.key, one])));
   }
 
   /** The state of a key of another group is kept only for the next batch, because nothing reports its changes. */
@@ -290,12 +342,10 @@ export class Executor {
 }
 
 /** What a call of a confirmed run has seen of its keys. It has not seen the changes of the calls after it. */
-function seenBy(index: number, run: RunResult, states: ReadonlyMap<Key, KeyState>): ReadonlyMap<Key, Sighting> {
-  const seen = new Map<Key, Sighting>();
-  for (const key of run.calls[index]?.keys ?? []) {
+function seenBy(index: number, run: RunResult, states: ReadonlyMap<Key, KeyState>): readonly SeenKey[] {
+  return (run.calls[index]?.keys ?? []).map((key) => {
     const { stamp = 0, content = null } = states.get(key) ?? {};
     const isOvertaken = (run.changes.get(key)?.call ?? -1) > index;
-    seen.set(key, isOvertaken ? { stamp: stamp - 1, exists: true } : { stamp, exists: content !== null });
-  }
-  return seen;
+    return isOvertaken ? { key, stamp: stamp - 1, exists: true } : { key, stamp, exists: content !== null };
+  });
 }

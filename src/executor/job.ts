@@ -2,6 +2,7 @@
 import type { TimerHandle } from "../base/clock.js";
 import type { Key } from "../base/key.js";
 import type { Call, CallHandle, CallOutcome } from "./call.js";
+import type { Guest } from "./hosts/guest.js";
 
 const NO_KEYS: readonly Key[] = [];
 
@@ -34,7 +35,11 @@ export class Job implements CallHandle {
   isOver = false;
   /** An attempt took so long that a value which it wrote would have expired before its commit (C30). */
   wasOutdated = false;
-  /** Its present attempt. */
+  /** Set if the call is that of another node. */
+  guest: Guest | null = null;
+  /** Others use its keys too. So it queues with them, even if it only reads. */
+  isHot = false;
+  /** Its present attempt, or its trip to a host. */
   attempt: { outcomeAtDeadline(tick: number): CallOutcome | null } | null = null;
   readonly #onCancel: (job: Job) => void;
 

@@ -61,6 +61,10 @@ export class Parking {
     return [...this.#watched.keys()];
   }
 
+  has(key: Key): boolean {
+    return this.#watched.has(key);
+  }
+
   isParked(job: Job): boolean {
     return this.#parked.has(job);
   }

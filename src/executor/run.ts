@@ -3,6 +3,7 @@
  * the calls before it.
  */
 import type { Key } from "../base/key.js";
+import type { SeenKey } from "../codec/call-message.js";
 import type { Content } from "../values/content.js";
 import type { Keyspace } from "../values/keyspace.js";
 import {
@@ -133,6 +134,12 @@ export function stoppedRun(keys: readonly Key[], error: unknown): RunResult {
   const calls = [{ keys, isChange: false, value: error, isThrown: true }];
   const misses = { missedKeys: [], guesses: [], missedPages: new Map<Key, Key>(), isVoid: false, usesStamps: true };
   return { ...noWrites(), ...misses, calls, usedKeys: keys, looks: null, tasks: null, spoilers: [], events: [] };
+}
+
+/** The keys of one call that the run changes; none if the call itself changes nothing. */
+export function changesOf({ calls, changes }: RunResult, index: number, stampOf: (key: Key) => number): SeenKey[] {
+  const keys = calls[index]?.isChange === true ? calls[index].keys.filter((key) => changes.has(key)) : [];
+  return keys.map((key) => ({ key, stamp: stampOf(key), exists: changes.get(key)?.next !== null }));
 }
 
 function isSpoiler(call: CallResult | undefined): boolean {

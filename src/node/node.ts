@@ -99,10 +99,12 @@ export class Node implements KeyService {
     this.#calls = new CallChannel(parts, (from, message) => {
       this.#level.growth.reach(); // its sender has reached the level
       if (message.type === "large") this.commits.large.onAnnounced(from, message.ids);
+      else this.executor.hosts.receive(from, message);
     });
     this.commits = this.#newTransactions();
     this.pages = this.#newPages();
     this.executor = this.#newExecutor();
+    parts.relay.onHeard = (from) => this.executor.hosts.routes.onHeard(from, parts.clock.tick());
     parts.set.onOpened = (replica) => {
       replica.attach({
         transactions: this.commits.figures,
@@ -165,8 +167,18 @@ export class Node implements KeyService {
   }
 
   #newExecutor(): Executor {
-    const { clock, requestTicks, pageSeed, time } = this.#parts;
+    const { clock, requestTicks, pageSeed, time, layout, nodeId } = this.#parts;
+    const zoneOf = (id: string): string | undefined => layout.nodes.find((node) => node.id === id)?.zone;
     return new Executor({
+      neighbours: {
+        nodeId,
+        isEnabled: () => this.#level.growth.isReached,
+        send: (node, message, onUnsent) => this.#calls.send(node, message, onUnsent),
+        isReachable: (node) => this.isReachable(node),
+        isNear: (node) => zoneOf(node) === zoneOf(nodeId),
+        groupOf: (key) => layout.groupOf(key),
+        membersOf: (group) => this.#membersOf(group),
+      },
       clock,
       requestTicks,
       commits: this.commits,

@@ -8,6 +8,7 @@ import { type Address, formatAddress, type ServerConfig } from "../config/index.
 import { openServices, type ServedNode, type Services, followLargestValue } from "../services/services.js";
 import { listedSlots } from "./state/cluster-view.js";
 import { CommandTable } from "../redis/plans/command-table.js";
+import { guestCalls } from "./calls/program-call.js";
 import { COMMANDS } from "./commands/commands.js";
 import { Dispatcher } from "./commands/dispatch.js";
 import { HttpListener } from "./http/http.js";
@@ -147,7 +148,9 @@ async function attachWithSettings(context: ServerContext, replica: OpenNode, log
   if (users.initial === null)
     for (const client of clients) if (client.user?.name === "default" && client.user.entry === null) client.destroy();
   context.node = services;
+  services.executor.unpack = guestCalls(context);
   return () => {
+    services.executor.unpack = null;
     // Clients that wait for changes would delay the end.
     for (const part of [feed, users, sharedScripts, services]) part.close();
   };

@@ -56,6 +56,17 @@ export function naiveExecutor(
     free: drop,
     discard: drop,
   };
-  const parts = { commits, pages, random: new Random(1), maxValueBytes: () => maxValueBytes, holds: () => true };
+  const neighbours = {
+    ...{ nodeId: "naive", isEnabled: () => false, send: () => undefined, isReachable: () => true, isNear: () => true },
+    ...{ groupOf: () => 0, membersOf: () => ["naive"] },
+  };
+  const parts = {
+    neighbours,
+    commits,
+    pages,
+    random: new Random(1),
+    maxValueBytes: () => maxValueBytes,
+    holds: () => true,
+  };
   return { executor: new Executor({ ...common, ...parts }), commits, pages, storedPages };
 }

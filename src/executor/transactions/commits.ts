@@ -3,6 +3,7 @@
  * current. docs/internals/transactions.md has the rules.
  */
 import type { Key } from "../../base/key.js";
+import type { TransactionFigures } from "../../replica/common/transaction-figures.js";
 import type { Content, KeyState } from "../../values/content.js";
 import type { RefuseCode } from "../../values/operation.js";
 import type { Receipt } from "../../values/transaction-fields.js";
@@ -85,6 +86,9 @@ export interface Commits {
    */
   readonly isEnabled: boolean;
   readonly options: CommitOptions;
+  /** See TransactionHost. */
+  readonly name: string;
+  readonly figures: TransactionFigures;
   /** "past" allows any state that a key once had, which usually needs no message (C7). */
   load(keys: readonly Key[], how: "past" | "strong", done: (all: readonly Loaded[]) => void): void;
   /** A strong load that also asks younger writers at other nodes to wait (C4). */

@@ -48,6 +48,7 @@ export class Transactions implements Commits {
   readonly reads: IntentReads;
   readonly large: LargeAttempts;
   readonly resolutions: Resolutions;
+  readonly name: string;
   readonly options: CommitOptions;
   readonly #resolver: Resolver;
   readonly #host: TransactionHost;
@@ -57,6 +58,7 @@ export class Transactions implements Commits {
   #delayedUntilTick = 0;
 
   constructor(host: TransactionHost, listPinned: ListPinned) {
+    this.name = host.name;
     this.options = host.options;
     this.large = new LargeAttempts(host);
     this.resolutions = new Resolutions(host);

@@ -1,4 +1,5 @@
 /** Runs the plans of data commands on a `Keyspace`, so that a command means the same wherever it runs. */
+import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import type { Now } from "../../replica/service.js";
 import { WrongKind } from "../../values/errors.js";
@@ -10,7 +11,7 @@ import type { DataHandler, DataPlan, StepPlan, DatabaseOwner } from "../plans/da
 import { renderSteps, stepsOf } from "../plans/plan-steps.js";
 import type { ServerLimits } from "../limits.js";
 import { ReplyWriter, replyTooLarge } from "../resp/reply-writer.js";
-import type { Arguments } from "../resp/stored-arguments.js";
+import { type Arguments, TextArguments } from "../resp/stored-arguments.js";
 import { type Blocked, CallStopped, type CommandReply } from "./program.js";
 import { stringTooLarge } from "../plans/replies.js";
 import { LIST_CALLS } from "../commands/key-lists.js";
@@ -45,6 +46,14 @@ export class CommandRunner {
   /** Plans one of DATA_COMMANDS without a connection. The caller has checked the number of arguments. */
   plan({ spec }: Command<DataHandler>, args: Arguments, client: DatabaseOwner, now: Now): DataPlan {
     return spec.handler?.(args, client, { limits: this.#limits(), now: () => now }) ?? wrongArity(spec.name);
+  }
+
+  /** Plans a part of a program again, in another thread or at another node. */
+  planWords(part: DatabaseOwner & { readonly words: readonly string[] }, now: Now): DataPlan {
+    const args = new TextArguments(part.words);
+    const command = dataCommandTable().resolve(args);
+    assert(command !== null, "only data commands become parts of programs");
+    return this.plan(command, args, part, now);
   }
 
   /** Throws what ends a whole call: a missing page, a limit, or another failure. */

@@ -33,8 +33,8 @@ export interface Program<Part> {
 }
 
 /** Programs of one client that commit together, as the thread gets them. */
-export interface PortableCall {
-  readonly programs: readonly Program<PortablePart>[];
+export interface PortableCall<Part = PortablePart> {
+  readonly programs: readonly Program<Part>[];
   readonly resp3: boolean;
   /** See RunOptions. */
   readonly note: string | null | undefined;

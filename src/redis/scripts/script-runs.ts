@@ -7,7 +7,6 @@ import { LimitError } from "../../values/errors.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { decodePage, type Page, PageCache, PageNames } from "../../values/structures/tree.js";
 import { type PortableCall, type ProgramResult, runPrograms, thrownText } from "../calls/program.js";
-import { TextArguments } from "../resp/stored-arguments.js";
 import {
   HAS_MISSED,
   type Run,
@@ -124,10 +123,7 @@ export class ScriptRuns {
       checkTime?.();
       if ("error" in part) return part;
       if ("script" in part) return this.#machine.run(part.script, keyspace, traces);
-      const args = new TextArguments(part.words);
-      const command = environment.commands.resolve(args);
-      assert(command !== null, "only data commands become parts of programs");
-      return runner.run(runner.plan(command, args, part, now), keyspace, call);
+      return runner.run(runner.planWords(part, now), keyspace, call);
     });
   }
 }

@@ -11,4 +11,6 @@ export class TransactionFigures {
   intents = 0;
   records = 0;
   oldestIntentMs = 0;
+  callsSent = 0;
+  callsRecalled = 0;
 }

@@ -303,6 +303,12 @@ const STATISTICS = {
     (r) => Number(r.store.rotates),
     same,
   ),
+  callsSent: counter(
+    "Calls that this node sent to the host of their keys.",
+    (r) => r.transactions?.callsSent ?? 0,
+    same,
+  ),
+  callsRecalled: counter("Calls whose host gave no outcome.", (r) => r.transactions?.callsRecalled ?? 0, same),
 };
 
 type Rows = typeof STATISTICS;

@@ -6,6 +6,8 @@ import type { ScriptTrace } from "../../redis/calls/script-call.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { wordsFrom } from "../../redis/plans/arguments.js";
 import { sendToMonitors } from "../state/monitors.js";
+import type { Unpack } from "../../executor/hosts/guests.js";
+import { packCall, type PackedCall, unpackCall } from "./packed-call.js";
 import type { Part, ProgramPlan } from "./plan.js";
 import type { ServerContext } from "../state/server-context.js";
 import { CommandRunner } from "../../redis/calls/command-runner.js";
@@ -80,6 +82,10 @@ export class ProgramCall implements Call<Results> {
     return { programs, resp3: this.resp3, note: this.note };
   }
 
+  pack(form: "brief" | "whole"): PackedCall {
+    return packCall(this.portable(), form === "brief" ? this.#context.scripts.cache : null);
+  }
+
   /** Called once, also if the client has gone. The replies may leave when `done` is called. */
   onConfirmed(results: Results, done: () => void): void {
     const { counters } = this.#context;
@@ -118,6 +124,27 @@ export class ProgramCall implements Call<Results> {
     if (blocked !== null) this.note = blocked.note;
     return blocked === null;
   }
+}
+
+/** Lets the calls of other servers run here. Their own servers have checked the rights, and see to all other effects. */
+export function guestCalls(context: ServerContext): Unpack {
+  return (body, { keys, access, bytes }) => {
+    const call = unpackCall(body as PackedCall, context.scripts.cache); // a wrong form throws, here or in the run
+    if (call === null) return "incomplete";
+    const { programs } = call;
+    const run = (keyspace: Keyspace): Results => {
+      const runner = runnerOf(context);
+      const checkTime = programs.some(({ parts }) => parts.length > 1) ? timeLimit(performance.now()) : null;
+      const now = { wallMs: keyspace.nowMs, refusal: context.now().refusal };
+      return runPrograms(programs, keyspace, context, (part) => {
+        checkTime?.();
+        assert(!("script" in part), "scripts run in their thread");
+        return "error" in part ? part : runner.run(runner.planWords(part, now), keyspace, call);
+      });
+    };
+    const needsThread = programs.some(({ parts }) => parts.some((part) => "script" in part));
+    return { keys, access, bytes, thread: context.scripts, needsThread, run, portable: () => call };
+  };
 }
 
 function keysOfAll(plans: readonly ProgramPlan[]): readonly Key[] {

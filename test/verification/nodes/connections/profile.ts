@@ -28,6 +28,7 @@ export const CONNECTIONS: Profile = {
     "not executed",
     "refused WATCH",
     "messages",
+    "hot calls",
     "closed early",
     "shared scripts",
     "kill",

@@ -1,6 +1,6 @@
 /**
  * Disturbs the single steps of transactions, which random faults of machines rarely hit. A step is delayed, loses its
- * answer, arrives again much later, or is the last thing that its node does.
+ * answer, arrives again much later, or is the last thing that its node does. So are the messages of calls that travel.
  */
 import type { Key } from "../../../../src/base/key.js";
 import { isList } from "../../../../src/executor/transactions/hidden-keys.js";
@@ -37,6 +37,14 @@ export class Disturbance {
     const perhapsLater = (chance: number, run: () => void): void => {
       if (!random.chance(chance)) run();
       else cluster.time.after(1 + random.below(1000 * oneOf(random, DELAYS_MS)), () => process?.events.enter(run));
+    };
+    const { hosts } = node.executor;
+    const receive = hosts.receive.bind(hosts);
+    hosts.receive = (from, message) => {
+      world.log(`${nodeId}: ${message.type} of ${message.id} from ${from}`);
+      if (message.type === "call") world.count(`${message.way} calls`);
+      if (this.chance > 0 && random.chance(CRASH_CHANCE)) world.crash(random.chance(0.5) ? nodeId : from);
+      if (!random.chance(this.chance / 2)) perhapsLater(this.chance, () => receive(from, message));
     };
     const { reads } = node.commits;
     const [write, complete] = [node.write.bind(node), reads.complete.bind(reads)];

@@ -1,6 +1,7 @@
 /** The profile "transactions" of `npm run sim`. Seeds without a change of the cluster are short, and have busier clients. */
 import { oneOf } from "../../draw.js";
 import type { Profile } from "../profile.js";
+import { HOST_MUTANTS } from "./host-mutants.js";
 import { TRANSACTION_MUTANTS } from "./mutants.js";
 import { drawCommits } from "./tuning.js";
 import { TransactionWorkload } from "./workload.js";
@@ -33,8 +34,12 @@ export const TRANSACTIONS: Profile = {
     "folded resolutions",
     "lists of keys",
     "large calls",
+    "hot calls",
+    "foreign calls",
+    "direct calls",
+    "callsRecalled",
     "forgotten keys read",
     "grow",
   ],
-  mutants: TRANSACTION_MUTANTS,
+  mutants: [...TRANSACTION_MUTANTS, ...HOST_MUTANTS],
 };

@@ -4,6 +4,7 @@
  */
 import { userKey } from "../../../../src/base/key.js";
 import { isPinned } from "../../../../src/codec/record.js";
+import type { Call } from "../../../../src/executor/call.js";
 import { wallMsAt } from "../../../../src/sim/virtual-time.js";
 import { IGNORE_REPLIES, type ReplySink } from "../../../../src/values/keys.js";
 import type { Keyspace } from "../../../../src/values/keyspace.js";
@@ -43,6 +44,9 @@ export class TransactionWorkload implements Workload {
   readonly #names: readonly string[];
   readonly #disturbance: Disturbance;
   readonly #history: HistoryCall[] = [];
+  /** A call travels as its index. */
+  readonly #guests: Call[] = [];
+  readonly #travelChance: number;
   #values = 0;
   #polls = 0;
   /** The pinned keys at the last look. */
@@ -52,12 +56,14 @@ export class TransactionWorkload implements Workload {
     const { random } = world;
     this.#world = world;
     this.#names = Array.from({ length: oneOf(random, [3, 5, 12]) }, (_, at) => `k${at}.${random.below(100)}`);
+    this.#travelChance = oneOf(random, [0, 0.7, 1]);
     this.#disturbance = new Disturbance(world);
   }
 
   next(client: Client): void {
     const { random } = this.#world;
     this.#disturbance.attach(client);
+    client.node.executor.unpack ??= (index) => this.#guests[index as number] ?? "incomplete";
     const name = (): string => oneOf(random, this.#names);
     const several = (actions: readonly Action[]): Map<string, Action> =>
       new Map(Array.from({ length: 1 + random.below(4) }, () => [name(), oneOf(random, actions)]));
@@ -105,8 +111,10 @@ export class TransactionWorkload implements Workload {
   #transact(client: Client, actions: ReadonlyMap<string, Action>, declared = actions.size): void {
     const world = this.#world;
     const lifeMs = world.random.chance(0.25) ? oneOf(world.random, [1, 10, 30, 100]) : 0;
-    let effect = NOTHING;
-    const run = (keyspace: Keyspace): void => {
+    const effects: Effect[] = [];
+    // A host can still run a call that its origin has taken back.
+    let [atOrigin, atHost, confirmed] = [-1, -1, -1];
+    const run = (keyspace: Keyspace): number => {
       const [reads, writes] = [new Map<string, string | null>(), new Map<string, string | null>()];
       for (const [name, action] of actions) {
         const key = userKey(name);
@@ -118,14 +126,16 @@ export class TransactionWorkload implements Workload {
         keyspace.setExpiry(key, lifeMs === 0 ? 0 : keyspace.nowMs + lifeMs);
       }
       const expiry = (keyspace.nowMs + lifeMs - wallMsAt(0)) * 1000;
-      effect = { reads, writes, ...(lifeMs === 0 ? {} : { expiry }) };
+      return effects.push({ reads, writes, ...(lifeMs === 0 ? {} : { expiry }) }) - 1;
     };
-    const end = this.#begin(client, () => effect);
+    const end = this.#begin(client, () => effects[confirmed] ?? effects[atOrigin] ?? effects[atHost] ?? NOTHING);
     const access = [...actions.values()].every((action) => action === "read") ? "read" : "write";
-    client.node.executor.submit(
-      { keys: [...actions.keys()].slice(0, declared).map(userKey), access, run },
-      (outcome) => {
-        if (outcome.status === "thrown") world.report("answers", `${client.nodeId}: ${String(outcome.error)}`);
+    const keys = [...actions.keys()].slice(0, declared).map(userKey);
+    const pack = (): number => this.#guests.push({ keys, access, run: (keyspace) => (atHost = run(keyspace)) }) - 1;
+    const call: Call<number> = { keys, access, run: (keyspace) => (atOrigin = run(keyspace)) };
+    client.node.executor.submit(world.random.chance(this.#travelChance) ? { ...call, pack } : call, (outcome) => {
+      if (outcome.status === "ok") confirmed = outcome.result;
+      if (outcome.status === "thrown") world.report("answers", `${client.nodeId}: ${String(outcome.error)}`);
         end(outcome.status === "thrown" ? "not-applied" : outcome.status);
       },
     );
@@ -168,7 +178,7 @@ export class TransactionWorkload implements Workload {
 
   check(): void {
     for (const { commits } of this.#disturbance.nodes) {
-      for (const name of ["conflicts", "claims", "aborts", "resolved", "readsMet"] as const)
+      for (const name of ["conflicts", "claims", "aborts", "resolved", "readsMet", "callsRecalled"] as const)
         this.#world.count(name, commits.figures[name]);
     }
     const aheadUs = 1000 * Math.max(SKEW_MS, this.#world.clocks.latestWallMs() - wallMsAt(this.#world.nowUs()));

@@ -1,0 +1,69 @@
+/**
+ * Calls that run at another node than their client's. routes.ts chooses the host, trips.ts is the side of the origin, and
+ * guests.ts that of the host. docs/internals/hosts.md has the rules.
+ */
+import type { Key } from "../../base/key.js";
+import type { CallMessage } from "../../codec/call-message.js";
+import type { Job } from "../job.js";
+import { Guests, type GuestsParts } from "./guests.js";
+import { MAX_TRAVEL_BYTES, MAX_TRAVEL_KEYS } from "./parts.js";
+import { Routes } from "./routes.js";
+import { Trips, type TripsParts } from "./trips.js";
+
+export interface HostsParts extends Omit<GuestsParts & TripsParts, "routes"> {
+  readonly holds: (key: Key) => boolean;
+  /** Calls of this node are queued or parked for the key. */
+  readonly isInUse: (key: Key) => boolean;
+}
+
+export class Hosts {
+  readonly routes: Routes;
+  readonly #parts: HostsParts;
+  readonly #trips: Trips;
+  readonly #guests: Guests;
+
+  constructor(parts: HostsParts) {
+    const routes = (this.routes = new Routes(parts.neighbours));
+    this.#parts = parts;
+    this.#trips = new Trips({ ...parts, routes });
+    this.#guests = new Guests({ ...parts, routes });
+  }
+
+  /** Sends a job that has just arrived or was woken to its host. "hot": it stays, and others use its keys too. */
+  dispatch(job: Job): "sent" | "hot" | "stays" {
+    const { neighbours, holds, isInUse } = this.#parts;
+    const { call, keys, sinceTick: tick } = job;
+    const [first] = keys;
+    if (first === undefined || keys.length > MAX_TRAVEL_KEYS) return "stays";
+    const mayTravel = call.pack !== undefined && (call.bytes ?? 0) <= MAX_TRAVEL_BYTES && neighbours.isEnabled();
+    let route = this.routes.ofHot(keys, tick);
+    if (route === null && mayTravel && call.access === "write" && !holds(first) && !keys.some(isInUse))
+      route = this.routes.ofForeign(keys, tick);
+    if (mayTravel && route !== null && route.host !== neighbours.nodeId) {
+      this.#trips.begin(job, route);
+      return "sent";
+    }
+    const { hot } = this.routes;
+    if (!hot.isEmpty(tick)) for (const key of keys) if (hot.has(key)) hot.onHosted(key, neighbours.nodeId, tick);
+    return route === null ? "stays" : "hot";
+  }
+
+  receive(from: string, message: Exclude<CallMessage, { readonly type: "large" }>): void {
+    const tick = this.#parts.clock.tick();
+    switch (message.type) {
+      case "offer":
+      case "done":
+      case "returned":
+      case "working":
+        this.#trips.receive(message, tick);
+        return;
+      default:
+        this.#guests.receive(from, message, tick);
+    }
+  }
+
+  close(): void {
+    this.#trips.close();
+    this.#guests.close();
+  }
+}

@@ -1,0 +1,69 @@
+/** The keys that the calls of several nodes use at the same time (H1). */
+import type { Key } from "../../base/key.js";
+
+/** A key is hot for this time after the last sign of that. Two conflicts within it are such a sign. */
+const HOT_TICKS = 2000;
+/** A generation ends after HOT_TICKS, or with this many keys. Two generations are kept. */
+const GENERATION_KEYS = 8192;
+
+export interface Heat {
+  untilTick: number;
+  conflictTick: number;
+  /** The origin of the last call that ran here. */
+  origin: string;
+  /** Calls use it together with keys of another group. */
+  isWide: boolean;
+}
+
+export class HotKeys {
+  #young = new Map<Key, Heat>();
+  #old = new Map<Key, Heat>();
+  #sinceTick = 0;
+
+  isEmpty(tick: number): boolean {
+    this.#age(tick);
+    return this.#young.size === 0 && this.#old.size === 0;
+  }
+
+  /** Undefined: the key is not hot. */
+  get(key: Key, tick: number): Heat | undefined {
+    const heat = this.#young.get(key) ?? this.#old.get(key);
+    return heat !== undefined && heat.untilTick > tick ? heat : undefined;
+  }
+
+  mark(key: Key, tick: number): void {
+    this.#keep(key, tick).untilTick = tick + HOT_TICKS;
+  }
+
+  onConflict(key: Key, tick: number): void {
+    const heat = this.#keep(key, tick);
+    if (heat.conflictTick < tick && tick < heat.conflictTick + HOT_TICKS) heat.untilTick = tick + HOT_TICKS;
+    heat.conflictTick = tick;
+  }
+
+  /** Calls have no conflicts at their host. There a key stays hot while its calls come from different nodes. */
+  onHosted(key: Key, origin: string, tick: number): void {
+    const heat = this.#keep(key, tick);
+    if (heat.origin !== "" && heat.origin !== origin) heat.untilTick = tick + HOT_TICKS;
+    heat.origin = origin;
+  }
+
+  has(key: Key): boolean {
+    return this.#young.has(key) || this.#old.has(key);
+  }
+
+  #keep(key: Key, tick: number): Heat {
+    this.#age(tick);
+    let heat = this.#young.get(key);
+    if (heat === undefined) {
+      heat = this.#old.get(key) ?? { untilTick: 0, conflictTick: -Infinity, origin: "", isWide: false };
+      this.#young.set(key, heat);
+    }
+    return heat;
+  }
+
+  #age(tick: number): void {
+    if (tick < this.#sinceTick + HOT_TICKS && this.#young.size < GENERATION_KEYS) return;
+    [this.#old, this.#young, this.#sinceTick] = [this.#young, new Map<Key, Heat>(), tick];
+  }
+}

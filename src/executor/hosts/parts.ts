@@ -1,0 +1,44 @@
+/** What travelling calls need of their node, and the form in which they travel. docs/internals/hosts.md has the rules. */
+import type { Key } from "../../base/key.js";
+import type { CallMessage } from "../../codec/call-message.js";
+
+export type MessageOf<Type> = Extract<CallMessage, { readonly type: Type }>;
+
+export interface Neighbours {
+  readonly nodeId: string;
+  /** False until all nodes know these messages. */
+  isEnabled(): boolean;
+  /** See CallChannel. */
+  send(node: string, message: CallMessage, onUnsent?: () => void): void;
+  isReachable(node: string): boolean;
+  isNear(node: string): boolean;
+  groupOf(key: Key): number;
+  /** In the same order at all nodes. */
+  membersOf(group: number): readonly string[];
+}
+
+/** Interval at which both sides look at calls that take long. */
+export const CHECK_TICKS = 10;
+/** A larger call runs at its origin. The bytes are those of its arguments, or of its result. */
+export const MAX_TRAVEL_KEYS = 2048;
+export const MAX_TRAVEL_BYTES = 512 << 10;
+
+/** After this time without a message about a call, a node assumes that one was lost. */
+export function silenceTicksOf(requestTicks: number): number {
+  return Math.min(1000, requestTicks / 4);
+}
+
+/** JSON with one byte for each character. */
+export function toText(value: unknown): string {
+  const escaped = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  return JSON.stringify(value ?? null).replace(/[\u0100-\uffff]/g, escaped);
+}
+
+/** Undefined: the text is invalid. */
+export function fromText(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}

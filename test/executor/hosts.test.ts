@@ -1,0 +1,87 @@
+// Goal: calls run where their keys are, and the death of a host or an origin costs the others no answer (H1 to H6).
+// Method: increments on simulated nodes, which stop before each step in turn.
+import { describe, expect, it, onTestFinished } from "vitest";
+import { userKey } from "../../src/base/key.js";
+import { COUNTER, HostScene, type Step } from "../verification/nodes/transactions/host-scene.js";
+import { pinnedKeys } from "../verification/nodes/transactions/workload.js";
+
+const OTHER = userKey("other");
+
+function start(nodes = 3): HostScene {
+  const scene = new HostScene(nodes);
+  onTestFinished(() => scene.end());
+  return scene;
+}
+
+describe.each([[[COUNTER]], [[COUNTER, OTHER]]])("calls of two nodes on %j", (keys) => {
+  const steps: [string, Step][] = [["n1", "call"], ["n2", "offer"], ["n1", "confirm"], ["n1", "commit"], ["n2", "done"]];
+
+  it.each(steps.flatMap((step) => ["dies", "is cut off"].map((fault) => [fault, ...step] as const)))(
+    "each count once if their host %s before %s gets to %s",
+    (fault, id, step) => {
+      const scene = start();
+      const held = scene.hold(id, step);
+      const replies = [scene.begin("n2", keys), scene.begin("n3", keys)];
+      scene.until("the step is due", () => held.length > 0);
+      const sinceUs = scene.time.nowUs;
+      if (fault === "dies") scene.kill(scene.host("n1"));
+      else scene.isolate("n1");
+      expect(replies.map((reply) => reply()).sort()).toEqual([1, 2]);
+      expect(scene.time.nowUs - sinceUs).toBeLessThan(1e6);
+      for (const key of keys) expect(scene.get("n3", key)).toBe("2");
+    },
+  );
+
+  it.each([["offer", 1], ["done", 2]] as const)("go on if one origin dies before its %s", (step, count) => {
+    const scene = start();
+    const held = scene.hold("n2", step);
+    scene.begin("n2", keys);
+    scene.until("the step is due", () => held.length > 0);
+    scene.kill(scene.host("n2"));
+    expect(scene.begin("n3", keys)()).toBe(count);
+    expect(scene.runUntil(() => pinnedKeys(scene).length === 0, 10_000, 200)).toBe(true);
+  });
+});
+
+it.each([3, 6])("%d nodes stop taking turns on hot keys, and stop sending when one is left", (nodes) => {
+  const scene = start(nodes);
+  let active = scene.members.map(({ id }) => id);
+  const results: unknown[] = [];
+  const loop = (id: string, pauseUs = 1): void =>
+    scene.increment(id, [COUNTER, OTHER], (outcome) => {
+      results.push(outcome.status === "ok" ? outcome.result : outcome.status);
+      if (active.includes(id)) scene.time.after(active.length > 1 ? pauseUs : 100_000, () => loop(id));
+    });
+  const sumAfter = (calls: number, name: "claims" | "callsSent"): number => {
+    const wanted = results.length + calls;
+    scene.until("further calls end", () => results.length >= wanted);
+    return scene.members.reduce((sum, { id }) => sum + scene.node(id).commits.figures[name], 0);
+  };
+  for (const id of active) loop(id);
+  expect(sumAfter(100, "claims")).toBe(sumAfter(100, "claims"));
+  active = [active.findLast((id) => scene.node(id).holds(COUNTER)) ?? ""];
+  expect(sumAfter(55, "callsSent")).toBe(sumAfter(3, "callsSent"));
+  expect(new Set(results)).toEqual(new Set(results.map((_, at) => at + 1)));
+});
+
+it("a node that hosts no calls sends them back", () => {
+  const scene = start();
+  scene.node("n1").executor.unpack = null;
+  expect(scene.begin("n2")()).toBe(1);
+  expect(scene.messages).toEqual(["call", "returned"]);
+});
+
+it("a call on one key of another group makes one trip, if its host has just been heard", () => {
+  const scene = start(6);
+  const { id = "" } = scene.members.find((member) => !scene.node(member.id).holds(COUNTER)) ?? {};
+  const messagesOfCall = (): string[] => {
+    let status = "";
+    scene.increment(id, [COUNTER], (outcome) => (status = outcome.status));
+    scene.until("the call succeeds", () => status === "ok");
+    return scene.messages.splice(0);
+  };
+  scene.run(500);
+  expect(messagesOfCall()).toEqual([]);
+  expect(messagesOfCall()).toEqual(["call", "done"]);
+  expect(scene.get(id, COUNTER)).toBe("2");
+});
