@@ -14,7 +14,13 @@ function start(nodes = 3): HostScene {
 }
 
 describe.each([[[COUNTER]], [[COUNTER, OTHER]]])("calls of two nodes on %j", (keys) => {
-  const steps: [string, Step][] = [["n1", "call"], ["n2", "offer"], ["n1", "confirm"], ["n1", "commit"], ["n2", "done"]];
+  const steps: [string, Step][] = [
+    ["n1", "call"],
+    ["n2", "offer"],
+    ["n1", "confirm"],
+    ["n1", "commit"],
+    ["n2", "done"],
+  ];
 
   it.each(steps.flatMap((step) => ["dies", "is cut off"].map((fault) => [fault, ...step] as const)))(
     "each count once if their host %s before %s gets to %s",
@@ -32,7 +38,10 @@ describe.each([[[COUNTER]], [[COUNTER, OTHER]]])("calls of two nodes on %j", (ke
     },
   );
 
-  it.each([["offer", 1], ["done", 2]] as const)("go on if one origin dies before its %s", (step, count) => {
+  it.each([
+    ["offer", 1],
+    ["done", 2],
+  ] as const)("go on if one origin dies before its %s", (step, count) => {
     const scene = start();
     const held = scene.hold("n2", step);
     scene.begin("n2", keys);

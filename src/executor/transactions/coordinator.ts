@@ -8,6 +8,7 @@ import type { KeyState } from "../../values/content.js";
 import type { ReadOutcome, WriteOutcome } from "../../values/operation.js";
 import { packKeys, SPARE_BYTES, type Transaction, type Verdict, type Writer } from "../../values/transaction-fields.js";
 import { type Branch, type CommitOutcome, type Terms, WITHDRAWN } from "./commits.js";
+import { FinishedRecords } from "./finished-records.js";
 import { isList, type KeyList, listsOf, witnessOf } from "./hidden-keys.js";
 import type { LargeAttempts } from "./large-attempts.js";
 import type { Resolutions } from "./resolutions.js";
@@ -16,8 +17,6 @@ import { type Change, type Checks, chooseChecks, intentBytesOf, isChange, sumOf 
 import { HOLDING, type IntentReads } from "./reads.js";
 import { RESOLVED_AT_ONCE, type Resolver, STILL_LOCKED } from "./resolver.js";
 
-/** A finished record waits this long for the next commit of its key, which drops it without a write of its own. */
-const RECORD_DELAY_TICKS = 20;
 const GRACE_RETRY_TIMEOUTS = 4;
 /** A large transaction gets more time, as if it placed this much per millisecond. */
 const KEYS_PER_MS = 4;
@@ -55,6 +54,7 @@ export interface Request {
 
 export interface Attempt extends Request {
   readonly transaction: Transaction;
+  readonly beganTick: number;
   readonly checks: Checks;
   /** What the record names. */
   readonly named: readonly Key[];
@@ -99,11 +99,7 @@ export class Coordinator {
   readonly #reads: IntentReads;
   readonly #large: LargeAttempts;
   readonly #resolutions: Resolutions;
-  /** By primary key: the records whose transactions have no intent left. */
-  #finished = new Map<Key, string[]>();
-  /** For each committed transaction whose intents are being resolved: the callbacks that wait for that. */
-  readonly finishing = new Set<(() => void)[]>();
-  #isDropDue = false;
+  readonly #finished: FinishedRecords;
   #last = 0;
 
   constructor(
@@ -113,6 +109,7 @@ export class Coordinator {
     large: LargeAttempts,
     resolutions: Resolutions,
   ) {
+    this.#finished = new FinishedRecords(host);
     this.#large = large;
     this.#resolutions = resolutions;
     this.#reads = reads;
@@ -167,6 +164,7 @@ export class Coordinator {
       done,
       terms,
       transaction,
+      beganTick: host.clock.tick(),
       checks,
       named: terms.receipt === undefined ? named : [...named, witnessOf(transaction)],
       levels,
@@ -310,8 +308,7 @@ export class Coordinator {
   decide(attempt: Attempt): void {
     const { named, primary, transaction, writer } = attempt;
     const keys = packKeys(named);
-    const finished = this.#finished.get(primary.key) ?? [];
-    this.#finished.delete(primary.key);
+    const finished = this.#finished.take(primary.key);
     const follow = (verdict: Verdict): void => {
       if (verdict !== "committed") attempt.endAnnouncement?.();
       if (verdict === "committed") this.finish(attempt, keys.length);
@@ -321,7 +318,7 @@ export class Coordinator {
     };
     const onOutcome = (outcome: WriteOutcome): void => {
       if (outcome.status === "ok") attempt.positions.set(primary.key, outcome.position);
-      else for (const id of finished) this.#dropLater(primary.key, id);
+      else for (const id of finished) this.#finished.add(primary.key, id);
       if (outcome.status === "not-applied") this.rollBack(attempt, outcome);
       else if (outcome.status === "ok") follow("committed");
       else if (outcome.status === "failed") follow(outcome.reason === "committed" ? "committed" : "aborted");
@@ -363,12 +360,11 @@ export class Coordinator {
     const { transaction, branches, positions, rebased, terms, done } = attempt;
     const { id, primary } = transaction;
     this.#resolver.remember(id, "committed");
-    const waiting: (() => void)[] = [];
-    const drop = (): void => (recordBytes < SPARE_BYTES / 4 ? this.#dropLater(primary, id) : this.#drop(primary, [id]));
-    this.finishing.add(waiting);
+    const drop = (): void => {
+      this.#finished.add(primary, id);
+      if (recordBytes >= SPARE_BYTES / 4) this.#finished.drop(primary);
+    };
     this.#resolvePlaced(attempt, (areEnded) => {
-      this.finishing.delete(waiting);
-      for (const run of waiting) run();
       attempt.endAnnouncement?.();
       if (!areEnded || recordBytes === 0) return;
       this.#endLists(id, attempt.levels, () =>
@@ -381,9 +377,9 @@ export class Coordinator {
     });
   }
 
-  #resolvePlaced({ transaction: { id, primary }, placed }: Attempt, done: (areEnded: boolean) => void): void {
+  #resolvePlaced({ transaction: { id, primary }, placed, beganTick }: Attempt, done: (areEnded: boolean) => void): void {
     const keys = placed.filter((key) => key !== primary && !isList(key));
-    if (this.#resolutions.onCommitted() && keys.length <= RESOLVED_AT_ONCE) {
+    if (this.#resolutions.onCommitted(this.#host.clock.tick() - beganTick) && keys.length <= RESOLVED_AT_ONCE) {
       const add = (key: Key, end: (isEnded: boolean) => void): void => this.#resolutions.add(key, id, end);
       mapWindowed(keys, add, (all) => done(!all.includes(false)), RESOLVED_AT_ONCE);
     } else this.#resolver.resolveAll(id, keys, "committed", done);
@@ -398,22 +394,5 @@ export class Coordinator {
         if (areEnded) this.#endLists(id, higher, then);
       });
     }
-  }
-
-  #dropLater(primary: Key, id: string): void {
-    this.#finished.set(primary, [...(this.#finished.get(primary) ?? []), id]);
-    if (this.#isDropDue) return;
-    this.#isDropDue = true;
-    this.#host.clock.after(RECORD_DELAY_TICKS, () => {
-      const due = this.#finished;
-      this.#finished = new Map();
-      this.#isDropDue = false;
-      for (const [key, ids] of due) this.#drop(key, ids);
-    });
-  }
-
-  /** If this write fails, the sweep drops the records. */
-  #drop(primary: Key, ids: readonly string[]): void {
-    this.#host.write(primary, { kind: "drop-records", ids }, () => undefined);
   }
 }

@@ -7,7 +7,8 @@ import type { Key } from "../../base/key.js";
 import type { TransactionalOperation, WriteOutcome } from "../../values/operation.js";
 import { isDecided, type TransactionHost } from "./host.js";
 
-const WAIT_TICKS = 4;
+/** They wait for a third of the time of a commit, within these bounds. */
+const [LEAST_WAIT_TICKS, MOST_WAIT_TICKS] = [4, 30];
 
 interface Waiting {
   readonly id: string;
@@ -19,6 +20,7 @@ export class Resolutions {
   #waiting = new Map<Key, Waiting>();
   #timer: TimerHandle | null = null;
   #committedTick = -Infinity;
+  #waitTicks = LEAST_WAIT_TICKS;
   #isInSeries = false;
 
   constructor(host: TransactionHost) {
@@ -27,11 +29,12 @@ export class Resolutions {
 
   /** A transaction of this node begins. */
   onBegin(): void {
-    this.#isInSeries = this.#host.clock.tick() - this.#committedTick < WAIT_TICKS;
+    this.#isInSeries = this.#host.clock.tick() - this.#committedTick < this.#waitTicks;
   }
 
   /** One has committed. Returns true if its resolutions should wait. */
-  onCommitted(): boolean {
+  onCommitted(tookTicks: number): boolean {
+    this.#waitTicks = Math.min(Math.max(LEAST_WAIT_TICKS, Math.ceil(tookTicks / 3)), MOST_WAIT_TICKS);
     this.#committedTick = this.#host.clock.tick();
     return this.#isInSeries && this.#host.hasGrowthLevel();
   }
@@ -39,7 +42,7 @@ export class Resolutions {
   add(key: Key, id: string, done: Waiting["done"]): void {
     if (this.#waiting.has(key)) this.flush(); // read intents can share a key
     this.#waiting.set(key, { id, done });
-    this.#timer ??= this.#host.clock.after(WAIT_TICKS, () => this.flush());
+    this.#timer ??= this.#host.clock.after(this.#waitTicks, () => this.flush());
   }
 
   place(

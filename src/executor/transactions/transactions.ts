@@ -116,17 +116,6 @@ export class Transactions implements Commits {
     if (this.isEnabled) this.#claims.release(keys, this.#host.name);
   }
 
-  /** Waits until the transactions that this node has acknowledged have resolved their intents. `done` may be called at once. */
-  whenSettled(done: () => void): void {
-    const { finishing } = this.#coordinator;
-    let left = finishing.size;
-    const end = (): void => {
-      if (--left === 0) done();
-    };
-    if (left === 0) done();
-    else for (const waiting of finishing) waiting.push(end);
-  }
-
   announce(claimed: () => readonly Key[], ageMs: number): () => void {
     const writer = this.#writerOf(ageMs);
     let isRenewing = false;

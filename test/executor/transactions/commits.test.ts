@@ -69,13 +69,37 @@ describe("a transaction", () => {
     expect(listed.sort()).toEqual(["ua", "ub"]);
   });
 
-  it("has resolved its intents when it is settled", () => {
+  it("writes nothing at keys that it only reads, and resolves with its next intent (T18, T19)", () => {
     const scene = new Scene();
-    const { commits } = scene.node(1);
-    scene.change(1, NEW);
-    const changed: string[] = [];
-    scene.node(1).listen((key) => changed.push(key));
-    expect(scene.answer((done) => commits.whenSettled(() => done([...changed])))).toEqual(["ub"]);
+    const node = scene.node(1);
+    const write = node.write.bind(node);
+    const writes: string[] = [];
+    node.write = (key, operation, ...rest) => {
+      writes.push(`${operation.kind} ${key}`);
+      write(key, operation, ...rest);
+    };
+    let branches = scene.branches(1, { ...NEW, x: "unchanged", y: "unchanged", z: "unchanged" });
+    for (let round = 0; round < 3; round++) {
+      writes.length = 0;
+      const outcome = scene.commit(1, branches);
+      const states = outcome.status === "ok" ? outcome.states : expect.fail(outcome.status);
+      branches = branches.map((branch, at) => ({ ...branch, base: states[at] ?? branch.base }));
+    }
+    expect(writes).toEqual(["place ua", "follow ub", "commit ua"]);
+    scene.untilFinished();
+  });
+
+  it("is not aborted while it is announced, but soon after its node has died (T21)", () => {
+    const scene = new Scene({ tuning: { commits: { largeKeys: 2 } } });
+    const resume = scene.stopBefore("commit", 1, NEW);
+    expect(scene.write(2, "b", append("!")).status).not.toBe("ok");
+    scene.run(5000);
+    expect(scene.node(2).commits.large.wantsPause()).toBe(true);
+    expect(resume()?.status).toBe("ok");
+    scene.stopBefore("commit", 1, OLD);
+    scene.kill(1);
+    scene.untilFinished();
+    expect([scene.get(2, "a"), scene.node(2).commits.large.wantsPause()]).toEqual(["new", false]);
   });
 
   it("can be coordinated by a learner (P30)", () => {

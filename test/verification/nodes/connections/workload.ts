@@ -1,4 +1,5 @@
 /** Redis clients that send pipelines on a few keys. A subscriber at each node reads these keys when it gets a message. */
+import { userKey } from "../../../../src/base/key.js";
 import { type Host, type NodeProcess, REQUEST_MS } from "../../../../src/sim/nodes.js";
 import type { RespValue } from "../../../support/reply.js";
 import { oneOf } from "../../draw.js";
@@ -80,6 +81,9 @@ export class ConnectionWorkload implements Workload {
     const [server, keys, requests] = [this.#serverOf(cluster.host(client.nodeId)), this.#keys, this.#requests];
     const some = (draw: () => Request): Request[] => Array.from({ length: 1 + random.below(8) }, draw);
     const done = (hasSucceeded: boolean): void => client.done(hasSucceeded);
+    // These keys are replaced before they would become hot by themselves.
+    const tick = cluster.host(client.nodeId).process?.clock.tick() ?? 0;
+    if (this.#histories.length % 2 === 0) client.node.executor.hosts.routes.hot.mark(userKey(oneOf(random, keys)), tick);
     const kind = random.below(20);
     if (kind === 0) this.#load(server, client);
     else if (kind < 3) this.#watchKey(server, client);

@@ -91,7 +91,11 @@ const BY_NAME: Record<string, readonly [rule: string, apply: NodesMutant["apply"
     around(Guest, "onConfirmed", (onConfirmed, _count, { offer }) => onConfirmed(offer?.count ?? 0)),
     olderConfirmationComesLast,
   ],
-  "origin-confirms-older-offer": ["H3", around(Trip, "mayConfirm", (_may, _offer, trip) => !trip.isRecalled), olderOfferComesLast],
+  "origin-confirms-older-offer": [
+    "H3",
+    around(Trip, "mayConfirm", (_may, _offer, trip) => !trip.isRecalled),
+    olderOfferComesLast,
+  ],
   "origin-confirms-after-recall": [
     "H4",
     around(Trip, "mayConfirm", (_may, [{ count }], { confirmed }) => count > (confirmed?.count ?? 0)),

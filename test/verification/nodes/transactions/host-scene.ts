@@ -18,7 +18,12 @@ function incrementOf(keys: readonly Key[]): Call<number> {
     keyspace.setString(key, Buffer.from(String(next)));
     return next;
   };
-  return { keys, access: "write", run: (keyspace) => Math.max(...keys.map((key) => add(keyspace, key))), pack: () => null };
+  return {
+    keys,
+    access: "write",
+    run: (keyspace) => Math.max(...keys.map((key) => add(keyspace, key))),
+    pack: () => null,
+  };
 }
 
 export class HostScene extends NodesScene {

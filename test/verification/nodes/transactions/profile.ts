@@ -13,6 +13,7 @@ export const TRANSACTIONS: Profile = {
     ...oneOf(random, [
       { nodes: 3, changes: [], thinkMs: 5 },
       { nodes: 3, changes: [], thinkMs: 60, faultyMs: 6000 },
+      { nodes: 3, changes: [], thinkMs: 1, faultyMs: 800 },
       { nodes: 5, changes: [], thinkMs: 10 },
       { nodes: 6, changes: [], thinkMs: 10 },
       { nodes: 3, changes: ["grow"], thinkMs: 80 },

@@ -136,9 +136,8 @@ export class TransactionWorkload implements Workload {
     client.node.executor.submit(world.random.chance(this.#travelChance) ? { ...call, pack } : call, (outcome) => {
       if (outcome.status === "ok") confirmed = outcome.result;
       if (outcome.status === "thrown") world.report("answers", `${client.nodeId}: ${String(outcome.error)}`);
-        end(outcome.status === "thrown" ? "not-applied" : outcome.status);
-      },
-    );
+      end(outcome.status === "thrown" ? "not-applied" : outcome.status);
+    });
   }
 
   #get(client: Client, name: string): void {
