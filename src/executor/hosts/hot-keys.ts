@@ -3,6 +3,8 @@ import type { Key } from "../../base/key.js";
 
 /** A key is hot for this time after the last sign of that. Two conflicts within it are such a sign. */
 const HOT_TICKS = 2000;
+/** So are calls of two nodes within this time. With a longer one, heat would spread among keys that are chosen at random. */
+const MEETING_TICKS = 50;
 /** A generation ends after HOT_TICKS, or with this many keys. Two generations are kept. */
 const GENERATION_KEYS = 8192;
 
@@ -11,6 +13,7 @@ export interface Heat {
   conflictTick: number;
   /** The origin of the last call that ran here. */
   origin: string;
+  hostedTick: number;
   /** Calls use it together with keys of another group. */
   isWide: boolean;
 }
@@ -44,8 +47,9 @@ export class HotKeys {
   /** Calls have no conflicts at their host. There a key stays hot while its calls come from different nodes. */
   onHosted(key: Key, origin: string, tick: number): void {
     const heat = this.#keep(key, tick);
-    if (heat.origin !== "" && heat.origin !== origin) heat.untilTick = tick + HOT_TICKS;
+    if (heat.origin !== origin && tick < heat.hostedTick + MEETING_TICKS) heat.untilTick = tick + HOT_TICKS;
     heat.origin = origin;
+    heat.hostedTick = tick;
   }
 
   has(key: Key): boolean {
@@ -56,7 +60,13 @@ export class HotKeys {
     this.#age(tick);
     let heat = this.#young.get(key);
     if (heat === undefined) {
-      heat = this.#old.get(key) ?? { untilTick: 0, conflictTick: -Infinity, origin: "", isWide: false };
+      heat = this.#old.get(key) ?? {
+        untilTick: 0,
+        conflictTick: -Infinity,
+        origin: "",
+        hostedTick: -Infinity,
+        isWide: false,
+      };
       this.#young.set(key, heat);
     }
     return heat;

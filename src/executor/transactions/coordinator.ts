@@ -377,7 +377,10 @@ export class Coordinator {
     });
   }
 
-  #resolvePlaced({ transaction: { id, primary }, placed, beganTick }: Attempt, done: (areEnded: boolean) => void): void {
+  #resolvePlaced(
+    { transaction: { id, primary }, placed, beganTick }: Attempt,
+    done: (areEnded: boolean) => void,
+  ): void {
     const keys = placed.filter((key) => key !== primary && !isList(key));
     if (this.#resolutions.onCommitted(this.#host.clock.tick() - beganTick) && keys.length <= RESOLVED_AT_ONCE) {
       const add = (key: Key, end: (isEnded: boolean) => void): void => this.#resolutions.add(key, id, end);

@@ -83,7 +83,8 @@ export class ConnectionWorkload implements Workload {
     const done = (hasSucceeded: boolean): void => client.done(hasSucceeded);
     // These keys are replaced before they would become hot by themselves.
     const tick = cluster.host(client.nodeId).process?.clock.tick() ?? 0;
-    if (this.#histories.length % 2 === 0) client.node.executor.hosts.routes.hot.mark(userKey(oneOf(random, keys)), tick);
+    if (this.#histories.length % 2 === 0)
+      client.node.executor.hosts.routes.hot.mark(userKey(oneOf(random, keys)), tick);
     const kind = random.below(20);
     if (kind === 0) this.#load(server, client);
     else if (kind < 3) this.#watchKey(server, client);
