@@ -16,6 +16,7 @@ export const CONFIG_NAMES: OptionNames<ServerConfig> = {
   peer: true,
   http: true,
   probes: true,
+  unixSocket: true,
   mode: true,
   nodes: true,
   join: true,

@@ -188,6 +188,7 @@ function assemble(file: ConfigFile, baseDir: string): ServerConfig {
     peer: file.peer,
     http: file.http ?? null,
     ...(file.mode === undefined ? {} : { mode: file.mode }),
+    ...(file.unixSocket === undefined ? {} : { unixSocket: resolve(baseDir, file.unixSocket) }),
     ...(file.probes === undefined ? {} : { probes: file.probes }),
     nodes,
     ...(file.join === undefined ? {} : { join: file.join }),

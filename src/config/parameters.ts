@@ -18,6 +18,7 @@ export const DEFAULT_PARAMETERS: ServerParameters = {
   "slowlog-log-slower-than": 10_000,
   "slowlog-max-len": 128,
   timeout: 0,
+  "tracking-table-max-keys": 1_000_000,
 };
 
 export const MAX_SLOW_ENTRIES = 4096;
@@ -37,6 +38,7 @@ const PARSERS: { readonly [Name in ParameterName]: (text: string) => Parsed<Serv
   "slowlog-log-slower-than": integer(-1, Number.MAX_SAFE_INTEGER),
   "slowlog-max-len": integer(0, MAX_SLOW_ENTRIES),
   timeout: integer(0, MAX_TIME),
+  "tracking-table-max-keys": integer(0, Number.MAX_SAFE_INTEGER),
 };
 
 export function isParameterName(name: string): name is ParameterName {

@@ -216,6 +216,7 @@ const shape = mapOf({
   listen: address("listen: 127.0.0.1:7001"),
   peer: dialled("peer: 127.0.0.1:7101"),
   http: address("http: 127.0.0.1:7201").optional(),
+  unixSocket: filePath("/run/plogdb/plogdb.sock").optional(),
   mode: oneOf(["cluster", "standalone"]).optional(),
   probes: address("probes: 0.0.0.0:7301").optional(),
   nodes: z.record(z.string(), nodeShape, {

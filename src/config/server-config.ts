@@ -80,6 +80,8 @@ export interface ServerParameters {
   readonly "slowlog-max-len": number;
   /** A connection without commands is closed after so many seconds; 0 = never. */
   readonly timeout: number;
+  /** Keys that CLIENT TRACKING remembers at one node; 0 = as many as its memory allows. */
+  readonly "tracking-table-max-keys": number;
 }
 
 export type CommandOrderName = ServerParameters["command-order"];
@@ -103,6 +105,8 @@ export interface ServerConfig {
   readonly http: Address | null;
   /** Address for /livez and /readyz alone, always without TLS. Default: none. */
   readonly probes?: Address;
+  /** Absolute path of a Unix socket that serves like `listen`, without TLS. Default: none. */
+  readonly unixSocket?: string;
   /** What the port `listen` presents to Redis clients: a Redis Cluster, or a single server. Default: "cluster". */
   readonly mode?: "cluster" | "standalone";
   /** All nodes of the cluster including this one, sorted by `replica`. */

@@ -57,6 +57,7 @@ export function workerConfig({ workers = 1, ...machine }: ServerConfig, number: 
     data: machine.data.map((path) => workerDirectory(path, number, workers)),
     listen: plusPorts(machine.listen, number),
     peer: plusPorts(machine.peer, number - 1),
+    ...(machine.unixSocket === undefined || number === 1 ? {} : { unixSocket: `${machine.unixSocket}.${number}` }),
     http: http === null ? null : plusPorts(http, number - 1),
     ...(probes === undefined ? {} : { probes: plusPorts(probes, number) }),
     storage: {

@@ -140,10 +140,10 @@ export async function startServer(
 
 /** Ends the recovery once the stored users are known. Returns the function that ends the node's services. */
 async function attachWithSettings(context: ServerContext, replica: OpenNode, log: Logger): Promise<() => void> {
-  const { users, clients, feed, sharedScripts } = context;
+  const { users, clients, feed, sharedScripts, pause, tracking } = context;
   const services = connectNode(context, replica, log);
   const host = { ...services, service: replica.service, notes: replica.notes };
-  await users.open(host);
+  await Promise.all([users.open(host), pause.open(host)]);
   // Until now, "default" seemed to need no password.
   if (users.initial === null)
     for (const client of clients) if (client.user?.name === "default" && client.user.entry === null) client.destroy();
@@ -152,7 +152,7 @@ async function attachWithSettings(context: ServerContext, replica: OpenNode, log
   return () => {
     services.executor.unpack = null;
     // Clients that wait for changes would delay the end.
-    for (const part of [feed, users, sharedScripts, services]) part.close();
+    for (const part of [feed, users, pause, tracking, sharedScripts, services]) part.close();
   };
 }
 
@@ -171,6 +171,7 @@ export function connectNode(context: ServerContext, replica: ServedNode, log: Lo
   const services = openServices(replica, { config, source, requestMs, admission, feed, vitals, log, onCutOff });
   context.sharedScripts.attach(services);
   context.clusterClients.attach(services);
+  context.tracking.attach(services);
   return services;
 }
 

@@ -28,6 +28,7 @@ import { Orders } from "./orders/orders.js";
 import { whyNeeded } from "./orders/replace-machine.js";
 import { SlotSizes } from "./orders/slot-sizes.js";
 import type { NodeSettings, RunningNode } from "./replica.js";
+import { ChangeStreams } from "./notifications/change-streams.js";
 
 /** The parts of an open node that the services use. */
 export interface ServedNode extends Pick<RunningNode, "layout" | "spares" | "map" | "relay" | "placeWarnings"> {
@@ -59,6 +60,7 @@ export interface Services extends ReachedParts, ReportedNode {
   /** Running nodes without keys, which can replace others. */
   readonly spares: () => readonly MapNode[];
   readonly leaving: LeavingNodes;
+  readonly changeStreams: ChangeStreams;
   readonly publisher: Publisher;
   readonly flush: Flush;
   readonly clusterKeys: ClusterKeys;
@@ -86,6 +88,8 @@ export function openServices(node: ServedNode, settings: ServiceSettings): Servi
   // A machine that was replaced can still have subscribers.
   const others = (): readonly string[] => layout.nodeIds.filter((id) => id !== nodeId);
   connectFeed({ ...background, feed, executor, others });
+  const changeStreams = new ChangeStreams({ ...background, others, random });
+  feed.onVersion = (key, version) => changeStreams.onChange(key, version);
   const { hotKeys, load } = vitals;
   const queries = new ClusterQueries({ ...background, hotKeys, load, report: () => nodeReport(reported) });
   const slotSizes = new SlotSizes({ ...parts, storeLimits });
@@ -100,6 +104,7 @@ export function openServices(node: ServedNode, settings: ServiceSettings): Servi
     ...reported,
     ...{ config, clock, calls, others, spares, executor, commits, pages },
     ...{ queries, slotSizes, flush, clusterKeys, orders },
+    changeStreams,
     leaving: new LeavingNodes({ layout, findHolders, nowMs: () => clock.tick() }),
     publisher: new Publisher(feed, { ...background, random, others, isReachable: (id) => service.isReachable(id) }),
     backups: new BackupCalls({ ...background, commits, pages, mapVersion: () => map.map.version }),

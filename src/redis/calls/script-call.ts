@@ -1,5 +1,6 @@
 /** A script as a part of a program: its arguments, and what it reports besides its reply. */
 import type { Denial } from "../access/rights.js";
+import type { Key } from "../../base/key.js";
 
 /** A script with its arguments. */
 export interface ScriptCall {
@@ -16,6 +17,8 @@ export interface ScriptCall {
   readonly rights: string | null;
   /** Some client has sent MONITOR. */
   readonly isMonitored: boolean;
+  /** The client caches what the script reads. */
+  readonly isTracked?: boolean;
   /** The client uses RESP3. */
   readonly resp3: boolean;
   /** Compiles the script without running it. */
@@ -43,6 +46,8 @@ export interface ScriptTrace {
   readonly shown: readonly (readonly [database: number, text: string])[];
   readonly messages: readonly ScriptMessage[];
   readonly lines: readonly ScriptLine[];
+  /** The keys of its reading commands, if it is tracked. */
+  readonly read?: readonly Key[] | undefined;
   /** For ACL LOG. */
   readonly denials?: readonly Denial[] | undefined;
 }

@@ -54,6 +54,14 @@ export function digitsAt(args: Arguments, index: number): string | null {
   return isInt64(text) ? text : null;
 }
 
+/** In milliseconds. */
+export function timeoutAt(args: Arguments, index: number): number | ErrorPlan {
+  const digits = digitsAt(args, index);
+  if (digits === null) return error("ERR timeout is not an integer or out of range");
+  if (digits.startsWith("-")) return error("ERR timeout is negative");
+  return Number.isSafeInteger(Number(digits)) ? Number(digits) : error("ERR timeout is out of range");
+}
+
 /** A version of a key, 0 = absent. Null: the argument is not a version. */
 export function versionAt(args: Arguments, index: number): number | null {
   const version = Number(digitsAt(args, index) ?? -1);

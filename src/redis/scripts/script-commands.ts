@@ -174,6 +174,7 @@ export class ScriptCommands {
     const denied = plan.kind === "call" ? this.#denial(command.rule, args, plan.keys) : null;
     if (denied !== null) return { error: denied };
     for (const key of keysOf(plan)) {
+      if (command.role === "read") this.trace.read?.add(key);
       if (key.length - 1 > limits.maxKeyBytes)
         throw new LimitError(`key is too long (the limit is ${limits.maxKeyBytes} bytes)`);
     }

@@ -7,6 +7,7 @@ import { monitorText } from "../plans/monitor-line.js";
 import { errorCode } from "../resp/reply-writer.js";
 import type { Arguments } from "../resp/stored-arguments.js";
 import type { Denial } from "../access/rights.js";
+import type { Key } from "../../base/key.js";
 
 /** MONITOR misses further commands of the script. */
 const MAX_SHOWN = 1000;
@@ -18,6 +19,7 @@ const [CALLS, REJECTED, FAILED] = [1, 2, 3] as const;
 export class TraceRecorder {
   readonly messages: ScriptMessage[] = [];
   readonly lines: ScriptLine[] = [];
+  readonly read: Set<Key> | undefined;
   readonly #commands: CommandCounts[] = [];
   readonly #errors: Record<string, number> = {};
   readonly #shown: [number, string][] = [];
@@ -26,6 +28,7 @@ export class TraceRecorder {
 
   constructor(call: ScriptCall) {
     this.#call = call;
+    this.read = call.isTracked === true ? new Set() : undefined;
   }
 
   /** `error`: the reply, if it is an error. */
@@ -65,6 +68,7 @@ export class TraceRecorder {
       commands: this.#commands,
       errors: this.#errors,
       shown: this.#shown,
+      read: this.read && [...this.read],
       denials: this.#denials,
     };
   }

@@ -11,6 +11,7 @@ export class Counters {
   messagesSent = 0;
   framesSent = 0;
   framesDropped = 0;
+  interruptions = 0;
   forwards = 0;
   /** Inputs that the fast path has handled, and those that `step` has. */
   fastSteps = 0;

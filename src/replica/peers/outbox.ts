@@ -25,6 +25,8 @@ export interface OutboxCounters {
   framesSent: number;
   /** Frames that the transport refused: there is no connection, or its bounded queue is full. */
   framesDropped: number;
+  /** Times that frames to a peer began or ceased to be lost. */
+  interruptions: number;
 }
 
 export class Outbox {
@@ -35,6 +37,7 @@ export class Outbox {
   readonly #notices: Notice[] = [];
   #noticesSinceTick = 0;
   #open = false;
+  #isFlowing = true;
 
   constructor(transport: Transport, peer: ReplicaId, counters: OutboxCounters) {
     this.#transport = transport;
@@ -116,6 +119,7 @@ export class Outbox {
   reset(): void {
     empty(this.#notices);
     this.#open = false;
+    this.#noteFlow(false);
   }
 
   #send(): void {
@@ -126,5 +130,11 @@ export class Outbox {
   #count(taken: boolean): void {
     if (taken) this.#counters.framesSent++;
     else this.#counters.framesDropped++;
+    this.#noteFlow(taken);
+  }
+
+  #noteFlow(isFlowing: boolean): void {
+    if (isFlowing !== this.#isFlowing) this.#counters.interruptions++;
+    this.#isFlowing = isFlowing;
   }
 }

@@ -309,6 +309,7 @@ const STATISTICS = {
     same,
   ),
   callsRecalled: counter("Calls whose host gave no outcome.", (r) => r.transactions?.callsRecalled ?? 0, same),
+  interruptions: counter("Times that messages to a peer began or ceased to be lost.", (r) => r.counters.interruptions),
 };
 
 type Rows = typeof STATISTICS;

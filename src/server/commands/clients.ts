@@ -6,6 +6,8 @@ import { BAD_NAME, cString, digitsAt, isPlain, NOT_INTEGER, SYNTAX_ERROR } from 
 import { ADMIN, ANY_TIME, flags, help, VARYING } from "../../redis/plans/command-entry.js";
 import { change, type Handler, OK, reply, type ServerFacts, keylessEntries } from "../calls/plan.js";
 import { describeClient, userNameOf } from "../state/client-lines.js";
+import { PAUSE_ENTRIES } from "./client-pause.js";
+import { TRACKING_ENTRIES } from "./client-tracking.js";
 
 /** Reads the name only for the reply, because an earlier command of the same transaction can change it. */
 const getName: Handler = (_args, client) =>
@@ -171,6 +173,8 @@ const unblock: Handler = (args) => {
 };
 
 const CLIENT = [
+  ...TRACKING_ENTRIES,
+  ...PAUSE_ENTRIES,
   ...keylessEntries("connection", flags("noscript", "loading", "stale"), [
     ["client|getname", 2, "2.6.9", "Returns the name of the connection.", getName],
     ["client|id", 2, "5.0.0", "Returns the number of the connection.", getId],

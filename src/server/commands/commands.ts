@@ -15,6 +15,7 @@ import { SCAN_COMMANDS } from "./scan.js";
 import { SCRIPTING_COMMANDS } from "./scripting.js";
 import { TRANSACTION_COMMANDS } from "./transactions.js";
 import { ACL_COMMANDS } from "./acl.js";
+import { DURABILITY_COMMANDS } from "./durability.js";
 
 export const COMMANDS: readonly CommandSpec<Handler>[] = [
   ...CONNECTION_COMMANDS,
@@ -29,6 +30,7 @@ export const COMMANDS: readonly CommandSpec<Handler>[] = [
   ...CLUSTER_COMMANDS,
   ...REPLICA_COMMANDS,
   ...CONFIG_COMMANDS,
+  ...DURABILITY_COMMANDS,
   ...INTROSPECTION_COMMANDS,
   ...DIAGNOSTIC_COMMANDS,
 ];

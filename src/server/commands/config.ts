@@ -33,6 +33,7 @@ const VALUES: Readonly<Record<string, (server: ServerState) => string>> = {
   "proto-max-bulk-len": ({ limits }) => String(limits.maxValueBytes),
   "protected-mode": ({ config }) => parameterText(config.protectedMode ?? isLoopback(config.listen.host)),
   save: () => "",
+  unixsocket: ({ config }) => config.unixSocket ?? "",
   "tcp-keepalive": () => "300",
   ...byParameter((name) => (server: ServerState) => parameterText(server.settings.parameters[name])),
 };
@@ -48,9 +49,10 @@ const get: Handler = (args) => {
 const set: Handler = (args) => {
   const changes = changesFrom(args);
   if ("kind" in changes) return changes;
-  return change((out, _client, { settings, feed, slowLog }) => {
+  return change((out, _client, { settings, feed, slowLog, tracking }) => {
     settings.parameters = { ...settings.parameters, ...changes };
     feed.enable(settings.parameters["notify-keyspace-events"]);
+    tracking.trim();
     slowLog.trim(settings.slowLogEntries);
     out.simple("OK");
   });

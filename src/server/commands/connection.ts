@@ -173,8 +173,9 @@ const quit = change((out, client) => {
   client.quit();
 });
 
-const reset = change((out, client, { users, monitors, feed, settings }) => {
+const reset = change((out, client, { users, monitors, feed, settings, tracking }) => {
   client.endTransaction();
+  tracking.disable(client);
   client.resp3 = false;
   client.replyMode = "on";
   client.order = settings.parameters["command-order"];

@@ -17,6 +17,7 @@ import { change, type Handler, LOADING, NO_GROUPS, type Plan } from "../calls/pl
 import { planExec } from "./exec.js";
 import { failWatch, queue, runsInTransaction, type TransactionOwner } from "./transactions.js";
 import { MISSING_COMMANDS } from "../../redis/commands/missing-commands.js";
+import { isPaused } from "./client-pause.js";
 
 const SHOWN_NAME = 128;
 const SHOWN_ARGUMENTS = 128;
@@ -55,7 +56,7 @@ export class Dispatcher {
 
   /**
    * The plan of the command in `args`. `isSettled`: all earlier commands of the connection are answered. Returns null
-   * if they are not, and the command has to wait for them. Then nothing has changed, and the caller has to pass the
+   * if they are not, and the command has to wait for them, or if it is paused. Then nothing has changed, and the caller has to pass the
    * command again later.
    */
   plan(session: Session, args: Arguments, isSettled: boolean): Plan | null {
@@ -71,6 +72,10 @@ export class Dispatcher {
       session.knowsCluster = true;
     if (spec.isOrdered && !isSettled) return null;
     const { transaction } = session;
+    if (context.pause.mode !== null && isPaused(command, args, transaction, context)) {
+      context.pause.held.add(session);
+      return null;
+    }
     if (transaction !== null) {
       if (spec.name === "exec") {
         session.command = command;

@@ -28,6 +28,7 @@ import { renderSteps, stepsOf } from "../../redis/plans/plan-steps.js";
 import { writeFailure, writeRefused } from "../../redis/plans/replies.js";
 import { CROSSKEY, NOT_ALLOWED, type Queued, type Transaction, type TransactionOwner } from "./transactions.js";
 import { permittedPlan, refusalByRules } from "./permissions.js";
+import { keysReadBy } from "../state/tracking.js";
 
 const BROKEN = error("EXECABORT Transaction discarded because of previous errors.");
 /** Many clients show only the error of EXEC, so it repeats the reason. */
@@ -48,6 +49,11 @@ export function planExec(client: TransactionOwner, transaction: Transaction, con
     command.calls++;
     client.database = queued.database;
     if (context.monitors.size > 0) showMonitors(client, args, command, context);
+    // CLIENT CACHING takes effect only with the replies, and the reads behind it must be tracked by then.
+    if (client.tracker?.options.mode === "optin" && command.spec.name === "client|caching")
+      client.tracker.hasException = true;
+    if (client.tracker !== null)
+      for (const key of keysReadBy(command, args, queued.database)) client.tracker.queued.push(key);
     // The rules can have changed since the command was queued. Then a part of the transaction must not commit.
     const denied = refusalByRules(client, command, args, queued.database, context);
     const planned = denied ?? command.spec.handler?.(args, client, context) ?? NOT_ALLOWED;

@@ -68,7 +68,8 @@ function flushPlan(databases: readonly number[]): AskPlan {
   return {
     kind: "ask",
     begin: (answer, { flush }) => flush.begin(databases, (problem) => answer(problem ?? "")),
-    render: (out, problem) => {
+    render: (out, problem, { tracking }) => {
+      tracking.onFlushed();
       if (problem === "") out.simple("OK");
       else out.error(`UNKNOWN some keys may not be removed; repeat the command (${problem})`);
     },

@@ -47,6 +47,7 @@ function evaluation(isReadOnly: boolean, isBySha: boolean): Handler {
       keys: words.slice(0, count),
       args: words.slice(count),
       writeRefusal: writeRefusal(client, isReadOnly),
+      isTracked: client.tracker?.isCaching === true,
       rights: client.user?.rights.portable ?? null,
       resp3: client.resp3,
       isLoad: false,

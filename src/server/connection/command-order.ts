@@ -22,6 +22,7 @@ const INDEPENDENT: ReadonlySet<string> = new Set([
   "echo",
   "quit",
   "client|reply",
+  "client|caching",
 ]);
 /** Later commands get the code of these failures, because clients act on it. After other ones they get BUSY. */
 const SHARED_CODES: ReadonlySet<string> = new Set(["LOADING", "NOQUORUM", "DISKFULL"]);

@@ -31,7 +31,9 @@ import { Pipeline, type PipelineOwner } from "./pipeline.js";
 import type { CommandOrderName } from "../../config/server-config.js";
 import { FailurePause, type PauseOwner } from "./failure-pause.js";
 import type { Key } from "../../base/key.js";
-import { blockingCommands, forbiddenSubscriptions, mayMonitor, mayStay } from "./revocation.js";
+import { blockingCommands, forbiddenSubscriptions, mayStay } from "./revocation.js";
+import type { Tracker } from "../state/tracker.js";
+import { WrittenKeys } from "../state/written-keys.js";
 
 /**
  * open: reads commands. draining: answers the commands it has read. ended: has sent everything and closed its side.
@@ -64,6 +66,12 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   transaction: Transaction | null = null;
   command: Command | null = null;
   knowsCluster: boolean;
+  tracker: Tracker | null = null;
+  readonly writtenKeys = new WrittenKeys();
+  /** The rights under which the client has filled its cache. */
+  #cachedUnder: User["rights"] | undefined;
+  /** The messages of `pushAhead`. */
+  readonly #ahead: Uint8Array[] = [];
   readonly #context: ServerContext;
   readonly #dispatcher: Dispatcher;
   readonly #stream: ByteStream;
@@ -120,9 +128,10 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     const { socket } = stream;
     this.#stream = stream;
     this.#socket = socket;
-    this.remoteAddress = `${socket.remoteAddress ?? "?"}:${String(socket.remotePort ?? 0)}`;
+    this.remoteAddress = `${socket.remoteAddress ?? context.config.unixSocket ?? "?"}:${String(socket.remotePort ?? 0)}`;
     this.#onGone = onGone;
     this.user = context.users.initial;
+    this.#cachedUnder = this.user?.rights;
     const { parser, unauthenticatedParser } = context.limits;
     this.#parser = new RespParser(this.user === null ? unauthenticatedParser : parser);
     this.#pipeline = new Pipeline(context, this, this.#parser);
@@ -141,7 +150,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   }
 
   get localAddress(): string {
-    return `${this.#socket.localAddress ?? "?"}:${String(this.#socket.localPort ?? 0)}`;
+    return `${this.#socket.localAddress ?? this.#context.config.unixSocket ?? "?"}:${String(this.#socket.localPort ?? 0)}`;
   }
 
   get pendingInputBytes(): number {
@@ -154,6 +163,14 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
 
   get pendingReplies(): number {
     return this.#pipeline.pendingReplies;
+  }
+
+  get queuedReplies(): number {
+    return this.#pipeline.queuedReplies;
+  }
+
+  get isEnding(): boolean {
+    return this.#phase !== "open" || this.#isInputOver || this.#isDestroyed;
   }
 
   get queuedCommands(): number | null {
@@ -196,8 +213,9 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
 
   authenticateAs(user: User | null): void {
     this.user = user;
-    const { monitors, feed } = this.#context;
-    if (!mayMonitor(user, this.#context)) monitors.delete(this);
+    this.#checkCache();
+    const { monitors, feed, users } = this.#context;
+    if (!users.mayRun(user, "monitor")) monitors.delete(this);
     for (const [kind, name] of forbiddenSubscriptions(this, this.#context)) feed.subscriptions.remove(this, kind, name);
     const { parser, unauthenticatedParser } = this.#context.limits;
     this.#parser.limits = user === null ? unauthenticatedParser : parser;
@@ -206,11 +224,18 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   onUsersChanged(): void {
     const { user } = this;
     if (user === null) return;
+    this.#checkCache();
     const waiting = this.#plan === null || this.command === null ? [] : [{ command: this.command, args: this.#parser }];
     if (mayStay(this, user, [...waiting, ...blockingCommands(this.#pipeline.replies)], this.#context)) return;
     // The client that has made the change still gets its reply.
     if (this.lastCommand.startsWith("acl|") && this.pendingReplies > 0) this.quit();
     else this.destroy();
+  }
+
+  /** BCAST no longer names the keys that new rules hide. */
+  #checkCache(): void {
+    if (this.#cachedUnder !== this.user?.rights) this.#context.tracking.invalidateAll(this);
+    this.#cachedUnder = this.user?.rights;
   }
 
   beginTransaction(): void {
@@ -239,6 +264,15 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     this.#pipeline.appendReady(bytes);
     this.#schedule();
     return true;
+  }
+
+  pushAhead(bytes: Uint8Array): void {
+    this.#ahead.push(bytes);
+    this.onReady();
+  }
+
+  wake(): void {
+    this.#schedule();
   }
 
   deliver(delivery: Delivery): void {
@@ -355,6 +389,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     this.#plan = hasBegun ? null : plan;
     if (!hasBegun) return;
     this.#commands++;
+    if (this.tracker !== null) context.tracking.onCommand(this, this.tracker, command, this.#parser);
     context.counters.commands++;
     if (command !== null) {
       if (context.monitors.size > 0) showMonitors(this, this.#parser, command, context);
@@ -422,6 +457,8 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   #send(): void {
     const { out, counters } = this.#context;
     const pipeline = this.#pipeline;
+    this.tracker?.release();
+    if (this.#ahead.length > 0) for (const bytes of this.#ahead.splice(0)) if (this.#phase !== "ended") out.raw(bytes);
     counters.outputBytes += out.length;
     if (pipeline.order.hasFailed && this.#phase === "open")
       this.#failurePause ??= new FailurePause(this.#context.clock, this, this.#context.limits.maxOutputBytes / 2);
@@ -434,6 +471,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     else if (this.#isClientGone && !this.#hasWork()) this.#gone();
     if (this.#phase !== "draining" || !pipeline.isEmpty || this.#failurePause !== null) return;
     this.#phase = "ended";
+    this.#context.tracking.disable(this);
     this.#endedMs = Date.now();
     this.#accountInput();
     this.#socket.end();
@@ -535,6 +573,8 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     if (this.#phase === "closed") return;
     this.#phase = "closed";
     this.#pipeline.close();
+    this.#context.tracking.disable(this);
+    this.#context.pause.held.delete(this);
     this.endTransaction();
     this.#context.partialBytes -= this.#partialBytes;
     this.#partialBytes = 0;

@@ -14,6 +14,9 @@ import { Connection } from "./connection.js";
 import { listenError } from "../../services/common/open-error.js";
 import type { ServerContext } from "../state/server-context.js";
 import { secureOptions, serverOptions } from "../../services/common/tls.js";
+import { randomInt } from "node:crypto";
+import { usedBytes } from "../monitoring/info.js";
+import { listenOnPath } from "./unix-socket.js";
 
 const BACKLOG = 1024;
 const MAX_HANDSHAKES = 256;
@@ -44,6 +47,8 @@ export class RespListener {
   readonly #secured = new Set<Socket>();
   readonly #connections = new Set<Connection>();
   #timer: NodeJS.Timeout | null = null;
+  readonly #local = createServer({ allowHalfOpen: true });
+  /** A random upper half makes the ids of all nodes and starts differ, because REDIRECT can name a client of any node. */
   #nextId = 1;
   #onEmpty: (() => void) | null = null;
 
@@ -51,7 +56,8 @@ export class RespListener {
     this.#context = context;
     this.#dispatcher = dispatcher;
     this.#log = log;
-    const { listen, nodes, nodeId, mode } = context.config;
+    const { listen, nodes, nodeId, mode, join } = context.config;
+    if (nodes.length > 1 || join !== undefined) this.#nextId += randomInt(1, 2 ** 20) * 2 ** 32;
     const port = nodes.find(({ id }) => id === nodeId)?.clusterClientPort;
     this.#ports =
       port === undefined
@@ -116,7 +122,9 @@ export class RespListener {
         used.push({ host: address.host, port: await listenOn(server, address, key) });
         server.on("error", (error) => this.#log.error({ err: error }, `accepting connections: ${error.message}`));
       }
+      await this.#listenLocally();
     } catch (error) {
+      this.#local.close();
       for (const { server } of this.#ports) server.close();
       throw error;
     }
@@ -124,10 +132,19 @@ export class RespListener {
     return used;
   }
 
+  async #listenLocally(): Promise<void> {
+    const { unixSocket } = this.#context.config;
+    if (unixSocket === undefined) return;
+    this.#local.on("connection", (socket) => this.#accept(ByteStream.over(socket), this.#ports[0]?.audience ?? "any"));
+    await listenOnPath(this.#local, unixSocket);
+    this.#local.on("error", (error) => this.#log.error({ err: error }, `accepting connections: ${error.message}`));
+  }
+
   #checkConnectionsEvery(periodMs: number, lingerMs: number): void {
     if (this.#timer !== null) clearInterval(this.#timer);
     this.#timer = setInterval(() => {
       this.#context.vitals.hotKeys.fade(performance.now());
+      usedBytes(this.#context);
       const nowMs = Date.now();
       this.#context.rates.update(this.#context.counters, nowMs);
       for (const connection of this.#connections) connection.closeIfStalled(nowMs, lingerMs);
@@ -160,6 +177,7 @@ export class RespListener {
   /** Stops accepting connections and commands, completes the accepted ones, then closes everything. */
   async close(): Promise<void> {
     this.#checkConnectionsEvery(CLOSING_CHECK_MS, CLOSING_LINGER_MS);
+    this.#local.close();
     const closed = this.#ports.map(({ server }) => new Promise<void>((resolve) => server.close(() => resolve())));
     const empty = new Promise<void>((resolve) => {
       this.#onEmpty = resolve;

@@ -15,7 +15,8 @@ import type { ServerContext } from "../state/server-context.js";
 import { idOfTag, indexOfTag, type PendingReply, tagOf } from "./pending-reply.js";
 import { roundOf } from "./rounds.js";
 import type { Services } from "../../services/services.js";
-import type { Denial } from "../../redis/access/rights.js";
+import type { Key } from "../../base/key.js";
+import type { ScriptTrace } from "../../redis/calls/script-call.js";
 import { userNameOf } from "../state/client-lines.js";
 import { changesPart, isPaged, needsPages, onlyIfPlain, readByCall, writeByCall } from "../../executor/paged-calls.js";
 import { asStep } from "../../redis/plans/plan-steps.js";
@@ -126,6 +127,15 @@ export class NodeWork implements ReplySink {
     }
   }
 
+  #onWritten(key: Key, version: number): void {
+    this.#client.writtenKeys.add(key);
+    this.#context.tracking.onChange(key, version, this.#client);
+  }
+
+  readonly #onChanged = (changes: readonly (readonly [Key, number])[]): void => {
+    for (const [key, version] of changes) this.#onWritten(key, version);
+  };
+
   // ---- operations on single keys
 
   onWrite(tag: number, outcome: WriteOutcome): void {
@@ -148,6 +158,8 @@ export class NodeWork implements ReplySink {
   #takeWrite(tag: number, outcome: WriteOutcome): void {
     const pending = this.#owner.replies[idOfTag(tag)];
     if (pending === undefined) return;
+    const key = pending.plan?.kind === "write" ? pending.plan.key : pending.many?.keys[indexOfTag(tag)];
+    if (outcome.status === "ok" && key !== undefined) this.#onWritten(key, outcome.version);
     if (pending.many !== null) {
       pending.many.addWrite(outcome);
       this.#continueMany(pending, pending.many);
@@ -260,6 +272,7 @@ export class NodeWork implements ReplySink {
   #call(first: PendingReply, round: readonly PendingReply[], { executor }: Services): void {
     const { admission } = this.#context;
     const call = new ProgramCall(round.map(programOf), this.#client.resp3, this.#context);
+    call.onChanged = this.#onChanged;
     admission.begin(call.operations);
     const handle = executor.submit(call, (outcome) => {
       const ending = this.#blocking?.ending;
@@ -292,15 +305,19 @@ export class NodeWork implements ReplySink {
         pending.isSilent = true;
         this.#client.quit();
       }
-      for (const { denials = [] } of result.traces) for (const denial of denials) this.#onDenial(denial);
+      for (const trace of result.traces) this.#onScript(trace, pending);
       this.#owner.hold(pending, result.replyBytes);
       this.#answer(pending, result.blocked !== null && ending === "error" ? UNBLOCKED : { status: "ok", result });
     }
     this.#owner.endRound(first, null);
   }
 
-  #onDenial(denial: Denial): void {
-    this.#context.refusedClients.onDenial(denial, userNameOf(this.#client), this.#client, "lua");
+  #onScript({ denials = [], read }: ScriptTrace, { sinceUs, program }: PendingReply): void {
+    const [{ refusedClients, tracking }, client] = [this.#context, this.#client];
+    for (const denial of denials) refusedClients.onDenial(denial, userNameOf(client), client, "lua");
+    // Clients file the reply of a script under its declared keys.
+    if (read !== undefined && read.length > 0)
+      tracking.onScript(client, new Set([...read, ...(program?.keys ?? [])]), sinceUs);
   }
 
   #onFailed(first: PendingReply, round: readonly PendingReply[], failure: CallFailure, hasScript: boolean): void {

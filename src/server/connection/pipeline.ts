@@ -53,6 +53,7 @@ export class Pipeline implements OrderOwner, WorkOwner {
   /** The latest plan waits for earlier commands. Pass it to `begin` again. */
   isWaiting = false;
   pendingReplies = 0;
+  queuedReplies = 0;
   /** Commands for the node are answered -BUSY, because they have waited for too long. */
   isRefusing = false;
   /** Bytes of the pending replies. */
@@ -267,6 +268,7 @@ export class Pipeline implements OrderOwner, WorkOwner {
     else this.#tail.next = pending;
     this.#tail = pending;
     this.pendingReplies++;
+    this.queuedReplies++;
     return pending;
   }
 

@@ -13,15 +13,11 @@ interface Waiting {
 }
 
 export function mayStay(client: Client, user: User, waiting: readonly Waiting[], server: ServerContext): boolean {
-  if (server.users.find(user.name) !== user || (client.isMonitor && !mayMonitor(user, server))) return false;
+  if (server.users.find(user.name) !== user || (client.isMonitor && !server.users.mayRun(user, "monitor")))
+    return false;
   if (waiting.some(({ command, args }) => user.rights.denial(command.rule, args, client.database) !== null))
     return false;
   return forbiddenSubscriptions(client, server).length === 0;
-}
-
-export function mayMonitor(user: User | null, { commands }: ServerContext): boolean {
-  const monitor = commands.byName("monitor");
-  return monitor !== null && user?.rights.mayRun(monitor.rule) === true;
 }
 
 export function forbiddenSubscriptions(

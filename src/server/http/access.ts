@@ -75,6 +75,9 @@ export async function accessOf(
     const command = commands.resolve(args);
     assert(command !== null, "a route names a command that exists");
     const denial = user.rights.denial(command.rule, args, database);
+    const { mode } = context.pause;
+    if (denial === null && mode !== null && (command.role === "write" || (command.role === "read" && mode === "all")))
+      throw new HttpError(503, "BUSY", "an operator has paused the clients (CLIENT PAUSE); try again later");
     if (denial === null) return;
     refusedClients.onDenial(denial, user.name, request.socket.remoteAddress ?? "?", "http");
     throw new HttpError(403, "NOPERM", user.rights.explain(denial, "brief"));

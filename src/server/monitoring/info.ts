@@ -9,6 +9,7 @@ import { countKeys } from "../state/key-counts.js";
 import type { ServerContext } from "../state/server-context.js";
 import { PLOGDB_VERSION, REDIS_VERSION } from "../../services/common/version.js";
 import type { RedisMode } from "../state/client.js";
+import { getHeapStatistics } from "node:v8";
 
 type Fields = readonly (readonly [name: string, value: string | number])[];
 type Section = readonly [title: string, fields: (context: ServerContext, mode: RedisMode) => Fields];
@@ -80,9 +81,12 @@ function clientFields(context: ServerContext): Fields {
     ["connected_clients", context.clients.size],
     ["cluster_connections", 0],
     ["maxclients", context.limits.maxClients],
-    ["blocked_clients", (context.feed.waits?.waiting ?? 0) + (context.node?.executor.waiting ?? 0)],
+    [
+      "blocked_clients",
+      (context.feed.waits?.waiting ?? 0) + (context.node?.executor.waiting ?? 0) + context.pause.held.size,
+    ],
     ["pubsub_clients", context.feed.subscriptions.clients],
-    ["tracking_clients", 0],
+    ["tracking_clients", context.tracking.clients.size],
     ["monitor_clients", context.monitors.size],
   ];
 }
@@ -98,15 +102,24 @@ function humanBytes(bytes: number): string {
   return unit === 0 ? `${bytes}B` : `${value.toFixed(2)}${units[unit] ?? ""}`;
 }
 
-function memoryFields({ scripts: { cache } }: ServerContext): Fields {
-  const { rss, heapUsed, external } = process.memoryUsage();
-  const used = heapUsed + external;
+/** The memory of JavaScript. Each call also renews its peak. */
+export function usedBytes(context: ServerContext): number {
+  const { used_heap_size: heap, external_memory: external } = getHeapStatistics();
+  context.peakBytes = Math.max(context.peakBytes, heap + external);
+  return heap + external;
+}
+
+function memoryFields(context: ServerContext): Fields {
+  const { cache } = context.scripts;
+  const [used, rss] = [usedBytes(context), process.memoryUsage.rss()];
   const total = totalmem();
   return [
     ["used_memory", used],
     ["used_memory_human", humanBytes(used)],
     ["used_memory_rss", rss],
     ["used_memory_rss_human", humanBytes(rss)],
+    ["used_memory_peak", context.peakBytes],
+    ["used_memory_peak_human", humanBytes(context.peakBytes)],
     ["total_system_memory", total],
     ["total_system_memory_human", humanBytes(total)],
     ["used_memory_scripts", cache.bytes],
@@ -124,7 +137,12 @@ function persistenceFields(context: ServerContext): Fields {
     ["async_loading", 0],
     ["rdb_changes_since_last_save", 0],
     ["rdb_bgsave_in_progress", 0],
-    ["rdb_last_save_time", Math.floor(context.vitals.startedAtMs / 1000)],
+    [
+      "rdb_last_save_time",
+      Math.floor(
+        (context.config.storage.durability === "none" ? context.vitals.startedAtMs : context.now().wallMs) / 1000,
+      ),
+    ],
     ["rdb_last_bgsave_status", "ok"],
     ["rdb_last_bgsave_time_sec", -1],
     ["rdb_current_bgsave_time_sec", -1],
@@ -151,12 +169,18 @@ function statsFields(context: ServerContext): Fields {
     ["rejected_connections", counters.rejectedConnections],
     ["failed_tls_handshakes", counters.failedHandshakes],
     ["client_output_buffer_limit_disconnections", counters.outputOverruns],
+    ["expired_keys", context.service?.stats().expiredKeys ?? 0],
     ["evicted_keys", 0],
     ["keyspace_hits", counters.readHits],
     ["keyspace_misses", counters.readMisses],
     ["pubsub_channels", context.feed.subscriptions.names("channel").length],
     ["pubsub_patterns", context.feed.subscriptions.names("pattern").length],
     ["pubsubshard_channels", context.feed.subscriptions.names("shard").length],
+    ...Object.entries(context.tracking.totals).map(([name, count]) => [`tracking_total_${name}`, count] as const),
+    ["acl_access_denied_auth", counters.failedLogins],
+    ["acl_access_denied_cmd", counters.deniedCommands],
+    ["acl_access_denied_key", counters.deniedKeys],
+    ["acl_access_denied_channel", counters.deniedChannels],
     ["total_error_replies", [...errorCounts(context).values()].reduce((sum, count) => sum + count, 0)],
   ];
 }

@@ -10,13 +10,21 @@ export function userNameOf({ user }: ClientFacts): string {
   return user?.name ?? "default";
 }
 
+/** -1: CLIENT TRACKING is off. 0: the connection gets its invalidations itself. */
+export function redirectOf({ tracker }: ClientFacts): number {
+  return tracker === null ? -1 : (tracker.options.redirect?.id ?? 0);
+}
+
 export function describeClient(client: ClientFacts): string {
   const nowMs = Date.now();
   const flags =
     (client.isMonitor ? "O" : "") +
     (client.isBlocked ? "b" : "") +
     (client.subscriptions > 0 ? "P" : "") +
-    (client.queuedCommands === null ? "" : "x");
+    (client.queuedCommands === null ? "" : "x") +
+    (client.tracker === null ? "" : "t") +
+    (client.tracker?.isRedirectBroken === true ? "R" : "") +
+    (client.tracker?.options.mode === "bcast" ? "B" : "");
   const channels = client.subscriptions - client.patterns - client.shardChannels;
   return (
     `id=${client.id} addr=${client.remoteAddress} laddr=${client.localAddress} fd=-1 name=${client.name} ` +
@@ -24,7 +32,7 @@ export function describeClient(client: ClientFacts): string {
     `flags=${flags || "N"} db=${client.database} sub=${channels} psub=${client.patterns} ssub=${client.shardChannels} multi=${client.queuedCommands ?? -1} ` +
     `qbuf=${client.pendingInputBytes} qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 ` +
     `oll=${client.pendingReplies} omem=${client.pendingOutputBytes} tot-mem=0 events=r ` +
-    `cmd=${client.lastCommand} user=${userNameOf(client)} redir=-1 resp=${client.resp3 ? "3" : "2"} ` +
+    `cmd=${client.lastCommand} user=${userNameOf(client)} redir=${redirectOf(client)} resp=${client.resp3 ? "3" : "2"} ` +
     `lib-name=${client.libName} lib-ver=${client.libVersion}\n`
   );
 }

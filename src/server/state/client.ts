@@ -4,6 +4,8 @@
  */
 import type { Key } from "../../base/key.js";
 import type { Subscriber, Audience } from "../../services/notifications/subscriptions.js";
+import type { Tracker } from "./tracker.js";
+import type { WrittenKeys } from "./written-keys.js";
 import type { User } from "./users.js";
 import type { CommandOrderName } from "../../config/server-config.js";
 
@@ -53,6 +55,11 @@ export interface ClientFacts {
   readonly patterns: number;
   readonly shardChannels: number;
   readonly isMonitor: boolean;
+  /** Null: CLIENT TRACKING is off. */
+  readonly tracker: Tracker | null;
+  readonly writtenKeys: WrittenKeys;
+  /** It takes no further commands. */
+  readonly isEnding: boolean;
   /** A blocking command has found nothing, and waits. */
   readonly isBlocked: boolean;
   readonly remoteAddress: string;
@@ -63,6 +70,8 @@ export interface ClientFacts {
   readonly pendingInputBytes: number;
   readonly pendingOutputBytes: number;
   readonly pendingReplies: number;
+  /** Those that were ever pending. */
+  readonly queuedReplies: number;
 }
 
 export interface Client extends ClientFacts, Subscriber {
@@ -74,6 +83,7 @@ export interface Client extends ClientFacts, Subscriber {
   libVersion: string;
   database: number;
   watch: Watch | null;
+  tracker: Tracker | null;
   authenticateAs(user: User | null): void;
   /** Closes the connection if its user is gone, or may no longer receive what it waits for. */
   onUsersChanged(): void;
@@ -82,6 +92,10 @@ export interface Client extends ClientFacts, Subscriber {
   endTransaction(): void;
   /** Sends a message that is not a reply. False: too much output is pending, and the message was dropped. */
   push(bytes: Uint8Array): boolean;
+  /** Sends a message before the pending replies. If too much output is pending, the connection closes. */
+  pushAhead(bytes: Uint8Array): void;
+  /** Tries the command again that had to wait. */
+  wake(): void;
   /** Ends a blocking command as its timeout does, or with an error. */
   unblock(reply: "timeout" | "error"): void;
   /** Reads no further command, answers the pending ones, then closes. */

@@ -28,6 +28,8 @@ import { RefusedClients } from "./refused-clients.js";
 import { portableRule } from "../../redis/plans/command-rule.js";
 import { AccessLog } from "./access-log.js";
 import { ClusterClients } from "./cluster-clients.js";
+import { ClientPause } from "./client-pause.js";
+import { Tracking } from "./tracking.js";
 
 export interface Flushable {
   /** Sends finished replies, and continues with delayed input. */
@@ -55,6 +57,10 @@ export class ServerContext {
   readonly clients = new Set<Client>();
   /** The connections that sent MONITOR. */
   readonly monitors = new Set<Client>();
+  readonly tracking: Tracking = new Tracking(this);
+  readonly pause: ClientPause = new ClientPause(this);
+  /** The most memory that was seen in use. */
+  peakBytes = 0;
   /** Runs on SHUTDOWN; the server sets it. */
   shutdown: () => void = () => undefined;
   /** Writes the replies of the connection that is being served. */

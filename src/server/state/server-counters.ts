@@ -19,6 +19,7 @@ export const SERVER_COUNTERS = [
   ["deniedCommands", "Requests that were refused, because their user may not run the command."],
   ["deniedKeys", "Requests that were refused, because their user may not use a key or database."],
   ["deniedChannels", "Requests that were refused, because their user may not use a channel."],
+  ["trackingGaps", "Times that the caches of all clients were invalidated, because changes may have been missed."],
 ] as const;
 
 type ServerCounters = Record<(typeof SERVER_COUNTERS)[number][0], number>;

@@ -131,6 +131,11 @@ export class Users {
     return this.#all.get(name) ?? null;
   }
 
+  mayRun(user: User | null, name: string): boolean {
+    const command = this.#commands.byName(name);
+    return command !== null && user?.rights.mayRun(command.rule) === true;
+  }
+
   /** An unknown name takes as long as a wrong password. */
   async verify(name: string, password: string): Promise<User | "wrong" | "busy"> {
     const user = this.find(name);
@@ -174,9 +179,11 @@ export function configuredRules(
   const others = commands.withSubcommands.filter(({ spec }) => spec.role !== null && above.includes(spec.role));
   const base = ["on", names(/^\(?[~%]/) ? "" : "~*", names(/^\(?&/) ? "" : "&*", "+@all"];
   const denied = [...above.map((one) => `-@${one}`), ...others.map(({ spec }) => `-${spec.name}`)];
+  // ROLE and LASTSAVE are in the category of operators, but clients of any role send them.
+  const asked = role === "admin" ? [] : ["+role", "+lastsave"];
   const result = names(/^([<>#!]|nopass$)/i)
     ? "passwords belong under password, as the output of `plogdb hash-password`"
-    : applyRules(newRules(), [...base, ...denied, ...words], commands);
+    : applyRules(newRules(), [...base, ...denied, ...asked, ...words], commands);
   if (typeof result === "string") throw new OpenError("CONFIG", `users.${name}.rules: ${result}`);
   return result;
 }

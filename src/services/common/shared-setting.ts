@@ -18,6 +18,8 @@ const SILENCE_MS = 1000;
 /** A start waits so long for the copies of other nodes. Those before version 0.4.0 never answer. */
 const START_MS = 250;
 const CHECK_MS = 250;
+/** A new cluster needs a moment to find its protocol level. */
+const LEVEL_MS = 3000;
 /** A change gives up after losing against so many others. */
 const MAX_TRIES = 32;
 
@@ -84,7 +86,8 @@ export class SharedSetting<Value extends object> {
    * or with null when all nodes that answer have the value.
    */
   update(change: (value: Value | undefined) => Value | string): Promise<string | null> {
-    const committed = this.#updates.then(() => this.#commit(change));
+    const levelTick = this.#host.clock.tick() + LEVEL_MS;
+    const committed = this.#updates.then(() => this.#commit(change, levelTick));
     this.#updates = committed;
     return committed.then(async (problem) => {
       if (problem !== null) return problem;
@@ -93,9 +96,11 @@ export class SharedSetting<Value extends object> {
     });
   }
 
-  async #commit(change: (value: Value | undefined) => Value | string): Promise<string | null> {
-    const { service } = this.#host;
+  async #commit(change: (value: Value | undefined) => Value | string, levelTick: number): Promise<string | null> {
+    const { service, clock } = this.#host;
     const key = settingKey(this.#name);
+    while (service.clusterLevel < GROWTH_LEVEL && clock.tick() < levelTick)
+      await new Promise<void>((resolve) => clock.after(CHECK_MS, resolve));
     if (service.clusterLevel < GROWTH_LEVEL) return `ERR this works once all nodes run ${releasesWith(GROWTH_LEVEL)}`;
     for (let tries = 0; tries < MAX_TRIES && !this.#isClosed; tries++) {
       const read = await readKey(service, key);

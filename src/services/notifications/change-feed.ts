@@ -31,6 +31,8 @@ export class ChangeFeed {
   onInterest: () => void = () => undefined;
   /** Called for each change that this node learns of. */
   onChange: (key: Key, live: boolean, expired: boolean, details: number) => void = () => undefined;
+  /** The same with the new version. An expiry can keep the version, so it has 0. */
+  onVersion: (key: Key, version: number) => void = () => undefined;
   /** True if SCAN at this node lists the key for cluster clients. */
   isListed: (key: Key) => boolean = () => true;
   /** True while the executor of this node may still announce an event of the key. */
@@ -82,6 +84,7 @@ export class ChangeFeed {
     this.#holds = (key) => service.holds(key);
     service.listen((key, version, live, expired, details = 0) => {
       waits.onChange(key, version, live);
+      this.onVersion(key, expired ? 0 : version);
       this.onChange(key, live, expired, details);
       if (this.#followers.size > 0) for (const onKey of this.#followers) onKey(key);
       if (!this.wantsEvents) return;

@@ -40,11 +40,11 @@ class Wire {
 
 describe("an outbox", () => {
   let wire: Wire;
-  let counters: { messagesSent: number; framesSent: number; framesDropped: number };
+  let counters: { messagesSent: number; framesSent: number; framesDropped: number; interruptions: number };
   let outbox: Outbox;
   beforeEach(() => {
     wire = new Wire();
-    counters = { messagesSent: 0, framesSent: 0, framesDropped: 0 };
+    counters = { messagesSent: 0, framesSent: 0, framesDropped: 0, interruptions: 0 };
     outbox = new Outbox(wire as unknown as Transport, 1, counters); // it only sends
   });
 
@@ -55,7 +55,7 @@ describe("an outbox", () => {
     outbox.add(fetch(2), 9);
     outbox.flush(9, 100);
     expect(wire.frames).toEqual(["9 fetch fetch"]);
-    expect(counters).toEqual({ messagesSent: 2, framesSent: 1, framesDropped: 0 });
+    expect(counters).toEqual({ messagesSent: 2, framesSent: 1, framesDropped: 0, interruptions: 0 });
   });
 
   it("puts a commit notice before the next message", () => {
@@ -108,6 +108,6 @@ describe("an outbox", () => {
     wire.taken = false;
     outbox.add(fetch(1), 9);
     outbox.flush(9, 100);
-    expect(counters).toEqual({ messagesSent: 1, framesSent: 0, framesDropped: 1 });
+    expect(counters).toEqual({ messagesSent: 1, framesSent: 0, framesDropped: 1, interruptions: 1 });
   });
 });

@@ -17,6 +17,7 @@ const VALUES: Readonly<Record<string, string>> = {
   "slowlog-log-slower-than": "-1",
   "slowlog-max-len": "7",
   timeout: "900",
+  "tracking-table-max-keys": "10",
 };
 
 function fromFile(fields: string) {

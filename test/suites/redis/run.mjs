@@ -14,7 +14,7 @@ export const packages = ["tcl", "redis-server"];
 export const parts = [
   ...TYPES,
   ..."multi scripting keyspace expire scan pubsub pubsubshard bitops bitfield sort hyperloglog geo".split(" "),
-  ..."introspection protocol other auth info".split(" "),
+  ..."introspection protocol other auth info acl acl-v2 tracking pause wait".split(" "),
 ];
 
 export const prepare = () => join(sourceOf("redis", "*/tests"), "tests");
@@ -71,7 +71,8 @@ async function runFile(part, withServer, quick, redisCommands = []) {
 /** The commands of Redis, and the tests that pass against it in one of two runs. */
 async function runOnRedis(part, quick) {
   const all = [...(await runFile(part, withRedis, quick)).results];
-  if (all.length === 0) throw new Error(`${fileOf(part)} ran no test against redis-server`);
+  // Each test of wait needs a replica of Redis.
+  if (all.length === 0 && part !== "wait") throw new Error(`${fileOf(part)} ran no test against redis-server`);
   if (all.some(([, { status }]) => status === "fail" || status === "hang")) {
     all.push(...(await runFile(part, withRedis, quick)).results);
   }

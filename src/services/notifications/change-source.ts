@@ -1,0 +1,145 @@
+/**
+ * Serves the changes that this node learns of to other nodes, which poll for them (change-streams.ts). Unlike notifications,
+ * none is lost in silence: an answer either continues the one before it, or reports a *gap*.
+ */
+import { z } from "zod";
+import type { Clock, TimerHandle } from "../../base/clock.js";
+import type { Key } from "../../base/key.js";
+import type { KnownMap } from "../../node/index.js";
+import type { KeyService } from "../../replica/service.js";
+import type { NodeCalls } from "../common/node-calls.js";
+import { decodeMessage, encodeMessage, keyShape } from "../common/node-message.js";
+
+/** A poll is answered after this time, also without changes. */
+export const BEAT_MS = 250;
+/** Changes wait so long for further ones. */
+const GATHER_MS = 1;
+/** A follower that has not polled for so long is forgotten. */
+const FOLLOWER_MS = 2000;
+/** More unsent changes of one follower become a gap. */
+const MAX_WAITING_BYTES = 512 << 10;
+const CHANGE_BYTES = 16;
+
+/** The polls of a stream count from 0. A follower begins a new stream for other groups. */
+const pollShape = z.object({ stream: z.number(), number: z.int(), groups: z.array(z.int()) });
+export type Poll = z.infer<typeof pollShape>;
+
+export const changesShape = z.object({
+  isGap: z.boolean(),
+  /** With their new versions; 0 = unknown. */
+  changes: z.array(z.tuple([keyShape, z.number()])),
+  /** The groups in which the node votes, and those of them in which it hears from every member. */
+  voting: z.array(z.int()),
+  whole: z.array(z.int()),
+});
+export type Changes = z.infer<typeof changesShape>;
+export type Standing = Pick<Changes, "voting" | "whole">;
+
+export interface StreamsHost {
+  readonly calls: NodeCalls;
+  readonly clock: Clock;
+  readonly layout: KnownMap;
+  readonly service: Pick<KeyService, "groupStats">;
+}
+
+interface Follower extends Pick<Changes, "isGap" | "changes"> {
+  readonly groups: readonly number[];
+  number: number;
+  bytes: number;
+  polledTick: number;
+  answer: ((bytes: Uint8Array) => void) | null;
+}
+
+export class ChangeSource {
+  standing: Standing = { voting: [], whole: [] };
+  onGap: () => void = () => undefined;
+  readonly #host: StreamsHost;
+  readonly #followers = new Map<number, Follower>();
+  /** It differs after each event that can have cost a replica some commit notices. */
+  #condition = "";
+  #beat: TimerHandle | null = null;
+  #gathering: TimerHandle | null = null;
+
+  constructor(host: StreamsHost) {
+    this.#host = host;
+    host.layout.onChange(() => this.reportGap());
+    host.calls.handle("change-stream", (request, { answer }) => {
+      const poll = decodeMessage(pollShape, request);
+      if (poll !== null) this.#onPoll(poll, answer);
+    });
+  }
+
+  onChange(key: Key, version: number): void {
+    if (this.#followers.size === 0) return;
+    const group = this.#host.layout.groupOf(key);
+    for (const follower of this.#followers.values()) {
+      if (follower.isGap || !follower.groups.includes(group)) continue;
+      follower.changes.push([key, version]);
+      follower.bytes += key.length + CHANGE_BYTES;
+      follower.isGap = follower.bytes > MAX_WAITING_BYTES;
+      this.#sendSoon();
+    }
+  }
+
+  /** Keys may have changed without a report. */
+  reportGap(): void {
+    for (const follower of this.#followers.values()) follower.isGap = true;
+    if (this.#followers.size > 0) this.#sendSoon();
+    this.onGap();
+  }
+
+  /** Renews `standing`. */
+  examine(): void {
+    const groups = this.#host.service.groupStats().map(({ group, stats: { state, peers, interruptions } }) => {
+      const fit = peers.filter((peer) => peer.role === "voter" && ["self", "connected"].includes(peer.state));
+      const votes = state === "serving" && fit.some((peer) => peer.state === "self");
+      const isWhole = votes && fit.length === peers.length && !peers.some(({ isSlow }) => isSlow);
+      return { group, votes, isWhole, interruptions, fit: fit.map(({ replica }) => replica) };
+    });
+    const condition = JSON.stringify(groups);
+    if (condition === this.#condition) return;
+    this.#condition = condition;
+    this.standing = {
+      voting: groups.flatMap(({ group, votes }) => (votes ? group : [])),
+      whole: groups.flatMap(({ group, isWhole }) => (isWhole ? group : [])),
+    };
+    this.reportGap();
+  }
+
+  #onPoll({ stream, number, groups }: Poll, answer: Follower["answer"]): void {
+    if (this.#beat === null) this.#onBeat();
+    const fresh = { groups, number, isGap: true, changes: [], bytes: 0, polledTick: 0, answer };
+    const follower: Follower = this.#followers.get(stream) ?? fresh;
+    this.#followers.set(stream, follower);
+    follower.isGap ||= number !== follower.number + 1;
+    Object.assign(follower, { number, answer, polledTick: this.#host.clock.tick() });
+    if (follower.isGap || follower.changes.length > 0) this.#sendSoon();
+  }
+
+  #onBeat(): void {
+    const { clock } = this.#host;
+    this.examine();
+    for (const [stream, follower] of this.#followers) {
+      this.#send(follower);
+      if (clock.tick() - follower.polledTick > FOLLOWER_MS) this.#followers.delete(stream);
+    }
+    this.#beat = this.#beat === null || this.#followers.size > 0 ? clock.after(BEAT_MS, () => this.#onBeat()) : null;
+  }
+
+  #sendSoon(): void {
+    this.#gathering ??= this.#host.clock.after(GATHER_MS, this.#sendNews);
+  }
+
+  readonly #sendNews = (): void => {
+    this.#gathering = null;
+    for (const follower of this.#followers.values())
+      if (follower.isGap || follower.changes.length > 0) this.#send(follower);
+  };
+
+  #send(follower: Follower): void {
+    const { answer, isGap, changes } = follower;
+    if (answer === null) return;
+    Object.assign(follower, { answer: null, isGap: false, changes: [], bytes: 0 });
+    answer(encodeMessage({ isGap, changes: isGap ? [] : changes, ...this.standing } satisfies Changes));
+  }
+}

@@ -1,0 +1,127 @@
+/**
+ * Follows all changes of the cluster for the caches of clients. Each change is reported, or a gap is reported after it.
+ *
+ * A replica that hears from all members of its group learns every change, so one such source is enough. Otherwise all members
+ * are sources: a majority has accepted each change, so one of any majority learns of it, or has had an interruption. With
+ * fewer sources than that, gaps follow each other. Every node is polled, because a sender alone knows what it has dropped.
+ */
+import type { TimerHandle } from "../../base/clock.js";
+import type { Key } from "../../base/key.js";
+import { majorityOf } from "../../paxos/quorum.js";
+import { decodeMessage, encodeMessage } from "../common/node-message.js";
+import { BEAT_MS, ChangeSource, changesShape, type Poll, type Standing, type StreamsHost } from "./change-source.js";
+
+const SILENCE_MS = 1000;
+
+export interface ChangeReceiver {
+  /** A change can be reported several times. `version` is 0 if it is unknown. */
+  onChange(key: Key, version: number): void;
+  onGap(): void;
+}
+
+interface Host extends StreamsHost {
+  readonly nodeId: string;
+  readonly others: () => readonly string[];
+  readonly random: () => number;
+}
+
+export class ChangeStreams {
+  readonly source: ChangeSource;
+  readonly #host: Host;
+  #receiver: ChangeReceiver | null = null;
+  /** The open poll at each node. */
+  readonly #polls = new Map<string, Poll>();
+  /** Null: the node has not answered its last poll. */
+  readonly #standings = new Map<string, Standing | null>();
+  #starting: (() => void)[] = [];
+  #timer: TimerHandle | null = null;
+
+  constructor(host: Host) {
+    this.#host = host;
+    this.source = new ChangeSource(host);
+    this.source.onGap = () => this.#receiver?.onGap();
+  }
+
+  /** A replica of this node has learned of a change. */
+  onChange(key: Key, version: number): void {
+    this.#receiver?.onChange(key, version);
+    this.source.onChange(key, version);
+  }
+
+  /** Each stream begins with a gap. `onBegun` is called after these, or after a beat if some node is slow. */
+  follow(receiver: ChangeReceiver, onBegun: () => void): void {
+    if (this.#receiver === null) {
+      this.#receiver = receiver;
+      this.#onBeat();
+    }
+    this.#starting.push(onBegun);
+    this.#checkBegun();
+  }
+
+  stop(): void {
+    this.#receiver = null;
+    this.#timer?.cancel();
+    this.#polls.clear();
+    this.#standings.clear();
+    this.#checkBegun();
+  }
+
+  #checkBegun(): void {
+    if (this.#starting.length === 0) return;
+    if ([...this.#polls].some(([node, { number }]) => number === 0 && this.#standings.get(node) !== null)) return;
+    for (const onBegun of this.#starting.splice(0)) onBegun();
+  }
+
+  #onBeat(): void {
+    const { clock, layout } = this.#host;
+    this.#timer = clock.after(BEAT_MS, () => this.#onBeat());
+    this.source.examine();
+    this.#chooseSources();
+    const isCovered = layout.ranges.every(({ group }) => {
+      const members = layout.membersOf(group);
+      return (
+        members.filter((node) => this.#standingOf(node)?.voting.includes(group)).length >= majorityOf(members.length)
+      );
+    });
+    if (!isCovered) this.#receiver?.onGap();
+    for (const onBegun of this.#starting.splice(0)) onBegun();
+  }
+
+  #standingOf(node: string): Standing | null | undefined {
+    return node === this.#host.nodeId ? this.source.standing : this.#standings.get(node);
+  }
+
+  #chooseSources(): void {
+    const { layout, nodeId, others, random } = this.#host;
+    const wanted = new Map(others().map((node): [string, number[]] => [node, []]));
+    for (const { number, members } of layout.groups) {
+      const isWhole = members.every((node) => {
+        const standing = this.#standingOf(node);
+        return standing === undefined || standing?.whole.includes(number);
+      });
+      const sources = !isWhole ? members : members.includes(nodeId) ? [] : members.slice(0, 1);
+      for (const node of sources) wanted.get(node)?.push(number);
+    }
+    for (const node of this.#polls.keys()) if (!wanted.has(node)) this.#polls.delete(node);
+    for (const [node, groups] of wanted) {
+      if (this.#polls.get(node)?.groups.join() !== groups.join())
+        this.#poll(node, { stream: random(), number: 0, groups });
+    }
+  }
+
+  #poll(node: string, poll: Poll): void {
+    this.#polls.set(node, poll);
+    this.#host.calls.ask("change-stream", [node], encodeMessage(poll), SILENCE_MS, (answers) => {
+      if (this.#polls.get(node) !== poll) return;
+      const bytes = answers.get(node);
+      const answer = bytes === undefined ? null : decodeMessage(changesShape, bytes);
+      const isGap = answer?.isGap ?? this.#standings.get(node) !== null;
+      this.#standings.set(node, answer);
+      if (isGap) this.#receiver?.onGap();
+      for (const [key, version] of answer?.changes ?? []) this.#receiver?.onChange(key, version);
+      if (answer === null) this.#polls.delete(node);
+      else this.#poll(node, { ...poll, number: poll.number + 1 });
+      this.#checkBegun();
+    });
+  }
+}

@@ -1,0 +1,108 @@
+// Goal: users belong to the whole cluster: a change reaches every node and its open connections, and outlasts restarts.
+import { expect, it } from "vitest";
+import { slotOfName } from "../../../src/base/hash-slot.js";
+import { settingKey } from "../../../src/base/key.js";
+import { hashPassword } from "../../../src/config/index.js";
+import { readKey } from "../../../src/node/promises.js";
+import { until } from "../../support/processes.mjs";
+import { TestCluster } from "../../support/test-cluster.js";
+import { startTestServer, testConfig, userEntry } from "../harness.js";
+import { connected, refuses, request, run, untilBlocked } from "./helpers.js";
+
+const [CREATE, LOGIN] = ["ACL SETUSER app on >secret ~a:* &a:* +@all", "AUTH app secret"];
+
+it("new rules hold for what connections of other nodes have begun, and refusals are reported", async () => {
+  const cluster = await TestCluster.start(3);
+  const admin = await connected(cluster, 1, CREATE);
+  const begin = (...commands: string[]) => connected(cluster, 0, LOGIN, ...commands);
+  const [idle, blocked, queued] = [
+    await begin("SET a:1 v"),
+    await begin(),
+    await begin("MULTI", "SET a:kept v", "SET a:1 w"),
+  ];
+  const ending = [blocked, await begin("SUBSCRIBE a:1"), await begin("MONITOR")];
+  blocked.send(["BLPOP", "a:list", "0"]);
+  await untilBlocked(idle, 1);
+  await run(admin, "ACL SETUSER app resetkeys ~a:kept resetchannels -monitor");
+  await refuses(idle, "GET a:1", /^NOPERM/);
+  await refuses(queued, "EXEC", /^NOPERM/);
+  await refuses(idle, "EVAL redis.call('get','b') 0", /ACL failure/);
+  await refuses(idle, "AUTH secret app", /^WRONGPASS/);
+  expect((await request(cluster, "app:secret", "GET", "/v1/keys/c")).status).toBe(403);
+  for (const client of ending) await client.untilEnded();
+  expect(await run(admin, "MGET a:1 a:kept")).toEqual(["v", null]);
+  const log = (await run(admin, "ACL LOG")) as string[][];
+  expect(log.map((entry) => `${entry[5]} ${entry[7]}`)).toEqual([
+    "http c",
+    "toplevel AUTH",
+    "lua b",
+    "multi a:1",
+    "toplevel a:1",
+  ]);
+  expect(JSON.stringify([log, await run(admin, "ACL LIST")])).not.toContain("secret");
+  expect((await request(cluster, "", "GET", "/metrics")).text).toContain("plogdb_server_denied_keys_total 4");
+  expect(await run(admin, "ACL DELUSER app nobody")).toBe(1);
+  await idle.untilEnded();
+});
+
+it("concurrent changes all count, reach a node that was down, and hold without a majority", async () => {
+  const cluster = await TestCluster.start(3);
+  await Promise.all([0, 1, 2, 0, 1, 2].map((node, at) => connected(cluster, node, `${CREATE} ~${at}`)));
+  expect(await run(await connected(cluster, 0, LOGIN), "EXISTS 0 1 2 3 4 5")).toBe(0);
+  expect(await run(cluster.connect(0), "FLUSHALL", "DBSIZE")).toBe(0);
+  const stored = await readKey(cluster.node(0).service, settingKey("users"));
+  expect(stored.status === "ok" && Buffer.from(stored.value).toString()).toMatch(/^(?!.*secret).*"app"/);
+  await cluster.stop(2);
+  await connected(cluster, 0, "ACL SETUSER default off");
+  await cluster.stopAll();
+  await cluster.open(1);
+  await refuses(cluster.connect(1), "PING", /^NOAUTH/);
+  await connected(cluster, 1, LOGIN, "PING");
+  await cluster.open(2);
+  await until("the node has the change", async () => JSON.stringify(await cluster.ask(2, "PING")).includes("NOAUTH"));
+});
+
+it("users move with their slot", { tags: "slow" }, async () => {
+  const cluster = await TestCluster.start(6);
+  const [key, { layout, service }] = [settingKey("users"), cluster.node(0)];
+  const [slot, from] = [slotOfName(key), layout.groupOf(key)];
+  const to = layout.groups.find(({ number }) => number !== from)?.members.join(" ");
+  const admin = await connected(cluster, 0, CREATE);
+  const order = `REPLICA MOVES MOVE ${slot} ${slot} ${to}`.split(" ");
+  await until("the order is taken", async () => JSON.stringify(await admin.ask(...order)).includes('"OK"'));
+  await until("the slot has moved", () => layout.groupOf(key) !== from && !layout.isMoving(key));
+  expect(await readKey(service, key)).toMatchObject({ found: true });
+  expect(await run(admin, "ACL SETUSER second", "ACL USERS")).toEqual(["app", "default", "second"]);
+});
+
+it("users of the file have rules and several passwords, and need no other node", async () => {
+  const password = [await hashPassword("old"), await hashPassword("new")];
+  const users = { root: { role: "admin", password }, app: { role: "write", password, rules: "~a:* -del" } };
+  const cluster = await TestCluster.plan(3, { settings: { users } });
+  await cluster.open(0);
+  const root = await connected(
+    cluster,
+    0,
+    "AUTH app old",
+    "AUTH root new",
+    "REPLICA STATUS",
+    "ACL DRYRUN app SET a:1 v",
+  );
+  for (const command of ["GET b", "DEL a:1", "MONITOR"])
+    expect(await run(root, `ACL DRYRUN app ${command}`)).toContain("no permissions");
+  for (const command of ["SETUSER root off", "DELUSER app", "SETUSER default on nopass"])
+    await refuses(root, `ACL ${command}`, /configuration/);
+});
+
+it("the file overrides a stored default user without a password, and wrong rules change nothing", async () => {
+  const { client, connect, server } = await startTestServer();
+  await run(client, "ACL SETUSER default -flushall");
+  const root = await userEntry("root", "admin");
+  for (const rules of ["+nosuch", ">plain", "nopass"])
+    expect(() => server.reload({ ...testConfig(), users: [{ ...root, rules }] })).toThrow(/^users.root.rules: /);
+  await run(client, "PING");
+  server.reload({ ...testConfig(), users: [root] });
+  await client.untilEnded();
+  await refuses(connect(), "PING", /^NOAUTH/);
+  await refuses(connect(), "AUTH default x", /^WRONGPASS/);
+});

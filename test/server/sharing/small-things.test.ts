@@ -1,0 +1,67 @@
+// Goal: WAIT, WAITAOF, CLIENT PAUSE, LASTSAVE and the Unix socket tell and do only what is true of the whole cluster.
+import { once } from "node:events";
+import { existsSync, linkSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { connect } from "node:net";
+import { join } from "node:path";
+import { expect, it } from "vitest";
+import { temporaryDirectory } from "../../support/temporary-directory.js";
+import { TestCluster } from "../../support/test-cluster.js";
+import { startTestServer } from "../harness.js";
+import { connected, refuses, request, run, untilBlocked } from "./helpers.js";
+
+it("WAIT counts a replica only when it has the writes", async () => {
+  const cluster = await TestCluster.start(3, { settings: { storage: { size: "64MiB", durability: "flush" } } });
+  const client = await connected(cluster, 0, "SET a 1", "HSET h f v", "MSET b 1 c 1", "DEL b");
+  expect(await run(client, "WAIT 2 0")).toBe(2);
+  expect(await run(client, "WAITAOF 1 1 0")).toEqual([1, 1]);
+  await refuses(client, "WAITAOF 1 2 0", /at most 1/);
+  expect(await run(client, "LASTSAVE")).toBeGreaterThan(1.7e9);
+  await cluster.stop(2);
+  expect(await run(client, "SET a 2", "WAIT 2 50")).toBe(1);
+  const waiting = run(client, "WAIT 2 0");
+  await cluster.open(2);
+  expect(await waiting).toBe(2);
+  const replicas = (await run(client, "PLOG a")) as unknown[][];
+  expect(new Set(replicas.map((fields) => fields[fields.indexOf("chosen-index") + 1])).size).toBe(1);
+});
+
+it("a single node without durability claims no copy and no flush", async () => {
+  const { client } = await startTestServer();
+  expect(await run(client, "SET a 1", "WAIT 1 10")).toBe(0);
+  expect(await run(client, "WAITAOF 0 0 0")).toEqual([0, 0]);
+  for (const command of ["WAITAOF 1 0 0", "LASTSAVE"]) await refuses(client, command, /durability is none/);
+  expect(await run(client, "ROLE")).toEqual(["master", 0, []]);
+  expect(await run(client, "INFO")).toMatch(/used_memory_peak_human:\d/);
+});
+
+it("CLIENT PAUSE holds back the writes of all nodes, also after a restart", async () => {
+  const cluster = await TestCluster.start(3);
+  const admin = await connected(cluster, 1, "CLIENT PAUSE 600000 WRITE");
+  await cluster.stop(0);
+  await cluster.open(0);
+  await cluster.serving(0);
+  const writers = [["INCR n"], ["MULTI", "INCR n", "EXEC"], ["EVAL redis.call('incr','n') 0"]].map((all) =>
+    connected(cluster, 0, ...all),
+  );
+  await untilBlocked(cluster.connect(0), 3);
+  expect((await request(cluster, "", "DELETE", "/v1/keys/n")).status).toBe(503);
+  expect(await run(admin, "GET n")).toBeNull();
+  await run(admin, "CLIENT UNPAUSE");
+  await Promise.all(writers);
+  expect(await run(admin, "CLIENT PAUSE 100", "GET n")).toBe("3");
+});
+
+it("a Unix socket serves, and replaces only a socket that nobody listens on", async () => {
+  const unixSocket = join(temporaryDirectory(), "s");
+  const first = await startTestServer({ unixSocket });
+  await expect(startTestServer({ unixSocket })).rejects.toThrow(/^unixSocket: .*in use/);
+  linkSync(unixSocket, `${unixSocket}2`);
+  await first.server.close();
+  expect(existsSync(unixSocket)).toBe(false);
+  writeFileSync(unixSocket, "kept");
+  await expect(startTestServer({ unixSocket })).rejects.toThrow(/^unixSocket: /);
+  expect(readFileSync(unixSocket, "utf8")).toBe("kept");
+  renameSync(`${unixSocket}2`, unixSocket);
+  await startTestServer({ unixSocket });
+  expect(String(await once(connect(unixSocket).end("SET k v\r\n"), "data"))).toBe("+OK\r\n");
+});

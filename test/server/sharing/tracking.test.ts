@@ -1,0 +1,83 @@
+// Goal: each change of a cached key is followed by an invalidation, in each mode and through any node.
+import { expect, it } from "vitest";
+import { slotOfName } from "../../../src/base/hash-slot.js";
+import { userKey } from "../../../src/base/key.js";
+import { until } from "../../support/processes.mjs";
+import type { RespClient } from "../../support/resp-client.mjs";
+import { TestCluster } from "../../support/test-cluster.js";
+import { connected, refuses, run } from "./helpers.js";
+
+const tracking = (cluster: TestCluster, options = "") =>
+  connected(cluster, 0, "HELLO 3", `CLIENT TRACKING ON ${options}`.trim());
+const nextKeys = async (client: RespClient) => ((await client.next()) as unknown[]).at(-1);
+
+// A single node has no gaps, so these are all the messages.
+it.each([
+  ["", ["GET a", "SET b 1"], "a"],
+  ["", ["MULTI", "SELECT 0", "TTL a", "EXEC"], "a"],
+  ["", ["EVAL redis.call('get','a') 0"], "a"],
+  ["OPTIN", ["CLIENT CACHING YES", "MULTI", "PTTL c", "GET a", "EXEC", "GET b"], "a"],
+  ["OPTOUT", ["CLIENT CACHING NO", "GET b", "GET a"], "a"],
+  ["NOLOOP", ["MGET a c", "SET c 1", "HSET a f v"], "a"],
+  ["BCAST PREFIX a NOLOOP", ["SET ab 1", "MSET ac 1 ad 1"], "a"],
+])("with options '%s', %j tracks only %s", async (options, commands, key) => {
+  const cluster = await TestCluster.start(1);
+  const client = await tracking(cluster, options);
+  await run(client, ...commands);
+  await connected(cluster, 0, "SET b 2", "SET a 2");
+  expect(await client.next()).toEqual(["invalidate", [key]]);
+  expect(await run(client, "PING")).toBe("PONG");
+});
+
+it("invalidates at the bound of the table, at a flush, at an expiry, and past a blocked command", async () => {
+  const cluster = await TestCluster.start(1, { settings: { parameters: { "tracking-table-max-keys": 2 } } });
+  const [client, other] = [await tracking(cluster), cluster.connect(0)];
+  await run(client, "MGET a b c");
+  expect(await nextKeys(client)).toEqual(["a"]);
+  await run(other, "FLUSHALL");
+  expect(await nextKeys(client)).toBeNull();
+  client.send(["GET", "a"], ["BLPOP", "list", "0"]);
+  await client.receive();
+  await run(other, "SET a 1");
+  expect(await nextKeys(client)).toEqual(["a"]);
+  const writer = await tracking(cluster, "BCAST NOLOOP");
+  await run(writer, "SET brief 1 PX 50");
+  expect(await nextKeys(writer)).toEqual(["brief"]);
+});
+
+it("names the keys of every group, redirects to another node, and empties caches when a slot moves", {
+  tags: "slow",
+}, async () => {
+  const cluster = await TestCluster.start(6, { settings: { groups: "separate" } });
+  const target = cluster.connect(4);
+  const id = Number(await run(target, "CLIENT ID"));
+  await run(target, "ACL SETUSER app on nopass +@all", "SUBSCRIBE __redis__:invalidate");
+  await refuses(await connected(cluster, 0, "AUTH app x"), `CLIENT TRACKING ON REDIRECT ${id}`, /does not exist/);
+  const client = await tracking(cluster, `REDIRECT ${id}`);
+  const { layout } = cluster.node(0);
+  for (const tag of ["a", "b"]) {
+    for (const [node, write] of [
+      "SET $ 1",
+      "HSET $ f v",
+      "MSET $ 1 x 1",
+      "INCR $",
+      "SADD $ m",
+      "MSET y 1 $ 1",
+    ].entries()) {
+      const key = `{${tag}}${node}`;
+      await run(client, `TYPE ${key}`);
+      await connected(cluster, node, write.replace("$", key));
+      expect(await nextKeys(target)).toEqual([key]);
+    }
+  }
+  expect(layout.groupOf(userKey("a"))).not.toBe(layout.groupOf(userKey("b")));
+  const [slot, to] = [slotOfName(userKey("a")), layout.membersOf(layout.groupOf(userKey("b")))];
+  await run(client, "GET a");
+  await until("the order is taken", async () =>
+    JSON.stringify(await client.ask("REPLICA", "MOVES", "MOVE", `${slot}`, `${slot}`, ...to)).includes('"OK"'),
+  );
+  await until("the unchanged key is invalidated", async () => String(await nextKeys(target)) === "a");
+  await cluster.stop(4);
+  client.send(["GET", "b"], ["SET", "b", "1"]);
+  await client.untilEnded();
+});
