@@ -49,6 +49,11 @@ export async function getHotKeys() {
   return await (await request("v1/hotkeys")).json();
 }
 
+/** @returns {Promise<import("../services/monitoring/cluster-report.js").ClientsReport>} */
+export async function getClients() {
+  return await (await request("v1/clients")).json();
+}
+
 /**
  * @param {Uint8Array} key
  * @param {number} database

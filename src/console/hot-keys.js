@@ -1,4 +1,4 @@
-/** The most used keys of the whole cluster. Names of keys need the role admin, as the command HOTKEYS does. */
+/** The most used keys of the whole cluster. They need the right to HOTKEYS. */
 import { bytesOf, getHotKeys, RequestError } from "./api.js";
 import { element, find, setText } from "./dom.js";
 import { count, shownName } from "./format.js";
@@ -25,11 +25,11 @@ export class HotKeys {
     find("#hot", HTMLElement).append(this.#note, this.#table.root);
   }
 
-  /** @param {string} role */
-  async refresh(role) {
-    if (role !== "admin") {
+  /** @param {readonly string[]} may */
+  async refresh(may) {
+    if (!may.includes("hotkeys")) {
       this.#table.root.hidden = true;
-      setText(this.#note, "Only users with the role admin see them.");
+      setText(this.#note, "Only users who may run HOTKEYS see them.");
       return;
     }
     try {

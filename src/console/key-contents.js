@@ -1,7 +1,7 @@
 /** The value of a key: the beginning of a string, or the elements of a structure, page by page. */
 import { bytesOf, getContents, RequestError } from "./api.js";
 import { element } from "./dom.js";
-import { bytes, count, plural, visible } from "./format.js";
+import { bytes, count, duration, plural, visible } from "./format.js";
 
 /** @typedef {import("../services/monitoring/cluster-report.js").ContentsReport} Contents */
 /** @typedef {Contents["rows"][number]} Row */
@@ -27,6 +27,21 @@ export async function showContents(key, database, place, from = 0) {
   }
 }
 
+/** Type, size and expiry in a few words. @param {Uint8Array} key @param {number} database */
+export async function factsOf(key, database) {
+  try {
+    const { type, size, rows, expiresAtMs } = await getContents(key, database, 0);
+    const what =
+      type === "string"
+        ? `string, ${bytes(rows[0]?.cells[0]?.bytes ?? 0)}`
+        : `${TYPES[type].name}, ${plural(size, TYPES[type].one, TYPES[type].many)}`;
+    return `${what}, ${expiresAtMs === null ? "never expires" : `expires in ${duration(Math.max(0, expiresAtMs - Date.now()))}`}`;
+  } catch (error) {
+    if (!(error instanceof RequestError)) throw error;
+    return error.status === 404 ? "deleted or expired" : error.message;
+  }
+}
+
 /** @param {Contents} contents @param {number} from @param {(from: number) => void} turn */
 function viewOf(contents, from, turn) {
   const { type, version, expiresAtMs, size, rows } = contents;
@@ -44,19 +59,37 @@ function viewOf(contents, from, turn) {
     return [facts(bytes(cell.bytes)), element("pre", { tabindex: "0" }, textOf(cell))];
   }
   const { name, one, many, columns } = TYPES[type];
-  const head = element("tr", {}, ...columns.map((title) => element("th", { scope: "col" }, title)));
-  const body = rows.map((row) => {
-    const cells = type === "stream" ? entryOf(row) : row.cells.map(textOf);
-    return element("tr", {}, ...cells.map((cell) => element("td", {}, cell)));
-  });
-  const table = element(
-    "table",
-    { "aria-label": `The ${many}` },
-    element("thead", {}, head),
-    element("tbody", {}, ...body),
-  );
+  const body = rows.map((row) => (type === "stream" ? entryOf(row) : row.cells.map(textOf)));
   const pager = size > rows.length ? [pagerOf(contents, from, turn)] : [];
-  return [facts(`a ${name} with ${plural(size, one, many)}`), ...pager, table];
+  return [
+    facts(`a ${name} with ${plural(size, one, many)}`),
+    ...pager,
+    tableOf(many, columns, body),
+    ...groupsOf(contents),
+  ];
+}
+
+/** @param {string} what @param {readonly string[]} columns @param {(Node | string | null)[][]} rows */
+function tableOf(what, columns, rows) {
+  const head = element("tr", {}, ...columns.map((title) => element("th", { scope: "col" }, title)));
+  const body = rows.map((cells) => element("tr", {}, ...cells.map((cell) => element("td", {}, cell))));
+  return element("table", { "aria-label": `The ${what}` }, element("thead", {}, head), element("tbody", {}, ...body));
+}
+
+/** @param {Contents} contents */
+function groupsOf({ groups }) {
+  if (groups === undefined) return [];
+  const rows = groups.first.map(({ name, consumers, pending, lag, lastId }) => [
+    textOf(name),
+    count(consumers),
+    count(pending),
+    lag === null ? "unknown" : count(lag),
+    lastId,
+  ]);
+  const part = groups.total > rows.length ? `; the first ${count(rows.length)} are shown` : "";
+  const note = element("p", { class: "quiet" }, plural(groups.total, "consumer group", "consumer groups") + part);
+  const columns = ["Group", "Consumers", "Pending", "Unread", "Last delivered"];
+  return rows.length === 0 ? [note] : [note, tableOf("consumer groups", columns, rows)];
 }
 
 /** @param {Contents} contents @param {number} from @param {(from: number) => void} turn */

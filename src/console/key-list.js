@@ -2,6 +2,7 @@
 import { bytesOf, getNames, RequestError } from "./api.js";
 import { element, find, setText } from "./dom.js";
 import { count, plural, shownName } from "./format.js";
+import { factsOf } from "./key-contents.js";
 
 /** @typedef {import("../services/monitoring/cluster-report.js").EncodedName} EncodedName */
 /** @typedef {{ pattern: string, database: number, cursor: string | null, unshown: EncodedName[] }} Search */
@@ -17,6 +18,7 @@ export class KeyList {
   #list = element("ul");
   #more = element("button", { type: "button", hidden: "" }, "More");
   #show;
+  #described = Promise.resolve();
   /** A cursor of null: all keys were examined. @type {Search | null} */
   #search = null;
 
@@ -60,7 +62,12 @@ export class KeyList {
   #item(name, database) {
     const button = element("button", { type: "button" }, element("bdi", {}, shownName(name) || "(the empty name)"));
     button.addEventListener("click", () => this.#show(bytesOf(name), database));
-    return element("li", {}, button);
+    const facts = element("span", { class: "quiet" });
+    // One after the other, so that the requests of the rest of the page do not wait.
+    this.#described = this.#described.then(async () => {
+      if (facts.isConnected) setText(facts, await factsOf(bytesOf(name), database));
+    });
+    return element("li", {}, button, facts);
   }
 }
 

@@ -4,6 +4,7 @@
  */
 import { getCluster, request, RequestError } from "./api.js";
 import { Chart } from "./chart.js";
+import { Clients } from "./clients.js";
 import { element, find, setText } from "./dom.js";
 import { latency, rate } from "./format.js";
 import { HotKeys } from "./hot-keys.js";
@@ -50,6 +51,7 @@ find("#repair", HTMLElement).append(repair.root, repair.legend, verify, repairMe
 find("#transactions", HTMLElement).append(transactions.root, transactions.legend);
 const keyList = new KeyList((key, database) => void keyView.show(key, database));
 const keyView = new KeyView((pattern, database) => void keyList.search(pattern, database));
+const clients = new Clients();
 const hotKeys = new HotKeys((key, database) => void keyView.show(key, database));
 
 /** @type {ClusterReport | null} */
@@ -78,7 +80,8 @@ async function poll() {
     lastMs = Date.now();
     show(cluster);
     last = cluster;
-    if (polls++ % HOT_KEYS_EVERY === 0) await hotKeys.refresh(cluster.user.role);
+    if (polls++ % HOT_KEYS_EVERY === 0) await hotKeys.refresh(cluster.user.may);
+    await clients.refresh(cluster.user.may);
   } catch (error) {
     if (!(error instanceof RequestError)) throw error;
     setText(summary, `No news: ${error.message}.`);
@@ -113,7 +116,7 @@ function show(cluster) {
   disks.update(diskRows(cluster));
   repair.update(repairRows(cluster));
   transactions.update(transactionRows(cluster));
-  verify.hidden = cluster.user.role !== "admin";
+  verify.hidden = !cluster.user.may.includes("replica|verify");
 }
 
 let shownProblems = "";

@@ -56,7 +56,7 @@ export function nodeRows({ nodes, user }, loads) {
             duration(report.uptimeMs),
           ];
     const [verb, name] = drained ? ["Use again", `Use ${id} again`] : ["Drain", `Drain ${id}: clients use it last`];
-    const action = user.role === "admin" ? { text: verb, button: name } : "";
+    const action = user.may.includes("replica|drain") ? { text: verb, button: name } : "";
     return {
       id,
       cells: [id, zone, stateOf(node), ...numbers, report?.version ?? "", { text: client, tone: "quiet" }, action],

@@ -11,6 +11,7 @@ import { SLOTS } from "../../map/index.js";
 import { MapError } from "../../node/cluster-map-service.js";
 import { members, slotsServed } from "../state/cluster-view.js";
 import type {
+  ClientsReport,
   ClusterReport,
   ContentsReport,
   HotKeysReport,
@@ -58,6 +59,7 @@ const READING = ["GET", "HEAD"];
 
 const ROUTES: readonly Route[] = [
   { path: "/v1/cluster", methods: READING, run: clusterReport },
+  { path: "/v1/clients", methods: READING, needs: "client|list", run: clientsReport },
   { path: "/v1/hotkeys", methods: READING, needs: "hotkeys", run: hotKeysReport },
   { path: "/v1/scan", methods: READING, run: scanReport },
   { path: CONTENTS_PATH, methods: READING, run: contentsReport },
@@ -127,11 +129,23 @@ async function clusterReport({ context, queries, target, user }: Call): Promise<
     cluster: clusterId,
     node: nodeId,
     atMs: Date.now(),
-    user: { name: user.name, role: user.role },
+    user: {
+      name: user.name,
+      role: user.role,
+      may: ROUTES.flatMap(({ needs }) => needs ?? []).filter((name) => context.users.mayRun(user, name)),
+    },
     slots: { served: slotsServed(context, all, learners), total: SLOTS },
     maxKeyBytes: context.limits.maxKeyBytes,
     nodes,
     problems: problemsOfCluster(nodes, Date.now()),
+  };
+}
+
+async function clientsReport({ context }: Call): Promise<ClientsReport> {
+  const answers = [...(await context.clusterClients.ask({ call: "list" }))].sort(([a], [b]) => a.localeCompare(b));
+  return {
+    total: answers.reduce((sum, [, { total = 0 }]) => sum + total, 0),
+    clients: answers.flatMap(([node, { clients = [] }]) => clients.map((client) => ({ node, ...client }))),
   };
 }
 
@@ -184,7 +198,7 @@ async function plogReport({ context: { limits, service }, queries, target, permi
   return { ...report, read };
 }
 
-async function contentsReport({ context, target, permit }: Call): Promise<ContentsReport> {
+async function contentsReport({ context, target, user, permit }: Call): Promise<ContentsReport> {
   const key = keyOf(target, context.limits.maxKeyBytes, CONTENTS_PATH, databaseIn(target));
   permit(["type", clientBytes(key)], databaseOf(key));
   const from = target.query.get("from") ?? "0";
@@ -196,7 +210,7 @@ async function contentsReport({ context, target, permit }: Call): Promise<Conten
   });
   if (contents === null) throw absent();
   permit([READ_BY[contents.type] ?? "get", clientBytes(key)], databaseOf(key));
-  return contents;
+  return context.users.mayRun(user, "xinfo|groups") ? contents : { ...contents, groups: undefined };
 }
 
 async function verify({ queries }: Call): Promise<object> {

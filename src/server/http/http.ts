@@ -45,6 +45,7 @@ const PATHS = [
   "/readyz?verbose",
   "/metrics",
   "/v1/cluster",
+  "/v1/clients",
   "/v1/hotkeys",
   "/v1/scan",
   "/v1/plog/NAME",

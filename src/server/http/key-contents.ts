@@ -31,6 +31,7 @@ export function contentsOf(keyspace: Keyspace, key: Key, from: number): Contents
     expiresAtMs: keyspace.expiryOf(key) || null,
     size,
     pageRows: PAGE_ROWS,
+    groups: type === "stream" ? groupsOf(new Stream(keyspace.tree(key, type))) : undefined,
     rows: rows.map((row) => ({ cells: row.slice(0, SHOWN_CELLS).map(cellOf), length: row.length })),
   };
 }
@@ -69,4 +70,19 @@ function cellOf(text: string | ByteRanges): ContentsReport["rows"][number]["cell
   const shown =
     typeof text === "string" ? Buffer.from(text.slice(0, SHOWN_BYTES), "latin1") : text.read(0, SHOWN_BYTES);
   return { ...encodeValue(shown), bytes: text.length };
+}
+
+function groupsOf(stream: Stream): ContentsReport["groups"] {
+  const all = stream.groups();
+  const first = all.slice(0, PAGE_ROWS).map((group) => {
+    const lag = stream.lagOf(group.position);
+    return {
+      name: cellOf(group.name),
+      consumers: group.consumers().length,
+      pending: group.countPending(),
+      lag: lag === null ? null : Number(lag),
+      lastId: idText(group.position.lastId),
+    };
+  });
+  return { total: all.length, first };
 }

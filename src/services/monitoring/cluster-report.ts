@@ -197,7 +197,8 @@ export interface ClusterReport {
   /** The node that answered the request. */
   readonly node: string;
   readonly atMs: number;
-  readonly user: { readonly name: string; readonly role: string };
+  /** `may`: those of its commands that routes for operators need. */
+  readonly user: { readonly name: string; readonly role: string; readonly may: readonly string[] };
   /** `served`: the hash slots whose group has a majority, as the answering node sees it. `total`: all slots. */
   readonly slots: { readonly served: number; readonly total: number };
   /** The longest name that a key may have. */
@@ -218,6 +219,16 @@ export interface ScanReport {
   readonly keys: readonly EncodedName[];
   /** For the next request, "0" = this was the last page. */
   readonly cursor: string;
+}
+
+/** GET /v1/clients. */
+export interface ClientsReport {
+  readonly total: number;
+  /** The oldest ones of each node. `user` is null before the login. */
+  readonly clients: readonly Readonly<
+    Record<"node" | "address" | "name" | "library" | "command", string> &
+      Record<"id" | "database" | "ageMs" | "idleMs", number> & { user: string | null }
+  >[];
 }
 
 /** GET /v1/hotkeys. */
@@ -258,9 +269,20 @@ export interface ContentsReport {
   /** The number of all rows, and that of a full page. */
   readonly size: number;
   readonly pageRows: number;
+  /** Of a stream, if the user may run XINFO GROUPS. */
+  readonly groups?: { readonly total: number; readonly first: readonly StreamGroupReport[] } | undefined;
   /** `length` and `bytes` give the whole size of a row or cell that is cut. */
   readonly rows: readonly {
     readonly cells: readonly (EncodedName & { readonly bytes: number })[];
     readonly length: number;
   }[];
+}
+
+interface StreamGroupReport {
+  readonly name: EncodedName & { readonly bytes: number };
+  readonly consumers: number;
+  readonly pending: number;
+  /** The entries that the group has not read; null = unknown. */
+  readonly lag: number | null;
+  readonly lastId: string;
 }

@@ -141,6 +141,39 @@ describe.skipIf(!hasChromium)(`the console in a browser${NO_CHROMIUM}`, () => {
     expect(page.complaints).toEqual([]);
   });
 
+  it("shows the facts of keys, the groups of a stream and the clients, as far as the rules allow", async () => {
+    const { servers, connect } = await startNodes();
+    const client = connect(1);
+    const commands = [
+      "CLIENT SETNAME <b>worker",
+      "SET a:text hello EX 600",
+      "SET hidden v",
+      "XADD a:jobs 1 f v",
+      "XADD a:jobs 2 f v",
+    ];
+    commands.push(
+      "XGROUP CREATE a:jobs <b>mail 0",
+      "XREADGROUP GROUP <b>mail c COUNT 1 STREAMS a:jobs >",
+      "ACL SETUSER default resetkeys ~a:*",
+    );
+    for (const command of commands) await client.must(...command.split(" "));
+    const page = await browser.openPage();
+    await page.open(`http://127.0.0.1:${servers[0]?.http?.port}/`);
+    await page.shows("<b>worker", "#clients");
+    await page.value("document.querySelector('#keys form').requestSubmit()");
+    for (const text of ["2 keys match.", "stream, 2 entries, never expires", "string, 5 B, expires in"])
+      await page.shows(text, "#keys");
+    await page.value("document.querySelector('#keys li button').click()");
+    await page.shows("Show the value", "#key-result");
+    await page.value("document.querySelector('#key-result button').click()");
+    await page.shows("1 consumer group", "#key-result");
+    expect(await page.text("#key-result")).toMatch(/<b>mail\s+1\s+1\s+1\s+1-0/);
+    expect(await page.value("document.querySelectorAll('main b').length")).toBe(0);
+    expect(page.complaints).toEqual([]);
+    await client.must("ACL", "SETUSER", "default", "-client|list");
+    await page.shows("Only users who may run CLIENT LIST", "#clients");
+  });
+
   it("is used by keyboard, and shows names and values with markup as text", async () => {
     const { servers, connect } = await startNodes();
     const name = "<img src=x onerror=alert(1)>";
