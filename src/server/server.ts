@@ -140,13 +140,10 @@ export async function startServer(
 
 /** Ends the recovery once the stored users are known. Returns the function that ends the node's services. */
 async function attachWithSettings(context: ServerContext, replica: OpenNode, log: Logger): Promise<() => void> {
-  const { users, clients, feed, sharedScripts, pause, tracking } = context;
+  const { users, feed, sharedScripts, pause, tracking } = context;
   const services = connectNode(context, replica, log);
   const host = { ...services, service: replica.service, notes: replica.notes };
   await Promise.all([users.open(host), pause.open(host)]);
-  // Until now, "default" seemed to need no password.
-  if (users.initial === null)
-    for (const client of clients) if (client.user?.name === "default" && client.user.entry === null) client.destroy();
   context.node = services;
   services.executor.unpack = guestCalls(context);
   return () => {

@@ -58,8 +58,13 @@ export class Users {
 
   /** Resolves when the stored users are known. */
   open(host: SettingHost): Promise<void> {
-    this.#setting = new SharedSetting("users", storedShape, host, (stored) => {
+    this.#setting = new SharedSetting("users", storedShape, host, (stored, isLate) => {
+      const wasOpen = this.initial !== null;
       this.#stored = stored;
+      this.#rebuild();
+      if (!isLate || !wasOpen || this.initial !== null) return;
+      // The connections that came in without a password should not have.
+      this.#all.delete("default");
       this.#rebuild();
     });
     return this.#setting.open();

@@ -38,11 +38,14 @@ interface Copy<Value> {
   readonly value?: Value | undefined;
 }
 
+/** `isLate`: the node was out of touch, so it may have served with an outdated value. */
+type Listener<Value> = (value: Value, isLate: boolean) => void;
+
 export class SharedSetting<Value extends object> {
   readonly #name: CallKind;
   readonly #shape: z.ZodType<Copy<Value>>;
   readonly #host: SettingHost;
-  readonly #onChange: (value: Value) => void;
+  readonly #onChange: Listener<Value>;
   #copy: Copy<Value> = { generation: 0 };
   /** The generation that each node has reported since it was last out of reach. */
   readonly #known = new Map<string, number>();
@@ -52,7 +55,7 @@ export class SharedSetting<Value extends object> {
   #timer: TimerHandle | null = null;
   #isClosed = false;
 
-  constructor(name: CallKind, shape: z.ZodType<Value>, host: SettingHost, onChange: (value: Value) => void) {
+  constructor(name: CallKind, shape: z.ZodType<Value>, host: SettingHost, onChange: Listener<Value>) {
     this.#name = name;
     this.#shape = z.object({ generation: z.int().min(0), value: shape.optional() });
     this.#host = host;
@@ -66,7 +69,7 @@ export class SharedSetting<Value extends object> {
       notes ? notes.read(this.#name, resolve) : resolve(null),
     );
     this.#copy = (note && decodeMessage(this.#shape, note)) ?? this.#copy;
-    if (this.#copy.value !== undefined) this.#onChange(this.#copy.value);
+    if (this.#copy.value !== undefined) this.#onChange(this.#copy.value, true);
     calls.serve(this.#name, this.#shape, async (copy) => {
       this.#adopt(copy);
       await this.#saved;
@@ -121,7 +124,7 @@ export class SharedSetting<Value extends object> {
       if (outcome.status === "unknown") return `UNKNOWN ${outcome.message}`;
       if (outcome.status === "not-applied") return `${outcome.code} ${outcome.message}`;
       if (outcome.status === "ok") {
-        this.#adopt(copy);
+        this.#adopt(copy, false);
         return null;
       }
       if (outcome.reason === "too-large")
@@ -130,10 +133,10 @@ export class SharedSetting<Value extends object> {
     return "BUSY other changes came first; try again";
   }
 
-  #adopt(copy: Copy<Value> | null): void {
+  #adopt(copy: Copy<Value> | null, isLate = 2 * this.#known.size < this.#host.others().length): void {
     if (copy?.value === undefined || copy.generation <= this.#copy.generation || this.#isClosed) return;
     this.#copy = copy;
-    this.#onChange(copy.value);
+    this.#onChange(copy.value, isLate);
     this.#saved = this.#saved.then(() => this.#save());
   }
 
@@ -161,9 +164,9 @@ export class SharedSetting<Value extends object> {
         const bytes = answers.get(node);
         // A node inside a program answers with no bytes. So does one that starts, which then asks by itself.
         const answer = bytes === undefined ? null : (decodeMessage(this.#shape, bytes) ?? copy);
+        this.#adopt(answer);
         if (answer !== null) this.#known.set(node, answer.generation);
         this.#asked.delete(node);
-        this.#adopt(answer);
         resolve();
       });
     });

@@ -58,7 +58,11 @@ it("concurrent changes all count, reach a node that was down, and hold without a
   await cluster.open(1);
   await refuses(cluster.connect(1), "PING", /^NOAUTH/);
   await connected(cluster, 1, LOGIN, "PING");
+  await cluster.stop(1);
   await cluster.open(2);
+  const early = await connected(cluster, 2, "PING");
+  await cluster.open(1);
+  await early.untilEnded();
   await until("the node has the change", async () => JSON.stringify(await cluster.ask(2, "PING")).includes("NOAUTH"));
 });
 
