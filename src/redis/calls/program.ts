@@ -42,7 +42,7 @@ export interface PortableCall<Part = PortablePart> {
 
 /** A part as the thread gets it. It plans commands again, because plans contain functions. */
 export type PortablePart =
-  | { readonly words: readonly string[]; readonly database: number }
+  | { readonly words: readonly string[]; readonly database: number; readonly visibleKeys?: readonly string[] }
   | { readonly script: ScriptCall }
   | { readonly error: string };
 

@@ -109,7 +109,8 @@ export function listCall(request: ListRequest): CallPlan {
     else if (request.kind === "count") out.integer(lists.count(request.filter));
     else writeKey(out, randomKey(keyspace, request.filter));
   };
-  return { kind: "call", keys: [], run, blocking: null, usesAnyKey: true };
+  const visibleKeys = "filter" in request ? request.filter.visible : undefined;
+  return { kind: "call", keys: [], run, blocking: null, usesAnyKey: true, visibleKeys };
 }
 
 const ALL_SHARDS = "request_policy:all_shards";

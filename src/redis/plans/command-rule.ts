@@ -64,7 +64,7 @@ function categoriesOf({ flags, group, categories, handler, reach }: Row): readon
   else if (flags.includes("write") && reach?.startsWith("database") === true) held.add("@keyspace");
   const ofGroup = `@${group.replace("-", "")}`;
   if (OF_DATA.includes(ofGroup) && handler !== null) held.add(ofGroup);
-  if (group === "generic" && handler !== null) held.add("@keyspace");
+  if (group === "generic" && handler !== null && !OF_DATA.some((one) => held.has(one))) held.add("@keyspace");
   if (flags.includes("pubsub")) held.add("@pubsub");
   if (flags.includes("blocking")) held.add("@blocking");
   if (group === "transactions") held.add("@transaction");

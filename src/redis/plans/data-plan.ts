@@ -99,6 +99,8 @@ export interface CallPlan {
   readonly blocking: Blocking | null;
   /** The run may read other keys than `keys`, so it keeps its place among all commands of its connection. */
   readonly usesAnyKey?: boolean;
+  /** Of its client, if it lists keys. Another thread or node needs them to plan the command again. */
+  readonly visibleKeys?: DatabaseOwner["visibleKeys"];
 }
 
 export interface Blocking {

@@ -32,3 +32,10 @@ export function writeData(out: ReplyWriter, data: ReplyData, strings: "text" | "
     }
   }
 }
+
+export function setOf(texts: readonly string[]): ReplyData {
+  return (out) => {
+    out.set(texts.length);
+    for (const text of texts) out.text(text);
+  };
+}

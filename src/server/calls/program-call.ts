@@ -155,7 +155,10 @@ function keysOfAll(plans: readonly ProgramPlan[]): readonly Key[] {
 
 function portablePart(part: Part): PortablePart {
   assert(!("missing" in part), "scripts are looked up before their call");
-  return "plan" in part ? { words: wordsFrom(part.args, 0), database: part.database } : part;
+  if (!("plan" in part)) return part;
+  const { plan, args, database } = part;
+  const [words, visibleKeys] = [wordsFrom(args, 0), plan.kind === "call" ? plan.visibleKeys : undefined];
+  return visibleKeys === undefined ? { words, database } : { words, database, visibleKeys };
 }
 
 function applyTrace(trace: ScriptTrace, server: ServerContext): void {

@@ -6,7 +6,7 @@ import { cString, digitsAt, NOT_INTEGER, wordsFrom, wrongArity } from "../../red
 import { ADMIN, ANY_TIME, FILTERED, flags, help } from "../../redis/plans/command-entry.js";
 import { CATEGORIES } from "../../redis/plans/command-rule.js";
 import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
-import { type ReplyData, writeData } from "../../redis/plans/reply-data.js";
+import { type ReplyData, setOf, writeData } from "../../redis/plans/reply-data.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import { type Arguments, TextArguments } from "../../redis/resp/stored-arguments.js";
 import { awaiting, type Handler, keylessEntries, OK, type Plan, reply, serverEntries } from "../calls/plan.js";
@@ -79,7 +79,7 @@ const getUser: Handler = (args, _client, { users }) => {
   // Some clients find the fields by their positions.
   const { databases, ...usual } = root ?? {};
   return data({
-    flags: flagsOf(rules),
+    flags: setOf(flagsOf(rules)),
     passwords: rules.passwords ?? [],
     ...usual,
     selectors,

@@ -2,7 +2,7 @@
 import { digitsAt, NOT_INTEGER, SYNTAX_ERROR } from "../../redis/plans/arguments.js";
 import { FILTERED, flags } from "../../redis/plans/command-entry.js";
 import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
-import { writeData } from "../../redis/plans/reply-data.js";
+import { setOf, writeData } from "../../redis/plans/reply-data.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import { awaiting, change, type Handler, keylessEntries, reply, type ServerState } from "../calls/plan.js";
@@ -57,7 +57,7 @@ function optionsOf(
   if (second !== undefined)
     return mode === "bcast"
       ? "ERR OPTIN and OPTOUT are not compatible with BCAST"
-      : "ERR You can't use both OPTIN and OPTOUT";
+      : "ERR You can't specify both OPTIN mode and OPTOUT mode";
   if (old.mode !== mode && ![old.mode, mode].includes("default"))
     return `ERR You can't switch OPTIN/OPTOUT mode ${RE_ENABLE}`;
   const all = [...old.prefixes, ...(mode === "bcast" && prefixes.length === 0 ? [""] : prefixes)];
@@ -152,11 +152,7 @@ const trackingInfo: Handler = (_args, client) =>
       isNoLoop && "noloop",
       tracker?.isRedirectBroken === true && "broken_redirect",
     ].filter((word) => word !== false);
-    const writeFlags = (): void => {
-      out.set(words.length);
-      for (const word of words) out.text(word);
-    };
-    writeData(out, { flags: writeFlags, redirect: redirectOf(client), prefixes: prefixes.toSorted() }, "latin1");
+    writeData(out, { flags: setOf(words), redirect: redirectOf(client), prefixes: prefixes.toSorted() }, "latin1");
   });
 
 export const TRACKING_ENTRIES = keylessEntries("connection", flags("noscript", "loading", "stale"), [

@@ -26,7 +26,8 @@ const PATHS: Readonly<Record<string, (words: Words) => readonly Words[]>> = {
   pipeline: (words) => [["GET", "own:a"], ["GET", "own:b"], words],
   transaction: (words) => [["MULTI"], words, ["EXEC"]],
   script: (words) => [script(words)],
-  "script in a transaction": (words) => [["MULTI"], script(words), ["EXEC"]],
+  // With a script, the plain command is planned again in another thread, and often at another node.
+  "transaction with a script": (words) => [["MULTI"], script(words), words, ["EXEC"]],
 };
 
 function formsOf({ spec: { name, arity } }: Command): readonly Words[] {
@@ -94,6 +95,7 @@ it("a user with one prefix stays inside it", { tags: "slow" }, async () => {
       });
     }
   }
+  expect(cluster.node(0).service.stats().callsSent, "calls that ran at other nodes").toBeGreaterThan(100);
   expect(refusals).toBeGreaterThan(1000);
 
   for (const [prefix, statuses] of [
