@@ -50,6 +50,8 @@ const PAGE_BYTES_BESIDE = 1 << 20;
 const MAX_LARGE_CLAIMS = 256;
 /** A run on the event loop may compute as long as the reading of this many elements takes (C43). */
 const MAX_WORK = 2 ** 16;
+/** Longer runs may keep finding misses for this many times as long. */
+const LONG_RUN_PATIENCE = 10;
 
 export const LATE: Refusal = {
   status: "not-applied",
@@ -242,7 +244,8 @@ export class Attempt {
       jobs.find(({ call }) => call.needsThread === true)?.call.thread ?? (this.#isOverworked ? spare : undefined);
     const tasks: TaskInput = {
       done: this.#tasks?.done ?? [],
-      longElements: jobs.some((job) => job.prefersTasks) ? 0 : pages.limits.longElements,
+      longElements: pages.limits.longElements,
+      prefersTasks: jobs.some((job) => job.prefersTasks),
       maxWork: thread === undefined && spare !== undefined ? MAX_WORK : Infinity,
     };
     const stopsAtMiss = jobs.some((job) => job.stopsAtMiss);
@@ -301,8 +304,9 @@ export class Attempt {
       return;
     }
     const { clock, requestTicks } = this.#parts;
-    const loadingTicks = LOADING_TIMEOUTS * requestTicks + run.usedKeys.length * STEP_MS_PER_KEY;
     this.#isOverworked ||= run.tasks?.isOverworked === true;
+    const timeouts = LOADING_TIMEOUTS * (this.#isOverworked ? LONG_RUN_PATIENCE : 1);
+    const loadingTicks = timeouts * requestTicks + run.usedKeys.length * STEP_MS_PER_KEY;
     if (run.missedKeys.length === 0 && !run.isVoid) this.#decide(run);
     else if (run.tasks?.missed) this.#openTasks().perform(run.tasks.missed, run.tasks.used, run.usedKeys, this.#nowMs);
     else if (this.#runs > 1 && clock.tick() - this.#sinceTick > loadingTicks) this.#end(() => LATE);

@@ -216,6 +216,7 @@ export class Workspace implements Keyspace {
       return (kind === null || kind === "string" ? Tree.open(null, this.#parts.pages) : this.tree(key, kind)).image();
     });
     const draft = target && this.#use(target.key);
+    if (this.#readBytes > this.limits.bytes) throw tooManyBytes(this.limits);
     // An order must rest on no guess, and its pages name the stamp of their owner (C15).
     if (this.isVoid || this.missedKeys.length > 0) this.#miss();
     const origin = draft?.base === undefined ? null : { owner: draft.key, base: draft.base.stamp };
@@ -225,6 +226,7 @@ export class Workspace implements Keyspace {
       draft?.adopt(target.kind, written, this.#pagesOf(target.key));
       this.usesStamps = true;
     }
+    if (result instanceof Uint8Array) this.#readBytes += result.length;
     // The order has the name of this task.
     return result as Result;
   }

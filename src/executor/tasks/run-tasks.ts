@@ -3,12 +3,18 @@ import { isDeepStrictEqual } from "node:util";
 import type { Key } from "../../base/key.js";
 import type { DoneTask, TaskOrder } from "../../values/tasks/task.js";
 
+/** Each task repeats the run. Further jobs run in place, within the limits of a call. */
+const MAX_TASKS = 256;
+const MAX_SHORT_TASKS = 8;
+
 /** Plain data, like the report. */
 export interface TaskInput {
   /** In the order in which earlier runs have asked for them. */
   readonly done: readonly DoneTask[];
   /** A job on more elements is a task. */
   readonly longElements: number;
+  /** The first jobs are tasks even if they are short. */
+  readonly prefersTasks?: boolean;
   /** A command or transaction that computes more ends the run. */
   readonly maxWork: number;
 }
@@ -36,8 +42,10 @@ export class RunTasks {
   }
 
   isLong(elements: number): boolean {
-    if (this.#input === undefined || elements <= 0) return false;
-    if (elements > this.#input.longElements) return true;
+    const used = this.report?.used ?? 0;
+    if (this.#input === undefined || elements <= 0 || used >= MAX_TASKS) return false;
+    if (elements > this.#input.longElements || (this.#input.prefersTasks === true && used < MAX_SHORT_TASKS))
+      return true;
     this.#report().hasShortJobs = true;
     return false;
   }

@@ -82,6 +82,13 @@ export class Changes {
     return builder.finish();
   }
 
+  /** The keys ascend. */
+  static adding(elements: readonly (readonly [key: string, value: string])[]): Changes {
+    const builder = new Builder();
+    for (const [key, value] of elements) builder.push(key, 1, value);
+    return builder.finish();
+  }
+
   /** Joins lists whose keys ascend from one list to the next. */
   static concat(lists: readonly Changes[]): Changes {
     const builder = new Builder();

@@ -177,6 +177,15 @@ export class Tree {
     this.#change(key, undefined, value);
   }
 
+  /** A faster `add` for many elements whose keys ascend. */
+  addSorted(elements: readonly Element[]): void {
+    for (const [key, value] of elements) this.#measure(key, value);
+    this.#pending();
+    this.#addNewest(Changes.adding(elements));
+    this.#size += elements.length;
+    this.#changes += elements.length;
+  }
+
   /** Returns the old value. */
   delete(key: string): string | undefined {
     const old = this.get(key);
@@ -287,15 +296,17 @@ export class Tree {
     return null;
   }
 
+  #measure(key: string, value: string): void {
+    this.#changedBytes += key.length + value.length;
+    this.#longestKey = Math.max(this.#longestKey, key.length);
+    this.#longestElement = Math.max(this.#longestElement, key.length + value.length);
+  }
+
   #change(key: string, old: string | undefined, value: string | undefined): void {
     this.#pages.spend?.(RANDOM_WORK);
-    this.#changedBytes += key.length + (value?.length ?? 0);
-    let own: Delta = -1;
-    if (value !== undefined) {
-      own = old === undefined ? 1 : 0;
-      this.#longestKey = Math.max(this.#longestKey, key.length);
-      this.#longestElement = Math.max(this.#longestElement, key.length + value.length);
-    }
+    const own: Delta = value === undefined ? -1 : old === undefined ? 1 : 0;
+    if (value === undefined) this.#changedBytes += key.length;
+    else this.#measure(key, value);
     if (old !== undefined && key.length + old.length > LARGE_ELEMENT_BYTES) (this.#urgent ??= new Set()).add(key);
     this.#unsorted ??= new Map();
     const earlier = this.#unsorted.get(key);
@@ -308,15 +319,18 @@ export class Tree {
 
   /** All changes above the root as sorted lists, newest first. */
   #pending(): readonly Changes[] {
-    if (this.#unsorted === null) return this.#sorted;
-    let newest = Changes.sorted(this.#unsorted);
+    if (this.#unsorted !== null) this.#addNewest(Changes.sorted(this.#unsorted));
     this.#unsorted = null;
+    return this.#sorted;
+  }
+
+  #addNewest(changes: Changes): void {
+    let newest = changes;
     while (this.#sorted[0] !== undefined && this.#sorted[0].length <= 2 * newest.length) {
       newest = this.#sorted[0].merge(newest);
       this.#sorted.shift();
     }
     this.#sorted.unshift(newest);
-    return this.#sorted;
   }
 
   #below(parent: TreeNode, child: Child): TreeNode {

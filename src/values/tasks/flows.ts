@@ -8,6 +8,9 @@ type Keyed = readonly [key: string, value: unknown];
 /** Sorted runs of this many bytes for each of `longElements`. Further runs go to the disks. */
 const RUN_BYTES = 16;
 const MAX_RUNS_IN_MEMORY = 256;
+/** Flows that hardly overlap give few items in a round of a merge. Several such rounds share a step. */
+const SMALL_BATCH = 512;
+const ROUNDS_PER_STEP = 16;
 
 export function* mapped<From, To>(flow: Flow<From>, map: (item: From) => To): Flow<To> {
   for (const batch of flow) yield batch.map(map);
@@ -30,7 +33,8 @@ export function* sliced<Item>(flow: Flow<Item>, from: number, to: number): Flow<
 /** Merges flows whose keys ascend strictly. Items with equal keys come in one batch, in the order of their flows. */
 export function* merged<Item extends Keyed>(flows: readonly Flow<Item>[]): Flow<Item> {
   let heads = flows.map((flow) => ({ flow, items: [] as Item[], enough: 1, isDone: false }));
-  while (heads.length > 0) {
+  const batch: Item[] = [];
+  for (let rounds = 1; heads.length > 0; rounds++) {
     let bound: string | undefined;
     for (const head of heads) {
       // All flows are refilled early, because the shortest reach bounds each round.
@@ -43,13 +47,13 @@ export function* merged<Item extends Keyed>(flows: readonly Flow<Item>[]): Flow<
       const last = head.items.at(-1)?.[0];
       if (last !== undefined && (bound === undefined || last < bound)) bound = last;
     }
-    const batch: Item[] = [];
     for (const { items } of heads) {
       const beyond = items.findIndex(([key]) => key > (bound ?? ""));
       if (beyond !== 0) for (const item of items.splice(0, beyond < 0 ? items.length : beyond)) batch.push(item);
     }
     heads = heads.filter(({ items, isDone }) => items.length > 0 || !isDone);
-    yield batch.sort((a, b) => (a[0] < b[0] ? -1 : Number(a[0] !== b[0])));
+    if (heads.length > 0 && batch.length < SMALL_BATCH && rounds % ROUNDS_PER_STEP !== 0) continue;
+    yield batch.splice(0).sort((a, b) => (a[0] < b[0] ? -1 : Number(a[0] !== b[0])));
   }
 }
 

@@ -11,6 +11,8 @@ import { type Flow, PAUSE, type Steps, type Work } from "./work.js";
 /** Half-open ranks. */
 type Span = readonly [from: number, to: number];
 
+/** The removal of a member can rewrite a leaf, and counts as a job on this many elements. */
+const REMOVAL_WEIGHT = 4;
 /** A search looks at this many elements in the time of one change. */
 const LOOKS_PER_CHANGE = 8;
 
@@ -47,7 +49,8 @@ const REMOVE_RANKS = defineTask("remove ranks", (work, [from, to]: Span) => {
 export function removeRanks(keyspace: Keyspace, key: Key, [from, to]: Span): void {
   const set = new SortedSet(keyspace.tree(key, "zset"));
   if (to - from === set.size) keyspace.delete(key);
-  else if (keyspace.isLong(to - from)) keyspace.perform(REMOVE_RANKS, [from, to], [key], { key, kind: "zset" });
+  else if (keyspace.isLong(REMOVAL_WEIGHT * (to - from)))
+    keyspace.perform(REMOVE_RANKS, [from, to], [key], { key, kind: "zset" });
   else set.deleteRange(from, to);
 }
 

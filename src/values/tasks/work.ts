@@ -104,10 +104,10 @@ export class TreeWriter {
     this.tree = tree;
   }
 
-  /** The keys must be new. */
+  /** The keys must be new, and ascend. */
   *add(elements: Flow<Element>): Steps {
     for (const batch of elements) {
-      for (const [key, value] of batch) this.tree.add(key, value);
+      this.tree.addSorted(batch);
       yield* this.pause();
     }
   }

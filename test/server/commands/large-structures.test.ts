@@ -52,7 +52,7 @@ describe("on structures of several hundred pages", () => {
     ["LPOS list none", []],
     ["SRANDMEMBER set 500", []],
     ["ZINTERCARD 2 set zset", []],
-    ["ZREMRANGEBYRANK names 100 3100", []],
+    ["ZREMRANGEBYRANK names 100 2100", []],
     ["HMGET hash", some],
     ["SREM set", some],
     ["ZADD zset", some.flatMap((member) => ["1", member])],

@@ -42,7 +42,12 @@ const STRUCTURES = [
     "ZRANGESTORE z z n n",
     "ZRANGESTORE z z inf n BYSCORE REV LIMIT d n",
   ],
-  ...["SUNIONSTORE|SINTERSTORE|SDIFFSTORE s s s", "SUNIONSTORE|SDIFFSTORE s s s s|z", "ZDIFFSTORE z 3 z|s z s"],
+  ...[
+    "SUNIONSTORE|SINTERSTORE|SDIFFSTORE s s s",
+    "SUNIONSTORE|SDIFFSTORE s s s s|z",
+    "ZDIFFSTORE z 3 z|s z s",
+    "ZINTERCARD 2 z s LIMIT 0|9",
+  ],
   "ZUNIONSTORE|ZINTERSTORE z 3 z s z WEIGHTS 0.1 n|inf d AGGREGATE SUM|MIN|MAX",
   ...[
     "SORT l|s ASC|DESC LIMIT d n STORE l",
@@ -102,7 +107,7 @@ function contentOf(local: LocalCommands, key: string): string {
 }
 
 it.each([
-  ["structures", STRUCTURES, 7],
+  ["structures", STRUCTURES, 8],
   ["strings", STRINGS, 4],
 ])(`%s behave the same with tiny limits (PLOGDB_SEED=${SEED})`, (_, forms, kindsOfTasks) => {
   const random = new Random(SEED);
@@ -119,4 +124,11 @@ it.each([
   }
   expect(new Set(tiny.tasks).size).toBe(kindsOfTasks);
   expect(plain.tasks).toEqual([]);
+});
+
+it("a call has a bounded number of tasks, and does further jobs in place", () => {
+  const local = new LocalCommands({ longElements: 1 });
+  local.run("RPUSH", "k0", "a", "b");
+  local.raw(...Array.from({ length: 260 }, (_, at) => ["RENAME", `k${at % 2}`, `k${1 - (at % 2)}`]));
+  expect([local.tasks.length, local.run("LRANGE", "k0", 0, -1)]).toEqual([256, ["a", "b"]]);
 });

@@ -19,7 +19,7 @@ import { byScore, writePairs, writeSet } from "./shapes.js";
 import { storeScored } from "./sorted-sets.js";
 import * as is from "../../plans/traits.js";
 import { command, NO_NUMKEYS, refuse, run, SYNTAX, type Words } from "../../plans/words.js";
-import { type Operator, STORE_COMBINATION, workOf } from "./algebra-task.js";
+import { COUNT_COMMON, type Formula, type Operator, STORE_COMBINATION, workOf } from "./algebra-task.js";
 import { SortedSet } from "../../../values/structures/sorted-set.js";
 
 type Result = "reply" | "store";
@@ -36,6 +36,18 @@ function anySetsAt(keyspace: Keyspace, keys: readonly Key[]): Operand[] {
 
 const COMBINATIONS: Readonly<Record<Operator, Combination>> = { union, intersection, difference };
 
+function described(operands: readonly Operand[]): Formula["operands"] {
+  return operands.map(({ source, weight }) => ({ isSet: !(source instanceof SortedSet), size: source.size, weight }));
+}
+
+/** With a limit the count usually ends early. */
+function sizeOfCommon(keyspace: Keyspace, keys: readonly Key[], given: readonly Operand[], limit: number): number {
+  const operands = described(given);
+  const most = limit === 0 ? Infinity : limit;
+  if (!keyspace.isLong(Math.min(most, workOf("intersection", operands)))) return countCommon(given, limit);
+  return Math.min(most, keyspace.perform(COUNT_COMMON, operands, keys));
+}
+
 /** Stores the result by a task and returns its size. Null: the job is short. */
 function storeIfLong(
   keyspace: Keyspace,
@@ -45,20 +57,8 @@ function storeIfLong(
   { operands: given, aggregate }: Omit<Options, "withScores">,
   type: typeof SET | typeof ZSET,
 ): number | null {
-  if (
-    !keyspace.isLong(
-      workOf(
-        operator,
-        given.map(({ source }) => source.size),
-      ),
-    )
-  )
-    return null;
-  const operands = given.map(({ source, weight }) => ({
-    isSet: !(source instanceof SortedSet),
-    size: source.size,
-    weight,
-  }));
+  const operands = described(given);
+  if (!keyspace.isLong(workOf(operator, operands))) return null;
   const formula = { operator, aggregate, operands, storesSet: type === SET };
   return type.storeBy(keyspace, words.key(1), words.option(0), STORE_COMBINATION, formula, keys);
 }
@@ -94,7 +94,7 @@ const sintercard = command((words) => {
   const end = 2 + words.atLeast(1, 1, NO_NUMKEYS);
   if (end > words.length) refuse("ERR Number of keys can't be greater than number of args");
   const [keys, limit] = [words.keys(2, end), limitFrom(words, end)];
-  return run(keys, (keyspace, out) => out.integer(countCommon(setsAt(keyspace, keys), limit)));
+  return run(keys, (keyspace, out) => out.integer(sizeOfCommon(keyspace, keys, setsAt(keyspace, keys), limit)));
 });
 
 function inputKeys(words: Words, countAt: number): Key[] {
@@ -106,7 +106,7 @@ function inputKeys(words: Words, countAt: number): Key[] {
 const zintercard = command((words) => {
   const keys = inputKeys(words, 1);
   return run(keys, (keyspace, out) =>
-    out.integer(countCommon(anySetsAt(keyspace, keys), limitFrom(words, 2 + keys.length))),
+    out.integer(sizeOfCommon(keyspace, keys, anySetsAt(keyspace, keys), limitFrom(words, 2 + keys.length))),
   );
 });
 

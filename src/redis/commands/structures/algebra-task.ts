@@ -1,5 +1,5 @@
 /**
- * Stores a union, an intersection or a difference of any size, with the same result as algebra.ts. Sets and sorted sets
+ * Stores or counts a union, an intersection or a difference of any size, with the same result as algebra.ts. Sets and sorted sets
  * have their members in the order of the same hash, so the operands are merged as they are read.
  */
 import { Hash } from "../../../values/structures/hash.js";
@@ -12,7 +12,7 @@ import { type Aggregate, AGGREGATES, defined } from "./algebra.js";
 
 export type Operator = "union" | "intersection" | "difference";
 
-interface Formula {
+export interface Formula {
   readonly operator: Operator;
   readonly aggregate: keyof typeof AGGREGATES;
   /** One for each source. */
@@ -28,7 +28,8 @@ type Join = (total: number, score: number | undefined) => number | undefined;
 const SCATTERED_LOOKUPS = 64;
 
 /** The number of members that the combination reads or looks up. */
-export function workOf(operator: Operator, sizes: readonly number[]): number {
+export function workOf(operator: Operator, operands: Formula["operands"]): number {
+  const sizes = operands.map(({ size }) => size);
   const most = { union: Infinity, intersection: sizes.reduce((a, b) => Math.min(a, b)), difference: sizes[0] ?? 0 };
   return sizes.reduce((sum, size) => sum + Math.min(size, most[operator]), 0);
 }
@@ -123,7 +124,7 @@ function* writeSet(writer: TreeWriter, members: Flow<Hashed>): Steps {
 
 function* writeSortedSet(writer: TreeWriter, members: Flow<Hashed>, byScore: Sorter): Steps {
   for (const batch of mapped(members, memberElement)) {
-    for (const [key, value] of batch) writer.tree.add(key, value);
+    writer.tree.addSorted(batch);
     yield* writer.pause();
     yield* byScore.add(batch.map(twinOf));
   }
@@ -135,4 +136,13 @@ export const STORE_COMBINATION = defineTask("store a combination", (work, formul
   return work.create((writer) =>
     formula.storesSet ? writeSet(writer, members) : writeSortedSet(writer, members, new Sorter(work)),
   );
+});
+
+export const COUNT_COMMON = defineTask("count common members", function* (work, operands: Formula["operands"]) {
+  let count = 0;
+  for (const batch of combined(work, { operator: "intersection", aggregate: "sum", operands, storesSet: false })) {
+    count += batch.length;
+    yield PAUSE;
+  }
+  return count;
 });
