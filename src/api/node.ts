@@ -281,7 +281,8 @@ export class PlogNode {
   }
 
   /**
-   * Appends to the value and returns the new length.
+   * Appends to the value and returns the new length. It can grow to 512 MiB. Beyond `storage.maxValue`, or after a
+   * Redis client has changed a part of a long value, await the call before the next write of the key.
    *
    * @example
    * ```js

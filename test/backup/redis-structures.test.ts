@@ -10,7 +10,7 @@ import { hasRedis } from "../support/redis-server.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 import { contentsOf, fillWithAllTypes } from "./contents.js";
 import { Printed, TestCluster } from "./nodes.js";
-import { RELEASES, run, startRedis } from "./redis-servers.js";
+import { RELEASES, run, startRedis, untilInfo } from "./redis-servers.js";
 import { TYPES } from "../../src/redis/rdb/types.js";
 
 const LOGGED = ["--appendonly", "yes", "--appendfsync", "no"];
@@ -41,6 +41,11 @@ describe.each(RELEASES)("the structures of $name", ({ program }) => {
     for (const to of [address, join(dir, "keys")]) expect(await exportCluster({ config, to }, new Printed())).toBe(0);
     expect(await contentsOf(client)).toEqual(wanted.contents);
     expect(await imported(join(dir, "keys"))).toMatchObject(wanted);
+    const next = temporaryDirectory();
+    expect(await exportCluster({ config, to: join(next, "dump.rdb") }, new Printed())).toBe(0);
+    const loaded = await startRedis(["--sanitize-dump-payload", "yes"], program, next);
+    await untilInfo(loaded, /\bloading:0/);
+    expect(await contentsOf(loaded.client)).toEqual(wanted.contents);
   });
 
   it.runIf(program).each(["is forbidden", "has unknown encodings"])("come from a server whose DUMP %s", async (how) => {

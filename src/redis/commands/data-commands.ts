@@ -18,10 +18,12 @@ import { SET_COMMANDS } from "./structures/sets.js";
 import { SORT_COMMANDS } from "./structures/sort.js";
 import { SORTED_RANGE_COMMANDS } from "./structures/sorted-ranges.js";
 import { SORTED_SET_COMMANDS } from "./structures/sorted-sets.js";
+import { DUMP_COMMANDS } from "./dump.js";
 
 export const DATA_COMMANDS: readonly CommandSpec<DataHandler>[] = [
   ...KEY_COMMANDS,
   ...KEY_COPY_COMMANDS,
+  ...DUMP_COMMANDS,
   ...STREAM_COMMANDS,
   ...STRING_COMMANDS,
   ...EXPIRY_COMMANDS,

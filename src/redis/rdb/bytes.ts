@@ -19,6 +19,7 @@ const INT32 = 2;
 const LZF = 3;
 /** Three bytes of LZF stand for at most 264 bytes. */
 const MAX_LZF_GROWTH = 88;
+const MAX_UNPACKED_BYTES = 2 ** 30;
 
 /** A file, or bytes in memory. */
 export interface ByteSource {
@@ -203,7 +204,7 @@ export class RdbBytes {
 
 /** LZF: literal runs, and references to earlier output. Null: the input is damaged. */
 function unpack(input: Buffer, size: number): Buffer | null {
-  if (size > input.length * MAX_LZF_GROWTH) return null;
+  if (size > Math.min(MAX_UNPACKED_BYTES, input.length * MAX_LZF_GROWTH)) return null;
   const output = Buffer.alloc(size);
   let [from, to] = [0, 0];
   while (from < input.length) {

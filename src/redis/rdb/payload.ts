@@ -18,9 +18,9 @@ export function rdbString(text: string): string {
   return rdbLength(text.length) + text;
 }
 
-export function payloadOf(body: string): Buffer {
+export function payloadOf(body: string, version = RDB_VERSION): Buffer {
   const bytes = Buffer.alloc(body.length + TRAILER_BYTES);
-  const end = bytes.writeUInt16LE(RDB_VERSION, bytes.write(body, "latin1"));
+  const end = bytes.writeUInt16LE(version, bytes.write(body, "latin1"));
   bytes.set(new Checksum().add(bytes, 0, end).bytes(), end);
   return bytes;
 }

@@ -34,7 +34,8 @@ export function readStream(bytes: RdbBytes, into: SourceStructure, format: numbe
     stream.setHistory({ lastId, maxDeletedId: countedId(bytes), entriesAdded: bytes.uint64() });
   }
   bytes.each(() => {
-    const [name, id, read] = [bytes.text(), countedId(bytes), format === 1 ? MAX_ID_PART : bytes.uint64()];
+    const [name, id] = [bytes.text(), countedId(bytes)];
+    const read = format === 1 ? entriesUpTo(stream, id) : bytes.uint64();
     readGroup(
       bytes,
       into,
@@ -43,6 +44,12 @@ export function readStream(bytes: RdbBytes, into: SourceStructure, format: numbe
     );
   });
   if (format >= 4) skipProducers(bytes, into);
+}
+
+/** The first format does not say how many entries a group has read. As in Redis, that is known at the ends of the stream. */
+function entriesUpTo({ length, firstId, lastId }: Stream, id: StreamId): bigint {
+  if (length === 0 || id === lastId) return BigInt(length);
+  return id <= firstId ? BigInt(id === firstId) : MAX_ID_PART;
 }
 
 class DamagedNode extends Error {}

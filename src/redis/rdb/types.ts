@@ -11,6 +11,13 @@ import { readStream } from "./stream.js";
 /** Redis and Valkey give the numbers from 22 on different meanings. */
 export type Dialect = "redis" | "valkey";
 
+/** The first version of Valkey's own format. */
+const VALKEY_VERSION = 80;
+
+export function dialectOf(version: number): Dialect {
+  return version >= VALKEY_VERSION ? "valkey" : "redis";
+}
+
 type Read = (bytes: RdbBytes, into: SourceStructure) => void;
 export interface StructureType {
   readonly kind: RedisKind;

@@ -181,7 +181,8 @@ export class RespParser implements Arguments {
     queue.consume(end - queue.at);
     this.#commandBytes += bytes;
     this.#bulkBytes = bytes;
-    if (bytes > maxArgumentBytes) this.oversized = bytes;
+    // The payload of RESTORE is a whole structure, and not one value.
+    if (bytes > maxArgumentBytes && !(this.argc === 3 && this.is(0, "restore"))) this.oversized = bytes;
     else if (this.#commandBytes > maxCommandBytes) this.oversized = this.#commandBytes;
     if (this.oversized > 0) this.#skipBytes = bytes + 2;
     return null;

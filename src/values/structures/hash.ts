@@ -16,7 +16,7 @@ import type { Tree } from "./tree.js";
 export type Field = readonly [field: string, value: string];
 
 /** Up to this size, a hash is shown in the order of insertion, as in Redis. */
-const ORDERED_FIELDS = 512;
+export const ORDERED_FIELDS = 512;
 
 function serialBytes(stored: string): number {
   let bytes = 1;

@@ -67,7 +67,7 @@ export class PagedString implements ByteRanges {
   /** Zeros fill a gap before `offset`. It reads no page for the chunks behind the old end. */
   write(offset: number, bytes: Uint8Array): void {
     const [tree, size, { length }] = [this.#tree, this.#chunkBytes, this];
-    const [first, end, text] = [offset - (offset % size), offset + bytes.length, toByteString(bytes)];
+    const [first, end] = [offset - (offset % size), offset + bytes.length];
     const touched: string[] = [];
     for (let at = first; at < Math.min(end, length); at += size) touched.push(uint32(at));
     tree.need(touched);
@@ -75,7 +75,7 @@ export class PagedString implements ByteRanges {
       const key = uint32(at);
       const old = (at < length ? tree.get(key) : undefined) ?? "";
       const kept = Math.max(0, offset - at);
-      const part = text.slice(at + kept - offset, at + size - offset);
+      const part = toByteString(bytes.subarray(at + kept - offset, at + size - offset));
       const chunk = withoutLastZeros(old.slice(0, kept).padEnd(kept, "\0") + part + old.slice(kept + part.length));
       if (chunk === old) continue;
       if (old === "") tree.add(key, chunk);

@@ -12,6 +12,7 @@ const QUICK_REQUESTS = 2500;
 
 export const packages = ["tcl", "redis-server"];
 export const parts = [
+  "dump",
   ...TYPES,
   ..."multi scripting keyspace expire scan pubsub pubsubshard bitops bitfield sort hyperloglog geo".split(" "),
   ..."introspection protocol other auth info acl acl-v2 tracking pause wait".split(" "),

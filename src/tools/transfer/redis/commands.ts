@@ -33,8 +33,10 @@ export function addRedis(program: Command): void {
       }
     });
   withRedisOptions(program.command("export"))
-    .description("copy all keys of a running cluster to a Redis server, or into a file for redis-cli --pipe")
-    .requiredOption("--to <target>", "redis://HOST:PORT, or a new file")
+    .description(
+      "copy all keys of a running cluster to a Redis server, into an RDB file, or into a file for redis-cli --pipe",
+    )
+    .requiredOption("--to <target>", "redis://HOST:PORT, or a new file; an RDB file if its name ends in .rdb")
     .action(async (flags: ExportFlags) => {
       const { exportCluster } = await import("./redis-export.js");
       finish(await exportCluster(flags, makeOutput(flags)));

@@ -1,6 +1,6 @@
 /**
- * Where an export writes: a Redis server or a file. Both get the same commands, which carry keys and values with their
- * lengths, so no content can become a command.
+ * Where an export writes: a Redis server or a file. Both get keys and values with their lengths, so
+ * no content can become a command.
  */
 import { createHash, randomBytes } from "node:crypto";
 import { existsSync, rmSync } from "node:fs";
@@ -10,19 +10,18 @@ import { flushDirectory } from "../../../backup/files.js";
 import { ByteWriter } from "../../../base/cursor.js";
 import { type KeyValue, writeKeyValue } from "../../../codec/key-value.js";
 import { itemsOfPage } from "../backup/all-keys.js";
-import { CLOCK_MS, isExpired, isSameExpiry, type WholeKey } from "../backup/key-writer.js";
+import { CLOCK_MS, isExpired, isSameExpiry } from "../backup/key-writer.js";
 import type { Progress } from "../backup/progress.js";
-import { type Word, CommandWriter } from "../../common/command-writer.js";
 import { CommandError, EXIT, type ExitCode } from "../../common/exit.js";
 import { counted, type Output } from "../../common/output.js";
 import { ReplyError } from "../../common/reply-parser.js";
 import { exitNow, type StopSignal, watchStopSignals } from "../../common/stop-signal.js";
 import { nameOf, type RedisAddress } from "./address.js";
 import { RedisServers } from "./redis-servers.js";
-import { digestOfStructure, structureCommands } from "./key-commands.js";
+import { digestOfStructure } from "./key-commands.js";
 import type { SourceKey } from "./source-key.js";
 import { Tally } from "./tally.js";
-import type { RedisKind } from "../../../redis/rdb/source-structure.js";
+import { CommandFormat, commandsOf, type ExportedKey, type FileFormat, RdbFormat } from "./export-formats.js";
 
 const DIGEST_BYTES = 12;
 const COMMANDS_AT_ONCE = 64;
@@ -32,8 +31,6 @@ const FLUSH_BYTES = 1 << 20;
 /** Errors that concern the whole server, so that further keys would fail too. */
 const FATAL: ReadonlySet<string> = new Set(["READONLY", "LOADING", "MISCONF", "NOREPLICAS", "CLUSTERDOWN", "BUSY"]);
 
-export type ExportedKey = WholeKey & { readonly kind: RedisKind | "string" };
-
 export interface ExportTarget {
   /** Resolves when the keys are no longer needed. Calls can overlap. */
   write(items: readonly ExportedKey[]): Promise<void>;
@@ -42,16 +39,6 @@ export interface ExportTarget {
   /** Says what the target has kept. */
   report(output: Output): ExitCode;
   close(): Promise<void>;
-}
-
-function* commandsOf(item: ExportedKey): Generator<readonly Word[]> {
-  const { key, expiryMs } = item;
-  if (item.kind === "string") yield ["SET", key, item.value, ...(expiryMs === 0 ? [] : ["PXAT", String(expiryMs)])];
-  else {
-    yield ["DEL", key];
-    yield* structureCommands(key, item.kind, item.tree, "insertion");
-    if (expiryMs !== 0) yield ["PEXPIREAT", key, String(expiryMs)];
-  }
 }
 
 /** A server can acknowledge a key and evict it a moment later, so all keys are read back at the end. */
@@ -185,7 +172,7 @@ export class FileTarget implements ExportTarget {
   readonly #partial: string;
   readonly #file: FileHandle;
   readonly #stop: StopSignal;
-  readonly #commands = new CommandWriter();
+  readonly #format: FileFormat;
   readonly #unwritten = new ByteWriter();
   #lastWrite = Promise.resolve();
   #selected = 0;
@@ -195,6 +182,8 @@ export class FileTarget implements ExportTarget {
     this.#partial = partial;
     this.#file = file;
     this.#stop = stop;
+    this.#format = /\.rdb$/i.test(path) ? new RdbFormat() : new CommandFormat();
+    this.#unwritten.bytes(this.#format.begin());
     void stop.wanted.then(() => {
       rmSync(partial, { force: true });
       exitNow();
@@ -223,11 +212,10 @@ export class FileTarget implements ExportTarget {
   async #append(items: readonly ExportedKey[]): Promise<void> {
     const out = this.#unwritten;
     for (const item of items.toSorted((a, b) => a.database - b.database)) {
-      if (item.database !== this.#selected) this.#commands.add(["SELECT", String(item.database)]);
+      if (item.database !== this.#selected) out.bytes(this.#format.select(item.database));
       this.#selected = item.database;
-      for (const command of commandsOf(item)) {
-        this.#commands.add(command);
-        out.bytes(this.#commands.take());
+      for (const piece of this.#format.encode(item)) {
+        out.bytes(piece);
         if (out.length < FLUSH_BYTES) continue;
         await this.#file.appendFile(out.view());
         out.reset();
@@ -236,6 +224,7 @@ export class FileTarget implements ExportTarget {
   }
 
   async finish(): Promise<void> {
+    this.#unwritten.bytes(this.#format.end());
     await this.#file.appendFile(this.#unwritten.view());
     await this.#file.sync();
     refuseExisting(this.#path);
@@ -244,7 +233,7 @@ export class FileTarget implements ExportTarget {
   }
 
   report(output: Output): ExitCode {
-    output.line(`They are in the file ${this.#path}, for redis-cli --pipe or plogdb import.`);
+    output.line(`They are in the file ${this.#path}, for ${this.#format.readers}.`);
     return EXIT.ok;
   }
 

@@ -7,17 +7,14 @@ import type { StructureKind } from "../../../values/content.js";
 import { Hash } from "../../../values/structures/hash.js";
 import { List } from "../../../values/structures/list.js";
 import { SortedSet } from "../../../values/structures/sorted-set.js";
-import type { ConsumerGroup, PendingEntry } from "../../../values/structures/stream-group.js";
 import { idText, MAX_ID, type StreamId } from "../../../values/structures/stream-id.js";
 import { Stream } from "../../../values/structures/stream.js";
 import type { Tree } from "../../../values/structures/tree.js";
+import { fieldsOf, inSlices, pendingOf } from "../../../redis/rdb/slices.js";
 
 type Command = readonly string[];
 type Kind = Exclude<StructureKind, "log" | "paged">;
 
-const ELEMENTS_AT_ONCE = 128;
-/** Up to this size, hashes and sets have an order of insertion. */
-const ORDERED_ELEMENTS = 512;
 const COMMAND_BYTES = 16 << 10;
 
 /** `order` applies to hashes and sets. The key must be absent before the commands. */
@@ -31,7 +28,7 @@ export function structureCommands(
     case "hash":
     case "set": {
       const hash = new Hash(tree);
-      const fields = order === "insertion" && hash.size <= ORDERED_ELEMENTS ? hash.entries() : inSlices(hash);
+      const fields = order === "insertion" ? fieldsOf(hash) : inSlices(hash);
       return kind === "hash"
         ? joined(["HSET", key], fields, (pair) => pair)
         : joined(["SADD", key], fields, ([one]) => [one]);
@@ -54,10 +51,6 @@ export function digestOfStructure(kind: Kind, tree: Tree): Buffer {
   return hash.digest();
 }
 
-function* inSlices<T>(all: { readonly size: number; range(from: number, to: number): readonly T[] }): Generator<T> {
-  for (let from = 0; from < all.size; from += ELEMENTS_AT_ONCE) yield* all.range(from, from + ELEMENTS_AT_ONCE);
-}
-
 function* joined<T>(head: Command, all: Iterable<T>, wordsOf: (one: T) => Command): Generator<Command> {
   let [words, bytes] = [[...head], 0];
   for (const one of all) {
@@ -70,14 +63,6 @@ function* joined<T>(head: Command, all: Iterable<T>, wordsOf: (one: T) => Comman
     [words, bytes] = [[...head], 0];
   }
   if (bytes > 0) yield words;
-}
-
-function* pendingOf(group: ConsumerGroup): Generator<PendingEntry> {
-  for (let first = 0n; first <= MAX_ID; ) {
-    const some = group.pending(first, MAX_ID, ELEMENTS_AT_ONCE);
-    yield* some;
-    first = (some.at(-1)?.id ?? MAX_ID) + 1n;
-  }
 }
 
 /** The ids that are pending, although their entries are gone; the highest first. */

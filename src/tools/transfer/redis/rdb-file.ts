@@ -6,6 +6,7 @@ import { expiryTimeOf } from "./import-target.js";
 import { type ByteSource, DamagedRdb, RdbBytes, sourceOfBytes } from "../../../redis/rdb/bytes.js";
 import {
   type Dialect,
+  dialectOf,
   readStructure,
   skipModule,
   skipModuleParts,
@@ -28,8 +29,6 @@ export type FileItem = SourceKey | LeftKey;
 
 const MAGIC_BYTES = 9;
 const STRING = 0;
-/** The first version of Valkey's own format. */
-const VALKEY_VERSION = 80;
 
 /** Only in files of Redis. */
 const KEY_METADATA = 243;
@@ -40,10 +39,10 @@ const IDLE = 248;
 const FREQUENCY = 249;
 const AUX = 250;
 const RESIZE = 251;
-const EXPIRY_MS = 252;
+export const EXPIRY_MS = 252;
 const EXPIRY_SECONDS = 253;
-const SELECT = 254;
-const END = 255;
+export const SELECT = 254;
+export const END = 255;
 
 export function beginsWithSnapshot(source: ByteSource): boolean {
   const magic = Buffer.alloc(MAGIC_BYTES);
@@ -79,10 +78,6 @@ export function* itemsOfRdb(bytes: RdbBytes, skipped = new Tally()): Generator<F
     }
   }
   if (version >= 5) bytes.checksum();
-}
-
-function dialectOf(version: number): Dialect {
-  return version >= VALKEY_VERSION ? "valkey" : "redis";
 }
 
 /** Skips an entry that is no key. Returns false if `type` begins a key. */

@@ -1,5 +1,5 @@
 /**
- * `plogdb export`: writes all keys of a cluster to a Redis server, or into a file for `redis-cli --pipe`.
+ * `plogdb export`: writes all keys of a cluster to a Redis server, or into a file.
  */
 import { isStructure, type KeyValue } from "../../../codec/key-value.js";
 import type { AdminOptions } from "../../common/access.js";
@@ -11,9 +11,10 @@ import { Progress } from "../backup/progress.js";
 import { EXIT, type ExitCode } from "../../common/exit.js";
 import { counted, type Output } from "../../common/output.js";
 import { isRedisAddress, parseRedisAddress, type RedisFlags } from "./address.js";
-import { type ExportedKey, type ExportTarget, FileTarget, ServerTarget } from "./export-targets.js";
+import { type ExportTarget, FileTarget, ServerTarget } from "./export-targets.js";
 import { Tally } from "./tally.js";
 import { stringOfTree } from "../backup/long-strings.js";
+import type { ExportedKey } from "./export-formats.js";
 
 export interface ExportOptions extends AdminOptions, RedisFlags {
   readonly to: string;
