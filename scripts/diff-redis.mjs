@@ -29,6 +29,7 @@ const options = npmScript(
       "strings",
       "structures",
       "streams",
+      "long",
     ]),
   )
   .option("--seed <s>", "seed of the commands; random unless given", wholeNumber(0))

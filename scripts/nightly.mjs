@@ -36,6 +36,7 @@ const STEPS = [
   ["model", "model", "--large"],
   ["model mutants", "model", "--mutants"],
   ["beside Redis", "diff:redis", "--commands", scaled(200_000), "--seed", today],
+  ["long jobs beside Redis", "diff:redis", "--topic", "long", "--commands", scaled(10_000), "--seed", today],
   ["Lua beside Redis", "diff:redis", "--lua", "--commands", scaled(100_000), "--seed", today],
   ["packages", "test:suites", "apps"],
   ["suite of Redis", "test:suites", "redis", ...(scale < 1 ? ["--quick"] : [])],

@@ -9,6 +9,7 @@ import { flushing, publishing } from "./shared-episodes.mjs";
 import { isScripted, scriptOf, scripting } from "./scripts.mjs";
 import { streamCommands } from "./streams.mjs";
 import { FAMILIES } from "./structures.mjs";
+import { longJobs } from "./long-jobs.mjs";
 
 const INTEGERS = [
   ..."0 1 -1 2 7 10 -10 100 65536 2147483647 -2147483648 4294967296 9007199254740993".split(" "),
@@ -452,7 +453,15 @@ const KINDS = [
 
 const STRUCTURES = [150, (e) => structures(e, 100)];
 const STREAMS = [20, (e) => streams(e, 150)];
-const TOPICS = { strings: KINDS, structures: [STRUCTURES], streams: [STREAMS], all: [...KINDS, STRUCTURES, STREAMS] };
+/** Too slow to be among all. */
+const LONG = [1, (e) => longJobs(e, 60)];
+const TOPICS = {
+  long: [LONG],
+  strings: KINDS,
+  structures: [STRUCTURES],
+  streams: [STREAMS],
+  all: [...KINDS, STRUCTURES, STREAMS],
+};
 
 /** Returns episode `number` of a seed. */
 export function episode(seed, number, resp, topic = "strings") {
