@@ -171,13 +171,48 @@ function machinesOf(file: ConfigFile): Omit<NodeEntry, "replica">[] {
   });
 }
 
+function usersOf({ users = {} }: ConfigFile): ServerConfig["users"] {
+  return Object.entries(users).map(([name, { role, rules, password: all }]) => {
+    const [password, ...otherPasswords] = all;
+    return {
+      name,
+      role,
+      password,
+      ...(all.length === 1 ? {} : { otherPasswords }),
+      ...(rules === undefined ? {} : { rules }),
+    };
+  });
+}
+
+function storageOf(file: ConfigFile): ServerConfig["storage"] {
+  const { workers = 1 } = file;
+  const sizeBytes = Math.floor((file.storage?.size ?? DEFAULT_SIZE_BYTES) / BLOCK_BYTES) * BLOCK_BYTES;
+  return {
+    sizeBytes,
+    keepsSize: file.storage?.size === undefined,
+    preallocate: file.storage?.preallocate ?? false,
+    ...(file.storage?.ordered === undefined ? {} : { ordered: file.storage.ordered }),
+    durability: file.storage?.durability ?? "flush",
+    ...(file.storage?.cache === undefined
+      ? defaultCache({ kind: "server", nodes: nodesBeside(file.node, machinesOf(file)), workers })
+      : { cacheBytes: file.storage.cache }),
+    maxValueBytes: file.storage?.maxValue ?? largestValueBytes(sizeBytes, file.data.length * workers),
+    merge: {
+      bytesPerSecond: file.storage?.merge?.rate ?? DEFAULT_MERGE.bytesPerSecond,
+      operationsPerSecond: file.storage?.merge?.operations ?? DEFAULT_MERGE.operationsPerSecond,
+      paused: file.storage?.merge?.paused ?? DEFAULT_MERGE.paused,
+      hours: file.storage?.merge?.hours ?? DEFAULT_MERGE.hours,
+    },
+    scrub: { bytesPerSecond: file.storage?.scrub?.rate ?? DEFAULT_SCRUB_BYTES_PER_SECOND },
+  };
+}
+
 function assemble(file: ConfigFile, baseDir: string): ServerConfig {
   const { workers = 1 } = file;
   const machines = machinesOf(file);
   const nodes = machines.flatMap((one) => workerEntries(one, workers)).map((node, replica) => ({ ...node, replica }));
   const placement = file.join === undefined ? placementOfMachines(machines, workers, file.groups) : NO_PLACEMENT;
   if (typeof placement === "string") throw new Error(`the schema let pass: nodes ${placement}`);
-  const sizeBytes = Math.floor((file.storage?.size ?? DEFAULT_SIZE_BYTES) / BLOCK_BYTES) * BLOCK_BYTES;
   return {
     clusterId: file.cluster,
     nodeId: file.node,
@@ -193,43 +228,11 @@ function assemble(file: ConfigFile, baseDir: string): ServerConfig {
     nodes,
     ...(file.join === undefined ? {} : { join: file.join }),
     placement,
-    users: Object.entries(file.users ?? {}).map(
-      ([
-        name,
-        {
-          role,
-          rules,
-          password: [password, ...otherPasswords],
-        },
-      ]) => ({
-        name,
-        role,
-        password,
-        ...(otherPasswords.length === 0 ? {} : { otherPasswords }),
-        ...(rules === undefined ? {} : { rules }),
-      }),
-    ),
+    users: usersOf(file),
     tls: tlsFiles(file.tls, baseDir),
     httpTls: tlsFiles(file.httpTls, baseDir),
     peerTls: peerTlsFiles(file, baseDir),
-    storage: {
-      sizeBytes,
-      keepsSize: file.storage?.size === undefined,
-      preallocate: file.storage?.preallocate ?? false,
-      ...(file.storage?.ordered === undefined ? {} : { ordered: file.storage.ordered }),
-      durability: file.storage?.durability ?? "flush",
-      ...(file.storage?.cache === undefined
-        ? defaultCache({ kind: "server", nodes: nodesBeside(file.node, machines), workers })
-        : { cacheBytes: file.storage.cache }),
-      maxValueBytes: file.storage?.maxValue ?? largestValueBytes(sizeBytes, file.data.length * workers),
-      merge: {
-        bytesPerSecond: file.storage?.merge?.rate ?? DEFAULT_MERGE.bytesPerSecond,
-        operationsPerSecond: file.storage?.merge?.operations ?? DEFAULT_MERGE.operationsPerSecond,
-        paused: file.storage?.merge?.paused ?? DEFAULT_MERGE.paused,
-        hours: file.storage?.merge?.hours ?? DEFAULT_MERGE.hours,
-      },
-      scrub: { bytesPerSecond: file.storage?.scrub?.rate ?? DEFAULT_SCRUB_BYTES_PER_SECOND },
-    },
+    storage: storageOf(file),
     repair: {
       keysPerSecond: file.repair?.keys ?? DEFAULT_REPAIR.keysPerSecond,
       bytesPerSecond: file.repair?.rate ?? DEFAULT_REPAIR.bytesPerSecond,
