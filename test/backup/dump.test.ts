@@ -33,6 +33,13 @@ it.runIf(REDIS_72)("all types travel from Redis 7.2 and back, small and large", 
     expect(await redis.must("XREVRANGE", key, "+", "-")).toEqual(await ours.must("XREVRANGE", key, "+", "-"));
 });
 
+it.each(["RPUSH", "SADD", "HSET", "ZADD"])("a task dumps the same bytes as a run, after %s", (command) => {
+  const both = [100, Infinity].map((longElements) => new LocalCommands({ longElements }));
+  for (const local of both) local.run(command, "k", ...Array.from({ length: 1200 }, (_, at) => at));
+  expect(new Set(both.map((local) => local.run("DUMP", "k"))).size).toBe(1);
+  expect(both.map(({ tasks }) => tasks.length)).toEqual([1, 0]);
+});
+
 it("RESTORE follows its options, and refuses what it would not keep", () => {
   const [local, payload] = [new LocalCommands(), signed(`\0${rdbString("v")}`)];
   const restore = (...words: (string | number)[]): string => local.raw(["RESTORE", "k", ...words], ["PTTL", "k"]);

@@ -12,13 +12,14 @@ import { DANGEROUS, entries, oneKey, VARYING } from "../plans/command-entry.js";
 import * as is from "../plans/traits.js";
 import { command, refuse, run, SYNTAX, type Words } from "../plans/words.js";
 import { DamagedRdb } from "../rdb/bytes.js";
-import { openPayload, payloadOf, rdbString } from "../rdb/payload.js";
-import { inSlices } from "../rdb/slices.js";
+import { openPayload, payloadOf, PayloadWriter, rdbLength, rdbString } from "../rdb/payload.js";
 import { type RedisKind, type SourceStructure, STRUCTURE_TOO_LARGE } from "../rdb/source-structure.js";
 import { dialectOf, readStructure, TYPES } from "../rdb/types.js";
-import { rdbStructure, rdbType, VERSIONS } from "../rdb/writer.js";
+import { firstWritten, rdbElement, rdbStructure, rdbType, VERSIONS } from "../rdb/writer.js";
 import { replyTooLarge } from "../resp/reply-writer.js";
 import { isInt64 } from "../../values/int64.js";
+import { defineTask } from "../../values/tasks/task.js";
+import { PAUSE } from "../../values/tasks/work.js";
 
 const BAD_FORMAT = "ERR Bad data format";
 const STRING = 0;
@@ -33,7 +34,24 @@ function needFrom(tree: Tree, first: number): void {
   readEach(ranks, (rank) => tree.range(rank, rank + ELEMENTS_AT_ONCE).length);
 }
 
-function dumpOf(keyspace: Keyspace, key: Key, kind: RedisKind | "string", maxBytes: number): Buffer {
+interface Dumped {
+  readonly kind: Exclude<RedisKind, "stream">;
+  readonly maxBytes: number;
+}
+
+const DUMP_ELEMENTS = defineTask("dump elements", function* (work, { kind, maxBytes }: Dumped) {
+  const tree = work.source();
+  const first = firstWritten(kind, tree);
+  const payload = new PayloadWriter().add(rdbType(kind, VERSIONS.plain) + rdbLength(tree.size - first));
+  for (const batch of work.read(tree, first)) {
+    payload.add(batch.map((element) => rdbElement(kind, element)).join(""));
+    if (payload.bytes > maxBytes) throw replyTooLarge(maxBytes);
+    yield PAUSE;
+  }
+  return payload.end(VERSIONS.plain);
+});
+
+function dumpOf(keyspace: Keyspace, key: Key, kind: RedisKind | "string", maxBytes: number): Uint8Array {
   const version = kind === "stream" ? VERSIONS.activeTimes : VERSIONS.plain;
   let body = rdbType(kind, version);
   if (kind === "string") {
@@ -43,7 +61,9 @@ function dumpOf(keyspace: Keyspace, key: Key, kind: RedisKind | "string", maxByt
     body += rdbString(toByteString(text.read(0, text.length)));
   } else {
     const tree = keyspace.tree(key, kind);
-    needFrom(tree, kind === "zset" ? tree.size / 2 : 0);
+    if (kind !== "stream" && keyspace.isLong(tree.size))
+      return keyspace.perform(DUMP_ELEMENTS, { kind, maxBytes }, [key]);
+    needFrom(tree, firstWritten(kind, tree));
     for (const piece of rdbStructure(kind, tree, version))
       if ((body += piece).length > maxBytes) throw replyTooLarge(maxBytes);
   }
@@ -87,7 +107,8 @@ function store(keyspace: Keyspace, key: Key, value: Buffer | SourceStructure): v
   if (!(value instanceof Uint8Array)) {
     const tree = keyspace.create(key, value.kind);
     tree.meta = value.tree.meta;
-    for (const [sortKey, element] of inSlices(value.tree)) tree.add(sortKey, element);
+    for (let rank = 0; rank < value.tree.size; rank += ELEMENTS_AT_ONCE)
+      tree.addSorted(value.tree.range(rank, rank + ELEMENTS_AT_ONCE));
   } else if (value.length <= keyspace.maxValueBytes) keyspace.setString(key, value);
   else if (value.length <= MAX_STRING_BYTES) keyspace.parts(key).write(0, value);
   else throw new LimitError(STRING_TOO_LONG);

@@ -18,11 +18,27 @@ export function rdbString(text: string): string {
   return rdbLength(text.length) + text;
 }
 
+export class PayloadWriter {
+  bytes = 0;
+  readonly #pieces: Buffer[] = [];
+  readonly #checksum = new Checksum();
+
+  add(text: string): this {
+    const piece = Buffer.from(text, "latin1");
+    this.#pieces.push(piece);
+    this.#checksum.add(piece);
+    this.bytes += piece.length;
+    return this;
+  }
+
+  end(version: number): Buffer {
+    this.add(String.fromCharCode(version & 255, version >> 8));
+    return Buffer.concat([...this.#pieces, this.#checksum.bytes()]);
+  }
+}
+
 export function payloadOf(body: string, version = RDB_VERSION): Buffer {
-  const bytes = Buffer.alloc(body.length + TRAILER_BYTES);
-  const end = bytes.writeUInt16LE(version, bytes.write(body, "latin1"));
-  bytes.set(new Checksum().add(bytes, 0, end).bytes(), end);
-  return bytes;
+  return new PayloadWriter().add(body).end(version);
 }
 
 /** Null if the checksum is wrong. The reader throws DamagedRdb. */

@@ -2,9 +2,8 @@
  * Writes structures in Redis's format, as pieces of a byte string. It uses the plain encodings, which every Redis since 5.0
  * reads and converts. Only streams have none.
  */
-import { Hash } from "../../values/structures/hash.js";
-import { List } from "../../values/structures/list.js";
-import { SortedSet } from "../../values/structures/sorted-set.js";
+import { type Field, fieldOf, Hash } from "../../values/structures/hash.js";
+import { scoredOf } from "../../values/structures/sorted-set.js";
 import type { ConsumerGroup } from "../../values/structures/stream-group.js";
 import { idBytes, MAX_ID_PART, msOf, type StreamId } from "../../values/structures/stream-id.js";
 import { Stream, type StreamEntry } from "../../values/structures/stream.js";
@@ -12,6 +11,7 @@ import type { Tree } from "../../values/structures/tree.js";
 import { rdbLength, rdbString } from "./payload.js";
 import { fieldsOf, inSlices, pendingOf } from "./slices.js";
 import type { RedisKind } from "./source-structure.js";
+import type { Element } from "../../values/structures/tree-range.js";
 
 /** The versions of the format in Redis 5.0, 7.0 and 7.2. Only the last one says when a consumer was last active. */
 export const VERSIONS = { plain: 9, functions: 10, activeTimes: 11 } as const;
@@ -35,18 +35,32 @@ export function rdbType(kind: RedisKind | "string", version: number): string {
 
 export function* rdbStructure(kind: RedisKind, tree: Tree, version: number): Generator<string> {
   if (kind === "stream") yield* rdbStream(new Stream(tree), version);
-  else if (kind === "zset") {
-    const set = new SortedSet(tree);
-    yield rdbLength(set.size);
-    for (const [member, score] of inSlices(set))
-      yield rdbString(member) + scratch.toString("latin1", 0, scratch.writeDoubleLE(score));
-  } else {
-    yield rdbLength(tree.size);
-    if (kind === "list") for (const element of inSlices(new List(tree))) yield rdbString(element);
-    else
-      for (const [name, value] of fieldsOf(new Hash(tree)))
-        yield rdbString(name) + (kind === "set" ? "" : rdbString(value));
+  else {
+    const first = firstWritten(kind, tree);
+    const elements = {
+      size: tree.size - first,
+      range: (from: number, to: number) => tree.range(first + from, first + to),
+    };
+    yield rdbLength(elements.size);
+    if (kind === "hash" || kind === "set") for (const field of fieldsOf(new Hash(tree))) yield rdbField(kind, field);
+    else for (const element of inSlices(elements)) yield rdbElement(kind, element);
   }
+}
+
+/** The rank in the tree. A sorted set has each member twice. */
+export function firstWritten(kind: RedisKind, { size }: Tree): number {
+  return kind === "zset" ? size / 2 : 0;
+}
+
+export function rdbElement(kind: Exclude<RedisKind, "stream">, element: Element): string {
+  if (kind === "list") return rdbString(element[1]);
+  if (kind !== "zset") return rdbField(kind, fieldOf(element));
+  const [member, score] = scoredOf(element);
+  return rdbString(member) + scratch.toString("latin1", 0, scratch.writeDoubleLE(score));
+}
+
+function rdbField(kind: "hash" | "set", [name, value]: Field): string {
+  return rdbString(name) + (kind === "set" ? "" : rdbString(value));
 }
 
 const countedId = (id: StreamId): string => rdbLength(msOf(id)) + rdbLength(id & MAX_ID_PART);

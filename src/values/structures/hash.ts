@@ -30,7 +30,7 @@ function serialOf(stored: string): number {
   return serial;
 }
 
-const fieldOf = ([key, stored]: Element): Field => [key.slice(HASH_BYTES), stored.slice(serialBytes(stored))];
+export const fieldOf = ([key, stored]: Element): Field => [key.slice(HASH_BYTES), stored.slice(serialBytes(stored))];
 
 export class Hash {
   readonly #tree: Tree;

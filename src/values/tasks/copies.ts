@@ -3,7 +3,7 @@ import { type ByteRanges, CHUNK_BYTES, PagedString } from "../structures/paged-s
 import { defineTask } from "./task.js";
 import { PAUSE, type Steps, type Work } from "./work.js";
 
-export const COPY_TREE = defineTask<null, void>("copy a tree", function* (work) {
+export const COPY_TREE = defineTask<null, unknown>("copy a tree", function* (work) {
   yield* work.create((writer) => {
     writer.tree.meta = work.source().meta;
     return writer.add(work.read(work.source()));
