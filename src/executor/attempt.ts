@@ -15,7 +15,7 @@ import { hasGuessedRight, hasPages } from "./guesses.js";
 import { Offers } from "./hosts/guest.js";
 import type { Job } from "./job.js";
 import { Latch } from "./latch.js";
-import { tooManyBytes } from "./limits.js";
+import { MAX_RUN_KEYS, tooManyBytes } from "./limits.js";
 import { Loads, type PageStore, type Refusal } from "./loads.js";
 import { changesOf, type RunResult, runCalls, stoppedRun } from "./run.js";
 import { type Branch, type CommitOutcome, type Commits, type Terms, WITHDRAWN } from "./transactions/commits.js";
@@ -110,7 +110,9 @@ export class Attempt {
   #lists: ListLoads | undefined;
   #tasks: AttemptTasks | null = null;
   #isOverworked = false;
+  #ranTick = 0;
   #runs = 0;
+  #runsPastLimit = 0;
   #confirmations = 0;
   #hasEnded = false;
   /** Null unless the attempt is large (T21). */
@@ -262,6 +264,7 @@ export class Attempt {
       tasks,
     };
     this.#runs++;
+    this.#ranTick = this.#parts.clock.tick();
     this.#nowMs = nowMs;
     this.#stalledTick = Infinity;
     if (thread === undefined) {
@@ -281,6 +284,7 @@ export class Attempt {
     if (answer.status === "ran") {
       const { waitedMs = 0 } = answer;
       this.#sinceTick += waitedMs;
+      this.#ranTick += waitedMs;
       for (const one of this.#jobs) one.sinceTick += waitedMs;
       this.#onRun(answer.result);
     } else if (answer.status === "late") this.#end(() => LATE);
@@ -300,6 +304,8 @@ export class Attempt {
     if (this.#hasFailed()) return;
     for (const [at, call] of run.calls.entries()) this.#jobs[at]?.guest?.onRun(call);
     if (this.#jobs.some(({ guest, isOver }) => guest !== null && isOver)) {
+      // The others have waited for the run of that call, which may have been long.
+      for (const job of this.#jobs) job.sinceTick += this.#parts.clock.tick() - this.#ranTick;
       this.#end(() => null);
       return;
     }
@@ -307,7 +313,13 @@ export class Attempt {
     this.#isOverworked ||= run.tasks?.isOverworked === true;
     const timeouts = LOADING_TIMEOUTS * (this.#isOverworked ? LONG_RUN_PATIENCE : 1);
     const loadingTicks = timeouts * requestTicks + run.usedKeys.length * STEP_MS_PER_KEY;
-    if (run.missedKeys.length === 0 && !run.isVoid) this.#decide(run);
+    if (run.hasTooManyKeys === true && ++this.#runsPastLimit > 1)
+      this.#failAlone({ status: "thrown", error: run.calls[0]?.value });
+    else if (
+      !run.isVoid &&
+      (run.missedKeys.length === 0 || (run.spoilers.length > 0 && run.usedKeys.length > MAX_RUN_KEYS))
+    )
+      this.#decide(run);
     else if (run.tasks?.missed) this.#openTasks().perform(run.tasks.missed, run.tasks.used, run.usedKeys, this.#nowMs);
     else if (this.#runs > 1 && clock.tick() - this.#sinceTick > loadingTicks) this.#end(() => LATE);
     else if (!this.#becomesLarge(run.usedKeys.length)) this.#loadMisses(run);
@@ -514,7 +526,8 @@ export class Attempt {
     if (outcome.status === "ok") {
       assert(outcome.states.length === branches.length, "a commit returns the state of each key");
       if (run.garbage.length > 0) pages.free(run.garbage);
-      for (const [at, { key, base }] of branches.entries()) this.#loads.put(key, outcome.states[at] ?? base);
+      for (const [at, { key, base }] of branches.entries())
+        if (outcome.states[at] !== base) this.#loads.put(key, outcome.states[at] ?? base);
       this.#succeed(run);
       return;
     }
@@ -557,8 +570,8 @@ export class Attempt {
       job.losses += Math.max(1, this.#confirmations);
       const isLarge = this.#endAnnouncement !== null && used.length > MAX_LARGE_CLAIMS;
       job.contested = job.losses >= MAX_LOSSES && !isLarge ? used : used.filter((key) => lost.has(key));
-      // A large attempt can take longer than the time limit, and its call must get further ones.
-      if (isLarge && job.losses <= 2 * MAX_LOSSES) job.sinceTick += tick - this.#sinceTick;
+      // A large attempt can take longer than the time limit, and its calls must get further ones.
+      if (this.#endAnnouncement !== null && job.losses <= 2 * MAX_LOSSES) job.sinceTick += tick - this.#sinceTick;
     }
     this.#exemptFromRelease(run.usedKeys); // the next attempt renews these claims
     this.#end(() => null);

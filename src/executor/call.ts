@@ -50,7 +50,8 @@ export interface Meter {
 export type CallFailure =
   /** The call threw, or is past a limit. Nothing was changed. */
   | { readonly status: "thrown"; readonly error: unknown }
-  | { readonly status: "not-applied"; readonly code: RefuseCode; readonly message: string }
+  /** `isLocked`: it has waited in vain for another transaction. */
+  | { readonly status: "not-applied"; readonly code: RefuseCode; readonly message: string; readonly isLocked?: boolean }
   /** All of it was applied, or nothing, or all of it will be. */
   | { readonly status: "unknown"; readonly message: string };
 

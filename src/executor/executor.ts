@@ -20,7 +20,7 @@ import { Hosts } from "./hosts/hosts.js";
 import type { Neighbours } from "./hosts/parts.js";
 import type { Arrival } from "./hosts/trips.js";
 import { Job } from "./job.js";
-import { MAX_WAITING_CALLS, tooManyKeys } from "./limits.js";
+import { MAX_RUN_KEYS, MAX_WAITING_CALLS, tooManyKeys } from "./limits.js";
 import { Parking, type Sighting } from "./parking.js";
 import { RecentStates } from "./recent-states.js";
 import { changesOf, type RunResult } from "./run.js";
@@ -77,6 +77,7 @@ export class Executor {
     this.#parking = new Parking({ ...parts, wake: (job) => this.#wake(job), onWatched: (key) => this.onWatched(key) });
     this.#deadlines = new Deadlines(parts.clock, parts.requestTicks, (job, tick) => {
       if (job.attempt === null && !job.isCancelled && this.#queue.isBehindWork(job)) return;
+      if (this.#restartsBehindLarge(job)) return;
       const outcome = job.attempt === null ? this.#outcomeWithoutRun(job, tick) : job.attempt.outcomeAtDeadline(tick);
       if (outcome !== null) this.#finish(job, outcome);
     });
@@ -87,7 +88,10 @@ export class Executor {
       admit: (call, guest, done) => this.#admit(call, done, guest),
       finish: (job, failure) => this.#finish(job, failure),
       onDone: (job, arrival) => this.#onArrival(job, arrival),
-      onBack: (job) => this.#enqueue(job),
+      onBack: (job) => {
+        if (parts.commits.large.isAnyUnderWay) job.sinceTick = parts.clock.tick(); // it may have waited for that one
+        this.#enqueue(job);
+      },
     });
     this.#attemptParts = {
       ...parts,
@@ -234,6 +238,7 @@ export class Executor {
   /** Ends the jobs that need no run, and returns the others. */
   #toRun(all: readonly Job[], tick: number): readonly Job[] {
     return all.filter((job) => {
+      if (tick - job.sinceTick > this.#parts.requestTicks) this.#restartsBehindLarge(job);
       const outcome = this.#outcomeWithoutRun(job, tick);
       if (outcome !== null) this.#finish(job, outcome);
       return !job.isOver;
@@ -248,7 +253,7 @@ export class Executor {
     }
     const attempt = new Attempt(this.#attemptParts, jobs, {
       onMissed: (key) => {
-        if (batch !== null) this.#queue.hold(batch, key);
+        if (batch !== null && batch.held.length < MAX_RUN_KEYS) this.#queue.hold(batch, key);
       },
       extend: () => {
         if (batch !== null) jobs = jobs.concat(this.#toRun(this.#queue.extend(batch), this.#parts.clock.tick()));
@@ -268,6 +273,14 @@ export class Executor {
     return tick - sinceTick > requestTicks && (call.thread?.readyForMs ?? Infinity) > requestTicks ? LATE : null;
   }
 
+  /** The time of a job begins again while it waits for a large attempt, as it does behind the work of its own node (T21). */
+  #restartsBehindLarge(job: Job): boolean {
+    const { commits, clock } = this.#parts;
+    const restarts = !job.isCancelled && commits.large.holdsAny(job.keys);
+    if (restarts) job.sinceTick = clock.tick();
+    return restarts;
+  }
+
   #release(batch: Batch | null): void {
     if (batch === null) return;
     this.#queue.release(batch);
@@ -277,15 +290,19 @@ export class Executor {
   #onEnded(jobs: readonly Job[], batch: Batch | null, { outcomes, run, states }: Ending): void {
     assert(outcomes.length === jobs.length, "an attempt decides on each of its jobs");
     if (batch !== null && states !== null) this.#queue.onServed(batch, this.#parts.clock.tick());
-    for (const key of run?.usedKeys ?? []) this.#learn(key, states?.get(key), batch !== null);
+    // Most keys of a large run are absent, and nobody uses them again.
+    const learned =
+      run !== null && states !== null && run.usedKeys.length > MAX_RUN_KEYS ? run.changes.keys() : run?.usedKeys;
+    for (const key of learned ?? []) this.#learn(key, states?.get(key), batch !== null);
     if (states !== null && run !== null && run.events.length > 0) this.onEvents?.(run.events);
     for (const [at, job] of jobs.entries()) {
       const outcome = outcomes[at] ?? null;
       assert(outcome?.status !== "ok" || states !== null, "only a confirmed run has results (C9)");
       job.attempt = null;
       if (job.isOver) continue;
-      if (outcome === null) {
-        job.expect(run?.calls[at]?.keys.slice(0, this.#parts.commits.options.limits.keys) ?? []);
+      const isLocked = outcome?.status === "not-applied" && outcome.isLocked === true;
+      if (outcome === null || (isLocked && this.#restartsBehindLarge(job))) {
+        job.expect(run?.calls[at]?.keys.slice(0, MAX_RUN_KEYS) ?? []);
         this.#enqueue(job);
       } else if (outcome.status !== "ok" || run === null || states === null) this.#finish(job, outcome);
       else {

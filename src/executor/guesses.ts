@@ -26,8 +26,13 @@ export class Guesses {
     return content.expiryMs === NO_EXPIRY || content.expiryMs > nowMs ? content : null;
   }
 
-  /** `states`: what the run began with. */
+  /** `states`: what the run began with. A run with more keys than fit leaves no guesses. */
   learn(states: ReadonlyMap<Key, KeyState>, { usedKeys, changes }: RunResult): void {
+    if (usedKeys.length > GENERATION_BYTES / BYTES_PER_KEY) {
+      this.#young.clear();
+      this.#old.clear();
+      return;
+    }
     for (const key of usedKeys) {
       const change = changes.get(key);
       const content = change === undefined ? states.get(key)?.content : change.next;

@@ -13,6 +13,7 @@ import {
 } from "../values/structures/tree.js";
 import type { CallFailure, Meter } from "./call.js";
 import type { Commits, Loaded } from "./transactions/commits.js";
+import { STILL_LOCKED } from "./transactions/resolver.js";
 
 const PORTION = 128;
 
@@ -164,7 +165,12 @@ export class Loads implements PageSource {
   #take(key: Key, loaded: Loaded | undefined, changed: Key[]): Refusal | null {
     if (loaded?.status !== "ok") {
       const { code = "FAILED", message = "the answer was lost" } = loaded ?? {};
-      return this.#refuse(key, { status: "not-applied", code, message });
+      return this.#refuse(key, {
+        status: "not-applied",
+        code,
+        message,
+        ...(loaded === STILL_LOCKED && { isLocked: true }),
+      });
     }
     const before = this.states.get(key);
     if (before !== undefined && before.stamp !== loaded.stamp) changed.push(key);

@@ -15,7 +15,7 @@ import {
   type TreeLimits,
 } from "../values/structures/tree.js";
 import type { Draft } from "./draft.js";
-import { tooManyBytes } from "./limits.js";
+import { MAX_RUN_KEYS, tooManyBytes } from "./limits.js";
 import {
   type Footprint,
   type KeyEvent,
@@ -68,6 +68,8 @@ export interface RunResult extends Writes {
   /** The run must be repeated after its misses are loaded, even if all guesses are right. */
   readonly isVoid: boolean;
   readonly usesStamps: boolean;
+  /** A call has failed for that. The lists of keys are cut off then. */
+  readonly hasTooManyKeys?: boolean;
   readonly looks: Looks | null;
   readonly tasks: TaskReport | null;
   /**
@@ -110,7 +112,7 @@ export function runCalls(
   const spoilers = writes !== null || calls.length === 1 ? [] : [...calls.keys()].filter((at) => isSpoiler(calls[at]));
   const events = writes === null ? [] : workspace.events;
   const usedKeys = [...workspace.drafts.keys()];
-  return {
+  const result = {
     calls,
     usedKeys,
     missedKeys,
@@ -127,6 +129,15 @@ export function runCalls(
     garbage,
     events,
   };
+  return workspace.hasTooManyKeys && calls.length === 1 && calls[0]?.isThrown === true ? withFirstKeys(result) : result;
+}
+
+/** A wrong guess may have led the run past the limit. Its first keys show that, and loading all would take long. */
+function withFirstKeys(run: RunResult): RunResult {
+  const first = <Item>(items: readonly Item[]): readonly Item[] => items.slice(0, 2 * MAX_RUN_KEYS);
+  const calls = run.calls.map((call) => ({ ...call, keys: first(call.keys) }));
+  const [usedKeys, missedKeys, guesses] = [first(run.usedKeys), first(run.missedKeys), first(run.guesses)];
+  return { ...run, calls, usedKeys, missedKeys, guesses, hasTooManyKeys: true };
 }
 
 /** The result of a single call that was stopped from outside. It may have used any of `keys`. */
@@ -143,7 +154,7 @@ export function changesOf({ calls, changes }: RunResult, index: number, stampOf:
 }
 
 function isSpoiler(call: CallResult | undefined): boolean {
-  return call?.isThrown === true && call.isChange;
+  return call?.isThrown === true && (call.isChange || call.keys.length > MAX_RUN_KEYS);
 }
 
 function noWrites(): Writes {

@@ -87,6 +87,7 @@ export class Workspace implements Keyspace {
   isVoid = false;
   /** A result may depend on stamps, and not only on contents. */
   usesStamps = false;
+  hasTooManyKeys = false;
   readonly #input: RunInput;
   readonly #parts: WorkspaceParts;
   #lists: RunLists | null = null;
@@ -237,8 +238,9 @@ export class Workspace implements Keyspace {
   }
 
   apply(key: Key, step: Step): StepAnswer {
-    const isFirst = !this.drafts.has(key);
+    const { size } = this.drafts;
     const draft = this.#use(key);
+    const isFirst = this.drafts.size > size;
     draft.dropEmptyTree();
     const { kind, tree, expiryMs } = draft;
     const value = kind === "paged" && tree !== null ? rootWithLength(tree) : draft.value;
@@ -380,8 +382,11 @@ export class Workspace implements Keyspace {
     if (draft.call !== this.#call) {
       draft.call = this.#call;
       draft.revisionBefore = draft.revision;
-      if (this.#used.push(draft) > this.limits.keys) throw tooManyKeys(this.limits);
-      if ((this.#nameBytes += key.length) > this.limits.bytes / 4) throw tooManyNames(this.limits);
+      const { limits } = this;
+      if (this.#used.push(draft) > limits.keys || (this.#nameBytes += key.length) > limits.bytes / 4) {
+        this.hasTooManyKeys = true;
+        throw this.#used.length > limits.keys ? tooManyKeys(limits) : tooManyNames(limits);
+      }
     }
     if (draft.base === undefined && this.#input.stopsAtMiss) {
       this.isVoid = true;

@@ -7,6 +7,7 @@ import type { TransactionFigures } from "../../replica/common/transaction-figure
 import type { ReadOutcome } from "../../values/operation.js";
 import { mustYield, PLAIN_WRITES, type Writer } from "../../values/transaction-fields.js";
 import { mapWindowed, type TransactionHost } from "./host.js";
+import type { LargeAttempts } from "./large-attempts.js";
 import { type Refused, type Resolver, STILL_LOCKED } from "./resolver.js";
 
 /** A claim lasts this much longer than its writer has asked, because the writer first waits for intents. */
@@ -19,10 +20,12 @@ export class Claims {
   readonly #host: TransactionHost;
   readonly #resolver: Resolver;
   readonly #figures: TransactionFigures;
+  readonly #large: LargeAttempts;
   /** Keys that are being claimed for plain writes. Each has a waiting request, which bounds their number. */
   readonly #unblocking = new Set<Key>();
 
-  constructor(host: TransactionHost, resolver: Resolver, figures: TransactionFigures) {
+  constructor(host: TransactionHost, resolver: Resolver, figures: TransactionFigures, large: LargeAttempts) {
+    this.#large = large;
     this.#host = host;
     this.#resolver = resolver;
     this.#figures = figures;
@@ -85,6 +88,7 @@ export class Claims {
     host.clock.after(LOOK_TICKS, () => {
       host.read(key, "past", (found) => {
         const isTaken = found.status === "ok" && mustYield(found.transactions, writer, host.wallMs());
+        if (isTaken) this.#large.onWait(key, found.transactions.claim?.name);
         if (isTaken && looks < MAX_LOOKS) this.#awaitTurn(key, writer, then, looks + 1);
         else then();
       });

@@ -86,6 +86,8 @@ export interface Commits {
    */
   readonly isEnabled: boolean;
   readonly options: CommitOptions;
+  /** See LargeAttempts. */
+  readonly large: { readonly isAnyUnderWay: boolean; holdsAny(keys: readonly Key[]): boolean };
   /** See TransactionHost. */
   readonly name: string;
   readonly figures: TransactionFigures;

@@ -24,6 +24,8 @@ const BYTES_PER_MS = 16 << 10;
 
 /** Then the checked keys get read intents, which no collection disturbs. */
 const MAX_CHECK_ROUNDS = 4;
+/** The shorter a round, the fewer collections fall into it. */
+const CHECKED_AT_ONCE = 1024;
 
 /** An attempt waits for at most one in so many of its keys. With more conflicts, the attempts probably wait for each other. */
 const KEYS_PER_WAIT = 4;
@@ -77,7 +79,8 @@ export interface Attempt extends Request {
 }
 
 export function stateAfter({ base, next }: Branch, position = base.position): KeyState {
-  if (next === "unchanged") return { content: base.content, stamp: base.stamp, position };
+  if (next === "unchanged")
+    return position === base.position ? base : { content: base.content, stamp: base.stamp, position };
   return { content: next, stamp: base.stamp + 1, position };
 }
 
@@ -207,6 +210,7 @@ export class Coordinator {
         else if (hindered.length > 0) this.#forAll(attempt, hindered, "placeAgain", then);
         else then();
       },
+      step === "check" ? CHECKED_AT_ONCE : undefined,
     );
   }
 

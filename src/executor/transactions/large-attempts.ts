@@ -2,16 +2,20 @@
  * The large attempts of the whole cluster (T21). Their nodes announce them repeatedly. Meanwhile no node aborts them, and
  * collections and sweeps pause, which would only disturb them. Safety depends on none of this.
  */
+import type { Key } from "../../base/key.js";
 import type { TransactionHost } from "./host.js";
 
 const BEAT_TICKS = 250;
 /** Background work pauses for at most this time in a row, and for half of the time in the long run. */
 const MAX_PAUSE_TICKS = 120_000;
+const MAX_HELD_KEYS = 4096;
 
 export class LargeAttempts {
   readonly #host: TransactionHost;
   readonly #own = new Set<{ readonly id: string; readonly onBeat: (() => void) | undefined }>();
   readonly #others = new Map<string, { readonly ids: readonly string[]; readonly untilTick: number }>();
+  /** When this node last waited at each key for a large attempt. */
+  readonly #heldTicks = new Map<Key, number>();
   #isBeating = false;
   #pausedTicks = 0;
   #askedTick = 0;
@@ -21,7 +25,7 @@ export class LargeAttempts {
     this.#host = host;
   }
 
-  /** `id`: of its transaction, or empty. Returns the function that ends the announcement. */
+  /** `id`: of its transaction, or the name of this process for its claims. Returns the function that ends the announcement. */
   begin(id: string, onBeat?: () => void): () => void {
     const attempt = { id, onBeat };
     this.#own.add(attempt);
@@ -58,14 +62,31 @@ export class LargeAttempts {
     return ids;
   }
 
+  get isAnyUnderWay(): boolean {
+    return this.#ids().length > 0;
+  }
+
   has(id: string): boolean {
     return this.#ids().includes(id);
+  }
+
+  /** This node waits at the key for the intent or the claim of `holder`. */
+  onWait(key: Key, holder: string | undefined): void {
+    if (holder === undefined || !this.has(holder)) return;
+    if (this.#heldTicks.size >= MAX_HELD_KEYS) this.#heldTicks.clear();
+    this.#heldTicks.set(key, this.#host.clock.tick());
+  }
+
+  /** True if a large attempt holds one of the keys, or has just done so. */
+  holdsAny(keys: readonly Key[]): boolean {
+    const sinceTick = this.#host.clock.tick() - this.#host.requestTicks / 2;
+    return this.#heldTicks.size > 0 && keys.some((key) => (this.#heldTicks.get(key) ?? -Infinity) > sinceTick);
   }
 
   /** Background work asks this at least once a second. */
   wantsPause(): boolean {
     const tick = this.#host.clock.tick();
-    const isPaused = !this.#isExhausted && this.#ids().length > 0;
+    const isPaused = !this.#isExhausted && this.isAnyUnderWay;
     const passedTicks = Math.min(tick - this.#askedTick, 4 * BEAT_TICKS);
     this.#askedTick = tick;
     this.#pausedTicks = Math.max(0, this.#pausedTicks + (isPaused ? passedTicks : -passedTicks));

@@ -71,7 +71,7 @@ export class IntentReads {
     resolver.query(transaction, (verdict) => {
       if (verdict !== "undecided" || ifHeld === "pass" || !transaction.id.endsWith(HOLDING)) done(verdict);
       else if (ifHeld === "refuse" || host.clock.tick() - sinceTick >= host.requestTicks) done(STILL_LOCKED);
-      else if (!resolver.isOverdue(transaction)) again();
+      else if (!resolver.isOverdue(key, transaction)) again();
       else resolver.abort(transaction, again);
     });
   }

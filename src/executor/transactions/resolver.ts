@@ -75,7 +75,8 @@ export class Resolver {
   }
 
   /** True if the grace period has ended, and the coordinator does not announce that it is still at work (T6, T21). */
-  isOverdue({ id, graceMs }: Transaction): boolean {
+  isOverdue(key: Key, { id, graceMs }: Transaction): boolean {
+    this.#large.onWait(key, id);
     return this.ageOf(id) >= graceMs && !this.#large.has(id);
   }
 
@@ -126,7 +127,7 @@ export class Resolver {
   /** Tries once to end an intent. An undecided transaction is aborted when its time of grace is over (T6). */
   resolve(key: Key, transaction: Transaction, done: (isEnded: boolean) => void): void {
     const { id } = transaction;
-    const isOverdue = this.isOverdue(transaction);
+    const isOverdue = this.isOverdue(key, transaction);
     const follow = (verdict: Verdict | Refused): void => {
       if (verdict === "undecided" || typeof verdict !== "string") done(false);
       else if (verdict === "committed" && isList(key)) this.endList(id, key, done);

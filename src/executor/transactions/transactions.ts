@@ -65,7 +65,7 @@ export class Transactions implements Commits {
     const resolver = (this.#resolver = new Resolver(host, this.figures, this.large));
     this.#host = host;
     this.reads = new IntentReads(host, resolver, this.figures);
-    this.#claims = new Claims(host, resolver, this.figures);
+    this.#claims = new Claims(host, resolver, this.figures, this.large);
     this.#coordinator = new Coordinator(host, resolver, this.reads, this.large, this.resolutions);
     this.#sweep = new Sweep(host, resolver, this.figures, (done) =>
       this.large.wantsPause() ? done([]) : listPinned(done),
@@ -119,7 +119,7 @@ export class Transactions implements Commits {
   announce(claimed: () => readonly Key[], ageMs: number): () => void {
     const writer = this.#writerOf(ageMs);
     let isRenewing = false;
-    return this.large.begin("", () => {
+    return this.large.begin(this.name, () => {
       if (isRenewing) return;
       isRenewing = true;
       mapWindowed(

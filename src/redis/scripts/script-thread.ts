@@ -37,7 +37,7 @@ const MESSAGE_BYTES = 64 << 10;
 
 /** Limit of the thread's memory outside of Lua: arguments, values and replies. */
 function resourceLimitsOf({ keys, bytes }: CallLimits): ResourceLimits {
-  return { maxOldGenerationSizeMb: Math.ceil(256 + (4 * bytes + 512 * keys) / 2 ** 20) };
+  return { maxYoungGenerationSizeMb: 96, maxOldGenerationSizeMb: Math.ceil(256 + (4 * bytes + 512 * keys) / 2 ** 20) };
 }
 
 function broken(why: string): string {

@@ -93,9 +93,18 @@ describe("a transaction", () => {
     const scene = new Scene({ tuning: { commits: { largeKeys: 2 } } });
     const resume = scene.stopBefore("commit", 1, NEW);
     expect(scene.write(2, "b", append("!")).status).not.toBe("ok");
+    const statuses: string[] = [];
+    const key = userKey("b");
+    scene
+      .node(3)
+      .executor.submit({ keys: [key], access: "write", run: (keys) => keys.delete(key) }, ({ status }) =>
+        statuses.push(status),
+      );
     scene.run(5000);
     expect(scene.node(2).commits.large.wantsPause()).toBe(true);
     expect(resume()?.status).toBe("ok");
+    scene.until(() => statuses.length > 0);
+    expect(statuses).toEqual(["ok"]);
     scene.stopBefore("commit", 1, OLD);
     scene.kill(1);
     scene.untilFinished();
