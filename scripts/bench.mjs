@@ -7,7 +7,12 @@ import { npmScript } from "./options.mjs";
 import { printTable, root } from "./steps.mjs";
 
 /** Each other one has a file of its name in bench/. @type {Record<string, string[]>} */
-const PROGRAMS = { disk: ["dist/cli/main.js", "bench", "disk"], fio: ["bench/fio-agreement.mjs"] };
+const PROGRAMS = {
+  disk: ["dist/cli/main.js", "bench", "disk"],
+  fio: ["bench/fio-agreement.mjs"],
+  drain: ["bench/calls/drain.mjs"],
+  sequence: ["bench/calls/sequence.mjs"],
+};
 
 const rows = readFileSync(join(root, "bench/README.md"), "utf8").matchAll(/^\| \[?`bench:([\w-]+)`\S* \| (.+) \|$/gm);
 const benchmarks = new Map([...rows].map(([, name = "", question = ""]) => [name, question]));

@@ -1,12 +1,12 @@
 // The time in which BullMQ removes a large queue, beside Redis. bench/README.md has the results.
 // Exit code 1: a job is left.
 import { Queue } from "bullmq";
-import { namesFrom, positiveNumber } from "../scripts/options.mjs";
-import { startPlogdb } from "./lib/clusters/plogdb-system.mjs";
-import { startRedis } from "./lib/clusters/redis-system.mjs";
-import { withHome } from "./lib/home.mjs";
-import { readBenchOptions } from "./lib/options.mjs";
-import { printResult } from "./lib/table.mjs";
+import { namesFrom, positiveNumber } from "../../scripts/options.mjs";
+import { startPlogdb } from "../lib/clusters/plogdb-system.mjs";
+import { startRedis } from "../lib/clusters/redis-system.mjs";
+import { withHome } from "../lib/home.mjs";
+import { readBenchOptions } from "../lib/options.mjs";
+import { printResult } from "../lib/table.mjs";
 
 const JOBS_PER_BULK = 500;
 const WAYS = {

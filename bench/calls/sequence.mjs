@@ -6,12 +6,12 @@ import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Queue, Worker } from "bullmq";
 import { Redis } from "ioredis";
-import { Cluster, configText } from "../test/support/cluster.mjs";
-import { startDelayProxy } from "./lib/clusters/delay-proxy.mjs";
-import { withHome } from "./lib/home.mjs";
-import { readBenchOptions } from "./lib/options.mjs";
-import { useSlowClock } from "./lib/slow-clock.mjs";
-import { medianOf, printResult } from "./lib/table.mjs";
+import { Cluster, configText } from "../../test/support/cluster.mjs";
+import { startDelayProxy } from "../lib/clusters/delay-proxy.mjs";
+import { withHome } from "../lib/home.mjs";
+import { readBenchOptions } from "../lib/options.mjs";
+import { useSlowClock } from "../lib/slow-clock.mjs";
+import { medianOf, printResult } from "../lib/table.mjs";
 
 const options = readBenchOptions("bench:sequence", "Flushes in sequence for one client, or with --trips round trips.", {
   trips: false,
