@@ -49,6 +49,7 @@ export const CONFIG_NAMES: OptionNames<ServerConfig> = {
     scriptMs: true,
   },
   parameters: byParameter(() => true as const),
+  directCalls: true,
   fastPath: true,
   logLevel: true,
   protectedMode: true,

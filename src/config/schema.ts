@@ -248,6 +248,7 @@ const shape = mapOf({
   }).optional(),
   parameters: mapOf(byParameter(parameter)).optional(),
   logLevel: oneOf(["info", "silent", "error", "warn", "debug"]).optional(),
+  directCalls: yesOrNo.optional(),
   fastPath: yesOrNo.optional(),
   protectedMode: z.boolean({ error: (issue) => `${show(issue.input)} is neither true nor false` }).optional(),
 });

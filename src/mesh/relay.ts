@@ -38,8 +38,6 @@ export class Relay {
   #network = "";
   #links: readonly RelayLink[] = [];
   shortcuts: Shortcuts | null = null;
-  /** Called before each message for this node. */
-  onHeard: (from: string) => void = () => undefined;
 
   constructor(nodeIds: readonly string[], self: string, groups: readonly (readonly string[])[]) {
     this.#selfId = self;
@@ -108,9 +106,7 @@ export class Relay {
     const others = targets.filter((node) => node !== this.#self);
     if (others.length > 0) this.#forward({ ...message, targets: others });
     const from = this.nodeIds[origin];
-    if (others.length === targets.length || from === undefined) return;
-    this.onHeard(from);
-    this.#listeners.get(channel)?.(from, bytes);
+    if (others.length < targets.length && from !== undefined) this.#listeners.get(channel)?.(from, bytes);
   }
 
   /** Sends one message to each peer that is closer to some of the targets. Returns the targets that are left. */

@@ -46,6 +46,8 @@ export interface ValueOptions {
   readonly maxValueBytes: (leastExtentBytes: number) => number;
   /** 96 random bits for the names of pages, drawn at this start. */
   readonly pageSeed: Uint8Array;
+  /** See ServerConfig. */
+  readonly directCalls?: boolean;
   readonly commits?: Partial<CommitOptions>;
   readonly pages?: Partial<PageOptions>;
 }
@@ -104,7 +106,6 @@ export class Node implements KeyService {
     this.commits = this.#newTransactions();
     this.pages = this.#newPages();
     this.executor = this.#newExecutor();
-    parts.relay.onHeard = (from) => this.executor.hosts.routes.onHeard(from, parts.clock.tick());
     parts.set.onOpened = (replica) => {
       replica.attach({
         transactions: this.commits.figures,
@@ -172,6 +173,7 @@ export class Node implements KeyService {
     return new Executor({
       neighbours: {
         nodeId,
+        allowsDirect: this.#parts.directCalls === true,
         isEnabled: () => this.#level.growth.isReached,
         send: (node, message, onUnsent) => this.#calls.send(node, message, onUnsent),
         isReachable: (node) => this.isReachable(node),

@@ -44,6 +44,7 @@ export type NodeSettings = Partial<Pick<ServerConfig, "limits">> &
     | "storage"
     | "repair"
     | "fastPath"
+    | "directCalls"
     | "collection"
     | "timeouts"
     | "peerTls"
@@ -96,6 +97,7 @@ export async function openRunningNode(
   const events = eventsTo(log, fail);
   const options = {
     ...{ clusterId, nodeId, nodes, placement, join, repair, collection, ...timeouts, events, log },
+    directCalls: settings.directCalls ?? false,
     fastPath: settings.fastPath ?? true,
     maxValueBytes: (extentBytes: number) => Math.min(settings.storage.maxValueBytes, largestValueIn(extentBytes)),
     commits: { limits: callLimitsOf(settings.limits) },

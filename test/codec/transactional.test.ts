@@ -30,6 +30,7 @@ const transactions = fc
 const operation = fc.oneof(
   fc.record({ kind: is("replace"), stamp: number, writer, next: change }),
   fc.record({ kind: is("place"), stamp: number, writer, transaction, next: fc.oneof(change, is("unchanged")) }),
+  fc.record({ kind: is("follow"), id: name, stamp: number, writer, transaction, next: change }),
   fc.record({ kind: is("commit"), writer, transaction, finished: fc.array(name), keys: value, next: change }),
   fc.record({ kind: is("abort"), transaction }),
   fc.record({ kind: is("resolve"), id: name, isCommitted: fc.boolean() }),

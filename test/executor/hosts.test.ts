@@ -7,8 +7,8 @@ import { pinnedKeys } from "../verification/nodes/transactions/workload.js";
 
 const OTHER = userKey("other");
 
-function start(nodes = 3): HostScene {
-  const scene = new HostScene(nodes);
+function start(nodes = 3, directCalls = false): HostScene {
+  const scene = new HostScene(nodes, { tuning: { directCalls } });
   onTestFinished(() => scene.end());
   return scene;
 }
@@ -80,17 +80,27 @@ it("a node that hosts no calls sends them back", () => {
   expect(scene.messages).toEqual(["call", "returned"]);
 });
 
-it("a call on one key of another group makes one trip, if its host has just been heard", () => {
-  const scene = start(6);
-  const { id = "" } = scene.members.find((member) => !scene.node(member.id).holds(COUNTER)) ?? {};
-  const messagesOfCall = (): string[] => {
-    let status = "";
-    scene.increment(id, [COUNTER], (outcome) => (status = outcome.status));
-    scene.until("the call succeeds", () => status === "ok");
-    return scene.messages.splice(0);
-  };
-  scene.run(500);
-  expect(messagesOfCall()).toEqual([]);
-  expect(messagesOfCall()).toEqual(["call", "done"]);
-  expect(scene.get(id, COUNTER)).toBe("2");
+it("a call that its host cannot complete is sent once more, whole", () => {
+  const scene = start();
+  scene.node("n1").executor.unpack = () => "incomplete";
+  expect(scene.begin("n2")()).toBe(1);
+  expect(scene.messages).toEqual(["call", "returned", "call", "returned"]);
 });
+
+it.each([
+  [1, false, []],
+  [1, true, ["call", "done"]],
+  [2, false, ["call", "offer", "confirm", "done"]],
+])(
+  "a call on %d keys of another group, with directCalls: %s, needs the messages %j",
+  (count, directCalls, messages) => {
+    const scene = start(6, directCalls);
+    const { id = "" } = scene.members.find((member) => !scene.node(member.id).holds(COUNTER)) ?? {};
+    let status = "";
+    scene.run(500);
+    scene.increment(id, [COUNTER, userKey("{counter}2")].slice(0, count), (outcome) => (status = outcome.status));
+    scene.until("the call succeeds", () => status === "ok");
+    expect(scene.messages).toEqual(messages);
+    expect(scene.get(id, COUNTER)).toBe("1");
+  },
+);

@@ -58,7 +58,7 @@ export function naiveExecutor(
   };
   const neighbours = {
     ...{ nodeId: "naive", isEnabled: () => false, send: () => undefined, isReachable: () => true, isNear: () => true },
-    ...{ groupOf: () => 0, membersOf: () => ["naive"] },
+    ...{ allowsDirect: false, groupOf: () => 0, membersOf: () => ["naive"] },
   };
   const parts = {
     neighbours,

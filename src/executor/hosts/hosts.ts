@@ -50,6 +50,7 @@ export class Hosts {
 
   receive(from: string, message: Exclude<CallMessage, { readonly type: "large" }>): void {
     const tick = this.#parts.clock.tick();
+    this.routes.onHeard(from, tick);
     switch (message.type) {
       case "offer":
       case "done":

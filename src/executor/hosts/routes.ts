@@ -10,8 +10,6 @@ const IN_FIRST_SLOT = pageKey(0, "");
 const GONE_TICKS = 60;
 /** A host that has failed a call gets none for this time. */
 const AVOID_TICKS = 500;
-/** A direct call goes only to a host that has sent something within this time. */
-const FRESH_TICKS = 5;
 
 export interface Route {
   readonly host: string;
@@ -19,7 +17,6 @@ export interface Route {
 }
 
 interface Contact {
-  heardTick: number;
   reachedTick: number;
   lookedTick: number;
   avoidedUntilTick: number;
@@ -51,15 +48,14 @@ export class Routes {
   /** Null unless all keys lie in one group, of which this node is no member. */
   ofForeign(keys: readonly Key[], tick: number): Route | null {
     const neighbours = this.#neighbours;
+    // With a confirmation, a call on one key would take as many trips as from here.
+    const way = keys.length === 1 ? "direct" : "foreign";
+    if (way === "direct" && !neighbours.allowsDirect) return null;
     const group = this.#commonGroup(keys);
     const members = group < 0 ? [] : neighbours.membersOf(group);
     if (members.includes(neighbours.nodeId)) return null;
     const usable = members.filter((node) => this.#isUsable(node, tick));
-    const near = usable.filter((node) => neighbours.isNear(node));
-    // With a confirmation, a call on one key would take as many trips as from here.
-    const way = keys.length === 1 ? "direct" : "foreign";
-    const fits = (node: string): boolean => way !== "direct" || tick - this.#contactOf(node).heardTick <= FRESH_TICKS;
-    const host = (near.length > 0 ? near : usable).find(fits);
+    const host = usable.find((node) => neighbours.isNear(node)) ?? usable[0];
     return host === undefined ? null : { host, way };
   }
 
@@ -71,8 +67,7 @@ export class Routes {
   }
 
   onHeard(node: string, tick: number): void {
-    const contact = this.#contactOf(node);
-    contact.heardTick = contact.reachedTick = tick;
+    this.#contactOf(node).reachedTick = tick;
   }
 
   avoid(node: string, tick: number): void {
@@ -96,7 +91,7 @@ export class Routes {
   #contactOf(node: string): Contact {
     let contact = this.#contacts.get(node);
     if (contact === undefined) {
-      contact = { heardTick: -Infinity, reachedTick: -Infinity, lookedTick: -Infinity, avoidedUntilTick: 0 };
+      contact = { reachedTick: -Infinity, lookedTick: -Infinity, avoidedUntilTick: 0 };
       this.#contacts.set(node, contact);
     }
     return contact;

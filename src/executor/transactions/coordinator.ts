@@ -193,9 +193,9 @@ export class Coordinator {
   /** A small attempt tries the other keys after a loss too, so that the next one knows all keys that it has to claim. */
   #forAll(attempt: Attempt, some: readonly Branch[], step: "place" | "placeAgain" | "check", then: () => void): void {
     const isLarge = attempt.endAnnouncement !== null;
-    mapWindowed<Branch, void>(
+    mapWindowed(
       some,
-      (branch, end) => {
+      (branch, end: (nothing?: null) => void) => {
         if (attempt.refusal !== null || (isLarge && attempt.lost.length > 0)) end();
         else this[step](attempt, attempt.rebased?.get(branch.key) ?? branch, end);
       },

@@ -9,7 +9,7 @@ export const CONNECTIONS: Profile = {
   name: "connections",
   plan: (random) => ({
     // The workload checks the time limit, which does not hold behind a large attempt (T21).
-    tuning: { commits: { ...drawCommits(random).commits, largeKeys: 1000 } },
+    tuning: { directCalls: random.chance(0.5), commits: { ...drawCommits(random).commits, largeKeys: 1000 } },
     ...(random.chance(0.6)
       ? { nodes: 3, changes: [], thinkMs: 25, faultyMs: 700, faultEveryMs: 150 }
       : oneOf(random, [

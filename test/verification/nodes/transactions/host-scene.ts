@@ -37,7 +37,11 @@ export class HostScene extends NodesScene {
       const node = this.node(id);
       const { hosts } = node.executor;
       const [receive, write] = [hosts.receive.bind(hosts), node.write.bind(node)];
-      const pass = (step: Step, run: () => void): void => void (this.#held.get(`${id} ${step}`)?.push(run) ?? run());
+      const pass = (step: Step, run: () => void): void => {
+        const held = this.#held.get(`${id} ${step}`);
+        if (held === undefined) run();
+        else held.push(run);
+      };
       node.executor.unpack = (_body, { keys }) => incrementOf(keys);
       node.write = (...all) => pass(all[1].kind, () => write(...all));
       hosts.receive = (from, message) => {

@@ -12,7 +12,7 @@ import type { AnyOperation } from "../../../../src/values/operation.js";
 import { intendedOf, type Verdict } from "../../../../src/values/transaction-fields.js";
 import { around } from "../../swarm/mutants/replaced.js";
 import type { NodesMutant } from "../profile.js";
-import { createdAndDeleted, deathWithLists, neverAbsentTogether, slowRead } from "./scenarios.js";
+import { createdAndDeleted, deathWithLists, failedFollow, neverAbsentTogether, slowRead } from "./scenarios.js";
 
 type Apply = NodesMutant["apply"];
 
@@ -147,11 +147,7 @@ const BY_NAME: Record<string, readonly [rule: string, apply: Apply, scenario?: (
     ),
     neverAbsentTogether,
   ],
-  "follow-resolves-any-intent": [
-    "T19",
-    before("follow", (operation, { fields }) => ({ ...operation, id: fields.intents[0]?.transaction.id ?? "" })),
-  ],
-  "follow-fails-and-counts-as-resolved": ["T19", around(Resolutions, "hasResolved", () => true)],
+  "follow-fails-and-counts-as-resolved": ["T19", around(Resolutions, "hasResolved", () => true), failedFollow],
   "list-ends-before-its-keys": [
     "T20",
     around(Resolver, "endList", (_end, [id, list, done], resolver) => resolver.resolveAll(id, [list], "aborted", done)),

@@ -102,3 +102,16 @@ export function deathWithLists(): string | null {
   if (!isFinished) return "keys stay pinned";
   return values.every((value) => value === "new") ? null : `the keys have ${values.join()}`;
 }
+
+/** A resolution leaves together with an intent that fails (T19). */
+export function failedFollow(): string | null {
+  const scene = new NodesScene(3);
+  for (const value of ["first", "second"])
+    call(scene, "n1", (keyspace) => [A, B].map((key) => keyspace.setString(key, Buffer.from(value))));
+  const outdated = [A, B].map((key) => ({ key, base: { content: null, stamp: 0, position: 0 }, next: null }));
+  scene.node("n1").commits.commit(outdated, 0, Infinity, () => undefined);
+  scene.run(500);
+  const value = scene.get("n2", B);
+  scene.end();
+  return value === "second" ? null : `a read after the commit returned ${value}`;
+}

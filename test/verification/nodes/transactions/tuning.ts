@@ -5,6 +5,7 @@ import { oneOf } from "../../draw.js";
 
 export function drawCommits(random: Random): NodeTuning {
   return {
+    directCalls: random.chance(0.5),
     commits: {
       checkedKeys: oneOf(random, [1, 1, 2, 1000]),
       recordBytes: oneOf(random, [12, 1000, 1000]),

@@ -1,0 +1,77 @@
+// Goal: the messages between executors arrive unchanged, and damaged ones do no harm.
+import fc from "fast-check";
+import { expect, it } from "vitest";
+import { ByteReader, ByteWriter } from "../../src/base/cursor.js";
+import { isDataKey, userKey } from "../../src/base/key.js";
+import { CALL_MESSAGE, type CallMessage } from "../../src/codec/call-message.js";
+import { readMessage } from "../../src/codec/format.js";
+import { fromText, toText } from "../../src/executor/hosts/parts.js";
+
+const SEEDED = { seed: 1, numRuns: 300 };
+const is = <const Value>(...values: Value[]): fc.Arbitrary<Value> => fc.constantFrom(...values);
+const [id, number, flag] = [fc.string(), fc.maxSafeNat(), fc.boolean()];
+const bytes = fc.uint8Array().map((all) => String.fromCharCode(...all));
+const key = bytes.map(userKey);
+const seen = fc.array(fc.record({ key, stamp: number, exists: flag }));
+const transaction = fc.record({ id, primary: key, stamp: number, position: number, graceMs: number });
+const message: fc.Arbitrary<CallMessage> = fc.oneof(
+  fc.record({ type: is("large"), ids: fc.array(id) }),
+  fc.record({
+    type: is("call"),
+    id,
+    keys: fc.array(key),
+    access: is("read", "write"),
+    ageMs: number,
+    way: is("hot", "foreign", "direct"),
+    mayWait: flag,
+    body: bytes,
+  }),
+  fc.record({
+    type: is("offer"),
+    id,
+    count: number,
+    receipt: fc.record({ transaction, witnessStamp: number }),
+    result: bytes,
+    changes: seen,
+  }),
+  fc.record({ type: is("confirm"), id, count: number }),
+  fc.record({ type: is("done"), id, result: fc.option(bytes), seen, changes: seen, hot: fc.array(number) }),
+  fc.record({ type: is("returned"), id, reason: is("unfit", "incomplete", "refused", "unknown"), lacksMajority: flag }),
+  fc.record({ type: is("working"), id, ageMs: number }),
+  fc.record({ type: is("recall", "received"), id }),
+);
+
+function encoded(one: CallMessage): Uint8Array {
+  const out = new ByteWriter();
+  CALL_MESSAGE.write(out, one);
+  return out.copy();
+}
+
+it("a message arrives unchanged", () => {
+  fc.assert(
+    fc.property(message, (one) => {
+      expect(readMessage(CALL_MESSAGE, new ByteReader(encoded(one)))).toEqual(one);
+    }),
+    SEEDED,
+  );
+});
+
+it("a changed message never throws, and names no key of the node itself", () => {
+  fc.assert(
+    fc.property(message, fc.nat(), fc.nat(255), (one, at, byte) => {
+      const changed = encoded(one);
+      changed[at % changed.length] = byte;
+      const found = readMessage(CALL_MESSAGE, new ByteReader(changed));
+      return found?.type !== "call" || found.keys.every(isDataKey);
+    }),
+    SEEDED,
+  );
+});
+
+it("any text of a result survives as bytes", () => {
+  const arrived = (text: string): unknown => fromText(Buffer.from(toText(text), "latin1").toString("latin1"));
+  fc.assert(
+    fc.property(fc.string({ unit: "binary" }), (text) => arrived(text) === text),
+    SEEDED,
+  );
+});
