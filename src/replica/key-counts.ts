@@ -1,10 +1,13 @@
 /** The numbers of keys whose newest stored record has a value, for statistics. */
-import { databaseNamespace } from "../base/key.js";
+import { databaseNamespace, settingKey } from "../base/key.js";
 import { CLASS_LIVE } from "../codec/record.js";
 import type { Store } from "../storage/store.js";
 
 export function countLiveKeys(store: Store): number {
-  return store.stats().keysByClass[CLASS_LIVE] ?? 0;
+  const hidden = store.countLive(settingKey(""));
+  let keys = store.stats().keysByClass[CLASS_LIVE] ?? 0;
+  for (let slot = 0; slot < hidden.length; slot++) keys -= hidden[slot] ?? 0;
+  return Math.max(0, keys);
 }
 
 /** The number of live keys of a client's database, by hash slot. */

@@ -52,6 +52,7 @@ export interface ServiceSettings {
 }
 
 export interface Services extends ReachedParts, ReportedNode {
+  readonly service: ServedNode["service"];
   readonly config: ServiceSettings["config"];
   readonly clock: Clock;
   readonly calls: NodeCalls;

@@ -2,6 +2,9 @@
 import type { Denial } from "../access/rights.js";
 import type { Key } from "../../base/key.js";
 
+export const NO_FUNCTION = "ERR Function not found";
+export const NO_TEXT = new Uint8Array(0);
+
 /** A script with its arguments. */
 export interface ScriptCall {
   /** The client's database, which contains the keys that the script names. */
@@ -23,6 +26,10 @@ export interface ScriptCall {
   readonly resp3: boolean;
   /** Compiles the script without running it. */
   readonly isLoad: boolean;
+  /** FCALL: the text is the library of this function. If it is empty, the run reads the library. */
+  readonly function?: string;
+  /** FUNCTION: there is no text, and `args` begins with the subcommand. */
+  readonly isFunctionCommand?: true;
 }
 
 export type CommandCounts = [name: string, calls: number, rejected: number, failed: number];

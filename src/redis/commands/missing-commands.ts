@@ -3,7 +3,7 @@
  * their effect. Other unknown commands are not: clients try them to find out what a server can do.
  */
 export const MISSING_COMMANDS: ReadonlySet<string> = new Set([
-  ...["restore-asking", "migrate", "swapdb", "fcall", "fcall_ro"],
+  ...["restore-asking", "migrate", "swapdb"],
   ...["hexpire", "hexpireat", "hpexpire", "hpexpireat", "hpersist", "hgetdel", "hgetex", "hsetex"],
 ]);
 

@@ -57,7 +57,7 @@ export class ScriptCommands {
   stop: { readonly error: unknown } | null = null;
   readonly #environment: ScriptEnvironment;
   readonly #keyspace: Keyspace;
-  readonly #writeRefusal: string | null;
+  #writeRefusal: string | null;
   readonly #rights: Rights | null;
   #database: number;
   #fruitless = 0;
@@ -98,6 +98,10 @@ export class ScriptCommands {
       if (!goesOn) this.stop = { error };
       return "$-1\r\n";
     }
+  }
+
+  refuseWrites(error: string): void {
+    this.#writeRefusal ??= error;
   }
 
   /** True if the script has ended with an error that Redis would not have had. Then its changes must not stay (C29). */

@@ -1,7 +1,7 @@
-/** Runs one script on the keys of a run, and turns its result into a reply. */
+/** Runs one script or function on the keys of a run, and turns its result into a reply. */
 import type { Keyspace } from "../../values/keyspace.js";
 import { CallStopped, type CommandReply } from "../calls/program.js";
-import type { ScriptCall, ScriptTrace } from "../calls/script-call.js";
+import { NO_TEXT, type ScriptCall, type ScriptTrace } from "../calls/script-call.js";
 import { ReplyWriter } from "../resp/reply-writer.js";
 import { LuaBroken } from "./lua/runtime.js";
 import { Sandbox } from "./lua/sandbox.js";
@@ -11,6 +11,8 @@ import type { WorkerSettings } from "./protocol.js";
 import { RedisLibrary } from "./redis-library.js";
 import { ScriptCommands, type ScriptEnvironment } from "./script-commands.js";
 import { NOT_READ_ONLY, READ_ONLY, readShebang } from "./shebang.js";
+import { FunctionCommands } from "./function-commands.js";
+import { checkLibrary, pushFunction } from "./libraries.js";
 
 export class ScriptMachine {
   readonly #settings: WorkerSettings;
@@ -29,7 +31,12 @@ export class ScriptMachine {
 
   /** Throws if the changes of the script must be dropped. An error of the script itself keeps them, as in Redis. */
   run(call: ScriptCall, keyspace: Keyspace, traces: ScriptTrace[]): CommandReply {
-    const { error: malformed, isReadOnly, mayWrite, text } = readShebang(call.text);
+    const {
+      error: malformed,
+      isReadOnly,
+      mayWrite,
+      text,
+    } = readShebang(call.function === undefined ? call.text : NO_TEXT);
     if (mayWrite && call.writeRefusal === READ_ONLY) return { error: NOT_READ_ONLY };
     const writeRefusal = call.writeRefusal ?? (isReadOnly ? READ_ONLY : null);
     const commands = new ScriptCommands(this.#environment, keyspace, call, writeRefusal);
@@ -37,7 +44,8 @@ export class ScriptMachine {
     this.#idle = null;
     this.#redis.begin(call, commands);
     try {
-      const error = malformed ?? compile(sandbox, call.sha, text);
+      const isScript = call.function === undefined && call.isFunctionCommand !== true;
+      const error = isScript ? (malformed ?? compile(sandbox, call.sha, text)) : null;
       const reply = error === null ? this.#execute(sandbox, call, commands, keyspace) : { error };
       if (sandbox.isReusable) {
         sandbox.reset();
@@ -66,13 +74,35 @@ export class ScriptMachine {
     return new CallStopped(`${stopped}: it needs more than ${limit} of memory`);
   }
 
-  #execute(sandbox: Sandbox, call: ScriptCall, { trace }: ScriptCommands, keyspace: Keyspace): CommandReply {
-    const { lua } = sandbox;
-    const { sha } = call;
+  #manage(sandbox: Sandbox, { args, resp3 }: ScriptCall, keyspace: Keyspace): CommandReply {
+    this.#out.resp3 = resp3;
+    return (
+      new FunctionCommands(keyspace, (code) => checkLibrary(sandbox, code)).run(args, this.#out) ?? this.#out.takeText()
+    );
+  }
+
+  #execute(sandbox: Sandbox, call: ScriptCall, commands: ScriptCommands, keyspace: Keyspace): CommandReply {
+    const { sha, keys, args } = call;
     if (call.isLoad) return `$${sha.length}\r\n${sha}\r\n`;
-    const hasReturned = sandbox.run(call.keys, call.args, keyspace);
+    if (call.isFunctionCommand === true) return this.#manage(sandbox, call, keyspace);
+    if (call.function === undefined)
+      return this.#replyOf(sandbox.run(keys, args, keyspace), sha, sandbox, call, commands);
+    const found = pushFunction(sandbox, call.function, call, keyspace);
+    if ("error" in found) return found;
+    if (found.flags.includes("no-writes")) commands.refuseWrites(READ_ONLY);
+    else if (call.writeRefusal === READ_ONLY) return { error: NOT_READ_ONLY };
+    return this.#replyOf(sandbox.runFunction(keys, args, keyspace), found.name, sandbox, call, commands);
+  }
+
+  #replyOf(
+    hasReturned: boolean,
+    name: string,
+    { lua }: Sandbox,
+    call: ScriptCall,
+    { trace }: ScriptCommands,
+  ): CommandReply {
     const isTable = lua.typeOf(-1) === "table";
-    const error = hasReturned ? (isTable ? takeText(lua, "err") : null) : errorText(lua, sha);
+    const error = hasReturned ? (isTable ? takeText(lua, "err") : null) : errorText(lua, name);
     if (error !== null) {
       if (isTable && isErrorOfCommand(lua)) trace.onPassedOn(error);
       return { error };
@@ -94,9 +124,9 @@ function compile(sandbox: Sandbox, sha: string, text: Uint8Array): string | null
 }
 
 /** Formats the error of `Sandbox.run` as Redis does, with the script and the line. */
-function errorText(lua: LuaStack, sha: string): string {
+function errorText(lua: LuaStack, name: string): string {
   if (lua.typeOf(-1) !== "table") return `ERR ${lua.isText(-1) ? lua.toCText(-1) : "unknown error"}`;
   const place = takeText(lua, "place");
   const text = takeText(lua, "err") ?? "ERR unknown error";
-  return place === null ? text : `${text} script: ${sha}, on ${place}.`;
+  return place === null ? text : `${text} script: ${name}, on ${place}.`;
 }

@@ -130,7 +130,7 @@ export function isStepPlan(plan: KeyPlan): plan is StepPlan {
 export type Part =
   | { readonly plan: StepPlan | CallPlan; readonly args: Arguments; readonly database: number }
   | { readonly script: ScriptCall }
-  /** A script that this node does not have. The others are asked before the program runs. */
+  /** A function, or a script that this node does not have. Its text is looked up before the program runs. */
   | { readonly missing: Omit<ScriptCall, "text"> }
   | { readonly error: string };
 

@@ -8,6 +8,7 @@ import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import { type Arguments, StoredArguments } from "../../redis/resp/stored-arguments.js";
 import { keysOf } from "../../redis/calls/command-runner.js";
 import { type CommandReply, type ProgramResult, showsVersion, thrownText } from "../../redis/calls/program.js";
+import { NO_TEXT } from "../../redis/calls/script-call.js";
 
 export const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
 const NONE: readonly never[] = [];
@@ -27,6 +28,7 @@ export function partOf({ plan, args, database }: Planned, { scripts, monitors }:
   const { call, given } = plan;
   const { sha, isLoad: isLoaded } = call;
   const isMonitored = monitors.size > 0;
+  if (call.isFunctionCommand === true) return { script: { text: NO_TEXT, isMonitored, ...call } };
   const text =
     given === null ? scripts.cache.get(sha) : scripts.cache.add({ sha, text: given, isLoaded, isShared: false });
   return text === null ? { missing: { isMonitored, ...call } } : { script: { text, isMonitored, ...call } };

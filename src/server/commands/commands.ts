@@ -16,6 +16,7 @@ import { SCRIPTING_COMMANDS } from "./scripting.js";
 import { TRANSACTION_COMMANDS } from "./transactions.js";
 import { ACL_COMMANDS } from "./acl.js";
 import { DURABILITY_COMMANDS } from "./durability.js";
+import { FUNCTION_COMMANDS } from "./functions.js";
 
 export const COMMANDS: readonly CommandSpec<Handler>[] = [
   ...CONNECTION_COMMANDS,
@@ -23,6 +24,7 @@ export const COMMANDS: readonly CommandSpec<Handler>[] = [
   ...ACL_COMMANDS,
   ...TRANSACTION_COMMANDS,
   ...SCRIPTING_COMMANDS,
+  ...FUNCTION_COMMANDS,
   ...DATA_COMMANDS,
   ...PLOG_COMMANDS,
   ...SCAN_COMMANDS,

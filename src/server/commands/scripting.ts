@@ -33,7 +33,7 @@ function writeRefusal({ user }: ClientFacts, isReadOnly: boolean): string | null
 }
 
 /** The plan of a script whose text or SHA-1 is the first argument. */
-function evaluation(isReadOnly: boolean, isBySha: boolean): Handler {
+export function evaluation(isReadOnly: boolean, isBySha: boolean): Handler {
   return (args, client) => {
     const count = keyCount(args);
     if (typeof count !== "number") return count;
@@ -108,12 +108,12 @@ const flush: Handler = (args) => {
   return isKnown ? forgetAll : BAD_FLUSH;
 };
 
-const CHANGED = countedKeys(2, "RW access update");
-const READ = countedKeys(2, "RO access");
+export const CHANGED = countedKeys(2, "RW access update");
+export const READ = countedKeys(2, "RO access");
 
 const IN_ALL_SHARDS = tips("request_policy:all_shards", "response_policy:agg_logical_and");
-const IN_ONE_SHARD = tips("request_policy:all_shards", "response_policy:one_succeeded");
-const kill: Handler = () => NONE_RUNNING;
+export const IN_ONE_SHARD = tips("request_policy:all_shards", "response_policy:one_succeeded");
+export const kill: Handler = () => NONE_RUNNING;
 
 const SCRIPT = [
   ...keylessEntries("scripting", flags("noscript"), [
@@ -132,7 +132,7 @@ const SCRIPT = [
 
 const evalsha = evaluation(false, true);
 const evalshaRo = evaluation(true, true);
-const CALLS = ["noscript", "stale", "skip_monitor", "no_mandatory_keys", "movablekeys"] as const;
+export const CALLS = ["noscript", "stale", "skip_monitor", "no_mandatory_keys", "movablekeys"] as const;
 
 export const SCRIPTING_COMMANDS = [
   ...serverEntries("scripting", CALLS, [

@@ -20,6 +20,8 @@ import type { ScriptTrace } from "../../redis/calls/script-call.js";
 import { userNameOf } from "../state/client-lines.js";
 import { changesPart, isPaged, needsPages, onlyIfPlain, readByCall, writeByCall } from "../../executor/paged-calls.js";
 import { asStep } from "../../redis/plans/plan-steps.js";
+import { runTask } from "../../base/task.js";
+import { lacksFunction, managesFunctions, withFunctions } from "../calls/function-lookup.js";
 
 const LARGE_REPLY_BYTES = 16 << 10;
 
@@ -83,7 +85,8 @@ export class NodeWork implements ReplySink {
     }
     assert(node !== null, "a command on keys begins only at an open node");
     if (program !== null && lacksScript(program)) {
-      this.#findScripts(first);
+      if (lacksFunction(program)) this.#findFunctions(first, node);
+      else this.#findScripts(first);
       return;
     }
     // During an upgrade a call has one key.
@@ -251,7 +254,7 @@ export class NodeWork implements ReplySink {
   #findScripts(first: PendingReply): void {
     const lacking: PendingReply[] = [];
     for (let next: PendingReply | null = first; next !== null; next = next.successor) {
-      if (next.program !== null && lacksScript(next.program)) lacking.push(next);
+      if (next.program !== null && lacksScript(next.program) && !lacksFunction(next.program)) lacking.push(next);
     }
     this.#context.sharedScripts.lookUp(
       new Set(lacking.map(programOf).flatMap(missingScripts)),
@@ -267,6 +270,22 @@ export class NodeWork implements ReplySink {
         else this.#owner.endRound(first, null);
       },
     );
+  }
+
+  /** One read serves the calls that have arrived, up to the next FUNCTION, which may change what they call. */
+  #findFunctions(first: PendingReply, { clock, service }: Services): void {
+    const lacking: PendingReply[] = [];
+    for (let next: PendingReply | null = first; next !== null; next = next.successor) {
+      if (next.program !== null && lacksFunction(next.program)) lacking.push(next);
+      if (next.program !== null && managesFunctions(next.program)) break;
+    }
+    runTask(clock, withFunctions(lacking.map(programOf), service, this.#context.scripts.cache), (found) => {
+      if ("code" in found) this.#onFailed(first, [first], { ...found, status: "not-applied" }, true);
+      else {
+        for (const [at, pending] of lacking.entries()) pending.program = found[at] ?? null;
+        this.#owner.endRound(first, null);
+      }
+    });
   }
 
   #call(first: PendingReply, round: readonly PendingReply[], { executor }: Services): void {

@@ -15,7 +15,7 @@ export const parts = [
   "dump",
   ...TYPES,
   ..."multi scripting keyspace expire scan pubsub pubsubshard bitops bitfield sort hyperloglog geo".split(" "),
-  ..."introspection protocol other auth info acl acl-v2 tracking pause wait".split(" "),
+  ..."introspection protocol other auth info acl acl-v2 tracking pause wait functions".split(" "),
 ];
 
 export const prepare = () => join(sourceOf("redis", "*/tests"), "tests");
@@ -86,7 +86,7 @@ export async function run(part, { nodes, quick }) {
   const { commands, passing } = await reference(quick ? `${part}-quick` : part, inputs, () => runOnRedis(part, quick));
   const { results, missing } = await runFile(part, (body) => withPlogdb(nodes, body), quick, commands);
   return passing
-    .filter(([name]) => !name.startsWith("FUNCTION: ") && results.get(name)?.status !== "long")
+    .filter(([name]) => results.get(name)?.status !== "long")
     .map(([name, { sent }]) => {
       // A test can pass without checking anything, as in a loop over data that an earlier test failed to create.
       const lacking = sent.find((command) => missing.includes(command));

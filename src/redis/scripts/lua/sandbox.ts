@@ -12,9 +12,11 @@ import { makeReadOnly, pushRealGlobals } from "./read-only.js";
 import { GLOBALS, type Library, type LuaFunction, LuaStack } from "./stack.js";
 import { STRUCT } from "./struct.js";
 import { widenIntegers } from "./wide-integers.js";
+import { REGISTRATION } from "./registration.js";
 
 /** The name of every script in errors, as in Redis. */
 const SCRIPT_NAME = "@user_script";
+const LIBRARY_NAME = "@user_function";
 /** First byte of compiled code. Lua does not check such code, which could therefore leave the sandbox. */
 const COMPILED = 0x1b;
 const NOT_SOURCE = "compiled code is not accepted";
@@ -35,9 +37,8 @@ return function(reason)
 end
 `;
 
-/** Between scripts, the stack holds the error handler and the table of the compiled scripts. */
-const HANDLER = 1;
-const FUNCTIONS = 2;
+/** Between scripts, the stack holds the function of REGISTRATION, the error handler and the compiled scripts. */
+const [REGISTER, HANDLER, FUNCTIONS] = [1, 2, 3];
 
 /** Beyond one of these, all compiled scripts are dropped. The bytes are those of their texts. */
 const MAX_COMPILED = 1024;
@@ -61,6 +62,8 @@ export class Sandbox {
   constructor(maxBytes: number, redis: Library) {
     const lua = LuaStack.open(maxBytes);
     this.lua = lua;
+    lua.load(Buffer.from(REGISTRATION), "=registration");
+    lua.call(0, 1);
     lua.load(Buffer.from(PRELUDE), "=prelude");
     lua.call(0, 1);
     lua.pushTable();
@@ -88,14 +91,14 @@ export class Sandbox {
   }
 
   /** Pushes a script as a function. False: it pushed the error instead. */
-  compile(sha: string, text: Uint8Array): boolean {
+  compile(sha: string, text: Uint8Array, name = SCRIPT_NAME): boolean {
     const { lua } = this;
     const known = this.#compiled.get(sha);
     if (known?.text.equals(text) === true) {
       lua.getItem(known.item, FUNCTIONS);
       return true;
     }
-    if (!loadSource(lua, text, SCRIPT_NAME)) return false;
+    if (!loadSource(lua, text, name)) return false;
     const item = ++this.#compiledCount;
     lua.copy(-1);
     lua.setItem(item, FUNCTIONS);
@@ -112,6 +115,27 @@ export class Sandbox {
     this.#random.seeds = seeds;
     this.#setArguments(keys, args);
     return this.lua.call(0, 1, HANDLER);
+  }
+
+  /**
+   * Pushes the functions of a library (registration.ts), or else an error. `text` lacks its first line. `sha` is null for a
+   * library that has not been checked yet.
+   */
+  register(sha: string | null, text: Uint8Array): "registered" | "not compiled" | "failed" {
+    const { lua } = this;
+    lua.copy(REGISTER);
+    const isCompiled = sha === null ? loadSource(lua, text, LIBRARY_NAME) : this.compile(sha, text, LIBRARY_NAME);
+    if (!isCompiled) return "not compiled";
+    lua.pushBoolean(sha === null);
+    return lua.call(2, 1, HANDLER) ? "registered" : "failed";
+  }
+
+  /** Like `run`, for a function of a library. */
+  runFunction(keys: readonly string[], args: readonly string[], seeds: RandomNumbers["seeds"]): boolean {
+    this.#random.seeds = seeds;
+    pushList(this.lua, keys);
+    pushList(this.lua, args);
+    return this.lua.call(2, 1, HANDLER);
   }
 
   /** False after a large script. It leaves the free memory in pieces, which can be too small for the next one. */
@@ -159,13 +183,17 @@ export class Sandbox {
 }
 
 function setList(lua: LuaStack, name: string, all: readonly string[]): void {
+  pushList(lua, all);
+  lua.setField(name);
+}
+
+function pushList(lua: LuaStack, all: readonly string[]): void {
   lua.pushTable();
   let item = 0;
   for (const text of all) {
     lua.pushText(text);
     lua.setItem(++item);
   }
-  lua.setField(name);
 }
 
 function loadSource(lua: LuaStack, text: Uint8Array, name: string): boolean {

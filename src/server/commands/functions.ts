@@ -1,0 +1,75 @@
+/** FCALL and FUNCTION. Both are planned as scripts, and redis/scripts runs them. */
+import { GROWTH_LEVEL, releasesWith } from "../../base/levels.js";
+import { digitsAt, wordsFrom } from "../../redis/plans/arguments.js";
+import { flags, help, tips } from "../../redis/plans/command-entry.js";
+import { error, failure } from "../../redis/plans/data-plan.js";
+import { READ_ONLY } from "../../redis/scripts/shebang.js";
+import { type Handler, keylessEntries, type ServerFacts, serverEntries } from "../calls/plan.js";
+import { CALLS, CHANGED, evaluation, IN_ONE_SHARD, kill, READ } from "./scripting.js";
+
+const NOT_YET = failure(`ERR functions work once all nodes run ${releasesWith(GROWTH_LEVEL)}`);
+
+function hasFunctions({ cluster }: ServerFacts): boolean {
+  return (cluster.node?.service.clusterLevel ?? 0) >= GROWTH_LEVEL;
+}
+
+function calling(isReadOnly: boolean): Handler {
+  const bySha = evaluation(isReadOnly, true);
+  return (args, client, server) => {
+    if (!hasFunctions(server)) return NOT_YET;
+    if (digitsAt(args, 2) === null) return error("ERR Bad number of keys provided");
+    const plan = bySha(args, client, server);
+    return plan.kind === "script" ? { ...plan, call: { ...plan.call, sha: "", function: args.latin1(1) } } : plan;
+  };
+}
+
+const COMMAND = { sha: "", keys: [], rights: null, isLoad: false, isFunctionCommand: true } as const;
+
+function managing(writeRefusal: string | null): Handler {
+  return (args, { database, resp3 }, server) => {
+    const call = { ...COMMAND, args: wordsFrom(args, 1), database, resp3, writeRefusal };
+    return hasFunctions(server) ? { kind: "script", keys: [], given: null, call } : NOT_YET;
+  };
+}
+
+const [changes, reads] = [managing(null), managing(READ_ONLY)];
+
+/** Without the tips of Redis for all shards: one node does it for the whole cluster. */
+const FUNCTION = [
+  ...keylessEntries("scripting", flags("write", "denyoom", "noscript"), [
+    ["function|load", -3, "7.0.0", "Stores a library of functions for the whole cluster.", changes],
+    ["function|restore", -3, "7.0.0", "Stores the libraries of FUNCTION DUMP.", changes],
+  ]),
+  ...keylessEntries("scripting", flags("write", "noscript"), [
+    ["function|delete", 3, "7.0.0", "Removes a library with its functions.", changes],
+    ["function|flush", -2, "7.0.0", "Removes all libraries.", changes],
+  ]),
+  ...keylessEntries("scripting", flags("noscript"), [
+    ["function|dump", 2, "7.0.0", "Returns all libraries in the format of Redis.", reads],
+    [
+      "function|list",
+      -2,
+      "7.0.0",
+      "Describes the libraries and their functions.",
+      reads,
+      tips("nondeterministic_output_order"),
+    ],
+  ]),
+  ...keylessEntries("scripting", flags("noscript", "allow_busy"), [
+    ["function|kill", 2, "7.0.0", "Never needed: a function that takes too long is stopped.", kill, IN_ONE_SHARD],
+    ["function|stats", 2, "7.0.0", "Counts the libraries and their functions.", reads],
+  ]),
+  ...serverEntries("scripting", flags("loading", "stale"), [help("function", "7.0.0")]),
+];
+
+export const FUNCTION_COMMANDS = [
+  ...serverEntries("scripting", CALLS, [
+    ["fcall", -3, "7.0.0", "Runs a function as one atomic change.", calling(false), CHANGED],
+  ]),
+  ...serverEntries("scripting", flags("readonly", ...CALLS), [
+    ["fcall_ro", -3, "7.0.0", "Runs a function that has the flag no-writes.", calling(true), READ],
+  ]),
+  ...serverEntries("scripting", flags(), [
+    ["function", -2, "7.0.0", "Commands about libraries of functions.", null, { subcommands: FUNCTION }],
+  ]),
+];
