@@ -41,6 +41,8 @@ const buckets = z
     group: z.int(),
     first: bucket,
     end: bucket,
+    /** Asks for the libraries of functions instead. A release before 0.4.0 ignores it, and has none. */
+    withLibraries: z.boolean().optional(),
     /** Null asks for the digests. */
     page: z
       .object({ cursor, isCurrent: z.boolean(), isLarge: z.boolean().optional(), order: order.optional() })
@@ -93,6 +95,7 @@ export const answerShape = z.object({
   count: z.int().default(0),
   damaged: z.int().default(0),
   keys: z.array(keyOf(isUserKey)).default([]),
+  libraries: z.array(z.string()).optional(),
   /** lost: the session must begin again. exists: the key has a value, which stays. */
   status: z.enum(["ok", "lost", "exists"]).default("ok"),
 });

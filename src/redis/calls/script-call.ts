@@ -30,6 +30,8 @@ export interface ScriptCall {
   readonly function?: string;
   /** FUNCTION: there is no text, and `args` begins with the subcommand. */
   readonly isFunctionCommand?: true;
+  /** Its client sends it to every master. So it is no error if another one has done it already. */
+  readonly isRepeated?: boolean;
 }
 
 export type CommandCounts = [name: string, calls: number, rejected: number, failed: number];

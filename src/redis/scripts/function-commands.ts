@@ -24,9 +24,12 @@ type Outcome = { readonly reply: ReplyData } | Refused;
 export class FunctionCommands {
   readonly #keyspace: Keyspace;
   readonly #register: Register;
+  /** See ScriptCall. */
+  readonly #isRepeated: boolean;
   readonly #libraries: readonly LibraryFacts[];
 
-  constructor(keyspace: Keyspace, register: Register) {
+  constructor(keyspace: Keyspace, register: Register, isRepeated: boolean) {
+    this.#isRepeated = isRepeated;
     this.#keyspace = keyspace;
     this.#register = register;
     this.#libraries = librariesIn(keyspace);
@@ -52,7 +55,9 @@ export class FunctionCommands {
         return words.length > 2 ? surplus : this.#restore(words);
       case "delete": {
         const kept = libraries.filter(({ name }) => name !== words[0]);
-        return kept.length === libraries.length ? { error: "ERR Library not found" } : this.#store(kept, [], OK);
+        return kept.length === libraries.length && !this.#isRepeated
+          ? { error: "ERR Library not found" }
+          : this.#store(kept, [], OK);
       }
       case "flush":
         if (words.length > 1) return surplus;
@@ -76,6 +81,7 @@ export class FunctionCommands {
     if (unknown !== undefined) return { error: `ERR Unknown option given: ${unknown}` };
     const name = libraryNameOf(code);
     if (typeof name !== "string") return name;
+    if (this.#areRepeated([code])) return { reply: name };
     const kept = this.#libraries.filter((library) => words.length === 1 || library.name !== name);
     return this.#store(kept, [code], name);
   }
@@ -89,8 +95,14 @@ export class FunctionCommands {
     if ("error" in codes) return codes;
     const names = new Set(codes.map(libraryNameOf));
     const taken = this.#libraries.find(({ name }) => names.has(name));
-    if (policy === "append" && taken !== undefined) return { error: `ERR Library ${taken.name} already exists` };
+    if (policy === "append" && taken !== undefined && !this.#areRepeated(codes))
+      return { error: `ERR Library ${taken.name} already exists` };
     return this.#store(policy === "flush" ? [] : this.#libraries.filter(({ name }) => !names.has(name)), codes, OK);
+  }
+
+  #areRepeated(codes: readonly string[]): boolean {
+    const stored = new Set(this.#libraries.map(({ sha }) => sha));
+    return this.#isRepeated && codes.every((code) => stored.has(shaOf(Buffer.from(code, "latin1"))));
   }
 
   #store(kept: readonly LibraryFacts[], codes: readonly string[], reply: ReplyData): Outcome {

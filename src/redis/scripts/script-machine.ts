@@ -74,10 +74,11 @@ export class ScriptMachine {
     return new CallStopped(`${stopped}: it needs more than ${limit} of memory`);
   }
 
-  #manage(sandbox: Sandbox, { args, resp3 }: ScriptCall, keyspace: Keyspace): CommandReply {
+  #manage(sandbox: Sandbox, { args, resp3, isRepeated = false }: ScriptCall, keyspace: Keyspace): CommandReply {
     this.#out.resp3 = resp3;
     return (
-      new FunctionCommands(keyspace, (code) => checkLibrary(sandbox, code)).run(args, this.#out) ?? this.#out.takeText()
+      new FunctionCommands(keyspace, (code) => checkLibrary(sandbox, code), isRepeated).run(args, this.#out) ??
+      this.#out.takeText()
     );
   }
 

@@ -26,8 +26,9 @@ function calling(isReadOnly: boolean): Handler {
 const COMMAND = { sha: "", keys: [], rights: null, isLoad: false, isFunctionCommand: true } as const;
 
 function managing(writeRefusal: string | null): Handler {
-  return (args, { database, resp3 }, server) => {
-    const call = { ...COMMAND, args: wordsFrom(args, 1), database, resp3, writeRefusal };
+  return (args, { database, resp3, knowsCluster }, server) => {
+    const isRepeated = knowsCluster && server.cluster.layout.groups.length > 1;
+    const call = { ...COMMAND, args: wordsFrom(args, 1), database, resp3, writeRefusal, isRepeated };
     return hasFunctions(server) ? { kind: "script", keys: [], given: null, call } : NOT_YET;
   };
 }

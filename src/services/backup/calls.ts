@@ -26,6 +26,11 @@ import { DiskPages } from "./disk-pages.js";
 import { IntentNotes } from "./intent-notes.js";
 import { itemOf, itemsOf, OLDER_BACKUP } from "./items.js";
 import { StructureWrites, type WriteHost } from "./structure-writes.js";
+import { GROWTH_LEVEL } from "../../base/levels.js";
+import type { CallOutcome } from "../../executor/call.js";
+import type { ReachedParts } from "../../executor/reach.js";
+import type { Keyspace } from "../../values/keyspace.js";
+import { CATALOG_KEY, codeIn, librariesIn } from "../../values/libraries.js";
 
 const SILENCE_MS = 3000;
 /** An answer ends with the key or page that reaches this size. */
@@ -33,7 +38,7 @@ const ANSWER_BYTES = 512 << 10;
 const NO_MEMBER = { problem: "LOADING this node does not serve the group" };
 
 type Host = Pick<KeysHost, "service" | "calls" | "admission" | "layout" | "nodeId"> &
-  WriteHost & { readonly mapVersion: () => number };
+  WriteHost & { readonly mapVersion: () => number; readonly service: ReachedParts & { readonly clusterLevel: number } };
 
 export class BackupCalls {
   readonly #host: Host;
@@ -70,7 +75,7 @@ export class BackupCalls {
   #answer(request: BackupRequest, bytes: Uint8Array): ShortAnswer | Promise<ShortAnswer> {
     switch (request.call) {
       case "buckets":
-        return this.#buckets(request);
+        return request.withLibraries === true ? this.#libraries(request.group) : this.#buckets(request);
       case "read":
         return this.#read(request.keys);
       case "pages":
@@ -112,6 +117,23 @@ export class BackupCalls {
     return hasStructures && format === 1
       ? { problem: OLDER_BACKUP }
       : { next: String(next), count, damaged, progress, bytes };
+  }
+
+  async #libraries(group: number): Promise<ShortAnswer> {
+    const { service } = this.#host;
+    // A node that has lost its disk may not know the level yet.
+    if (service.clusterLevel < GROWTH_LEVEL) return service.groupKeys(group)?.isComplete === true ? {} : NO_MEMBER;
+    const run = (keyspace: Keyspace): string[] => librariesIn(keyspace).map((library) => codeIn(keyspace, library));
+    const outcome = await new Promise<CallOutcome<string[]>>((resolve) =>
+      service.executor.submit({ keys: [CATALOG_KEY], access: "read", run }, resolve),
+    );
+    if (outcome.status === "ok") return { libraries: outcome.result };
+    return {
+      problem:
+        outcome.status === "thrown"
+          ? `ERR ${String(outcome.error)}`
+          : `${"code" in outcome ? outcome.code : "UNKNOWN"} ${outcome.message}`,
+    };
   }
 
   async #page(held: GroupKeys, first: number, end: number, wanted: PageRequest): Promise<(KeyPage & DiskPage) | null> {

@@ -29,6 +29,7 @@ import { Progress } from "./progress.js";
 import { Rate } from "../../../backup/cluster/rate.js";
 import { shareWork } from "../../../backup/cluster/share-work.js";
 import { SlotSums } from "./slot-sums.js";
+import { copyLibraries, functionCallOf, librariesOf } from "./libraries.js";
 
 const WORKERS = 4;
 /** Keys in progress in each worker. */
@@ -142,7 +143,15 @@ class ClusterRestore {
     await this.#verify(keys);
     this.#expired = expired;
     const seconds = Number(((performance.now() - startedMs) / 1000).toFixed(1));
-    return this.#report(keys, seconds);
+    const libraries = librariesOf(this.#prefix === "" ? (this.#backup.manifest.libraries ?? []) : []);
+    const hasLibraries = await copyLibraries(
+      functionCallOf(this.#nodes),
+      libraries,
+      this.#options.policy,
+      this.#output,
+    );
+    const code = this.#report(keys, seconds);
+    return hasLibraries ? code : EXIT.failed;
   }
 
   /**

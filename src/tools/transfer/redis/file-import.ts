@@ -18,6 +18,7 @@ import { NEWER_STREAM } from "./aof/structure-commands.js";
 import { Tally } from "./tally.js";
 import { STRUCTURE_TOO_LARGE } from "../../../redis/rdb/source-structure.js";
 import { MAX_STRING_BYTES } from "../../../values/structures/paged-string.js";
+import { copyLibraries, functionCallOf } from "../backup/libraries.js";
 
 const GROUP_KEYS = 1000;
 const GROUP_BYTES = 4 << 20;
@@ -30,12 +31,13 @@ export async function importFromFile(options: ImportOptions, output: Output): Pr
   try {
     const running = new FileImport(nodes, source, output);
     const isCopied = await running.copy();
+    const hasLibraries = await copyLibraries(functionCallOf(nodes), source.libraries, "replace", output);
     const isEqual = !options.isVerified || (await running.verify());
     if (source.hasGrown()) {
       const text = `${options.from} is still being written, so the cluster lacks the newest changes`;
       throw new CommandError(EXIT.failed, `${text}: stop the server first, or import from its address`);
     }
-    return isCopied && isEqual ? EXIT.ok : EXIT.failed;
+    return isCopied && hasLibraries && isEqual ? EXIT.ok : EXIT.failed;
   } finally {
     source.close();
     await nodes.close();

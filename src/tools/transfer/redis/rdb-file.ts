@@ -16,6 +16,7 @@ import {
 import { type SourceKey, sourceKeyOf } from "./source-key.js";
 import { type KeyPlace, Tally } from "./tally.js";
 import { SourceStructure } from "../../../redis/rdb/source-structure.js";
+import { LIBRARY_OPCODE } from "../../../redis/rdb/libraries.js";
 
 /** A key that is left out. `why` is usually the name of its type. */
 export interface LeftKey extends KeyPlace {
@@ -33,7 +34,6 @@ const STRING = 0;
 /** Only in files of Redis. */
 const KEY_METADATA = 243;
 const SLOT_INFO = 244;
-const FUNCTION = 245;
 const MODULE_AUX = 247;
 const IDLE = 248;
 const FREQUENCY = 249;
@@ -51,10 +51,10 @@ export function beginsWithSnapshot(source: ByteSource): boolean {
 }
 
 /**
- * Yields all keys, and leaves `bytes` at the end of the snapshot. `skipped` counts contents that are no keys. Throws a
- * DamagedRdb if the snapshot is damaged or of an unknown form.
+ * Yields all keys, and leaves `bytes` at the end of the snapshot. `skipped` counts contents that are neither keys
+ * nor `libraries`. Throws a DamagedRdb if the snapshot is damaged or of an unknown form.
  */
-export function* itemsOfRdb(bytes: RdbBytes, skipped = new Tally()): Generator<FileItem> {
+export function* itemsOfRdb(bytes: RdbBytes, skipped = new Tally(), libraries: string[] = []): Generator<FileItem> {
   const version = Number(bytes.take(MAGIC_BYTES).toString("latin1").replace(/^\D+/, ""));
   const dialect = dialectOf(version);
   let [database, expiryMs] = [0, 0];
@@ -62,6 +62,7 @@ export function* itemsOfRdb(bytes: RdbBytes, skipped = new Tally()): Generator<F
     if (type === SELECT) database = bytes.length();
     else if (type === EXPIRY_MS) expiryMs = expiryTimeOf(bytes.timeMs());
     else if (type === EXPIRY_SECONDS) expiryMs = expiryTimeOf(bytes.take(4).readInt32LE() * 1000);
+    else if (type === LIBRARY_OPCODE) libraries.push(bytes.text());
     else if (!skipNote(bytes, type, dialect, skipped)) {
       const other = TYPES[dialect][type];
       if (type !== STRING && other === undefined) {
@@ -85,9 +86,6 @@ function skipNote(bytes: RdbBytes, type: number, dialect: Dialect, skipped: Tall
   if (type === AUX) {
     bytes.skipString();
     bytes.skipString();
-  } else if (type === FUNCTION) {
-    bytes.skipString();
-    skipped.add("library of functions");
   } else if (type === FREQUENCY) bytes.skip(1);
   else if (type === IDLE) bytes.length();
   else if (type === RESIZE) bytes.skipLengths(2);

@@ -21,6 +21,7 @@ import type { RedisKeys } from "./redis-keys.js";
 import { type Master, RedisServers } from "./redis-servers.js";
 import { currentState, MasterUnknown } from "./server-state.js";
 import { MAX_STRING_BYTES } from "../../../values/structures/paged-string.js";
+import { copyLibraries, functionCallOf, listLibraries } from "../backup/libraries.js";
 
 const POLL_MS = 100;
 /** How often the servers are checked, and new masters are looked for. */
@@ -353,10 +354,28 @@ class RedisImport {
     throw new CommandError(EXIT.failed, `${this.#lost}: changes may be missing, so run the import again`);
   }
 
+  /** Once, when the writers have stopped. Each master of a Redis Cluster has its own libraries. */
+  async #copyLibraries(): Promise<boolean> {
+    const all = new Map<string, string>();
+    let areEqual = true;
+    for (const { keys } of this.#sources.values()) {
+      const own = await listLibraries((...words) => keys.call(0, ["FUNCTION", ...words], false));
+      if (own instanceof Error)
+        this.#warn(`${nameOf(keys.address)} does not list its functions, so none is copied: ${own.message}`);
+      for (const [name, code] of own instanceof Error ? [] : own) {
+        areEqual &&= (all.get(name) ?? code) === code;
+        all.set(name, code);
+      }
+    }
+    if (!areEqual) this.#warn("the masters have different libraries of the same name: load the right ones yourself");
+    return (await copyLibraries(functionCallOf(this.#nodes), all, "replace", this.#output)) && areEqual;
+  }
+
   /** Reports the keys that were refused. With --verify, compares both sides. */
   async #verify(startedMs: number): Promise<ExitCode> {
     this.#target.report(this.#output);
-    const code = this.#target.refused.total === 0 ? EXIT.ok : EXIT.failed;
+    const hasLibraries = await this.#copyLibraries();
+    const code = hasLibraries && this.#target.refused.total === 0 ? EXIT.ok : EXIT.failed;
     if (!this.#options.isVerified) return code;
     const comparison = this.#comparison;
     const done = () => ({ share: comparison.share, keys: comparison.compared, bytes: 0 });

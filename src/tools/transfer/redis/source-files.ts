@@ -16,6 +16,7 @@ import { type ByteSource, RdbBytes } from "../../../redis/rdb/bytes.js";
 import { beginsWithSnapshot, type FileItem, itemsOfRdb } from "./rdb-file.js";
 import { Tally } from "./tally.js";
 import { STRUCTURE_TOO_LARGE } from "../../../redis/rdb/source-structure.js";
+import { type Libraries, librariesOf } from "../backup/libraries.js";
 
 /** The share of the JavaScript heap that the touched keys may fill. */
 const MOST_HEAP = 0.7;
@@ -82,7 +83,9 @@ export class SourceFiles {
         await pause();
       }
     };
-    await each(this.#snapshot(this.skippedParts), () => undefined);
+    const codes: string[] = [];
+    await each(this.#snapshot(this.skippedParts, codes), () => undefined);
+    for (const [name, code] of librariesOf(codes)) this.#space.libraries.set(name, code);
     if (this.#files.every(({ commandsAt, size }) => commandsAt === size)) return;
     if (this.#files[0]?.commandsAt !== 0) {
       await each(this.#commands(), (command) => {
@@ -97,6 +100,11 @@ export class SourceFiles {
       });
     }
     await each(this.#commands(), (command) => this.#replay(command));
+  }
+
+  /** Call `load` first. */
+  get libraries(): Libraries {
+    return this.#space.libraries;
   }
 
   /** Every key once. Call `load` first. */
@@ -123,13 +131,13 @@ export class SourceFiles {
     return structure.exists ? item : { ...item, why: "expired" };
   }
 
-  *#snapshot(skipped?: Tally): Generator<FileItem> {
+  *#snapshot(skipped?: Tally, libraries?: string[]): Generator<FileItem> {
     const [file] = this.#files;
     if (file === undefined) return;
     const reader = new RdbBytes(file);
     this.#reader = reader;
     if (beginsWithSnapshot(file)) {
-      yield* itemsOfRdb(reader, skipped);
+      yield* itemsOfRdb(reader, skipped, libraries);
       file.commandsAt = this.#commandsAfter(reader, file);
     } else if (file.size === 0) {
       // Only the first part of several can be empty, if it consists of commands.

@@ -45,6 +45,8 @@ export class ReplayedKeys {
   readonly #maxValueBytes: number;
   readonly #databases = new Map<number, Database>();
   #isSnapshotFlushed = false;
+  /** The code of each library of functions, by its name. */
+  readonly libraries = new Map<string, string>();
   selected = 0;
 
   constructor(maxValueBytes: number) {

@@ -10,6 +10,7 @@ import { BadCommand, integerOf, type LoggedCommand } from "./command-reader.js";
 import { allowsExpiry, TIMES, timeOf } from "./expiry.js";
 import { type Entry, mayBeAbsent, type ReplayedKeys, valueOf } from "./keyspace.js";
 import { isStructureCommand, replayOnStructure, usesOnlyFirstKey } from "./structure-commands.js";
+import { changeLibraries } from "./function-commands.js";
 
 type Effect = (space: ReplayedKeys, command: LoggedCommand) => unknown;
 type Options = ReadonlyMap<string, number>;
@@ -76,6 +77,7 @@ const EFFECTS = byName<Effect>({
   },
   copy,
   "restore restore-asking": restore,
+  function: changeLibraries,
 });
 
 /** Commands that can create their first key with a type that a cluster lacks. */
@@ -85,7 +87,7 @@ const CREATORS = byName({ "arset armset arinsert arring": "array", "vadd json.se
 const OTHERS = byName({
   "ardel ardelrange arseek": "array",
   "vrem vsetattr": "module",
-  "function script": "functions and scripts",
+  script: "scripts",
   "ping publish spublish": "messages",
 });
 

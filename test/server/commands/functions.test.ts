@@ -1,0 +1,107 @@
+// Goal: functions answer as in Redis, are the same at every node, and outlive restarts. Method: servers in this process, and a
+// real redis-server. `npm run test:suites -- redis functions` runs the tests of Redis.
+import fc from "fast-check";
+import { expect, it } from "vitest";
+import { dumpOfLibraries, librariesOfDump, libraryNameOf } from "../../../src/redis/rdb/libraries.js";
+import { payloadOf } from "../../../src/redis/rdb/payload.js";
+import { startRedis } from "../../backup/redis-servers.js";
+import { hasRedis } from "../../support/redis-server.mjs";
+import { TestCluster } from "../../support/test-cluster.js";
+import { startTestServer } from "../harness.js";
+import { bulk, error, errorLike } from "../sessions.js";
+
+const library = (body: string, before = "", name = "lib"): string =>
+  `#!lua name=${name}\n${before}\nredis.register_function('${name}_f', function(keys, args) ${body} end)`;
+const load = (...all: Parameters<typeof library>): string[] => ["FUNCTION", "LOAD", "REPLACE", library(...all)];
+const CALL = ["FCALL", "lib_f", "0"];
+
+it.runIf(hasRedis).each(["2", "3"])("answers as Redis does, in RESP%s", async (protocol) => {
+  const [{ client }, redis] = [await startTestServer(), await startRedis()];
+  const reading = `#!LUA name="ro"\nredis.register_function{function_name='Get', description='d', flags={'allow-stale', 'no-writes'},
+    callback=function(keys, args) return redis.call(args[1], keys[1]) end}`;
+  const lines = [
+    "FCALL_RO get 1 k GET",
+    "FCALL GET 1 k DEL",
+    "FCALL_RO lib_f 0",
+    "FCALL nope 0",
+    "FCALL get x",
+    "FCALL get 2 k",
+  ].concat(
+    ["LIST LIBRARYNAME R* WITHCODE", "LIST x", "STATS", "DELETE no", "DELETE ro", "FLUSH x", "RESTORE x", "KILL"].map(
+      (rest) => `FUNCTION ${rest}`,
+    ),
+  );
+  const commands = [
+    load("return {redis.call('INCRBY', keys[1], args[1]), cjson.encode(args)}"),
+    ["FCALL", "LIB_F", "1", "k", "5"],
+    ...[reading, reading, "return 1", "#!lua name=a", "#!js name=a\n", "#!lua name=a\n"].map((code) => [
+      "FUNCTION",
+      "LOAD",
+      code,
+    ]),
+    ...lines.map((line) => line.split(" ")),
+    ...["return KEYS", "x = 1", "error('mine')", "return redis.call('LPOP', 'k')", "return ("].flatMap((body) => [
+      load(body),
+      CALL,
+    ]),
+    ...["x = 1", "redis.call('PING')", "local t = type(1)", "redis.register_function('a')"].map((before) =>
+      load("", before),
+    ),
+    ["EVAL", "return {#KEYS, redis.call('GET', 'k')}", "0"],
+  ];
+  for (const one of [client, redis.client]) await one.must("HELLO", protocol);
+  for (const words of commands)
+    expect.soft(await client.ask(...words), words.join(" ")).toEqual(await redis.client.ask(...words));
+});
+
+it("calls the library of its place in a pipeline or transaction, with new variables each time", async () => {
+  const { client } = await startTestServer();
+  const counting = load("n = n + 1 return n", "local n = 0");
+  const commands = [CALL, counting, CALL, CALL, load("return 7"), CALL, ["FUNCTION", "FLUSH"], CALL];
+  const [absent, name] = [error("ERR Function not found"), bulk("lib")];
+  const replies = [absent, name, 1, 1, name, 7, { simple: "OK" }, absent];
+  client.send(...commands, ["MULTI"], ...commands, ["EXEC"]);
+  expect(await client.receiveMany(commands.length)).toEqual(replies);
+  expect((await client.receiveMany(commands.length + 2)).at(-1)).toEqual(replies);
+});
+
+it("refuses a library that does not end, and libraries beyond their size", async () => {
+  const { client } = await startTestServer();
+  expect(await client.ask(...load("", "while true do end"))).toEqual(errorLike(/FUNCTION LOAD timeout/));
+  const large = (name: string): string[] => load("", `--${"x".repeat(1_000_000)}`, name);
+  for (const name of "abcdefgh") await client.must(...large(name));
+  expect(await client.ask(...large("i"))).toEqual(errorLike(/^ERR all libraries together may have 8 MiB/));
+  await client.must("FUNCTION", "DELETE", "a");
+  await client.must(...large("i"));
+});
+
+it("runs the newest library at every node, also at one that has missed it, and after all have stopped", {
+  tags: "slow",
+}, async () => {
+  const cluster = await TestCluster.start(3, { settings: { timeouts: { requestMs: 20_000 } } });
+  await cluster.ask(0, ...load("return 1"));
+  expect(await cluster.ask(2, ...CALL)).toBe(1);
+  await cluster.ask(1, ...load("return 2"));
+  expect(await cluster.ask(2, ...CALL)).toBe(2);
+  await cluster.stop(2);
+  await cluster.ask(0, ...load("return redis.call('DBSIZE') + 3"));
+  await cluster.ask(0, "FLUSHALL");
+  for (const node of [0, 1]) await cluster.stop(node);
+  await Promise.all([1, 2].map((node) => cluster.open(node)));
+  await cluster.serving(2);
+  expect(await cluster.ask(2, ...CALL)).toBe(3);
+});
+
+it("reads its own dumps, and answers any other payload or first line without an exception", () => {
+  const text = fc.string({ unit: fc.constantFrom("\xf5", "\x01", "\xc3", "\x80", '"', "\\", " ", "name=", "a", "\n") });
+  const property = fc.property(fc.array(text), (codes) => {
+    expect(librariesOfDump(dumpOfLibraries(codes))).toEqual(codes);
+    for (const result of [
+      librariesOfDump(payloadOf(`\xf5${codes.join("")}`)),
+      libraryNameOf(`#!lua ${codes.join("")}`),
+    ]) {
+      expect(JSON.stringify(result)).toMatch(/^(\[|"\w+"$|\{"error":"ERR )/);
+    }
+  });
+  fc.assert(property, { numRuns: 1000 });
+});
