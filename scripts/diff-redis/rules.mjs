@@ -246,7 +246,7 @@ export const RULES = [
     name: "limits",
     commands: "all",
     reason:
-      "A key has at most 16 KiB, an argument storage.maxValue (at most 15.8 MiB), and a command 131,072 arguments. Redis allows 512 MiB and 2^31 arguments. Each refusal names its limit, and comes as soon as the length has arrived.",
+      "A key has at most 16 KiB, an argument storage.maxValue (at most 15.8 MiB), and a command 1,048,576 arguments. Redis allows 512 MiB and 2^31 arguments. Each refusal names its limit, and comes as soon as the length has arrived.",
     applies: () => true,
     allows: (reply) =>
       oursSays("ERR key is too long")(reply) ||

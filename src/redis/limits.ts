@@ -66,7 +66,7 @@ export function limitsFrom(config: {
     maxKeyBytes: 16 * 1024,
     maxValueBytes,
     parser: {
-      maxArguments: 128 * 1024,
+      maxArguments: 1024 * 1024,
       maxArgumentBytes: Math.max(maxValueBytes, 64 * 1024),
       maxCommandBytes: Math.max(64 * MIB, maxValueBytes + MIB),
     },

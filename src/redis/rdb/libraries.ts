@@ -2,6 +2,7 @@
 import { splitInline } from "../resp/inline.js";
 import { DamagedRdb } from "./bytes.js";
 import { openPayload, payloadOf, rdbString } from "./payload.js";
+import { VERSIONS } from "./writer.js";
 
 export const LIBRARY_OPCODE = 245;
 export const BAD_NAME =
@@ -36,7 +37,7 @@ export function libraryEntry(code: string): string {
 }
 
 export function dumpOfLibraries(codes: readonly string[]): Buffer {
-  return payloadOf(codes.map(libraryEntry).join(""));
+  return payloadOf(codes.map(libraryEntry).join(""), VERSIONS.functions);
 }
 
 export function librariesOfDump(payload: Uint8Array): readonly string[] | Refused {

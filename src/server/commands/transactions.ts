@@ -22,7 +22,7 @@ export const NOT_ALLOWED = error("ERR Command not allowed inside a transaction")
 const QUEUED = reply((out) => out.simple("QUEUED"));
 
 /** All commands of a transaction run without a break, while the node does nothing else. */
-const MAX_COMMANDS = 65_536;
+const MAX_COMMANDS = 262_144;
 const MAX_WATCHED_BYTES = 1024 * 1024;
 const MAX_WATCHED_KEYS = 16_384;
 /** Memory of a queued argument besides its bytes. */

@@ -24,6 +24,8 @@ import { runTask } from "../../base/task.js";
 import { lacksFunction, managesFunctions, withFunctions } from "../calls/function-lookup.js";
 
 const LARGE_REPLY_BYTES = 16 << 10;
+/** A call holds kilobytes for each key. A larger MSET, MGET, DEL or EXISTS is a bulk job, which needs none of that. */
+const MAX_PLAIN_KEYS = 131_072;
 
 const UNBLOCKED: CallFailure = {
   status: "thrown",
@@ -87,6 +89,10 @@ export class NodeWork implements ReplySink {
     if (program !== null && lacksScript(program)) {
       if (lacksFunction(program)) this.#findFunctions(first, node);
       else this.#findScripts(first);
+      return;
+    }
+    if (program !== null && program.keys.length > MAX_PLAIN_KEYS && program.series !== null) {
+      this.#goKeyByKey(first, program.series);
       return;
     }
     // During an upgrade a call has one key.
@@ -346,10 +352,7 @@ export class NodeWork implements ReplySink {
       for (const pending of round) pending.maxRound = hasScript ? 1 : round.length >> 1;
       this.#owner.endRound(first, null);
     } else if (series !== null && needsSeries(series, failure)) {
-      this.#context.counters.keyByKey++;
-      first.plan = series;
-      first.program = null;
-      this.start(first);
+      this.#goKeyByKey(first, series);
     } else {
       // A read before a write of unknown outcome must not count as refused, because that write may have followed it (C29).
       const lastWrite = round.findLastIndex((pending) => programOf(pending).access === "write");
@@ -357,6 +360,13 @@ export class NodeWork implements ReplySink {
         this.#answer(pending, failure.status === "unknown" && at > lastWrite ? NOT_READ : failure);
       this.#owner.endRound(first, failureText(failure));
     }
+  }
+
+  #goKeyByKey(pending: PendingReply, series: ProgramPlan["series"]): void {
+    this.#context.counters.keyByKey++;
+    pending.plan = series;
+    pending.program = null;
+    this.start(pending);
   }
 
   #answer(pending: PendingReply, outcome: CallOutcome<ProgramResult>): void {

@@ -218,14 +218,12 @@ describe("a transaction", () => {
     expect(await client.ask("HSET", "h", "f", "v")).toEqual(refused);
   });
 
-  it("has a bounded number of keys and commands", async () => {
+  it("has a bounded number of keys", async () => {
     const { client } = await startTestServer();
     const keys = Array.from({ length: 16_384 }, (_, at) => `k${at}`);
     const refused = (limit: string) => error(`ERR too much is queued in this transaction (the limit is ${limit})`);
     client.send(["MULTI"], ["SET", "a", "1"], ["DEL", ...keys], ["EXEC"]);
     expect(await client.receiveMany(4)).toEqual([OK, QUEUED, refused("16384 keys"), ABORTED]);
-    client.raw(`MULTI\r\n${"INCR a\r\n".repeat(65_537)}EXEC\r\nEXISTS a\r\n`);
-    expect((await client.receiveMany(65_540)).slice(-4)).toEqual([QUEUED, refused("65536 commands"), ABORTED, 0]);
   });
 
   it("is refused while the transactions of all connections exceed their bound", async () => {

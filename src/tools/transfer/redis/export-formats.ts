@@ -7,6 +7,7 @@ import { CommandWriter, type Word } from "../../common/command-writer.js";
 import type { WholeKey } from "../backup/key-writer.js";
 import { structureCommands } from "./key-commands.js";
 import { END, EXPIRY_MS, SELECT } from "./rdb-file.js";
+import { libraryEntry } from "../../../redis/rdb/libraries.js";
 
 export type ExportedKey = WholeKey & { readonly kind: RedisKind | "string" };
 
@@ -17,6 +18,7 @@ export interface FileFormat {
   begin(): Uint8Array;
   select(database: number): Uint8Array;
   encode(item: ExportedKey): Iterable<Uint8Array>;
+  library(code: string): Uint8Array;
   end(): Uint8Array;
 }
 
@@ -42,6 +44,10 @@ export class CommandFormat implements FileFormat {
 
   *encode(item: ExportedKey): Generator<Uint8Array> {
     for (const command of commandsOf(item)) yield this.#bytesOf(command);
+  }
+
+  library(code: string): Uint8Array {
+    return this.#bytesOf(["FUNCTION", "LOAD", "REPLACE", code]);
   }
 
   #bytesOf(command: readonly Word[]): Uint8Array {
@@ -71,6 +77,10 @@ export class RdbFormat implements FileFormat {
     const pieces =
       item.kind === "string" ? [rdbLength(item.value.length), item.value] : rdbStructure(item.kind, item.tree, VERSION);
     for (const piece of pieces) yield this.#counted(piece);
+  }
+
+  library(code: string): Uint8Array {
+    return this.#counted(libraryEntry(code));
   }
 
   end(): Uint8Array {

@@ -22,6 +22,7 @@ import { digestOfStructure } from "./key-commands.js";
 import type { SourceKey } from "./source-key.js";
 import { Tally } from "./tally.js";
 import { CommandFormat, commandsOf, type ExportedKey, type FileFormat, RdbFormat } from "./export-formats.js";
+import { copyLibraries, type FunctionCall, type Libraries } from "../backup/libraries.js";
 
 const DIGEST_BYTES = 12;
 const COMMANDS_AT_ONCE = 64;
@@ -34,6 +35,8 @@ const FATAL: ReadonlySet<string> = new Set(["READONLY", "LOADING", "MISCONF", "N
 export interface ExportTarget {
   /** Resolves when the keys are no longer needed. Calls can overlap. */
   write(items: readonly ExportedKey[]): Promise<void>;
+  /** Called once, after the keys. */
+  writeLibraries(libraries: Libraries, output: Output): Promise<void> | void;
   /** Called after the last write. */
   finish(progress: Progress): Promise<void>;
   /** Says what the target has kept. */
@@ -51,6 +54,7 @@ export class ServerTarget implements ExportTarget {
   #expired = 0;
   #evictedBefore = 0;
   #evicted = 0;
+  #lacksLibrary = false;
 
   private constructor(address: RedisAddress) {
     this.#servers = new RedisServers(address, Number.POSITIVE_INFINITY);
@@ -111,6 +115,14 @@ export class ServerTarget implements ExportTarget {
     await Promise.all(sent);
   }
 
+  async writeLibraries(libraries: Libraries, output: Output): Promise<void> {
+    if (libraries.size === 0) return;
+    for (const { keys } of await this.#servers.masters()) {
+      const call: FunctionCall = (...words) => keys.call(0, ["FUNCTION", ...words], false);
+      if (!(await copyLibraries(call, libraries, "replace", output))) this.#lacksLibrary = true;
+    }
+  }
+
   async finish(progress: Progress): Promise<void> {
     let pages = 0;
     const done = () => ({ share: pages / this.#written.length, keys: this.#kept, bytes: 0 });
@@ -150,7 +162,7 @@ export class ServerTarget implements ExportTarget {
         `The server has evicted ${counted(evicted, "key")} meanwhile: raise its maxmemory, and export again.`,
       );
     }
-    return lost.total === 0 && evicted <= 0 ? EXIT.ok : EXIT.failed;
+    return lost.total === 0 && evicted <= 0 && !this.#lacksLibrary ? EXIT.ok : EXIT.failed;
   }
 
   close(): Promise<void> {
@@ -221,6 +233,10 @@ export class FileTarget implements ExportTarget {
         out.reset();
       }
     }
+  }
+
+  writeLibraries(libraries: Libraries): void {
+    for (const code of libraries.values()) this.#unwritten.bytes(this.#format.library(code));
   }
 
   async finish(): Promise<void> {
