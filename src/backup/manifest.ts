@@ -12,8 +12,8 @@ export const MANIFEST = "manifest.json";
 export const TABLE = "buckets.gz";
 /** Increased with each change that an older release would misread. */
 export const FORMAT = 2;
-/** Only for a backup with libraries, which an older release would leave out in silence. */
-const LIBRARIES_FORMAT = 3;
+/** Only for a backup with libraries, which an older release would leave out in silence, or with strings in pages. */
+const NEWEST_FORMAT = 3;
 /** The backups of stores have not changed since then. */
 const STORE_FORMAT = 1;
 const MAX_GROUPS = 4096;
@@ -26,7 +26,7 @@ const fileName = z.string().regex(/^\d{4,}-\d{6,}\.data$/);
 const file = z.object({ name: fileName, group: whole, items: whole, bytes: whole, sha256 });
 
 const manifest = z.object({
-  format: whole.min(1).max(LIBRARIES_FORMAT),
+  format: whole.min(1).max(NEWEST_FORMAT),
   /** cluster: keys with versions and expiry times; store: the records of openStore. */
   kind: z.enum(["cluster", "store"]),
   id: z.string().regex(/^[0-9a-f]{32}$/),
@@ -51,6 +51,7 @@ const manifest = z.object({
   files: z.array(file),
   /** Keys that take the place of those in `files`. Its `items` do not count absent keys. */
   corrections: file.optional(),
+  hasPagedStrings: z.literal(true).optional(),
   /** The code of each library of functions, with one character per byte. */
   libraries: z.array(z.string()).readonly().optional(),
 });
@@ -64,7 +65,8 @@ export function sha256Of(bytes: Uint8Array): string {
 
 export function encodeManifest(content: Omit<Manifest, "format">): string {
   const backup: Manifest = {
-    format: content.kind === "store" ? STORE_FORMAT : content.libraries ? LIBRARIES_FORMAT : FORMAT,
+    format:
+      content.kind === "store" ? STORE_FORMAT : content.libraries || content.hasPagedStrings ? NEWEST_FORMAT : FORMAT,
     ...content,
   };
   return `${JSON.stringify({ sha256: sha256Of(Buffer.from(JSON.stringify(backup))), backup }, null, 1)}\n`;
@@ -83,7 +85,7 @@ export function readManifest(directory: string): Manifest {
   }
   const { sha256: sum, backup } = parse(text, path);
   const format = typeof backup === "object" && backup !== null && "format" in backup ? backup.format : null;
-  if (typeof format === "number" && format > LIBRARIES_FORMAT) {
+  if (typeof format === "number" && format > NEWEST_FORMAT) {
     throw new BackupError("data", `${path} has format ${format}: restore it with the release that wrote it`);
   }
   const checked = manifest.safeParse(backup);

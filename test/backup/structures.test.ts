@@ -12,6 +12,7 @@ import { temporaryDirectory } from "../support/temporary-directory.js";
 import { backup, restore } from "./commands.js";
 import { contentsOf, fillWithAllTypes } from "./contents.js";
 import { TestCluster } from "./nodes.js";
+import { readManifest } from "../../src/backup/manifest.js";
 
 const newPath = (): string => join(temporaryDirectory(), "backup");
 const ACCOUNTS = Array.from({ length: 60 }, (_, i) => `account${i}`);
@@ -43,6 +44,7 @@ describe("structures", () => {
     await client.must("LPOP", "large list");
     await client.must("DEL", "small set");
     expect(await backup(source, next, full)).toMatchObject({ keys: 15 });
+    expect([full, next].map((path) => readManifest(path).format)).toEqual([3, 3]);
     const copy = (await restored(next)).client;
     for (const one of [client, copy]) await one.must("RPUSH", "large list", "after");
     expect(await contentsOf(copy)).toEqual(await contentsOf(client));

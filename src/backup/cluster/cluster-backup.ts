@@ -56,6 +56,7 @@ export class ClusterBackup {
   readonly #nodes: BackupSource;
   readonly #options: Options;
   readonly #rate: Rate;
+  #hasPagedStrings = false;
   #unreadable = 0;
 
   private constructor(nodes: BackupSource, writer: BackupWriter, options: Options) {
@@ -102,6 +103,7 @@ export class ClusterBackup {
       const libraries = await librariesOfCluster(this.#nodes);
       return await this.writer.finish({
         ...(libraries.length > 0 ? { libraries } : {}),
+        ...(this.#hasPagedStrings || this.writer.earlier?.manifest.hasPagedStrings ? { hasPagedStrings: true } : {}),
         kind: "cluster",
         id: randomBytes(16).toString("hex"),
         cluster: clusterId,
@@ -204,6 +206,7 @@ export class ClusterBackup {
   }
 
   async #save(file: ItemFile, item: KeyValue, copies: KeyCopies): Promise<void> {
+    this.#hasPagedStrings ||= item.kind === "paged";
     let largest = isStructure(item) ? 0 : item.value.length;
     const onValue = (bytes: number): void => {
       largest = Math.max(largest, bytes);
