@@ -59,6 +59,7 @@ const FLAG_LEARNER = 2;
 const FLAG_ENTRY = 4;
 const FLAG_PINNED = 8;
 const FLAG_INTENT = 16;
+/** The eight kinds fill the remaining bits. A further one needs a new format. */
 const KIND_SHIFT = 5;
 /** A pinned key has this second in place of its expiry time. So the engine finds it as it finds expired keys (T15). */
 export const PINNED_SECOND = 1;
@@ -257,7 +258,7 @@ export function headOf(header: Uint8Array, replicas: number): Head | null {
   const flags = header[AT_FLAGS] ?? 0;
   const proposer = header[AT_PROPOSER] ?? 0;
   const leader = (header[AT_LEADER] ?? 0) % replicas; // as in leaderOf
-  if (kind < CLASS_LIVE || kind > CLASS_PAGE || flags >> KIND_SHIFT >= KINDS.length) return null;
+  if (kind < CLASS_LIVE || kind > CLASS_PAGE) return null;
   if (proposer >= replicas) return null;
   const promised = ballotAt(header, ballots, ballots.promised, replicas);
   const accepted = ballotAt(header, ballots, ballots.accepted, replicas);

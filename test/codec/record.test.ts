@@ -179,7 +179,6 @@ const damages: [string, KeyRecords][] = [
   ["position 0 is recorded", records({ ...slotOf(promised(1, null)), position: 0 })],
   ["the format is unknown", records(base, changed(top, 2, 3))],
   ["the class is unknown", records(base, changed(top, 0, 5))],
-  ["there are unknown flags", records(base, changed(top, 1, 0xe4))],
   ["a proposer is not in the group", records(base, changed(top, 3, 3))],
   ["the replica of a ballot is not in the group", records(base, changed(top, 17, 3))],
   ["an incarnation is not below 2^53", records(base, changed(top, 24, 0x20))],
