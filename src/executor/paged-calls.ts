@@ -95,7 +95,10 @@ export function writeByCall(
   maxBytes: number,
   done: (outcome: WriteOutcome) => void,
 ): void {
-  const run = (keyspace: Keyspace): StepAnswer => applyStep(keyspace, key, step, undefined, maxBytes);
+  const run = (keyspace: Keyspace): StepAnswer => {
+    if ("condition" in step && step.condition.kind === "version") keyspace.stampOf(key);
+    return applyStep(keyspace, key, step, undefined, maxBytes);
+  };
   executor.submit({ keys: [key], access: "write", bytes: valueBytes(step), run }, (outcome) => {
     if (outcome.status === "ok") done(writeOutcomeOf(outcome.result, 0));
     else done(outcome.status === "thrown" ? { status: "not-applied", ...refusalOf(outcome) } : outcome);

@@ -23,6 +23,21 @@ describe("a task", { tags: "slow" }, () => {
     expect(Number(await client.must("LLEN", "taken")) + Number(await client.must("LLEN", "buffer"))).toBe(pushed);
   });
 
+  it("lets a plain write of its key wait beyond the time limit", async () => {
+    const cluster = await TestCluster.start(1, { settings: { timeouts: { requestMs: 3000 } } });
+    const [client, { pages, executor }] = [cluster.connect(0), cluster.node(0).service];
+    await client.must("RPUSH", "list", ...numbers(SIZE));
+    const write = vi.spyOn(pages, "write").mockImplementationOnce(() => undefined);
+    const copied = client.must("COPY", "list", "copy");
+    await until("the task is held up", () => write.mock.calls.length > 0);
+    const submit = vi.spyOn(executor, "submit");
+    let hasEnded = false;
+    const expired = cluster.ask(0, "EXPIRE", "list", "1000").finally(() => (hasEnded = true));
+    await until("the write is repeated as a call", () => hasEnded || submit.mock.calls.length > 0);
+    for (const held of write.mock.calls.slice(0, 1)) pages.write(...held);
+    expect([await copied, await expired]).toEqual([1, 1]);
+  });
+
   it("works in a script whose changes depend on the time", async () => {
     const client = (await TestCluster.start(1)).connect(0);
     await client.must("SADD", "a", ...numbers(SIZE));

@@ -155,7 +155,7 @@ export interface ProgramPlan extends Program<Part> {
 
 /** A transaction as one operation of the kind "steps". */
 export interface StepsPlan extends WritePlan {
-  /** For a string in pages (C40). */
+  /** For a string in pages, and for the wait behind a task (C40, C42). */
   readonly asProgram: () => ProgramPlan;
 }
 

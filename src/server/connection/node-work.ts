@@ -6,7 +6,7 @@ import { ManyKeys } from "../../redis/plans/many-keys.js";
 import type { Waiter } from "../../services/common/admission.js";
 import { LimitError } from "../../values/errors.js";
 import type { ReplySink } from "../../values/keys.js";
-import type { ReadOutcome, WriteOutcome } from "../../values/operation.js";
+import type { Operation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
 import type { PendingPlan, ProgramPlan } from "../calls/plan.js";
 import { ProgramCall } from "../calls/program-call.js";
 import { failureText, lacksScript, missingScripts, NO_SCRIPT, withScripts } from "../calls/program-plan.js";
@@ -152,7 +152,7 @@ export class NodeWork implements ReplySink {
     const pending = this.#owner.replies[idOfTag(tag)];
     const plan = pending?.plan;
     admission.end();
-    if (pending === undefined || plan?.kind !== "write" || node === null || !needsPages(plan.operation, outcome))
+    if (pending === undefined || plan?.kind !== "write" || node === null || !needsCall(plan.operation, outcome, node))
       this.#takeWrite(tag, outcome);
     else if (!("asProgram" in plan))
       writeByCall(node.executor, plan.key, asStep(plan.operation), limits.maxOutputBytes, (last) =>
@@ -379,6 +379,12 @@ export class NodeWork implements ReplySink {
 function programOf({ program }: PendingReply): ProgramPlan {
   assert(program !== null, "each command of a call has a program");
   return program;
+}
+
+/** True if the write has changed nothing, and a call can do better. Only calls wait for a large attempt (C42). */
+function needsCall(operation: Operation, outcome: WriteOutcome, { commits }: Services): boolean {
+  if (outcome.status === "not-applied") return outcome.code === "BUSY" && commits.large.isAnyUnderWay;
+  return needsPages(operation, outcome);
 }
 
 function failureOf(outcome: ReadOutcome | WriteOutcome): string | null {
