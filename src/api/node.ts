@@ -733,7 +733,7 @@ export class PlogNode {
   #versionedOf(key: Key, read: ReadAnswer): Promise<Versioned | null> | Versioned | null {
     if (read.kind !== "paged") return read.found ? versionedOf(read) : null;
     return this.#calls.onKey(key, "read", (keyspace) => {
-      const value = keyspace.string(key);
+      const value = keyspace.kindOf(key) && keyspace.parts(key).read(0, Infinity);
       return (
         value &&
         versionedOf({ kind: "string", value, version: keyspace.stampOf(key), expiryMs: keyspace.expiryOf(key) })

@@ -23,8 +23,7 @@ import { intentBytesOf, sumOf } from "./transactions/limits.js";
 import type { RunInput } from "./workspace.js";
 import { runTask } from "../base/task.js";
 import { type Lister, ListLoads } from "./lists/list-loads.js";
-import { AttemptTasks } from "./tasks/attempt-tasks.js";
-import type { TaskSlots } from "./tasks/task-slots.js";
+import { AttemptTasks, type TaskParts } from "./tasks/attempt-tasks.js";
 import type { TaskInput } from "./tasks/run-tasks.js";
 
 /** A call claims all its keys after it has lost, or has failed to confirm its reads, this often. */
@@ -69,7 +68,7 @@ export interface AttemptParts {
   readonly commits: Commits;
   readonly pages: PageStore;
   readonly contention: Contention;
-  readonly taskSlots: TaskSlots;
+  readonly taskSlots: TaskParts["taskSlots"];
   readonly clock: Clock;
   readonly random: Random;
   readonly requestTicks: number;

@@ -8,14 +8,19 @@ import type { TreeLimits } from "../values/structures/tree.js";
 import { READ_BYTES } from "../values/tasks/copies.js";
 import { type Draft, NO_BYTES } from "./draft.js";
 
+interface StringHost extends Keyspace {
+  /** Counts bytes that are made in memory. Zeros have no pages, so they would escape the limits otherwise. */
+  countMade(bytes: number): void;
+}
+
 export class DraftString implements StringParts {
-  readonly #keyspace: Keyspace;
+  readonly #keyspace: StringHost;
   readonly #draft: Draft;
   readonly #limits: TreeLimits | undefined;
   /** A value that nobody else has seen, and that may therefore change in place. */
   #own: Uint8Array | null = null;
 
-  constructor(keyspace: Keyspace, draft: Draft, limits: TreeLimits | undefined) {
+  constructor(keyspace: StringHost, draft: Draft, limits: TreeLimits | undefined) {
     draft.dropEmptyTree();
     if (!isString(draft)) throw new WrongKind();
     this.#keyspace = keyspace;
@@ -39,8 +44,11 @@ export class DraftString implements StringParts {
     const { plain } = this;
     if (plain !== null) return plain.subarray(from, end);
     const to = Math.min(end, this.length);
-    if (!this.#keyspace.isLong(Math.floor((to - from) / CHUNK_BYTES))) return this.#paged().read(from, to);
-    return this.#keyspace.perform(READ_BYTES, [from, to], [this.#draft.key]);
+    const chunks = Math.floor(Math.max(0, to - from) / CHUNK_BYTES);
+    if (this.#keyspace.isLong(chunks)) return this.#keyspace.perform(READ_BYTES, [from, to], [this.#draft.key]);
+    this.#keyspace.spend(chunks);
+    this.#keyspace.countMade(chunks * CHUNK_BYTES);
+    return this.#paged().read(from, to);
   }
 
   write(offset: number, bytes: Uint8Array): void {

@@ -95,7 +95,7 @@ export class Executor {
     });
     this.#attemptParts = {
       ...parts,
-      taskSlots: new TaskSlots(),
+      taskSlots: { read: new TaskSlots(), write: new TaskSlots() },
       contention: new Contention((key, tick) => this.hosts.routes.hot.onConflict(key, tick)),
       settings: () => ({
         nowMs: parts.wallMs(),

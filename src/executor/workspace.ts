@@ -31,6 +31,7 @@ import { COPY_TREE } from "../values/tasks/copies.js";
 import { rootWithLength } from "../values/structures/paged-string.js";
 
 const MAX_KEY_BYTES = 16 * 1024;
+const MAX_WHOLE_MIB = 64;
 
 /** What a run begins with. It is plain data, which can be sent to a thread. */
 export interface RunInput {
@@ -191,7 +192,16 @@ export class Workspace implements Keyspace {
   string(key: Key): Uint8Array | null {
     const { kind, value } = this.#use(key);
     if (kind === null) return null;
-    return kind === "string" ? value : this.parts(key).read(0, Infinity);
+    if (kind === "string") return value;
+    const text = this.parts(key);
+    if (text.length > MAX_WHOLE_MIB << 20)
+      throw new LimitError(`this needs the whole string, and takes none of more than ${MAX_WHOLE_MIB} MiB`);
+    return text.read(0, text.length);
+  }
+
+  countMade(bytes: number): void {
+    this.#readBytes += bytes;
+    if (this.#readBytes > this.limits.bytes) throw tooManyBytes(this.limits);
   }
 
   parts(key: Key): DraftString {

@@ -41,7 +41,7 @@ export interface Keyspace {
   tree(key: Key, kind: StructureKind): Tree;
   /** Replaces any value and its expiry by an empty tree. */
   create(key: Key, kind: StructureKind): Tree;
-  /** Null: the key is absent. Throws WrongKind. The caller must not change the bytes. */
+  /** Null: the key is absent. Throws WrongKind, and LimitError for a huge string. The caller must not change the bytes. */
   string(key: Key): Uint8Array | null;
   /** An absent key is an empty string. Throws WrongKind. */
   parts(key: Key): StringParts;

@@ -2,11 +2,12 @@
 // Redis 7.2 with its strict check of payloads, and seeded random damage behind a valid checksum.
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { payloadOf, rdbString } from "../../src/redis/rdb/payload.js";
+import { payloadOf, rdbLength, rdbString } from "../../src/redis/rdb/payload.js";
 import { LocalCommands } from "../support/local-commands.js";
 import { contentsOf, fillWithAllTypes, valueOf } from "./contents.js";
 import { TestCluster } from "./nodes.js";
 import { startRedis } from "./redis-servers.js";
+import { littleEndian } from "../../src/redis/rdb/writer.js";
 
 const SEED = Number(process.env.PLOGDB_SEED ?? 1);
 const REDIS_72 = process.env.PLOGDB_REDIS_72;
@@ -79,4 +80,17 @@ it(`a changed payload is refused, or gives a key that works (PLOGDB_SEED=${SEED}
   );
   await fc.assert(property, { seed: SEED, numRuns: process.env.PLOGDB_LONG === "1" ? 50_000 : 1500, unbiased: true });
   expect(replies).toEqual(new Set(["+OK", "-ERR Bad data format"]));
+});
+
+it("a small payload does not unpack into any number of elements", () => {
+  // A compressed listpack: its header, one element, references that repeat it 132 times each, and its end.
+  const listOf = (references: number): string => {
+    const size = 9 + 264 * references;
+    const packed = `\x07${littleEndian(size, 4)}\xff\xff\x01\x01${"\xe0\xff\x01".repeat(references)}\0\xff`;
+    return signed(`\x12\x01\x02\xc3${rdbLength(packed.length)}${rdbLength(size)}${packed}`);
+  };
+  const local = new LocalCommands();
+  expect(local.raw(["RESTORE", "few", 0, listOf(1)], ["LLEN", "few"])).toBe("+OK\r\n:133\r\n");
+  expect(local.raw(["RESTORE", "k", 0, listOf(32_000)])).toMatch(/^-ERR Bad data format/);
+  expect(local.raw(["RESTORE", "k", 0, listOf(2_100_000)])).toContain("more than 512 MiB");
 });

@@ -98,6 +98,13 @@ describe("a string in pages", () => {
     expect(await client.must("GET", "text")).toBe("short");
   });
 
+  it("is not read by MGET more often than fits into a reply", async () => {
+    const { client } = await withText(1);
+    await client.must("SETBIT", "text", "300000000", "1");
+    expect(JSON.stringify(await client.ask("MGET", ...numbers(8).fill("text")))).toContain("limits.maxOutput");
+    expect(await client.must("PING")).toBe("PONG");
+  });
+
   it("is read over HTTP, whole and in ranges", async () => {
     const { cluster, client, text } = await withText(1);
     const url = `http://127.0.0.1:${cluster.servers[0]?.http?.port}/v1/keys/text`;

@@ -21,7 +21,8 @@ export interface TaskParts {
   readonly commits: Commits;
   readonly pages: PageStore;
   readonly clock: Clock;
-  readonly taskSlots: TaskSlots;
+  /** Reads do not wait for the longer tasks of writes. */
+  readonly taskSlots: Readonly<Record<"read" | "write", TaskSlots>>;
 }
 
 export interface TaskOwner {
@@ -40,6 +41,7 @@ export class AttemptTasks {
   fixedNowMs: number | null = null;
   readonly #parts: TaskParts;
   readonly #owner: TaskOwner;
+  readonly #slots: TaskSlots;
   /** For each done task the owner of its pages, and the time of the run that ordered it. */
   readonly #held: { runner: TaskRunner | null; readonly nowMs: number }[] = [];
   readonly #claimed = new Set<Key>();
@@ -50,6 +52,7 @@ export class AttemptTasks {
   constructor(parts: TaskParts, owner: TaskOwner) {
     this.#parts = parts;
     this.#owner = owner;
+    this.#slots = parts.taskSlots[owner.claims ? "write" : "read"];
   }
 
   /** Takes the next step towards the task that a run has missed after `used` others. */
@@ -60,7 +63,7 @@ export class AttemptTasks {
     const unfit = this.#held[used];
     if (!this.#hasSlot) {
       this.#hasSlot = true;
-      this.#parts.taskSlots.take(() => this.perform(missed, used, usedKeys, nowMs));
+      this.#slots.take(() => this.perform(missed, used, usedKeys, nowMs));
     } else if (unclaimed.length > 0) this.#claim(unclaimed);
     else if (unfit !== undefined && this.fixedNowMs === null) {
       this.fixedNowMs = unfit.nowMs;
@@ -89,7 +92,7 @@ export class AttemptTasks {
     this.endRenewals();
     this.#discardFrom(0);
     if (this.#claimed.size > 0) this.#parts.commits.release([...this.#claimed]);
-    this.#parts.taskSlots.release();
+    this.#slots.release();
   }
 
   #onOutcome(outcome: TaskOutcome, keys: readonly Key[]): void {

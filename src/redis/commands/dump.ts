@@ -5,7 +5,7 @@ import type { Keyspace } from "../../values/keyspace.js";
 import { NO_EXPIRY } from "../../values/operation.js";
 import { toBytes, toByteString } from "../../values/structures/byte-string.js";
 import { readEach } from "../../values/structures/elements.js";
-import { MAX_STRING_BYTES, STRING_TOO_LONG } from "../../values/structures/paged-string.js";
+import { MAX_STRING_BYTES } from "../../values/structures/paged-string.js";
 import type { Tree } from "../../values/structures/tree.js";
 import { expiryTimeOf } from "../plans/arguments.js";
 import { DANGEROUS, entries, oneKey, VARYING } from "../plans/command-entry.js";
@@ -23,6 +23,8 @@ import { PAUSE } from "../../values/tasks/work.js";
 
 const BAD_FORMAT = "ERR Bad data format";
 const STRING = 0;
+/** The least that an element takes in a listpack. */
+const ELEMENT_BYTES = 2;
 const ELEMENTS_AT_ONCE = 2 ** 16;
 /** The checksum of so many bytes takes as long as reading one element. */
 const CHECKED_BYTES = 64;
@@ -81,8 +83,15 @@ const dump = command((words) => {
 });
 
 /** It takes the payloads of later versions too, if their type is known and nothing of it would be lost. */
-function valueIn(payload: Uint8Array): Buffer | SourceStructure {
+function valueIn(payload: Uint8Array, keyspace: Keyspace): Buffer | SourceStructure {
   const { version, body } = openPayload(payload) ?? refuse("ERR DUMP payload version or checksum are wrong");
+  let unpackedBytes = 0;
+  body.onUnpack = (bytes) => {
+    unpackedBytes += bytes;
+    if (unpackedBytes > MAX_STRING_BYTES)
+      throw new LimitError("the payload unpacks to more than 512 MiB; use plogdb import");
+    keyspace.spend(bytes / ELEMENT_BYTES);
+  };
   try {
     const number = body.u8();
     const type = number === STRING ? null : (TYPES[dialectOf(version)][number] ?? refuse(BAD_FORMAT));
@@ -110,8 +119,7 @@ function store(keyspace: Keyspace, key: Key, value: Buffer | SourceStructure): v
     for (let rank = 0; rank < value.tree.size; rank += ELEMENTS_AT_ONCE)
       tree.addSorted(value.tree.range(rank, rank + ELEMENTS_AT_ONCE));
   } else if (value.length <= keyspace.maxValueBytes) keyspace.setString(key, value);
-  else if (value.length <= MAX_STRING_BYTES) keyspace.parts(key).write(0, value);
-  else throw new LimitError(STRING_TOO_LONG);
+  else keyspace.parts(key).write(0, value);
 }
 
 /** IDLETIME and FREQ are checked and ignored, as in a Redis without eviction. */
@@ -136,9 +144,8 @@ const restore = command((words, facts) => {
   return run([key], (keyspace, out) => {
     if (!options.has("replace") && keyspace.kindOf(key) !== null) refuse("BUSYKEY Target key name already exists.");
     if (words.integer(2) < 0) refuse("ERR Invalid TTL value, must be >= 0");
-    // A compressed payload can have an element for each byte.
-    keyspace.spend(words.text(3).length);
-    const value = valueIn(toBytes(words.text(3)));
+    keyspace.spend(words.text(3).length / ELEMENT_BYTES);
+    const value = valueIn(toBytes(words.text(3)), keyspace);
     const isDuration = planned !== NO_EXPIRY && from === "now";
     keyspace.delete(key);
     if (isDuration || planned === NO_EXPIRY || planned > keyspace.nowMs) {

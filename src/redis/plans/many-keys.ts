@@ -5,6 +5,8 @@
  */
 import type { Key } from "../../base/key.js";
 import type { Operation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
+import { lengthOfRoot } from "../../values/structures/paged-string.js";
+import { unlessDamaged } from "../../values/structures/byte-string.js";
 
 /** Concurrent operations of one command. */
 const WINDOW = 256;
@@ -34,6 +36,7 @@ export class ManyKeys {
   refused: WriteOutcome | null = null;
   unknown: WriteOutcome | null = null;
   refusedRead: ReadOutcome | null = null;
+  #pagedBytes = 0;
   readonly #keeping: Keeping;
   readonly #window: number;
 
@@ -58,6 +61,12 @@ export class ManyKeys {
   /** Bytes of the answer that stay in memory until the reply is written. */
   heldBytes(outcome: ReadOutcome): number {
     return outcome.status === "ok" && this.#keeping === "values" ? outcome.value.length : 0;
+  }
+
+  /** Counts a string in pages before its bytes are read. Returns the length of all so far. */
+  addPaged(outcome: ReadOutcome): number {
+    if (outcome.status === "ok") this.#pagedBytes += unlessDamaged(() => lengthOfRoot(outcome.value)) ?? 0;
+    return this.#pagedBytes;
   }
 
   addWrite(outcome: WriteOutcome): void {

@@ -41,6 +41,8 @@ export class RdbBytes {
   readonly #checksum = new Checksum();
   /** Bytes read so far. */
   position: number;
+  /** Learns the size of each compressed string before it is unpacked, and may throw. */
+  onUnpack: (bytes: number) => void = () => undefined;
 
   constructor(source: ByteSource, position = 0) {
     this.#source = source;
@@ -181,7 +183,9 @@ export class RdbBytes {
       case LZF: {
         const packed = this.length();
         const size = this.length();
-        const bytes = unpack(this.take(packed), size);
+        const input = this.take(packed);
+        this.onUnpack(Math.min(size, packed * MAX_LZF_GROWTH));
+        const bytes = unpack(input, size);
         if (bytes === null) throw this.damaged("a compressed string is damaged");
         return bytes;
       }

@@ -9,6 +9,8 @@ const END = 0xff;
 const UNCOUNTED = 0xffff;
 /** In a ziplist or zipmap, this byte stands for a length in the next four. */
 const LONG_LENGTH = 0xfe;
+/** Far more than any server packs together. A few compressed bytes could otherwise fill the memory. */
+const MAX_ELEMENTS = 2 ** 22;
 
 class PackedReader extends ByteReader {
   readonly #all: Buffer;
@@ -40,7 +42,8 @@ class PackedReader extends ByteReader {
   /** Calls `read` with the first byte of each element, up to the end mark, which must be the last byte. */
   untilEnd<T>(count: number, read: (first: number) => T): T[] | null {
     const all: T[] = [];
-    for (let first = this.u8(); first !== END && !this.failed; first = this.u8()) all.push(read(first));
+    for (let first = this.u8(); first !== END && !this.failed; first = this.u8())
+      if (all.push(read(first)) > MAX_ELEMENTS) return null;
     return this.failed || this.remaining > 0 || (count !== UNCOUNTED && count !== all.length) ? null : all;
   }
 }
@@ -90,7 +93,7 @@ export function readIntset(bytes: Buffer): string[] | null {
   const reader = new PackedReader(bytes);
   const [width, length] = [reader.u32(), reader.u32()];
   if (reader.failed || ![2, 4, 8].includes(width) || reader.remaining !== width * length) return null;
-  return Array.from({ length }, () => reader.integer(width));
+  return length > MAX_ELEMENTS ? null : Array.from({ length }, () => reader.integer(width));
 }
 
 /** Fields and values in turn. */

@@ -59,7 +59,8 @@ function counted(read: (bytes: RdbBytes) => Element): Read {
 /** One string, with `width` words for each element. */
 function packed(read: (bytes: Buffer) => string[] | null, width = 1): Read {
   return (bytes, into) => {
-    const words = read(bytes.string());
+    const text = bytes.string();
+    const words = into.isTooLarge || into.flaw !== null ? [] : read(text);
     if (words === null || words.length % width !== 0) into.flaw ??= "its elements are damaged";
     else for (let at = 0; at < words.length; at += width) addElement(into, words.slice(at, at + width));
   };

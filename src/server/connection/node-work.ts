@@ -22,10 +22,13 @@ import { changesPart, isPaged, needsPages, onlyIfPlain, readByCall, writeByCall 
 import { asStep } from "../../redis/plans/plan-steps.js";
 import { runTask } from "../../base/task.js";
 import { lacksFunction, managesFunctions, withFunctions } from "../calls/function-lookup.js";
+import { replyTooLarge } from "../../redis/resp/reply-writer.js";
 
 const LARGE_REPLY_BYTES = 16 << 10;
 /** A call holds kilobytes for each key. A larger MSET, MGET, DEL or EXISTS is a bulk job, which needs none of that. */
 const MAX_PLAIN_KEYS = 131_072;
+
+const NOT_PAGED = { plan: null, many: null };
 
 const UNBLOCKED: CallFailure = {
   status: "thrown",
@@ -183,16 +186,14 @@ export class NodeWork implements ReplySink {
 
   onRead(tag: number, outcome: ReadOutcome): void {
     const { node, admission, limits } = this.#context;
-    const plan = isPaged(outcome) ? this.#owner.replies[idOfTag(tag)]?.plan : undefined;
+    const { plan, many } = (isPaged(outcome) && this.#owner.replies[idOfTag(tag)]) || NOT_PAGED;
     admission.end();
-    if (node !== null && (plan?.kind === "read" || plan?.kind === "read-many")) {
-      const [key, wanted] = [plan.kind === "read" ? plan.key : plan.keys[indexOfTag(tag)], plan.wanted];
-      if (key !== undefined && wanted !== undefined) {
-        readByCall(node.executor, key, wanted, limits.maxOutputBytes, (last) => this.#takeRead(tag, last));
-        return;
-      }
-    }
-    this.#takeRead(tag, outcome);
+    const key = plan?.kind === "read" ? plan.key : many?.keys[indexOfTag(tag)];
+    const wanted = plan?.kind === "read" || plan?.kind === "read-many" ? plan.wanted : undefined;
+    if (node === null || key === undefined || wanted === undefined) this.#takeRead(tag, outcome);
+    else if (many !== null && many.addPaged(outcome) > limits.maxOutputBytes)
+      this.#takeRead(tag, { status: "refused", code: "FAILED", message: replyTooLarge(limits.maxOutputBytes).message });
+    else readByCall(node.executor, key, wanted, limits.maxOutputBytes, (last) => this.#takeRead(tag, last));
   }
 
   #takeRead(tag: number, outcome: ReadOutcome): void {

@@ -96,8 +96,14 @@ describe("on structures of several hundred pages", () => {
     }
     expect(local.run("STRLEN", "long")).toBe(2 ** 29);
     expect(ask("APPEND long x")).toContain("string exceeds maximum allowed size (512 MiB)");
+    expect([ask("PFCOUNT long"), local.pagesRead]).toEqual([expect.stringContaining("64 MiB"), 0]);
     expect(ask("GETDEL long")).toContain("GETRANGE");
     expect(local.run("GETRANGE", "long", 69_999, 70_003)).toBe("1abc1");
+  });
+
+  it("the zeros of a string count as bytes that were read", () => {
+    ask("SETBIT sparse 7999999 1");
+    expect(local.raw(...numbers(300).map(() => ["PFCOUNT", "sparse"]))).toMatch(/^-ERR .* MiB/);
   });
 
   it("MEMORY USAGE estimates the bytes of all elements", () => {
