@@ -15,7 +15,9 @@ const ALL = new CommandTable(COMMANDS).withSubcommands.filter(({ spec }) => spec
 /** Of the commands of operators, it has those that can show keys. The others change users, or stop nodes. */
 const RULES =
   "on >pw ~own:* &own:* &__key* db=0,1 +@all -@admin +monitor +slowlog|get +hotkeys +acl|log +client|list " +
-  "+replica|backup +replica|export +replica|digests +replica|status";
+  "+replica|backup +replica|export +replica|digests +replica|status -function|flush";
+const LIBRARY =
+  "#!lua name=all\nredis.register_function('any', function(_, words) return redis.pcall(unpack(words)) end)";
 const LOGIN = "AUTH app pw";
 const DENIED = /NOPERM|ACL failure|insufficient ACL/;
 const NOT_THERE = /not allowed (from script|inside a transaction)/;
@@ -26,6 +28,7 @@ const PATHS: Readonly<Record<string, (words: Words) => readonly Words[]>> = {
   pipeline: (words) => [["GET", "own:a"], ["GET", "own:b"], words],
   transaction: (words) => [["MULTI"], words, ["EXEC"]],
   script: (words) => [script(words)],
+  function: (words) => [["FCALL", "any", ...script(words).slice(2)]],
   // With a script, the plain command is planned again in another thread, and often at another node.
   "transaction with a script": (words) => [["MULTI"], script(words), words, ["EXEC"]],
 };
@@ -51,7 +54,7 @@ it("every command has a rule, and an example if it names keys or channels", () =
 
 it("a user with one prefix stays inside it", { tags: "slow" }, async () => {
   const parameters = { "notify-keyspace-events": "KEA", "slowlog-log-slower-than": 0, "slowlog-max-len": 4096 };
-  const cluster = await TestCluster.start(6, { settings: { groups: "separate", parameters } });
+  const cluster = await TestCluster.start(6, { settings: { groups: "separate", directCalls: true, parameters } });
   const admin = await connected(cluster, 0, `ACL SETUSER app ${RULES}`, "ACL SETUSER none on nopass +get");
   const watching = ["MONITOR", "PSUBSCRIBE __key*", "CLIENT TRACKING ON BCAST"];
   const watchers = await Promise.all(
@@ -62,6 +65,7 @@ it("a user with one prefix stays inside it", { tags: "slow" }, async () => {
   );
   await (await connected(cluster, 0, "AUTH none x")).ask("GET", "their:SECRET");
   await run(admin, ...seeds("own:", "1"), ...seeds("their:", "SECRET"), ...seeds("SECRET:", "1"));
+  await admin.must("FUNCTION", "LOAD", LIBRARY);
   await admin.must(...script(["GET", "SECRET:str"]));
   const foreign = ["str", "hash", "list", "set", "zset", "hll", "stream", "new"].map((type) => `their:${type}`);
   await run(admin, `WATCH ${foreign.join(" ")}`, "SELECT 2", "MSET own:str SECRET own:SECRET 1", "WATCH own:str");

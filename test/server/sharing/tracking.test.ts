@@ -81,3 +81,12 @@ it("names the keys of every group, redirects to another node, and empties caches
   client.send(["GET", "b"], ["SET", "b", "1"]);
   await client.untilEnded();
 });
+
+it("BCAST invalidates everything when a node stops, and again and again without a majority", async () => {
+  const cluster = await TestCluster.start(3);
+  const client = await tracking(cluster, "BCAST");
+  await cluster.stop(2);
+  expect(await nextKeys(client)).toBeNull();
+  await cluster.stop(1);
+  for (let count = 0; count < 12; count++) expect(await nextKeys(client)).toBeNull();
+});
