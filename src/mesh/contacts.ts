@@ -66,8 +66,8 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
   readonly #introduced = new Map<string, MapNode>();
   /** The disks of connected nodes by process, as a leftover can have the name of a member. Older releases name none. */
   readonly #storageIds = new Map<string, Map<number, string | undefined>>();
-  /** The disks of connected workers of this machine. */
-  readonly #siblings = new Map<string, string | undefined>();
+  /** The disks of connected nodes that have the address which this node knows for them. */
+  readonly #atKnownAddress = new Map<string, string | undefined>();
   readonly #stopListening: () => void;
   readonly #writer = new ByteWriter();
   readonly #maps: MapSender;
@@ -90,7 +90,11 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
     const send = (id: string, payload: Pieces): boolean =>
       this.#links.send(id, payload, MOST_WAITING_BYTES) || !this.nodeIds.includes(id);
     this.#maps = new MapSender({ map, clock, send });
-    this.#offers = new MapOffers({ ...parts, standingFor: (offer) => this.#standingFor(offer) });
+    this.#offers = new MapOffers({
+      ...parts,
+      standingFor: (offer) => this.#standingFor(offer),
+      areHomeMajority: (offers) => this.#areHomeMajority(offers),
+    });
     this.#stopListening = map.listen(() => {
       // The map's home is the group that keeps it. Its members write the map and send each version to all contacts,
       // including the version that moves the map to another home. All other nodes send the map only to spares, and only
@@ -154,10 +158,29 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
 
   #standingOf(sender: string, storageId: string | undefined): MapStanding["sender"] {
     if (!this.#parts.map.hasReplica(sender)) return "unknown";
-    if (storageId !== undefined && this.#siblings.get(sender) === storageId) return "known";
+    if (this.#isSibling(sender) && this.#isAtKnownAddress({ sender, storageId })) return "known";
     const remembered = this.#parts.replicas.storageIdsOf(sender);
     if (storageId === undefined || remembered.length === 0) return "named";
     return remembered.includes(storageId) ? "known" : "unknown";
+  }
+
+  #isAtKnownAddress({ sender, storageId }: Pick<Offer, "sender" | "storageId">): boolean {
+    return storageId !== undefined && this.#atKnownAddress.get(sender) === storageId;
+  }
+
+  /** With separate groups, no peer of this node has a peer in the map's home. */
+  #areHomeMajority(offers: readonly Offer[]): boolean {
+    const { map, self } = this.#parts;
+    const home = map.group(map.home)?.replicas ?? [];
+    const machines = map.groups.map(({ replicas: ids }) => ids.map(machineOf));
+    const homeMachines = home.map(machineOf);
+    const isApart = machines.every(
+      (ids) => ids.every((id) => homeMachines.includes(id)) || !ids.some((id) => homeMachines.includes(id)),
+    );
+    if (!isApart || homeMachines.includes(machineOf(self.id))) return false;
+    return (
+      2 * offers.filter((offer) => home.includes(offer.sender) && this.#isAtKnownAddress(offer)).length > home.length
+    );
   }
 
   #standingFor({ sender, storageId }: Offer): Omit<MapStanding, "hasVoted"> {
@@ -302,7 +325,7 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
   onClosed(nodeId: string): void {
     this.#introduced.delete(nodeId);
     this.#storageIds.delete(nodeId);
-    this.#siblings.delete(nodeId);
+    this.#atKnownAddress.delete(nodeId);
   }
 
   onRefused(reason: string): void {
@@ -317,7 +340,7 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
         const disks = this.#storageIds.get(nodeId) ?? new Map<number, string | undefined>();
         this.#storageIds.set(nodeId, disks.set(nonce, storageId));
         if (extentBytes !== undefined) this.#parts.limits.note(nodeId, extentBytes);
-        if (this.#isSibling(nodeId) && this.#hasKnownAddress(nodeId, node)) this.#siblings.set(nodeId, storageId);
+        if (this.#hasKnownAddress(nodeId, node)) this.#atKnownAddress.set(nodeId, storageId);
         if (node.id === nodeId && !hasData) this.#introduced.set(nodeId, node);
         return;
       }

@@ -25,6 +25,8 @@ export interface MapOffersParts {
     suspend(reason: string | null): void;
   };
   standingFor(offer: Offer): Omit<MapStanding, "hasVoted">;
+  /** True if the senders can vouch for a map together, although this node knows none of their disks. */
+  areHomeMajority(offers: readonly Offer[]): boolean;
   onAlarm(text: string): void;
 }
 
@@ -68,12 +70,21 @@ export class MapOffers {
     const { map, replicas } = this.#parts;
     let reason: string | null = null;
     for (const { offer, hasVoted } of this.#doubts.values()) {
-      const verdict = judgeMap(offer.map, { ...this.#parts.standingFor(offer), hasVoted });
+      const verdict = judgeMap(offer.map, {
+        ...this.#parts.standingFor(offer),
+        hasVoted: hasVoted || this.#isSeconded(offer),
+      });
       if (verdict === "follow") map.adopt(offer.map, offer.bytes);
       if (offer.map.version <= map.version) this.#doubts.delete(offer.sender);
       else if (verdict === "suspend") reason ??= doubtAbout(offer.sender);
     }
     replicas.suspend(reason);
+  }
+
+  #isSeconded({ map }: Offer): boolean {
+    if (this.#parts.map.slots !== null) return false; // the lineage decides
+    const offers = [...this.#doubts.values()].map(({ offer }) => offer);
+    return this.#parts.areHomeMajority(offers.filter(({ bytes }) => isVouchedBy(bytes, map)));
   }
 
   #investigate(): void {

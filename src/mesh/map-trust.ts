@@ -16,7 +16,7 @@ export interface MapStanding {
    * that is created again usually has the same names. "unknown": no member, or one on another disk.
    */
   readonly sender: "known" | "named" | "unknown";
-  /** This disk holds a vote that vouches for the map. See `isVouchedBy`. */
+  /** A vote on this disk vouches for the map, or a majority of the map's home does. See `isVouchedBy`. */
   readonly hasVoted: boolean;
   /** For some seconds, a replica of this node has reached no majority. */
   readonly isCutOff: boolean;

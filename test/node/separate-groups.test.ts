@@ -39,3 +39,38 @@ it.each(["separate", "overlapping"] as const)("nodes that begin with %s groups",
   scene.until("the reads end", () => lengths.length === KEYS.length);
   expect(lengths).toEqual(KEYS.map(() => 3));
 });
+
+it.each(["replace", "shrink"] as const)(
+  "separate groups all follow the order to %s (M14)",
+  { tags: "slow" },
+  (change) => {
+    const alarms: string[] = [];
+    const scene = new NodesScene(6, {
+      zones: 3,
+      groups: "separate",
+      watch: { onAlarm: (_, text) => alarms.push(text) },
+    });
+    onTestFinished(() => scene.end());
+    appendToAll(scene, "n1");
+    scene.operator.carryOut([change]);
+    const isFollowed = (): boolean =>
+      scene.members.every(({ process }) => process?.opened?.layout.version === scene.map.version);
+    expect(scene.runUntil(() => scene.operator.waitsFor === null && isFollowed(), 30_000)).toBe(true);
+    appendToAll(scene, scene.members.at(-1)?.id ?? "");
+    expect(alarms).toEqual([]);
+  },
+);
+
+it("the other group ignores a map that only one member of the home has, and follows two (M14)", () => {
+  const scene = new NodesScene(6, { zones: 3, groups: "separate" });
+  onTestFinished(() => scene.end());
+  scene.run(1000);
+  const layoutAt = (id: string) => scene.host(id).process?.opened?.layout;
+  const map = { ...scene.map, version: 9 };
+  scene.network.cut(["n1"], ["n2", "n3"]);
+  layoutAt("n1")?.adopt(map);
+  scene.run(1000);
+  expect(layoutAt("n4")?.version).toBeLessThan(9);
+  layoutAt("n2")?.adopt(map);
+  scene.until("n4 follows", () => layoutAt("n4")?.version === 9);
+});
