@@ -150,6 +150,16 @@ async function expectOneKeyOnly(node: ClusterNode): Promise<void> {
   expect(await node.ask(["MSET", "{early}c", "2", "{early}d", "2"])).toBe("OK");
 }
 
+/** The older node answers only the questions of its own release. */
+async function expectKeysListed(node: ClusterNode): Promise<void> {
+  const keys = ["{early}listed:a", "{early}listed:b"];
+  for (const key of [...keys, "{early}listed:gone"]) await node.ask(["SET", key, "1"]);
+  await node.ask(["DEL", "{early}listed:gone"]);
+  expect(((await node.ask(["KEYS", "{early}listed:*"])) as string[]).sort()).toEqual(keys);
+  expect(await node.ask(["DBSIZE"])).toBeGreaterThan(0);
+  await node.ask(["DEL", ...keys]);
+}
+
 /** Also those of the releases that all print 0.1.0. */
 async function expectVersionsShown(cluster: Cluster, name: string): Promise<void> {
   const { stdout } = await runCommand(["cluster", "status", "--config", cluster.node(0).plan.configFile], cluster.dir);
@@ -196,7 +206,9 @@ async function upgrade(cluster: Cluster, name: string, written: Map<string, stri
   for (const [step, [index, to]] of steps.entries()) {
     if (step === steps.length - 1) {
       const holders = bySlot[slotOfKey(Buffer.from("early"))] ?? [];
-      if (bank === null) await expectOneKeyOnly(cluster.node(holders.find((node) => node !== index) ?? 0));
+      const newer = cluster.node(holders.find((node) => node !== index) ?? 0);
+      await expectKeysListed(newer);
+      if (bank === null) await expectOneKeyOnly(newer);
       else await bank.works(WRITES);
       await expectVersionsShown(cluster, name);
       if (name === FIRST_RELEASE && isOneGroup) {
