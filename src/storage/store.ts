@@ -526,7 +526,7 @@ export interface Store {
   close(done: () => void): void;
 }
 
-/** `Store` with the additional method names of version 0.1, for users of `openNativeStore`. */
+/** `Store` with the additional method names of earlier releases, for users of `openNativeStore`. */
 export interface ReleasedStore extends Store {
   /** The same as `updateHeader`. */
   mark: Store["updateHeader"];
@@ -534,6 +534,13 @@ export interface ReleasedStore extends Store {
   isFull: Store["isOutOfSpace"];
   /** The same as `isLowOnSpace`. */
   isShort: Store["isLowOnSpace"];
+  /**
+   * The keys with this prefix whose newest header begins with `headerClass`. Null: the store has no ordered index, or the
+   * budget is used up.
+   *
+   * @internal
+   */
+  keysWithPrefix?(prefix: string, headerClass: number, budget: { keys: number; bytes: number }): Key[] | null;
 }
 
 export interface RecordName {

@@ -15,7 +15,7 @@ import { resultAt } from "../loaded-key.js";
 import { NativeBulk } from "./native-bulk.js";
 import { NativeCursor } from "./native-cursor.js";
 import { readStats } from "./native-stats.js";
-import { type KeySpan, OrderedPages, type Page, type PageFilter } from "./ordered-pages.js";
+import { endOfPrefix, type KeySpan, OrderedPages, spanAfter, type Page, type PageFilter } from "./ordered-pages.js";
 import { checkDue, checkKey, checkHeaderUpdate, checkPut, RequestWriter, writeKey } from "./request-writer.js";
 import {
   type Cursor,
@@ -34,6 +34,7 @@ import {
 } from "../store.js";
 import { ValueSlab } from "./value-slab.js";
 
+const KEYS_PER_PREFIX_STEP = 100;
 const EVENTS_PER_DRAIN = 512;
 const KEYS_PER_SCAN = 4096;
 const EMPTY = new Uint8Array(0);
@@ -429,6 +430,23 @@ export class NativeStore implements ReleasedStore, HandleOwner {
     assert(this.#phase === "open", "range after close");
     assert(this.#pages !== null, "the ordered index is built before its first use");
     return this.#pages.read(span, limit, withValues, filter);
+  }
+
+  keysWithPrefix(prefix: string, headerClass: number, budget: { keys: number; bytes: number }): Key[] | null {
+    if (this.#pages === null) return null;
+    const keys: Key[] = [];
+    const collect: PageFilter = (key, found) => {
+      budget.bytes -= key.length;
+      if (found === headerClass) keys.push(rawKey(key.toString("latin1")));
+      return false;
+    };
+    let span: KeySpan = { low: prefix, high: endOfPrefix(prefix), reverse: false };
+    for (; budget.keys >= 0 && budget.bytes >= 0; budget.keys -= KEYS_PER_PREFIX_STEP) {
+      const { last } = this.range(span, KEYS_PER_PREFIX_STEP, false, collect);
+      if (last === null) return keys;
+      span = spanAfter(span, last);
+    }
+    return null;
   }
 
   forEachKey(visit: KeyVisitor): void {
