@@ -83,7 +83,8 @@ export class Executor {
     });
     this.hosts = new Hosts({
       ...parts,
-      isInUse: (key) => this.#queue.has(key) || this.#parking.has(key),
+      isBusy: (key) => this.isBusy(key),
+      isWatched: (key) => this.#parking.has(key),
       unpack: () => this.unpack,
       admit: (call, guest, done) => this.#admit(call, done, guest),
       finish: (job, failure) => this.#finish(job, failure),
@@ -317,6 +318,8 @@ export class Executor {
   #onResult(job: Job, result: unknown, changes: readonly SeenKey[], seen: readonly SeenKey[]): void {
     const { call, guest } = job;
     const outcome = { status: "ok", result } as const;
+    // On slow disks and lines, two conflicts can be too far apart to make a key hot (H1).
+    if (job.losses > 1) for (const key of job.contested) this.hosts.routes.hot.mark(key, this.#parts.clock.tick());
     if (guest !== null) [guest.changes, guest.seen] = [changes, seen];
     if (changes.length > 0) call.onChanged?.(changes.map(({ key, stamp }) => [key, stamp]));
     if (call.wait?.until(result) !== false || job.isCancelled) this.#finish(job, outcome);

@@ -73,6 +73,32 @@ it.each([3, 6])("%d nodes stop taking turns on hot keys, and stop sending when o
   expect(new Set(results)).toEqual(new Set(results.map((_, at) => at + 1)));
 });
 
+it("a result that is too large to travel is computed at the origin", () => {
+  const scene = start();
+  scene.node("n1").executor.unpack = (_body, header) => ({ ...header, run: () => ["\0".repeat(100 << 20)] });
+  expect(scene.begin("n2")()).toBe(1);
+});
+
+it("a woken call takes nothing after its client has left (C23)", () => {
+  const scene = start();
+  const { executor } = scene.node("n2");
+  const results: unknown[] = [];
+  const wait = { timeoutMs: 0, until: (result: unknown) => result !== null };
+  const handle = executor.submit(
+    { keys: [COUNTER], access: "write", run: (keys) => keys.kindOf(COUNTER), pack: () => null, wait },
+    (outcome) => results.push(outcome),
+  );
+  scene.until("the call waits", () => handle.isWaiting);
+  const offers = scene.hold("n2", "offer");
+  executor.hosts.routes.ofHot = () => ({ host: "n1", way: "hot" });
+  scene.set("n3", COUNTER, "5");
+  scene.until("the host offers", () => offers.length > 0);
+  handle.cancel();
+  scene.release("n2", "offer");
+  scene.run(100);
+  expect([results, scene.get("n3", COUNTER)]).toEqual([[{ status: "ok", result: null }], "5"]);
+});
+
 it("a node that hosts no calls sends them back", () => {
   const scene = start();
   scene.node("n1").executor.unpack = null;

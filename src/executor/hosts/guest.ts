@@ -1,5 +1,4 @@
 /** A call of another node at its host, and what a commit owes to the origins of its calls (H3, H5). */
-import type { Key } from "../../base/key.js";
 import type { CallMessage, SeenKey } from "../../codec/call-message.js";
 import type { Receipt } from "../../values/transaction-fields.js";
 import { Latch } from "../latch.js";
@@ -36,9 +35,9 @@ export class Guest {
   /** Keeps the result of a run. If that is too large to travel, the job ends. */
   onRun({ keys, value, isThrown }: CallResult): void {
     this.offer = null;
-    this.result = isThrown || keys.length > MAX_TRAVEL_KEYS ? "" : toText(value);
-    if (keys.length > MAX_TRAVEL_KEYS || this.result.length + bytesOf(keys) > MAX_TRAVEL_BYTES)
-      this.#owner.sendBack(this);
+    const result = isThrown ? null : value;
+    if (keys.length > MAX_TRAVEL_KEYS || bytesOf([keys, result]) > MAX_TRAVEL_BYTES) this.#owner.sendBack(this);
+    else this.result = toText(result);
   }
 
   /** Returns the function that sends the offer. That has no effect after a further run. */
@@ -59,8 +58,11 @@ export class Guest {
   }
 }
 
-function bytesOf(keys: readonly Key[]): number {
-  return keys.reduce((sum, { length }) => sum + length, 0);
+/** About the size of plain data. Their JSON can be six times as long, and too long for a string. */
+function bytesOf(value: unknown): number {
+  if (typeof value === "string") return value.length;
+  if (typeof value !== "object" || value === null) return 1;
+  return Object.values(value).reduce((sum: number, item) => sum + bytesOf(item), 1);
 }
 
 /** The offers of one commit. */

@@ -1,5 +1,6 @@
 /** Takes the calls of other nodes into the executor, and reports how each has ended. All state here may be lost at any time. */
 import type { Clock } from "../../base/clock.js";
+import type { Key } from "../../base/key.js";
 import { TransientMap } from "../../base/transient-map.js";
 import type { CallMessage, ReturnReason } from "../../codec/call-message.js";
 import { type Call, type CallFailure, type CallOutcome, UNDECIDED } from "../call.js";
@@ -22,6 +23,8 @@ export interface GuestsParts {
   readonly requestTicks: number;
   readonly neighbours: Neighbours;
   readonly routes: Routes;
+  /** A batch holds the key, or calls wait for it. */
+  readonly isBusy: (key: Key) => boolean;
   /** Null: this node hosts no calls. */
   readonly unpack: () => Unpack | null;
   readonly admit: (call: Call, guest: Guest, done: Job["done"]) => Job;
@@ -79,7 +82,8 @@ export class Guests implements GuestOwner {
       this.send(guest.origin, { type: "returned", id, reason: call, lacksMajority: false });
       return;
     }
-    if (way === "hot") for (const key of keys) this.#parts.routes.hot.onHosted(key, guest.origin, tick);
+    if (way === "hot")
+      for (const key of keys) this.#parts.routes.hot.onHosted(key, guest.origin, tick, this.#parts.isBusy(key));
     const job = this.#parts.admit(call, guest, (outcome) => this.#onEnded(guest, outcome));
     this.#stays.set(id, { guest, job, toldTick: tick });
     this.#bytes += body.length;

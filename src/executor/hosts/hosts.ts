@@ -12,8 +12,8 @@ import { Trips, type TripsParts } from "./trips.js";
 
 export interface HostsParts extends Omit<GuestsParts & TripsParts, "routes"> {
   readonly holds: (key: Key) => boolean;
-  /** Calls of this node are queued or parked for the key. */
-  readonly isInUse: (key: Key) => boolean;
+  /** Calls of this node may be parked for the key. */
+  readonly isWatched: (key: Key) => boolean;
 }
 
 export class Hosts {
@@ -31,20 +31,27 @@ export class Hosts {
 
   /** Sends a job that has just arrived or was woken to its host. "hot": it stays, and others use its keys too. */
   dispatch(job: Job): "sent" | "hot" | "stays" {
-    const { neighbours, holds, isInUse } = this.#parts;
+    const { neighbours, holds, isBusy, isWatched } = this.#parts;
     const { call, keys, sinceTick: tick } = job;
     const [first] = keys;
     if (first === undefined || keys.length > MAX_TRAVEL_KEYS) return "stays";
     const mayTravel = call.pack !== undefined && (call.bytes ?? 0) <= MAX_TRAVEL_BYTES && neighbours.isEnabled();
     let route = this.routes.ofHot(keys, tick);
-    if (route === null && mayTravel && call.access === "write" && !holds(first) && !keys.some(isInUse))
+    if (
+      route === null &&
+      mayTravel &&
+      call.access === "write" &&
+      !holds(first) &&
+      !keys.some((key) => isBusy(key) || isWatched(key))
+    )
       route = this.routes.ofForeign(keys, tick);
     if (mayTravel && route !== null && route.host !== neighbours.nodeId) {
       this.#trips.begin(job, route);
       return "sent";
     }
     const { hot } = this.routes;
-    if (!hot.isEmpty(tick)) for (const key of keys) if (hot.has(key)) hot.onHosted(key, neighbours.nodeId, tick);
+    if (!hot.isEmpty(tick))
+      for (const key of keys) if (hot.has(key)) hot.onHosted(key, neighbours.nodeId, tick, isBusy(key));
     return route === null ? "stays" : "hot";
   }
 
@@ -56,7 +63,7 @@ export class Hosts {
       case "done":
       case "returned":
       case "working":
-        this.#trips.receive(message, tick);
+        this.#trips.receive(message, tick, from);
         return;
       default:
         this.#guests.receive(from, message, tick);

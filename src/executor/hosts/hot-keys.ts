@@ -14,7 +14,7 @@ export interface Heat {
   /** The origin of the last call that ran here. */
   origin: string;
   hostedTick: number;
-  /** Calls use it together with keys of another group. */
+  /** Calls use it together with keys of another slot. */
   isWide: boolean;
 }
 
@@ -44,10 +44,10 @@ export class HotKeys {
     heat.conflictTick = tick;
   }
 
-  /** Calls have no conflicts at their host. There a key stays hot while its calls come from different nodes. */
-  onHosted(key: Key, origin: string, tick: number): void {
+  /** Calls have no conflicts at their host. There a key stays hot while calls of different nodes meet. */
+  onHosted(key: Key, origin: string, tick: number, isBusy: boolean): void {
     const heat = this.#keep(key, tick);
-    if (heat.origin !== origin && tick < heat.hostedTick + MEETING_TICKS) heat.untilTick = tick + HOT_TICKS;
+    if (heat.origin !== origin && (isBusy || tick < heat.hostedTick + MEETING_TICKS)) heat.untilTick = tick + HOT_TICKS;
     heat.origin = origin;
     heat.hostedTick = tick;
   }

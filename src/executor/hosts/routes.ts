@@ -1,10 +1,11 @@
 /** Chooses the host of a call (H1, H2, H6). A host is only a hint: any choice is safe. */
+import { slotOfName } from "../../base/hash-slot.js";
 import { type Key, pageKey } from "../../base/key.js";
 import type { Way } from "../../codec/call-message.js";
 import { HotKeys } from "./hot-keys.js";
 import { CHECK_TICKS, type Neighbours } from "./parts.js";
 
-/** The group of this key hosts the hot calls that span several groups. */
+/** The group of this key hosts the hot calls that span several slots. */
 const IN_FIRST_SLOT = pageKey(0, "");
 /** A busy node often looks unreachable for a moment. */
 const GONE_TICKS = 60;
@@ -37,9 +38,10 @@ export class Routes {
     const heats = keys.map((key) => this.hot.get(key, tick)).filter((heat) => heat !== undefined);
     if (heats.length === 0) return null;
     const neighbours = this.#neighbours;
-    const common = heats.some(({ isWide }) => isWide) ? -1 : this.#commonGroup(keys);
-    if (common < 0) for (const heat of heats) heat.isWide = true;
-    const group = common < 0 ? neighbours.groupOf(IN_FIRST_SLOT) : common;
+    const [first = IN_FIRST_SLOT] = keys;
+    const isWide = heats.some((heat) => heat.isWide) || keys.some((key) => slotOfName(key) !== slotOfName(first));
+    for (const heat of heats) heat.isWide = isWide;
+    const group = neighbours.groupOf(isWide ? IN_FIRST_SLOT : first);
     const members = neighbours.membersOf(group);
     const inTurn = members.map((_, at) => members[(group + at) % members.length] ?? "");
     return { host: inTurn.find((node) => this.#isUsable(node, tick)) ?? neighbours.nodeId, way: "hot" };

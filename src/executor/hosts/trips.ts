@@ -52,6 +52,12 @@ export class Trip {
     this.heardTick = tick;
   }
 
+  /** Its blocked client has left or timed out, and the call has not been allowed to take anything yet (C23). */
+  get isUnwanted(): boolean {
+    const { job, route, confirmed, isRecalled } = this;
+    return job.isCancelled && job.isWaiting && confirmed === null && !isRecalled && route.way !== "direct";
+  }
+
   /** The host keeps the deadline while it has the call. */
   outcomeAtDeadline(tick: number): CallFailure | null {
     return tick < this.stalledTick ? null : UNDECIDED;
@@ -91,13 +97,17 @@ export class Trips {
     );
   }
 
-  receive(message: MessageOf<"offer" | "done" | "returned" | "working">, tick: number): void {
+  receive(message: MessageOf<"offer" | "done" | "returned" | "working">, tick: number, from: string): void {
     const trip = this.#trips.get(message.id);
+    // The host has missed the recall, and its whole batch would wait.
+    if (trip?.isRecalled !== false && (message.type === "offer" || message.type === "working"))
+      this.#parts.neighbours.send(from, { type: "recall", id: message.id });
     if (trip === undefined) return;
     trip.heardTick = tick;
     if (message.type === "done") this.#onDone(trip, message, tick);
     else if (message.type === "returned") this.#onReturned(trip, message, tick);
     else if (message.type === "working") trip.job.sinceTick = Math.max(trip.job.sinceTick, tick - message.ageMs);
+    else if (trip.isUnwanted) this.#giveUp(trip, tick);
     else if (trip.mayConfirm(message)) {
       trip.confirmed = message;
       this.#parts.neighbours.send(trip.route.host, { type: "confirm", id: trip.id, count: message.count });
@@ -191,6 +201,7 @@ export class Trips {
         way === "direct"
           ? silentTicks > requestTicks / 2 && (isGone || tick - trip.job.sinceTick > requestTicks)
           : isGone || silentTicks > silenceTicksOf(requestTicks);
+      if (trip.isUnwanted) this.#giveUp(trip, tick);
       if (trip.isRecalled || !isLost) continue;
       if (!isGone) routes.avoid(host, tick);
       this.#giveUp(trip, tick);

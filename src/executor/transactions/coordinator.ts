@@ -262,6 +262,12 @@ export class Coordinator {
         this.#rebase(attempt, branch, done);
         return;
       }
+      // A large run can itself block the event loop for so long that the replica takes the next writes for old ones (P12).
+      const isBusy = outcome.status === "not-applied" && outcome.code === "BUSY";
+      if (isBusy && attempt.endAnnouncement !== null && !this.#isLate(attempt)) {
+        this.#host.clock.after(this.#host.retryTimeoutTicks(), () => this.place(attempt, branch, done));
+        return;
+      }
       if (outcome.status === "not-applied") attempt.refusal ??= outcome;
       else if (outcome.status !== "failed" || outcome.reason === "unchanged") attempt.placed.push(key);
       else onFailed(attempt, branch);
