@@ -17,7 +17,7 @@ export interface Call<Result = unknown> {
   /** The size of its arguments. */
   readonly bytes?: number;
   run(keyspace: Keyspace): Result;
-  /** Gets the keys of the call that its commit has changed, with their new stamps. */
+  /** Gets the keys of the call that its commit has changed, with their new stamps; 0 if other calls have a share in them. */
   readonly onChanged?: ((changes: readonly (readonly [Key, number])[]) => void) | undefined;
   readonly wait?: Wait<Result> | undefined;
   /** Where the call can run instead of `run`, so that it can share a batch with a call that needs this thread. */

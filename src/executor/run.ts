@@ -150,7 +150,9 @@ export function stoppedRun(keys: readonly Key[], error: unknown): RunResult {
 /** The keys of one call that the run changes; none if the call itself changes nothing. */
 export function changesOf({ calls, changes }: RunResult, index: number, stampOf: (key: Key) => number): SeenKey[] {
   const keys = calls[index]?.isChange === true ? calls[index].keys.filter((key) => changes.has(key)) : [];
-  return keys.map((key) => ({ key, stamp: stampOf(key), exists: changes.get(key)?.next !== null }));
+  // The calls of a run share its stamps. One that several have made must not count as the work of one client (NOLOOP).
+  const isShared = keys.length > 0 && calls.some((call, at) => at !== index && call.isChange);
+  return keys.map((key) => ({ key, stamp: isShared ? 0 : stampOf(key), exists: changes.get(key)?.next !== null }));
 }
 
 function isSpoiler(call: CallResult | undefined): boolean {

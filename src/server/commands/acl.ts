@@ -1,6 +1,5 @@
 /** ACL: the users of the cluster, their rules, and the log of refusals. */
 import { randomBytes } from "node:crypto";
-import { userKey } from "../../base/key.js";
 import { applyRules, flagsOf, hasSpace, rulesText, selectorFields, type UserRules } from "../../redis/access/rules.js";
 import { cString, digitsAt, NOT_INTEGER, wordsFrom, wrongArity } from "../../redis/plans/arguments.js";
 import { ADMIN, ANY_TIME, FILTERED, flags, help } from "../../redis/plans/command-entry.js";
@@ -57,7 +56,7 @@ const setUser: Handler = (args, _client, { users, commands }) => {
 const deleteUsers: Handler = (args, _client, { users }) => {
   const names = wordsFrom(args, 2);
   if (names.includes("default")) return error("ERR The 'default' user cannot be removed");
-  const fixed = names.find((name) => users.find(name)?.entry);
+  const fixed = names.find((name) => users.find(name)?.entry && !users.isStored(name));
   if (fixed !== undefined) return configured(fixed);
   let count = 0;
   const change = (stored: Map<string, UserRules>): null => {
@@ -155,7 +154,7 @@ const log: Handler = (args, { user }) => {
 
 function isVisible({ reason, object, username }: AccessEntry, user: User | null): boolean {
   if (user === null || user.name === username) return true;
-  if (reason === "key") return user.rights.mayRead(userKey(object));
+  if (reason === "key") return user.rights.seesAll;
   return reason !== "channel" || user.rights.mayHear(object, "channel");
 }
 

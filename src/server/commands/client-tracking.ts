@@ -121,7 +121,7 @@ const tracking: Handler = (args, { lastCommand }) => {
   }, switchOn);
 };
 
-const caching: Handler = (args) => {
+const caching: Handler = (args, { lastCommand }) => {
   const wanted = args.is(2, "yes") ? "optin" : args.is(2, "no") ? "optout" : null;
   const word = args.latin1(2).toUpperCase();
   return change((out, { tracker }) => {
@@ -133,7 +133,8 @@ const caching: Handler = (args) => {
     else if (tracker.options.mode !== wanted)
       out.error(`ERR CLIENT CACHING ${word} is only valid when tracking is enabled in ${wanted.toUpperCase()} mode.`);
     else {
-      tracker.hasException = true;
+      // In a transaction this runs after the reads, and must not reach the command behind EXEC.
+      if (lastCommand !== "exec") tracker.hasException = true;
       out.simple("OK");
     }
   });

@@ -68,8 +68,9 @@ function flushPlan(databases: readonly number[]): AskPlan {
   return {
     kind: "ask",
     begin: (answer, { flush }) => flush.begin(databases, (problem) => answer(problem ?? "")),
-    render: (out, problem, { tracking }) => {
+    render: (out, problem, { tracking }, { writtenKeys }) => {
       tracking.onFlushed();
+      writtenKeys.addUnknown();
       if (problem === "") out.simple("OK");
       else out.error(`UNKNOWN some keys may not be removed; repeat the command (${problem})`);
     },

@@ -467,6 +467,8 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     else if (out.length > 0) this.#failurePause.hold(out.take());
     pipeline.advance();
     if (this.#isInputOver) pipeline.work.unblock("close");
+    // Clients that give up during a pause must not use up the connections, and their commands must not run later.
+    if (this.#isInputOver && this.#context.pause.held.delete(this) && this.#phase === "open") this.quit();
     if (this.#canContinue()) this.#schedule();
     else if (this.#isClientGone && !this.#hasWork()) this.#gone();
     if (this.#phase !== "draining" || !pipeline.isEmpty || this.#failurePause !== null) return;

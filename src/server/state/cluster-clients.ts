@@ -5,7 +5,7 @@ import type { Services } from "../../services/services.js";
 import { type AccessLog, accessEntryShape } from "./access-log.js";
 import type { Client } from "./client.js";
 
-const SILENCE_MS = 1000;
+const SILENCE_MS = 3000;
 /** Of each node. */
 const MAX_LISTED = 200;
 const MAX_TEXT = 128;

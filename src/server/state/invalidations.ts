@@ -7,7 +7,7 @@ import { encodeMessage } from "../../services/common/node-message.js";
 import type { Client } from "./client.js";
 import type { Invalidation, Tracker } from "./tracker.js";
 
-const SILENCE_MS = 1000;
+const SILENCE_MS = 3000;
 const CHANNEL = "__redis__:invalidate";
 
 const messageShape = z.object({ id: z.number(), names: z.array(z.string()).nullable() });

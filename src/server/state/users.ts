@@ -89,6 +89,11 @@ export class Users {
     });
   }
 
+  /** Also true if the configuration hides the stored user. */
+  isStored(name: string): boolean {
+    return this.#stored.some(([stored]) => stored === name);
+  }
+
   /** The rules of a user that is not stored yet. */
   firstRules(name: string): UserRules {
     return name === "default" && !this.areConfigured ? this.#open : newRules();

@@ -9,17 +9,26 @@ export class WrittenKeys {
   #keys: Key[] | null = [];
   #freeBytes = FIRST_BYTES;
 
+  /** WAIT has reported that the keys are unknown. They stay so until the next write, because programs repeat WAIT. */
+  #isReported = false;
+
   add(key: Key): void {
+    if (this.#isReported) [this.#keys, this.#isReported] = [[], false];
     if (this.#keys === null || this.#keys.at(-1) === key) return;
     this.#freeBytes -= key.length + KEY_BYTES;
-    if (this.#freeBytes < 0) this.#keys = null;
+    if (this.#freeBytes < 0) this.addUnknown();
     else this.#keys.push(key);
+  }
+
+  addUnknown(): void {
+    [this.#keys, this.#isReported] = [null, false];
   }
 
   /** Null: they were too many. */
   take(): readonly Key[] | null {
     const keys = this.#keys;
-    this.#keys = [];
+    if (keys === null) this.#isReported = true;
+    else this.#keys = [];
     this.#freeBytes = LATER_BYTES;
     return keys;
   }

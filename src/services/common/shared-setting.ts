@@ -18,6 +18,8 @@ const SILENCE_MS = 1000;
 /** A start waits so long for the copies of other nodes. Those before version 0.4.0 never answer. */
 const START_MS = 250;
 const CHECK_MS = 250;
+/** Until the first answer, because a node serves data as soon as its peers connect. */
+const FIRST_CHECK_MS = 10;
 /** A new cluster needs a moment to find its protocol level. */
 const LEVEL_MS = 3000;
 /** A change gives up after losing against so many others. */
@@ -54,6 +56,9 @@ export class SharedSetting<Value extends object> {
   #updates: Promise<unknown> = Promise.resolve();
   #timer: TimerHandle | null = null;
   #isClosed = false;
+  #hasAnswer = false;
+  /** The key may have a change that no node has adopted, because its writer died or got no outcome. */
+  #isInDoubt = false;
 
   constructor(name: CallKind, shape: z.ZodType<Value>, host: SettingHost, onChange: Listener<Value>) {
     this.#name = name;
@@ -70,6 +75,7 @@ export class SharedSetting<Value extends object> {
     );
     this.#copy = (note && decodeMessage(this.#shape, note)) ?? this.#copy;
     if (this.#copy.value !== undefined) this.#onChange(this.#copy.value, true);
+    this.#isInDoubt = this.#copy.generation > 0;
     calls.serve(this.#name, this.#shape, async (copy) => {
       this.#adopt(copy);
       await this.#saved;
@@ -121,6 +127,7 @@ export class SharedSetting<Value extends object> {
         returnOld: false,
       } as const;
       const outcome = await writeKey(service, key, set);
+      this.#isInDoubt ||= outcome.status === "unknown";
       if (outcome.status === "unknown") return `UNKNOWN ${outcome.message}`;
       if (outcome.status === "not-applied") return `${outcome.code} ${outcome.message}`;
       if (outcome.status === "ok") {
@@ -167,6 +174,7 @@ export class SharedSetting<Value extends object> {
         this.#adopt(answer);
         if (answer !== null) this.#known.set(node, answer.generation);
         this.#asked.delete(node);
+        this.#hasAnswer ||= answer !== null;
         resolve();
       });
     });
@@ -174,10 +182,19 @@ export class SharedSetting<Value extends object> {
 
   #check(): void {
     if (this.#isClosed) return;
-    const { clock, service } = this.#host;
+    const { clock, service, others } = this.#host;
+    const isAlone = !this.#hasAnswer && others().length > 0;
     for (const node of this.#known.keys()) if (!service.isReachable(node)) this.#known.delete(node);
     for (const node of this.#lacking()) if (!this.#asked.has(node)) void this.#exchange(node, SILENCE_MS);
     this.#saved = this.#saved.then((isSaved) => isSaved || this.#save());
-    this.#timer = clock.after(CHECK_MS, () => this.#check());
+    if (this.#isInDoubt && !isAlone) void this.#readAgain();
+    this.#timer = clock.after(isAlone ? FIRST_CHECK_MS : CHECK_MS, () => this.#check());
+  }
+
+  async #readAgain(): Promise<void> {
+    this.#isInDoubt = false;
+    const read = await readKey(this.#host.service, settingKey(this.#name));
+    if (read.status === "ok") this.#adopt(decodeMessage(this.#shape, read.value));
+    else this.#isInDoubt = true;
   }
 }

@@ -16,6 +16,7 @@ it("WAIT counts a replica only when it has the writes", async () => {
   expect(await run(client, "WAITAOF 1 1 0")).toEqual([1, 1]);
   await refuses(client, "WAITAOF 1 2 0", /at most 1/);
   expect(await run(client, "LASTSAVE")).toBeGreaterThan(1.7e9);
+  expect(await run(client, "FLUSHDB", "WAIT 2 50", "WAIT 2 50")).toBe(1);
   await cluster.stop(2);
   expect(await run(client, "SET a 2", "WAIT 2 50")).toBe(1);
   const waiting = run(client, "WAIT 2 0");
@@ -43,6 +44,9 @@ it("CLIENT PAUSE holds back the writes of all nodes, also after a restart", asyn
   const writers = [["INCR n"], ["MULTI", "INCR n", "EXEC"], ["EVAL redis.call('incr','n') 0"]].map((all) =>
     connected(cluster, 0, ...all),
   );
+  const leaving = cluster.connect(0);
+  leaving.socket.end("INCR n\r\n");
+  await leaving.untilEnded();
   await untilBlocked(cluster.connect(0), 3);
   expect((await request(cluster, "", "DELETE", "/v1/keys/n")).status).toBe(503);
   expect(await run(admin, "GET n")).toBeNull();

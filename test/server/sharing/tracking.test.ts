@@ -18,6 +18,7 @@ it.each([
   ["", ["EVAL redis.call('get','a') 0"], "a"],
   ["OPTIN", ["CLIENT CACHING YES", "MULTI", "PTTL c", "GET a", "EXEC", "GET b"], "a"],
   ["OPTOUT", ["CLIENT CACHING NO", "GET b", "GET a"], "a"],
+  ["OPTOUT", ["MULTI", "CLIENT CACHING NO", "GET c", "EXEC", "GET a"], "a"],
   ["NOLOOP", ["MGET a c", "SET c 1", "HSET a f v"], "a"],
   ["BCAST PREFIX a NOLOOP", ["SET ab 1", "MSET ac 1 ad 1"], "a"],
 ])("with options '%s', %j tracks only %s", async (options, commands, key) => {
