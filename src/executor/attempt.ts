@@ -638,10 +638,10 @@ function needsItsStamp(next: Branch["next"]): boolean {
   return next !== null && next !== "unchanged" && hasPages(next);
 }
 
-/** Only strings qualify, because the pages of a run and its garbage depend on the base. */
-function isBlind({ changes, usesStamps }: RunResult, key: Key, { content }: KeyState): boolean {
+/** Only strings qualify, because the pages of a run and its garbage depend on the base. So do its lists of keys. */
+function isBlind({ changes, usesStamps, missedLists }: RunResult, key: Key, { content }: KeyState): boolean {
   const change = changes.get(key);
-  if (change?.isOverwritten !== true || usesStamps) return false;
+  if (change?.isOverwritten !== true || usesStamps || missedLists !== undefined) return false;
   return change.next?.kind === "string" && (content === null || content.kind === "string");
 }
 

@@ -48,7 +48,7 @@ function newNode(groups: MovingGroups, machine: number, layout: KnownMap, relays
   for (const replica of replicas.values()) reachability.add(replica);
   const parts = {
     ...{ nodeId, layout, relay, reachability, requestTicks: REQUEST_MS, firstCall: 0, pageSeed: new Uint8Array(12) },
-    store: { beginIteration: () => ({ done: true }), iterateDue: () => undefined },
+    store: { beginIteration: () => ({ done: true }), iterateDue: () => undefined, stats: () => ({ state: "closed" }) },
     clock: new VirtualClock(time, new ProcessSwitch(), { wallOffsetMs: 0 }),
     set: { get: (group: number) => replicas.get(group), all: [...replicas], close: (done: () => void) => done() },
     atTurnEnd: (run: () => void) => time.after(1, run),

@@ -61,7 +61,8 @@ function categoriesOf({ flags, group, categories, handler, reach }: Row): readon
   if (flags.includes("readonly") && group !== "scripting") held.add("@read");
   if (flags.includes("write")) held.add("@write");
   if (flags.includes("admin")) held.add("@admin").add("@dangerous");
-  else if (flags.includes("write") && reach?.startsWith("database") === true) held.add("@keyspace");
+  else if (flags.includes("write") && reach?.startsWith("database") === true && group !== "scripting")
+    held.add("@keyspace");
   const ofGroup = `@${group.replace("-", "")}`;
   if (OF_DATA.includes(ofGroup) && handler !== null) held.add(ofGroup);
   if (group === "generic" && handler !== null && !OF_DATA.some((one) => held.has(one))) held.add("@keyspace");

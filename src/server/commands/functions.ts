@@ -34,16 +34,18 @@ function managing(writeRefusal: string | null): Handler {
 }
 
 const [changes, reads] = [managing(null), managing(READ_ONLY)];
+/** A function runs with the rights of its caller, so its author reaches every key. */
+const FOR_EVERYBODY = { reach: "databases" } as const;
 
 /** Without the tips of Redis for all shards: one node does it for the whole cluster. */
 const FUNCTION = [
   ...keylessEntries("scripting", flags("write", "denyoom", "noscript"), [
-    ["function|load", -3, "7.0.0", "Stores a library of functions for the whole cluster.", changes],
-    ["function|restore", -3, "7.0.0", "Stores the libraries of FUNCTION DUMP.", changes],
+    ["function|load", -3, "7.0.0", "Stores a library of functions for the whole cluster.", changes, FOR_EVERYBODY],
+    ["function|restore", -3, "7.0.0", "Stores the libraries of FUNCTION DUMP.", changes, FOR_EVERYBODY],
   ]),
   ...keylessEntries("scripting", flags("write", "noscript"), [
-    ["function|delete", 3, "7.0.0", "Removes a library with its functions.", changes],
-    ["function|flush", -2, "7.0.0", "Removes all libraries.", changes],
+    ["function|delete", 3, "7.0.0", "Removes a library with its functions.", changes, FOR_EVERYBODY],
+    ["function|flush", -2, "7.0.0", "Removes all libraries.", changes, FOR_EVERYBODY],
   ]),
   ...keylessEntries("scripting", flags("noscript"), [
     ["function|dump", 2, "7.0.0", "Returns all libraries in the format of Redis.", reads],

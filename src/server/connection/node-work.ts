@@ -15,7 +15,7 @@ import type { ServerContext } from "../state/server-context.js";
 import { idOfTag, indexOfTag, type PendingReply, tagOf } from "./pending-reply.js";
 import { roundOf } from "./rounds.js";
 import type { Services } from "../../services/services.js";
-import type { Key } from "../../base/key.js";
+import { isUserKey, type Key } from "../../base/key.js";
 import type { ScriptTrace } from "../../redis/calls/script-call.js";
 import { userNameOf } from "../state/client-lines.js";
 import { changesPart, isPaged, needsPages, onlyIfPlain, readByCall, writeByCall } from "../../executor/paged-calls.js";
@@ -145,7 +145,7 @@ export class NodeWork implements ReplySink {
   }
 
   readonly #onChanged = (changes: readonly (readonly [Key, number])[]): void => {
-    for (const [key, version] of changes) this.#onWritten(key, version);
+    for (const [key, version] of changes) if (isUserKey(key)) this.#onWritten(key, version);
   };
 
   // ---- operations on single keys

@@ -26,8 +26,10 @@ export function findAbsent(
     const onRead = (_tag: number, outcome: ReadOutcome): void => {
       admission.end();
       open--;
-      if (outcome.status === "refused") problem ??= { code: outcome.code, message: outcome.message };
-      else if (!outcome.found || !hasType(filter, outcome.kind)) absent.add(key);
+      if (outcome.status === "ok" && !(outcome.found && hasType(filter, outcome.kind))) absent.add(key);
+      // This refusal lasts, so the key is listed instead of stopping every list.
+      if (outcome.status === "refused" && outcome.code !== "CORRUPT")
+        problem ??= { code: outcome.code, message: outcome.message };
       readMore();
     };
     admission.begin();

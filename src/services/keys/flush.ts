@@ -38,9 +38,8 @@ export class Flush {
   readonly #host: KeysHost;
   readonly #keys: ClusterKeys;
   readonly #closing = new AbortController();
-  /** Flushes that have not begun. One serves all clients that ask for the same databases. */
-  readonly #waiting: { readonly databases: readonly number[]; readonly clients: Done[] }[] = [];
-  #isRunning = false;
+  /** For the databases of each running flush: the clients that came later. One further flush serves them all. */
+  readonly #waiting = new Map<string, Done[]>();
 
   constructor(host: KeysHost, keys: ClusterKeys) {
     this.#host = host;
@@ -50,22 +49,20 @@ export class Flush {
 
   /** Keys that are written meanwhile may stay. */
   begin(databases: readonly number[], done: Done): void {
-    const same = this.#waiting.find((one) => one.databases.join() === databases.join());
-    if (same?.clients.push(done) === undefined) this.#waiting.push({ databases, clients: [done] });
-    if (!this.#isRunning) this.#runNext();
+    if (this.#waiting.get(databases.join())?.push(done) === undefined) this.#runFor(databases, [done]);
   }
 
   close(): void {
     this.#closing.abort();
   }
 
-  #runNext(): void {
-    const next = this.#waiting.shift();
-    this.#isRunning = next !== undefined;
-    if (next === undefined) return;
-    runTask(this.#host.clock, this.#run(next.databases), (problem) => {
-      this.#runNext();
-      for (const done of next.clients) done(problem);
+  #runFor(databases: readonly number[], clients: readonly Done[]): void {
+    const later: Done[] = [];
+    this.#waiting.set(databases.join(), later);
+    runTask(this.#host.clock, this.#run(databases), (problem) => {
+      if (later.length > 0) this.#runFor(databases, later);
+      else this.#waiting.delete(databases.join());
+      for (const done of clients) done(problem);
     });
   }
 

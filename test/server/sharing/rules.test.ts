@@ -18,6 +18,7 @@ it.each([
   ["+@all db=0,3", "SELECT 3", "SELECT 1"],
   ["+@all ~* db=1", "PING", "GET k"],
   ["+@all ~* db=0", "FLUSHDB", "FLUSHALL"],
+  ["+@all ~a*", "FUNCTION HELP", "FUNCTION FLUSH"],
   ["+@all %W~k", "SET k get", "SET k v GET"],
   ["+@all %W~k", "EXISTS k", "DELIFEQ k guess"],
   ["+@all %R~k", "BITFIELD k GET u4 0", "BITFIELD k INCRBY u4 0 1"],
