@@ -26,9 +26,11 @@ export function checkLibrary(sandbox: Sandbox, code: Uint8Array): readonly Funct
   const [refused, { lua }] = [register(sandbox, null, code), sandbox];
   if (refused !== null) return refused;
   const all: FunctionFacts[] = [];
-  for (lua.getItem(1); lua.typeOf(-1) === "table"; lua.getItem(all.length + 1)) {
+  lua.getItem(1);
+  while (lua.typeOf(-1) === "table") {
     all.push(factsOnTop(lua));
     lua.pop();
+    lua.getItem(all.length + 1);
   }
   lua.pop(2);
   return all;

@@ -179,9 +179,7 @@ class LogWorkload implements Workload {
       clock,
       database: this.#databaseOf(nodeId, applied, clock),
       list: (cursor, done) =>
-        done(
-          random.chance(0.1) ? null : { keys: LOG_KEYS.slice(Number(cursor), Number(cursor) + 2), next: 2 - cursor },
-        ),
+        done(random.chance(0.1) ? null : { keys: LOG_KEYS.slice(cursor, cursor + 2), next: 2 - cursor }),
       onFailure: (key, failure) => {
         if (failure.status === "thrown" && failure.error instanceof PlogError)
           this.#fail(`${nodeId} on ${key}: ${failure.error.message}`);
