@@ -59,14 +59,20 @@ function afterCommit(
       return sealed;
     }),
     atEachNode((node) =>
-      wrap(node.commits, "commit", (commit) => (branches, age, deadline, done) => {
-        commit(branches, age, deadline, (outcome) => {
-          for (const { next } of outcome.status === status ? branches : []) {
-            const tree = next === null || next === "unchanged" ? undefined : byRoot.get(next.value);
-            if (tree !== undefined) act(node, tree, branches);
-          }
-          done(outcome);
-        });
+      wrap(node.commits, "commit", (commit) => (branches, age, deadline, done, terms) => {
+        commit(
+          branches,
+          age,
+          deadline,
+          (outcome) => {
+            for (const { next } of outcome.status === status ? branches : []) {
+              const tree = next === null || next === "unchanged" ? undefined : byRoot.get(next.value);
+              if (tree !== undefined) act(node, tree, branches);
+            }
+            done(outcome);
+          },
+          terms,
+        );
       }),
     ),
   );
@@ -75,7 +81,7 @@ function afterCommit(
 /** Commits succeed on the present states, if `matches` takes them for their bases. */
 function commitIf({ commits }: Node, matches: (now: KeyState, base: KeyState) => boolean): void {
   const load = commits.load.bind(commits);
-  wrap(commits, "commit", (commit) => (branches, age, deadline, done) => {
+  wrap(commits, "commit", (commit) => (branches, age, deadline, done, terms) => {
     load(
       branches.map(({ key }) => key),
       "strong",
@@ -84,7 +90,7 @@ function commitIf({ commits }: Node, matches: (now: KeyState, base: KeyState) =>
           const now = all[at];
           return now?.status === "ok" && matches(now, branch.base) ? { ...branch, base: now } : branch;
         });
-        commit(rebased, age, deadline, done);
+        commit(rebased, age, deadline, done, terms);
       },
     );
   });
@@ -233,12 +239,18 @@ const STAMPS = [
   mutant("learner-is-source", "C7", () => believeOwnStore((how) => how === "past"), LOST_DISKS),
   mutant("read-key-unchecked", "C9", () =>
     atEachNode(({ commits }) =>
-      wrap(commits, "commit", (commit) => (branches, age, deadline, done) => {
+      wrap(commits, "commit", (commit) => (branches, age, deadline, done, terms) => {
         const changed = branches.filter(({ next }) => next !== "unchanged");
-        commit(changed, age, deadline, (outcome) => {
-          if (outcome.status !== "ok") done(outcome);
-          else done({ ...outcome, states: branches.map((one) => outcome.states[changed.indexOf(one)] ?? one.base) });
-        });
+        commit(
+          changed,
+          age,
+          deadline,
+          (outcome) => {
+            if (outcome.status !== "ok") done(outcome);
+            else done({ ...outcome, states: branches.map((one) => outcome.states[changed.indexOf(one)] ?? one.base) });
+          },
+          terms,
+        );
       }),
     ),
   ),
@@ -299,9 +311,13 @@ const BLOCKING = [
   mutant("rerun-after-unknown", "C9", () =>
     atEachNode(({ commits, pages }) => {
       wrap(pages, "discard", () => () => undefined);
-      wrap(commits, "commit", (commit) => (branches, age, deadline, done) => {
-        commit(branches, age, deadline, (outcome) =>
-          done(outcome.status === "unknown" ? { status: "lost", keys: [] } : outcome),
+      wrap(commits, "commit", (commit) => (branches, age, deadline, done, terms) => {
+        commit(
+          branches,
+          age,
+          deadline,
+          (outcome) => done(outcome.status === "unknown" ? { status: "lost", keys: [] } : outcome),
+          terms,
         );
       });
     }),
