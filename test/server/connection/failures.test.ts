@@ -58,7 +58,7 @@ describe("a failure", () => {
 
   it("includes a command of Redis that is missing", async () => {
     const { client } = await startTestServer();
-    client.send(["RESTORE", "new", "0", "x"], ["DEL", "old"]);
+    client.send(["SWAPDB", "0", "1"], ["DEL", "old"]);
     expect(await client.receiveMany(2)).toEqual([errorLike(/unknown command/), notExecuted("BUSY")]);
   });
 
