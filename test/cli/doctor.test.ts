@@ -103,7 +103,7 @@ it("notes nodes of several groups that cannot tell cluster clients from others",
   };
   expect(judged(3, 0)).toEqual([]);
   expect(judged(6, 6)).toEqual([]);
-  expect(judged(6, 4)).toMatchObject([{ level: "note", text: expect.stringContaining("of n5, n6 cover") as string }]);
+  expect(judged(6, 4)).toMatchObject([{ level: "note", text: expect.stringContaining("of n5, n6 can") as string }]);
 });
 
 it.each<[where: string, memberships: string, files: Record<string, string>]>([
