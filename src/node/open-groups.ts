@@ -235,7 +235,7 @@ function start(parts: Parts, opened: OnGroups): void {
         end(new NodeError("listen", `cannot listen for peers: ${error.message}`));
         return;
       }
-      set.emptyReleased();
+      set.emptyReleased(parts.placement);
       service.start();
       store.bulk.loadCache();
       opened({ node, map: service, layout: map, relay, store, notes, limits, spares: () => contacts.spares, close });

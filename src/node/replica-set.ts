@@ -18,6 +18,8 @@ import type { Replica } from "../replica/replica.js";
 import type { KnownMap, GroupInUse } from "../map/known-map.js";
 import type { MoveChannel } from "../replica/moves/move-channel.js";
 import type { Spaces } from "./spaces.js";
+import { BOOTSTRAP_GROUP, groupOf } from "../map/cluster-map.js";
+import type { Placement } from "../map/placement.js";
 
 export interface ReplicaSetParts {
   /** Equal for all groups. */
@@ -244,16 +246,31 @@ export class ReplicaSet {
   }
 
   /** Deletes the data of ended groups that the last process did not delete. */
-  emptyReleased(): void {
-    const { spaces } = this.#parts;
-    spaces.findReleased((space) => {
+  emptyReleased(first: Placement): void {
+    const { spaces, layout, facts } = this.#parts;
+    const { slots } = layout;
+    const firstGroupIn = (space: number): number | undefined =>
+      space === NO_NAMESPACE
+        ? layout.placement === 0
+          ? BOOTSTRAP_GROUP
+          : undefined
+        : first.groups.find((one) => first.digest !== 0 && one.space === space && one.members.includes(facts.nodeId))
+            ?.number;
+    // Numbers of groups are never used again.
+    const hasEnded = (space: number, owner: number | null): boolean => {
+      const group = owner ?? firstGroupIn(space);
+      return slots !== null && group !== undefined && group < slots.nextGroup && groupOf(slots, group) === undefined;
+    };
+    spaces.findReleased((space, isReleased) => {
       if (this.#used.has(space) || this.#isClosing) return;
       this.#begin(space);
-      spaces.empty(space, (problem) => {
+      const end = (problem: Error | null): void => {
         this.#used.delete(space);
         this.#end(problem);
-      });
-    });
+      };
+      if (isReleased) spaces.empty(space, end);
+      else spaces.release({ space }, end);
+    }, hasEnded);
   }
 
   /** Closes all replicas. `done` is called when none is open or being opened. */

@@ -54,18 +54,24 @@ export class Spaces {
   }
 
   /** Deletes the data of a group that has ended. */
-  release({ space }: GroupInUse, done: OnDone): void {
+  release({ space }: Pick<GroupInUse, "space">, done: OnDone): void {
     this.#own(space, NOBODY, (problem) => {
       if (problem === null) this.empty(space, done);
       else done(problem);
     });
   }
 
-  /** Finds the namespaces whose groups have ended. The last process may not have emptied them. */
-  findReleased(found: (space: number) => void): void {
+  /**
+   * Finds the namespaces whose groups have ended. The last process may not have emptied them, or not even released them.
+   * `hasEnded` gets null for a namespace that no added group has used.
+   */
+  findReleased(
+    found: (space: number, isReleased: boolean) => void,
+    hasEnded: (space: number, group: number | null) => boolean = () => false,
+  ): void {
     for (let space = NO_NAMESPACE; space < NAMESPACES - 1; space++) {
       this.#ownerOf(space, (owner) => {
-        if (owner === NOBODY) found(space);
+        if (owner === NOBODY || hasEnded(space, owner === null ? null : Number(owner))) found(space, owner === NOBODY);
       });
     }
   }
