@@ -30,6 +30,17 @@ export function tooManyKeys({ keys } = DEFAULT_CALL_LIMITS): LimitError {
   return new LimitError(`a command, transaction or script may use at most ${keys} keys (limits.maxCallKeys)`);
 }
 
+/** A changed key takes about three times the memory of one that is only read. */
+export function maxChangedKeys({ keys }: CallLimits): number {
+  return Math.max(2 ** 18, Math.floor(keys / 4));
+}
+
+export function tooManyChanges(limits: CallLimits): LimitError {
+  return new LimitError(
+    `a transaction or script may change at most ${maxChangedKeys(limits)} keys (about a quarter of limits.maxCallKeys)`,
+  );
+}
+
 export function tooManyNames({ bytes }: CallLimits): LimitError {
   return new LimitError(
     `the keys of a command, transaction or script may have at most ${bytes / 4 / MIB} MiB (a quarter of limits.maxCallSize)`,

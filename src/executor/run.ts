@@ -15,7 +15,7 @@ import {
   type TreeLimits,
 } from "../values/structures/tree.js";
 import type { Draft } from "./draft.js";
-import { MAX_RUN_KEYS, tooManyBytes } from "./limits.js";
+import { MAX_RUN_KEYS, maxChangedKeys, tooManyBytes, tooManyChanges } from "./limits.js";
 import {
   type Footprint,
   type KeyEvent,
@@ -167,6 +167,7 @@ function sealAll(workspace: Workspace, parts: RunParts): Writes {
   const writes = noWrites();
   for (const draft of workspace.drafts.values()) {
     if (draft.revision === 0) continue;
+    if (writes.changes.size >= maxChangedKeys(workspace.limits)) throw tooManyChanges(workspace.limits);
     const pagesBefore = writes.pages.length;
     try {
       seal(draft, parts, writes);
