@@ -1,6 +1,7 @@
 // Unmodified BullMQ while one server after the other is killed and restarted: on plogdb, and on Redis with Sentinel.
 // Exit code 1: plogdb has lost a job, or a run did not end. bench/README.md explains the columns.
 import { tmpdir } from "node:os";
+import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Queue, Worker } from "bullmq";
 import { namesFrom } from "../scripts/options.mjs";
@@ -25,8 +26,8 @@ const WORKER = {
   runRetryDelay: RECONNECT_MS,
 };
 
-async function startNodes(home) {
-  const { ports, kill, restart, statusOf } = await startPlogdb(home, { size: "512MiB" });
+async function startNodes(home, command) {
+  const { ports, kill, restart, statusOf } = await startPlogdb(home, { size: "512MiB", command });
   const isWhole = async () =>
     (await Promise.all(ports.map((_, at) => statusOf(at)))).every(
       (status) => status?.state === "serving" && status.mode === "voter",
@@ -42,6 +43,7 @@ const options = readBenchOptions("bench:queue", "Lost jobs and pauses of BullMQ 
   rate: 250,
   "down-seconds": 3,
   dir: tmpdir(),
+  against: "",
 });
 
 /** A producer's connection and a worker for each server. */
@@ -158,8 +160,11 @@ if (options.systems.includes("redis") && !hasRedis) {
   process.exit(3);
 }
 const rows = [];
-for (const system of options.systems) {
-  rows.push({ system, ...(await withHome(options.dir, async (home) => measure(await SYSTEMS[system](home)))) });
+const starts = options.systems.map((system) => [system, SYSTEMS[system]]);
+if (options.against !== "")
+  starts.push(["other", (home) => startNodes(home, resolve(options.against, "dist/cli/main.js"))]);
+for (const [system, start] of starts) {
+  rows.push({ system, ...(await withHome(options.dir, async (home) => measure(await start(home)))) });
   console.error(JSON.stringify(rows.at(-1)));
 }
 if (!options.json) printTable([Object.keys(rows[0]), ...rows.map(Object.values)]);

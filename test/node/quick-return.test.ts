@@ -4,7 +4,7 @@ import { NodesScene } from "../verification/nodes/scene.js";
 import { userKey } from "../../src/base/key.js";
 import { Spaces } from "../../src/node/spaces.js";
 import { Dropper } from "../../src/replica/moves/dropper.js";
-import type { MemoryDisk } from "../../src/sim/store/memory-disk.js";
+import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
 import { replaced } from "../verification/swarm/mutants/replaced.js";
 
 it("a node that returns on an empty disk before its connections have timed out finds its groups", () => {
@@ -26,7 +26,7 @@ it("a node that has died between a map and the release of its ended group delete
   onTestFinished(() => scene.end());
   const [host, key] = [scene.host("n1"), userKey("k")];
   scene.set("n1", key, "value");
-  const holdsOldCopy = (): boolean => (host.disk as MemoryDisk).keys.has(key);
+  const holdsOldCopy = (): boolean => host.disk instanceof MemoryDisk && host.disk.keys.has(key);
   onTestFinished(replaced(Dropper.prototype, "beat", () => () => undefined));
   const restore = replaced(Spaces.prototype, "release", () => () => undefined);
   scene.operator.carryOut(["three-copies"]);
