@@ -40,6 +40,8 @@ inline constexpr uint8_t kPageClass = 4;
 inline constexpr size_t kHeaderFormatOffset = 2;
 inline constexpr uint8_t kDeadlineFormat = 2;
 inline constexpr size_t kDeadlineOffset = 8;
+inline constexpr uint32_t kPinnedDeadline = 1;  // stands in place of the deadline while a key is in a transaction
+inline constexpr uint8_t kExpiringFlag = 0x80;  // see CountLive
 // Byte 1 of a replica's header has flags. A record with an entry is undecided until it has the flag "chosen" (D32).
 inline constexpr size_t kFlagsOffset = 1;
 inline constexpr uint8_t kChosenFlag = 1;
@@ -367,7 +369,8 @@ class Store {
   virtual Status Digests(uint32_t first, std::span<uint64_t> out) const = 0;
 
   // Writes the number of live keys in each hash slot of a database to `out`. The first character of a key names its
-  // database. Only a store with a digest offset, which is the store of a replica, keeps these counts.
+  // database. Only a store with a digest offset, which is the store of a replica, keeps these counts. With
+  // kExpiringFlag in `database`, it counts only keys with a deadline.
   virtual void CountLive(uint8_t database, std::span<uint32_t, kHashSlots> out) const = 0;
 
   // Effective immediately.

@@ -96,6 +96,10 @@ void KeyShard::Count(std::string_view key, uint64_t hash, const Contribution& be
   const int32_t live = (after.live != 0 && IsCountedBySlot(after.header_class) ? 1 : 0) -
                        (before.live != 0 && IsCountedBySlot(before.header_class) ? 1 : 0);
   if (live != 0 && slots_ != nullptr) slots_->Add(key, live);
+  const auto expires = [](const Contribution& one) {
+    return one.header_class == kLiveClass && one.deadline != kNoDeadline && one.deadline != kPinnedDeadline;
+  };
+  if (expires(before) != expires(after) && slots_ != nullptr) slots_->Add(key, expires(after) ? 1 : -1, kExpiringFlag);
   if (after.live > before.live && order_->enabled()) order_->Insert(key);
   if (after.live < before.live && order_->enabled()) order_->Erase(key);
   tombstones_->Change(before.tombstone_bytes, after.tombstone_bytes);

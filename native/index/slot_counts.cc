@@ -50,11 +50,11 @@ SlotCounts::Counts& SlotCounts::Of(uint8_t database) {
   return *found;  // another thread was first
 }
 
-void SlotCounts::Add(std::string_view key, int32_t change) {
+void SlotCounts::Add(std::string_view key, int32_t change, uint8_t flag) {
   if (key.size() > 2 && static_cast<uint8_t>(key[0]) == kNamespacePrefix) key.remove_prefix(2);
   if (key.empty()) return;
-  Of(static_cast<uint8_t>(key[0]))[SlotOfStoredKey(key)].fetch_add(static_cast<uint32_t>(change),
-                                                                   std::memory_order_relaxed);
+  Of(static_cast<uint8_t>(key[0] | flag))[SlotOfStoredKey(key)].fetch_add(static_cast<uint32_t>(change),
+                                                                          std::memory_order_relaxed);
 }
 
 void SlotCounts::Copy(uint8_t database, std::span<uint32_t, kHashSlots> out) const {

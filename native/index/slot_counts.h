@@ -30,8 +30,8 @@ class SlotCounts {
   SlotCounts(const SlotCounts&) = delete;
   SlotCounts& operator=(const SlotCounts&) = delete;
 
-  // `change` is 1 or -1.
-  void Add(std::string_view key, int32_t change);
+  // `change` is 1 or -1, and `flag` is 0 or kExpiringFlag.
+  void Add(std::string_view key, int32_t change, uint8_t flag = 0);
   // Copies the numbers of all slots.
   void Copy(uint8_t database, std::span<uint32_t, kHashSlots> out) const;
   uint64_t memory_bytes() const;

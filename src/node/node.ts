@@ -452,8 +452,8 @@ export class Node implements KeyService {
     return countLiveKeys(this.#parts.store);
   }
 
-  countBySlot(database: number): Uint32Array {
-    return countBySlot(this.#parts.store, database);
+  countBySlot(database: number, onlyExpiring?: boolean): Uint32Array {
+    return countBySlot(this.#parts.store, database, onlyExpiring);
   }
 
   groupNames(group: number): GroupNames | null {

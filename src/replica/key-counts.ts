@@ -11,6 +11,6 @@ export function countLiveKeys(store: Store): number {
 }
 
 /** The number of live keys of a client's database, by hash slot. */
-export function countBySlot(store: Store, database: number): Uint32Array {
-  return store.countLive(databaseNamespace(database));
+export function countBySlot(store: Store, database: number, onlyExpiring = false): Uint32Array {
+  return store.countLive(databaseNamespace(database), onlyExpiring);
 }

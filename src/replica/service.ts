@@ -47,7 +47,7 @@ export interface KeyLists {
   /** Number of live user keys at this replica, in all databases. */
   countKeys(): number;
   /** The same for one database, by hash slot. */
-  countBySlot(database: number): Uint32Array;
+  countBySlot(database: number, onlyExpiring?: boolean): Uint32Array;
   /** The names of one group, for lists. Null: this node is no member, or does not serve. */
   groupNames(group: number): GroupNames | null;
   /** The keys of one group, for backups. Null: this node is no member, or does not serve. */

@@ -121,8 +121,8 @@ export class LastingService implements ReplicaService {
     return this.#node()?.countKeys() ?? 0;
   }
 
-  countBySlot(database: number): Uint32Array {
-    return this.#node()?.countBySlot(database) ?? new Uint32Array(SLOTS);
+  countBySlot(database: number, onlyExpiring?: boolean): Uint32Array {
+    return this.#node()?.countBySlot(database, onlyExpiring) ?? new Uint32Array(SLOTS);
   }
 
   groupNames(group: number): GroupNames | null {

@@ -406,8 +406,8 @@ class NamespacedStore implements Store {
    * Counts the live keys of the whole store by hash slot. The counts of the caller's slots are right, because each slot
    * belongs to one group. While a slot moves between two groups of this node, its keys can be counted twice.
    */
-  countLive(namespace: string): Uint32Array {
-    return this.#store.countLive(namespace);
+  countLive(namespace: string, onlyExpiring?: boolean): Uint32Array {
+    return this.#store.countLive(namespace, onlyExpiring);
   }
 
   setMerge(options: MergeOptions): void {

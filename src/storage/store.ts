@@ -486,13 +486,14 @@ export interface Store {
   /**
    * The number of live keys in each hash slot, among the keys that begin with the character `namespace` (base/key.ts).
    * A key is live if byte 0 of its newest header is 1, or 4 for a page. Only stores of replicas count them.
+   * With `onlyExpiring`, its header must also name an expiry time.
    *
    * @example
    * ```js
    * engine.countLive("u").length; // => 16_384
    * ```
    */
-  countLive(namespace: string): Uint32Array;
+  countLive(namespace: string, onlyExpiring?: boolean): Uint32Array;
 
   /**
    * Replaces the limits of merge.

@@ -1,5 +1,6 @@
 // Goal: a node with an emptied disk never answers SCAN or KEYS with a part of the keys (P29, P31). Method: three real
-// processes. The emptied node starts alone, and is asked again and again until it has restored its keys.
+// processes. The emptied node starts alone, and is asked again and again until it has restored its keys. The counts of
+// INFO outlast a restart.
 import { expect, it } from "vitest";
 import { type ClusterNode, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
@@ -48,5 +49,23 @@ it("an emptied node refuses lists of keys until a majority has all keys", { time
     };
     await until("the node lists its keys", hasListed, WAIT_MS);
     expect(listed.toSorted()).toEqual(NAMES);
+  });
+});
+
+it("INFO counts the keys with an expiry time, also after a restart", { timeout: 240_000 }, async () => {
+  await withCluster({ nodes: 1, storage: "{ size: 64MiB }" }, async (cluster) => {
+    const node = cluster.node(0);
+    const client = await node.connect();
+    for (const name of ["a", "b", "c", "d"]) await client.must("SET", name, "v", "EX", "3600");
+    await client.must("PERSIST", "a");
+    await client.must("DEL", "b");
+    await client.must("MSET", "e", "v", "f", "v");
+    client.close();
+    const hasCounts = async (): Promise<boolean> =>
+      JSON.stringify(await replyOf(node, ["INFO", "keyspace"])).includes("db0:keys=5,expires=2,");
+    await until("INFO has the counts", hasCounts);
+    await node.kill();
+    node.spawn();
+    await until("INFO has them again", hasCounts);
   });
 });

@@ -199,9 +199,10 @@ export class NaiveService implements KeyService {
     return count;
   }
 
-  countBySlot(database: number): Uint32Array {
+  countBySlot(database: number, onlyExpiring?: boolean): Uint32Array {
     const counts = new Uint32Array(SLOTS);
-    for (const [key, { exists }] of this.#values) {
+    for (const [key, { exists, expiryMs }] of this.#values) {
+      if (onlyExpiring === true && expiryMs === 0) continue;
       if (exists && databaseOf(key) === database) counts[slotOfName(key)] = (counts[slotOfName(key)] ?? 0) + 1;
     }
     return counts;

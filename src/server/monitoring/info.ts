@@ -250,14 +250,14 @@ function clusterFields(context: ServerContext, mode: RedisMode): Fields {
   ];
 }
 
-/** Keys with an expiry time are not counted separately. */
+/** An `avg_ttl` of 0 says that there is no estimate, as at a replica of Redis. */
 function keyspaceFields(context: ServerContext): Fields {
   const fields: [string, string][] = [];
   // Usually database 0 has all keys, and then the others need not be counted.
   let left = context.service?.countKeys() ?? 0;
   for (let database = 0; database < DATABASES && left > 0; database++) {
-    const keys = countKeys(context, database);
-    if (keys > 0) fields.push([`db${database}`, `keys=${keys},expires=0,avg_ttl=0`]);
+    const { keys, expires } = countKeys(context, database);
+    if (keys > 0) fields.push([`db${database}`, `keys=${keys},expires=${expires},avg_ttl=0`]);
     left -= keys;
   }
   return fields;

@@ -2,27 +2,35 @@
 import { listedSlots } from "./cluster-view.js";
 import type { ServerContext } from "./server-context.js";
 
+export interface KeyCounts {
+  readonly keys: number;
+  readonly expires: number;
+}
+
 /**
  * Key counts by database, cached until the present callback of the event loop ends. They stay correct that long,
  * because no write is answered meanwhile.
  */
-const counted = new WeakMap<ServerContext, Map<number, number>>();
+const counted = new WeakMap<ServerContext, Map<number, KeyCounts>>();
 
 /** The number of stored keys in the slots that this node lists. Pipelined commands share one count. */
-export function countKeys(server: ServerContext, database: number): number {
+export function countKeys(server: ServerContext, database: number): KeyCounts {
   let counts = counted.get(server);
   if (counts === undefined) {
     counts = new Map();
     counted.set(server, counts);
     process.nextTick(() => counted.delete(server));
   }
-  const keys = counts.get(database) ?? sumOfSlots(server, database);
+  const keys = counts.get(database) ?? {
+    keys: sumOfSlots(server, database, false),
+    expires: sumOfSlots(server, database, true),
+  };
   counts.set(database, keys);
   return keys;
 }
 
-function sumOfSlots(server: ServerContext, database: number): number {
-  const bySlot = server.service?.countBySlot(database);
+function sumOfSlots(server: ServerContext, database: number, onlyExpiring: boolean): number {
+  const bySlot = server.service?.countBySlot(database, onlyExpiring);
   if (bySlot === undefined) return 0;
   const listed = listedSlots(server);
   let keys = 0;

@@ -5,6 +5,7 @@
 import { SLOTS, slotOfName } from "../../base/hash-slot.js";
 import { hashBytes, hashKey } from "../../base/hash.js";
 import type { Key } from "../../base/key.js";
+import { expiryTimeOf, PINNED_SECOND } from "../../codec/record.js";
 import type { MemoryDisk } from "./memory-disk.js";
 import { keyInNamespace, NAMESPACE_BITS, namespaceOf } from "../../storage/namespace.js";
 import { type Cursor, DIGEST_BUCKETS, PLACE_UNIT } from "../../storage/store.js";
@@ -77,11 +78,13 @@ export function memoryDigests(disk: MemoryDisk): BigUint64Array {
 /** First byte of the header of a live key and of a page, as in the engine. */
 const LIVE_CLASSES = [1, 4];
 
-export function countLive(disk: MemoryDisk, namespace: string): Uint32Array {
+export function countLive(disk: MemoryDisk, namespace: string, onlyExpiring: boolean): Uint32Array {
   const counts = new Uint32Array(SLOTS);
   for (const [stored, records] of disk.keys) {
     const key = namespaceOf(stored) < 0 ? stored : keyInNamespace(stored);
-    if (!key.startsWith(namespace) || !LIVE_CLASSES.includes(records.at(-1)?.current[0] ?? 0)) continue;
+    const header = records.at(-1)?.current;
+    if (header === undefined || !key.startsWith(namespace) || !LIVE_CLASSES.includes(header[0] ?? 0)) continue;
+    if (onlyExpiring && (expiryTimeOf(header) ?? 0) <= PINNED_SECOND) continue;
     const slot = slotOfName(key);
     counts[slot] = (counts[slot] ?? 0) + 1;
   }

@@ -510,7 +510,8 @@ export class MemoryStore implements Store {
     return memoryDigests(this.#disk).slice(first, first + count);
   }
 
-  readonly countLive = (namespace: string): Uint32Array => countLive(this.#disk, namespace);
+  readonly countLive = (namespace: string, onlyExpiring = false): Uint32Array =>
+    countLive(this.#disk, namespace, onlyExpiring);
 
   close(done: () => void): void {
     this.#closing.push(done);

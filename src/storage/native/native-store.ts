@@ -34,6 +34,9 @@ import {
 } from "../store.js";
 import { ValueSlab } from "./value-slab.js";
 
+/** `kExpiringFlag` of native/include/store.h. */
+const EXPIRING_FLAG = 0x80;
+
 const KEYS_PER_PREFIX_STEP = 100;
 const EVENTS_PER_DRAIN = 512;
 const KEYS_PER_SCAN = 4096;
@@ -461,9 +464,10 @@ export class NativeStore implements ReleasedStore, HandleOwner {
     return result;
   }
 
-  countLive(namespace: string): Uint32Array {
+  countLive(namespace: string, onlyExpiring = false): Uint32Array {
     const result = new Uint32Array(SLOTS);
-    if (this.#phase === "open") this.#handle.countLive(namespace.charCodeAt(0), result.buffer);
+    const database = namespace.charCodeAt(0) | (onlyExpiring ? EXPIRING_FLAG : 0);
+    if (this.#phase === "open") this.#handle.countLive(database, result.buffer);
     return result;
   }
 

@@ -157,8 +157,8 @@ export class TappedStore implements Store {
     return this.#store.digests(first, count);
   }
 
-  countLive(namespace: string): Uint32Array {
-    return this.#store.countLive(namespace);
+  countLive(namespace: string, onlyExpiring?: boolean): Uint32Array {
+    return this.#store.countLive(namespace, onlyExpiring);
   }
 
   setMerge(options: MergeOptions): void {
