@@ -54,7 +54,9 @@ export type CallMessage =
   /** The origin confirms nothing more. */
   | { readonly type: "recall"; readonly id: string }
   /** The origin has the outcome, and will not ask the primary key. */
-  | { readonly type: "received"; readonly id: string };
+  | { readonly type: "received"; readonly id: string }
+  /** When the sender's process began, by its own clock (H1). With `asks`, it wants the same of the receiver. */
+  | { readonly type: "started"; readonly atMs: number; readonly asks: boolean };
 
 /**
  * - unfit: the call cannot run as a guest, or has thrown
@@ -109,4 +111,5 @@ export const CALL_MESSAGE = messages<CallMessage>({
   working: record({ id: text, ageMs: varint }),
   recall: record({ id: text }),
   received: record({ id: text }),
+  started: record({ atMs: varint, asks: flag }),
 });

@@ -37,6 +37,7 @@ const message: fc.Arbitrary<CallMessage> = fc.oneof(
   fc.record({ type: is("confirm"), id, count: number }),
   fc.record({ type: is("done"), id, result: fc.option(bytes), seen, changes: seen, hot: fc.array(number) }),
   fc.record({ type: is("returned"), id, reason: is("unfit", "incomplete", "refused", "unknown"), lacksMajority: flag }),
+  fc.record({ type: is("started"), atMs: number, asks: fc.boolean() }),
   fc.record({ type: is("working"), id, ageMs: number }),
   fc.record({ type: is("recall", "received"), id }),
 );

@@ -73,6 +73,29 @@ it.each([3, 6])("%d nodes stop taking turns on hot keys, and stop sending when o
   expect(new Set(results)).toEqual(new Set(results.map((_, at) => at + 1)));
 });
 
+it("a host that returns takes no keys back, and all nodes agree on that", () => {
+  const scene = start();
+  const hosts = (): (string | undefined)[] =>
+    scene.members.map(({ id }) => {
+      const { routes } = scene.node(id).executor.hosts;
+      const tick = Math.round(scene.time.nowUs / 1000);
+      routes.hot.mark(COUNTER, tick);
+      return routes.ofHot([COUNTER], tick)?.host;
+    });
+  const settled = (): (string | undefined)[] => {
+    hosts();
+    scene.run(100);
+    return hosts();
+  };
+  expect(settled()).toEqual(["n1", "n1", "n1"]);
+  scene.kill(scene.host("n1"));
+  scene.run(3000);
+  scene.start(scene.host("n1"));
+  scene.untilWhole();
+  scene.run(2000);
+  expect(settled()).toEqual(["n2", "n2", "n2"]);
+});
+
 it("a result that is too large to travel is computed at the origin", () => {
   const scene = start();
   scene.node("n1").executor.unpack = (_body, header) => ({ ...header, run: () => ["\0".repeat(100 << 20)] });

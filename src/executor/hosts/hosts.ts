@@ -23,7 +23,7 @@ export class Hosts {
   readonly #guests: Guests;
 
   constructor(parts: HostsParts) {
-    const routes = (this.routes = new Routes(parts.neighbours));
+    const routes = (this.routes = new Routes(parts.neighbours, parts.clock.wallMs()));
     this.#parts = parts;
     this.#trips = new Trips({ ...parts, routes });
     this.#guests = new Guests({ ...parts, routes });
@@ -59,6 +59,9 @@ export class Hosts {
     const tick = this.#parts.clock.tick();
     this.routes.onHeard(from, tick);
     switch (message.type) {
+      case "started":
+        this.routes.onStarted(from, message);
+        return;
       case "offer":
       case "done":
       case "returned":

@@ -3,7 +3,7 @@ import { slotOfName } from "../../base/hash-slot.js";
 import { type Key, pageKey } from "../../base/key.js";
 import type { Way } from "../../codec/call-message.js";
 import { HotKeys } from "./hot-keys.js";
-import { CHECK_TICKS, type Neighbours } from "./parts.js";
+import { CHECK_TICKS, type MessageOf, type Neighbours } from "./parts.js";
 
 /** The group of this key hosts the hot calls that span several slots. */
 const IN_FIRST_SLOT = pageKey(0, "");
@@ -11,6 +11,10 @@ const IN_FIRST_SLOT = pageKey(0, "");
 const GONE_TICKS = 60;
 /** A host that has failed a call gets none for this time. */
 const AVOID_TICKS = 500;
+/** Processes that began within this time count as equally old. */
+const SAME_AGE_MS = 2000;
+/** While keys are hot, their members are asked for their age at this interval. */
+const ASK_TICKS = 500;
 
 export interface Route {
   readonly host: string;
@@ -21,14 +25,19 @@ interface Contact {
   reachedTick: number;
   lookedTick: number;
   avoidedUntilTick: number;
+  askedTick: number;
+  /** Null: not known yet. Infinity: it was gone, and may have a new process. */
+  startedMs: number | null;
 }
 
 export class Routes {
   readonly hot = new HotKeys();
   readonly #neighbours: Neighbours;
   readonly #contacts = new Map<string, Contact>();
+  readonly #startedMs: number;
 
-  constructor(neighbours: Neighbours) {
+  constructor(neighbours: Neighbours, startedMs: number) {
+    this.#startedMs = Math.max(0, Math.round(startedMs));
     this.#neighbours = neighbours;
   }
 
@@ -44,7 +53,34 @@ export class Routes {
     const group = neighbours.groupOf(isWide ? IN_FIRST_SLOT : first);
     const members = neighbours.membersOf(group);
     const inTurn = members.map((_, at) => members[(group + at) % members.length] ?? "");
-    return { host: inTurn.find((node) => this.#isUsable(node, tick)) ?? neighbours.nodeId, way: "hot" };
+    const usable = inTurn.filter((node) => this.#isUsable(node, tick));
+    return { host: this.#oldest(usable, tick) ?? neighbours.nodeId, way: "hot" };
+  }
+
+  /** A new process has an empty cache and no compiled code. All clients would wait if it took its keys back. */
+  #oldest(nodes: readonly string[], tick: number): string | undefined {
+    const starts = nodes.map((node) => this.#startOf(node, tick));
+    const latestMs = Math.min(...starts.map((ms) => ms ?? Infinity)) + SAME_AGE_MS;
+    return nodes.find((_, at) => (starts[at] ?? 0) <= latestMs);
+  }
+
+  #startOf(node: string, tick: number): number | null {
+    if (node === this.#neighbours.nodeId) return this.#startedMs;
+    const contact = this.#contactOf(node);
+    if (tick - contact.askedTick >= ASK_TICKS && this.#neighbours.isEnabled()) {
+      contact.askedTick = tick;
+      this.#tellStart(node, true);
+    }
+    return contact.startedMs;
+  }
+
+  onStarted(node: string, { atMs, asks }: MessageOf<"started">): void {
+    this.#contactOf(node).startedMs = atMs;
+    if (asks) this.#tellStart(node, false);
+  }
+
+  #tellStart(node: string, asks: boolean): void {
+    this.#neighbours.send(node, { type: "started", atMs: this.#startedMs, asks }, () => undefined);
   }
 
   /** Null unless all keys lie in one group, of which this node is no member. */
@@ -82,7 +118,10 @@ export class Routes {
       contact.lookedTick = tick;
       if (this.#neighbours.isReachable(node)) contact.reachedTick = tick;
     }
-    return tick - contact.reachedTick > GONE_TICKS;
+    if (tick - contact.reachedTick <= GONE_TICKS) return false;
+    contact.startedMs = Infinity;
+    contact.askedTick = -Infinity;
+    return true;
   }
 
   #isUsable(node: string, tick: number): boolean {
@@ -93,7 +132,13 @@ export class Routes {
   #contactOf(node: string): Contact {
     let contact = this.#contacts.get(node);
     if (contact === undefined) {
-      contact = { reachedTick: -Infinity, lookedTick: -Infinity, avoidedUntilTick: 0 };
+      contact = {
+        reachedTick: -Infinity,
+        lookedTick: -Infinity,
+        avoidedUntilTick: 0,
+        askedTick: -Infinity,
+        startedMs: null,
+      };
       this.#contacts.set(node, contact);
     }
     return contact;

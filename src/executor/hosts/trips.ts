@@ -74,6 +74,7 @@ export class Trips {
   readonly #trips = new TransientMap<string, Trip>();
   #last = 0;
   #isWatching = false;
+  #isClosed = false;
 
   constructor(parts: TripsParts) {
     this.#parts = parts;
@@ -165,7 +166,19 @@ export class Trips {
   #comeBack(trip: Trip): void {
     const { clock, requestTicks, onBack } = this.#parts;
     if (trip.lacksMajority && clock.tick() - trip.job.sinceTick > requestTicks / 2) this.#fail(trip, STALLED);
-    else if (this.#end(trip)) onBack(trip.job);
+    else if (this.#end(trip)) {
+      const next = this.#nextRoute(trip, clock.tick());
+      if (next === null) onBack(trip.job);
+      else this.begin(trip.job, next);
+    }
+  }
+
+  /** The calls of a dead host go to the next one. At their origins they would meet each other's intents. */
+  #nextRoute({ job, route }: Trip, tick: number): Route | null {
+    const { routes, neighbours, requestTicks } = this.#parts;
+    const hasTime = !this.#isClosed && !job.isCancelled && tick - job.sinceTick < silenceTicksOf(requestTicks);
+    const next = hasTime && routes.isGone(route.host, tick) ? routes.ofHot(job.keys, tick) : null;
+    return next?.host === neighbours.nodeId || next?.host === route.host ? null : next;
   }
 
   #fail(trip: Trip, failure: CallFailure): void {
@@ -210,6 +223,7 @@ export class Trips {
   };
 
   close(): void {
+    this.#isClosed = true;
     const tick = this.#parts.clock.tick();
     for (const trip of [...this.#trips.values()]) if (!trip.isRecalled) this.#giveUp(trip, tick);
   }

@@ -41,7 +41,7 @@ export class Disturbance {
     const { hosts } = node.executor;
     const receive = hosts.receive.bind(hosts);
     hosts.receive = (from, message) => {
-      world.log(`${nodeId}: ${message.type} of ${message.id} from ${from}`);
+      world.log(`${nodeId}: ${message.type} of ${"id" in message ? message.id : "no call"} from ${from}`);
       if (message.type === "call") world.count(`${message.way} calls`);
       if (this.chance > 0 && random.chance(CRASH_CHANCE)) world.crash(random.chance(0.5) ? nodeId : from);
       if (!random.chance(this.chance / 2)) perhapsLater(this.chance, () => receive(from, message));

@@ -45,7 +45,7 @@ export class HostScene extends NodesScene {
       node.executor.unpack = (_body, { keys }) => incrementOf(keys);
       node.write = (...all) => pass(all[1].kind, () => write(...all));
       hosts.receive = (from, message) => {
-        this.messages.push(message.type);
+        if (message.type !== "started") this.messages.push(message.type);
         pass(message.type, () => receive(from, message));
       };
     }
