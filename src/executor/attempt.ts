@@ -38,6 +38,8 @@ const SLICE_MS = 24;
 
 /** An attempt whose calls are overdue may finish a step within this part of the request timeout, and a large step later. */
 const STEP_SHARE = 1 / 10;
+/** A call whose steps all get answers ends after this many further request timeouts. */
+const ANSWERED_TIMEOUTS = 3;
 const STEP_MS_PER_KEY = 1;
 const STEP_BYTES_PER_MS = 4096;
 /** A run that is younger than this is not repeated for the sake of its expiry times. */
@@ -121,6 +123,7 @@ export class Attempt {
   /** From this tick on, the present step counts as stalled. Runs and loads of pages have limits of their own. */
   #stalledTick = Infinity;
   #stalledAs: CallFailure = STALLED;
+  #stepTick = Infinity;
 
   constructor(parts: AttemptParts, jobs: readonly Job[], owner: AttemptOwner) {
     this.#parts = parts;
@@ -138,8 +141,17 @@ export class Attempt {
 
   #beginStep(keys: number, bytes: number, stalledAs: CallFailure = STALLED): void {
     const { clock, requestTicks } = this.#parts;
-    this.#stalledTick = clock.tick() + requestTicks * STEP_SHARE + keys * STEP_MS_PER_KEY + bytes / STEP_BYTES_PER_MS;
+    this.#stepTick = clock.tick();
+    this.#stalledTick = this.#stepTick + requestTicks * STEP_SHARE + keys * STEP_MS_PER_KEY + bytes / STEP_BYTES_PER_MS;
     this.#stalledAs = stalledAs;
+  }
+
+  /** The replicas have answered the present step. If that took long, the cluster is busy and not broken (C31). */
+  #onAnswered(tick: number): void {
+    const [tookTicks, mostTicks] = [tick - this.#stepTick, ANSWERED_TIMEOUTS * this.#parts.requestTicks];
+    this.#stepTick = Infinity;
+    if (tookTicks <= 0 || this.#loads.refused.size > 0) return;
+    for (const job of this.#jobs) job.answeredTicks = Math.min(job.answeredTicks + tookTicks, mostTicks);
   }
 
   begin(): void {
@@ -166,6 +178,7 @@ export class Attempt {
     this.#beginStep(this.#claimed.length, 0, LATE);
     this.#loads.loadKeys(this.#claimed, { ageMs: this.#ageMs(), claimMs: contention.claimMs(this.#claimed) }, () => {
       this.#sinceTick = clock.tick();
+      this.#onAnswered(this.#sinceTick);
       if (!this.#keepsLosing() && this.#loads.refused.size === 0) this.#extend();
       this.#load(keysOf(this.#jobs));
     });
@@ -264,6 +277,7 @@ export class Attempt {
     };
     this.#runs++;
     this.#ranTick = this.#parts.clock.tick();
+    this.#onAnswered(this.#ranTick);
     this.#nowMs = nowMs;
     this.#stalledTick = Infinity;
     if (thread === undefined) {
@@ -476,6 +490,7 @@ export class Attempt {
       whenReady: (then) => written.whenOpen(offers === undefined ? then : () => offers.whenAnswered(then)),
       mayDecide: () => {
         if (refusal !== null || !this.mayDecide(run)) return false;
+        this.#onAnswered(clock.tick());
         this.#beginStep(branches.length, bytes, UNDECIDED);
         return true;
       },
@@ -559,6 +574,7 @@ export class Attempt {
     const { contention, clock } = this.#parts;
     const lost = new Set([...keys, ...this.#claimed]);
     const tick = clock.tick();
+    this.#onAnswered(tick);
     for (const key of keys) contention.onLost(key, tick, tick - this.#sinceTick);
     for (const [at, job] of this.#jobs.entries()) {
       const used = run.calls[at]?.keys ?? [];

@@ -43,7 +43,8 @@ export class Deadlines {
     const tick = this.#clock.tick();
     const oldestTick = tick - this.#requestTicks - this.#pauseTicks;
     this.#isScheduled = false;
-    for (const job of [...this.#jobs.values()]) if (job.sinceTick < oldestTick) this.#onOverdue(job, tick);
+    for (const job of [...this.#jobs.values()])
+      if (job.sinceTick + job.answeredTicks < oldestTick) this.#onOverdue(job, tick);
     if (this.#jobs.size > 0) this.#schedule();
   };
 }

@@ -267,11 +267,16 @@ export class Executor {
     attempt.begin();
   }
 
-  #outcomeWithoutRun({ call, provisional, isCancelled, sinceTick }: Job, tick: number): CallOutcome | null {
+  #outcomeWithoutRun(
+    { call, provisional, isCancelled, sinceTick, answeredTicks }: Job,
+    tick: number,
+  ): CallOutcome | null {
     if (this.#isClosed) return CLOSED;
     if (provisional !== null) return isCancelled ? provisional : null;
     const { requestTicks } = this.#parts;
-    return tick - sinceTick > requestTicks && (call.thread?.readyForMs ?? Infinity) > requestTicks ? LATE : null;
+    return tick - sinceTick - answeredTicks > requestTicks && (call.thread?.readyForMs ?? Infinity) > requestTicks
+      ? LATE
+      : null;
   }
 
   /** The time of a job begins again while it waits for a large attempt, as it does behind the work of its own node (T21). */
@@ -280,6 +285,12 @@ export class Executor {
     const restarts = !job.isCancelled && commits.large.holdsAny(job.keys);
     if (restarts) job.sinceTick = clock.tick();
     return restarts;
+  }
+
+  /** The wait for a claim ends by the age of its calls, which includes their answered steps. */
+  #hasTimeLeft({ sinceTick, answeredTicks }: Job): boolean {
+    const { clock, requestTicks } = this.#parts;
+    return clock.tick() - sinceTick - answeredTicks < (requestTicks * 3) / 4;
   }
 
   #release(batch: Batch | null): void {
@@ -302,7 +313,7 @@ export class Executor {
       job.attempt = null;
       if (job.isOver) continue;
       const isLocked = outcome?.status === "not-applied" && outcome.isLocked === true;
-      if (outcome === null || (isLocked && this.#restartsBehindLarge(job))) {
+      if (outcome === null || (isLocked && (this.#restartsBehindLarge(job) || this.#hasTimeLeft(job)))) {
         job.expect(run?.calls[at]?.keys.slice(0, MAX_RUN_KEYS) ?? []);
         this.#enqueue(job);
       } else if (outcome.status !== "ok" || run === null || states === null) this.#finish(job, outcome);
@@ -344,6 +355,7 @@ export class Executor {
     job.provisional = outcome;
     job.contested = [];
     job.losses = 0;
+    job.answeredTicks = 0;
     this.#parking.park(job, seen);
   }
 

@@ -20,6 +20,8 @@ export class Job implements CallHandle {
   /** The keys on which it has lost, which the next attempt claims (C11). */
   contested: readonly Key[] = NO_KEYS;
   losses = 0;
+  /** The time of its steps that got their answers. It does not count against the deadline (C31). */
+  answeredTicks = 0;
   /** A batch with this job failed as a whole. */
   isAlone = false;
   stopsAtMiss = false;

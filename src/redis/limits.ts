@@ -23,6 +23,8 @@ export interface ServerLimits {
   readonly httpPauseMs: number;
   /** Most concurrent operations in the node, from all connections. Further ones wait. */
   readonly maxInFlight: number;
+  /** The same in a new process. */
+  readonly firstInFlight: number;
   /** Most bytes of values in unfinished writes. Further writes wait. */
   readonly maxInFlightBytes: number;
   /**
@@ -76,6 +78,7 @@ export function limitsFrom(config: {
     maxHttpOutputBytes: Math.max(512 * MIB, 64 * maxValueBytes),
     httpPauseMs: 10_000,
     maxInFlight: maxPending,
+    firstInFlight: 32,
     maxInFlightBytes: Math.max(256 * MIB, 2 * maxValueBytes),
     maxPartialBytes: Math.max(512 * MIB, 4 * maxValueBytes),
     softOutputBytes: Math.min(MIB, maxOutputBytes / 2),

@@ -2,6 +2,7 @@
 // Method: increments on simulated nodes, which stop before each step in turn.
 import { describe, expect, it, onTestFinished } from "vitest";
 import { userKey } from "../../src/base/key.js";
+import { REQUEST_MS } from "../../src/sim/nodes.js";
 import { COUNTER, HostScene, type Step } from "../verification/nodes/transactions/host-scene.js";
 import { pinnedKeys } from "../verification/nodes/transactions/workload.js";
 
@@ -94,6 +95,18 @@ it("a host that returns takes no keys back, and all nodes agree on that", () => 
   scene.untilWhole();
   scene.run(2000);
   expect(settled()).toEqual(["n2", "n2", "n2"]);
+});
+
+it("a call whose steps are slow, but get answers, does not run out of time (C31)", () => {
+  const scene = start();
+  const steps = ["place", "commit"] as const;
+  for (const step of steps) scene.hold("n1", step);
+  const reply = scene.begin("n1", [COUNTER, OTHER]);
+  for (const step of steps) {
+    scene.run(0.7 * REQUEST_MS);
+    scene.release("n1", step);
+  }
+  expect(reply()).toBe(1);
 });
 
 it("a result that is too large to travel is computed at the origin", () => {

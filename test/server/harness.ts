@@ -115,7 +115,7 @@ export async function startTestServer(
   });
   const replica = naiveReplica(service, config);
   const open = () => Promise.resolve(replica);
-  const server = await startServer(config, silent, open, { ...limitsFrom(config), ...limits });
+  const server = await startServer(config, silent, open, { ...limitsFrom(config), firstInFlight: Infinity, ...limits });
   onTestFinished(async () => {
     service.release();
     await server.close();

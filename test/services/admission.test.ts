@@ -137,6 +137,18 @@ describe("clients beyond the bound", () => {
     expect(log.filter((name) => name === "a")).toHaveLength(100);
   });
 
+  it("get more room at a new node with each outcome, and some beside one large call", async () => {
+    const start = () => new Admission({ most: MOST, first: 32, requestMs: 600_000, clock: new SystemClock() });
+    const [admission, other] = [start(), start()];
+    client(admission, "a", 66, []).onAdmitted();
+    expect(admission.inFlight).toBe(32);
+    admission.end(32);
+    while (admission.waiting > 0) await turns();
+    expect(admission.inFlight).toBe(34);
+    other.begin(128);
+    expect(other.admits(client(other, "b", 1, []))).toBe(true);
+  });
+
   it("wait in order, so a large value is not overtaken forever by small ones", async () => {
     const admission = admissionOf(100, 1000);
     const log: string[] = [];

@@ -96,6 +96,11 @@ function onFailed({ hindered, lost, transaction }: Attempt, branch: Branch): voi
   else lost.push(branch.key);
 }
 
+/** An attempt that loses is repeated, but one that is late is refused. So waits end after half of its time. */
+function lastWaitTick({ beganTick, deadlineTick }: Attempt): number {
+  return (beganTick + deadlineTick) / 2;
+}
+
 export class Coordinator {
   readonly #host: TransactionHost;
   readonly #resolver: Resolver;
@@ -202,7 +207,7 @@ export class Coordinator {
       () => {
         const hindered = attempt.hindered.splice(0);
         attempt.waitsLeft -= hindered.length;
-        if (attempt.waitsLeft < 0 || attempt.lost.length > 0) for (const { key } of hindered) attempt.lost.push(key);
+        if (hindered.length > 0 && !this.#mayWait(attempt)) for (const { key } of hindered) attempt.lost.push(key);
         if (attempt.refusal !== null) this.rollBack(attempt, attempt.refusal);
         else if (attempt.lost.length > 0)
           this.rollBack(attempt, { status: "lost", keys: attempt.lost.filter((key) => !isList(key)) });
@@ -212,6 +217,10 @@ export class Coordinator {
       },
       step === "check" ? CHECKED_AT_ONCE : undefined,
     );
+  }
+
+  #mayWait(attempt: Attempt): boolean {
+    return attempt.waitsLeft >= 0 && attempt.lost.length === 0 && this.#host.clock.tick() < lastWaitTick(attempt);
   }
 
   /** Keys that were absent at different times may never have been absent together. So a whole round must pass (T18). */
@@ -296,7 +305,8 @@ export class Coordinator {
   /** Waits until the key has no intent, and takes its state then as the base (T22). */
   placeAgain(attempt: Attempt, failed: Branch, done: () => void): void {
     const { key } = failed;
-    this.#resolver.drain(key, this.#host.clock.tick() + attempt.transaction.graceMs / 2, (now) => {
+    const untilTick = Math.min(this.#host.clock.tick() + attempt.transaction.graceMs / 2, lastWaitTick(attempt));
+    this.#resolver.drain(key, untilTick, (now) => {
       if (now.status !== "ok" || now.kind !== "string") {
         attempt.lost.push(key);
         done();

@@ -108,6 +108,7 @@ export class ServerContext {
     this.feed.enable(this.settings.parameters["notify-keyspace-events"]);
     this.admission = new Admission({
       most: limits.maxInFlight,
+      first: limits.firstInFlight,
       requestMs: config.timeouts.requestMs,
       overloadMs: config.timeouts.overloadMs,
       maxBytes: limits.maxInFlightBytes,

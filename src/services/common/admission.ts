@@ -13,7 +13,7 @@ import { type Clock, every, type TimerHandle } from "../../base/clock.js";
 
 /** The part of a request's timeout that it may spend in the queue. */
 const QUEUE_SHARE = 1 / 30;
-/** The bound at the start and without load. It rises if the throughput in one measurement window allows more. */
+/** The bound without load. It rises if the throughput in one measurement window allows more. */
 const USUAL = 256;
 /** The bound is never lower, even if the node completes nothing. */
 const LEAST = 32;
@@ -22,6 +22,8 @@ const LEAST = 32;
  * operations. With slow disks or distant peers, a lower bound would cost throughput and save no time.
  */
 const LATENCY_SHARE = 1 / 6;
+/** A new process runs code that is not compiled yet. So it begins with few operations, and each outcome allows this much more. */
+const START_GROWTH = 1 / 16;
 const WINDOW_US = 50_000;
 /**
  * A measurement window with fewer outcomes says little about the throughput, so it is extended up to LONGEST_WINDOW_US.
@@ -67,6 +69,8 @@ export interface AdmissionOptions {
   readonly overloadMs?: number | undefined;
   /** Bound for the bytes of values at the node. */
   readonly maxBytes?: number;
+  /** The bound of a new process. */
+  readonly first?: number;
   readonly clock: Clock;
   /** See Platform. By default it is that of Node.js. */
   readonly soon?: (run: () => void) => void;
@@ -88,6 +92,7 @@ export class Admission {
   #turnLeft = 0;
   #isScheduled = false;
   #timer: TimerHandle | null = null;
+  #startBound: number;
   #completed = 0;
   #peak = 0;
   #windowUs = 0;
@@ -104,6 +109,7 @@ export class Admission {
     this.#usual = Math.min(most, USUAL);
     this.#maxBytes = maxBytes ?? Number.POSITIVE_INFINITY;
     this.bound = this.#usual;
+    this.#startBound = options.first ?? Infinity;
     this.#queueUs = requestMs * 1000 * QUEUE_SHARE;
   }
 
@@ -154,12 +160,15 @@ export class Admission {
   begin(operations = 1): void {
     this.inFlight += operations;
     this.#turnLeft -= operations;
+    // One call on many keys leaves room for others.
+    if (operations >= this.#startBound) this.#startBound = operations + OPERATIONS_PER_TURN;
     if (this.inFlight > this.#peak) this.#peak = this.inFlight;
   }
 
   end(operations = 1): void {
     this.inFlight -= operations;
     this.#completed += operations;
+    this.#startBound += operations * START_GROWTH;
     this.#schedule();
   }
 
@@ -174,7 +183,7 @@ export class Admission {
 
   /** While no other values are in flight, a value of any size is admitted. So no value waits forever. */
   #fits(bytes: number): boolean {
-    if (this.inFlight >= this.bound) return false;
+    if (this.inFlight >= this.bound || this.inFlight >= this.#startBound) return false;
     return bytes === 0 || this.#bytes === 0 || this.#bytes + bytes <= this.#maxBytes;
   }
 
