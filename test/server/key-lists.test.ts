@@ -11,6 +11,7 @@ import { openServers } from "../api/real-nodes.js";
 import type { RespClient } from "../support/resp-client.mjs";
 import { startTestServer } from "./harness.js";
 import { errorLike } from "./sessions.js";
+import { TestCluster } from "../support/test-cluster.js";
 
 const PATIENT = { timeouts: { requestMs: 20_000 } };
 
@@ -162,4 +163,13 @@ describe("a call", () => {
       return {sum, redis.call('DBSIZE')}`;
     expect(await client.must("EVAL", script, "0")).toEqual([500, 0]);
   });
+});
+
+it("waits for slow members as long as for any other request", { tags: "slow" }, async () => {
+  const cluster = await TestCluster.start(3, { settings: PATIENT });
+  await cluster.fill(0, [["key", "1"]]);
+  const { relay } = cluster.node(0);
+  const receive = relay.receive.bind(relay);
+  relay.receive = (message) => void setTimeout(receive, 1100, message);
+  expect(await cluster.ask(0, "KEYS", "*")).toEqual(["key"]);
 });

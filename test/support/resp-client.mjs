@@ -205,7 +205,7 @@ export class RespClient {
   async readInTime(...words) {
     const untilMs = performance.now() + 30_000;
     for (;;) {
-      const answer = await this.call(words);
+      const answer = await this.call(words, 60_000);
       const refused =
         answer.status === "reply" &&
         answer.value instanceof RespFailure &&

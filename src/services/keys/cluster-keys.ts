@@ -16,6 +16,8 @@ import { GroupPoll } from "./group-poll.js";
 import { type Answer, answerAsMember, type KeysHost, MOST_NAMES, type Question, questionShape } from "./questions.js";
 
 const RETRY_MS = 20;
+/** After this time without an answer, a question counts as lost. Its repetitions wait longer, for slow members. */
+const SILENCE_MS = 1000;
 /** Each group is asked for this many names beyond its share, because the shares of a short page are far from equal. */
 const SPARE_NAMES = 10;
 /** A page ends when its names have this size. */
@@ -161,18 +163,16 @@ export class ClusterKeys implements Lister {
   *#askForNames(filter: KeyFilter, from: number, count: number, slots: Slots): Task<JoinedPage | ListProblem> {
     const { clock, requestMs, service } = this.#host;
     const isPage = (answer: Answer | Estimate): answer is MemberPage => "ranks" in answer && answer.next > from;
-    const untilTick = clock.tick() + requestMs;
+    const sinceTick = clock.tick();
     for (;;) {
       const problem = this.#problem();
       if (problem !== null) return problem;
       const parts = this.#byGroup(slots);
       const page = { from, limit: Math.min(MOST_NAMES, Math.ceil(count / parts.length) + SPARE_NAMES) };
-      const answers = yield* this.#poll(
-        parts.map((part) => ({ ...part, filter, page })),
-        isPage,
-      );
+      const questions = parts.map((part) => ({ ...part, filter, page }));
+      const answers = yield* this.#poll(questions, isPage, clock.tick() - sinceTick);
       if (!("code" in answers)) return joinPages(answers, from);
-      if (answers.code === "ERR" || clock.tick() >= untilTick || service.isCutOff) return answers;
+      if (answers.code === "ERR" || clock.tick() >= sinceTick + requestMs || service.isCutOff) return answers;
       yield (resume) => clock.after(RETRY_MS, resume);
     }
   }
@@ -184,10 +184,13 @@ export class ClusterKeys implements Lister {
   *#poll<Wanted extends Answer | Estimate>(
     questions: readonly Question[],
     isWanted: (answer: Answer | Estimate) => answer is Wanted,
+    waitedMs = 0,
   ): Task<readonly (readonly Wanted[])[] | ListProblem> {
+    const leftMs = Math.max(this.#host.requestMs - waitedMs, RETRY_MS);
+    const silenceMs = Math.min(SILENCE_MS + 2 * waitedMs, leftMs);
     const polls = questions.map((question) => new GroupPoll(this.#host, question, isWanted));
     const answers: (readonly Wanted[])[] = [];
-    for (const result of yield* waitForAll(polls.map((poll) => poll.begin.bind(poll)))) {
+    for (const result of yield* waitForAll(polls.map((poll) => poll.begin.bind(poll, silenceMs)))) {
       if ("code" in result) return result;
       answers.push(result);
     }

@@ -5,8 +5,6 @@ import { decodeMessage, encodeMessage } from "../common/node-message.js";
 import { earlierOrder, type Estimate, readEarlierAnswer } from "./earlier-releases.js";
 import { type Answer, answerAsMember, answerShape, type KeysHost, type Question } from "./questions.js";
 
-/** A member that is silent for this long is not waited for. */
-const SILENCE_MS = 1000;
 /** Without a majority of answers after this time, all other members are asked too. */
 const HEDGE_MS = 30;
 
@@ -19,6 +17,7 @@ export class GroupPoll<Wanted extends Answer | Estimate> {
   readonly #unasked: string[];
   readonly #needed: number;
   #open = 0;
+  #silenceMs = 0;
   /** This node's own refusal says more than the silence of others. */
   #isOwnDue = false;
   #problem: ListProblem;
@@ -41,8 +40,9 @@ export class GroupPoll<Wanted extends Answer | Estimate> {
     return majorityOf(members);
   }
 
-  /** `done` may be called at once. */
-  begin(done: (result: readonly Wanted[] | ListProblem) => void): void {
+  /** A member is not waited for after `silenceMs`. `done` may be called at once. */
+  begin(silenceMs: number, done: (result: readonly Wanted[] | ListProblem) => void): void {
+    this.#silenceMs = silenceMs;
     const hedge = this.#host.clock.after(HEDGE_MS, () => this.#askUpTo(Infinity));
     this.#done = (result) => {
       this.#done = null;
@@ -61,7 +61,7 @@ export class GroupPoll<Wanted extends Answer | Estimate> {
   }
 
   #ask(member: string): void {
-    const [{ calls, layout, nodeId, requestMs }, question] = [this.#host, this.#question];
+    const [{ calls, layout, nodeId }, question] = [this.#host, this.#question];
     this.#open++;
     if (member === nodeId) {
       // The others work meanwhile.
@@ -72,7 +72,7 @@ export class GroupPoll<Wanted extends Answer | Estimate> {
       return;
     }
     const request = encodeMessage({ ...earlierOrder(question, layout), ...question });
-    calls.ask("keys", [member], request, Math.min(SILENCE_MS, requestMs), (answers) => {
+    calls.ask("keys", [member], request, this.#silenceMs, (answers) => {
       const bytes = answers.get(member);
       if (bytes === undefined) this.#take(null);
       else this.#take(decodeMessage(answerShape, bytes) ?? readEarlierAnswer(bytes, question, layout));
