@@ -103,9 +103,9 @@ export class CompletedRead implements ReplySink {
     this.#sink = sink;
   }
 
-  onRead(tag: number, outcome: ReadOutcome): void {
+  onRead(tag: number, outcome: ReadOutcome, validInTurn?: number): void {
     if (hasIntent(outcome)) this.#complete(tag, outcome);
-    else this.#sink.onRead(tag, outcome);
+    else this.#sink.onRead(tag, outcome, validInTurn);
   }
 
   #complete(tag: number, found: ReadOutcome): void {

@@ -32,6 +32,7 @@ export interface FastHost extends FastOutput {
   readonly ranges: HashRanges;
   /** Backups watch the keys of transactions (C28). */
   readonly pinned: { report(key: Key, flight: Flight): void };
+  readonly clients: { onReadBegun(client: number, turn: number, position: number): void };
   /** True if the key has an instance, or is being loaded for one. */
   isTaken(key: Key): boolean;
   /** Takes over the instance with the flight's timeout and its records that are not durable. */
@@ -106,10 +107,11 @@ export class FastPath {
   }
 
   #step(flight: Flight, row: Row): boolean {
-    const { pinned } = this.host;
+    const { pinned, clients, context } = this.host;
     pinned.report(flight.key, flight);
     const isFast = this.steps.step(flight, row);
     pinned.report(flight.key, flight);
+    if (isFast && row.input?.type === "read") clients.onReadBegun(row.input.client, context.turn, flight.position);
     return isFast;
   }
 

@@ -44,6 +44,7 @@ import { RecordWriter } from "./record-writer.js";
 import { isOutline } from "../../paxos/outline.js";
 import { isLoading } from "../../storage/bulk.js";
 import { OutlineReads } from "./outline-reads.js";
+import { mayVote } from "../../paxos/acceptor.js";
 
 /** Bound for rounds of messages from this replica to itself within one turn. The rest follows in the next turn. */
 const MAX_ROUNDS = 16;
@@ -168,6 +169,7 @@ export class TurnLoop {
       ranges,
       slots,
       pinned: this.pinned,
+      clients: this.#host.clients,
       frameFor: (to, needsAnswer) => sessions.frameFor(to, needsAnswer, this.#watermark),
       notify: (to, notice) => {
         if (this.#instances.size >= BUSY_KEYS) sessions.notify(to, notice, this.#watermark);
@@ -515,6 +517,8 @@ export class TurnLoop {
     const effects = this.#effects;
     effects.clear();
     const { chosen } = open.instance.plog;
+    if (input.type === "read" && !open.instance.quarantined && mayVote(context, open.instance))
+      this.#host.clients.onReadBegun(input.client, context.turn, chosen.position);
     this.pinned.report(open.instance.key, open.instance.plog);
     step(context, open.instance, input, effects);
     this.pinned.report(open.instance.key, open.instance.plog);
@@ -580,7 +584,8 @@ export class TurnLoop {
     for (const { client, outcome } of effects.readReplies) {
       if (this.#stopped) return;
       const tag = clients.tagOf(client);
-      clients.take(client).onRead(tag, outcome);
+      const turn = clients.turnOf(client, outcome);
+      clients.take(client).onRead(tag, outcome, turn);
     }
   }
 

@@ -15,7 +15,7 @@ import { type PortableCall, type PortablePart, type ProgramResult, runPrograms }
 import { timeLimit } from "../../redis/calls/time-limit.js";
 
 /** Below the usual bound of admission, so that one call on many keys does not make all other clients wait. */
-const MAX_OPERATIONS = 128;
+export const MAX_OPERATIONS = 128;
 
 const RUNNERS = new WeakMap<ServerContext, CommandRunner>();
 

@@ -23,6 +23,7 @@ import { asStep } from "../../redis/plans/plan-steps.js";
 import { runTask } from "../../base/task.js";
 import { lacksFunction, managesFunctions, withFunctions } from "../calls/function-lookup.js";
 import { replyTooLarge } from "../../redis/resp/reply-writer.js";
+import { jointKeysOf, JointReads } from "./joint-reads.js";
 
 const LARGE_REPLY_BYTES = 16 << 10;
 /** A call holds kilobytes for each key. A larger MSET, MGET, DEL or EXISTS is a bulk job, which needs none of that. */
@@ -100,7 +101,8 @@ export class NodeWork implements ReplySink {
     }
     // During an upgrade a call has one key.
     const round = program !== null && first.successor !== null && node.executor.isEnabled ? roundOf(first) : null;
-    if (plan.kind === "program" || (round !== null && round.length > 1)) this.#call(first, round ?? [first], node);
+    if (round !== null && round.length > 1) this.#startSeveral(first, round, node);
+    else if (plan.kind === "program") this.#call(first, [first], node);
     else if (plan.kind === "read" || plan.kind === "write") {
       admission.begin();
       if (plan.kind === "read") node.service.read(plan.key, this, tagOf(first, 0));
@@ -112,6 +114,25 @@ export class NodeWork implements ReplySink {
     } else if (plan.kind === "read-many") this.#continueMany(first, new ManyKeys(plan.keys, null, plan.keeping));
     else if (plan.kind === "write-many") this.#continueMany(first, new ManyKeys(plan.keys, plan.operations));
     else this.#request(first, plan);
+  }
+
+  #startSeveral(first: PendingReply, round: readonly PendingReply[], node: Services): void {
+    const { admission } = this.#context;
+    const keys = jointKeysOf(round, node);
+    if (keys === null) {
+      this.#call(first, round, node);
+      return;
+    }
+    admission.begin(keys.length);
+    new JointReads(keys, (outcomes) => {
+      admission.end(keys.length);
+      for (const [at, pending] of round.entries()) {
+        const outcome = outcomes[at];
+        if (outcome === undefined) pending.wasReadInVain = outcomes.length < keys.length;
+        else this.#finishRead(pending, outcome);
+      }
+      this.#owner.endRound(first, failureOf(outcomes.at(-1) ?? null));
+    }).begin(node.service);
   }
 
   #request(pending: PendingReply, plan: PendingPlan): void {
@@ -197,27 +218,35 @@ export class NodeWork implements ReplySink {
   }
 
   #takeRead(tag: number, outcome: ReadOutcome): void {
-    const { counters } = this.#context;
     const pending = this.#owner.replies[idOfTag(tag)];
     if (pending === undefined) return;
-    if (outcome.status === "ok") {
-      if (outcome.found) counters.readHits++;
-      else counters.readMisses++;
-    }
     if (pending.many !== null) {
+      this.#countRead(outcome);
       this.#owner.hold(pending, pending.many.heldBytes(outcome));
       pending.many.addRead(indexOfTag(tag), outcome);
       this.#continueMany(pending, pending.many);
       return;
     }
+    this.#finishRead(pending, outcome);
+    this.#owner.endRound(pending, failureOf(outcome));
+  }
+
+  #finishRead(pending: PendingReply, outcome: ReadOutcome): void {
+    this.#countRead(outcome);
     pending.read = outcome;
     if (outcome.status === "ok") this.#owner.hold(pending, outcome.value.length);
-    this.#endAlone(pending, outcome);
+    this.#owner.finish(pending);
+  }
+
+  #countRead(outcome: ReadOutcome): void {
+    if (outcome.status !== "ok") return;
+    if (outcome.found) this.#context.counters.readHits++;
+    else this.#context.counters.readMisses++;
   }
 
   #endAlone(pending: PendingReply, outcome: ReadOutcome | WriteOutcome | null): void {
     this.#owner.finish(pending);
-    this.#owner.endRound(pending, outcome === null ? null : failureOf(outcome));
+    this.#owner.endRound(pending, failureOf(outcome));
   }
 
   /** Uses a turn at the node for the commands that go key by key. False: they need a further one. */
@@ -388,8 +417,8 @@ function needsCall(operation: Operation, outcome: WriteOutcome, { commits }: Ser
   return needsPages(operation, outcome);
 }
 
-function failureOf(outcome: ReadOutcome | WriteOutcome): string | null {
-  if (outcome.status === "ok") return null;
+function failureOf(outcome: ReadOutcome | WriteOutcome | null): string | null {
+  if (outcome === null || outcome.status === "ok") return null;
   if (outcome.status === "failed") return outcome.reason === "too-large" ? "ERR" : null;
   return outcome.status === "unknown" ? "UNKNOWN" : outcome.code;
 }

@@ -54,6 +54,8 @@ export class PendingReply {
   successor: PendingReply | null = null;
   /** Most commands of a round that begins with this one. */
   maxRound = MAX_ROUND;
+  /** A joint read has not answered it, so a call does. */
+  wasReadInVain = false;
   text = "";
   /** A reply that was rendered at once and waits for pending ones. */
   ready: Uint8Array | null = null;
@@ -84,6 +86,7 @@ export class PendingReply {
     this.sequence = null;
     this.successor = null;
     this.maxRound = MAX_ROUND;
+    this.wasReadInVain = false;
     this.text = "";
     this.ready = null;
     this.inputBytes = 0;

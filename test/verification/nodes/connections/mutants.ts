@@ -14,6 +14,8 @@ import type { NodesMutant } from "../profile.js";
 import { Pipeline } from "../../../../src/server/connection/pipeline.js";
 import { Coordinator } from "../../../../src/executor/transactions/coordinator.js";
 import { IntentReads } from "../../../../src/executor/transactions/reads.js";
+import { JointReads } from "../../../../src/server/connection/joint-reads.js";
+import { ClientTable } from "../../../../src/replica/loop/client-table.js";
 
 const CALM = { nodes: 3, changes: [], faults: [], thinkMs: 5, faultyMs: 400, patienceMs: 1500 } as const;
 const BUSY = { ...CALM, thinkMs: 15, faultyMs: 1000, faults: ["slow-disk", "clog"], faultEveryMs: 100 } as const;
@@ -111,6 +113,13 @@ export const CONNECTION_MUTANTS: readonly NodesMutant[] = [
     apply: around(SharedScripts, "attach", () => undefined),
   },
   { name: "scripts-count-no-receivers", rule: "C33", plan: CALM, apply: around(ReceiverCounts, "of", () => 0) },
+  {
+    name: "joint-reads-need-no-turn",
+    rule: "T12",
+    plan: BUSY,
+    apply: around(JointReads, "onRead", (onRead, [at, outcome]) => onRead(at, outcome, 0)),
+  },
+  { name: "later-entry-has-the-turn", rule: "T12", plan: BUSY, apply: around(ClientTable, "turnOf", () => 0) },
   {
     name: "look-is-not-checked",
     rule: "T17",

@@ -2,7 +2,7 @@
 import { userKey } from "../../../../src/base/key.js";
 import { type Host, type NodeProcess, REQUEST_MS } from "../../../../src/sim/nodes.js";
 import type { RespValue } from "../../../support/reply.js";
-import { oneOf } from "../../draw.js";
+import { oneOf, shuffled } from "../../draw.js";
 import type { Client, Workload, World } from "../profile.js";
 import { fillDisks } from "./ballast.js";
 import { isError, judgePipelines, type SentPipeline } from "./history.js";
@@ -85,7 +85,7 @@ export class ConnectionWorkload implements Workload {
     const tick = cluster.host(client.nodeId).process?.clock.tick() ?? 0;
     if (this.#histories.length % 2 === 0)
       client.node.executor.hosts.routes.hot.mark(userKey(oneOf(random, keys)), tick);
-    const kind = random.below(20);
+    const kind = random.below(23);
     if (kind === 0) this.#load(server, client);
     else if (kind < 3) this.#watchKey(server, client);
     else if (kind < 6) this.#timed(server, client);
@@ -97,7 +97,8 @@ export class ConnectionWorkload implements Workload {
         "key",
         done,
       );
-    else if (kind < 19)
+    else if (kind < 12) this.#send(server, shuffled(random, keys).map(get), "connection", done);
+    else if (kind < 22)
       this.#send(
         server,
         some(() => requests.any(keys)),
