@@ -24,7 +24,8 @@ export function jointKeysOf(round: readonly PendingReply[], { layout, service }:
     if (layout.groupOf(plan.key) !== group) return null;
     if (keys.length < MAX_OPERATIONS) keys.push(plan.key);
   }
-  return keys;
+  // A call reads a single key only once.
+  return keys.some((key) => key !== keys[0]) ? keys : null;
 }
 
 export class JointReads implements ReplySink {
