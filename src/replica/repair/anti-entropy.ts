@@ -69,6 +69,8 @@ interface Pass {
   isPoll: boolean;
   /** The pass also examines keys that this replica is a learner for. */
   readonly includesLearners: boolean;
+  /** Each of those keys had a record when the pass began, so it finds them all. */
+  readonly findsAllLearners: boolean;
   /** First bucket of the current chunk, and its end. */
   chunk: number;
   chunkEnd: number;
@@ -330,6 +332,7 @@ export class AntiEntropy {
       loss: context.loss,
       isPoll,
       includesLearners,
+      findsAllLearners: includesLearners && !context.lossOpen && !this.#host.hasUnrecordedLearner(),
       chunk: 0,
       chunkEnd: 0,
       digests: new Map(),
@@ -527,6 +530,6 @@ export class AntiEntropy {
     if (context.lossOpen) {
       // Keys that arrive during the pass are examined in the next one, under the same loss.
       if (isRestored && pass.isPoll && pass.loss === context.loss) this.#host.closeLoss();
-    } else if (isRestored) this.#mayHaveLearners = false;
+    } else if (isRestored && pass.findsAllLearners) this.#mayHaveLearners = false;
   }
 }

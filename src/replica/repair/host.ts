@@ -38,6 +38,7 @@ export interface AntiEntropyHost {
   drop(key: Key): void;
   /** An instance exists: something about the key is in flight. */
   hasInstance(key: Key): boolean;
+  hasUnrecordedLearner(): boolean;
   /** Clients come first: anti-entropy does nothing now (P26). */
   isBusy(): boolean;
   /** Clients wait too long: anti-entropy slows down. */

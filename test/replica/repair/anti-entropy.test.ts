@@ -201,6 +201,24 @@ describe.each(ENGINES)("a replica on an empty disk, on the %s engine", (engine) 
     }
   });
 
+  it("votes for a key that was absent and in use during the whole restoration (P31)", () => {
+    const cluster = started(4, { medium: MEDIA[engine] });
+    const key = userKey("late");
+    cluster.kill(1);
+    cluster.wipe(1);
+    restart(cluster, 1);
+    let isReading = true;
+    const readOn = (): void => void (isReading && cluster.read(1, key, readOn));
+    readOn();
+    expect(runUntil(cluster, 5000, () => statsOf(cluster, 1).mode === "voter")).toBe(true);
+    cluster.run(1500);
+    expect(write(cluster, 0, key, set("v")).status).toBe("ok");
+    cluster.run(20);
+    isReading = false;
+    expect(runUntil(cluster, 8000, () => !statsOf(cluster, 1).restoring)).toBe(true);
+    expect(viewsOf(cluster, key)[1]?.votes).toBe(true);
+  });
+
   it("continues its restoration after it was killed (P31)", () => {
     const cluster = started(5, { medium: MEDIA[engine] });
     const keys = keysOf(40);
