@@ -29,7 +29,7 @@ interface PausesParts {
   readonly wheel: TimingWheel<OpenInstance>;
   /** Gives the replies to the clients. */
   readonly reply: (effects: Effects) => void;
-  readonly turns: { readonly gate: Gate; schedule(): void };
+  readonly turns: { readonly gate: Gate; schedule(): void; enqueue(key: Key, input: Input): void };
 }
 
 export class Pauses {
@@ -95,6 +95,25 @@ export class Pauses {
     this.#remove(open);
     this.#parts.loader.openDamaged(open.instance.key, open.range, [...unproposed]);
     this.#parts.reply(effects);
+  }
+
+  /**
+   * An instance from the time of an open loss is a learner's, also if no record says so (P31). Steady reads would keep it
+   * for ever, so they get a new one. Returns false if such an instance has other work, and stays.
+   */
+  reopenLearners(): boolean {
+    const { instances, turns } = this.#parts;
+    let areAllGone = true;
+    for (const open of [...instances.peekAll()]) {
+      const { key, plog, durable, damaged } = open.instance;
+      if (!plog.learner || durable > 0 || damaged) continue;
+      const inputs = waitingInputs(open.instance);
+      if (inputs?.every(({ type }) => type === "read") === true) {
+        this.#remove(open);
+        for (const input of inputs) turns.enqueue(key, input);
+      } else areAllGone = false;
+    }
+    return areAllGone;
   }
 
   /** Answers requests that were never proposed here. */

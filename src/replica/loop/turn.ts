@@ -226,13 +226,6 @@ export class TurnLoop {
     return this.#instances.get(key) !== undefined;
   }
 
-  /** True if some key lacks its vote, and perhaps no record says so yet. */
-  hasUnrecordedLearner(): boolean {
-    return [...this.#instances.peekAll()].some(
-      ({ instance: { plog, durable, damaged } }) => plog.learner && durable === 0 && !damaged,
-    );
-  }
-
   /** Token of the batch that is being filled. */
   get nextToken(): number {
     return this.#held.nextToken;

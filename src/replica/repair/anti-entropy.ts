@@ -332,7 +332,7 @@ export class AntiEntropy {
       loss: context.loss,
       isPoll,
       includesLearners,
-      findsAllLearners: includesLearners && !context.lossOpen && !this.#host.hasUnrecordedLearner(),
+      findsAllLearners: includesLearners && !context.lossOpen && this.#host.reopenLearners(),
       chunk: 0,
       chunkEnd: 0,
       digests: new Map(),

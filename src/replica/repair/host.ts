@@ -38,7 +38,8 @@ export interface AntiEntropyHost {
   drop(key: Key): void;
   /** An instance exists: something about the key is in flight. */
   hasInstance(key: Key): boolean;
-  hasUnrecordedLearner(): boolean;
+  /** False if a key in memory still lacks its vote, and perhaps no record says so. */
+  reopenLearners(): boolean;
   /** Clients come first: anti-entropy does nothing now (P26). */
   isBusy(): boolean;
   /** Clients wait too long: anti-entropy slows down. */

@@ -66,7 +66,7 @@ export class Repair {
         turns.schedule();
       },
       hasInstance: turns.hasInstance.bind(turns),
-      hasUnrecordedLearner: () => turns.hasUnrecordedLearner(),
+      reopenLearners: () => turns.pauses.reopenLearners(),
       isBusy: () => turns.instances > BUSY_INSTANCES || turns.batches > BUSY_BATCHES,
       hasPressure: () => this.hasPressure,
       isFenced: () => losses.isFenced && parts.hasHorizons(),

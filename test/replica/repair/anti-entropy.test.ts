@@ -207,15 +207,11 @@ describe.each(ENGINES)("a replica on an empty disk, on the %s engine", (engine) 
     cluster.kill(1);
     cluster.wipe(1);
     restart(cluster, 1);
-    let isReading = true;
-    const readOn = (): void => void (isReading && cluster.read(1, key, readOn));
+    const readOn = (): void => void cluster.read(1, key, readOn);
     readOn();
-    expect(runUntil(cluster, 5000, () => statsOf(cluster, 1).mode === "voter")).toBe(true);
-    cluster.run(1500);
-    expect(write(cluster, 0, key, set("v")).status).toBe("ok");
-    cluster.run(20);
-    isReading = false;
+    expect(runUntil(cluster, 8000, () => statsOf(cluster, 1).mode === "voter")).toBe(true);
     expect(runUntil(cluster, 8000, () => !statsOf(cluster, 1).restoring)).toBe(true);
+    expect(write(cluster, 0, key, set("v")).status).toBe("ok");
     expect(viewsOf(cluster, key)[1]?.votes).toBe(true);
   });
 
