@@ -1,8 +1,8 @@
 /**
  * Owns the order of one connection's commands (C5), and what a failure means for the later ones (C29).
  *
- * Commands on data wait in a *sequence*. One *round* of a sequence is at the node at a time: a single command, or several as
- * one call of the executor. A connection has one sequence. With CLIENT ORDER KEY, commands without common keys have
+ * Commands on data wait in a *sequence*. One *round* of a sequence is at the node at a time: a single command, or several
+ * together. A connection has one sequence. With CLIENT ORDER KEY, commands without common keys have
  * sequences of their own. All other commands wait until the sequences are empty.
  */
 import type { Key } from "../../base/key.js";

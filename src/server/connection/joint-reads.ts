@@ -11,15 +11,12 @@ import type { ReadOutcome } from "../../values/operation.js";
 import type { PendingReply } from "./pending-reply.js";
 import { MAX_OPERATIONS } from "../calls/program-call.js";
 
-/** Further values are left to calls, which keep replies within the limit of the connection's output. */
-const MAX_BYTES = 256 << 10;
-
 /** The first keys of the round. Null unless all commands are plain reads of one replica of this node. */
-export function jointKeysOf(round: readonly PendingReply[], { layout, service }: Services): Key[] | null {
+export function jointKeysOf(round: readonly PendingReply[], { layout, service, executor }: Services): Key[] | null {
   const keys: Key[] = [];
   let group: number | null = null;
   for (const { plan, wasReadInVain } of round) {
-    if (plan?.kind !== "read" || wasReadInVain) return null;
+    if (plan?.kind !== "read" || wasReadInVain || executor.hasWoken(plan.key)) return null;
     group ??= service.holds(plan.key) ? layout.groupOf(plan.key) : null;
     if (layout.groupOf(plan.key) !== group) return null;
     if (keys.length < MAX_OPERATIONS) keys.push(plan.key);
@@ -33,13 +30,15 @@ export class JointReads implements ReplySink {
   readonly #outcomes: ReadOutcome[];
   readonly #turns: (number | undefined)[];
   readonly #done: (outcomes: readonly ReadOutcome[]) => void;
+  readonly #maxBytes: number;
   #answered = 0;
 
-  /** `done` gets the outcomes of the first keys, as far as they are in order. Only the last one can be a refusal. */
-  constructor(keys: readonly Key[], done: (outcomes: readonly ReadOutcome[]) => void) {
+  /** `done` gets the outcomes of the first keys, as far as they are in order and fit. Only the last can be a refusal. */
+  constructor(keys: readonly Key[], maxBytes: number, done: (outcomes: readonly ReadOutcome[]) => void) {
     this.#keys = keys;
     this.#outcomes = new Array<ReadOutcome>(keys.length);
     this.#turns = new Array<number | undefined>(keys.length);
+    this.#maxBytes = maxBytes;
     this.#done = done;
   }
 
@@ -63,7 +62,7 @@ export class JointReads implements ReplySink {
     for (const outcome of this.#outcomes) {
       if (outcome.status === "refused") return count + 1;
       bytes += outcome.value.length;
-      const followsFirst = turn !== undefined && this.#turns[count] === turn && bytes <= MAX_BYTES;
+      const followsFirst = turn !== undefined && this.#turns[count] === turn && bytes <= this.#maxBytes;
       if (isPaged(outcome) || (count > 0 && !followsFirst)) break;
       count++;
     }

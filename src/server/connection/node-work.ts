@@ -117,14 +117,14 @@ export class NodeWork implements ReplySink {
   }
 
   #startSeveral(first: PendingReply, round: readonly PendingReply[], node: Services): void {
-    const { admission } = this.#context;
+    const { admission, limits } = this.#context;
     const keys = jointKeysOf(round, node);
     if (keys === null) {
       this.#call(first, round, node);
       return;
     }
     admission.begin(keys.length);
-    new JointReads(keys, (outcomes) => {
+    new JointReads(keys, limits.maxOutputBytes / 4, (outcomes) => {
       admission.end(keys.length);
       for (const [at, pending] of round.entries()) {
         const outcome = outcomes[at];

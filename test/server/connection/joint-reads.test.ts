@@ -1,0 +1,40 @@
+// Goal: pipelines of plain reads take one read for each key, and keep the rules that calls keep. Method: three real
+// servers. The simulator's profile "connections" checks their order beside writers and faults.
+import { expect, it, vi } from "vitest";
+import { until } from "../../support/processes.mjs";
+import { TestCluster } from "../../support/test-cluster.js";
+import { bulk } from "../sessions.js";
+
+const PAIRS = Array.from({ length: 200 }, (_, at) => [`key${at}`, String(at).padEnd(1000)] as const);
+
+async function readAll(cluster: TestCluster): Promise<void> {
+  const client = cluster.connect(0);
+  client.send(...PAIRS.map(([key]) => ["GET", key]));
+  expect(await client.receiveMany(PAIRS.length)).toEqual(PAIRS.map(([, value]) => bulk(value)));
+}
+
+it("needs no call of the executor (T12)", async () => {
+  const cluster = await TestCluster.start(3);
+  await cluster.fill(0, PAIRS);
+  const submit = vi.spyOn(cluster.node(0).service.executor, "submit");
+  await until("the keys are at rest", async () => {
+    submit.mockClear();
+    await readAll(cluster);
+    return submit.mock.calls.length === 0;
+  });
+});
+
+it("stays within the limit of the output", async () => {
+  const cluster = await TestCluster.start(3, { limits: { maxOutputBytes: 64 << 10 } });
+  await cluster.fill(0, PAIRS);
+  await readAll(cluster);
+});
+
+it("follows the clients that an earlier round has woken", async () => {
+  const cluster = await TestCluster.start(3);
+  const [waiter, client] = [cluster.connect(0), cluster.connect(0)];
+  waiter.send(["BLPOP", "queue", "0"]);
+  await until("it waits", async () => JSON.stringify(await client.must("INFO")).includes("blocked_clients:1"));
+  client.send(["RPUSH", "queue", "x"], ["TTL", "other"], ["TTL", "queue"]);
+  expect(await client.receiveMany(3)).toEqual([1, -2, -2]);
+});
