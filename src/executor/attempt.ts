@@ -295,21 +295,26 @@ export class Attempt {
   #onAnswer(answer: ThreadAnswer): void {
     const [job] = this.#jobs;
     if (answer.status === "ran") {
-      const { waitedMs = 0 } = answer;
-      this.#sinceTick += waitedMs;
-      this.#ranTick += waitedMs;
-      for (const one of this.#jobs) one.sinceTick += waitedMs;
+      this.#discount(answer.waitedMs ?? 0);
       this.#onRun(answer.result);
     } else if (answer.status === "late") this.#end(() => LATE);
     else if (this.#jobs.length > 1 || job === undefined) this.#failAlone(LATE);
     else if (answer.hasMissed && !job.stopsAtMiss) {
       job.stopsAtMiss = true;
+      this.#discount(this.#parts.clock.tick() - this.#ranTick); // a wrong guess has made the script loop
       this.#runCalls();
     } else {
       // States that never existed together can make a correct script loop, so the error needs a confirmation too (C9).
       this.#run = stoppedRun([...this.#loads.states.keys()], answer.error);
       this.#confirm(this.#run);
     }
+  }
+
+  /** This time does not count towards the limits of the calls (C31). */
+  #discount(ticks: number): void {
+    this.#sinceTick += ticks;
+    this.#ranTick += ticks;
+    for (const job of this.#jobs) job.sinceTick += ticks;
   }
 
   #onRun(run: RunResult): void {

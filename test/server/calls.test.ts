@@ -158,7 +158,7 @@ describe("a script", () => {
   });
 
   it("succeeds although it would loop if an undeclared key were absent", async () => {
-    const { client } = await startTestServer();
+    const { client } = await startTestServer({ timeouts: { requestMs: 60_000 } });
     await client.ask("SET", "flag", "1");
     expect(await client.ask("EVAL", "local v = redis.call('get', 'flag') while not v do end return v", "0")).toEqual(
       bulk("1"),
