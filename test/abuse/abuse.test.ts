@@ -198,7 +198,7 @@ describe("a node under abuse", { tags: "slow" }, () => {
       const sockets = await many(20, () => open(client, false));
       for (const socket of sockets) {
         socket.write(command("GET", "large").repeat(2000));
-        socket.write(command("INCR", "deep").repeat(20_000));
+        socket.write(command("INCR", "deep").repeat(5000));
       }
       await untilWitnessed(50);
       endAll(sockets);

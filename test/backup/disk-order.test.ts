@@ -44,21 +44,23 @@ it("a reader of all keys gets each once, although records are damaged and a node
   const cluster = await filled();
   const nodes = await Nodes.of({ config: cluster.config });
   onTestFinished(() => nodes.close());
-  const found: string[] = [];
-  let restart: Promise<unknown> | undefined;
-  let problems = 0;
-  for (let at = 0; at < 12; at++) cluster.damage(0, `k${at}`);
-  await readAllKeys(nodes, {
-    take: async (items) => {
-      found.push(...items.map(({ key, value }) => `${key},${Buffer.from(value).toString()}`));
-      await (restart ??= cluster.stop(0).then(() => cluster.open(0)));
-    },
-    onShare: () => undefined,
-    onProblem: (problem) => void (problems += Number(problem !== "")),
-    isOver: () => false,
-  });
-  expect(problems).toBeGreaterThan(0);
-  expect(found.toSorted()).toEqual(PAIRS.map(String).toSorted());
+  // A node that answers late is not read from, and then its faults are not met.
+  for (let problems = 0; problems === 0; ) {
+    const found: string[] = [];
+    let restart: Promise<unknown> | undefined;
+    for (let at = 0; at < 12; at++) cluster.damage(0, `k${at}`);
+    await readAllKeys(nodes, {
+      take: async (items) => {
+        found.push(...items.map(({ key, value }) => `${key},${Buffer.from(value).toString()}`));
+        await (restart ??= cluster.stop(0).then(() => cluster.open(0)));
+      },
+      onShare: () => undefined,
+      onProblem: (problem) => void (problems += Number(problem !== "")),
+      isOver: () => false,
+    });
+    expect(found.toSorted()).toEqual(PAIRS.map(String).toSorted());
+    await cluster.serving(0);
+  }
 });
 
 it("`cluster wait` ends when a restarted node has caught up, and the node reports that its values do not fit", async () => {

@@ -171,5 +171,5 @@ it("waits for slow members as long as for any other request", { tags: "slow" }, 
   const { relay } = cluster.node(0);
   const receive = relay.receive.bind(relay);
   relay.receive = (message) => void setTimeout(receive, 1100, message);
-  expect(await cluster.ask(0, "KEYS", "*")).toEqual(["key"]);
+  expect(await cluster.connect(0).must("KEYS", "*")).toEqual(["key"]);
 });

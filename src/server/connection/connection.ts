@@ -16,7 +16,7 @@ import type { Command } from "../../redis/plans/command-table.js";
 import { error } from "../../redis/plans/data-plan.js";
 import type { Audience, Delivery } from "../../services/notifications/subscriptions.js";
 import type { Dispatcher, Session } from "../commands/dispatch.js";
-import type { PendingPlan, Plan } from "../calls/plan.js";
+import { OK, type PendingPlan, type Plan } from "../calls/plan.js";
 import { Transaction } from "../commands/transactions.js";
 import { showMonitors } from "../state/monitors.js";
 import { noteSlow } from "../state/slow-log.js";
@@ -385,7 +385,9 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     const isSilent = this.replyMode === "off" || this.replyMode === "skipping";
     const plan = this.#plan ?? this.#dispatcher.plan(this, this.#parser, pipeline.isEmpty);
     const { command } = this;
-    const hasBegun = pipeline.begin(plan, command, isSilent);
+    // Nobody would get the value.
+    const isInVain = this.#isClientGone && plan?.kind === "read";
+    const hasBegun = isInVain ? pipeline.begin(OK, null, true) : pipeline.begin(plan, command, isSilent);
     this.#plan = hasBegun ? null : plan;
     if (!hasBegun) return;
     this.#commands++;
