@@ -69,8 +69,8 @@ interface Pass {
   isPoll: boolean;
   /** The pass also examines keys that this replica is a learner for. */
   readonly includesLearners: boolean;
-  /** Each of those keys had a record when the pass began, so it finds them all. */
-  readonly findsAllLearners: boolean;
+  /** If it restores those keys, the replica votes for all: each had a record at its start, and none awaits a decision. */
+  mayBeLast: boolean;
   /** First bucket of the current chunk, and its end. */
   chunk: number;
   chunkEnd: number;
@@ -332,7 +332,7 @@ export class AntiEntropy {
       loss: context.loss,
       isPoll,
       includesLearners,
-      findsAllLearners: includesLearners && !context.lossOpen && this.#host.reopenLearners(),
+      mayBeLast: includesLearners && !context.lossOpen && this.#host.reopenLearners(),
       chunk: 0,
       chunkEnd: 0,
       digests: new Map(),
@@ -485,6 +485,7 @@ export class AntiEntropy {
       if (job?.isOver !== true) continue;
       this.#jobs.splice(i, 1);
       pass.unrestored += job.unrestored;
+      pass.mayBeLast &&= !job.awaitsVotes;
       pass.needsLoss ||= job.needsLoss;
       pass.isComplete &&= job.isComplete;
       pass.isPoll &&= job.isPoll;
@@ -530,6 +531,6 @@ export class AntiEntropy {
     if (context.lossOpen) {
       // Keys that arrive during the pass are examined in the next one, under the same loss.
       if (isRestored && pass.isPoll && pass.loss === context.loss) this.#host.closeLoss();
-    } else if (isRestored && pass.findsAllLearners) this.#mayHaveLearners = false;
+    } else if (isRestored && pass.mayBeLast) this.#mayHaveLearners = false;
   }
 }

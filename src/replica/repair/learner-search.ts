@@ -62,7 +62,7 @@ export class LearnerSearch {
       store.iterate(cursor, KEYS_PER_CALL, (key, top, header) => {
         if (!isReplicated(key)) return;
         keys++;
-        if (heldState(top, header, this.#context)?.learner !== false) learners++;
+        if (heldState(top, header, this.#context)?.votes !== true) learners++;
       });
     }
     return { learners, keys };

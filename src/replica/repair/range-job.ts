@@ -73,6 +73,7 @@ export class RangeJob {
   #unrestored = 0;
   #isComplete = true;
   #needsLoss = false;
+  #awaitsVotes = false;
   /** The result of a job with names. */
   readonly lacking: Lacking[] = [];
 
@@ -111,6 +112,11 @@ export class RangeJob {
   /** Keys that this replica still has no vote for. */
   get unrestored(): number {
     return this.#unrestored;
+  }
+
+  /** Some restored keys get their vote only when this replica has learned a position that was undecided (P31). */
+  get awaitsVotes(): boolean {
+    return this.#awaitsVotes;
   }
 
   /** Some unrestored keys were damaged after the last loss, so they need a new loss number to be restored (P31). */
@@ -247,6 +253,7 @@ export class RangeJob {
       const action = compare(own.get(key) ?? null, peers, standing);
       if (action.kind !== "none") steps.push({ key, action });
     }
+    this.#awaitsVotes = steps.some(({ key }) => own.get(key)?.votes === false);
     return steps;
   }
 

@@ -215,6 +215,23 @@ describe.each(ENGINES)("a replica on an empty disk, on the %s engine", (engine) 
     expect(viewsOf(cluster, key)[1]?.votes).toBe(true);
   });
 
+  it("counts as restoring while a position without its vote is undecided (P31)", () => {
+    const cluster = started(4, { medium: MEDIA[engine] });
+    const key = userKey("undecided");
+    write(cluster, 0, key, set("v"));
+    cluster.run(50);
+    cluster.kill(1);
+    cluster.wipe(1);
+    cluster.network.cut(0, 2);
+    cluster.network.cut(2, 0);
+    cluster.write(0, key, set("w"), () => undefined);
+    restart(cluster, 1);
+    expect(runUntil(cluster, 15_000, () => !statsOf(cluster, 1).restoring)).toBe(false);
+    cluster.network.heal();
+    expect(runUntil(cluster, 30_000, () => !statsOf(cluster, 1).restoring)).toBe(true);
+    expect(viewsOf(cluster, key)[1]?.votes).toBe(true);
+  });
+
   it("continues its restoration after it was killed (P31)", () => {
     const cluster = started(5, { medium: MEDIA[engine] });
     const keys = keysOf(40);
