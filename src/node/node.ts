@@ -40,6 +40,7 @@ import { CallChannel } from "../router/call-channel.js";
 import { CompletedRead } from "../executor/transactions/reads.js";
 import type { Transactions } from "../executor/transactions/transactions.js";
 import type { StoreLimits } from "../mesh/store-limits.js";
+import { NameIndexing } from "./name-indexing.js";
 
 export interface ValueOptions {
   /** The largest value that clients may write, given the smallest extent of the cluster's stores. */
@@ -73,9 +74,6 @@ export interface GroupedParts extends ValueOptions {
   readonly onClosed: (done: () => void) => void;
 }
 
-const NAMES_PER_STEP = 1024;
-const NAMES_PAUSE_MS = 2;
-
 export class Node implements KeyService {
   readonly commits: Transactions;
   readonly pages: Pages;
@@ -87,6 +85,7 @@ export class Node implements KeyService {
   readonly #remote: RemoteKeys;
   readonly #local = new LocalWrites();
   readonly #leaving: Once;
+  readonly #names: NameIndexing;
   #listener: ChangeListener | null = null;
   /** Another node is about to replace this one, so its clients' requests go to the other members already. */
   #isLeaving = false;
@@ -147,7 +146,7 @@ export class Node implements KeyService {
       this.#local.reroute(this.#remote, this.#isRerouted.bind(this));
       this.#remote.onLayout();
     });
-    this.#indexNames();
+    this.#names = new NameIndexing(parts.store, parts.clock);
   }
 
   #newLevel(): ClusterLevels {
@@ -457,14 +456,8 @@ export class Node implements KeyService {
   }
 
   groupNames(group: number): GroupNames | null {
+    this.#names.hurry();
     return this.#replicas.get(group)?.groupNames(group) ?? null;
-  }
-
-  /** The node serves meanwhile. Lists are right, but walk over all keys (D33). */
-  #indexNames(): void {
-    const { store, clock } = this.#parts;
-    if (this.#isClosing || store.stats().state !== "open" || store.bulk.indexNames(NAMES_PER_STEP)) return;
-    clock.after(NAMES_PAUSE_MS, () => this.#indexNames());
   }
 
   groupKeys(group: number): GroupKeys | null {
@@ -475,6 +468,7 @@ export class Node implements KeyService {
   close(done: () => void): void {
     this.commits.resolutions.flush();
     this.#isClosing = true;
+    this.#names.close();
     this.#calls.close();
     this.#level.close();
     this.commits.close();
