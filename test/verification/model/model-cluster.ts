@@ -6,7 +6,7 @@
 import { assert } from "../../../src/base/assert.js";
 import type { Key } from "../../../src/base/key.js";
 import { Random } from "../../../src/base/random.js";
-import { PROTOCOL_VERSION } from "../../../src/base/levels.js";
+import { NEWEST_LEVEL } from "../../../src/base/levels.js";
 import type { ReplicaId } from "../../../src/paxos/ballot.js";
 import type { Context } from "../../../src/paxos/context.js";
 import { HandoffLog } from "../../../src/paxos/handoffs.js";
@@ -141,7 +141,7 @@ export class ModelCluster {
       loss: 0,
       lossAll: 0,
       lossOpen: false,
-      level: PROTOCOL_VERSION,
+      level: NEWEST_LEVEL,
       storeWorks: true,
       diskFull: false,
       maxEntryBytes: Number.POSITIVE_INFINITY,
