@@ -30,6 +30,7 @@ export default defineConfig({
     server: { deps: { external: usesDist ? [new RegExp(`^${COMPILED.replaceAll(/\W/g, "\\$&")}`)] : [] } },
     include: ["test/**/*.test.ts"],
     pool: "forks",
+    setupFiles: ["test/support/watch-tests.ts"], // ends a test that spins, which no timeout can
     execArgv: ["--import", new URL("./test/support/typescript-threads.mjs", import.meta.url).href],
     // Long forms limit times, which a second cluster on the same cores can break.
     maxWorkers: process.env["PLOGDB_LONG"] === "1" ? 1 : 2,

@@ -187,7 +187,7 @@ describe("a restore", () => {
       from = join(dir, `backup ${seconds}`);
       keys = (await backup(cluster, from))["keys"];
     }
-    while ((await cluster.ask(0, "GET", "goes")) !== null);
+    await until("the key has expired", async () => (await cluster.ask(0, "GET", "goes")) === null);
     expect(await restore(target, from)).toMatchObject({ code: 0, written: 1, expired: 1, different: 0 });
   });
 

@@ -45,7 +45,8 @@ it("a reader of all keys gets each once, although records are damaged and a node
   const nodes = await Nodes.of({ config: cluster.config });
   onTestFinished(() => nodes.close());
   // A node that answers late is not read from, and then its faults are not met.
-  for (let problems = 0; problems === 0; ) {
+  for (let problems = 0, round = 0; problems === 0; round++) {
+    expect(round, "rounds in which no fault was met").toBeLessThan(20);
     const found: string[] = [];
     let restart: Promise<unknown> | undefined;
     for (let at = 0; at < 12; at++) cluster.damage(0, `k${at}`);

@@ -14,7 +14,7 @@ import {
   tempDir,
   withCluster,
 } from "../support/cluster.mjs";
-import { pause } from "../support/processes.mjs";
+import { pause, until } from "../support/processes.mjs";
 import { each, listed, lost, SlotLoad } from "./loads/slot-load.js";
 
 const KEYS = Number(process.env["PLOGDB_KEYS"] ?? 20_000);
@@ -33,7 +33,7 @@ async function fill(cluster: Cluster, bySlot: readonly (readonly number[])[]): P
   };
   await each(Array(KEYS).keys(), async (number) => {
     const key = `filled:${String(number)}`;
-    while (!(await isSet(key)));
+    await until(`${key} is set`, () => isSet(key));
     written.set(key, `value of ${key}`);
   });
   for (const client of clients) client.close();

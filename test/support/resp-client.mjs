@@ -61,6 +61,9 @@ export class RespSocket {
   }
 }
 
+/** An ended connection answers at once, so a loop that repeats a command on it would never let a timer run. */
+const MAX_SENDS_AFTER_END = 1000;
+
 export class RespClient {
   /** Why the connection failed; empty while it has not. */
   failure = "";
@@ -74,6 +77,7 @@ export class RespClient {
   #waiting = [];
   /** @type {(() => void)[]} */
   #onEnd = [];
+  #sendsAfterEnd = 0;
 
   /**
    * Connects at once; commands may be sent before the connection is established.
@@ -116,6 +120,7 @@ export class RespClient {
 
   /** @param {readonly (readonly (string | Uint8Array)[])[]} commands */
   send(...commands) {
+    if (this.ended && ++this.#sendsAfterEnd > MAX_SENDS_AFTER_END) throw new Error("the connection has ended");
     this.#socket.write(Buffer.concat(commands.map(encodeCommand)));
   }
 

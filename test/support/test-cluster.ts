@@ -37,6 +37,7 @@ interface Member {
   server: RunningServer | null;
 }
 
+const FILL_BATCH = 500;
 const SETTINGS = {
   storage: { size: "64MiB", maxValue: "100KiB", durability: "none" },
   timeouts: { requestMs: 10_000 },
@@ -144,15 +145,26 @@ export class TestCluster {
     return client.ask(...words).finally(() => client.close());
   }
 
-  /** Sets the keys, each until that is acknowledged: a busy machine can miss the time of a request. */
+  /**
+   * Sets the keys, each until that is acknowledged. On a busy machine a write can miss its time. The node then refuses the
+   * writes behind it, and may close the connection. So batches are short, and each has a connection of its own.
+   */
   async fill(node: number, pairs: readonly (readonly [key: string, value: string])[]): Promise<void> {
-    const client = this.connect(node);
-    for (let left = [...pairs]; left.length > 0; ) {
-      client.send(...left.map(([key, value]) => ["SET", key, value]));
-      const replies = await client.receiveMany(left.length);
-      left = left.filter((_, i) => !isOk(replies[i]));
+    for (let from = 0; from < pairs.length; from += FILL_BATCH) {
+      let left = pairs.slice(from, from + FILL_BATCH);
+      let refusal: unknown;
+      const setRest = async (): Promise<boolean> => {
+        this.node(node); // throws after the end of the test
+        const client = this.connect(node);
+        client.send(...left.map(([key, value]) => ["SET", key, value]));
+        const replies = await client.receiveMany(left.length);
+        client.close();
+        refusal = replies.find((reply) => !isOk(reply)) ?? "the connection has ended";
+        left = left.filter((_, i) => !isOk(replies[i]));
+        return left.length === 0;
+      };
+      await until("the keys are set", setRest, undefined, () => JSON.stringify(refusal));
     }
-    client.close();
   }
 
   /** Damages the newest record of a key of database 0, in a store in memory. Returns what repairs it. */
