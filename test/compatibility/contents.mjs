@@ -1,5 +1,5 @@
-// Structures, unfinished transactions and logs: how write-volumes.mjs lets a release write them, and how they are read.
-// The release and every later version answer the same reads, and released.test.ts compares the answers.
+// Structures, users, functions, unfinished transactions and logs: how write-volumes.mjs lets a release write them, and
+// how they are read. The release and every later version answer the same reads, and released.test.ts compares the answers.
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { Cluster } from "../support/cluster.mjs";
@@ -34,9 +34,38 @@ async function fill(node) {
   }
 }
 
-/** The hash of each reply, by its command. */
-export async function readStructures(node) {
-  const commands = Object.keys(SIZES).flatMap((size) => [
+/** Writes a user, a library of functions and a string in pages, all called `name`. Releases have them from 0.4.0 on. */
+export async function writeShared(node, name) {
+  const length = `redis.register_function('${name}', function(keys) return redis.call('STRLEN', keys[1]) end)`;
+  await node.ask([
+    "ACL",
+    "SETUSER",
+    name,
+    "on",
+    ">secret",
+    `~${name}:*`,
+    `&${name}:*`,
+    "db=0",
+    "+@read",
+    "(%W~log +set)",
+  ]);
+  await node.ask(["FUNCTION", "LOAD", `#!lua name=${name}\n${length}`]);
+  await node.ask(["SETBIT", `${name}:bits`, "80000000", "1"]);
+  await node.ask(["SETRANGE", `${name}:bits`, "70000", elementOf(1).repeat(2000)]);
+}
+
+/** The commands that show what `writeShared` wrote. */
+export const sharedReads = (name) => [
+  `AUTH ${name} secret`,
+  `ACL GETUSER ${name}`,
+  `FUNCTION LIST LIBRARYNAME ${name} WITHCODE`,
+  `FCALL ${name} 1 ${name}:bits`,
+  `BITCOUNT ${name}:bits`,
+  `GETRANGE ${name}:bits 60000 160000`,
+];
+
+function structureReads() {
+  return Object.keys(SIZES).flatMap((size) => [
     `HGETALL hash:${size}`,
     `HGET hash:${size} 0.5`,
     `PEXPIRETIME hash:${size}`,
@@ -48,6 +77,10 @@ export async function readStructures(node) {
     `XRANGE stream:${size} - +`,
     `XPENDING stream:${size} group`,
   ]);
+}
+
+/** The hash of each reply, by its command. */
+export async function repliesTo(node, commands) {
   const replies = {};
   for (const command of commands) replies[command] = hashOf(await node.insist(command.split(" ")));
   return replies;
@@ -93,7 +126,8 @@ export async function writeStructures(command, workers, keep) {
   try {
     await cluster.allServing();
     await fill(cluster.node(0));
-    const replies = await readStructures(cluster.node(1));
+    await writeShared(cluster.node(0), "shop");
+    const replies = await repliesTo(cluster.node(1), [...structureReads(), ...sharedReads("shop")]);
     execFileSync(process.execPath, [command, "backup", "--config", "n1.yaml", "--to", "backup"], { cwd: cluster.dir });
     const acknowledged = await killDuringTransactions(cluster);
     keep(cluster.dir);

@@ -12,7 +12,7 @@ import { openStore } from "../../src/kv/storage.js";
 import { PROTOCOL_VERSION, RELEASES } from "../../src/base/levels.js";
 import { openNode } from "../../src/index.js";
 import { Cluster as Nodes, LONG, runCommand, startCommand } from "../support/cluster.mjs";
-import { intentsOf, logNodeOptions, PATIENT, readCounts, readLogs, readStructures, storageFor } from "./contents.mjs";
+import { intentsOf, logNodeOptions, PATIENT, readCounts, readLogs, repliesTo, storageFor } from "./contents.mjs";
 import { surfaceOf } from "./surface.mjs";
 import { freePort, killAll, until } from "../support/processes.mjs";
 import { directoryOfFile } from "../support/temporary-directory.js";
@@ -135,7 +135,8 @@ describe.each(releases)("data and programs of %s", (name) => {
   }
 
   for (const { workers, replies, acknowledged } of release.structures ?? []) {
-    it(`structures and unfinished transactions of ${workers} workers per machine are whole`, {
+    if (workers > 1 && name !== releases.at(-1) && !LONG) continue;
+    it(`structures, users, functions and unfinished transactions of ${workers} workers per machine are whole`, {
       tags: "slow",
     }, async () => {
       const folder = unpack(`${name}-structures-${workers}`);
@@ -147,7 +148,7 @@ describe.each(releases)("data and programs of %s", (name) => {
       await until("the node finds its intents", async () => (await intentsOf(cluster.node(0))) > 0);
       await cluster.startAll();
       await cluster.allServing();
-      for (const node of cluster.nodes) expect(await readStructures(node)).toEqual(replies);
+      for (const node of cluster.nodes) expect(await repliesTo(node, Object.keys(replies))).toEqual(replies);
       for (const [writer, least] of acknowledged.entries()) {
         const counts = await readCounts(cluster.node(writer % 3), writer);
         expect([least, least + 1].map((count) => [count, count, count])).toContainEqual(counts);
@@ -156,12 +157,14 @@ describe.each(releases)("data and programs of %s", (name) => {
 
       expect(await cluster.node(1).ask(["HSET", "hash:large", "new", "field"])).toBe(1);
       expect(await cluster.node(2).ask(["DEL", "list:large", "stream:large"])).toBe(2);
+      await cluster.node(2).ask(["DEL", "shop:bits"]);
+      await cluster.node(2).ask(["FUNCTION", "FLUSH"]);
       const restore = await runCommand(
         ["restore", "--config", "n1.yaml", "--from", join(folder, "backup"), "--replace"],
         cluster.dir,
       );
       expect(restore.exitCode, restore.stderr).toBe(0);
-      expect(await readStructures(cluster.node(0))).toEqual(replies);
+      expect(await repliesTo(cluster.node(0), Object.keys(replies))).toEqual(replies);
     });
   }
 

@@ -9,17 +9,18 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import { slotOfKey } from "../../src/base/hash-slot.js";
-import { NEWEST_LEVEL, RELEASES, TRANSACTIONS_LEVEL } from "../../src/base/levels.js";
+import { GROWTH_LEVEL, NEWEST_LEVEL, RELEASES, TRANSACTIONS_LEVEL } from "../../src/base/levels.js";
 import { Bank } from "../cluster/loads/bank.js";
 import { order } from "../cluster/loads/orders.js";
 import { listed, lost, SlotLoad } from "../cluster/loads/slot-load.js";
 import { nowUs, Workload } from "../cluster/loads/workload.js";
 import { COMMAND } from "../support/built.mjs";
-import { Cluster, type ClusterNode, LONG, runCommand, SEED, withCluster } from "../support/cluster.mjs";
+import { Cluster, type ClusterNode, LONG, runCommand, SEED, startCommand, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
 import { startSpare } from "../support/spare.mjs";
 import { checkHistory, describeFailures, MAX_CONFIGURATIONS } from "../verification/swarm/linearizability.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
+import { repliesTo, sharedReads, writeShared } from "./contents.mjs";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const RELEASED = fileURLToPath(new URL("released/", import.meta.url));
@@ -183,6 +184,20 @@ async function expectStructures(cluster: Cluster, oldKey: string): Promise<void>
   }
 }
 
+/** Each release reads the users, functions and long strings that the other writes, and backs them up. */
+async function expectSharedBothWays(cluster: Cluster, older: ClusterNode, newer: ClusterNode): Promise<void> {
+  for (const [name, writer, reader] of [
+    ["byOlder", older, newer],
+    ["byNewer", newer, older],
+  ] as const) {
+    await writeShared(writer, name);
+    expect(await repliesTo(reader, sharedReads(name))).toEqual(await repliesTo(writer, sharedReads(name)));
+    const words = ["backup", "--config", reader.plan.configFile, "--to", name];
+    const backup = startCommand(words, cluster.dir, undefined, [], writer.command);
+    expect(await backup.exited, backup.stderr).toBe(0);
+  }
+}
+
 /** Moves slots to new nodes, which run the program of the first one. Returns the cluster with them. */
 async function grow(cluster: Cluster, zones: readonly string[]): Promise<Cluster> {
   for (const [i, zone] of zones.entries())
@@ -211,6 +226,7 @@ async function upgrade(cluster: Cluster, name: string, written: Map<string, stri
       if (bank === null) await expectOneKeyOnly(newer);
       else await bank.works(WRITES);
       await expectVersionsShown(cluster, name);
+      if (supports(name, GROWTH_LEVEL)) await expectSharedBothWays(cluster, cluster.node(index), newer);
       if (name === FIRST_RELEASE && isOneGroup) {
         await expectDeadKeysKept(cluster);
         forgettingFrom = nowUs(); // no version may jump before the last step (F18)

@@ -18,7 +18,9 @@ export function startWatchdog() {
 /** @param {number} pid */
 function childrenOf(pid) {
   try {
-    const lists = readdirSync(`/proc/${pid}/task`).map((id) => readFileSync(`/proc/${pid}/task/${id}/children`, "latin1"));
+    const lists = readdirSync(`/proc/${pid}/task`).map((id) =>
+      readFileSync(`/proc/${pid}/task/${id}/children`, "latin1"),
+    );
     return (lists.join(" ").match(/\d+/g) ?? []).map(Number);
   } catch {
     return []; // it has ended
