@@ -18,6 +18,8 @@ export const CONFIG_NAMES: OptionNames<ServerConfig> = {
   probes: true,
   unixSocket: true,
   mode: true,
+  sentinelPort: true,
+  redisVersion: true,
   nodes: true,
   join: true,
   placement: true,

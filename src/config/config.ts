@@ -224,6 +224,8 @@ function assemble(file: ConfigFile, baseDir: string): ServerConfig {
     http: file.http ?? null,
     ...(file.mode === undefined ? {} : { mode: file.mode }),
     ...(file.unixSocket === undefined ? {} : { unixSocket: resolve(baseDir, file.unixSocket) }),
+    ...(file.sentinelPort === undefined ? {} : { sentinelPort: file.sentinelPort }),
+    ...(file.redisVersion === undefined ? {} : { redisVersion: file.redisVersion }),
     ...(file.probes === undefined ? {} : { probes: file.probes }),
     nodes,
     ...(file.join === undefined ? {} : { join: file.join }),

@@ -218,6 +218,8 @@ const shape = mapOf({
   http: address("http: 127.0.0.1:7201").optional(),
   unixSocket: filePath("/run/plogdb/plogdb.sock").optional(),
   mode: oneOf(["cluster", "standalone"]).optional(),
+  sentinelPort: countFrom(1, 65_535, "sentinelPort: 26379").optional(),
+  redisVersion: oneOf(["7.2.0", "7.4.0"]).optional(),
   probes: address("probes: 0.0.0.0:7301").optional(),
   nodes: z.record(z.string(), nodeShape, {
     error: (issue) =>
@@ -349,12 +351,17 @@ function checkOwnPorts(file: ConfigFile, report: Report): void {
     if (owner !== undefined) report([side], `${where} is already used for ${owner}; take another port`);
     owners.set(where, side);
   }
-  const port = file.nodes[file.node]?.clusterClientPort;
-  if (port === undefined) return;
-  const where = formatAddress({ host: file.listen.host, port });
-  const owner = owners.get(where);
-  if (owner !== undefined)
-    report(["nodes", file.node, "clusterClientPort"], `${where} is already used for ${owner}; take another port`);
+  const further = [
+    [["nodes", file.node, "clusterClientPort"], file.nodes[file.node]?.clusterClientPort],
+    [["sentinelPort"], file.sentinelPort],
+  ] as const;
+  for (const [path, port] of further) {
+    if (port === undefined) continue;
+    const where = formatAddress({ host: file.listen.host, port });
+    const owner = owners.get(where);
+    if (owner !== undefined) report(path, `${where} is already used for ${owner}; take another port`);
+    owners.set(where, path.join("."));
+  }
 }
 
 /** The protection that a port needs before other machines may reach it. */
@@ -417,6 +424,7 @@ function checkWorkers(file: ConfigFile, report: Report): void {
     range(file.peer, workers, "peer"),
     range(file.http, workers, "http"),
     range(file.probes, workers + 1, "probes"),
+    range(file.sentinelPort === undefined ? undefined : { ...file.listen, port: file.sentinelPort }, 1, "sentinelPort"),
   ];
   for (const ranges of [listed, own]) checkPortRanges(ranges.flat(), report);
 }

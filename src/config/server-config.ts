@@ -109,6 +109,10 @@ export interface ServerConfig {
   readonly unixSocket?: string;
   /** What the port `listen` presents to Redis clients: a Redis Cluster, or a single server. Default: "cluster". */
   readonly mode?: "cluster" | "standalone";
+  /** A port on the host of `listen` that presents only a Redis Sentinel. Default: none. */
+  readonly sentinelPort?: number;
+  /** The version of Redis that clients are told. Default: "7.2.0". */
+  readonly redisVersion?: "7.2.0" | "7.4.0";
   /** All nodes of the cluster including this one, sorted by `replica`. */
   readonly nodes: readonly NodeEntry[];
   /**

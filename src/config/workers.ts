@@ -50,8 +50,9 @@ export function workerConfig({ workers = 1, ...machine }: ServerConfig, number: 
   const { merge, scrub } = storage;
   const share = (whole: number): number => Math.ceil(whole / workers);
   const nodeId = workerId(machine.nodeId, number, workers);
+  const { sentinelPort: _ofFirstWorker, ...common } = machine;
   return {
-    ...machine,
+    ...(number === 1 ? machine : common),
     nodeId,
     replica: machine.nodes.findIndex(({ id }) => id === nodeId),
     data: machine.data.map((path) => workerDirectory(path, number, workers)),

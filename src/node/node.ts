@@ -246,6 +246,13 @@ export class Node implements KeyService {
     return holding.length > 0 && holding.every(([, replica]) => replica.isCutOff);
   }
 
+  get isJoined(): boolean {
+    const { transactions } = this.#level;
+    const holding = this.#holding();
+    if (holding.length === 0) return this.#parts.layout.groups.length > 0;
+    return holding.every(([, replica]) => replica.isServing) && (transactions.isReached || transactions.isBelow);
+  }
+
   get servesAllKeys(): boolean {
     const { layout, nodeId } = this.#parts;
     if (this.#level.isReached && !this.#isClosing) return true;

@@ -86,6 +86,8 @@ export interface KeyService extends ReplicaService, NodeAdmin {
    * such operations with ELSEWHERE.
    */
   readonly servesAllKeys: boolean;
+  /** False while the node refuses requests only because it starts. */
+  readonly isJoined: boolean;
   /** Advice for clients: the node is reachable, as far as this one knows. */
   isReachable(nodeId: string): boolean;
 }

@@ -96,6 +96,7 @@ export async function startServer(
   context.vitals.logFailure = () => failureOf(log);
   const [client = config.listen, clusterClients = null] = await resp.listen();
   context.port = client.port;
+  context.hold.beginStart();
   let httpAddress: Address | null = null;
   let replica: OpenNode;
   try {
@@ -110,8 +111,7 @@ export async function startServer(
   log.info({ client: formatAddress(client), ...replica.facts }, "listening for clients");
   let closing: Promise<void> | null = null;
   const end = async (): Promise<void> => {
-    detach();
-    await Promise.all([resp.close(), probes.close()]);
+    await Promise.all([resp.close(detach), probes.close()]);
     await http?.close();
     await context.scripts.close();
     await replica.close();
@@ -146,10 +146,11 @@ async function attachWithSettings(context: ServerContext, replica: OpenNode, log
   await Promise.all([users.open(host), pause.open(host)]);
   context.node = services;
   services.executor.unpack = guestCalls(context);
+  context.sentinel.open(services);
   return () => {
     services.executor.unpack = null;
     // Clients that wait for changes would delay the end.
-    for (const part of [feed, users, pause, tracking, sharedScripts, services]) part.close();
+    for (const part of [context.sentinel, feed, users, pause, tracking, sharedScripts, services]) part.close();
   };
 }
 

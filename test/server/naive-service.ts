@@ -45,6 +45,7 @@ const NEW_KEY: Stored = {
 export class NaiveService implements KeyService {
   clusterLevel = NEWEST_LEVEL;
   servesAllKeys = true;
+  readonly isJoined = true;
   isCutOff = false;
   holds = (): boolean => true;
   readonly #values = new Map<Key, Stored>();

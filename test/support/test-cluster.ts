@@ -21,6 +21,8 @@ export interface TestClusterOptions {
   readonly store?: "memory" | "mechanical" | "files";
   /** Sections of the configuration files. */
   readonly settings?: object;
+  /** Further sections for one node. */
+  readonly settingsOf?: (id: string) => object;
   /** Changes to the loaded configuration, which need not be valid in a file. */
   readonly change?: Partial<ServerConfig>;
   readonly limits?: Partial<ServerLimits>;
@@ -191,7 +193,7 @@ export class TestCluster {
     const own = { cluster: "test", node: id, data: [data], listen: entry.client, peer: entry.peer, http };
     writeFileSync(
       join(this.directory, `${id}.yaml`),
-      JSON.stringify({ ...own, ...others, ...SETTINGS, ...this.#options.settings }),
+      JSON.stringify({ ...own, ...others, ...SETTINGS, ...this.#options.settings, ...this.#options.settingsOf?.(id) }),
     );
   }
 }

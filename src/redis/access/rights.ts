@@ -1,6 +1,7 @@
 /** Decides what a user may do. Connections, scripts and HTTP all ask this class. Rights never change; a user gets new ones. */
 import { globMatches } from "../../base/glob.js";
 import { clientBytes, DATABASES, databaseOf, type Key } from "../../base/key.js";
+import { SENTINEL_CHANNELS } from "../../base/sentinel-channels.js";
 import type { CommandRule } from "../plans/command-rule.js";
 import { firstKey, indexesOf, type KeyPlaces, lastKey } from "../plans/key-places.js";
 import type { Arguments } from "../resp/stored-arguments.js";
@@ -135,6 +136,7 @@ class SelectorRights {
       case "patterns":
         for (let at = 1; at < (reach === "channel" ? 2 : args.argc); at++) {
           const object = args.latin1(at);
+          if (reach !== "channel" && SENTINEL_CHANNELS.has(object)) continue;
           if (!this.hasChannel(object, reach === "patterns")) return { reason: "channel", object, rank: 2 + at };
         }
         return null;
@@ -214,7 +216,7 @@ export class Rights {
   }
 
   mayHear(name: string, kind: "channel" | "shard" | "pattern"): boolean {
-    return this.#selectors.some((one) => one.hasChannel(name, kind === "pattern"));
+    return SENTINEL_CHANNELS.has(name) || this.#selectors.some((one) => one.hasChannel(name, kind === "pattern"));
   }
 
   /** The patterns of the keys that lists may show. Undefined: all. */

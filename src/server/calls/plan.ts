@@ -39,6 +39,7 @@ export interface ServerFacts extends DataFacts {
   readonly scripts: { readonly cache: Pick<ScriptCache, "isFull" | "find"> };
   readonly users: Pick<Users, "areConfigured" | "all" | "find" | "firstRules" | "isStored">;
   readonly commands: ServerContext["commands"];
+  readonly redisVersion: string;
   /** The index of the keys that this node holds; null during recovery. */
   readonly service: (KeyLists & NodeReports) | null;
 }

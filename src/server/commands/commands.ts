@@ -11,6 +11,7 @@ import type { Handler } from "../calls/plan.js";
 import { PLOG_COMMANDS } from "./plog.js";
 import { PUBSUB_COMMANDS } from "./pubsub.js";
 import { REPLICA_COMMANDS } from "./replica.js";
+import { SENTINEL_COMMANDS } from "./sentinel.js";
 import { SCAN_COMMANDS } from "./scan.js";
 import { SCRIPTING_COMMANDS } from "./scripting.js";
 import { TRANSACTION_COMMANDS } from "./transactions.js";
@@ -30,6 +31,7 @@ export const COMMANDS: readonly CommandSpec<Handler>[] = [
   ...SCAN_COMMANDS,
   ...PUBSUB_COMMANDS,
   ...CLUSTER_COMMANDS,
+  ...SENTINEL_COMMANDS,
   ...REPLICA_COMMANDS,
   ...CONFIG_COMMANDS,
   ...DURABILITY_COMMANDS,

@@ -5,7 +5,6 @@ import type { Client, ClientFacts } from "../state/client.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import type { User } from "../state/users.js";
-import { REDIS_VERSION } from "../../services/common/version.js";
 import {
   BAD_NAME,
   cString,
@@ -117,7 +116,7 @@ const hello: Handler = (args, client, server) => {
     if (name !== null) greeted.name = name;
     greeted.resp3 = resp3 ?? greeted.resp3;
     out.resp3 = greeted.resp3;
-    greet(out, greeted);
+    greet(out, greeted, server.redisVersion);
   };
   if (refused !== null) return refused;
   if (user !== null && password !== null && !isAlready(client, user))
@@ -154,8 +153,8 @@ function readOptions(args: Arguments): HelloOptions {
   return options;
 }
 
-function greet(out: ReplyWriter, { id, resp3, mode }: ClientFacts): void {
-  const [proto, version] = [resp3 ? 3 : 2, REDIS_VERSION];
+function greet(out: ReplyWriter, { id, resp3, mode }: ClientFacts, version: string): void {
+  const proto = resp3 ? 3 : 2;
   writeData(out, { server: "redis", version, proto, id, mode, role: "master", modules: [] });
 }
 

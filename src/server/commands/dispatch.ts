@@ -17,6 +17,7 @@ import { change, type Handler, LOADING, NO_GROUPS, type Plan } from "../calls/pl
 import { planExec } from "./exec.js";
 import { failWatch, queue, runsInTransaction, type TransactionOwner } from "./transactions.js";
 import { MISSING_COMMANDS } from "../../redis/commands/missing-commands.js";
+import { OF_SENTINEL_PORT } from "./sentinel.js";
 import { isPaused } from "./client-pause.js";
 
 const SHOWN_NAME = 128;
@@ -25,6 +26,7 @@ const SHOWN_ARGUMENTS = 128;
 const NO_AUTH = error("NOAUTH Authentication required.");
 /** Some clients take any answer to CLUSTER NODES as the sign of a cluster. */
 const NO_CLUSTER = error("ERR This instance has cluster support disabled");
+const ONLY_SENTINEL = error("ERR unknown command: this is the port for Sentinel clients; use the port that it names");
 
 /** All that a subscribed RESP2 connection may send. It would mistake the replies to other commands for messages. */
 const WHILE_SUBSCRIBED: ReadonlySet<string> = new Set([
@@ -65,6 +67,10 @@ export class Dispatcher {
     const command = this.#commands.resolve(args);
     if (command === null) return refuse(session, null, this.#unknown(session, args));
     session.lastCommand = command.spec.name;
+    if (context.hold.isActive && context.hold.holds(session, command, isSettled)) {
+      context.pause.held.add(session);
+      return null;
+    }
     const refused = this.#refusal(session, args, command);
     if (refused !== null) return refuse(session, command, refused);
     const { spec } = command;
@@ -93,6 +99,7 @@ export class Dispatcher {
     const { spec } = command;
     if (command.needsUser && client.user === null) return NO_AUTH;
     if (args.oversized > 0) return tooLarge(args, client, limits);
+    if (client.mode === "sentinel" && !OF_SENTINEL_PORT.has(spec.name.split("|")[0] ?? "")) return ONLY_SENTINEL;
     if (!command.takes(args.argc)) return wrongArity(spec.name);
     const database = client.transaction?.database ?? client.database;
     const denied = refusalByRules(client, command, args, database, this.#context);

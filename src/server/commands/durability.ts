@@ -125,7 +125,8 @@ const waitForDisks: Handler = (args, _client, { cluster }) => {
 };
 
 /** Clients would take listed replicas for read-only ones, and no log has an offset for all keys. */
-const role = reply((out) => writeData(out, ["master", 0, []]));
+const role: Handler = (_args, { mode }) =>
+  reply((out, { config }) => writeData(out, mode === "sentinel" ? ["sentinel", [config.clusterId]] : ["master", 0, []]));
 
 const lastSave = reply((out, server) => {
   if (server.config.storage.durability === "none")
@@ -157,6 +158,6 @@ export const DURABILITY_COMMANDS = [
       () => lastSave,
       OF_OPERATORS,
     ],
-    ["role", 1, "2.8.12", "Returns master: every node takes writes.", () => role, OF_OPERATORS],
+    ["role", 1, "2.8.12", "Returns master: every node takes writes.", role, OF_OPERATORS],
   ]),
 ];

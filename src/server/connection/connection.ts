@@ -91,6 +91,8 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   #isPaused = false;
   /** Further input is ignored. Commands that have arrived are executed. */
   #isInputOver = false;
+  /** The input ends as soon as the client is between two requests. */
+  #isLeaving = false;
   /** The socket is closed. */
   #isClientGone = false;
   /** The server has closed it, so waiting commands are dropped. */
@@ -119,7 +121,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   ) {
     this.id = id;
     this.audience = audience;
-    this.mode = audience === "cluster" ? "cluster" : (context.config.mode ?? "cluster");
+    this.mode = audience === "cluster" || audience === "sentinel" ? audience : (context.config.mode ?? "cluster");
     this.knowsCluster = audience === "cluster";
     this.order = context.settings.parameters["command-order"];
     this.#context = context;
@@ -163,6 +165,11 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
 
   get pendingReplies(): number {
     return this.#pipeline.pendingReplies;
+  }
+
+  /** Some command has not taken effect yet. */
+  get hasWork(): boolean {
+    return this.#hasWork() && (this.#pipeline.hasWork || this.#isStopped || this.#isHeld);
   }
 
   get queuedReplies(): number {
@@ -353,6 +360,8 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   #onCaughtUp(): void {
     this.#backlog.end();
     this.#pipeline.isRefusing = false;
+    if (this.#isLeaving && !this.#parser.hasIncompleteCommand && this.transaction === null && this.watch === null)
+      this.#isInputOver = true;
     if (this.#isInputOver) this.#phase = "draining";
   }
 
@@ -534,6 +543,20 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   #hasWork(): boolean {
     const { hasWork, isEmpty, isQueued } = this.#pipeline;
     return hasWork || (this.#phase === "open" && (isEmpty || isQueued || this.#isHeld));
+  }
+
+  /** Like `end`, but first reads the rest of a pipeline or transaction: clients cannot repeat a part of one. */
+  leave(): void {
+    this.#isLeaving = true;
+    if (this.isBlocked) this.end();
+    else if (this.#phase === "open" && !this.#isHeld) this.release();
+  }
+
+  abandon(): void {
+    if (this.#phase === "ended" || this.#phase === "closed") return;
+    this.#pipeline.abandon(this.#context.out);
+    this.quit();
+    this.#send();
   }
 
   /** Takes no further input, and answers the commands that have arrived. */

@@ -14,6 +14,7 @@ import { Connection } from "./connection.js";
 import { listenError } from "../../services/common/open-error.js";
 import type { ServerContext } from "../state/server-context.js";
 import { secureOptions, serverOptions } from "../../services/common/tls.js";
+import { setTimeout as sleep } from "node:timers/promises";
 import { randomInt } from "node:crypto";
 import { usedBytes } from "../monitoring/info.js";
 import { listenOnPath } from "./unix-socket.js";
@@ -27,6 +28,9 @@ const CLOSE_GRACE_MS = 1000;
 /** When the server stops, it waits only briefly for clients that keep their side open. */
 const CLOSING_CHECK_MS = 50;
 const CLOSING_LINGER_MS = 300;
+/** The time that clients get to follow an announcement, and then again to complete a pipeline or transaction. */
+const LEAVE_MS = 150;
+const LEAVE_CHECK_MS = 2;
 
 /** One of the node's ports for clients. */
 interface ClientPort {
@@ -50,22 +54,22 @@ export class RespListener {
   readonly #local = createServer({ allowHalfOpen: true });
   /** A random upper half makes the ids of all nodes and starts differ, because REDIRECT can name a client of any node. */
   #nextId = 1;
-  #onEmpty: (() => void) | null = null;
+  #isClosing = false;
 
   constructor(context: ServerContext, dispatcher: Dispatcher, log: Logger) {
     this.#context = context;
     this.#dispatcher = dispatcher;
     this.#log = log;
-    const { listen, nodes, nodeId, mode, join } = context.config;
+    const { listen, nodes, nodeId, mode, join, sentinelPort } = context.config;
     if (nodes.length > 1 || join !== undefined) this.#nextId += randomInt(1, 2 ** 20) * 2 ** 32;
     const port = nodes.find(({ id }) => id === nodeId)?.clusterClientPort;
-    this.#ports =
-      port === undefined
-        ? [this.#portFor(mode === "standalone" ? "single" : "any", listen, "listen")]
-        : [
-            this.#portFor("single", listen, "listen"),
-            this.#portFor("cluster", { host: listen.host, port }, `nodes.${nodeId}.clusterClientPort`),
-          ];
+    const further = (audience: Audience, port: number | undefined, key: string): ClientPort[] =>
+      port === undefined ? [] : [this.#portFor(audience, { host: listen.host, port }, key)];
+    this.#ports = [
+      this.#portFor(mode === "standalone" || port !== undefined ? "single" : "any", listen, "listen"),
+      ...further("cluster", port, `nodes.${nodeId}.clusterClientPort`),
+      ...further("sentinel", sentinelPort, "sentinelPort"),
+    ];
   }
 
   #portFor(audience: Audience, address: Address, key: string): ClientPort {
@@ -118,8 +122,9 @@ export class RespListener {
   async listen(): Promise<readonly Address[]> {
     const used: Address[] = [];
     try {
-      for (const { server, address, key } of this.#ports) {
-        used.push({ host: address.host, port: await listenOn(server, address, key) });
+      for (const { audience, server, address, key } of this.#ports) {
+        const port = await listenOn(server, address, key);
+        if (audience !== "sentinel") used.push({ host: address.host, port });
         server.on("error", (error) => this.#log.error({ err: error }, `accepting connections: ${error.message}`));
       }
       await this.#listenLocally();
@@ -156,6 +161,11 @@ export class RespListener {
     const { socket } = stream;
     const context = this.#context;
     context.counters.connections++;
+    // Some clients try the next Sentinel only if they get no connection.
+    if (this.#isClosing || (audience === "sentinel" && context.sentinel.named({ mode: audience }) === null)) {
+      socket.destroy();
+      return;
+    }
     if (this.#connections.size >= context.limits.maxClients) {
       context.counters.rejectedConnections++;
       socket.on("error", () => undefined); // the connection is rejected, so errors do not matter
@@ -168,32 +178,45 @@ export class RespListener {
       context.clients.delete(gone);
       context.monitors.delete(gone);
       context.feed.subscriptions.forget(gone);
-      if (this.#connections.size === 0) this.#onEmpty?.();
     });
     this.#connections.add(connection);
     context.clients.add(connection);
   }
 
-  /** Stops accepting connections and commands, completes the accepted ones, then closes everything. */
-  async close(): Promise<void> {
-    this.#checkConnectionsEvery(CLOSING_CHECK_MS, CLOSING_LINGER_MS);
+  /**
+   * Sends the clients away: each command gets its reply or does not run. Subscribers go last, because a Sentinel client that
+   * loses its subscription drops its other connection at once. `endWaits` is called when only waits are left.
+   */
+  async close(endWaits: () => void = () => undefined): Promise<void> {
+    const { sentinel, hold, pause, config } = this.#context;
+    const all = (): Connection[] => [...this.#connections];
+    const isWorking = (one: Connection): boolean => one.subscriptions === 0 && one.mode !== "sentinel";
+    hold.endStart();
+    if (await sentinel.stop()) await this.#until(LEAVE_MS, (one) => !isWorking(one));
+    this.#isClosing = true;
     this.#local.close();
     const closed = this.#ports.map(({ server }) => new Promise<void>((resolve) => server.close(() => resolve())));
-    const empty = new Promise<void>((resolve) => {
-      this.#onEmpty = resolve;
-      if (this.#connections.size === 0) resolve();
-    });
-    for (const connection of [...this.#connections]) connection.end();
-    const graceMs = this.#context.config.timeouts.requestMs + CLOSE_GRACE_MS;
-    const forcedEnd = setTimeout(() => {
-      for (const connection of this.#connections) connection.destroy();
-    }, graceMs);
-    await empty;
-    clearTimeout(forcedEnd);
+    this.#checkConnectionsEvery(CLOSING_CHECK_MS, CLOSING_LINGER_MS);
+    for (const connection of all().filter(isWorking)) connection.leave();
+    await this.#until(LEAVE_MS, (one) => !isWorking(one) || one.isEnding || pause.held.has(one));
+    for (const connection of all().filter(isWorking)) connection.end();
+    const graceMs = config.timeouts.requestMs + CLOSE_GRACE_MS;
+    await this.#until(graceMs, (one) => !one.hasWork);
+    endWaits();
+    await this.#until(LEAVE_MS, (one) => !isWorking(one));
+    for (const connection of all()) connection.end();
+    await this.#until(graceMs, () => false);
+    for (const connection of all()) connection.destroy();
     if (this.#timer !== null) clearInterval(this.#timer);
     // Only handshakes are left, and their clients may never complete them.
     for (const socket of this.#secured) socket.destroy();
     await Promise.all(closed);
+  }
+
+  /** Waits until each connection is gone or `isDone`, but at most for `ms`. */
+  async #until(ms: number, isDone: (connection: Connection) => boolean): Promise<void> {
+    const endMs = performance.now() + ms;
+    while (performance.now() < endMs && ![...this.#connections].every(isDone)) await sleep(LEAVE_CHECK_MS);
   }
 }
 

@@ -32,6 +32,7 @@ import { renderOutcome } from "./render-outcome.js";
 import type { Services } from "../../services/services.js";
 
 const BUSY = failure("BUSY too many requests are under way, try again later");
+const ABANDONED = "UNKNOWN this node has lost its majority; the command may still be applied; use another node";
 const CLOSED = "ERR the connection is closed";
 
 /** Decay of #expectedBytes per reply. */
@@ -73,6 +74,8 @@ export class Pipeline implements OrderOwner, WorkOwner {
   readonly #parser: RespParser;
   #command: Command | null = null;
   #isSilent = false;
+  /** `queuedReplies` when a command last went to the node. Later ones have certainly not begun. */
+  #startedReplies = 0;
 
   constructor(context: ServerContext, owner: PipelineOwner, parser: RespParser) {
     this.#parser = parser;
@@ -116,6 +119,18 @@ export class Pipeline implements OrderOwner, WorkOwner {
     this.work.unblock("timeout");
     this.#context.admission.leave(this);
     this.order.advance();
+  }
+
+  /** Answers every command that may have begun, without waiting for its outcome. No other one will begin. */
+  abandon(out: ReplyWriter): void {
+    let left = this.#startedReplies - (this.queuedReplies - this.pendingReplies);
+    for (let pending = this.#head; pending !== null && left-- > 0; pending = pending.next) {
+      if (pending.ready !== null) out.raw(pending.ready);
+      else if (!pending.isSilent) out.error(ABANDONED);
+    }
+    this.close();
+    this.#head = this.#tail = null;
+    this.pendingReplies = 0;
   }
 
   onAdmitted(): void {
@@ -201,6 +216,7 @@ export class Pipeline implements OrderOwner, WorkOwner {
   #request(plan: PendingPlan): true {
     const pending = this.#append(plan);
     this.order.addRequest(pending, plan);
+    this.#startedReplies = this.queuedReplies;
     this.work.start(pending);
     return true;
   }
@@ -212,6 +228,7 @@ export class Pipeline implements OrderOwner, WorkOwner {
 
   start(first: PendingReply): void {
     if (!this.isClosed) {
+      this.#startedReplies = this.queuedReplies;
       this.work.start(first);
       return;
     }

@@ -7,7 +7,7 @@ import { DATABASES } from "../../base/key.js";
 import type { NodeStats } from "../../replica/service.js";
 import { countKeys } from "../state/key-counts.js";
 import type { ServerContext } from "../state/server-context.js";
-import { PLOGDB_VERSION, REDIS_VERSION } from "../../services/common/version.js";
+import { PLOGDB_VERSION } from "../../services/common/version.js";
 import type { RedisMode } from "../state/client.js";
 import { getHeapStatistics } from "node:v8";
 
@@ -38,7 +38,7 @@ const ON_REQUEST: ReadonlySet<string> = new Set(["commandstats", "latencystats"]
 export function infoText(
   context: ServerContext,
   names: readonly string[],
-  mode = context.config.mode ?? "cluster",
+  mode: RedisMode = context.config.mode ?? "cluster",
 ): string {
   const usual = names.length === 0 || names.includes("default");
   const everything = names.includes("all") || names.includes("everything");
@@ -60,7 +60,7 @@ function serverFields(context: ServerContext, mode: RedisMode): Fields {
   const stats = context.service?.stats();
   const uptime = uptimeSeconds(context);
   return [
-    ["redis_version", REDIS_VERSION],
+    ["redis_version", context.redisVersion],
     ["redis_mode", mode],
     ["plogdb_version", PLOGDB_VERSION],
     ["os", `${platform()} ${release()} ${arch()}`],

@@ -72,7 +72,11 @@ export class ClientPause {
       const sleepMs = Math.min(Math.ceil(ends[this.mode] - nowMs), MAX_SLEEP_MS);
       this.#timer = this.#server.clock.after(sleepMs, () => this.#apply(ends));
     }
-    if (this.mode === before) return;
+    if (this.mode !== before) this.wakeAll();
+  }
+
+  /** Each connection tries its command again. */
+  wakeAll(): void {
     for (const client of this.held) client.wake();
     this.held.clear();
   }

@@ -12,7 +12,7 @@ import type { CommandOrderName } from "../../config/server-config.js";
 /** CLIENT REPLY: "skip" becomes "skipping" for the next command, and "on" after it. */
 export type ReplyMode = "on" | "off" | "skip" | "skipping";
 
-export type RedisMode = "cluster" | "standalone";
+export type RedisMode = "cluster" | "standalone" | "sentinel";
 
 /** The keys of WATCH. */
 export interface Watch {
@@ -100,6 +100,8 @@ export interface Client extends ClientFacts, Subscriber {
   unblock(reply: "timeout" | "error"): void;
   /** Reads no further command, answers the pending ones, then closes. */
   quit(): void;
+  /** Closes without waiting for outcomes. Commands under way get -UNKNOWN, and the others no reply. */
+  abandon(): void;
   /** Closes at once. */
   destroy(): void;
 }

@@ -28,7 +28,7 @@ export interface Member {
   readonly peerPort: number;
   readonly isSelf: boolean;
   readonly health: "online" | "failed";
-  /** It serves, but its disk delays its group. */
+  /** It runs, but its disk delays its group, or it is not ready. */
   readonly isSlow: boolean;
   /** It serves, but an operator is about to stop it. */
   readonly isDrained: boolean;
@@ -57,6 +57,7 @@ export function members(context: ClusterFacts): ReadonlyMap<string, Member> {
   const { service, layout } = context;
   const listed = new Set([...layout.memberIds, ...(context.node?.leaving.ids ?? [])]);
   const slow = new Set((service?.stats().peers ?? []).filter(({ isSlow }) => isSlow).map((peer) => peer.nodeId));
+  const isUnready = (id: string): boolean => (context.sentinel.availabilityOf(id) ?? "ready") !== "ready";
   return new Map(
     layout.nodes
       .filter(({ id }) => listed.has(id))
@@ -69,7 +70,7 @@ export function members(context: ClusterFacts): ReadonlyMap<string, Member> {
           peerPort: node.peer.port,
           isSelf: node.id === nodeId,
           health: node.id === nodeId || service?.isReachable(node.id) === true ? "online" : "failed",
-          isSlow: slow.has(node.id),
+          isSlow: slow.has(node.id) || isUnready(node.id),
           isDrained: context.node?.map.isDrained(node.id) === true,
         },
       ]),
@@ -261,4 +262,4 @@ export class Routing {
 }
 
 /** The nodes of the cluster and their state. */
-export type ClusterFacts = Pick<ServerContext, "config" | "layout" | "node" | "port" | "service">;
+export type ClusterFacts = Pick<ServerContext, "config" | "layout" | "node" | "port" | "sentinel" | "service">;

@@ -29,6 +29,8 @@ import { portableRule } from "../../redis/plans/command-rule.js";
 import { AccessLog } from "./access-log.js";
 import { ClusterClients } from "./cluster-clients.js";
 import { ClientPause } from "./client-pause.js";
+import { CommandHold } from "./command-hold.js";
+import { Sentinel } from "./sentinel.js";
 import { Tracking } from "./tracking.js";
 
 export interface Flushable {
@@ -59,6 +61,8 @@ export class ServerContext {
   readonly monitors = new Set<Client>();
   readonly tracking: Tracking = new Tracking(this);
   readonly pause: ClientPause = new ClientPause(this);
+  readonly hold: CommandHold = new CommandHold(this);
+  readonly sentinel: Sentinel = new Sentinel(this);
   /** The most memory that was seen in use. */
   peakBytes = 0;
   /** Runs on SHUTDOWN; the server sets it. */
@@ -125,7 +129,7 @@ export class ServerContext {
       noscript: commands.withSubcommands
         .filter(({ spec }) => spec.flags.includes("noscript"))
         .map(({ spec }) => spec.name),
-      redisVersion: REDIS_VERSION,
+      redisVersion: this.redisVersion,
       maxMemoryBytes: scriptMemoryBytes(limits),
     });
     this.scripts = new ScriptThread({
@@ -141,6 +145,10 @@ export class ServerContext {
 
   get service(): KeyService | null {
     return this.node?.service ?? null;
+  }
+
+  get redisVersion(): string {
+    return this.config.redisVersion ?? REDIS_VERSION;
   }
 
   get cluster(): this {

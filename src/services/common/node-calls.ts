@@ -35,6 +35,7 @@ const KINDS = [
   "clients",
   "change-stream",
   "invalidate",
+  "availability",
 ] as const;
 export type CallKind = (typeof KINDS)[number];
 

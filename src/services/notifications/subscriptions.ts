@@ -1,6 +1,7 @@
 /** The channels and patterns that clients subscribe to with SUBSCRIBE, SSUBSCRIBE and PSUBSCRIBE. */
 import { globMatches } from "../../base/glob.js";
 import type { Key } from "../../base/key.js";
+import { SENTINEL_CHANNELS } from "../../base/sentinel-channels.js";
 
 /** Most channels and patterns of one client. */
 export const MAX_SUBSCRIPTIONS = 1024;
@@ -12,9 +13,9 @@ export type SubscriptionKind = ChannelKind | "pattern";
 /**
  * The clients that a port is for. "cluster": cluster clients, which know all nodes and ask each for its part of the
  * keys. "single": clients that know a single address; the node answers them for the whole cluster. "any": the node has
- * one port, and cannot tell the two apart.
+ * one port, and cannot tell the two apart. "sentinel": clients that only ask which node to use.
  */
-export type Audience = "any" | "single" | "cluster";
+export type Audience = "any" | "single" | "cluster" | "sentinel";
 
 /** A published message, as all subscribers of one channel or pattern get it. Names have one character per byte. */
 export interface Delivery {
@@ -132,11 +133,12 @@ export class Subscriptions {
     channel: string,
     send: (client: Subscriber, pattern: string | null) => void,
   ): void {
-    for (const client of this.#clients[kind].get(channel) ?? []) send(client, null);
+    const named = SENTINEL_CHANNELS.has(channel) ? undefined : this.#clients[kind].get(channel);
+    for (const client of named ?? []) if (client.audience !== "sentinel") send(client, null);
     if (kind === "shard") return;
     for (const [pattern, clients] of this.#clients.pattern) {
-      if (!globMatches(pattern, channel)) continue;
-      for (const client of clients) send(client, pattern);
+      if (!globMatches(pattern, channel) || SENTINEL_CHANNELS.has(pattern)) continue;
+      for (const client of clients) if (client.audience !== "sentinel") send(client, pattern);
     }
   }
 }

@@ -1,0 +1,131 @@
+/**
+ * How well each node can serve clients. A node judges itself, and reports each change to the others. While nothing changes,
+ * nothing is sent. This is advice for clients: no safety rule depends on it.
+ */
+import { z } from "zod";
+import { hasMajority } from "../../replica/stats/peer-view.js";
+import { decodeMessage, encodeMessage } from "../../services/common/node-message.js";
+import type { Services } from "../../services/services.js";
+
+/**
+ * From the best to the worst. The names are part of the wire format.
+ * - "slow": its disk delays it, or it is still filling its cache from a mechanical disk.
+ * - "partial": some of its groups have no majority.
+ * - "unavailable": it starts, stops, or has no majority in any group.
+ */
+const STATES = ["ready", "slow", "drained", "partial", "unavailable"] as const;
+export type Availability = (typeof STATES)[number];
+
+export function compareAvailability(a: Availability, b: Availability): number {
+  return STATES.indexOf(a) - STATES.indexOf(b);
+}
+
+const reportShape = z.object({
+  state: z.enum(STATES),
+  /** Some node of the cluster has been asked as a Sentinel. */
+  isAsked: z.boolean(),
+  sentinelPort: z.int().min(1).max(65_535).optional(),
+});
+export type AvailabilityReport = z.infer<typeof reportShape>;
+
+const messageShape = reportShape.extend({ from: z.string() });
+
+const UNAVAILABLE: AvailabilityReport = { state: "unavailable", isAsked: false };
+/** A node of an earlier release serves, but answers no such report. */
+const OF_SILENT_NODE: AvailabilityReport = { state: "ready", isAsked: false };
+const SILENCE_MS = 1000;
+/** Suspicion comes and goes with the load. So a node in none of our groups counts as gone only after this time. */
+const UNREACHABLE_MS = 1000;
+
+export function judgeAvailability({ service, map, layout, config }: Services): Availability {
+  const groups = service.groupStats().map(({ stats }) => stats);
+  // A node in no group passes all requests on.
+  if (groups.length === 0) return layout.memberIds.some((id) => service.isReachable(id)) ? "drained" : "unavailable";
+  const serving = groups.filter(({ state, peers }) => state === "serving" && hasMajority(peers));
+  if (serving.length === 0 || !service.isJoined) return "unavailable";
+  if (serving.length < groups.length) return "partial";
+  if (map.isDrained(config.nodeId)) return "drained";
+  const isSlow = groups.some(
+    ({ peers, diskRotates, cacheLoadRatio, hasCompared }) =>
+      peers.some((peer) => peer.state === "self" && peer.isSlow) ||
+      (diskRotates === 1 && (cacheLoadRatio < 1 || (peers.length > 1 && !hasCompared))),
+  );
+  return isSlow ? "slow" : "ready";
+}
+
+interface Peer {
+  report: AvailabilityReport;
+  /** Our report that the peer has got, or is getting. */
+  sent: AvailabilityReport | null;
+  /** Counts its own messages. An answer that one of them has overtaken is outdated. */
+  received: number;
+  reachedTick: number;
+}
+
+export class PeerAvailability {
+  readonly #node: Services;
+  readonly #peers = new Map<string, Peer>();
+  #own = UNAVAILABLE;
+
+  constructor(node: Services, onReport: () => void) {
+    this.#node = node;
+    node.calls.handle("availability", (bytes, { answer }) => {
+      const message = decodeMessage(messageShape, bytes);
+      if (message === null) return;
+      if (node.others().includes(message.from)) {
+        const peer = this.#peer(message.from);
+        peer.report = message;
+        peer.received++;
+        onReport();
+      }
+      answer(encodeMessage(this.#own));
+    });
+  }
+
+  get isAsked(): boolean {
+    return [...this.#peers.values()].some(({ report }) => report.isAsked);
+  }
+
+  /** Undefined: the node cannot be reached. */
+  of(nodeId: string): AvailabilityReport | undefined {
+    return this.#peers.get(nodeId)?.report;
+  }
+
+  /** Forgets the nodes that are gone, and sends `own` to those that lack it. */
+  update(own: AvailabilityReport): void {
+    const { service, clock, others } = this.#node;
+    if (own.state !== this.#own.state || own.isAsked !== this.#own.isAsked) this.#own = own;
+    const roles = new Map(service.stats().peers.map(({ nodeId, role }) => [nodeId, role]));
+    const present = new Set(others());
+    for (const id of this.#peers.keys()) if (!present.has(id)) this.#peers.delete(id);
+    for (const id of present) {
+      const role = roles.get(id);
+      if (role === undefined ? service.isReachable(id) : role !== "silent") this.#report(id, this.#peer(id));
+      else if (role !== undefined || clock.tick() > (this.#peers.get(id)?.reachedTick ?? 0) + UNREACHABLE_MS)
+        this.#peers.delete(id);
+    }
+  }
+
+  #peer(id: string): Peer {
+    const peer = this.#peers.get(id) ?? { report: UNAVAILABLE, sent: null, received: 0, reachedTick: 0 };
+    this.#peers.set(id, peer);
+    peer.reachedTick = this.#node.clock.tick();
+    return peer;
+  }
+
+  #report(id: string, peer: Peer): void {
+    if (peer.sent === this.#own) return;
+    const { calls, clock, config } = this.#node;
+    const { received } = peer;
+    const askedTick = clock.tick();
+    peer.sent = this.#own;
+    calls.ask("availability", [id], encodeMessage({ ...this.#own, from: config.nodeId }), SILENCE_MS, (answers) => {
+      const bytes = answers.get(id);
+      if (bytes === undefined) peer.sent = null;
+      if (peer.received !== received) return;
+      // A node that starts answers with no bytes, and reports by itself later.
+      if (bytes !== undefined) peer.report = decodeMessage(reportShape, bytes) ?? UNAVAILABLE;
+      else if (peer.report === UNAVAILABLE && clock.tick() >= askedTick + SILENCE_MS) peer.report = OF_SILENT_NODE;
+    });
+  }
+}
