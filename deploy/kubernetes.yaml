@@ -33,7 +33,8 @@ data:
       plogdb-2: { peer: plogdb-2.plogdb-nodes:7101, client: plogdb-2.plogdb-nodes.plogdb.svc:7001 }
     storage: { size: 8GiB }
 ---
-# The address of each node. Nodes must find each other before they are ready.
+# The address of each node. Nodes must find each other before they are ready. Sentinel clients take the three addresses
+# under `client`, and the name plogdb.
 apiVersion: v1
 kind: Service
 metadata:
@@ -77,7 +78,7 @@ spec:
       labels: { app.kubernetes.io/name: plogdb }
       annotations: { prometheus.io/scrape: "true", prometheus.io/port: "7201" }
     spec:
-      # What is on its way to the disk is completed first.
+      # The node first answers its clients and sends them to other nodes.
       terminationGracePeriodSeconds: 60
       automountServiceAccountToken: false
       securityContext:
@@ -111,6 +112,11 @@ spec:
             - { name: peer, containerPort: 7101 }
             - { name: http, containerPort: 7201 }
             - { name: probes, containerPort: 7301 }
+          # The step of `plogdb cluster restart` before each stop: wait until the cluster can spare this node. With `users`,
+          # add --user and --password-file. If nodes need longer to load their values, raise both time limits.
+          lifecycle:
+            preStop:
+              exec: { command: [plogdb, cluster, wait, --config, /etc/plogdb/plogdb.yaml, --timeout, "40"] }
           # /livez answers during recovery too. A node without a majority is not ready, and a restart would not help it.
           livenessProbe:
             httpGet: { path: /livez, port: probes }

@@ -105,6 +105,12 @@ function addClusterAdmin(program: Command, cluster: Command): void {
     .action(async (flags: ClusterFlags & { timeout: string }) =>
       finish(await (await import("./admin/cluster-wait.js")).clusterWait(flags, makeOutput(flags))),
     );
+  asking(cluster.command("restart"), "restart one node after the other, each when the cluster can spare it")
+    .option("--with <command>", "restarts $RESTART_NODE at $RESTART_HOST; default: the node ends, for its supervisor")
+    .option("--timeout <seconds>", "give up if a step takes longer", "3600")
+    .action(async (flags: ClusterFlags & { timeout: string; with?: string }) =>
+      finish(await (await import("./admin/cluster-restart.js")).clusterRestart(flags, makeOutput(flags))),
+    );
   asking(
     cluster.command("drain <node> <on|off>"),
     "move work away from a node before you stop it (on), or back (off)",

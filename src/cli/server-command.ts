@@ -116,7 +116,7 @@ async function runNode(config: ServerConfig, options: ServerOptions, log: Logger
   await server.close();
   if (reason instanceof Error) throw reason;
   log.info("stopped");
-  return EXIT.ok;
+  return reason.endsWith("REPLICA RESTART") ? EXIT.restart : EXIT.ok;
 }
 
 /** Opening a server cannot be interrupted. So this waits until the server is open, and then closes it. */

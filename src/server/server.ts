@@ -38,7 +38,7 @@ export interface RunningServer {
   readonly facts: NodeFacts;
   /** Resolves if the node stops because of an error: its disk failed, or has lost state. */
   readonly failed: Promise<OpenError>;
-  /** Resolves if a client sends SHUTDOWN. The caller must then close the server. */
+  /** Resolves with the reason if a client sends SHUTDOWN or REPLICA RESTART. The caller must then close the server. */
   readonly shutdownAsked: Promise<string>;
   /**
    * Applies the parts of a new configuration that can change at run time: users and certificates. Throws an OpenError
@@ -85,7 +85,7 @@ export async function startServer(
   const commands = new CommandTable(COMMANDS);
   const context = new ServerContext(config, limits, commands, source);
   const shutdownAsked = new Promise<string>((resolve) => {
-    context.shutdown = () => resolve("a client sent SHUTDOWN");
+    context.shutdown = (command) => resolve(`a client sent ${command}`);
   });
   logScripts(context, log);
   context.refusedClients.log = log;

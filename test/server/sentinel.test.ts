@@ -145,7 +145,7 @@ describe("a node that stops", () => {
     await open.must("MULTI");
     await open.must("INCR", "n");
     blocked.send(["BLPOP", "list", "0"], ["INCR", "behind"]);
-    await until("the client waits", async () => String(await idle.must("INFO")).includes("blocked_clients:1"));
+    await until("the client waits", async () => JSON.stringify(await idle.must("INFO")).includes("blocked_clients:1"));
     const stopped = cluster.stop(0);
     await idle.untilEnded();
     const executed = await open.call(["EXEC"]);

@@ -16,6 +16,14 @@ export interface WaitOptions extends AdminOptions {
 }
 
 export async function clusterWait(options: WaitOptions, output: Output): Promise<ExitCode> {
+  await untilAllReady(options, output);
+  output.event("ready", {});
+  output.line("All nodes vote, are up to date and have loaded their values.");
+  return EXIT.ok;
+}
+
+/** Throws a CommandError after the timeout. */
+export async function untilAllReady(options: WaitOptions, output: Output): Promise<void> {
   const { timeout } = options;
   if (!/^\d+$/.test(timeout)) throw new CommandError(EXIT.usage, `--timeout ${timeout}: use a whole number of seconds`);
   const endMs = performance.now() + 1000 * Number(timeout);
@@ -24,7 +32,7 @@ export async function clusterWait(options: WaitOptions, output: Output): Promise
     const nodes = await clusterNodes(options, access);
     const all = await Promise.all(nodes.map((node) => statusOfMember(node, nodes, access)));
     const reasons = all.flatMap((one) => (one.reached ? (reasonToWait(one.status) ?? []) : `${one.node}: ${one.why}.`));
-    if (reasons.length === 0) break;
+    if (reasons.length === 0) return;
     const refusal = reasons.find((reason) => /\b(NOAUTH|WRONGPASS|NOPERM)\b/.test(reason));
     if (refusal !== undefined) throw new CommandError(EXIT.failed, refusal);
     if (performance.now() >= endMs)
@@ -35,9 +43,6 @@ export async function clusterWait(options: WaitOptions, output: Output): Promise
     output.event("waiting", { reasons });
     output.line(reasons.join(" "));
   }
-  output.event("ready", {});
-  output.line("All nodes vote, are up to date and have loaded their values.");
-  return EXIT.ok;
 }
 
 /** Null: the node can do the work of another one. */

@@ -1,8 +1,8 @@
 /**
  * `plogdb cluster up`: a cluster on this machine, one process per node. All checks run before the first process starts.
  *
- * A node that ends is reported and not restarted, so that users can see how the cluster works without it. The command
- * stops all nodes that it has started.
+ * A node that ends is reported and not restarted, so that users can see how the cluster works without it. Only one that
+ * `plogdb cluster restart` has ended starts again. The command stops all nodes that it has started.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { loadConfig } from "../../config/index.js";
@@ -121,10 +121,17 @@ async function waitForQuorum(children: readonly NodeProcess[], stop: StopSignal)
 }
 
 /** Reports each node that ends while the cluster runs. When the last one has ended, the command stops. */
-function reportExits(children: readonly NodeProcess[], stop: StopSignal, output: Output): void {
-  for (const child of children) {
+function reportExits(children: NodeProcess[], stop: StopSignal, output: Output): void {
+  const watch = (child: NodeProcess, at: number): void => {
     void child.ended.then((exitStatus) => {
       if (stop.isWanted()) return;
+      if (exitStatus.code === EXIT.restart) {
+        const next = (children[at] = new NodeProcess(child.node));
+        output.event("node-restarted", { node: child.node.id, pid: next.pid });
+        output.line(`node ${child.node.id} starts again, as process ${next.pid}`);
+        watch(next, at);
+        return;
+      }
       const { id, configFile, logFile } = child.node;
       const left = children.filter((other) => other.exitStatus === null).length;
       output.event("node-ended", { node: id, pid: child.pid, code: exitStatus.code, signal: exitStatus.signal, left });
@@ -134,7 +141,8 @@ function reportExits(children: readonly NodeProcess[], stop: StopSignal, output:
       );
       if (left === 0) stop.stop("all nodes ended");
     });
-  }
+  };
+  children.forEach(watch);
 }
 
 function serverCommand(configFile: string): string {

@@ -54,6 +54,7 @@ export async function runMachine(config: ServerConfig, options: MachineOptions, 
   const statuses = await Promise.all(workers.map((worker) => worker.end()));
   const failed = statuses.find((status) => !isCleanExit(status));
   if (failed === undefined) return EXIT.ok;
+  if (failed.code === EXIT.restart) return EXIT.restart;
   const id = configs[statuses.indexOf(failed)]?.nodeId ?? "";
   throw new CommandError(
     exitCodeAfter(failed),

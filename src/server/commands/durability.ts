@@ -126,7 +126,9 @@ const waitForDisks: Handler = (args, _client, { cluster }) => {
 
 /** Clients would take listed replicas for read-only ones, and no log has an offset for all keys. */
 const role: Handler = (_args, { mode }) =>
-  reply((out, { config }) => writeData(out, mode === "sentinel" ? ["sentinel", [config.clusterId]] : ["master", 0, []]));
+  reply((out, { config }) =>
+    writeData(out, mode === "sentinel" ? ["sentinel", [config.clusterId]] : ["master", 0, []]),
+  );
 
 const lastSave = reply((out, server) => {
   if (server.config.storage.durability === "none")

@@ -43,7 +43,7 @@ const shutdown: Handler = (args) => {
     if (!SHUTDOWN_WORDS.some((word) => args.is(index, word))) return SYNTAX_ERROR;
   }
   return change((_out, client, server) => {
-    server.shutdown();
+    server.shutdown("SHUTDOWN");
     client.quit();
   });
 };

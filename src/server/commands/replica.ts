@@ -12,7 +12,7 @@ import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import { SYNTAX_ERROR, wordsFrom } from "../../redis/plans/arguments.js";
 import { BACKUP_ENTRIES } from "./backup.js";
 import { ADMIN, ANY_TIME, flags, help, VARYING } from "../../redis/plans/command-entry.js";
-import { type AskPlan, type Handler, LOADING, reply, keylessEntries } from "../calls/plan.js";
+import { type AskPlan, change, type Handler, LOADING, reply, keylessEntries } from "../calls/plan.js";
 
 const ownStatus = reply((out, { node }) => {
   if (node === null) out.error(LOADING.text);
@@ -65,6 +65,11 @@ const learner: Handler = (args) => {
 };
 
 const acceptLoss = ask((answer, { service }) => answer(service.acceptLoss() ? "OK" : "NOTHING"));
+
+const restart = change((out, _client, server) => {
+  out.simple("OK");
+  server.shutdown("REPLICA RESTART");
+});
 
 /** Interval at which a running comparison checks that it still has a peer. */
 const VERIFY_CHECK_MS = 1000;
@@ -157,6 +162,13 @@ const REPLICA = [
     ["replica|map", 2, "0.1.0", "Returns the cluster map, as JSON.", () => map, VARYING],
     ["replica|moves", -3, "0.2.0", "Changes which nodes hold which slots.", moves],
     ["replica|replace", 4, "0.2.0", "Lets a new node take the place of another one.", replace],
+    [
+      "replica|restart",
+      2,
+      "0.5.0",
+      "Stops the node with exit code 75, so that its supervisor starts it again.",
+      () => restart,
+    ],
     ["replica|status", -2, "0.1.0", "Returns the state of this replica or another one, as JSON.", status, VARYING],
     ["replica|verify", 2, "0.1.0", "Compares all data with the other replicas now.", () => verify, VARYING],
     ...BACKUP_ENTRIES,

@@ -2,9 +2,12 @@
  * Lets commands wait before they begin: while the node starts, and for a moment around an announcement. They wait where
  * those of CLIENT PAUSE do, so a command whose client leaves meanwhile never runs.
  */
+import type { Clock } from "../../base/clock.js";
+import type { ServerConfig } from "../../config/index.js";
+import type { KeyService } from "../../replica/service.js";
 import type { Command } from "../../redis/plans/command-table.js";
 import type { ClientFacts } from "./client.js";
-import type { ServerContext } from "./server-context.js";
+import type { ClientPause } from "./client-pause.js";
 
 const START_CHECK_MS = 10;
 const SETTLE_CHECK_MS = 1;
@@ -13,16 +16,24 @@ const SETTLE_MS = 100;
 /** The time in which clients follow an announcement. */
 const FOLLOW_MS = 20;
 
+interface Server {
+  readonly clock: Clock;
+  readonly config: ServerConfig;
+  readonly service: KeyService | null;
+  readonly clients: ReadonlySet<ClientFacts>;
+  readonly pause: ClientPause;
+}
+
 export class CommandHold {
   /** False: no command waits here. */
   isActive = false;
-  readonly #server: ServerContext;
+  readonly #server: Server;
   #isStarting = false;
   #announcements = 0;
   /** When the first command of a connection began to wait for the start. */
   readonly #sinceTicks = new WeakMap<ClientFacts, number>();
 
-  constructor(server: ServerContext) {
+  constructor(server: Server) {
     this.#server = server;
   }
 

@@ -3,15 +3,17 @@
  * every key, so a wrong choice costs time, but never data. docs/internals/decisions/0016-every-node-is-a-sentinel.md
  * lists what the clients check.
  */
-import type { TimerHandle } from "../../base/clock.js";
+import type { Clock, TimerHandle } from "../../base/clock.js";
 import { globMatches } from "../../base/glob.js";
 import { SWITCH_CHANNEL } from "../../base/sentinel-channels.js";
 import { machineOf, workerOf } from "../../base/workers.js";
-import { type Address, hasClientPort } from "../../config/index.js";
+import { type Address, hasClientPort, type ServerConfig } from "../../config/index.js";
+import type { KnownMap } from "../../node/index.js";
+import type { ChangeFeed } from "../../services/notifications/change-feed.js";
 import type { Services } from "../../services/services.js";
 import { type Availability, compareAvailability, judgeAvailability, PeerAvailability } from "./availability.js";
 import type { Client } from "./client.js";
-import type { ServerContext } from "./server-context.js";
+import type { CommandHold } from "./command-hold.js";
 
 const CHECK_MS = 500;
 /** While Sentinel clients use the cluster. */
@@ -30,8 +32,18 @@ export interface Machine {
   readonly state: Availability;
 }
 
+interface Server {
+  readonly clock: Clock;
+  readonly config: ServerConfig;
+  readonly layout: KnownMap;
+  readonly port: number;
+  readonly clients: ReadonlySet<Client>;
+  readonly feed: ChangeFeed;
+  readonly hold: CommandHold;
+}
+
 export class Sentinel {
-  readonly #server: ServerContext;
+  readonly #server: Server;
   #node: Services | null = null;
   #peers: PeerAvailability | null = null;
   #timer: TimerHandle | null = null;
@@ -43,7 +55,7 @@ export class Sentinel {
   /** When this node found that it had lost a majority. Null: it has all, or its clients have been sent away since. */
   #lostTick: number | null = null;
 
-  constructor(server: ServerContext) {
+  constructor(server: Server) {
     this.#server = server;
   }
 
@@ -82,7 +94,10 @@ export class Sentinel {
       const known = machines.get(name);
       machines.set(name, {
         name,
-        client: { host: client.host, port: (isSelf && config.listen.port === 0 ? port : client.port) - (count === 1 ? 0 : number) },
+        client: {
+          host: client.host,
+          port: (isSelf && config.listen.port === 0 ? port : client.port) - (count === 1 ? 0 : number),
+        },
         sentinelPort: known?.sentinelPort ?? (isSelf ? config.sentinelPort : this.#peers?.of(id)?.sentinelPort),
         state: worse(this.availabilityOf(id) ?? "unavailable", known?.state ?? "ready"),
       });

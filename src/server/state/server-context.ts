@@ -65,8 +65,8 @@ export class ServerContext {
   readonly sentinel: Sentinel = new Sentinel(this);
   /** The most memory that was seen in use. */
   peakBytes = 0;
-  /** Runs on SHUTDOWN; the server sets it. */
-  shutdown: () => void = () => undefined;
+  /** Runs on SHUTDOWN and REPLICA RESTART; the server sets it. */
+  shutdown: (command: "SHUTDOWN" | "REPLICA RESTART") => void = () => undefined;
   /** Writes the replies of the connection that is being served. */
   readonly out = new ReplyWriter();
   /** Writes replies that wait for earlier ones. */

@@ -4,7 +4,8 @@
  */
 import { ConfigError } from "../../config/index.js";
 
-export const EXIT = { ok: 0, failed: 1, usage: 2, data: 3, io: 4 } as const;
+/** `restart` is BSD's EX_TEMPFAIL: a supervisor should start the node again. */
+export const EXIT = { ok: 0, failed: 1, usage: 2, data: 3, io: 4, restart: 75 } as const;
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 
 /** The process ends with this code when the command is done. */
@@ -34,7 +35,14 @@ export function exitCodeOf(error: unknown): ExitCode {
   return error.code === "EADDRINUSE" || error.code === "EADDRNOTAVAIL" ? EXIT.usage : EXIT.io;
 }
 
-const EXIT_NAMES: Readonly<Record<ExitCode, string>> = { 0: "OK", 1: "FAILED", 2: "USAGE", 3: "DATA", 4: "IO" };
+const EXIT_NAMES: Readonly<Record<ExitCode, string>> = {
+  0: "OK",
+  1: "FAILED",
+  2: "USAGE",
+  3: "DATA",
+  4: "IO",
+  75: "RESTART",
+};
 
 /** The name of the error in JSON output, beside the exit code. */
 export function errorCodeOf(error: unknown): string {
