@@ -60,7 +60,8 @@ const bytesPerSlot = (gib * 2 ** 30 * nodes) / 3 / SLOTS;
 const slotsPerMove = Math.min(SLOTS_PER_MOVE, Math.max(1, Math.floor(KEYS_PER_MOVE / keysPerSlot)));
 
 function secondsFor(slots) {
-  const { keysPerSecond, bytesPerSecond } = DEFAULT_REPAIR;
+  // A move rests for most of its time, so it stays far below the limit for keys.
+  const [keysPerSecond, { bytesPerSecond }] = [20_000, DEFAULT_REPAIR];
   return Math.max((slots * keysPerSlot) / keysPerSecond, (slots * bytesPerSlot) / bytesPerSecond) + STEPS_SECONDS;
 }
 

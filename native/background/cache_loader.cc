@@ -3,17 +3,17 @@
 #include "background/cache_loader.h"
 
 #include <algorithm>
+#include <cstring>
+
+#include "format/summary.h"
 
 namespace plogdb {
-
-constexpr uint32_t kProbes = 8;
 
 void CacheLoader::Begin() {
   Join();
   fits_ = true;
   extents_ = volume_.extents->LiveByAge();
   all_extents_ = extents_.size();
-  probes_left_ = all_extents_ > 1 ? kProbes : 0;
   blocks_read_ = 0;
 }
 
@@ -34,17 +34,7 @@ void CacheLoader::Take(uint32_t first, std::span<const uint8_t> blocks) {
   }
 }
 
-bool CacheLoader::Probe(AlignedBuffer* buffer) {
-  if (probes_left_ == 0) return false;
-  const uint32_t extent = extents_[--probes_left_ * (extents_.size() - 1) / kProbes];
-  const uint32_t block =
-      volume_.geometry.first_data_block(extent) + volume_.geometry.extent_blocks() / kProbes * probes_left_;
-  buffer->Reserve(kBlockBytes);
-  (void)volume_.device->Read(uint64_t{block} * kBlockBytes, buffer->first(kBlockBytes));
-  return true;
-}
-
-uint64_t CacheLoader::Step(uint64_t most_bytes, bool overlaps) {
+void CacheLoader::Step(uint64_t most_bytes, bool overlaps) {
   AlignedBuffer* buffer = &buffers_[steps_++ % buffers_.size()];
   const uint32_t extent = extents_.back();
   const uint32_t first = volume_.geometry.first_data_block(extent) + blocks_read_;
@@ -60,13 +50,14 @@ uint64_t CacheLoader::Step(uint64_t most_bytes, bool overlaps) {
   if (read && overlaps) taker_ = std::thread([=, this] { Take(first, chunk); });
   if (read && !overlaps) Take(first, chunk);
   blocks_read_ += blocks;
-  const bool is_unwritten = read && std::ranges::all_of(chunk.last(kBlockBytes), [](uint8_t it) { return it == 0; });
-  if (blocks == left || is_unwritten) {
+  // The opening has read the summary, which follows the last record.
+  const auto last = chunk.last(kBlockBytes);
+  const bool has_ended = read && (IsZero(last) || std::memcmp(last.data(), &kSummaryMagic, sizeof(kSummaryMagic)) == 0);
+  if (blocks == left || has_ended) {
     extents_.pop_back();
     blocks_read_ = 0;
   }
   if (was_full || extents_.empty()) End();
-  return bytes;
 }
 
 double CacheLoader::progress() const {

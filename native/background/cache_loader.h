@@ -24,14 +24,11 @@ class CacheLoader {
 
   void Begin();
   bool busy() const { return !extents_.empty(); }
-  // Reads at most `bytes`, and returns their number. `busy` must be true. With `overlaps`, another thread caches their
-  // values during the next read, which takes about as long.
-  uint64_t Step(uint64_t bytes, bool overlaps);
+  // Reads at most `bytes`. `busy` must be true. With `overlaps`, another thread caches their values during the next
+  // read, which takes about as long.
+  void Step(uint64_t bytes, bool overlaps);
   // Ends the load, and frees its memory.
   void End();
-
-  // Reads one block far from the last, whose time shows whether the disk seeks. Returns false if enough were read.
-  bool Probe(AlignedBuffer* buffer);
 
   // The share of the extents that was read, from 0 to 1.
   double progress() const;
@@ -45,7 +42,6 @@ class CacheLoader {
   RecordWalker walker_;
   std::vector<uint32_t> extents_;  // the last one is being read
   size_t all_extents_ = 0;
-  uint32_t probes_left_ = 0;
   uint32_t blocks_read_ = 0;  // of that extent
   std::array<AlignedBuffer, 2> buffers_;
   size_t steps_ = 0;

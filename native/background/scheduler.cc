@@ -11,8 +11,11 @@ constexpr uint64_t kSampleUs = 1'000'000;
 constexpr uint64_t kWaitingUs = 5'000;
 constexpr uint64_t kLowOnSpaceUs = 100'000;
 constexpr uint64_t kHoursUs = 60'000'000;
-constexpr uint64_t kLoadChunkBytes = 1 << 20;
-constexpr uint64_t kHurriedChunkBytes = 16 << 20;
+constexpr uint64_t kFlashChunkBytes = 1 << 20;
+constexpr uint64_t kPlatterChunkBytes = 16 << 20;
+constexpr uint64_t kSharedChunkBytes = 4 << 20;  // delays a run by about three rotations
+constexpr size_t kFirstNames = 1024;
+constexpr size_t kNamesPerStep = 128;   // under the lock of a shard
 constexpr uint64_t kTurnsPerScrub = 8;  // while other reads wait
 
 }  // namespace
@@ -33,6 +36,7 @@ void BackgroundScheduler::Stop() {
   stop_ = true;
   wake_event_.Signal();
   if (thread_.joinable()) thread_.join();
+  if (names_thread_.joinable()) names_thread_.join();
   for (Volume& volume : volumes_) {
     volume.merger.Stop();
     volume.scrubber.Stop();
@@ -59,6 +63,18 @@ void BackgroundScheduler::LoadCache() {
   load_wanted_ = true;
   totals_.load_progress = 0;
   Wake();
+}
+
+// The first step is enough for a small store.
+void BackgroundScheduler::IndexNames() {
+  if (has_begun_names_ || index_->IndexNames(kFirstNames)) return;
+  has_begun_names_ = true;
+  if (!threaded_) return;
+  names_thread_ = std::thread([this] {
+    while (!stop_ && !index_->IndexNames(kNamesPerStep)) {
+    }
+    Wake();
+  });
 }
 
 void BackgroundScheduler::SetWaiting(bool waiting) {
@@ -135,17 +151,14 @@ bool BackgroundScheduler::ReadWithinBudget(Volume* volume, uint64_t* due_us) {
   if (now < *due_us) return false;
   arm->BeginTurn(now);
   const bool loads = volume->loader.busy();
-  if (loads && !arm->rotates() && volume->loader.Probe(&buffer_)) {
-    arm->NoteRead(now, clock_.Now(), kBlockBytes);
-    return true;
-  }
+  if ((loads || arm->flushes_slowly()) && volume->probe.Step(clock_, arm, &buffer_)) return true;
   const bool has_bulk = reader_->HasBulk(number);
   const uint64_t turn = ++volume->turns;
   if (loads && (!has_bulk || turn % 2 == 0)) {
-    // Nothing helps callers that miss the cache more than the end of the load. So it does not rest for them.
-    const bool hurries = arm->rotates() && (arm->HasMisses(now) || !arm->IsContended(now));
-    const uint64_t bytes = volume->loader.Step(hurries ? kHurriedChunkBytes : kLoadChunkBytes, hurries && threaded_);
-    if (!hurries) arm->Charge(now, clock_.Now(), bytes, 1);
+    // Nothing helps callers more than the end of the load, so it never rests. Runs take turns with its reads.
+    const bool only_writes = arm->IsContended(now) && !arm->HasMisses(now);
+    const uint64_t bytes = !arm->rotates() ? kFlashChunkBytes : only_writes ? kSharedChunkBytes : kPlatterChunkBytes;
+    volume->loader.Step(bytes, arm->rotates() && threaded_);
     return true;
   }
   if (has_bulk && turn % kTurnsPerScrub != 0) {
@@ -164,7 +177,8 @@ bool BackgroundScheduler::Step(uint64_t* due_us) {
   TakeOptions(now);
   const bool allowed = MergeAllowed();
   const bool waiting = waiting_.load(std::memory_order_relaxed);
-  bool worked = false;
+  bool worked = !threaded_ && has_begun_names_ && index_->names_progress() < 1;
+  if (worked) index_->IndexNames(kFirstNames);
   bool awaits = false;
   *due_us = UINT64_MAX;
   // The flag is set before the writers are queried, so that copies that become durable afterwards wake this thread.
@@ -200,13 +214,15 @@ bool BackgroundScheduler::Step(uint64_t* due_us) {
   return worked;
 }
 
-// The load ends when all extents were read, or when the cache is full.
+// The load ends when the names are indexed, and all extents were read or the cache is full.
 void BackgroundScheduler::SampleLoad(uint64_t now_us, BackgroundTotals* totals) {
   double progress = 1;
   for (const Volume& volume : volumes_) progress = std::min(progress, volume.loader.progress());
   reader_->SetLoading(progress < 1);
+  if (progress < 1) progress = std::min(std::max(progress, index_->cache_fill()), 0.999);
+  if (has_begun_names_) progress = std::min(progress, index_->names_progress());
   if (progress == 1) return;
-  progress = std::clamp(std::max(progress, index_->cache_fill()), 1e-6, 0.999);
+  progress = std::max(progress, 1e-6);
   totals->load_progress = progress;
   totals->load_seconds_left = static_cast<double>(now_us - load_began_us_) / 1e6 * (1 - progress) / progress;
 }

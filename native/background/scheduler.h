@@ -13,6 +13,7 @@
 #include "background/cache_loader.h"
 #include "background/merger.h"
 #include "background/scrubber.h"
+#include "background/seek_probe.h"
 #include "background/tombstone_sweep.h"
 #include "base/clock.h"
 #include "base/wake_event.h"
@@ -29,7 +30,7 @@ struct BackgroundTotals {
   double load_seconds_left = 0;
 };
 
-// Thread-safe, except for Start, Stop and Step. Callers use Step only in stepped mode.
+// Thread-safe, except for Start, Stop, IndexNames and Step. Callers use Step only in stepped mode.
 class BackgroundScheduler {
  public:
   // `on_idle` is called when batches wait for space and merge has nothing to do.
@@ -43,6 +44,8 @@ class BackgroundScheduler {
   void SetMerge(const MergeOptions& options);
   void SetScrub(const ScrubOptions& options);
   void LoadCache();
+  // Builds the index of names, on a thread of its own, because the load waits for the disk meanwhile (D33).
+  void IndexNames();
   // Sets whether batches wait for space on any volume.
   void SetWaiting(bool waiting);
   // Merge may have work: copies are durable, or the free space has changed.
@@ -63,7 +66,8 @@ class BackgroundScheduler {
           merger(of, index),
           sweep(parts, index),
           scrubber(of, index),
-          loader(parts, index) {}
+          loader(parts, index),
+          probe(parts) {}
 
     const VolumeParts parts;
     VolumeWriter* const writer;
@@ -71,6 +75,7 @@ class BackgroundScheduler {
     TombstoneSweep sweep;
     Scrubber scrubber;
     CacheLoader loader;
+    SeekProbe probe;
     uint64_t turns = 0;
   };
 
@@ -103,6 +108,8 @@ class BackgroundScheduler {
   std::atomic<bool> stop_{false};  // sequentially consistent: set before the last signal
   bool threaded_ = false;
   std::thread thread_;
+  std::atomic<bool> has_begun_names_{false};
+  std::thread names_thread_;
 
   // These belong to the driving thread.
   MergeOptions merge_now_;

@@ -68,9 +68,11 @@ Napi::Value StoreCalls::ReadBulk(const Napi::CallbackInfo& info) {
 Napi::Value StoreCalls::ListPlaces(const Napi::CallbackInfo& info) {
   if (!RequireStore(info.Env(), "listPlaces")) return info.Env().Undefined();
   size_t header_class = 0;
-  if (!Arguments(info).Size(2, UINT8_MAX, &header_class)) return Refuse(info.Env(), "listPlaces takes a class");
+  uint64_t least_lsn = 0;
+  if (!Arguments(info).Size(2, UINT8_MAX, &header_class) || !Arguments(info).SafeInteger(3, &least_lsn))
+    return Refuse(info.Env(), "listPlaces takes a class and an LSN");
   return AdvanceCursor(info, [&](uint64_t cursor, uint64_t until, size_t limit, std::vector<uint64_t>* out) {
-    return store_->ListPlaces(cursor, until, limit, static_cast<uint8_t>(header_class), out);
+    return store_->ListPlaces(cursor, until, limit, static_cast<uint8_t>(header_class), least_lsn, out);
   });
 }
 
@@ -81,6 +83,26 @@ Napi::Value StoreCalls::VisitHandles(const Napi::CallbackInfo& info) {
   std::vector<uint8_t> keys;
   store_->VisitHandles(handles, EncodeScanned, &keys);
   return BufferOf(info.Env(), std::as_bytes(std::span(keys)));
+}
+
+Napi::Value StoreCalls::SumParts(const Napi::CallbackInfo& info) {
+  if (!RequireStore(info.Env(), "sumParts")) return info.Env().Undefined();
+  constexpr size_t kMostParts = 1 << 20;
+  const Arguments arguments(info);
+  std::vector<uint64_t> buckets;
+  size_t bits = 0;
+  size_t least_loss = 0;
+  size_t in_namespace = 0;
+  if (!ReadNumbers(arguments, 0, &buckets) || !arguments.Size(1, kMaxPartBits, &bits) ||
+      !arguments.Size(2, UINT32_MAX, &least_loss) || !arguments.Size(3, 1, &in_namespace) ||
+      buckets.size() > kMostParts >> bits ||
+      std::ranges::any_of(buckets, [](uint64_t bucket) { return bucket >= kDigestBuckets; })) {
+    return Refuse(info.Env(), "sumParts takes (buckets, bits, leastLoss, inNamespace)");
+  }
+  const PartQuery query{static_cast<unsigned>(bits), static_cast<uint32_t>(least_loss), in_namespace == 1};
+  std::vector<uint64_t> sums;
+  for (const uint64_t bucket : buckets) store_->SumParts(static_cast<uint32_t>(bucket), query, &sums);
+  return BufferOf(info.Env(), std::as_bytes(std::span(sums)));
 }
 
 Napi::Value StoreCalls::ListUndecided(const Napi::CallbackInfo& info) {

@@ -39,13 +39,6 @@ Napi::Value RowsOf(Napi::Env env, const std::vector<Row>& rows) {
 
 }  // namespace
 
-Napi::Value StoreCalls::IndexNames(const Napi::CallbackInfo& info) {
-  if (!RequireStore(info.Env(), "indexNames")) return info.Env().Undefined();
-  size_t keys = 0;
-  if (!Arguments(info).Size(0, UINT32_MAX, &keys)) return Refuse(info.Env(), "indexNames takes a number of keys");
-  return Napi::Boolean::New(info.Env(), store_->IndexNames(keys));
-}
-
 Napi::Value StoreCalls::ListNames(const Napi::CallbackInfo& info) {
   const Napi::Env env = info.Env();
   if (!RequireStore(env, "listNames")) return env.Undefined();

@@ -63,14 +63,15 @@ class StoreCalls {
   Napi::Value LoadCache(const Napi::CallbackInfo& info);
   // readBulk(request, requestBytes) starts reads like submit, in the class of bulk reads.
   Napi::Value ReadBulk(const Napi::CallbackInfo& info);
-  // listPlaces(cursor, keys, class), listUndecided(cursor, keys) and markChosen(cursor, keys, bounds) advance the
-  // cursor. visitHandles(handles) returns keys like iterate. See the methods of Store.
+  // listPlaces(cursor, keys, class, leastLsn), listUndecided(cursor, keys) and markChosen(cursor, keys, bounds) advance
+  // the cursor. visitHandles(handles) returns keys like iterate. See the methods of Store.
   Napi::Value ListPlaces(const Napi::CallbackInfo& info);
   Napi::Value VisitHandles(const Napi::CallbackInfo& info);
   Napi::Value ListUndecided(const Napi::CallbackInfo& info);
   Napi::Value MarkChosen(const Napi::CallbackInfo& info);
-  // indexNames(keys), listNames(prefix, from, keys, slots) and tallyNames(database). See name_calls.cc.
-  Napi::Value IndexNames(const Napi::CallbackInfo& info);
+  // sumParts(buckets, bits, leastLoss, inNamespace) returns eight bytes for each part. See Store::SumParts.
+  Napi::Value SumParts(const Napi::CallbackInfo& info);
+  // listNames(prefix, from, keys, slots) and tallyNames(database). See name_calls.cc.
   Napi::Value ListNames(const Napi::CallbackInfo& info);
   Napi::Value TallyNames(const Napi::CallbackInfo& info);
 

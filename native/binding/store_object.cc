@@ -52,7 +52,7 @@ Napi::Function StoreObject::Define(Napi::Env env) {
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::Digests>>("digests"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::CountLive>>("countLive"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::BuildOrder>>("buildOrder"),
-                         InstanceMethod<&StoreObject::Forward<&StoreCalls::IndexNames>>("indexNames"),
+                         InstanceMethod<&StoreObject::Forward<&StoreCalls::SumParts>>("sumParts"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::ListNames>>("listNames"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::TallyNames>>("tallyNames"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::Range>>("range"),

@@ -7,6 +7,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <memory>
 #include <span>
 #include <string>
@@ -45,10 +46,25 @@ inline constexpr uint8_t kExpiringFlag = 0x80;  // see CountLive
 // Byte 1 of a replica's header has flags. A record with an entry is undecided until it has the flag "chosen" (D32).
 inline constexpr size_t kFlagsOffset = 1;
 inline constexpr uint8_t kChosenFlag = 1;
+inline constexpr uint8_t kLearnerFlag = 2;
 inline constexpr uint8_t kEntryFlag = 4;
 inline bool IsUndecided(std::span<const uint8_t> header) {
   return (header[kFlagsOffset] & (kChosenFlag | kEntryFlag)) == kEntryFlag;
 }
+// Bytes 5 to 7 have the number of the replica's last loss of state, and bytes 56 to 63 the first position at which it
+// votes. HasVote: the record is not a learner's, and its writer votes at the undecided position (P30, P31).
+inline constexpr size_t kLossOffset = 5;
+inline constexpr size_t kVotesFromOffset = 56;
+inline bool HasVote(std::span<const uint8_t> header, uint64_t position, uint32_t least_loss = 0) {
+  uint32_t loss = 0;
+  uint64_t votes_from = 0;
+  std::memcpy(&loss, &header[kLossOffset], 3);
+  std::memcpy(&votes_from, &header[kVotesFromOffset], sizeof(votes_from));
+  const uint8_t flags = header[kFlagsOffset];
+  return (flags & kLearnerFlag) == 0 && loss >= least_loss && votes_from <= position + (flags & kChosenFlag);
+}
+// Keys that begin with this character, after the prefix of their namespace, never leave their node.
+inline constexpr char kLocalPrefix = 'n';
 // As digest_offset, this states that the caller's headers contain no record hash. Digests then use the checksum of key
 // and value (D20).
 inline constexpr uint32_t kNoDigestOffset = UINT32_MAX;
@@ -252,7 +268,14 @@ struct StoreStats {
   uint64_t uncached_keys = 0;  // whose newest value is only on the disk
   double load_progress = 1;    // of LoadCache, from 0 to 1; 1 = no load is under way (D29)
   double load_seconds_left = 0;
-  bool rotates = false;  // the disk of some volume needs milliseconds for a flush or a small read
+  bool rotates = false;  // the disk of some volume needs milliseconds for a small read
+};
+
+inline constexpr unsigned kMaxPartBits = 16;
+struct PartQuery {
+  unsigned bits = 0;          // at most kMaxPartBits
+  uint32_t least_loss = 0;    // see HasVote
+  bool in_namespace = false;  // which of the bucket's keys count: those in its namespace, or those in none
 };
 
 // Receives the newest live record of a key. It runs under a lock of the index, so it must be quick and must not call
@@ -295,7 +318,7 @@ class Store {
     return ReadAll({&read, 1}, ReadClass::kUrgent);
   }
 
-  // Begins to fill the cache in the background (D29).
+  // Begins to fill the cache in the background (D29). The store of a replica also indexes its names (D33).
   virtual void LoadCache() = 0;
 
   // Appends all ready completions to `*out` and returns their number.
@@ -336,7 +359,8 @@ class Store {
 
   // Walks like Iterate, and appends two numbers for each key: a handle of 37 bits, and the block of its highest record.
   // Several keys can share a handle, which is listed once. A class other than 0 selects the keys of that class (D30).
-  virtual uint64_t ListPlaces(uint64_t cursor, uint64_t until, size_t limit, uint8_t header_class,
+  // Records below `least_lsn` are left out.
+  virtual uint64_t ListPlaces(uint64_t cursor, uint64_t until, size_t limit, uint8_t header_class, uint64_t least_lsn,
                               std::vector<uint64_t>* out) const = 0;
   // Visits the keys that have these handles now.
   virtual void VisitHandles(std::span<const uint64_t> handles, KeyVisitor visit, void* context) const = 0;
@@ -355,10 +379,7 @@ class Store {
   // span has more. BuildOrder must have returned true.
   virtual bool ListOrdered(const KeySpan& span, size_t limit, KeyList* out) const = 0;
 
-  // Adds about `limit` further keys to the index of names, and returns true when it has all. Writes keep the added keys
-  // current (D33). These three calls are for one thread at a time, and for the headers of a replica.
-  virtual bool IndexNames(size_t limit) = 0;
-  // Fills an empty page. Until the index is complete, that takes a walk over all keys.
+  // Fills an empty page. Until the index of names is complete, that takes a walk over all keys (D33).
   virtual void ListNames(const NameQuery& query, NamePage* out) const = 0;
   // Counts the keys that begin with `database`, all at one moment. Returns false until the index is complete.
   virtual bool TallyNames(std::string_view database, NameTally* out) const = 0;
@@ -367,6 +388,10 @@ class Store {
   // hashes have the same digests (D20). BucketOfKey gives the bucket of a key. kInvalidArgument: the range exceeds
   // kDigestBuckets.
   virtual Status Digests(uint32_t first, std::span<uint64_t> out) const = 0;
+
+  // Divides a digest bucket into 2^bits parts of equal width, and appends a sum for each, by a walk over its keys
+  // (D34). The lowest bit of a sum is set if the part has a key that is damaged, or for which HasVote is false.
+  virtual void SumParts(uint32_t bucket, const PartQuery& query, std::vector<uint64_t>* out) const = 0;
 
   // Writes the number of live keys in each hash slot of a database to `out`. The first character of a key names its
   // database. Only a store with a digest offset, which is the store of a replica, keeps these counts. With

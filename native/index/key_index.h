@@ -161,8 +161,11 @@ class KeyIndex {
   bool BuildOrder(size_t limit);
   const KeyOrder& order() const { return order_; }
 
-  // See the methods of Store.
+  // Adds about `limit` further keys to the index of names, and returns true when it has all. Writes keep the added keys
+  // current (D33). For one thread at a time.
   bool IndexNames(size_t limit);
+  double names_progress() const { return static_cast<double>(named_shards_) / kShards; }
+  // See the methods of Store.
   void ListNames(const NameQuery& query, NamePage* out) const;
   bool TallyNames(std::string_view database, NameTally* out) const;
 
@@ -198,6 +201,7 @@ class KeyIndex {
 
   Locked Lock(uint64_t hash) const { return Locked(*shards_[ShardOfHash(hash)]); }
   void EvictFor(uint64_t hash, const ValueRef& value);
+  bool SampleNames(size_t limit);
   void SplitNames();  // the caller holds no lock
   void PrefetchNames(std::span<const uint32_t> hashes) const;
   static void LoadAnother(KeyShard* shard, uint64_t hash, const uint8_t* packed, LoadObserver* observer);
@@ -233,7 +237,10 @@ class KeyIndex {
   KeyOrder order_;
   uint64_t order_cursor_ = 0;  // the keys with lower hashes are in order_
   NameIndex names_;
-  size_t named_shards_ = 0;  // names_ has all keys of the shards below
+  KeyList sample_;  // of names, from which names_ gets its first leaves
+  uint64_t sample_cursor_ = 0;
+  uint64_t sampled_ = 0;
+  std::atomic<size_t> named_shards_{0};  // names_ has all keys of the shards below
   std::mutex split_mutex_;
   std::array<std::unique_ptr<LockedShard>, kShards> shards_;
   std::atomic<uint32_t> next_to_evict_{0};  // relaxed: shards may take turns in any order

@@ -79,7 +79,19 @@ void KeyIndex::SplitNames() {
   }
 }
 
+// With leaves of about the right size from the beginning, few are split. Returns true when the leaves are made.
+bool KeyIndex::SampleNames(size_t limit) {
+  if (sample_cursor_ == kIterationEnd) return true;
+  sample_cursor_ = VisitSome(sample_cursor_, limit, [this](const KeyEntry& entry) {
+    if (PresenceOf(entry) != Presence::kAbsent && ++sampled_ % NameIndex::kKeysPerSample == 0) sample_.Add(entry.key);
+  });
+  if (sample_cursor_ != kIterationEnd) return false;
+  names_.Divide(std::exchange(sample_, {}));
+  return true;
+}
+
 bool KeyIndex::IndexNames(size_t limit) {
+  if (!SampleNames(kWalkedPerName * limit)) return false;
   while (named_shards_ < kShards && Locked(*shards_[named_shards_])->IndexNames(&names_, &limit)) ++named_shards_;
   SplitNames();
   return named_shards_ == kShards;

@@ -2,7 +2,6 @@
 #include "index/name_index.h"
 
 #include <algorithm>
-#include <cstring>
 #include <iterator>
 
 #include "base/assert.h"
@@ -13,10 +12,8 @@
 namespace plogdb {
 namespace {
 
-constexpr uint8_t kLearnerFlag = 2;
 constexpr uint8_t kIntentFlag = 16;
 constexpr unsigned kKindShift = 5;
-constexpr size_t kVotesFromOffset = 56;
 
 constexpr size_t kSpareHashes = 16;  // a leaf grows in such steps
 constexpr uint64_t kMostDoubtfulBytes = 256 << 10;
@@ -24,13 +21,21 @@ constexpr uint64_t kMapNodeBytes = 112;
 
 // False if the class of the record may be wrong, or if the replica has lost a vote above the record (P31).
 bool IsPlain(const Slot& slot) {
-  uint64_t votes_from;
-  std::memcpy(&votes_from, slot.header.data() + kVotesFromOffset, sizeof(votes_from));
-  const uint8_t flags = slot.header[kFlagsOffset];
-  return (flags & (kLearnerFlag | kIntentFlag)) == 0 && votes_from <= slot.position + (flags & kChosenFlag);
+  return (slot.header[kFlagsOffset] & kIntentFlag) == 0 && HasVote(slot.header, slot.position);
 }
 
 bool IsFlaggedChosen(const Slot& slot) { return (slot.header[kFlagsOffset] & kChosenFlag) != 0; }
+
+std::vector<std::string_view> ViewsOf(const KeyList& keys) {
+  std::vector<std::string_view> names(keys.size());
+  for (size_t i = 0; i < keys.size(); ++i) names[i] = keys[i];
+  return names;
+}
+
+// The shortest name above `lower` that is not above `upper`.
+std::string Separator(std::string_view lower, std::string_view upper) {
+  return {upper.begin(), std::ranges::mismatch(upper, lower).in1 + 1};
+}
 
 template <typename Leaves, typename Visit>
 void VisitLeaves(const Leaves& leaves, std::string_view prefix, Visit visit) {
@@ -65,6 +70,20 @@ NameFacts FactsOf(const KeyEntry& entry) {
     facts.live_until = std::min(facts.live_until, DeadlineOf(header.data()) - 1);  // deadlines are rounded up
   }
   return facts;
+}
+
+void NameIndex::Divide(const KeyList& sample) {
+  constexpr size_t kSamplesPerLeaf = kLeafKeys / 2 / kKeysPerSample;
+  std::vector<std::string_view> names = ViewsOf(sample);
+  std::ranges::sort(names);
+  Leaves leaves{{"", Leaf{{}, 0}}};
+  uint64_t bytes = 0;
+  for (size_t i = kSamplesPerLeaf; i < names.size(); i += kSamplesPerLeaf)
+    bytes += kMapNodeBytes + leaves.try_emplace(leaves.end(), Separator(names[i - 1], names[i]))->first.size();
+  const std::lock_guard<std::mutex> lock(mutex_);
+  PLOGDB_ASSERT(version_ == 0, "D33");
+  leaves_ = std::move(leaves);
+  memory_bytes_ += bytes;
 }
 
 void NameIndex::Change(std::string_view key, uint64_t hash, Presence before, Presence after) {
@@ -166,17 +185,15 @@ bool NameIndex::NextCrowded(Crowded* out) {
 }
 
 void NameIndex::Split(const Crowded& leaf, const KeyList& keys) {
-  std::vector<std::string_view> names(keys.size());
-  for (size_t i = 0; i < keys.size(); ++i) names[i] = keys[i];
+  std::vector<std::string_view> names = ViewsOf(keys);
   const std::lock_guard<std::mutex> lock(mutex_);
   const auto lower = leaves_.find(leaf.low);
   if (lower == leaves_.end() || lower->second.version != leaf.version) return;
   PLOGDB_ASSERT(names.size() == lower->second.hashes.size(), "D33");
   const auto middle = names.begin() + static_cast<ptrdiff_t>(names.size() / 2);
   std::ranges::nth_element(names, middle);
-  // The shortest name that separates the two halves.
-  const auto differs = std::ranges::mismatch(*middle, *std::max_element(names.begin(), middle)).in1;
-  const auto upper = leaves_.try_emplace(std::next(lower), std::string(middle->begin(), differs + 1));
+  const auto upper =
+      leaves_.try_emplace(std::next(lower), Separator(*std::max_element(names.begin(), middle), *middle));
   memory_bytes_ += kMapNodeBytes + upper->first.size();
   std::array<std::vector<uint32_t>, 2> halves;  // the keys come in the order of their hashes
   for (size_t i = 0; i < keys.size(); ++i)

@@ -47,6 +47,10 @@ class NameIndex {
     std::vector<uint32_t> hashes;
   };
 
+  // Makes the leaves of an empty index, from the names of one key in kKeysPerSample.
+  static constexpr size_t kKeysPerSample = 24;
+  void Divide(const KeyList& sample);
+
   void Change(std::string_view key, uint64_t hash, Presence before, Presence after);
 
   // A split needs names, and so the locks of other shards. Therefore the owner splits leaves after a change: it takes a

@@ -150,9 +150,7 @@ void Reader::Serve(ReadSpan span, ReadClass read_class, AlignedBuffer* buffer) {
     results.push_back({.kind = KindOf(read_class), .status = status, .token = request.tag, .value = std::move(value)});
   }
   if (read_class == ReadClass::kUrgent) volume.arm.NoteMiss(clock_.Now());
-  // Bulk reads that follow a platter can be as quick as flash, so they never show that it is none.
-  if (read_class == ReadClass::kUrgent || !volume.arm.rotates())
-    volume.arm.NoteRead(began_us, clock_.Now(), span.bytes());
+  volume.arm.NoteRead(span.first, span.bytes(), clock_.Now() - began_us);
   completions_->PushAll(std::move(results));
 }
 

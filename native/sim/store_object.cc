@@ -37,7 +37,7 @@ Napi::Function SimStoreObject::Define(Napi::Env env) {
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::Digests>>("digests"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::CountLive>>("countLive"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::BuildOrder>>("buildOrder"),
-                         InstanceMethod<&SimStoreObject::Forward<&StoreCalls::IndexNames>>("indexNames"),
+                         InstanceMethod<&SimStoreObject::Forward<&StoreCalls::SumParts>>("sumParts"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::ListNames>>("listNames"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::TallyNames>>("tallyNames"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::Range>>("range"),

@@ -37,9 +37,10 @@ class StoreImpl : public Store, private WriterObserver {
   Status ReadAll(std::span<const ReadOp> reads, ReadClass read_class) override;
   void LoadCache() override {
     index_.FitCache();
+    if (options_.is_replica()) scheduler_->IndexNames();
     scheduler_->LoadCache();
   }
-  uint64_t ListPlaces(uint64_t cursor, uint64_t until, size_t limit, uint8_t header_class,
+  uint64_t ListPlaces(uint64_t cursor, uint64_t until, size_t limit, uint8_t header_class, uint64_t least_lsn,
                       std::vector<uint64_t>* out) const override;
   void VisitHandles(std::span<const uint64_t> handles, KeyVisitor visit, void* context) const override;
   uint64_t ListUndecided(uint64_t cursor, size_t limit, std::vector<uint64_t>* out) const override;
@@ -62,7 +63,7 @@ class StoreImpl : public Store, private WriterObserver {
     return index_.IterateDue(cursor, until, limit, now, visit, context);
   }
   Status Digests(uint32_t first, std::span<uint64_t> out) const override;
-  bool IndexNames(size_t limit) override { return index_.IndexNames(limit); }
+  void SumParts(uint32_t bucket, const PartQuery& query, std::vector<uint64_t>* out) const override;
   void ListNames(const NameQuery& query, NamePage* out) const override { index_.ListNames(query, out); }
   bool TallyNames(std::string_view database, NameTally* out) const override { return index_.TallyNames(database, out); }
   bool BuildOrder(size_t limit) override { return index_.BuildOrder(limit); }

@@ -1,4 +1,5 @@
-// Walks over the index for bulk work: the places of records (D30), and the flag "chosen" of a replica's records (D32).
+// Walks over the index for bulk work: the places of records (D30), the flag "chosen" of a replica's records (D32), and
+// the sums of parts of buckets (D34).
 #include <algorithm>
 #include <string>
 #include <vector>
@@ -7,12 +8,13 @@
 
 namespace plogdb {
 
-uint64_t StoreImpl::ListPlaces(uint64_t cursor, uint64_t until, size_t limit, uint8_t header_class,
+uint64_t StoreImpl::ListPlaces(uint64_t cursor, uint64_t until, size_t limit, uint8_t header_class, uint64_t least_lsn,
                                std::vector<uint64_t>* out) const {
   uint64_t last = UINT64_MAX;
   return index_.Walk(cursor, until, limit, [&](const KeyEntry& entry) {
     if (entry.slots == 0) return true;
     const Slot& top = entry.slot[entry.slots - 1];
+    if (top.lsn < least_lsn) return true;
     const uint64_t handle = entry.hash >> kUnusedBits;
     if ((header_class == 0 || top.header[0] == header_class) && std::exchange(last, handle) != handle)
       out->insert(out->end(), {handle, top.place.block});
@@ -25,6 +27,29 @@ void StoreImpl::VisitHandles(std::span<const uint64_t> handles, KeyVisitor visit
     const uint64_t cursor = handle << kUnusedBits;
     (void)index_.Iterate(cursor, cursor + 1, 1, visit, context);
   }
+}
+
+// Unlike a digest, a sum also covers keys without any entry, and is the same in every namespace.
+void StoreImpl::SumParts(uint32_t bucket, const PartQuery& query, std::vector<uint64_t>* out) const {
+  PLOGDB_ASSERT(bucket < kDigestBuckets && query.bits <= kMaxPartBits, "D34");
+  const size_t parts = size_t{1} << query.bits;
+  out->resize(out->size() + parts);
+  const std::span<uint64_t> sums = std::span(*out).last(parts);
+  const uint64_t until = bucket + 1 == kDigestBuckets ? kIterationEnd : uint64_t{bucket + 1} << 48;
+  (void)index_.Walk(uint64_t{bucket} << 48, until, UINT64_MAX, [&](const KeyEntry& entry) {
+    const size_t prefix = NamespaceBytes(entry.key);
+    if ((prefix > 0) != query.in_namespace || entry.key[prefix] == kLocalPrefix) return true;
+    uint64_t& sum = sums[entry.hash >> (48 - query.bits) & (parts - 1)];
+    const Slot* newest = entry.Newest();
+    if (entry.corrupt() || (newest != nullptr && !HasVote(newest->header, newest->position, query.least_loss)))
+      sum |= 1;
+    if (newest == nullptr) return true;
+    const auto hash_of = [this](const Slot& slot) { return DigestRecordHash(slot, options_.digest_offset); };
+    const Slot& top = entry.slot[entry.slots - 1];
+    const Slot& slot = hash_of(top) != 0 ? top : entry.slot[0];
+    sum += DigestOfRecord(entry.hash << kNamespaceBits, slot.position, std::max<uint64_t>(hash_of(slot), 1)) << 1;
+    return true;
+  });
 }
 
 uint64_t StoreImpl::ListUndecided(uint64_t cursor, size_t limit, std::vector<uint64_t>* out) const {

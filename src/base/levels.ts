@@ -31,6 +31,8 @@ export const MOVES_LEVEL = 9;
 export const STANDING_VERSION = 10;
 /** The first protocol version with repair in the order of the disk (P37). */
 export const STREAM_VERSION = 12;
+/** The first protocol version that compares parts of buckets (P38), and streams only recent records. */
+export const PARTS_VERSION = 13;
 /**
  * The first protocol version whose nodes know databases. Older nodes mistake the keys of database 1 and above for
  * internal keys of the cluster.

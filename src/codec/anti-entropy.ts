@@ -122,6 +122,41 @@ export interface ValuesReply {
   readonly values: readonly (Uint8Array | null)[];
 }
 
+/** Asks for the sums of all 2^bits parts of these buckets (P38). */
+export interface SumsQuery {
+  readonly type: "sums-query";
+  readonly loss: number;
+  readonly query: number;
+  readonly bits: number;
+  /** Rising. */
+  readonly buckets: readonly number[];
+}
+
+/** `open` and `busy` are as in a list. */
+export interface SumsReply extends Pick<ListReply, "loss" | "query" | "open" | "busy"> {
+  readonly type: "sums";
+  /** Eight bytes for each part. */
+  readonly sums: Uint8Array;
+}
+
+/** Parts of buckets, by rising number (storage/parts.ts). */
+export interface Parts {
+  readonly bits: number;
+  readonly numbers: readonly number[];
+}
+
+/** Like ListQuery, for the keys of some parts. */
+export interface PartsQuery extends Pick<ListQuery, "loss" | "query" | "after">, Parts {
+  readonly type: "parts-query";
+}
+
+/** Precedes the first OrderQuery of a stream: a sample of the keys that the sender lacks. It has no answer. */
+export interface LackingSample {
+  readonly type: "sample";
+  readonly stream: number;
+  readonly keys: readonly Key[];
+}
+
 export type AntiEntropyMessage =
   | DigestsQuery
   | DigestsReply
@@ -131,10 +166,15 @@ export type AntiEntropyMessage =
   | OrderQuery
   | OrderReply
   | ValuesQuery
-  | ValuesReply;
+  | ValuesReply
+  | SumsQuery
+  | SumsReply
+  | PartsQuery
+  | LackingSample;
 
 const MAX_BUCKETS = 65_536;
 const MAX_NAMES = 4096;
+const MAX_PART_BITS = 16;
 export const DIGEST_BYTES = 8;
 const FLAG_VOTES = 1;
 const FLAG_CHOSEN = 2;
@@ -226,6 +266,19 @@ const sharedKey = checked<Key>(
   (key) => key.length > 0 && !key.startsWith(NODE_NAMESPACE),
 );
 
+/** Numbers that rise, each as its distance from the one before. */
+const rising: Format<readonly number[]> = {
+  write: (out, numbers) => {
+    out.varint(numbers.length);
+    for (const [at, number] of numbers.entries()) out.varint(number - (numbers[at - 1] ?? -1) - 1);
+  },
+  read: (reader) => {
+    let last = -1;
+    return DISTANCES.read(reader).map((distance) => (last += distance + 1));
+  },
+};
+const DISTANCES = checked(list(varint, MAX_NAMES), ({ length }) => length > 0);
+
 /** The order of the types and of their fields is part of the wire format: append only. */
 const FORMAT = messages<AntiEntropyMessage>({
   "digests-query": checked(
@@ -257,6 +310,22 @@ const FORMAT = messages<AntiEntropyMessage>({
   }),
   "values-query": record({ query: varint, records: list(record({ key: sharedKey, position: varint }), MAX_NAMES) }),
   values: record({ query: varint, values: list(optional(blob), MAX_NAMES) }),
+  "sums-query": checked(
+    record({ loss: varint, query: varint, bits: varint, buckets: rising }),
+    ({ bits, buckets }) => buckets.length * 2 ** bits <= MAX_BUCKETS && (buckets.at(-1) ?? 0) < MAX_BUCKETS,
+  ),
+  sums: record({
+    loss: varint,
+    query: varint,
+    open: flag,
+    busy: flag,
+    sums: { write: writeDigests, read: readDigests },
+  }),
+  "parts-query": checked(
+    record({ loss: varint, query: varint, after: u64, bits: varint, numbers: rising }),
+    ({ bits, numbers }) => bits <= MAX_PART_BITS && (numbers.at(-1) ?? 0) < MAX_BUCKETS * 2 ** bits,
+  ),
+  sample: record({ stream: varint, keys: list(sharedKey, MAX_NAMES) }),
 });
 
 export const encodeAntiEntropy = FORMAT.write;

@@ -131,7 +131,7 @@ const mergeShape = mapOf({
 const scrubShape = mapOf({ rate: sizeFrom(0, "rate: 4MiB").optional() });
 
 const repairShape = mapOf({
-  keys: countFrom(1, 10_000_000, "keys: 20000").optional(),
+  keys: countFrom(1, 10_000_000, "keys: 320000").optional(),
   rate: sizeFrom(64 * 1024, "rate: 64MiB").optional(),
   verifySeconds: countFrom(1, 30 * 86_400, "verifySeconds: 60").optional(),
 });

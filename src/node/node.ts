@@ -40,7 +40,6 @@ import { CallChannel } from "../router/call-channel.js";
 import { CompletedRead } from "../executor/transactions/reads.js";
 import type { Transactions } from "../executor/transactions/transactions.js";
 import type { StoreLimits } from "../mesh/store-limits.js";
-import { NameIndexing } from "./name-indexing.js";
 
 export interface ValueOptions {
   /** The largest value that clients may write, given the smallest extent of the cluster's stores. */
@@ -85,7 +84,6 @@ export class Node implements KeyService {
   readonly #remote: RemoteKeys;
   readonly #local = new LocalWrites();
   readonly #leaving: Once;
-  readonly #names: NameIndexing;
   #listener: ChangeListener | null = null;
   /** Another node is about to replace this one, so its clients' requests go to the other members already. */
   #isLeaving = false;
@@ -146,7 +144,6 @@ export class Node implements KeyService {
       this.#local.reroute(this.#remote, this.#isRerouted.bind(this));
       this.#remote.onLayout();
     });
-    this.#names = new NameIndexing(parts.store, parts.clock);
   }
 
   #newLevel(): ClusterLevels {
@@ -463,7 +460,6 @@ export class Node implements KeyService {
   }
 
   groupNames(group: number): GroupNames | null {
-    this.#names.hurry();
     return this.#replicas.get(group)?.groupNames(group) ?? null;
   }
 
@@ -475,7 +471,6 @@ export class Node implements KeyService {
   close(done: () => void): void {
     this.commits.resolutions.flush();
     this.#isClosing = true;
-    this.#names.close();
     this.#calls.close();
     this.#level.close();
     this.commits.close();

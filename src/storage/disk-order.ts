@@ -23,6 +23,7 @@ export class DiskOrder {
   readonly #store: Store;
   readonly #cursor: Cursor;
   readonly #headerClass: number;
+  readonly #leastLsn: number;
   readonly #zones = new Map<number, Zone>();
   /** The numbers of the remaining zones, falling. Null during the walk. */
   #numbers: number[] | null = null;
@@ -30,11 +31,12 @@ export class DiskOrder {
   #listed = 0;
   #visited = 0;
 
-  /** Covers the keys of `cursor`. With a class, most keys of other classes are left out. */
-  constructor(store: Store, cursor = store.beginIteration(), headerClass = 0) {
+  /** Covers the keys of `cursor`. With a class, most keys of other classes are left out. So are those below `leastLsn`. */
+  constructor(store: Store, cursor = store.beginIteration(), headerClass = 0, leastLsn = 0) {
     this.#store = store;
     this.#cursor = cursor;
     this.#headerClass = headerClass;
+    this.#leastLsn = leastLsn;
   }
 
   get done(): boolean {
@@ -62,7 +64,7 @@ export class DiskOrder {
   }
 
   #walk(): void {
-    const places = this.#store.bulk.listPlaces(this.#cursor, PLACES_PER_STEP, this.#headerClass);
+    const places = this.#store.bulk.listPlaces(this.#cursor, PLACES_PER_STEP, this.#headerClass, this.#leastLsn);
     for (let at = 0; at < places.length; at += 2) {
       const block = places[at + 1] ?? 0;
       this.#add(Math.floor(block / ZONE_BLOCKS), (block % ZONE_BLOCKS) * HANDLES + (places[at] ?? 0));

@@ -23,13 +23,11 @@ export interface StoredTally {
 }
 
 export interface NameAccess {
-  /** Adds about `limit` further keys to the index of names. True: it has all, and writes keep it current. */
-  indexNames(limit: number): boolean;
   /**
    * Up to about `limit` keys from a rank on. `prefix` names at least a database. `slots` has a byte for each slot, which
    * is 0 if its keys are not wanted.
    */
   listNames(prefix: string, from: number, limit: number, slots?: ArrayBuffer): StoredNames;
-  /** `database`: what its keys begin with. Null until the index is complete. */
+  /** `database`: what its keys begin with. Null until `loadCache` has indexed all names. */
   tallyNames(database: string): StoredTally | null;
 }

@@ -206,7 +206,11 @@ class NamespacedStore implements Store {
       listPlaces: bulk.listPlaces.bind(bulk),
       listUndecided: bulk.listUndecided.bind(bulk),
       markChosen: bulk.markChosen.bind(bulk),
-      indexNames: bulk.indexNames.bind(bulk),
+      sumParts: (buckets, bits, leastLoss) => {
+        const inStore = (bucket: number): number =>
+          this.#number * NAMESPACE_BUCKETS + Math.floor(bucket / BUCKETS_PER_BUCKET);
+        return bulk.sumParts(this.#hasPrefix ? buckets.map(inStore) : buckets, bits, leastLoss, this.#hasPrefix);
+      },
       listNames: (prefix, from, limit, slots) => bulk.listNames(this.#prefix + prefix, from, limit, slots),
       tallyNames: (database) => bulk.tallyNames(this.#prefix + database),
       visitHandles: (handles, visit) => bulk.visitHandles(handles, this.#visitorOf(visit)),

@@ -252,7 +252,7 @@ export interface StoreStats {
   readonly diskReads: number;
   /** Moving average of a write with its flush, in microseconds. */
   readonly flushUs: number;
-  /** Flushes or small reads take milliseconds, as on a mechanical disk. */
+  /** Small reads take milliseconds, as on a mechanical disk. */
   readonly rotates: boolean;
   readonly state: "open" | "failed" | "closed";
   readonly space: SpaceStats;
@@ -557,7 +557,7 @@ export type BulkValues = readonly (Uint8Array | null)[];
  * walks take a cursor of `Store.beginIteration`, and examine about `limit` keys.
  */
 export interface BulkAccess extends NameAccess {
-  /** Begins to fill the cache in the background. `stats().cache` shows the progress (D29). */
+  /** Begins to fill the cache and to index the names, in the background. `stats().cache` shows the progress (D29). */
   loadCache(): void;
   /**
    * Reads at least one record within the budget of background reads, and caches nothing (D31). It needs no `submit`.
@@ -566,11 +566,16 @@ export interface BulkAccess extends NameAccess {
   read(records: readonly RecordName[], done: (values: BulkValues) => void): void;
   /**
    * Two numbers for each key: a handle, and the block of its newest record. Keys can share a handle, which is listed
-   * once. A class other than 0 leaves out most keys of other classes (D30).
+   * once. A class other than 0 leaves out most keys of other classes. Records below `leastLsn` are left out (D30).
    */
-  listPlaces(cursor: Cursor, limit: number, headerClass: number): ArrayLike<number>;
+  listPlaces(cursor: Cursor, limit: number, headerClass: number, leastLsn: number): ArrayLike<number>;
   /** Visits the keys that have these handles now. */
   visitHandles(handles: readonly number[], visit: KeyVisitor): void;
+  /**
+   * Eight bytes for each of the 2^bits parts of these buckets (parts.ts). Parts with the same keys and newest entries have
+   * equal sums. The lowest bit is set if a key is damaged, or its header shows no vote since the loss `leastLoss` (D34).
+   */
+  sumParts(buckets: readonly number[], bits: number, leastLoss: number, inNamespace?: boolean): Uint8Array;
   /** The LSNs of newest records that have an entry without the flag "chosen", and those of damaged keys (D32). */
   listUndecided(cursor: Cursor, limit: number): Iterable<number>;
   /** Flags the newest records in these ranges of LSNs as chosen. No replica may use the store meanwhile (D32). */

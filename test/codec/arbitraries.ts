@@ -276,6 +276,8 @@ const bucket = fc.nat(65_535);
 
 const names = keys.map((all) => all.map(({ key }) => key));
 
+const rising = fc.uniqueArray(fc.nat(65_535), { minLength: 1, maxLength: 8 }).map((all) => all.sort((a, b) => a - b));
+
 export const ANTI_ENTROPY_MESSAGES = byType<AntiEntropyMessage>({
   "digests-query": fc
     .record({ loss: wide, first: bucket, count: fc.nat() })
@@ -293,6 +295,10 @@ export const ANTI_ENTROPY_MESSAGES = byType<AntiEntropyMessage>({
     records: keys.map((all) => all.map(({ key, top }) => ({ key, position: top }))),
   }),
   values: fc.record({ query: wide, values: fc.array(fc.option(fc.uint8Array())) }),
+  "sums-query": fc.record({ loss: wide, query: wide, bits: fc.nat(13), buckets: rising }),
+  sums: fc.record({ loss: wide, query: wide, open: fc.boolean(), busy: fc.boolean(), sums: digests }),
+  "parts-query": fc.record({ loss: wide, query: wide, after: u64, bits: fc.nat(16), numbers: rising }),
+  sample: fc.record({ stream: wide, keys: names }),
 });
 
 export const anyAntiEntropyMessage = fc.oneof(...Object.values(ANTI_ENTROPY_MESSAGES));

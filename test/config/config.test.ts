@@ -86,7 +86,7 @@ describe("a good file", () => {
         durability: "flush",
         ...defaultCache({ kind: "server", nodes: 3, workers: 1 }),
       },
-      repair: { keysPerSecond: 20_000, bytesPerSecond: 64 * 2 ** 20, verifySeconds: 60 },
+      repair: { keysPerSecond: 320_000, bytesPerSecond: 64 * 2 ** 20, verifySeconds: 60 },
       timeouts: { requestMs: 3000 },
       limits: { maxClients: 10_000, maxPending: 16_384, maxOutputBytes: 64 * 2 ** 20 },
       logLevel: "info",

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "read/arm.h"
 #include "test/fixture.h"
 #include "test/harness.h"
 
@@ -147,6 +148,23 @@ CASE("bulk reads and scrub together leave most of the disk's time to writes (D31
     return puts;
   };
   CHECK(puts_per_second(true) * 10 > puts_per_second(false) * 6);
+}
+
+CASE("most small reads at distant places decide whether a disk rotates (D30)") {
+  Arm arm(nullptr);  // the flushes of a writer do not count any more
+  uint32_t block = 0;
+  const auto read = [&](int count, uint32_t distance, uint64_t bytes, uint64_t used_us) {
+    for (int i = 0; i < count; ++i) arm.NoteRead(block += distance, bytes, used_us);
+  };
+  read(7, 1000, kBlockBytes, 100);
+  read(3, 1000, kBlockBytes, 500'000);
+  read(50, 1000, 1 << 20, 10'000);
+  CHECK(!arm.rotates());
+  read(50, 1000, kBlockBytes, 5000);
+  read(50, 1, kBlockBytes, 100);
+  CHECK(arm.rotates());
+  read(16, 1000, kBlockBytes, 100);
+  CHECK(!arm.rotates());
 }
 
 CASE("a cache without a given size leaves its memory to the keys, down to its least size (D15)") {

@@ -8,12 +8,12 @@ export interface RepairOptions {
 }
 
 export interface RepairTuning extends RepairOptions {
-  /** A store with more keys is repaired in the order of the disk (P37). Searches lower it, for their few keys. */
+  /** A store with more keys is repaired by streams and parts (P37, P38). Searches lower it, for their few keys. */
   readonly manyKeys?: number;
 }
 
 export const DEFAULT_REPAIR: RepairOptions = {
-  keysPerSecond: 20_000,
+  keysPerSecond: 320_000,
   bytesPerSecond: 64 * 2 ** 20,
   verifySeconds: 60,
 };

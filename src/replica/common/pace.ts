@@ -22,6 +22,10 @@ const REGAIN_PER_TICK = 1 / 10_000;
 const FIRST_SHARE = 1 / 16;
 /** Keys that are fetched together share their frames and their flush. */
 const PORTION_KEYS = 32;
+/** Keys that are written in bulk cost so much less than those that are fetched one by one. */
+const BULK_PER_SINGLE = 16;
+/** A limit up to this rate applies to both alike. */
+const SINGLES_PER_SECOND = 20_000;
 /** Listing a key costs less than fetching it. A low limit for fetching does not slow down the search for differences. */
 const LISTED_PER_FETCHED = 4;
 const LEAST_LISTED_PER_SECOND = 80_000;
@@ -69,14 +73,18 @@ export class Pace {
   readonly #bytes: Bucket;
   readonly #listed: Bucket;
   readonly #leastShare: number;
+  /** At the full rate, so many keys in bulk count as one. */
+  readonly #bulkGain: number;
   #tick: number;
   #share = 1;
   #slowedTick = 0;
 
   constructor({ keysPerSecond, bytesPerSecond }: PaceOptions, tick: number, leastShare = LEAST_SHARE) {
     this.#leastShare = leastShare;
-    this.#listed = new Bucket(Math.max(LEAST_LISTED_PER_SECOND, LISTED_PER_FETCHED * keysPerSecond));
-    this.#keys = new Bucket(keysPerSecond);
+    const singles = Math.min(keysPerSecond, Math.max(SINGLES_PER_SECOND, keysPerSecond / BULK_PER_SINGLE));
+    this.#bulkGain = keysPerSecond / singles;
+    this.#listed = new Bucket(Math.max(LEAST_LISTED_PER_SECOND, LISTED_PER_FETCHED * singles));
+    this.#keys = new Bucket(singles);
     this.#bytes = new Bucket(bytesPerSecond);
     this.#tick = tick;
   }
@@ -129,6 +137,20 @@ export class Pace {
 
   takeKey(): void {
     this.#keys.take(1);
+  }
+
+  /** How many keys may be written in bulk now. */
+  get bulkKeys(): number {
+    return this.mayTake ? Math.floor(this.#keys.level * this.#gain()) : 0;
+  }
+
+  takeBulk(keys: number): void {
+    this.#keys.take(keys / this.#gain());
+  }
+
+  /** Bulk work can take a whole core, so it yields more while clients wait. */
+  #gain(): number {
+    return Math.max(1, this.#bulkGain * Math.sqrt(this.#share));
   }
 
   takeBytes(bytes: number): void {

@@ -1,7 +1,8 @@
 /**
- * The gate decides whether an input reaches its key instance, waits, or belongs to another group. Two things close it: a
- * collection holds or freezes a hash range (F3, F4), and slots move (M5). A request waits until its deadline. A message
- * that waits is like one that the network has delayed, and may be dropped: its sender repeats it.
+ * The gate decides whether an input reaches its key instance, waits, or belongs to another group. Three things close it: a
+ * collection holds or freezes a hash range (F3, F4), slots move (M5), and a stream stores a key (P37). A request waits
+ * until its deadline. A message that waits is like one that the network has delayed, and may be dropped: its sender
+ * repeats it.
  */
 import type { Key } from "../../base/key.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
@@ -22,8 +23,8 @@ interface Waiting extends WaitingInput {
   readonly sinceTick: number;
 }
 
-/** Inputs wait for a hash range, named by its number, or for a change of the slots. */
-type Reason = number | "slots" | "early";
+/** Inputs wait for a hash range, named by its number, for a change of the slots, or for the first record of their key. */
+type Reason = number | "slots" | "early" | "new";
 
 /** A message is dropped if this many inputs wait for the same reason. */
 export const MAX_WAITING = 1024;
@@ -38,6 +39,7 @@ interface GateParts {
   readonly slots: Pick<OpenSlots, "stateOf" | "isOpen">;
   readonly ranges: Pick<HashRanges, "pauseOf">;
   readonly context: Pick<Context, "tick">;
+  readonly newKeys?: { has(key: Key): boolean };
   readonly sendElsewhere: (request: WaitingInput) => void;
 }
 
@@ -52,6 +54,10 @@ export class Gate {
 
   /** True if the input must not reach a key instance now. `range` is unknown until the key's records are loaded. */
   stops(key: Key, input: Input, range: number | undefined): boolean {
+    if (this.#parts.newKeys?.has(key) === true) {
+      if (input.type === "write" || input.type === "read" || input.type === "message") this.#add("new", key, input);
+      return true;
+    }
     const state = this.#parts.slots.stateOf(key);
     if (state === OPEN || (state === HOLDS && input.type !== "write")) {
       return range !== undefined && this.stopsInRange(key, input, range);
@@ -84,7 +90,7 @@ export class Gate {
   }
 
   /** Removes and returns the inputs that are worth another try. Some may have to wait once more. */
-  release(reason: number | "slots"): WaitingInput[] {
+  release(reason: number | "slots" | "new"): WaitingInput[] {
     const early = reason === "slots" ? this.#take("early", ({ key }) => this.#parts.slots.isOpen(key)) : [];
     return [...early, ...this.#take(reason)];
   }

@@ -4,11 +4,14 @@
  * batch-delay.ts decides whether a batch stays open for further turns.
  */
 import { EXPIRY_LEVEL } from "../../base/levels.js";
+import { isDataKey, type Key } from "../../base/key.js";
 import { expiryTimeOf, encodeHeader, RECORD_HEADER_BYTES, recordValue } from "../../codec/record.js";
-import { NO_BALLOT } from "../../paxos/ballot.js";
+import { type Ballot, NO_BALLOT } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
 import type { Effects, RecordWrite } from "../../paxos/effects.js";
-import { countsAsLive, type KeyInstance, votingRightsOf } from "../../paxos/key-instance.js";
+import { type Entry, isLikelyLive } from "../../paxos/entry.js";
+import type { VotingRights } from "../../paxos/plog.js";
+import { votingRightsOf } from "../../paxos/key-instance.js";
 import { newestRecord } from "../../storage/loaded-key.js";
 import type { LoadedKey, Store } from "../../storage/store.js";
 import type { FlightRecord } from "../fast/output.js";
@@ -34,7 +37,7 @@ export class RecordWriter {
   readonly #loaded: LoadedKey[] = [];
   readonly maxBatchBytes: number;
   /**
-   * One object that all header updates reuse. V8 would convert each new object to another hidden class, because
+   * One object that all chosen records reuse. V8 would convert each new object to another hidden class, because
    * `baseHash` is a floating-point number in other records.
    */
   readonly #chosen: Writable<RecordWrite> = {
@@ -100,7 +103,8 @@ export class RecordWriter {
     }
     if (updateHeaderAt > 0) {
       // If this step also writes the record itself, the store does not hold it yet and ignores this header.
-      const record = this.#chosenRecord(open.instance);
+      const { chosen, chosenBallot } = open.instance.plog;
+      const record = this.#chosenRecord(key, chosen, chosenBallot, votingRightsOf(open.instance));
       encodeHeader(record, this.#header, this.#namesExpiry(open), key);
       store.updateHeader(key, record.position, record.position, this.#header); // the entry is chosen: no older one is needed
     }
@@ -127,10 +131,20 @@ export class RecordWriter {
     this.#held.addFlight(record);
   }
 
-  /** The record that holds the chosen entry, with the header that now applies to it in memory (P13). */
-  #chosenRecord(instance: KeyInstance): RecordWrite {
-    const { chosen, chosenBallot } = instance.plog;
-    const { learner, votesFrom, loss } = votingRightsOf(instance);
+  /** Puts the first record of a key without an instance into the batch. */
+  writeChosen(key: Key, entry: Entry, rights: VotingRights): void {
+    encodeHeader(this.#chosenRecord(key, entry, NO_BALLOT, rights), this.#header, this.#writesExpiry(), key);
+    this.#store.put(key, entry.position, entry.position, this.#header, entry.bytes);
+    this.#batchBytes += key.length + RECORD_HEADER_BYTES + entry.bytes.length;
+  }
+
+  /** The record that holds the chosen entry (P13). It is valid until the next call. */
+  #chosenRecord(
+    key: Key,
+    chosen: Entry,
+    chosenBallot: Ballot,
+    { learner, votesFrom, loss }: VotingRights,
+  ): RecordWrite {
     const record = this.#chosen;
     record.position = record.floor = chosen.position;
     record.accepted = chosenBallot;
@@ -138,7 +152,7 @@ export class RecordWriter {
     record.learner = learner;
     record.votesFrom = votesFrom;
     record.loss = loss;
-    record.live = countsAsLive(instance, chosen);
+    record.live = isDataKey(key) && isLikelyLive(chosen);
     record.expiryMs = chosen.expiryMs;
     return record;
   }

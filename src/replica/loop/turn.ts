@@ -39,6 +39,7 @@ import { HeldMessages } from "./held-messages.js";
 import { type OpenInstance, InstanceTable, isForCurrentInstance } from "./instance-table.js";
 import { PinnedKeys } from "./pinned-keys.js";
 import { removeMessagesFrom, Loader } from "./loader.js";
+import { type ChosenKey, NewKeys } from "./new-keys.js";
 import { Pauses } from "./pauses.js";
 import { RecordWriter } from "./record-writer.js";
 import { isOutline } from "../../paxos/outline.js";
@@ -97,6 +98,7 @@ export class TurnLoop {
   readonly #instances = new InstanceTable();
   readonly #loader: Loader;
   readonly #outlines: OutlineReads;
+  readonly #newKeys: NewKeys;
   readonly #held = new HeldMessages();
   readonly #delay: BatchDelay;
   readonly #effects = new Effects();
@@ -146,14 +148,21 @@ export class TurnLoop {
     const [instances, loader, wheel] = [this.#instances, this.#loader, this.#wheel];
     const slots = (this.slots = new OpenSlots(host.slotNotes));
     const { ranges, context } = host;
+    const newKeys = (this.#newKeys = new NewKeys({
+      ...{ context, store: host.store, ranges, slots, records: this.#records, held: this.#held },
+      isInUse: (key) => this.hasInstance(key) || loader.has(key),
+      onChange: this.#reportChange.bind(this),
+      onRestored: (keys) => (host.counters.restored += keys),
+    }));
     this.gate = new Gate({
+      newKeys,
       slots,
       ranges,
       context,
       sendElsewhere: (one) => this.pauses.refuse([one.input], "elsewhere"),
     });
     this.pinned = new PinnedKeys(instances, host.store);
-    this.pauses = new Pauses({ instances, loader, wheel, reply: this.#reply.bind(this), turns: this });
+    this.pauses = new Pauses({ instances, loader, newKeys, wheel, reply: this.#reply.bind(this), turns: this });
     const onUnreadable = this.pauses.reopenDamaged.bind(this.pauses);
     this.#outlines = new OutlineReads({ instances, loader, enqueue: this.enqueue.bind(this), onUnreadable });
     this.#fast = instances.flights = host.fastPath && context.replicas === 3 ? this.#newFastPath() : null;
@@ -180,7 +189,7 @@ export class TurnLoop {
         if (isNew && slots.isOn) slots.onRecorded(record.flight.key, record.flight.lastToken);
         this.#records.submitIfLarge();
       },
-      isTaken: (key) => this.#instances.peek(key) !== undefined || this.#loader.has(key),
+      isTaken: (key) => this.#instances.peek(key) !== undefined || this.#loader.has(key) || this.#newKeys.has(key),
       adopt: (instance, { range, lastToken, wakeTick }) => {
         const open = this.#instances.add(instance, range);
         if (lastToken === this.nextToken) this.#held.addInstance(open, instance.writes);
@@ -277,8 +286,15 @@ export class TurnLoop {
     this.#schedule();
   }
 
-  /** Queues inputs that the gate has held back for a hash range, or for slots. */
-  resume(reason: number | "slots"): void {
+  /** Stores the entries of keys of which this replica has nothing, and returns the others. */
+  putNew<Item extends ChosenKey>(items: readonly Item[]): readonly Item[] {
+    if (this.#stopped) return [];
+    this.schedule();
+    return this.#newKeys.put(items);
+  }
+
+  /** Queues inputs that the gate has held back for a hash range, for slots or for new keys. */
+  resume(reason: number | "slots" | "new"): void {
     const inputs = this.gate.release(reason);
     for (const { key, input } of inputs) this.enqueue(key, input);
     this.#hasResumed ||= inputs.some(({ input }) => input.type === "write");
@@ -409,6 +425,7 @@ export class TurnLoop {
       this.#host.onBatchFailed(status);
       return; // the messages that wait for it must never leave (P2)
     }
+    if (this.#newKeys.onDurable(token)) this.resume("new");
     for (const record of batch.flights) this.#fast?.onDurable(record);
     for (let i = 0; i < batch.instances.length; i++) {
       const open = batch.instances[i];

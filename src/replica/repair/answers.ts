@@ -10,10 +10,13 @@ import type {
   KeyState,
   ListQuery,
   ListReply,
+  Parts,
+  PartsQuery,
   StatesQuery,
 } from "../../codec/anti-entropy.js";
 import { type HeldState, heldState, type LoadContext } from "../../codec/key-records.js";
 import { emptyLoadedKey, loadKey, newestRecord } from "../../storage/loaded-key.js";
+import { type Span, spanOfPart } from "../../storage/parts.js";
 import type { KeyVisitor, LoadedKey, Store } from "../../storage/store.js";
 import type { OpenSlots } from "../gate/open-slots.js";
 import type { HashRanges } from "../gate/ranges.js";
@@ -52,7 +55,7 @@ export function answerList(
   context: LoadContext,
   ranges: HashRanges,
   slots: OpenSlots,
-  query: ListQuery | StatesQuery,
+  query: ListQuery | PartsQuery | StatesQuery,
   busy: boolean,
 ): ListReply {
   const keys: KeyState[] = [];
@@ -67,13 +70,20 @@ export function answerList(
   let next = 0n;
   if (query.type === "states-query") visitKeys(store, query.keys, add);
   else {
-    const from = query.after === 0n ? store.placeOfBucket(query.first) : query.after;
-    const cursor = store.beginIteration(from, store.placeOfBucket(query.end));
-    while (!cursor.done && keys.length < PAGE_KEYS && bytes < PAGE_BYTES) store.iterate(cursor, KEYS_PER_STEP, add);
-    if (!cursor.done) next = cursor.position;
+    for (const [from, until] of spansOf(store, query)) {
+      if (until <= query.after || next !== 0n) continue;
+      const cursor = store.beginIteration(from > query.after ? from : query.after, until);
+      while (!cursor.done && keys.length < PAGE_KEYS && bytes < PAGE_BYTES) store.iterate(cursor, KEYS_PER_STEP, add);
+      if (!cursor.done) next = cursor.position;
+    }
   }
   const open = context.lossOpen;
   return { type: "list", loss: query.loss, query: query.query, keys: withDamage(store, keys), open, busy, next };
+}
+
+export function spansOf(store: Store, keys: Parts | Pick<ListQuery, "first" | "end">): Span[] {
+  if ("bits" in keys) return keys.numbers.map((part) => spanOfPart(store, part, keys.bits));
+  return [[store.placeOfBucket(keys.first), store.placeOfBucket(keys.end)]];
 }
 
 const loaded: LoadedKey[] = [];

@@ -5,6 +5,7 @@
  */
 import { DIGEST_BYTES, type DigestsReply, type ListReply, type AntiEntropyMessage } from "../../codec/anti-entropy.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
+import { majorityOf } from "../../paxos/quorum.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
 import type { RepairTuning } from "../common/options.js";
 import { digestBytes, keepClusterMap } from "./answers.js";
@@ -13,6 +14,7 @@ import { type BucketRange, distinctPeers, pickDifferences, rangesOf, SlowStart }
 import { Findings, needsDecision, noFindings, type PassFindings } from "./findings.js";
 import type { AntiEntropyHost } from "./host.js";
 import { LearnerSearch } from "./learner-search.js";
+import { Narrowing } from "./narrowing.js";
 import { RangeJob, type RangeOptions } from "./range-job.js";
 import { Responder } from "./responder.js";
 import { Settler } from "./settler.js";
@@ -39,6 +41,7 @@ const BUSY_INTERVAL_TICKS = 250;
 const FEW_SEEKS_SHARE = 1 / 32;
 /** Listing this many keys takes about as long as a seek. */
 const LISTED_PER_SEEK = 1000;
+const WHOLE_KEYS_SHARE = 1 / 16;
 /** Streams before a pass must complete. So passes also end while the replica keeps falling behind. */
 const MAX_STREAMS = 3;
 
@@ -57,7 +60,7 @@ export interface AntiEntropyStats {
   readonly found: Readonly<PassFindings>;
   /** Ticks since the last pass ended; -1 = none has ended. */
   readonly sinceTicks: number;
-  /** A pass has begun and ended since this replica last reached a majority again. */
+  /** A pass without gaps has begun and ended since this replica last reached a majority again. */
   readonly hasCompared: boolean;
 }
 
@@ -81,11 +84,17 @@ interface Pass {
   search: LearnerSearch | null;
   /** Ranges of the chunk without a job; null while they are not known yet. */
   ranges: BucketRange[] | null;
+  /** Takes the place of the ranges in a large store. */
+  narrowing: Narrowing | null;
+  /** The end of the last range that got a job. */
+  reached: number;
   /** Null for a pass that restores keys, because the group has less redundancy until that pass ends. */
   readonly slowStart: SlowStart | null;
   unrestored: number;
   needsLoss: boolean;
   isComplete: boolean;
+  /** Some keys were not compared with a majority, or an entry has not arrived. So a write may still be missing. */
+  hasGap: boolean;
   /** If a peer has returned during this pass, the next pass is due at this tick. */
   followedAt: number;
   /** State of the slots at the beginning (OpenSlots.changes). */
@@ -122,7 +131,7 @@ export class AntiEntropy {
   #pacedBytes = 0;
   #found: PassFindings = noFindings();
   #endedTick = -1;
-  /** Start tick of the last completed pass. */
+  /** Start tick of the last completed pass without gaps. */
   #comparedTick = -1;
   #waiting: ((found: Readonly<PassFindings>) => void)[] = [];
 
@@ -214,6 +223,8 @@ export class AntiEntropy {
     this.#responder.onGone(peer);
     this.#stream?.onGone(peer);
     for (const job of this.#jobs) job.onGone(peer);
+    this.#pass?.narrowing?.onGone(peer);
+    this.#pass?.digests.delete(peer);
     this.#contact.lose(peer, this.#host.context.tick);
   }
 
@@ -224,6 +235,10 @@ export class AntiEntropy {
         return;
       case "list":
         this.#onList(peer, message);
+        return;
+      case "sums":
+        if (message.busy) this.#host.pace.slowDown();
+        this.#pass?.narrowing?.onSums(peer, message);
         return;
       case "order":
         this.#stream?.onOrder(peer, message);
@@ -340,10 +355,13 @@ export class AntiEntropy {
       askedTick: 0,
       search: null,
       ranges: null,
+      narrowing: null,
+      reached: 0,
       slowStart: includesLearners ? null : new SlowStart(context.tick),
       unrestored: 0,
       needsLoss: false,
       isComplete: true,
+      hasGap: false,
       followedAt: Number.MAX_SAFE_INTEGER,
       slots: slots.changes,
     };
@@ -356,7 +374,7 @@ export class AntiEntropy {
     pass.chunk = pass.chunkEnd;
     pass.chunkEnd = isSmall ? DIGEST_BUCKETS : Math.min(DIGEST_BUCKETS, pass.chunk + CHUNK_BUCKETS);
     pass.search = null;
-    pass.ranges = null;
+    pass.ranges = pass.narrowing = null;
     pass.digests.clear();
     pass.asked.clear();
     pass.askedTick = context.tick;
@@ -394,14 +412,39 @@ export class AntiEntropy {
       pass.search = new LearnerSearch(store, context, pass.chunk, picked, keys / DIGEST_BUCKETS);
       return;
     }
-    pass.ranges = rangesOf(picked, pass.chunk, this.#mostKeys);
+    this.#plan(pass, picked);
+  }
+
+  /** A small store is listed at once. A large one first finds the parts of the buckets that differ (P38). */
+  #plan(pass: Pass, picked: Uint8Array): void {
+    const host = this.#host;
+    const peers = this.#readyPeers();
+    pass.hasGap ||= !this.#hasWitnesses(pass);
+    if (this.#mostKeys <= this.#manyKeys || peers.length === 0 || !peers.every((peer) => host.knowsParts(peer))) {
+      pass.ranges = rangesOf(picked, pass.chunk, this.#mostKeys);
+      return;
+    }
+    const newQuery = (): number => ++this.#query;
+    pass.ranges = [];
+    pass.narrowing = new Narrowing(host, { picked, first: pass.chunk, storeKeys: this.#mostKeys, peers, newQuery });
+    pass.isPoll &&= this.#isPoll(peers);
+  }
+
+  /** Each acknowledged write is at this replica, or at a peer that has sent its digests and has not lost its disk. */
+  #hasWitnesses({ digests }: Pass): boolean {
+    return [...digests.values()].filter(({ open }) => !open).length + 1 >= majorityOf(this.#host.context.replicas);
+  }
+
+  /** Only the answers of all peers, after all have confirmed the loss, restore keys (P31). */
+  #isPoll(peers: readonly ReplicaId[]): boolean {
+    return peers.length === this.#peers.length && this.#host.isFenced();
   }
 
   #advance(pass: Pass): void {
     const { context, pace } = this.#host;
     if (pass.search !== null) {
       if (!pass.search.step()) return;
-      pass.ranges = rangesOf(pass.search.picked, pass.chunk, this.#mostKeys);
+      this.#plan(pass, pass.search.picked);
       pass.search = null;
     }
     if (pass.ranges === null) {
@@ -412,30 +455,37 @@ export class AntiEntropy {
       else this.#divide(pass);
       return;
     }
+    const { ranges, narrowing, slowStart } = pass;
     while (this.#jobs.length < MAX_JOBS && pace.mayList && this.#backlog() < MAX_BACKLOG) {
-      const range = pass.ranges[0];
-      if (range === undefined || pass.slowStart?.take(range.keys, context.tick) === false) break;
-      pass.ranges.shift();
+      const range = slowStart?.mayList(context.tick) === false ? null : (ranges.shift() ?? narrowing?.takeRange());
+      if (range === undefined || range === null) break;
+      slowStart?.take(range.keys, context.tick);
       pace.takeListed(range.keys);
       this.#startJob(pass, range);
     }
+    narrowing?.step();
     this.#collectFinished(pass);
-    if (this.#jobs.length > 0 || pass.ranges.length > 0) return;
+    if (this.#jobs.length > 0 || ranges.length > 0 || narrowing?.isOver === false) return;
+    pass.isComplete &&= narrowing?.isComplete !== false;
+    pass.hasGap ||= narrowing?.isComplete === false;
     if (pass.chunkEnd < DIGEST_BUCKETS) this.#nextChunk(pass);
     else this.#endPass(true);
   }
 
-  #startJob(pass: Pass, { first, end }: BucketRange): void {
+  #startJob(pass: Pass, range: BucketRange): void {
+    const host = this.#host;
     let peers = this.#readyPeers();
-    if (!pass.includesLearners) peers = distinctPeers(peers, pass.digests, { first, end }, this.#host.context.random);
-    this.#jobs.push(this.#newJob({ first, end, peers, isPoll: pass.isPoll }, pass.findings));
+    if (range.parts !== undefined) peers = peers.filter((peer) => host.knowsParts(peer));
+    if (!pass.includesLearners) peers = distinctPeers(peers, pass.digests, range, host.context.random);
+    pass.hasGap ||= !this.#hasWitnesses(pass);
+    pass.reached = range.end;
+    this.#jobs.push(this.#newJob({ ...range, peers, isPoll: pass.isPoll }, pass.findings));
   }
 
-  #newJob(options: Omit<RangeOptions, "query" | "acceptsLoss">, findings: Findings): RangeJob {
-    // Only a job that asks all peers, after all have confirmed the loss, restores keys (P31).
-    const isPoll = options.isPoll && options.peers.length === this.#peers.length && this.#host.isFenced();
-    const { acceptsLoss } = this;
-    return new RangeJob(this.#host, { ...options, query: ++this.#query, isPoll, acceptsLoss }, findings);
+  #newJob(options: Omit<RangeOptions, "query" | "acceptsLoss" | "isBehind">, findings: Findings): RangeJob {
+    const isPoll = options.isPoll && this.#isPoll(options.peers);
+    const [acceptsLoss, isBehind] = [this.acceptsLoss, !this.hasCompared];
+    return new RangeJob(this.#host, { ...options, query: ++this.#query, isPoll, acceptsLoss, isBehind }, findings);
   }
 
   #readyPeers(): ReplicaId[] {
@@ -443,14 +493,14 @@ export class AntiEntropy {
   }
 
   /** True if listing all keys costs less than a seek for each key that this pass will find lacking. */
-  #lacksMany({ findings, ranges, chunk }: Pass): boolean {
+  #lacksMany({ findings, ranges, chunk, reached }: Pass): boolean {
     if (this.#streamsLeft === 0 || this.#mostKeys <= this.#manyKeys || ranges === null) return false;
-    const listed = (this.#mostKeys * (ranges[0]?.first ?? chunk + CHUNK_BUCKETS)) / DIGEST_BUCKETS;
+    const listed = (this.#mostKeys * Math.max(chunk, reached)) / DIGEST_BUCKETS;
     return findings.lacking > Math.max(this.#manyKeys * FEW_SEEKS_SHARE, listed / LISTED_PER_SEEK);
   }
 
   /** A stream takes the place of the pass, which begins anew afterwards (P37). */
-  #beginStream({ includesLearners, digests }: Pass): void {
+  #beginStream({ includesLearners, digests, findings }: Pass): void {
     const host = this.#host;
     const ready = this.#readyPeers();
     const able = ready.filter((peer) => host.knowsStreams(peer));
@@ -462,13 +512,19 @@ export class AntiEntropy {
     this.#streamsLeft--;
     this.#stream = new Stream(host, {
       sources,
-      isOptional: !includesLearners && this.#mostKeys > SMALL_KEYS,
+      isOptional: !includesLearners && this.#mostKeys > SMALL_KEYS && !this.#lacksWholeKeys(),
+      sample: includesLearners ? [] : findings.sample,
       newQuery: () => ++this.#query,
       compare: (names, source) => {
         const peers = includesLearners ? this.#readyPeers().filter((peer) => host.knowsStreams(peer)) : [source];
         return this.#newJob({ first: 0, end: DIGEST_BUCKETS, names, peers, isPoll: includesLearners }, this.#streamed);
       },
     });
+  }
+
+  /** A stream stores keys without any record in bulk, which pays even if the source needs no seeks. */
+  #lacksWholeKeys(): boolean {
+    return this.#host.store.stats().keys + SMALL_KEYS < this.#mostKeys * (1 - WHOLE_KEYS_SHARE);
   }
 
   #driveStream(stream: Stream): void {
@@ -488,6 +544,7 @@ export class AntiEntropy {
       pass.mayBeLast &&= !job.awaitsVotes;
       pass.needsLoss ||= job.needsLoss;
       pass.isComplete &&= job.isComplete;
+      pass.hasGap ||= job.hasGap;
       pass.isPoll &&= job.isPoll;
     }
   }
@@ -504,7 +561,7 @@ export class AntiEntropy {
     }
     this.#passes++;
     this.#endedTick = context.tick;
-    this.#comparedTick = pass.startedTick;
+    if (!pass.hasGap) this.#comparedTick = pass.startedTick;
     const { values } = pass.findings;
     values.behind += this.#streamed.values.behind;
     this.#streamed = new Findings();
@@ -513,7 +570,7 @@ export class AntiEntropy {
     values.learners = pass.unrestored;
     this.#found = values;
     if (pass.includesLearners) this.#afterLearners(pass);
-    const isDone = !this.#mayHaveLearners && !context.lossOpen;
+    const isDone = !this.#mayHaveLearners && !context.lossOpen && (this.hasCompared || !pass.hasGap);
     const jittered = this.#verifyTicks + context.random.below(1 + (this.#verifyTicks >> 3));
     const pause = isDone ? jittered : Math.min(this.#retryTicks, jittered);
     this.#retryTicks = isDone ? RETRY_TICKS : this.#retryTicks * 2;

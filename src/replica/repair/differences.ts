@@ -1,11 +1,11 @@
 /** Finds the buckets whose digests differ, and hands them out as ranges that are compared key by key (P28). */
 import type { Random } from "../../base/random.js";
-import { DIGEST_BYTES, type DigestsReply } from "../../codec/anti-entropy.js";
+import { DIGEST_BYTES, type DigestsReply, type Parts } from "../../codec/anti-entropy.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
 
 /** Approximate number of keys per range. The event loop does nothing else while it lists or compares one range. */
-const RANGE_KEYS = 250;
+export const RANGE_KEYS = 250;
 /**
  * A pass begins with this many keys per second, and the rate doubles every DOUBLING_TICKS. Under load almost every
  * range has a key in flight. Without a slow start, a small store would be listed in one burst, by code that V8 has not
@@ -20,6 +20,8 @@ export interface BucketRange {
   readonly end: number;
   /** Estimated number of keys in the range. */
   readonly keys: number;
+  /** Only these parts of the buckets. */
+  readonly parts?: Parts;
 }
 
 /** Marks the buckets whose digests differ. Usually none does, and one comparison of bytes shows it. */
@@ -80,11 +82,12 @@ export class SlowStart {
     this.#startedTick = this.#freeTick = tick;
   }
 
-  /** Returns true if a range with this many keys may be listed now, and then counts the keys. */
-  take(keys: number, tick: number): boolean {
-    if (this.#freeTick >= tick + 1) return false;
+  mayList(tick: number): boolean {
+    return this.#freeTick < tick + 1;
+  }
+
+  take(keys: number, tick: number): void {
     const keysPerSecond = FIRST_KEYS_PER_SECOND * 2 ** ((tick - this.#startedTick) / DOUBLING_TICKS);
     this.#freeTick = Math.max(this.#freeTick, tick) + (1000 * keys) / keysPerSecond;
-    return true;
   }
 }

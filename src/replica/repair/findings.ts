@@ -1,4 +1,5 @@
 /** The findings of one pass of anti-entropy, for operators. */
+import type { Key } from "../../base/key.js";
 import type { Action } from "./compare.js";
 
 export interface PassFindings {
@@ -47,19 +48,24 @@ export function needsDecision({ lostTwice, lostDisks }: Readonly<PassFindings>):
   return lostTwice > 0 || lostDisks > 0;
 }
 
+const SAMPLE_KEYS = 64;
+
 export class Findings {
   readonly values = noFindings();
   /** Keys whose repair needs an entry from some disk. */
   lacking = 0;
+  /** The first of them. A pass follows the hashes, so they are a random sample. */
+  readonly sample: Key[] = [];
 
   countLostDisks(disks: number): void {
     this.values.lostDisks = Math.max(this.values.lostDisks, disks);
   }
 
-  count(actions: readonly Action[]): void {
+  count(steps: readonly { readonly key: Key; readonly action: Action }[]): void {
     const { values } = this;
-    for (const { kind } of actions) {
-      if (kind === "fetch" || kind === "restore") this.lacking++;
+    for (const { key, action } of steps) {
+      const { kind } = action;
+      if ((kind === "fetch" || kind === "restore") && this.lacking++ < SAMPLE_KEYS) this.sample.push(key);
       if (kind === "fetch") values.behind++;
       else if (kind === "diverged") values.diverged++;
       else if (kind === "open-instance" || kind === "recover") values.undecided++;

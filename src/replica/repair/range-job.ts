@@ -4,11 +4,11 @@
  * a job compares named keys once, and only reports what is lacking (P37).
  */
 import { type Key, isReplicated } from "../../base/key.js";
-import type { KeyState, ListReply } from "../../codec/anti-entropy.js";
+import type { AntiEntropyMessage, KeyState, ListReply, Parts } from "../../codec/anti-entropy.js";
 import { heldState } from "../../codec/key-records.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { NOT_POLLED } from "../../paxos/restore.js";
-import { damagedKeys, visitKeys } from "./answers.js";
+import { damagedKeys, spansOf, visitKeys } from "./answers.js";
 import { type Action, compare, type OwnState, type PeerState } from "./compare.js";
 import type { Findings } from "./findings.js";
 import type { AntiEntropyHost } from "./host.js";
@@ -31,6 +31,8 @@ interface Listed {
 interface Step {
   readonly key: Key;
   readonly action: Action;
+  /** A peer with all its state holds a newer entry. */
+  readonly isMissed: boolean;
 }
 
 /** An entry that the peer `from` has listed as chosen. */
@@ -48,6 +50,10 @@ export interface RangeOptions {
   readonly end: number;
   /** Only these keys of the range. */
   readonly names?: readonly Key[];
+  /** Only these parts of the range. */
+  readonly parts?: Parts;
+  /** The replica is catching up, so it also waits for missed entries of keys in flight. */
+  readonly isBehind: boolean;
   readonly query: number;
   readonly peers: readonly ReplicaId[];
   /** All peers are asked, and all have confirmed the last loss (P31). */
@@ -72,6 +78,7 @@ export class RangeJob {
   #keys: ReadonlySet<Key> | null = null;
   #unrestored = 0;
   #isComplete = true;
+  #hasGap = false;
   #needsLoss = false;
   #awaitsVotes = false;
   /** The result of a job with names. */
@@ -98,6 +105,11 @@ export class RangeJob {
   /** All lists were complete, and no key was left for lack of time. */
   get isComplete(): boolean {
     return this.#isComplete;
+  }
+
+  /** This replica may still lack an entry that a peer knew as chosen when the job began. */
+  get hasGap(): boolean {
+    return this.#hasGap;
   }
 
   /** The job waits until no hash range is frozen here (F15). */
@@ -130,15 +142,15 @@ export class RangeJob {
   }
 
   #ask(list: Listed, after: bigint): void {
-    const { first, end, query, names } = this.#options;
+    if (!this.#host.send(list.replica, this.#queryAfter(after))) this.#giveUp();
+  }
+
+  #queryAfter(after: bigint): AntiEntropyMessage {
+    const { first, end, query, names, parts } = this.#options;
     const loss = this.#loss;
-    const sent = this.#host.send(
-      list.replica,
-      names === undefined
-        ? { type: "list-query", loss, query, first, end, after }
-        : { type: "states-query", loss, query, keys: names },
-    );
-    if (!sent) this.#giveUp();
+    if (names !== undefined) return { type: "states-query", loss, query, keys: names };
+    if (parts !== undefined) return { type: "parts-query", loss, query, after, ...parts };
+    return { type: "list-query", loss, query, first, end, after };
   }
 
   onList(replica: ReplicaId, { loss, keys, open, next }: ListReply): void {
@@ -165,6 +177,7 @@ export class RangeJob {
 
   #giveUp(): void {
     this.#isComplete = false;
+    this.#hasGap = true;
     this.#phase = "over";
   }
 
@@ -203,20 +216,21 @@ export class RangeJob {
     }
     const first = this.#checks === 0;
     this.#checks++;
-    if (first) this.#findings.count(steps.map(({ action }) => action));
+    if (first) this.#findings.count(steps);
     this.#unrestored = steps.filter(({ action: { kind } }) => isOfLearner(kind)).length;
     // A key that only lost disks held is in no list. Such a key may exist while this replica and a peer are both still
     // restoring after a loss of all state.
     const lostDisks = this.#host.context.lossOpen ? this.#lists.filter(({ open }) => open).length : 0;
     this.#findings.countLostDisks(lostDisks);
     if (lostDisks > 0 && !this.#options.acceptsLoss) this.#unrestored++;
-    // Keys with an instance are in flight, and are skipped. The exception is a key that this replica is a learner for.
-    this.#steps = steps.filter(({ key, action: { kind } }) => {
+    // Keys with an instance are in flight, and are skipped. The exceptions are missed entries, and a learner's keys.
+    this.#steps = steps.filter(({ key, action: { kind }, isMissed }) => {
       if (isLeft(kind) || (kind === "diverged" && !first)) return false;
-      return isOfLearner(kind) || !this.#host.hasInstance(key);
+      return isOfLearner(kind) || (isMissed && this.#options.isBehind) || !this.#host.hasInstance(key);
     });
     if (this.#steps.length === 0 || this.#checks > MAX_CHECKS) {
       if (this.#steps.some(({ action }) => isOfLearner(action.kind))) this.#isComplete = false;
+      this.#hasGap = this.#steps.some(({ action, isMissed }) => isMissed && action.kind === "fetch");
       this.#steps = [];
       this.#phase = "over";
       return;
@@ -250,8 +264,9 @@ export class RangeJob {
         ({ replica, states, open }): PeerState => ({ replica, state: states.get(key) ?? null, open }),
       );
       if (!this.#host.slots.isOpen(key)) continue; // the key's slot has left since the first check
-      const action = compare(own.get(key) ?? null, peers, standing);
-      if (action.kind !== "none") steps.push({ key, action });
+      const held = own.get(key) ?? null;
+      const action = compare(held, peers, standing);
+      if (action.kind !== "none") steps.push({ key, action, isMissed: isMissed(held, peers) });
     }
     this.#awaitsVotes = steps.some(({ key }) => own.get(key)?.votes === false);
     return steps;
@@ -271,7 +286,7 @@ export class RangeJob {
   #ownStates(): Map<Key, OwnState> {
     const { store, context, ranges, slots } = this.#host;
     const own = new Map<Key, OwnState>();
-    const { first, end, names } = this.#options;
+    const { names, parts } = this.#options;
     const add: KeyVisitor = (key, top, header) => {
       if (!isReplicated(key) || !slots.isOpen(key)) return;
       const held = heldState(top, header, context, () => ranges.horizonOf(key));
@@ -279,8 +294,8 @@ export class RangeJob {
       own.set(key, held === null ? this.#damagedState(key, top) : { key, top, ...held, damaged: false });
     };
     if (names === undefined) {
-      const cursor = store.beginIteration(store.placeOfBucket(first), store.placeOfBucket(end));
-      while (!cursor.done) store.iterate(cursor, KEYS_PER_STEP, add);
+      for (const span of spansOf(store, parts ?? this.#options))
+        for (const cursor = store.beginIteration(...span); !cursor.done; ) store.iterate(cursor, KEYS_PER_STEP, add);
     } else visitKeys(store, names, add);
     for (const key of damagedKeys(store, [...own.keys()]))
       own.set(key, this.#damagedState(key, own.get(key)?.top ?? 1));
@@ -344,6 +359,16 @@ export class RangeJob {
       default:
     }
   }
+}
+
+function isMissed(own: OwnState | null, peers: readonly PeerState[]): boolean {
+  const entryPosition = ({ top, chosenPosition, acceptedHash }: KeyState): number =>
+    acceptedHash > 0 ? top : chosenPosition;
+  const held = own === null ? 0 : entryPosition(own);
+  return peers.some(
+    ({ state, open }) =>
+      state !== null && !open && (entryPosition(state) > held || state.chosenPosition > (own?.chosenPosition ?? 0)),
+  );
 }
 
 function isOfLearner(kind: Action["kind"]): boolean {

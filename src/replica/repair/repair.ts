@@ -10,7 +10,7 @@ import type { Losses } from "../peers/losses.js";
 import type { PeerSessions } from "../peers/peer-sessions.js";
 import { isReady } from "../peers/peers.js";
 import { AntiEntropy, type AntiEntropyStats } from "./anti-entropy.js";
-import { STREAM_VERSION } from "../../base/levels.js";
+import { PARTS_VERSION, STREAM_VERSION } from "../../base/levels.js";
 
 /** With more key instances or batches in flight than this, anti-entropy pauses for the clients. */
 const BUSY_INSTANCES = 1000;
@@ -53,11 +53,13 @@ export class Repair {
       send: (peer: ReplicaId, message: AntiEntropyMessage) => sessions.sendAntiEntropy(peer, message),
       isReady: (peer: ReplicaId) => isReady(sessions.peer(peer)),
       knowsStreams: (peer: ReplicaId) => sessions.peer(peer).version >= STREAM_VERSION,
+      knowsParts: (peer: ReplicaId) => sessions.peer(peer).version >= PARTS_VERSION,
       isBehind: (peer: ReplicaId) => sessions.peer(peer).standing.isBehind,
       fetch: (peer: ReplicaId, key: Key, position: number, recover: boolean) =>
         turns.send(peer, { type: "fetch", key, position, recover }),
       openInstance: requests.openInstance.bind(requests),
       enqueue: turns.enqueue.bind(turns),
+      putNew: turns.putNew.bind(turns),
       instances: () => turns.instances,
       drop: (key: Key) => {
         if (!slots.isOpen(key)) return;

@@ -1,5 +1,5 @@
 /** Decides whether and when the queries of other replicas are answered (P28, P31, P37). */
-import type { DigestsQuery, ListQuery, OrderQuery, StatesQuery, ValuesQuery } from "../../codec/anti-entropy.js";
+import type { AntiEntropyMessage, ListQuery, PartsQuery, StatesQuery, SumsQuery } from "../../codec/anti-entropy.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
 import { answerDigests, answerList } from "./answers.js";
@@ -9,11 +9,13 @@ import { StreamSource } from "./stream-source.js";
 /** After this time, the peer no longer waits for the answer. */
 const ANSWER_TICKS = 2000;
 
-type Query = DigestsQuery | ListQuery | StatesQuery | OrderQuery | ValuesQuery;
+type Query = Extract<AntiEntropyMessage, { readonly type: `${string}-query` | "sample" }>;
+/** The answer to such a query can be part of a poll (P31). */
+type PollQuery = ListQuery | PartsQuery | StatesQuery | SumsQuery;
 
 interface Deferred {
   readonly peer: ReplicaId;
-  readonly message: ListQuery | StatesQuery;
+  readonly message: PollQuery;
   readonly boundLoss: number;
   readonly untilTick: number;
 }
@@ -36,19 +38,24 @@ export class Responder {
   }
 
   onQuery(peer: ReplicaId, message: Query, boundLoss: number): void {
-    const { store, context, ranges, slots } = this.#host;
+    const { store, context } = this.#host;
     switch (message.type) {
       case "digests-query":
         // A query is answered only if it carries the peer's loss number that is bound here now (P31).
         if (message.loss === boundLoss) this.#host.send(peer, answerDigests(store, context, message));
         return;
       case "list-query":
+      case "parts-query":
       case "states-query":
+      case "sums-query":
         if (message.loss !== boundLoss) return;
         // A frozen hash range is not listed (F15). A freeze lasts only milliseconds, so the answer waits.
         if (this.mustWait(peer, message)) {
           this.#deferred.push({ peer, message, boundLoss, untilTick: context.tick + ANSWER_TICKS });
-        } else this.#host.send(peer, answerList(store, context, ranges, slots, message, this.#host.hasPressure()));
+        } else this.#host.send(peer, this.#answer(message));
+        return;
+      case "sample":
+        this.#streams.onSample(peer, message);
         return;
       case "order-query":
         this.#streams.onOrderQuery(peer, message, this.#isSettling());
@@ -59,10 +66,19 @@ export class Responder {
     }
   }
 
+  #answer(message: PollQuery): AntiEntropyMessage {
+    const { store, context, ranges, slots } = this.#host;
+    const busy = this.#host.hasPressure();
+    if (message.type !== "sums-query") return answerList(store, context, ranges, slots, message, busy);
+    const { loss, query, buckets, bits } = message;
+    const sums = store.bulk.sumParts(buckets, bits, context.lossAll);
+    return { type: "sums", loss, query, open: context.lossOpen, busy, sums };
+  }
+
   /** True if a list would omit keys now. A restoring peer would conclude that nobody has voted for them (P31). */
-  mustWait(peer: ReplicaId, query: ListQuery | StatesQuery): boolean {
+  mustWait(peer: ReplicaId, query: PollQuery): boolean {
     const { ranges, slots } = this.#host;
-    const { first, end } = query.type === "list-query" ? query : { first: 0, end: DIGEST_BUCKETS };
+    const [first, end] = bucketsOf(query);
     return slots.isFrozen || !this.#host.knowsSlots(peer) || ranges.isFrozenAmong(first, end);
   }
 
@@ -84,4 +100,11 @@ export class Responder {
   end(): void {
     this.#streams.end();
   }
+}
+
+function bucketsOf(query: PollQuery): readonly [first: number, end: number] {
+  if (query.type === "list-query") return [query.first, query.end];
+  if (query.type === "states-query") return [0, DIGEST_BUCKETS];
+  const [numbers, perBucket] = query.type === "sums-query" ? [query.buckets, 1] : [query.numbers, 2 ** query.bits];
+  return [Math.floor((numbers[0] ?? 0) / perBucket), Math.floor((numbers.at(-1) ?? 0) / perBucket) + 1];
 }

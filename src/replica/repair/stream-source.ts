@@ -3,18 +3,30 @@
  * records. It claims nothing about them: the receiver checks each value against the lists.
  */
 import { isReplicated, type Key } from "../../base/key.js";
-import type { OrderQuery, OrderReply, ValuesQuery, ValuesReply } from "../../codec/anti-entropy.js";
+import type { LackingSample, OrderQuery, OrderReply, ValuesQuery, ValuesReply } from "../../codec/anti-entropy.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { needsSeeks } from "../../storage/bulk.js";
 import { DiskOrder } from "../../storage/disk-order.js";
+import { newestRecord } from "../../storage/loaded-key.js";
 import { keysIn, readRecords } from "../../storage/read-records.js";
-import { DIGEST_BUCKETS } from "../../storage/store.js";
+import { DIGEST_BUCKETS, type LoadedKey } from "../../storage/store.js";
 import type { AntiEntropyHost } from "./host.js";
 
-const PAGE_KEYS = 256;
+const PAGE_KEYS = 512;
 const PAGE_BYTES = 512 << 10;
 /** The order of a receiver that is silent for this long is dropped. */
 const IDLE_TICKS = 600_000;
+
+/** A stream begins this share of the sample's span of LSNs before the sample. */
+const MARGIN = 1 / 8;
+
+/** What a sample of the lacking keys shows. It only decides what a stream costs. */
+interface Guess {
+  readonly stream: number;
+  /** The receiver has probably missed only what was written from here on. */
+  readonly leastLsn: number;
+  readonly areCached: boolean;
+}
 
 interface Session {
   readonly stream: number;
@@ -28,9 +40,21 @@ interface Session {
 export class StreamSource {
   readonly #host: AntiEntropyHost;
   readonly #sessions = new Map<ReplicaId, Session>();
+  readonly #guesses = new Map<ReplicaId, Guess>();
 
   constructor(host: AntiEntropyHost) {
     this.#host = host;
+  }
+
+  onSample(peer: ReplicaId, { stream, keys }: LackingSample): void {
+    const loaded: LoadedKey[] = [];
+    this.#host.store.load(keys, loaded);
+    const records = loaded.filter(({ slots }) => slots > 0).map(newestRecord);
+    if (records.length === 0) return;
+    const lsns = records.map(({ lsn }) => lsn);
+    const [least, most] = [Math.min(...lsns), Math.max(...lsns)];
+    const leastLsn = Math.max(0, least - Math.ceil((most - least) * MARGIN));
+    this.#guesses.set(peer, { stream, leastLsn, areCached: records.every(({ value }) => value !== null) });
   }
 
   /** `isSettling`: many entries are not yet known as chosen here, so the stream would leave them out. */
@@ -57,9 +81,12 @@ export class StreamSource {
     const { store } = this.#host;
     const known = this.#sessions.get(peer);
     if (known?.stream === stream) return known;
-    if (isOptional && !needsSeeks(store.stats())) return null;
+    const guess = this.#guesses.get(peer);
+    const { leastLsn = 0, areCached = false } = guess?.stream === stream ? guess : {};
+    if (isOptional && (areCached || !needsSeeks(store.stats()))) return null;
+    const order = new DiskOrder(store, store.beginIteration(), 0, leastLsn);
     const pageKeys = keysIn(store, PAGE_BYTES, PAGE_KEYS);
-    const session = { stream, order: new DiskOrder(store), pageKeys, unsent: [], askedTick: 0 };
+    const session = { stream, order, pageKeys, unsent: [], askedTick: 0 };
     this.#sessions.set(peer, session);
     return session;
   }
@@ -82,6 +109,7 @@ export class StreamSource {
   }
 
   onGone(peer: ReplicaId): void {
+    this.#guesses.delete(peer);
     this.#sessions.delete(peer);
   }
 

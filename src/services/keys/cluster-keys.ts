@@ -108,10 +108,15 @@ export class ClusterKeys implements Lister {
     const isTally = (answer: Answer | Estimate): answer is MemberTally | Estimate =>
       "counts" in answer || "count" in answer;
     let [count, open] = [0, slots];
+    const untilTick = this.#host.clock.tick() + this.#host.requestMs;
     for (let round = 0; round < COUNT_ROUNDS && filter.visible === undefined && this.#problem() === null; round++) {
       const questions = this.#byGroup(open).map((part) => ({ ...part, filter, page: null }));
       const answers = yield* this.#poll(questions, isTally);
-      if ("code" in answers && answers.code !== "BUSY") break;
+      if ("code" in answers && answers.code === "LOADING") {
+        // Members that have just started count their keys far sooner than a list of all keys would end.
+        if (this.#host.clock.tick() >= untilTick) return answers;
+        round--;
+      } else if ("code" in answers && answers.code !== "BUSY") break;
       if (!("code" in answers)) {
         const joined = questions.map((question, at) => joinTallies(answers[at] ?? [], question.slots));
         const absent = yield* this.absentAmong(

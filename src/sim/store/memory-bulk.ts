@@ -4,7 +4,7 @@ import type { Key } from "../../base/key.js";
 import type { BulkAccess, BulkValues, RecordName } from "../../storage/bulk.js";
 import type { Cursor, KeyVisitor } from "../../storage/store.js";
 import type { MemoryDisk, MemoryRecord } from "./memory-disk.js";
-import { MemoryCursor } from "./memory-scan.js";
+import { MemoryCursor, memorySums } from "./memory-scan.js";
 import { MemoryNames } from "./memory-names.js";
 
 // Byte 1 of a header, as the engine reads it.
@@ -41,9 +41,9 @@ export class MemoryBulk extends MemoryNames implements BulkAccess {
     }
   }
 
-  listPlaces(cursor: Cursor, limit: number, headerClass: number): number[] {
+  listPlaces(cursor: Cursor, limit: number, headerClass: number, leastLsn: number): number[] {
     return this.#take(cursor, limit).flatMap(({ key, newest }) => {
-      if (headerClass !== 0 && newest.current[0] !== headerClass) return [];
+      if (newest.lsn < leastLsn || (headerClass !== 0 && newest.current[0] !== headerClass)) return [];
       const handle = this.#handles.get(key) ?? this.#keys.push(key) - 1;
       this.#handles.set(key, handle);
       return [handle, newest.lsn];
@@ -55,6 +55,10 @@ export class MemoryBulk extends MemoryNames implements BulkAccess {
       const newest = this.#host.disk.keys.get(key)?.at(-1);
       if (newest !== undefined) visit(key, newest.position, newest.current.slice());
     }
+  }
+
+  sumParts(buckets: readonly number[], bits: number, leastLoss: number, inNamespace = false): Uint8Array {
+    return memorySums(this.#host.disk, buckets, bits, leastLoss, inNamespace);
   }
 
   listUndecided(cursor: Cursor, limit: number): number[] {

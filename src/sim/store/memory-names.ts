@@ -25,10 +25,6 @@ export class MemoryNames implements NameAccess {
     this.#keys = keys;
   }
 
-  indexNames(): boolean {
-    return true;
-  }
-
   listNames(prefix: string, from: number, limit: number, slots?: ArrayBuffer): StoredNames {
     const present = this.#present(prefix);
     const wanted = slots === undefined ? null : new Uint8Array(slots);

@@ -4,7 +4,8 @@
  */
 import { SLOTS, slotOfName } from "../../base/hash-slot.js";
 import { hashBytes, hashKey } from "../../base/hash.js";
-import type { Key } from "../../base/key.js";
+import { isReplicated, type Key } from "../../base/key.js";
+import { heldState } from "../../codec/key-records.js";
 import { expiryTimeOf, PINNED_SECOND } from "../../codec/record.js";
 import type { MemoryDisk } from "./memory-disk.js";
 import { keyInNamespace, NAMESPACE_BITS, namespaceOf } from "../../storage/namespace.js";
@@ -73,6 +74,31 @@ export function memoryDigests(disk: MemoryDisk): BigUint64Array {
     }
   }
   return digests;
+}
+
+/** See `BulkAccess.sumParts`. */
+export function memorySums(
+  disk: MemoryDisk,
+  buckets: readonly number[],
+  bits: number,
+  lossAll: number,
+  inNamespace: boolean,
+): Uint8Array {
+  const sums = new BigUint64Array(buckets.length << bits);
+  const indexes = new Map(buckets.map((bucket, at) => [bucket, at]));
+  // The largest group, so that every replica number in a header is valid.
+  const context = { replicas: 256, loss: lossAll, lossAll, lossOpen: false };
+  for (const [stored, records] of disk.keys) {
+    const [index, top, key] = [indexes.get(bucketOf(stored)), records.at(-1), keyInNamespace(stored)];
+    if (index === undefined || top === undefined || namespaceOf(stored) >= 0 !== inNamespace) continue;
+    if (!isReplicated(key)) continue;
+    const at = (index << bits) + ((placeOf(stored) & 0xffff) >>> (16 - bits));
+    const { position, value } = records.findLast((record) => record.value.length > 0) ?? top;
+    const hash = hashBytes(Buffer.concat([Buffer.from(`${key}\0${position}\0`, "latin1"), value]));
+    const hasVote = heldState(top.position, top.current, context)?.votes === true;
+    sums[at] = ((sums[at] ?? 0n) + 2n * BigInt(hash)) | (hasVote && !records.some(({ corrupt }) => corrupt) ? 0n : 1n);
+  }
+  return new Uint8Array(sums.buffer);
 }
 
 /** First byte of the header of a live key and of a page, as in the engine. */

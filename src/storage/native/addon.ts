@@ -98,7 +98,8 @@ export interface StoreCalls extends NameAccess {
   setScrub(options: ScrubOptions): void;
   loadCache(): void;
   readBulk(request: ArrayBuffer, requestBytes: number): void;
-  listPlaces(cursor: ArrayBuffer, keys: number, headerClass: number): ArrayBuffer;
+  listPlaces(cursor: ArrayBuffer, keys: number, headerClass: number, leastLsn: number): ArrayBuffer;
+  sumParts(buckets: ArrayBuffer, bits: number, leastLoss: number, inNamespace: number): ArrayBuffer;
   visitHandles(handles: ArrayBuffer): ArrayBuffer;
   listUndecided(cursor: ArrayBuffer, keys: number): ArrayBuffer;
   markChosen(cursor: ArrayBuffer, keys: number, bounds: ArrayBuffer): void;

@@ -52,16 +52,18 @@ export class NativeBulk implements BulkAccess {
     reading.done(reading.values);
   }
 
-  listPlaces(cursor: Cursor, limit: number, headerClass: number): Float64Array {
-    return new Float64Array(this.#handle.listPlaces(stateOf(cursor), limit, headerClass));
+  listPlaces(cursor: Cursor, limit: number, headerClass: number, leastLsn: number): Float64Array {
+    return new Float64Array(this.#handle.listPlaces(stateOf(cursor), limit, headerClass, leastLsn));
   }
 
   visitHandles(handles: readonly number[], visit: KeyVisitor): void {
     visitScanned(this.#handle.visitHandles(new Float64Array(handles).buffer), visit);
   }
 
-  indexNames(limit: number): boolean {
-    return this.#handle.indexNames(limit);
+  sumParts(buckets: readonly number[], bits: number, leastLoss: number, inNamespace = false): Uint8Array {
+    return new Uint8Array(
+      this.#handle.sumParts(new Float64Array(buckets).buffer, bits, leastLoss, Number(inNamespace)),
+    );
   }
 
   listNames(prefix: string, from: number, limit: number, slots?: ArrayBuffer): StoredNames {

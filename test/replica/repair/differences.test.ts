@@ -61,7 +61,8 @@ describe("the slow start of a pass", () => {
     return Array.from({ length: seconds }, (_, second) => {
       let keys = 0;
       for (let tick = 0; tick < 1000; tick += 4) {
-        for (let job = 0; job < 16 && start.take(250, 1000 * (second + 1) + tick); job++) keys += 250;
+        const now = 1000 * (second + 1) + tick;
+        for (let job = 0; job < 16 && start.mayList(now); job++, keys += 250) start.take(250, now);
       }
       return keys;
     });
@@ -76,7 +77,10 @@ describe("the slow start of a pass", () => {
 
   it("never delays the first range, and does not fail in a pass of many hours", () => {
     const start = new SlowStart(5);
-    expect([start.take(250, 5), start.take(250, 5)]).toEqual([true, false]);
-    expect([start.take(250, 1e8), start.take(250, 1e8)]).toEqual([true, true]);
+    expect(start.mayList(5)).toBe(true);
+    start.take(250, 5);
+    expect([start.mayList(5), start.mayList(1e8)]).toEqual([false, true]);
+    start.take(250, 1e8);
+    expect(start.mayList(1e8)).toBe(true);
   });
 });

@@ -96,7 +96,7 @@ class DrivenHandle implements OpenHandle {
   readonly keyHash: OpenHandle["keyHash"];
   readonly digests: OpenHandle["digests"];
   readonly buildOrder: OpenHandle["buildOrder"];
-  readonly indexNames: OpenHandle["indexNames"];
+  readonly sumParts: OpenHandle["sumParts"];
   readonly listNames: OpenHandle["listNames"];
   readonly tallyNames: OpenHandle["tallyNames"];
   readonly range: OpenHandle["range"];
@@ -126,7 +126,7 @@ class DrivenHandle implements OpenHandle {
     this.keyHash = below.keyHash.bind(below);
     this.digests = below.digests.bind(below);
     this.buildOrder = below.buildOrder.bind(below);
-    this.indexNames = below.indexNames.bind(below);
+    this.sumParts = below.sumParts.bind(below);
     this.listNames = below.listNames.bind(below);
     this.tallyNames = below.tallyNames.bind(below);
     this.range = below.range.bind(below);

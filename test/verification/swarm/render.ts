@@ -106,6 +106,14 @@ function renderAntiEntropy(message: AntiEntropyMessage): string {
       return `asks for the keys of buckets ${message.first} to ${message.end}, loss ${message.loss}`;
     case "states-query":
       return `asks for the states of ${message.keys.length} keys, loss ${message.loss}`;
+    case "sums-query":
+      return `asks for the sums of ${message.buckets.length} buckets, loss ${message.loss}`;
+    case "sums":
+      return `sends sums${message.open ? ", and may have lost keys" : ""}`;
+    case "parts-query":
+      return `asks for the keys of ${message.numbers.length} parts, loss ${message.loss}`;
+    case "sample":
+      return `lacks ${message.keys.map((key) => key.slice(1)).join(", ")}`;
     case "order-query":
       return `asks for the next keys of stream ${message.stream}`;
     case "order":

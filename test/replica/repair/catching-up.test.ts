@@ -1,0 +1,178 @@
+/**
+ * Goal: catching up costs what was missed (P38), a lost disk is restored without key instances (P37), and a replica that
+ * has missed a write never reports that it is up to date. Method: scripted scenarios on the simulated cluster.
+ */
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import type { Key } from "../../../src/base/key.js";
+import { STREAM_VERSION } from "../../../src/base/levels.js";
+import type { AntiEntropyMessage } from "../../../src/codec/anti-entropy.js";
+import { NewKeys } from "../../../src/replica/loop/new-keys.js";
+import { Outbox } from "../../../src/replica/peers/outbox.js";
+import { loadKey, newestRecord } from "../../../src/storage/loaded-key.js";
+import type { ClusterOptions, SimulatedCluster } from "../../verification/group/cluster.js";
+import { MEDIA } from "../../verification/swarm/engine-medium.js";
+import { rewritten } from "../../verification/swarm/mutants/tampered-frames.js";
+import { claimVersion, keysOf, read, restart, runUntil, set, started, statsOf, textOf, write } from "../harness.js";
+
+const KEYS = keysOf(300);
+const MISSED = KEYS.filter((_, at) => at % 60 === 0);
+const NATIVE: Partial<ClusterOptions> = { medium: MEDIA.native, repair: { manyKeys: 100, verifySeconds: 600 } };
+
+function filled(seed: number, options = NATIVE): SimulatedCluster {
+  const cluster = started(seed, options);
+  for (const key of KEYS) cluster.write(0, key, set("old"), () => undefined);
+  cluster.run(500);
+  return cluster;
+}
+
+function missing(seed: number, options = NATIVE): SimulatedCluster {
+  const cluster = filled(seed, options);
+  cluster.kill(2);
+  for (const key of MISSED) write(cluster, 0, key, set("new"));
+  cluster.run(50);
+  return cluster;
+}
+
+function positionAt(cluster: SimulatedCluster, replica: number, key: Key): number {
+  const store = cluster.nodeStore(replica);
+  const records = store === null ? null : loadKey(store, key);
+  return records === null || records.slots === 0 ? 0 : newestRecord(records).position;
+}
+
+const hasAll = (cluster: SimulatedCluster): boolean => MISSED.every((key) => positionAt(cluster, 2, key) >= 2);
+const isUpToDate = (cluster: SimulatedCluster): boolean => cluster.node(2) !== null && statsOf(cluster, 2).hasCompared;
+
+/** Calls `each` before any replica sends a message of anti-entropy. */
+function watch(each: (message: AntiEntropyMessage) => void): void {
+  const send = Object.getOwnPropertyDescriptor(Outbox.prototype, "antiEntropy")?.value as Outbox["antiEntropy"];
+  const spy = vi.spyOn(Outbox.prototype, "antiEntropy").mockImplementation(function (this: Outbox, message, watermark) {
+    each(message);
+    return send.call(this, message, watermark);
+  });
+  onTestFinished(() => spy.mockRestore());
+}
+
+describe("a replica that has missed some writes", () => {
+  it.each([false, true])("gets lists of little more than these keys (in a namespace: %s)", (inNamespace) => {
+    const cluster = missing(1, { ...NATIVE, inNamespace });
+    let listed = 0;
+    watch((message) => (listed += message.type === "list" ? message.keys.length : 0));
+    restart(cluster, 2);
+    expect(runUntil(cluster, 3000, () => isUpToDate(cluster))).toBe(true);
+    expect(hasAll(cluster)).toBe(true);
+    expect(listed).toBeLessThanOrEqual(3 * MISSED.length);
+  });
+
+  it("asks a peer of an earlier release for whole buckets", () => {
+    const cluster = missing(1);
+    cluster.kill(1);
+    claimVersion(cluster, 0, STREAM_VERSION);
+    const types = new Set<string>();
+    watch(({ type }) => types.add(type));
+    restart(cluster, 2);
+    expect(runUntil(cluster, 3000, () => isUpToDate(cluster))).toBe(true);
+    expect(hasAll(cluster)).toBe(true);
+    expect(types).toContain("list-query");
+  });
+
+  describe.each(["digests", "sums-query", "parts-query", "list"])("is not up to date without them after %s", (type) => {
+    it.each(["restarts", "loses its disk"])("if a peer then %s", (fault) => {
+      const cluster = missing(2);
+      let isDue = false;
+      watch((message) => (isDue ||= message.type === type));
+      cluster.start(2);
+      expect(runUntil(cluster, 3000, () => isDue)).toBe(true);
+      cluster.kill(0);
+      if (fault === "loses its disk") cluster.wipe(0);
+      cluster.start(0);
+      expect(runUntil(cluster, 20_000, () => isUpToDate(cluster))).toBe(true);
+      expect(hasAll(cluster)).toBe(true);
+    });
+  });
+
+  it("is not up to date while the only peer that it reaches has lost its disk", () => {
+    const cluster = missing(3);
+    cluster.kill(1);
+    cluster.wipe(1);
+    for (const [from, to] of [
+      [0, 2],
+      [2, 0],
+    ] as const)
+      cluster.network.cut(from, to);
+    watch(({ type }) => {
+      if (type === "digests-query" && statsOf(cluster, 1).lossOpen) cluster.kill(0);
+    });
+    cluster.start(2);
+    restart(cluster, 1);
+    expect(runUntil(cluster, 8000, () => isUpToDate(cluster))).toBe(false);
+    expect([hasAll(cluster), statsOf(cluster, 2).sweepPasses > 0]).toEqual([false, true]);
+  });
+
+  it("is not up to date while the entries do not arrive", () => {
+    let isLost = false;
+    const onFrame = (_network: unknown, _from: number, _to: number, payload: Uint8Array) => [
+      rewritten(payload, (message) => (isLost && message.type === "learn" ? null : message)),
+    ];
+    const cluster = missing(4, { ...NATIVE, repair: { verifySeconds: 600 }, tamper: { frames: { onFrame } } });
+    isLost = true;
+    restart(cluster, 2);
+    expect(runUntil(cluster, 10_000, () => isUpToDate(cluster))).toBe(false);
+    isLost = false;
+    expect(runUntil(cluster, 20_000, () => isUpToDate(cluster))).toBe(true);
+    expect(hasAll(cluster)).toBe(true);
+  });
+});
+
+describe("a replica on an empty disk", () => {
+  function emptied(seed: number): SimulatedCluster {
+    const cluster = filled(seed, { ...NATIVE, repair: { manyKeys: 0 } });
+    cluster.kill(2);
+    cluster.wipe(2);
+    cluster.start(2);
+    return cluster;
+  }
+
+  /** Runs until the replica has records of a stream in a batch that is not durable. */
+  function untilWriting(cluster: SimulatedCluster): readonly Key[] {
+    const put = vi.spyOn(NewKeys.prototype, "put");
+    onTestFinished(() => put.mockRestore());
+    expect(runUntil(cluster, 5000, () => put.mock.calls.length > 0)).toBe(true);
+    return put.mock.calls[0]?.[0].map(({ key }) => key) ?? [];
+  }
+
+  const isRestored = (cluster: SimulatedCluster): boolean => cluster.node(2) !== null && !statsOf(cluster, 2).restoring;
+
+  it("gets its keys without key instances, and closes its loss without listing them again", () => {
+    const cluster = emptied(5);
+    untilWriting(cluster);
+    let listed = 0;
+    watch((message) => (listed += message.type === "parts-query" ? message.numbers.length : 0));
+    expect(runUntil(cluster, 5000, () => isRestored(cluster))).toBe(true);
+    expect(statsOf(cluster, 2).keysRestored).toBe(KEYS.length);
+    expect(statsOf(cluster, 2).generalSteps).toBeLessThan(KEYS.length / 4);
+    expect(listed).toBe(0);
+  });
+
+  it("keeps the order of writes to a key whose first record is on its way to the disk", () => {
+    const cluster = emptied(6);
+    const keys = untilWriting(cluster).slice(0, 20);
+    for (const value of ["first", "second"]) for (const key of keys) cluster.write(2, key, set(value), () => undefined);
+    expect(runUntil(cluster, 8000, () => isRestored(cluster))).toBe(true);
+    cluster.run(200);
+    cluster.kill(0);
+    for (const key of keys) expect(textOf(read(cluster, 2, key))).toBe("second");
+    expect(cluster.alarms.filter((text) => !text.includes("lost state"))).toEqual([]);
+  });
+
+  it.each([0, 1, 2, 4, 8])("loses no key if its power fails %i ms after a stream's first records", (ms) => {
+    const cluster = emptied(7 + ms);
+    untilWriting(cluster);
+    cluster.run(ms);
+    cluster.kill(2, "silent");
+    cluster.start(2);
+    expect(runUntil(cluster, 20_000, () => isRestored(cluster))).toBe(true);
+    expect(KEYS.filter((key) => positionAt(cluster, 2, key) !== 1)).toEqual([]);
+    cluster.kill(0);
+    for (const key of MISSED) expect(write(cluster, 2, key, set("new")).status).toBe("ok");
+  });
+});
