@@ -218,9 +218,10 @@ Status ReadVolumeIdentity(BlockDevice* device, const std::string& path, uint64_t
 }
 
 Status NotAVolume(const std::string& path, const std::string& content) {
-  return Status(StatusCode::kForeign, path + " contains " + content +
-                                          ", but is not a plogdb volume; nothing was changed. Check the path, or erase "
-                                          "the data first: blkdiscard --zeroout erases a device");
+  return Status(StatusCode::kForeign,
+                path + " contains " + content +
+                    ", but is not a plogdb volume; nothing was changed. Check the path, or erase "
+                    "the data first: plogdb erase or blkdiscard --zeroout does that for a device");
 }
 
 Status WriteSuperblock(BlockDevice* device, const Superblock& super) {

@@ -228,6 +228,15 @@ function buildProgram(): Command {
       finish(makeCertificates(flags, makeOutput(flags)));
     });
   program
+    .command("erase <device>")
+    .description("prepare a block device with other data for a new volume; faster than overwriting all of it")
+    .option("--destroy", "confirm that its data are lost")
+    .option("--json", "print JSON lines instead of text")
+    .action(async (device: string, flags: { readonly destroy?: boolean; readonly json?: boolean }) => {
+      const { erase } = await import("../tools/disk/erase.js");
+      finish(erase(device, flags, makeOutput(flags)));
+    });
+  program
     .command("hash-password")
     .description("read a password from stdin and print its hash for a configuration file")
     .action(async () => {

@@ -1,0 +1,25 @@
+// Goal: `plogdb erase` makes a disk with random contents usable, and only with consent. Method: a file in its place.
+import { randomBytes } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, it } from "vitest";
+import { closed } from "../../storage/contract-tools.js";
+import { openStore } from "../../storage/native-place.js";
+import { Recorder } from "../../storage/recorder.js";
+import { runCommand } from "../../support/cluster.mjs";
+import { temporaryDirectory } from "../../support/temporary-directory.js";
+
+it("erases other data only with --destroy, and never the volume of a running store", async () => {
+  const directory = temporaryDirectory();
+  const [file, content] = [join(directory, "disk.plog"), randomBytes(16 << 20)];
+  writeFileSync(file, content);
+  const open = () => openStore({ volumes: [file], sizeBytes: content.length, nodeId: "n1" }, new Recorder());
+  await expect(open()).rejects.toThrow("plogdb erase");
+  expect((await runCommand(["erase", file], directory)).stderr).toContain("add --destroy");
+  expect(readFileSync(file).equals(content)).toBe(true);
+  expect((await runCommand(["erase", file, "--destroy"], directory)).exitCode).toBe(0);
+  const store = await open();
+  expect(store.facts).toMatchObject({ fresh: true, unknownLosses: 0 });
+  expect((await runCommand(["erase", file, "--destroy"], directory)).stderr).toContain("in use by a store");
+  await closed(store);
+});
