@@ -1,7 +1,9 @@
 // Writes keys into the store of one node while it is stopped. A process of its own, because the memory for the index of
 // millions of keys is free again when it ends.
 //
-// node bench/lib/fill-node.mjs DIRECTORY NODE-ID SIZE-BYTES LIVE DEAD VALUE
+// node bench/lib/fill-node.mjs DIRECTORY NODE-ID SIZE-BYTES LIVE DEAD VALUE [EXPIRY-MS]
+//
+// With a time of expiry, a third of the live keys have it.
 // @ts-check
 import { closeSync, fsyncSync, openSync } from "node:fs";
 import { join } from "node:path";
@@ -13,10 +15,11 @@ const [sizeBytes = 0, live = 0, dead = 0] = rest.slice(0, 3).map(Number);
 const value = Buffer.from(rest[3] ?? "");
 // The leaders are spread as after writes through all nodes.
 const ofLive = [0, 1, 2].map((leader) => chosenRecord(value, leader));
+const ofExpiring = [0, 1, 2].map((leader) => chosenRecord(value, leader, Number(rest[4] ?? 0)));
 const ofDead = chosenRecord(null);
 
 const store = await openFilledStore({ directory, sizeBytes, nodeId }, live + dead, (number) => {
-  const record = number < live ? (ofLive[number % 3] ?? ofDead) : ofDead;
+  const record = number < live ? ((number % 9 < 3 ? ofExpiring : ofLive)[number % 3] ?? ofDead) : ofDead;
   return { name: number < live ? liveKey(number) : `dead:${number - live}`, record };
 });
 await closeStore(store);

@@ -16,15 +16,16 @@ const BATCHES_AT_ONCE = 4;
  * A record of a value, or of a tombstone if `value` is null. Any number of keys can have the same one.
  * @param {Uint8Array | null} value
  * @param {number} leader of the next position
+ * @param {number} expiryMs 0 = never
  */
-export function chosenRecord(value, leader = 0) {
+export function chosenRecord(value, leader = 0, expiryMs = 0) {
   const position = value === null ? 2 : 1;
   const entry = makeEntry(
     {
       position,
       tombstone: value === null,
       version: position,
-      expiryMs: 0,
+      expiryMs,
       leader,
       coveredFrom: 1,
       value: value ?? new Uint8Array(0),
@@ -44,7 +45,7 @@ export function chosenRecord(value, leader = 0) {
     chosen: true,
     baseHash: 0,
   };
-  encodeHeader({ ...record, live: value !== null, expiryMs: 0 }, header, true);
+  encodeHeader({ ...record, live: value !== null, expiryMs }, header, true);
   return { position, header, bytes: entry.bytes };
 }
 
