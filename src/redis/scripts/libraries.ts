@@ -10,8 +10,9 @@ import { takeText } from "./lua-values.js";
 const NEWLINE = 0x0a;
 
 /** The first line is left empty, so that errors name the right line. */
-function register(sandbox: Sandbox, sha: string | null, code: Uint8Array): Refused | null {
-  const [end, { lua }] = [sandbox.register(sha, code.subarray(code.indexOf(NEWLINE))), sandbox];
+function register(sandbox: Sandbox, code: Uint8Array, call?: { name: string; sha: string }): Refused | null {
+  const [text, { lua }] = [code.subarray(code.indexOf(NEWLINE)), sandbox];
+  const end = call === undefined ? sandbox.register(null, text) : sandbox.registerFor(call.name, call.sha, text);
   if (end === "registered") return null;
   const reason = lua.typeOf(-1) === "table" ? (takeText(lua, "err") ?? "unknown error") : lua.toCText(-1);
   return { error: `ERR Error ${end === "failed" ? "registering functions" : "compiling function"}: ${reason}` };
@@ -23,7 +24,7 @@ function factsOnTop(lua: LuaStack): FunctionFacts {
 }
 
 export function checkLibrary(sandbox: Sandbox, code: Uint8Array): readonly FunctionFacts[] | Refused {
-  const [refused, { lua }] = [register(sandbox, null, code), sandbox];
+  const [refused, { lua }] = [register(sandbox, code), sandbox];
   if (refused !== null) return refused;
   const all: FunctionFacts[] = [];
   lua.getItem(1);
@@ -45,7 +46,10 @@ export function pushFunction(
   const { lua } = sandbox;
   const stored = call.text.length > 0 ? undefined : librariesByFunction(librariesIn(keyspace)).get(name.toLowerCase());
   const code = (stored && keyspace.string(codeKey(stored))) ?? call.text;
-  const refused = code.length === 0 ? { error: NO_FUNCTION } : register(sandbox, (stored ?? call).sha, code);
+  const refused =
+    code.length === 0
+      ? { error: NO_FUNCTION }
+      : register(sandbox, code, { name: name.toLowerCase(), sha: (stored ?? call).sha });
   if (refused !== null || lua.getField(name.toLowerCase()) !== "table") return refused ?? { error: NO_FUNCTION };
   const facts = factsOnTop(lua);
   lua.getField("callback");

@@ -65,6 +65,33 @@ it("calls the library of its place in a pipeline or transaction, with new variab
   expect((await client.receiveMany(commands.length + 2)).at(-1)).toEqual(replies);
 });
 
+it.each([
+  ["t[1] = t[1] + 1 return t[1]", "local t = {0}"],
+  ["t.a.n = t.a.n + 1 return t.a.n", "local t = {a = {n = 0}}"],
+  ["t[500] = t[500] + 1 return t[500]", "local t = {} for i = 1, 900 do t[i] = 0 end"],
+  ["t.k77 = t.k77 + 1 return t.k77", "local t = {} for i = 1, 900 do t['k' .. i] = 0 end"],
+  ["table.insert(t, 1) return #t", "local t = {}"],
+  ["local n = getmetatable(t) and 2 or 1 setmetatable(t, {}) return n", "local t = {}"],
+  ["return count()", "local n = 0 local function count() n = n + 1 return n end"],
+  ["return t.count()", "local n = 0 local t = {count = function() n = n + 1 return n end}"],
+  ["return tonumber(digits())", "local digits = ('123'):gmatch('.')"],
+  ["local n = was and 2 or 1 was = true return n", "local was"],
+])("keeps no change of a library: %s", async (body, state) => {
+  const { client } = await startTestServer();
+  await client.must(...load(body, state));
+  client.send(CALL, CALL, CALL);
+  expect(await client.receiveMany(3)).toEqual([1, 1, 1]);
+});
+
+it("runs a library once while its functions only read it", async () => {
+  const { client } = await startTestServer();
+  await client.must(
+    ...load("return tostring(rates) .. rates.k7", "local rates = {} for i = 1, 900 do rates['k' .. i] = i end"),
+  );
+  client.send(CALL, CALL, CALL);
+  expect(new Set((await client.receiveMany(3)).map((reply) => JSON.stringify(reply))).size).toBe(1);
+});
+
 it("refuses a library that does not end, and libraries beyond their size", async () => {
   const { client } = await startTestServer();
   expect(await client.ask(...load("", "while true do end"))).toEqual(errorLike(/FUNCTION LOAD timeout/));

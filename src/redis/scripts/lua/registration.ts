@@ -1,6 +1,6 @@
 /**
- * Runs the code of a library, which registers its functions. That happens anew for each call of a function, so that no
- * variable of the library carries anything from one run to the next (C6).
+ * Runs the code of a library, which registers its functions. That happens anew after a call has changed its state, so that
+ * no variable of the library carries anything from one run to the next (C6).
  */
 import { BAD_NAME } from "../../rdb/libraries.js";
 

@@ -12,6 +12,7 @@ import { makeReadOnly, pushRealGlobals } from "./read-only.js";
 import { GLOBALS, type Library, type LuaFunction, LuaStack } from "./stack.js";
 import { STRUCT } from "./struct.js";
 import { widenIntegers } from "./wide-integers.js";
+import { TableImages, WATCH_STATE } from "./library-state.js";
 import { REGISTRATION } from "./registration.js";
 
 /** The name of every script in errors, as in Redis. */
@@ -37,8 +38,8 @@ return function(reason)
 end
 `;
 
-/** Between scripts, the stack holds the function of REGISTRATION, the error handler and the compiled scripts. */
-const [REGISTER, HANDLER, FUNCTIONS] = [1, 2, 3];
+/** Between scripts, the stack holds the functions of WATCH_STATE and REGISTRATION, the error handler, and all that is kept. */
+const [WATCH, REGISTER, HANDLER, FUNCTIONS] = [1, 2, 3, 4];
 
 /** Beyond one of these, all compiled scripts are dropped. The bytes are those of their texts. */
 const MAX_COMPILED = 1024;
@@ -48,12 +49,38 @@ const MAX_GARBAGE_KIB = 4096;
 /** Lua's default for both settings of its collector. */
 const COLLECTOR_PERCENT = 200;
 
+/** A script or library that is compiled. All items are those of FUNCTIONS. */
+interface Compiled {
+  readonly text: Buffer;
+  readonly item: number;
+  /** The item with the registered functions of a library, and what each function that was called can reach. */
+  readonly registeredItem: number;
+  registered: Map<string, Watched> | null;
+  /** The functions that change the state of the library. Each of their calls runs it again. */
+  readonly changing: Set<string>;
+}
+
+interface KeptFunction {
+  readonly library: Compiled;
+  readonly name: string;
+}
+
+interface Watched {
+  /** The item with the function that compares the variables. */
+  readonly item: number;
+  readonly tables: TableImages;
+}
+
 export class Sandbox {
   readonly lua: LuaStack;
   readonly #cjson = new Cjson();
   readonly #random = new RandomNumbers();
   /** By SHA-1. Two texts can have the same one, so the text decides. */
-  readonly #compiled = new Map<string, { readonly text: Buffer; readonly item: number }>();
+  readonly #compiled = new Map<string, Compiled>();
+  /** The function that is about to run on a kept library, and the one that has. */
+  #running: KeptFunction | null = null;
+  #called: KeptFunction | null = null;
+  #items = 0;
   #compiledCount = 0;
   #compiledBytes = 0;
   #liveKib = 0;
@@ -62,6 +89,8 @@ export class Sandbox {
   constructor(maxBytes: number, redis: Library) {
     const lua = LuaStack.open(maxBytes);
     this.lua = lua;
+    lua.load(Buffer.from(WATCH_STATE), "=state");
+    lua.call(0, 1);
     lua.load(Buffer.from(REGISTRATION), "=registration");
     lua.call(0, 1);
     lua.load(Buffer.from(PRELUDE), "=prelude");
@@ -99,10 +128,11 @@ export class Sandbox {
       return true;
     }
     if (!loadSource(lua, text, name)) return false;
-    const item = ++this.#compiledCount;
+    const [item, registeredItem] = [++this.#items, ++this.#items];
     lua.copy(-1);
     lua.setItem(item, FUNCTIONS);
-    this.#compiled.set(sha, { text: Buffer.from(text), item });
+    this.#compiledCount++;
+    this.#compiled.set(sha, { text: Buffer.from(text), item, registeredItem, registered: null, changing: new Set() });
     this.#compiledBytes += text.length;
     return true;
   }
@@ -130,9 +160,66 @@ export class Sandbox {
     return lua.call(2, 1, HANDLER) ? "registered" : "failed";
   }
 
+  /** Like `register`, for a call of the function `name`. It uses the last registration while no call has changed its state. */
+  registerFor(name: string, sha: string, text: Uint8Array): ReturnType<Sandbox["register"]> {
+    const { lua } = this;
+    const known = this.#compiled.get(sha);
+    if (known?.registered && !known.changing.has(name) && known.text.equals(text))
+      lua.getItem(known.registeredItem, FUNCTIONS);
+    else {
+      const end = this.register(sha, text);
+      const library = this.#compiled.get(sha);
+      if (end !== "registered" || library === undefined || library.changing.has(name)) return end;
+      lua.copy(-1);
+      lua.setItem(library.registeredItem, FUNCTIONS);
+      library.registered = new Map();
+    }
+    const library = this.#compiled.get(sha);
+    this.#running = library === undefined ? null : { library, name };
+    return "registered";
+  }
+
+  /** Notes what the callback on top of the stack can reach, before its first call. */
+  #watch({ registered }: Compiled, name: string): void {
+    const { lua } = this;
+    if (registered === null || registered.has(name)) return;
+    const top = lua.top();
+    lua.copy(WATCH);
+    lua.copy(top);
+    if (lua.call(1, 2) && lua.typeOf(-1) === "table") {
+      registered.set(name, { tables: new TableImages(lua), item: ++this.#items });
+      lua.pop();
+      lua.setItem(this.#items, FUNCTIONS);
+    }
+    lua.setTop(top);
+  }
+
+  #dropIfChanged(library: Compiled, name: string): void {
+    const { lua } = this;
+    const watched = library.registered?.get(name);
+    if (watched?.tables.areUnchanged(lua) === true) {
+      lua.getItem(watched.item, FUNCTIONS);
+      if (lua.call(0, 1) && lua.toBoolean(-1)) return;
+    }
+    for (const item of [library.registeredItem, ...[...(library.registered?.values() ?? [])].map((one) => one.item)]) {
+      lua.pushNil();
+      lua.setItem(item, FUNCTIONS);
+    }
+    library.registered = null;
+    library.changing.add(name);
+  }
+
   /** Like `run`, for a function of a library. */
   runFunction(keys: readonly string[], args: readonly string[], seeds: RandomNumbers["seeds"]): boolean {
     this.#random.seeds = seeds;
+    this.#called = this.#running;
+    if (this.#called !== null) this.#watch(this.#called.library, this.#called.name);
+    pushRealGlobals(this.lua);
+    for (const name of ["KEYS", "ARGV"]) {
+      this.lua.pushNil();
+      this.lua.setField(name);
+    }
+    this.lua.pop();
     pushList(this.lua, keys);
     pushList(this.lua, args);
     return this.lua.call(2, 1, HANDLER);
@@ -146,6 +233,8 @@ export class Sandbox {
   /** Removes every trace of the last script. */
   reset(): void {
     const { lua } = this;
+    if (this.#called !== null) this.#dropIfChanged(this.#called.library, this.#called.name);
+    this.#running = this.#called = null;
     lua.setTop(FUNCTIONS);
     this.#cjson.reset();
     this.#random.reset();
@@ -153,7 +242,7 @@ export class Sandbox {
       lua.pushTable();
       lua.replace(FUNCTIONS);
       this.#compiled.clear();
-      this.#compiledCount = this.#compiledBytes = this.#liveKib = 0;
+      this.#items = this.#compiledCount = this.#compiledBytes = this.#liveKib = 0;
     }
     if (this.#isCollectorChanged || lua.collector("kibibytes") > this.#liveKib + MAX_GARBAGE_KIB) this.#collect();
   }
