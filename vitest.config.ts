@@ -29,6 +29,7 @@ export default defineConfig({
   test: {
     server: { deps: { external: usesDist ? [new RegExp(`^${COMPILED.replaceAll(/\W/g, "\\$&")}`)] : [] } },
     include: ["test/**/*.test.ts"],
+    env: process.env["PLOGDB_LONG"] === "1" ? {} : { PLOGDB_TEST_LAZY: "1" }, // see src/cli/server-command.ts
     pool: "forks",
     setupFiles: ["test/support/watch-tests.ts"], // ends a test that spins, which no timeout can
     execArgv: ["--import", new URL("./test/support/typescript-threads.mjs", import.meta.url).href],

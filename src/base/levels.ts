@@ -9,7 +9,7 @@
  */
 export const PROTOCOL_VERSION = 13;
 /** The newest version that has changed a stored format. No group's level is higher, which keeps the way back open. */
-export const NEWEST_LEVEL = 12;
+export const NEWEST_LEVEL = 13;
 /** A group rises to this level by itself. Higher ones need all nodes of the cluster (P35). */
 export const NEWEST_GROUP_LEVEL = 9;
 /** Peers that support only lower versions are refused. */
@@ -43,6 +43,10 @@ export const DATABASES_VERSION = 8;
 export const TRANSACTIONS_LEVEL = 11;
 /** The stored forms and rules of version 0.4.0, which an older node would misread. */
 export const GROWTH_LEVEL = 12;
+/** Staged transactions, which an older node would abort after their reply (T23). */
+export const STAGING_LEVEL = 13;
+/** The first protocol version in which a peer confirms many keys with one answer (P39). */
+export const MANY_KEYS_VERSION = 13;
 
 /** Each version of plogdb, oldest first, with the newest protocol version that it supports. */
 export const RELEASES = [

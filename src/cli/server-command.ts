@@ -90,7 +90,9 @@ async function runNode(config: ServerConfig, options: ServerOptions, log: Logger
     process.exit(EXIT.failed);
   });
 
-  const opening = startServer(config, log, openRunningNode, undefined, { file: resolve(options.config), read });
+  // Tests start hundreds of servers, of which few run a script.
+  const source = { file: resolve(options.config), read, startsScripts: process.env["PLOGDB_TEST_LAZY"] !== "1" };
+  const opening = startServer(config, log, openRunningNode, undefined, source);
   const server = await Promise.race([opening, stop.wanted.then(() => null)]);
   if (server === null) return stopWhileOpening(opening);
   running = server;

@@ -49,7 +49,7 @@ export type CallMessage =
     }
   /** The host makes no further attempt. */
   | { readonly type: "returned"; readonly id: string; readonly reason: ReturnReason; readonly lacksMajority: boolean }
-  /** The host still has the call. Its age leaves out the wait behind others (C31). */
+  /** The host still has the call. `ageMs`: the time since it last made progress there (C31). */
   | { readonly type: "working"; readonly id: string; readonly ageMs: number }
   /** The origin confirms nothing more. */
   | { readonly type: "recall"; readonly id: string }
@@ -70,7 +70,7 @@ export type ReturnReason = (typeof RETURN_REASONS)[number];
 /**
  * - hot: other nodes use its keys too
  * - foreign: the origin does not hold its keys
- * - direct: the same, and the host commits without a confirmation (H6)
+ * - direct: from nodes of version 0.4.0, which expect no offer. The host returns such a call
  */
 const WAYS = ["hot", "foreign", "direct"] as const;
 export type Way = (typeof WAYS)[number];

@@ -1,9 +1,11 @@
 /**
- * Messages between nodes that are about no key: heartbeats, bindings (P29) and the cluster map. This file encodes and
+ * Messages between nodes that reach no key instance: heartbeats, bindings (P29), the cluster map, and questions about the
+ * positions of many keys (P39). This file encodes and
  * validates them. The node decides what follows.
  */
 import type { ByteReader } from "../base/cursor.js";
-import { readOwnBytes } from "./fields.js";
+import type { Key } from "../base/key.js";
+import { readDataKey, readOwnBytes } from "./fields.js";
 import { choice, flag, list, messages, readMessage, record, text, varint } from "./format.js";
 
 /** Sent at a steady rate. The reply returns `sentTick`, so that one clock measures the round trip. */
@@ -104,7 +106,24 @@ export interface BindingMessage {
   readonly reason: string;
 }
 
+/** Asks whether the receiver has accepted anything above these positions. Only for peers that support protocol version 13. */
+export interface PositionsQueryMessage {
+  readonly type: "positions-query";
+  readonly query: number;
+  readonly keys: readonly Key[];
+  readonly positions: readonly number[];
+}
+
+export interface PositionsReplyMessage {
+  readonly type: "positions-reply";
+  readonly query: number;
+  /** The indexes of the keys for which it has, or for which its state does not count. */
+  readonly doubted: readonly number[];
+}
+
 export type ControlMessage =
+  | PositionsQueryMessage
+  | PositionsReplyMessage
   | HeartbeatMessage
   | HeartbeatReplyMessage
   | TimedReplyMessage
@@ -140,6 +159,12 @@ const FORMAT = messages<ControlMessage>({
   "timed-reply": record({ ...reply, wallMs: varint }),
   standing: record({ votes: choice(VOTES), space: choice(SPACES), isBehind: flag }),
   level: record({ level: varint }),
+  "positions-query": record({
+    query: varint,
+    keys: list({ write: (out, key) => out.latin1(key), read: readDataKey }),
+    positions: list(varint),
+  }),
+  "positions-reply": record({ query: varint, doubted: list(varint) }),
 });
 
 export const encodeControl = FORMAT.write;

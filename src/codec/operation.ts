@@ -54,6 +54,10 @@ const KINDS = [
   "claim",
   "release",
   "follow",
+  "stage",
+  "chain",
+  "revoke",
+  "resolve-early",
 ] as const satisfies readonly (AnyOperation | Step)["kind"][];
 const CONDITIONS = [
   "none",

@@ -1,17 +1,18 @@
 /** The fields of the operations of transactions. Their order is part of the wire format. */
 import type { ByteReader, ByteWriter } from "../base/cursor.js";
 import type { Content } from "../values/content.js";
-import type { TransactionalOperation } from "../values/operation.js";
+import type { ChangeOperation, TransactionalOperation } from "../values/operation.js";
 import {
   type Next,
   readNext,
   readTransaction,
+  type Roster,
   type Writer,
   writeNext,
   writeTransaction,
 } from "../values/transaction-fields.js";
 import { readOwnBytes } from "./fields.js";
-import { blob, flag, type Format, list, record, text, varint } from "./format.js";
+import { blob, choice, flag, type Format, list, optional, record, text, varint } from "./format.js";
 
 type Kind = TransactionalOperation["kind"];
 type Formats = { readonly [One in Kind]: Format<Omit<Extract<TransactionalOperation, { kind: One }>, "kind">> };
@@ -29,9 +30,23 @@ const change: Format<Content | null> = {
 export const transaction = { write: writeTransaction, read: readTransaction };
 const writer = record<Writer>({ name: text, sinceMs: varint });
 
+const changeKind = choice(["replace", "place", "stage"]);
+const chained: Format<ChangeOperation> = {
+  write: (out, operation) => {
+    changeKind.write(out, operation.kind);
+    writeTransactional(out, operation);
+  },
+  read: (reader) => readTransactional(reader, changeKind.read(reader)) as ChangeOperation, // it has that kind
+};
+const roster = optional(record<Roster>({ keys: blob, bases: blob }));
+
 const FORMATS: Formats = {
   replace: record({ stamp: varint, writer, next: change }),
   place: record({ stamp: varint, writer, transaction, next }),
+  stage: record({ stamp: varint, position: varint, writer, transaction, next, roster }),
+  chain: record({ id: text, isEarly: flag, finished: list(text), change: chained }),
+  revoke: record({ transaction }),
+  "resolve-early": record({ id: text }),
   follow: record({ id: text, stamp: varint, writer, transaction, next }),
   commit: record({ writer, transaction, finished: list(text), keys: blob, next: change }),
   abort: record({ transaction }),

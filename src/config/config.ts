@@ -258,7 +258,6 @@ function assemble(file: ConfigFile, baseDir: string): ServerConfig {
       ...(file.limits?.scriptMs === undefined ? {} : { scriptMs: file.limits.scriptMs }),
     },
     ...(file.parameters === undefined ? {} : { parameters: parametersOf(file) }),
-    ...(file.directCalls === undefined ? {} : { directCalls: file.directCalls }),
     ...(file.fastPath === undefined ? {} : { fastPath: file.fastPath }),
     logLevel: file.logLevel ?? "info",
     protectedMode: file.protectedMode ?? true,

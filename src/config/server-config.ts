@@ -179,10 +179,7 @@ export interface ServerConfig {
   };
   /** The values with which the parameters of CONFIG SET begin. */
   readonly parameters?: Partial<ServerParameters>;
-  /**
-   * True lets a call on one key of another group make one trip instead of two. More calls then end as unknown when a node
-   * falls silent. Default: false.
-   */
+  /** Has no effect. Programs that set it stay valid. */
   readonly directCalls?: boolean;
   /** False turns off the fast path for uncontended reads and writes. Default: true. */
   readonly fastPath?: boolean;

@@ -68,7 +68,7 @@ export const SETTINGS: readonly Setting[] = [
   setting("limits.maxCallKeys", "--max-call-keys <count>", "keys of one script or transaction at most"),
   setting("limits.maxCallSize", "--max-call-size <size>", "what one script or transaction reads, or writes, at most"),
   setting("limits.scriptMs", "--script-ms <ms>", "time of a script, and as much again for each 10,000 keys"),
-  setting("directCalls", "--direct-calls <true|false>", "true: a call on one key of another group makes one trip"),
+  setting("directCalls", "--direct-calls <true|false>", "has no effect; files and commands that name it stay valid"),
   setting("fastPath", "--fast-path <true|false>", "false: every request takes the general path"),
   setting("logLevel", "--log-level <level>", "silent, error, warn, info or debug"),
 ];

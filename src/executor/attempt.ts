@@ -3,62 +3,25 @@
  * decides for each job whether the job ends or runs again.
  */
 import { assert } from "../base/assert.js";
-import type { Clock } from "../base/clock.js";
 import type { Key } from "../base/key.js";
 import type { Random } from "../base/random.js";
+import { runTask } from "../base/task.js";
 import type { KeyState } from "../values/content.js";
 import { LimitError } from "../values/errors.js";
-import { MAX_CLAIM_MS } from "../values/transaction-fields.js";
-import { type CallFailure, type CallOutcome, NeedsUpgrade, STALLED, type ThreadAnswer, UNDECIDED } from "./call.js";
-import type { Contention } from "./contention.js";
-import { hasGuessedRight, hasPages } from "./guesses.js";
-import { Offers } from "./hosts/guest.js";
-import type { Job } from "./job.js";
-import { Latch } from "./latch.js";
+import { ageOf, AttemptClaims, type ClaimParts, keepsLosing } from "./attempt-claims.js";
+import { AttemptCommit, type CommitParts } from "./attempt-commit.js";
+import { type CallFailure, type CallOutcome, LATE, NeedsUpgrade, STALLED, type ThreadAnswer } from "./call.js";
+import { Steps } from "./deadlines.js";
+import { hasGuessedRight } from "./guesses.js";
+import type { Errand, Job } from "./job.js";
 import { MAX_RUN_KEYS, tooManyBytes } from "./limits.js";
-import { Loads, type PageStore, type Refusal } from "./loads.js";
-import { changesOf, type RunResult, runCalls, stoppedRun } from "./run.js";
-import { type Branch, type CommitOutcome, type Commits, type Terms, WITHDRAWN } from "./transactions/commits.js";
-import { intentBytesOf, sumOf } from "./transactions/limits.js";
-import type { RunInput } from "./workspace.js";
-import { runTask } from "../base/task.js";
 import { type Lister, ListLoads } from "./lists/list-loads.js";
+import { Loads, type Refusal } from "./loads.js";
+import { type RunResult, runCalls, stoppedRun } from "./run.js";
 import { AttemptTasks, type TaskParts } from "./tasks/attempt-tasks.js";
-import type { TaskInput } from "./tasks/run-tasks.js";
-
-/** A call claims all its keys after it has lost, or has failed to confirm its reads, this often. */
-const MAX_LOSSES = 3;
-/** From this run on, missed pages are loaded with their neighbours. Earlier runs descend the tree. */
-const READ_AHEAD_RUN = 8;
-/** An attempt that keeps finding misses may take this many request timeouts. */
-const LOADING_TIMEOUTS = 4;
-/** A batch of this many calls that has lost its only key leaves it to the winner for this time (C11). */
-const MIN_SLICE_CALLS = 4;
-const SLICE_MS = 24;
-
-/** An attempt whose calls are overdue may finish a step within this part of the request timeout, and a large step later. */
-const STEP_SHARE = 1 / 10;
-/** A call whose steps all get answers ends after this many further request timeouts. */
-const ANSWERED_TIMEOUTS = 3;
-const STEP_MS_PER_KEY = 1;
-const STEP_BYTES_PER_MS = 4096;
-/** A run that is younger than this is not repeated for the sake of its expiry times. */
-const FRESH_MS = 50;
-
-/** Pages up to this size are written beside the intents. More would keep other writers waiting (C16). */
-const PAGE_BYTES_BESIDE = 1 << 20;
-/** A large attempt claims at most this many keys, because it has to renew each claim (T21). */
-const MAX_LARGE_CLAIMS = 256;
-/** A run on the event loop may compute as long as the reading of this many elements takes (C43). */
-const MAX_WORK = 2 ** 16;
-/** Longer runs may keep finding misses for this many times as long. */
-const LONG_RUN_PATIENCE = 10;
-
-export const LATE: Refusal = {
-  status: "not-applied",
-  code: "BUSY",
-  message: "the call was not done in time, because of other calls or changes of its keys; nothing was changed",
-};
+import { type CommitOutcome, WITHDRAWN } from "./transactions/commits.js";
+import * as tuning from "./tuning.js";
+import type { RunInput } from "./workspace.js";
 
 const DAMAGED: Refusal = {
   status: "not-applied",
@@ -66,16 +29,10 @@ const DAMAGED: Refusal = {
   message: "a part of the structure is lost; nothing was changed. Restore the key from a backup, or delete it",
 };
 
-export interface AttemptParts {
-  readonly commits: Commits;
-  readonly pages: PageStore;
-  readonly contention: Contention;
-  readonly taskSlots: TaskParts["taskSlots"];
-  readonly clock: Clock;
+export interface AttemptParts extends ClaimParts, CommitParts, TaskParts {
   readonly random: Random;
-  readonly requestTicks: number;
   /** The settings of a run that begins now. */
-  settings(): Pick<RunInput, "nowMs" | "maxValueBytes" | "recordsEvents">;
+  settings(): Pick<RunInput, "maxValueBytes" | "recordsEvents">;
   /** A past state that needs no load. */
   recent(key: Key): KeyState | undefined;
   lister(): Lister | null;
@@ -99,187 +56,104 @@ export interface AttemptOwner {
   onEnded(ending: Ending): void;
 }
 
-export class Attempt {
+export class Attempt implements Errand {
   readonly #parts: AttemptParts;
   #jobs: readonly Job[];
   readonly #owner: AttemptOwner;
   readonly #loads: Loads;
+  readonly #claims: AttemptClaims;
+  readonly #steps: Steps;
   readonly #seed: number;
-  #sinceTick: number;
-  #claimed: readonly Key[] = [];
   #run: RunResult | null = null;
   #lists: ListLoads | undefined;
   #tasks: AttemptTasks | null = null;
   #isOverworked = false;
-  #ranTick = 0;
   #runs = 0;
   #runsPastLimit = 0;
   #confirmations = 0;
   #hasEnded = false;
-  /** Null unless the attempt is large (T21). */
-  #endAnnouncement: (() => void) | null = null;
   /** The time of the last run. */
   #nowMs = 0;
-  /** From this tick on, the present step counts as stalled. Runs and loads of pages have limits of their own. */
-  #stalledTick = Infinity;
-  #stalledAs: CallFailure = STALLED;
-  #stepTick = Infinity;
 
   constructor(parts: AttemptParts, jobs: readonly Job[], owner: AttemptOwner) {
     this.#parts = parts;
     this.#jobs = jobs;
     this.#owner = owner;
     this.#loads = new Loads(parts.commits, parts.pages, jobs[0]?.call.meter);
+    this.#loads.onAnswer = (from) => this.#steps.onAnswer(from);
+    this.#claims = new AttemptClaims(parts, this.#loads);
+    this.#steps = new Steps(parts.clock, parts.requestTicks);
     this.#seed = parts.random.next32();
-    this.#sinceTick = parts.clock.tick();
   }
 
-  /** What a call gets whose time is over. Null while the attempt makes progress (C31). */
-  outcomeAtDeadline(tick: number): CallFailure | null {
-    return tick < this.#stalledTick ? null : this.#stalledAs;
+  progressTickAt(tick: number): number {
+    return this.#steps.progressTickAt(tick);
   }
 
-  #beginStep(keys: number, bytes: number, stalledAs: CallFailure = STALLED): void {
-    const { clock, requestTicks } = this.#parts;
-    this.#stepTick = clock.tick();
-    this.#stalledTick = this.#stepTick + requestTicks * STEP_SHARE + keys * STEP_MS_PER_KEY + bytes / STEP_BYTES_PER_MS;
-    this.#stalledAs = stalledAs;
-  }
-
-  /** The replicas have answered the present step. If that took long, the cluster is busy and not broken (C31). */
-  #onAnswered(tick: number): void {
-    const [tookTicks, mostTicks] = [tick - this.#stepTick, ANSWERED_TIMEOUTS * this.#parts.requestTicks];
-    this.#stepTick = Infinity;
-    if (tookTicks <= 0 || this.#loads.refused.size > 0) return;
-    for (const job of this.#jobs) job.answeredTicks = Math.min(job.answeredTicks + tookTicks, mostTicks);
+  outcomeAtDeadline(): CallFailure | null {
+    return this.#steps.stalledAs;
   }
 
   begin(): void {
-    const jobs = this.#jobs;
-    const { contention, clock } = this.#parts;
-    const all = keysOf(jobs);
-    // A loss costs a large batch on one key less than a claim. Its node keeps the key until another one claims it.
-    const takesSlices = all.length === 1 && jobs.length >= MIN_SLICE_CALLS;
-    const contended =
-      !takesSlices && jobs.some(({ call }) => call.access === "write" && call.hasClaims !== true)
-        ? contention.among(all, this.#sinceTick)
-        : [];
-    if (contended.length === 0 && jobs.every(({ contested }) => contested.length === 0)) {
-      this.#load(all);
-      return;
-    }
-    this.#claimed = [...new Set(jobs.flatMap(({ contested }) => contested).concat(contended))];
-    if (takesSlices && !this.#keepsLosing()) clock.after(SLICE_MS, () => this.#claim());
-    else this.#claim();
-  }
-
-  #claim(): void {
-    const { contention, clock } = this.#parts;
-    this.#beginStep(this.#claimed.length, 0, LATE);
-    this.#loads.loadKeys(this.#claimed, { ageMs: this.#ageMs(), claimMs: contention.claimMs(this.#claimed) }, () => {
-      this.#sinceTick = clock.tick();
-      this.#onAnswered(this.#sinceTick);
-      if (!this.#keepsLosing() && this.#loads.refused.size === 0) this.#extend();
-      this.#load(keysOf(this.#jobs));
-    });
+    const all = keysOf(this.#jobs);
+    if (this.#claims.begin(this.#jobs, all, () => this.#onClaimed())) this.#steps.begin(LATE);
+    else this.#load(all);
   }
 
   /** The calls that arrived during the wait for the claims share this turn of the node (C11). */
-  #extend(): void {
-    const jobs = this.#owner.extend();
+  #onClaimed(): void {
+    const jobs = keepsLosing(this.#jobs) || this.#loads.refused.size > 0 ? this.#jobs : this.#owner.extend();
     // A read that began before a call arrived confirms nothing for that call (C9).
-    if (jobs.length > this.#jobs.length) this.#loads.strong.clear();
+    if (jobs.length > this.#jobs.length) this.#loads.areJoint = false;
     this.#jobs = jobs;
-  }
-
-  #keepsLosing(): boolean {
-    return this.#jobs.some(({ losses }) => losses > 1);
+    this.#load(keysOf(jobs));
   }
 
   /** After a loss, the local replica may be behind. */
   #needsStrongLoads(): boolean {
-    return this.#claimed.length > 0 && this.#jobs.some(({ losses }) => losses > 0);
-  }
-
-  #ageMs(): number {
-    const tick = this.#parts.clock.tick();
-    return this.#jobs.reduce((age, { sinceTick }) => Math.max(age, tick - sinceTick), 0);
+    return this.#claims.keys.length > 0 && this.#jobs.some(({ losses }) => losses > 0);
   }
 
   #load(all: readonly Key[]): void {
-    const jobs = this.#jobs;
-    const { states, refused } = this.#loads;
-    const keys = this.#claimed.length === 0 ? all : all.filter((key) => !states.has(key) && !refused.has(key));
-    // One strong read both loads and confirms a batch that reads one key.
-    const readsOne = all.length === 1 && jobs.every(({ call }) => call.access === "read");
-    this.#beginStep(keys.length, 0);
-    this.#becomesLarge(all.length);
-    if (readsOne || this.#needsStrongLoads()) this.#loads.loadKeys(keys, "strong", () => this.#runCalls());
-    else this.#loadPast(keys, () => this.#runCalls());
-  }
-
-  /** True once, when the attempt turns out to be large. */
-  #becomesLarge(keys: number): boolean {
-    const { commits } = this.#parts;
-    if (keys < commits.options.largeKeys || this.#endAnnouncement !== null || !commits.isEnabled) return false;
-    this.#endAnnouncement = commits.announce(() => this.#claimed.slice(0, MAX_LARGE_CLAIMS), this.#ageMs());
-    return true;
-  }
-
-  /** Others use the declared keys of a script most, and a loss there would be costly. `done`: true if one has changed. */
-  #claimDeclared(done: (hasChanged: boolean) => void): void {
-    const declared = this.#jobs.flatMap(({ call }) =>
-      call.access === "write" && call.hasClaims !== true ? call.keys : [],
-    );
-    const keys = [...new Set(declared.slice(0, MAX_LARGE_CLAIMS))].filter((key) => !this.#claimed.includes(key));
-    this.#claimed = this.#claimed.concat(keys);
-    this.#loads.loadKeys(keys, { ageMs: this.#ageMs(), claimMs: MAX_CLAIM_MS }, (changed) => {
-      done(changed.length > 0 || this.#loads.refused.size > 0);
-    });
-  }
-
-  #loadPast(keys: readonly Key[], done: () => void): void {
-    const unknown = keys.filter((key) => {
-      const state = this.#parts.recent(key);
-      if (state !== undefined) this.#loads.put(key, state);
-      return state === undefined;
-    });
-    this.#loads.loadKeys(unknown, "past", done);
+    const [jobs, loads] = [this.#jobs, this.#loads];
+    const run = (): void => this.#runCalls();
+    const keys =
+      this.#claims.keys.length === 0 ? all : all.filter((key) => !loads.states.has(key) && !loads.refused.has(key));
+    this.#steps.begin(STALLED);
+    this.#claims.becomesLarge(jobs, all.length);
+    if (this.#needsStrongLoads()) loads.loadKeys(keys, "strong", run);
+    // One read can both load and confirm a batch that only reads (T12).
+    else if (jobs.every(({ call }) => call.access === "read"))
+      loads.loadKeys(keys, all.length === 1 ? "strong" : "joint", run);
+    else loads.loadPast(keys, this.#parts, run);
   }
 
   #runCalls(): void {
     if (this.#hasFailed()) return;
-    const { pages } = this.#parts;
+    const { pages, commits, clock } = this.#parts;
     const jobs = this.#jobs;
-    const { nowMs: presentMs, maxValueBytes, recordsEvents } = this.#parts.settings();
-    const nowMs = this.#tasks?.fixedNowMs ?? presentMs;
     const spare = jobs[0]?.call.thread?.forLongRuns;
     const thread =
       jobs.find(({ call }) => call.needsThread === true)?.call.thread ?? (this.#isOverworked ? spare : undefined);
-    const tasks: TaskInput = {
-      done: this.#tasks?.done ?? [],
-      longElements: pages.limits.longElements,
-      prefersTasks: jobs.some((job) => job.prefersTasks),
-      maxWork: thread === undefined && spare !== undefined ? MAX_WORK : Infinity,
-    };
-    const stopsAtMiss = jobs.some((job) => job.stopsAtMiss);
-    const callLimits = this.#parts.commits.options.limits;
-    const input = {
+    const { maxValueBytes, recordsEvents } = this.#parts.settings();
+    const input: RunInput = {
       states: this.#loads.states,
-      nowMs,
+      nowMs: (this.#nowMs = this.#tasks?.fixedNowMs ?? this.#parts.wallMs()),
       maxValueBytes,
-      callLimits,
+      callLimits: commits.options.limits,
       recordsEvents,
-      stopsAtMiss,
+      stopsAtMiss: jobs.some((job) => job.stopsAtMiss),
       seed: this.#seed,
       lists: this.#lists,
-      tasks,
+      tasks: {
+        done: this.#tasks?.done ?? [],
+        longElements: pages.limits.longElements,
+        prefersTasks: jobs.some((job) => job.prefersTasks),
+        maxWork: thread === undefined && spare !== undefined ? tuning.MAX_WORK : Infinity,
+      },
     };
     this.#runs++;
-    this.#ranTick = this.#parts.clock.tick();
-    this.#onAnswered(this.#ranTick);
-    this.#nowMs = nowMs;
-    this.#stalledTick = Infinity;
+    this.#steps.beginWork();
     if (thread === undefined) {
       const parts = { pages: this.#loads, names: pages.names, limits: pages.limits };
       this.#onRun(runCalls(input, parts, jobs.length, (at, keyspace) => jobs[at]?.call.run(keyspace)));
@@ -287,21 +161,22 @@ export class Attempt {
     }
     const calls = jobs.map(({ call }) => call.portable?.());
     const bytes = jobs.reduce((sum, { call }) => sum + (call.bytes ?? 0), this.#loads.bytes);
-    thread.run({ input, limits: pages.limits, pages: this.#loads.pages, bytes }, calls, (answer) =>
-      this.#onAnswer(answer),
-    );
+    const sentTick = clock.tick();
+    thread.run({ input, limits: pages.limits, pages: this.#loads.pages, bytes }, calls, (answer) => {
+      // A wrong guess that has made a script loop is not the fault of its call.
+      const waitedMs = answer.status === "ran" ? (answer.waitedMs ?? 0) : clock.tick() - sentTick;
+      if (this.#steps.isLong(waitedMs)) for (const job of jobs) job.clock.onWait(sentTick + waitedMs);
+      this.#onAnswer(answer);
+    });
   }
 
   #onAnswer(answer: ThreadAnswer): void {
     const [job] = this.#jobs;
-    if (answer.status === "ran") {
-      this.#discount(answer.waitedMs ?? 0);
-      this.#onRun(answer.result);
-    } else if (answer.status === "late") this.#end(() => LATE);
+    if (answer.status === "ran") this.#onRun(answer.result);
+    else if (answer.status === "late") this.#end(() => LATE);
     else if (this.#jobs.length > 1 || job === undefined) this.#failAlone(LATE);
     else if (answer.hasMissed && !job.stopsAtMiss) {
       job.stopsAtMiss = true;
-      this.#discount(this.#parts.clock.tick() - this.#ranTick); // a wrong guess has made the script loop
       this.#runCalls();
     } else {
       // States that never existed together can make a correct script loop, so the error needs a confirmation too (C9).
@@ -310,49 +185,38 @@ export class Attempt {
     }
   }
 
-  /** This time does not count towards the limits of the calls (C31). */
-  #discount(ticks: number): void {
-    this.#sinceTick += ticks;
-    this.#ranTick += ticks;
-    for (const job of this.#jobs) job.sinceTick += ticks;
-  }
-
   #onRun(run: RunResult): void {
+    const jobs = this.#jobs;
     this.#run = run;
     if (this.#hasFailed()) return;
-    for (const [at, call] of run.calls.entries()) this.#jobs[at]?.guest?.onRun(call);
-    if (this.#jobs.some(({ guest, isOver }) => guest !== null && isOver)) {
-      // The others have waited for the run of that call, which may have been long.
-      for (const job of this.#jobs) job.sinceTick += this.#parts.clock.tick() - this.#ranTick;
-      this.#end(() => null);
-      return;
-    }
-    const { clock, requestTicks } = this.#parts;
+    for (const [at, call] of run.calls.entries()) jobs[at]?.guest?.onRun(call);
     this.#isOverworked ||= run.tasks?.isOverworked === true;
-    const timeouts = LOADING_TIMEOUTS * (this.#isOverworked ? LONG_RUN_PATIENCE : 1);
-    const loadingTicks = timeouts * requestTicks + run.usedKeys.length * STEP_MS_PER_KEY;
-    if (run.hasTooManyKeys === true && ++this.#runsPastLimit > 1)
+    const hasMisses = run.missedKeys.length > 0 && (run.spoilers.length === 0 || run.usedKeys.length <= MAX_RUN_KEYS);
+    if (jobs.some(({ guest, isOver }) => guest !== null && isOver)) this.#end(() => null);
+    else if (run.hasTooManyKeys === true && ++this.#runsPastLimit > 1)
       this.#failAlone({ status: "thrown", error: run.calls[0]?.value });
-    else if (
-      !run.isVoid &&
-      (run.missedKeys.length === 0 || (run.spoilers.length > 0 && run.usedKeys.length > MAX_RUN_KEYS))
-    )
-      this.#decide(run);
+    else if (!run.isVoid && !hasMisses) this.#decide(run);
     else if (run.tasks?.missed) this.#openTasks().perform(run.tasks.missed, run.tasks.used, run.usedKeys, this.#nowMs);
-    else if (this.#runs > 1 && clock.tick() - this.#sinceTick > loadingTicks) this.#end(() => LATE);
-    else if (!this.#becomesLarge(run.usedKeys.length)) this.#loadMisses(run);
-    else this.#claimDeclared((hasChanged) => this.#loadMisses(hasChanged ? { ...run, isVoid: true } : run));
+    else if (this.#runs > 1 && this.#hasRunTooLong(run)) this.#end(() => LATE);
+    else if (!this.#claims.becomesLarge(jobs, run.usedKeys.length)) this.#loadMisses(run);
+    else
+      this.#claims.claimDeclared(jobs, (hasChanged) => this.#loadMisses(hasChanged ? { ...run, isVoid: true } : run));
+  }
+
+  /** True if the attempt keeps finding misses (C31). */
+  #hasRunTooLong({ usedKeys }: RunResult): boolean {
+    const { clock, requestTicks } = this.#parts;
+    const timeouts =
+      this.#isOverworked || this.#tasks !== null ? tuning.MOST_TIMEOUTS_OF_LONG_RUNS : tuning.MOST_TIMEOUTS;
+    return ageOf(this.#jobs, clock.tick()) > timeouts * requestTicks + usedKeys.length * tuning.STEP_MS_PER_KEY;
   }
 
   #openTasks(): AttemptTasks {
     return (this.#tasks ??= new AttemptTasks(this.#parts, {
       loads: this.#loads,
       claims: this.#jobs.some(({ call, losses }) => call.access === "write" || losses > 0),
-      ageMs: () => this.#ageMs(),
-      runAgain: () => {
-        this.#sinceTick = this.#parts.clock.tick();
-        this.#runCalls();
-      },
+      ageMs: () => ageOf(this.#jobs, this.#parts.clock.tick()),
+      runAgain: () => this.#runCalls(),
       onLost: (keys) => this.#lose(this.#run ?? stoppedRun(keys, null), keys),
       onDamaged: (key) => this.#onDamaged(key),
       onFailed: (failure) => this.#failAlone(failure),
@@ -366,17 +230,12 @@ export class Attempt {
 
   #loadMisses(run: RunResult): void {
     const loads = this.#loads;
-    const { missedKeys, missedPages } = run;
-    for (const key of missedKeys) this.#owner.onMissed(key);
-    if (this.#runs === 1) this.#beginStep(missedKeys.length, 0);
+    for (const key of run.missedKeys) this.#owner.onMissed(key);
+    this.#steps.begin(STALLED);
     // These loads are never synchronous, so a long chain of dependent misses does not grow the stack.
-    loads.loadKeys(missedKeys, this.#needsStrongLoads() ? "strong" : "past", () => {
-      if (!run.isVoid && hasGuessedRight(run, loads.states)) {
-        this.#decide(run);
-        return;
-      }
-      this.#stalledTick = Infinity;
-      loads.loadPages(missedPages, this.#runs >= READ_AHEAD_RUN, (incomplete) => this.#explain(incomplete));
+    loads.loadKeys(run.missedKeys, this.#needsStrongLoads() ? "strong" : "past", () => {
+      if (!run.isVoid && hasGuessedRight(run, loads.states)) this.#decide(run);
+      else loads.loadPages(run.missedPages, this.#runs >= tuning.READ_AHEAD_RUN, (owners) => this.#explain(owners));
     });
   }
 
@@ -384,10 +243,8 @@ export class Attempt {
   #explain(incomplete: readonly Key[]): void {
     const loads = this.#loads;
     loads.loadKeys(incomplete, "strong", (changed) => {
-      for (const key of incomplete) {
-        if (changed.includes(key) || loads.refused.has(key) || loads.isTooLarge) continue;
-        this.#onDamaged(key);
-      }
+      for (const key of incomplete)
+        if (!changed.includes(key) && !loads.refused.has(key) && !loads.isTooLarge) this.#onDamaged(key);
       this.#loadLists(changed.length > 0);
     });
   }
@@ -401,10 +258,11 @@ export class Attempt {
       return;
     }
     this.#lists ??= new ListLoads();
-    runTask(this.#parts.clock, this.#lists.load(this.#parts.lister(), missedLists), (failure) => {
-      if (failure === null) this.#runCalls();
-      else this.#failAlone(failure);
-    });
+    if (this.#loads.states.size > 1) this.#loads.areJoint = false;
+    this.#steps.beginWork();
+    runTask(this.#parts.clock, this.#lists.load(this.#parts.lister(), missedLists), (failure) =>
+      failure === null ? this.#runCalls() : this.#failAlone(failure),
+    );
   }
 
   /** Ends the attempt if a load has failed that a call needs. The other calls run again. */
@@ -420,20 +278,19 @@ export class Attempt {
 
   #decide(run: RunResult): void {
     assert(!run.isVoid, "nothing follows from a void run (C8)");
+    assert(!this.#hasEnded && run === this.#run, "only the last run of an attempt commits");
+    const [jobs, loads, steps] = [this.#jobs, this.#loads, this.#steps];
     if (run.spoilers.length > 0) {
-      for (const [at, job] of this.#jobs.entries()) job.isAlone ||= run.spoilers.includes(at);
+      for (const [at, job] of jobs.entries()) job.isAlone ||= run.spoilers.includes(at);
       this.#end(() => null);
-    } else if (!this.#parts.commits.isEnabled && needsUpgrade(run)) {
+    } else if (!this.#parts.commits.isEnabled && needsUpgrade(run))
       this.#failAlone({ status: "thrown", error: new NeedsUpgrade() });
-    } else if (run.changes.size === 0) this.#confirm(run);
-    else if (run.pages.length === 0 || (run.usedKeys.length > 1 && bytesOfPages(run) <= PAGE_BYTES_BESIDE))
-      this.#commit(run, run.pages);
+    else if (run.changes.size === 0) this.#confirm(run);
     else {
-      this.#beginStep(run.pages.length, bytesOfPages(run));
-      this.#parts.pages.write(run.pages, (refusal) => {
-        if (refusal === null) this.#commit(run, []);
-        else this.#onCommitted(run, [], { status: "not-applied", code: refusal.code, message: refusal.message });
-      });
+      const [nowMs, claimed] = [this.#nowMs, this.#claims.keys];
+      const onBegin = (): void => this.#tasks?.endRenewals();
+      const done = (outcome: CommitOutcome): void => this.#onCommitted(run, outcome);
+      new AttemptCommit(this.#parts, { run, nowMs, jobs, claimed, loads, steps, onBegin, done }).begin();
     }
   }
 
@@ -443,122 +300,31 @@ export class Attempt {
    */
   #confirm(run: RunResult): void {
     assert(run.changes.size === 0, "reads confirm only a run without changes (C9)");
-    const { usedKeys } = run;
-    if (usedKeys.length <= 1 && usedKeys.every((key) => this.#loads.strong.has(key))) {
+    if (this.#loads.areJoint || run.usedKeys.length === 0) {
       this.#succeed(run);
       return;
     }
-    this.#beginStep(usedKeys.length, this.#loads.bytes);
-    this.#loads.loadKeys(usedKeys, "strong", (changed) => {
+    this.#steps.begin(STALLED);
+    this.#loads.loadKeys(run.usedKeys, "strong", (changed) => {
       if (this.#hasFailed()) return;
       this.#lists = undefined;
       if (changed.length === 0) this.#succeed(run);
-      else if (++this.#confirmations < MAX_LOSSES) this.#runCalls();
+      else if (++this.#confirmations < tuning.MAX_LOSSES) this.#runCalls();
       else this.#lose(run, changed);
     });
   }
 
-  /** `unwritten`: the pages that are written beside the intents. The decision waits for them (C16). */
-  #commit(run: RunResult, unwritten: RunResult["pages"]): void {
-    assert(!this.#hasEnded, "an attempt that has ended commits nothing");
-    assert(run === this.#run, "only the last run of an attempt commits");
-    assert(run.spoilers.length === 0, "no call of a committed run has failed after a change (C6)");
-    const { commits, clock, requestTicks } = this.#parts;
-    this.#tasks?.endRenewals();
-    const claimed = this.#claimed.length === 0 ? null : new Set(this.#claimed);
-    const branches = run.usedKeys.map((key): Branch => {
-      const base = this.#loads.states.get(key);
-      assert(base !== undefined, "all keys of a run are loaded before its commit");
-      const change = run.changes.get(key);
-      const next = change === undefined ? "unchanged" : change.next;
-      const needsOnlyAbsence =
-        base.content === null && !run.usesStamps && (run.pages.length === 0 || !needsItsStamp(next));
-      const isClaimed = claimed?.has(key) === true;
-      // A contended key gets an intent, which also ends its claim.
-      const role =
-        key === run.looks?.primary ? "last" : !isClaimed && run.looks?.keys.has(key) === true ? "look" : undefined;
-      return { key, base, next, isClaimed, needsOnlyAbsence, role, isBlind: isBlind(run, key, base) };
-    });
-    const meter = this.#jobs[0]?.call.meter;
-    meter?.begin();
-    const bytes = sumOf(branches, intentBytesOf) + (unwritten.length > 0 ? bytesOfPages(run) : 0);
-    const written = new Latch();
-    let refusal: Refusal | null = null;
-    const onOutcome = (outcome: CommitOutcome): void => {
-      meter?.end();
-      // Pages that are still on their way cannot be discarded.
-      written.whenOpen(() => this.#onCommitted(run, branches, refusal ?? outcome));
-    };
-    const offers = this.offersOf(run);
-    const terms: Terms = {
-      receipt: offers,
-      whenReady: (then) => written.whenOpen(offers === undefined ? then : () => offers.whenAnswered(then)),
-      mayDecide: () => {
-        if (refusal !== null || !this.mayDecide(run)) return false;
-        this.#onAnswered(clock.tick());
-        this.#beginStep(branches.length, bytes, UNDECIDED);
-        return true;
-      },
-    };
-    if (unwritten.length === 0) written.open();
-    this.#beginStep(branches.length, bytes);
-    commits.commit(branches, this.#ageMs(), Math.max(clock.tick() + requestTicks, this.#stalledTick), onOutcome, terms);
-    if (unwritten.length === 0) return;
-    this.#parts.pages.write(unwritten, (problem) => {
-      refusal = problem && { status: "not-applied", code: problem.code, message: problem.message };
-      written.open();
-    });
-  }
-
-  /** The calls of other nodes that change something need a confirmation (H3). One that has ended prevents the decision. */
-  offersOf(run: RunResult): Offers | undefined {
-    let offers: Offers | undefined;
-    for (const [at, { guest, isOver }] of this.#jobs.entries()) {
-      if (guest === null || isOver || guest.call.way === "direct" || run.calls[at]?.isChange !== true) continue;
-      (offers ??= new Offers()).add(
-        guest,
-        changesOf(run, at, (key) => (this.#loads.states.get(key)?.stamp ?? 0) + 1),
-      );
-    }
-    return offers;
-  }
-
-  /**
-   * A call that was refused at its deadline must not commit (C31). A run whose values have expired meanwhile is repeated
-   * with a new time, but only once: their lives may be shorter than any commit (C30).
-   */
-  mayDecide({ changes }: RunResult): boolean {
-    const jobs = this.#jobs;
-    if (jobs.some(({ isOver }) => isOver)) return false;
-    const { nowMs } = this.#parts.settings();
-    if (nowMs - this.#nowMs < FRESH_MS || jobs.some(({ wasOutdated }) => wasOutdated)) return true;
-    const isOutdated = [...changes.values()].some(
-      ({ next }) => next !== null && next.expiryMs > this.#nowMs && next.expiryMs <= nowMs,
-    );
-    for (const job of jobs) job.wasOutdated = isOutdated;
-    return !isOutdated;
-  }
-
-  #onCommitted(run: RunResult, branches: readonly Branch[], outcome: CommitOutcome): void {
-    const { pages } = this.#parts;
+  #onCommitted(run: RunResult, outcome: CommitOutcome): void {
     if (outcome.status === "ok" || outcome.status === "unknown") this.#tasks?.keep(run.tasks?.used ?? 0);
-    if (outcome.status === "ok") {
-      assert(outcome.states.length === branches.length, "a commit returns the state of each key");
-      if (run.garbage.length > 0) pages.free(run.garbage);
-      for (const [at, { key, base }] of branches.entries())
-        if (outcome.states[at] !== base) this.#loads.put(key, outcome.states[at] ?? base);
-      this.#succeed(run);
-      return;
-    }
-    // After an unknown outcome either root may be the current one, so all pages stay (C19).
-    if (outcome.status !== "unknown" && run.pages.length > 0) pages.discard(run.pages);
-    if (outcome === WITHDRAWN) this.#end(() => null);
+    if (outcome.status === "ok" || (outcome.status === "lost" && outcome !== WITHDRAWN))
+      this.#steps.onAnswer("majority");
+    if (outcome.status === "ok") this.#succeed(run, outcome.hasStaleLooks);
+    else if (outcome === WITHDRAWN) this.#end(() => null);
     else if (outcome.status === "lost") this.#lose(run, outcome.keys);
     else if (outcome.status === "too-large")
       this.#failAlone({ status: "thrown", error: new LimitError(outcome.message) });
-    else if (outcome.status === "not-applied" && (run.usedKeys.length > 1 || outcome.code === "DISKFULL")) {
-      this.#failAlone(outcome);
-    } else if (outcome.status === "unknown") this.#endInDoubt(run, outcome);
+    else if (outcome.status === "unknown") this.#endInDoubt(run, outcome);
+    else if (run.usedKeys.length > 1 || outcome.code === "DISKFULL") this.#failAlone(outcome);
     else this.#end((at) => (run.calls[at]?.isChange === true ? outcome : null));
   }
 
@@ -574,33 +340,9 @@ export class Attempt {
     });
   }
 
-  /** A job that keeps losing claims all its keys, because it could otherwise lose once on each of them (C11). */
   #lose(run: RunResult, keys: readonly Key[]): void {
-    const { contention, clock } = this.#parts;
-    const lost = new Set([...keys, ...this.#claimed]);
-    const tick = clock.tick();
-    this.#onAnswered(tick);
-    for (const key of keys) contention.onLost(key, tick, tick - this.#sinceTick);
-    for (const [at, job] of this.#jobs.entries()) {
-      const used = run.calls[at]?.keys ?? [];
-      // The first declared key stands for those that a script computes (H1).
-      const [first] = job.call.keys;
-      if (first !== undefined && used.length > job.call.keys.length && used.some((key) => lost.has(key)))
-        contention.onConflict(first, tick);
-      job.losses += Math.max(1, this.#confirmations);
-      const isLarge = this.#endAnnouncement !== null && used.length > MAX_LARGE_CLAIMS;
-      job.contested = job.losses >= MAX_LOSSES && !isLarge ? used : used.filter((key) => lost.has(key));
-      // A large attempt can take longer than the time limit, and its calls must get further ones.
-      if (this.#endAnnouncement !== null && job.losses <= 2 * MAX_LOSSES) job.sinceTick += tick - this.#sinceTick;
-    }
-    this.#exemptFromRelease(run.usedKeys); // the next attempt renews these claims
+    this.#claims.onLost(this.#jobs, run, keys, Math.max(1, this.#confirmations));
     this.#end(() => null);
-  }
-
-  #exemptFromRelease(keys: readonly Key[]): void {
-    if (this.#claimed.length === 0) return;
-    const exempt = new Set(keys);
-    this.#claimed = this.#claimed.filter((key) => !exempt.has(key));
   }
 
   /** The failure may be that of only one call. So the calls of a larger batch run again, each alone. */
@@ -609,61 +351,40 @@ export class Attempt {
     this.#end(() => (this.#jobs.length === 1 ? failure : null));
   }
 
-  #succeed(run: RunResult): void {
-    const { contention, clock } = this.#parts;
-    for (const key of this.#claimed) {
-      const [stamp, tick] = [this.#loads.states.get(key)?.stamp ?? 0, clock.tick()];
-      contention.onUsed(key, run.changes.has(key) ? stamp - 1 : stamp, stamp, tick, tick - this.#sinceTick);
-    }
-    // The commit has ended these claims, unless a renewal came after it.
-    if (run.changes.size > 0 && this.#endAnnouncement === null) this.#exemptFromRelease(run.usedKeys);
+  #succeed(run: RunResult, hasStaleLooks = false): void {
+    this.#claims.onConfirmed(run);
     this.#end((at) => {
       const call = run.calls[at];
-      if (call === undefined) return null;
-      return call.isThrown ? { status: "thrown", error: call.value } : { status: "ok", result: call.value };
+      if (call === undefined || (hasStaleLooks && !call.isChange)) return null;
+      if (call.isThrown) return { status: "thrown", error: call.value };
+      return hasStaleLooks ? { status: "ok", result: call.value, hasStaleLooks } : { status: "ok", result: call.value };
     }, this.#loads.states);
   }
 
   #end(outcomeOf: (index: number) => CallOutcome | null, states: Ending["states"] = null): void {
     assert(!this.#hasEnded, "an attempt ends once");
     this.#hasEnded = true;
-    this.#endAnnouncement?.();
-    if (this.#claimed.length > 0) this.#parts.commits.release(this.#claimed);
+    this.#claims.end();
     this.#tasks?.end();
-    const outcomes = this.#jobs.map((job, at) => this.#afterLongJobs(job, outcomeOf(at)));
+    const outcomes = this.#jobs.map((job, at) => this.#unlessRepeated(job, outcomeOf(at)));
     this.#owner.onEnded({ outcomes, run: this.#run, states });
   }
 
-  /** Few elements can have too many bytes for a run, but not for a task. Long jobs do not count against a deadline (C41). */
-  #afterLongJobs(job: Job, outcome: CallOutcome | null): CallOutcome | null {
+  /** Few elements can have too many bytes for a run, but not for a task. A long attempt must not be the last one (C41). */
+  #unlessRepeated(job: Job, outcome: CallOutcome | null): CallOutcome | null {
+    const tick = this.#parts.clock.tick();
     const isAtLimit = outcome?.status === "thrown" && outcome.error instanceof LimitError;
     const triesTasks = isAtLimit && !job.prefersTasks && this.#run?.tasks?.hasShortJobs === true;
-    if (outcome !== null && !triesTasks) return outcome;
+    const isLong = triesTasks || this.#tasks !== null || this.#isOverworked || this.#claims.isLarge;
     job.prefersTasks ||= triesTasks;
-    if ((triesTasks || this.#tasks !== null || this.#isOverworked) && job.restarts++ < MAX_LOSSES)
-      job.sinceTick = this.#parts.clock.tick();
-    return null;
+    if (isLong && job.longAttempts++ < tuning.FREE_LONG_ATTEMPTS) job.clock.onWait(tick, "all its time");
+    else job.clock.onProgress(this.progressTickAt(tick));
+    return triesTasks ? null : outcome;
   }
-}
-
-function bytesOfPages({ pages }: RunResult): number {
-  return pages.reduce((sum, { bytes }) => sum + bytes.length, 0);
 }
 
 function keysOf(jobs: readonly Job[]): readonly Key[] {
   return jobs.length === 1 ? (jobs[0]?.keys ?? []) : [...new Set(jobs.flatMap(({ keys }) => keys))];
-}
-
-/** Pages name the stamp of their attempt, so their root may be committed only on that stamp (C15). */
-function needsItsStamp(next: Branch["next"]): boolean {
-  return next !== null && next !== "unchanged" && hasPages(next);
-}
-
-/** Only strings qualify, because the pages of a run and its garbage depend on the base. So do its lists of keys. */
-function isBlind({ changes, usesStamps, missedLists }: RunResult, key: Key, { content }: KeyState): boolean {
-  const change = changes.get(key);
-  if (change?.isOverwritten !== true || usesStamps || missedLists !== undefined) return false;
-  return change.next?.kind === "string" && (content === null || content.kind === "string");
 }
 
 function needsUpgrade({ usedKeys, changes }: RunResult): boolean {

@@ -6,7 +6,10 @@ import { assert } from "../base/assert.js";
 import type { Key } from "../base/key.js";
 import { TransientMap } from "../base/transient-map.js";
 import type { Job } from "./job.js";
-import { MAX_BATCH_BYTES, MAX_BATCH_CALLS, MAX_BATCH_KEYS } from "./limits.js";
+import { MAX_BATCH_BYTES } from "./limits.js";
+import type { CommitOptions } from "./tuning.js";
+
+type Sizes = Pick<CommitOptions, "batchCalls" | "batchKeys">;
 
 export interface Batch {
   readonly jobs: Job[];
@@ -26,6 +29,12 @@ export class BatchQueue {
   readonly #queues = new TransientMap<Key, KeyQueue>();
   /** Jobs that may have become the first in all their queues. */
   #candidates = new Set<Job>();
+
+  readonly #sizes: Sizes;
+
+  constructor(sizes: Sizes) {
+    this.#sizes = sizes;
+  }
 
   get hasCandidates(): boolean {
     return this.#candidates.size > 0;
@@ -81,21 +90,23 @@ export class BatchQueue {
     batch.held.push(key);
   }
 
-  /** The batch is confirmed. The time of the jobs behind it counts from now (C31). */
+  /** The batch is confirmed. The jobs behind it have waited until now (C31). */
   onServed({ held }: Batch, tick: number): void {
     for (const key of held) this.#queueOf(key).servedTick = tick;
   }
 
-  /** True if the job waits, directly or behind other jobs, for a batch whose time is not over. */
-  isBehindWork(job: Job): boolean {
+  /** When the work last made progress that the job waits for, directly or behind other jobs. */
+  progressTickBefore(job: Job, tick: number): number {
+    let progressTick = -Infinity;
     for (let waiting = job; !this.#isNext(waiting, null); ) {
       const queue = this.#queues.get(waiting.keys[waiting.heldAt] as Key);
-      if (queue?.holder) return queue.holder.jobs.some(({ isOver }) => !isOver);
-      const first = queue?.jobs[0];
-      if (first === undefined || first.number >= waiting.number) return false;
+      const running = queue?.holder?.jobs.find(({ attempt }) => attempt !== null)?.attempt;
+      progressTick = Math.max(progressTick, queue?.servedTick ?? -Infinity, running?.progressTickAt(tick) ?? -Infinity);
+      const first = queue?.holder === null ? queue.jobs[0] : undefined;
+      if (first === undefined || first.number >= waiting.number) return progressTick;
       waiting = first;
     }
-    return true;
+    return Math.max(progressTick, this.#queues.get(job.keys[job.heldAt] as Key)?.servedTick ?? -Infinity);
   }
 
   release(batch: Batch): void {
@@ -110,13 +121,13 @@ export class BatchQueue {
 
   #gather(batch: Batch, next: Job[], mayJoin: (job: Job) => boolean): Batch {
     for (const job of next) {
-      if (!this.#isNext(job, batch) || !fits(job, batch) || !mayJoin(job)) continue;
+      if (!this.#isNext(job, batch) || !fits(job, batch, this.#sizes) || !mayJoin(job)) continue;
       batch.jobs.push(job);
       batch.bytes += job.call.bytes ?? 0;
       for (const key of job.keys) {
         this.hold(batch, key);
         const { jobs, servedTick } = this.#queueOf(key);
-        job.sinceTick = Math.max(job.sinceTick, servedTick);
+        job.clock.onWait(servedTick);
         const first = jobs.shift();
         assert(first === job, "a job overtakes no other one on its keys (C10)");
         if (jobs[0] !== undefined && jobs[0] !== next.at(-1)) next.push(jobs[0]);
@@ -147,10 +158,10 @@ export class BatchQueue {
   }
 }
 
-function fits({ call, isAlone, keys }: Job, { jobs, held, bytes }: Batch): boolean {
+function fits({ call, isAlone, keys }: Job, { jobs, held, bytes }: Batch, sizes: Sizes): boolean {
   const [first] = jobs;
   if (first === undefined) return true;
   if (isAlone || first.isAlone || call.thread !== first.call.thread) return false;
-  const isSmall = held.length + keys.length <= MAX_BATCH_KEYS && bytes + (call.bytes ?? 0) <= MAX_BATCH_BYTES;
-  return isSmall && jobs.length < MAX_BATCH_CALLS;
+  const isSmall = held.length + keys.length <= sizes.batchKeys && bytes + (call.bytes ?? 0) <= MAX_BATCH_BYTES;
+  return isSmall && jobs.length < sizes.batchCalls;
 }

@@ -10,6 +10,8 @@ import type { RunInput } from "./workspace.js";
 export interface Call<Result = unknown> {
   /** The keys that are loaded before the first run. The call may use others too. */
   readonly keys: readonly Key[];
+  /** No key stands twice in `keys`. */
+  readonly hasDistinctKeys?: boolean;
   /** "write" calls of a node take effect in the order of their arrival, for each of their `keys`. */
   readonly access: "read" | "write";
   /** The caller has claimed the keys. A new claim would lose the age of that one. */
@@ -50,12 +52,20 @@ export interface Meter {
 export type CallFailure =
   /** The call threw, or is past a limit. Nothing was changed. */
   | { readonly status: "thrown"; readonly error: unknown }
-  /** `isLocked`: it has waited in vain for another transaction. */
+  /** `isLocked`: it has waited for another transaction without success. */
   | { readonly status: "not-applied"; readonly code: RefuseCode; readonly message: string; readonly isLocked?: boolean }
   /** All of it was applied, or nothing, or all of it will be. */
   | { readonly status: "unknown"; readonly message: string };
 
-export type CallOutcome<Result = unknown> = { readonly status: "ok"; readonly result: Result } | CallFailure;
+export type CallOutcome<Result = unknown> =
+  /** `hasStaleLooks`: its changes are applied, but the results of its parts that only look are not confirmed (T25). */
+  { readonly status: "ok"; readonly result: Result; readonly hasStaleLooks?: boolean } | CallFailure;
+
+export const LATE: Extract<CallFailure, { status: "not-applied" }> = {
+  status: "not-applied",
+  code: "BUSY",
+  message: "the call was not done in time, because of other calls or changes of its keys; nothing was changed",
+};
 
 export const STALLED: CallFailure = {
   status: "not-applied",
@@ -103,8 +113,6 @@ export type ThreadAnswer =
 
 /** Runs calls outside of the node's event loop. */
 export interface RunThread {
-  /** The time since its first start ended. Calls do not run out of time while it starts. */
-  readonly readyForMs: number;
   /** Another thread, for calls that need none but compute for long (C43). */
   readonly forLongRuns?: RunThread | undefined;
   run(run: ThreadRun, calls: readonly unknown[], done: (answer: ThreadAnswer) => void): void;

@@ -9,11 +9,11 @@ import { assert } from "../base/assert.js";
 import type { Key } from "../base/key.js";
 import type { SeenKey } from "../codec/call-message.js";
 import type { KeyState } from "../values/content.js";
-import { Attempt, type AttemptParts, type Ending, LATE } from "./attempt.js";
+import { Attempt, type AttemptParts, type Ending } from "./attempt.js";
 import { type Batch, BatchQueue } from "./batch-queue.js";
-import type { Call, CallFailure, CallHandle, CallOutcome } from "./call.js";
+import { type Call, type CallFailure, type CallHandle, type CallOutcome, LATE } from "./call.js";
 import { Contention } from "./contention.js";
-import { Deadlines } from "./deadlines.js";
+import { Deadlines, JobClock } from "./deadlines.js";
 import type { Guest } from "./hosts/guest.js";
 import type { Unpack } from "./hosts/guests.js";
 import { Hosts } from "./hosts/hosts.js";
@@ -62,10 +62,10 @@ export class Executor {
   damagedReads = 0;
   readonly #parts: ExecutorParts;
   readonly #attemptParts: AttemptParts;
-  readonly #queue = new BatchQueue();
+  readonly #queue: BatchQueue;
   readonly #recent = new RecentStates();
   readonly #parking: Parking;
-  readonly #deadlines: Deadlines;
+  readonly #deadlines: Deadlines<Job>;
   /** Jobs that begin in the next turn, without a place in the queues. */
   #readers: Job[] = [];
   #jobs = 0;
@@ -75,14 +75,17 @@ export class Executor {
   constructor(parts: ExecutorParts) {
     this.#parts = parts;
     this.#parking = new Parking({ ...parts, wake: (job) => this.#wake(job), onWatched: (key) => this.onWatched(key) });
-    this.#deadlines = new Deadlines(parts.clock, parts.requestTicks, (job, tick) => {
-      if (job.attempt === null && !job.isCancelled && this.#queue.isBehindWork(job)) return;
-      if (this.#restartsBehindLarge(job)) return;
-      const outcome = job.attempt === null ? this.#outcomeWithoutRun(job, tick) : job.attempt.outcomeAtDeadline(tick);
-      if (outcome !== null) this.#finish(job, outcome);
+    this.#queue = new BatchQueue(parts.commits.options);
+    this.#deadlines = new Deadlines(parts.clock, parts.requestTicks, {
+      reportEvents: this.#reportEvents,
+      onOverdue: (job, tick) => {
+        const outcome = job.attempt === null ? this.#outcomeWithoutRun(job, tick) : job.attempt.outcomeAtDeadline(tick);
+        if (outcome !== null) this.#finish(job, outcome);
+      },
     });
     this.hosts = new Hosts({
       ...parts,
+      reportEvents: this.#reportEvents,
       isBusy: (key) => this.isBusy(key),
       isWatched: (key) => this.#parking.has(key),
       unpack: () => this.unpack,
@@ -90,7 +93,7 @@ export class Executor {
       finish: (job, failure) => this.#finish(job, failure),
       onDone: (job, arrival) => this.#onArrival(job, arrival),
       onBack: (job) => {
-        if (parts.commits.large.isAnyUnderWay) job.sinceTick = parts.clock.tick(); // it may have waited for that one
+        if (parts.commits.large.isAnyUnderWay) job.clock.onWait(parts.clock.tick()); // it may have waited for that one
         this.#enqueue(job);
       },
     });
@@ -98,11 +101,7 @@ export class Executor {
       ...parts,
       taskSlots: { read: new TaskSlots(), write: new TaskSlots() },
       contention: new Contention((key, tick) => this.hosts.routes.hot.onConflict(key, tick)),
-      settings: () => ({
-        nowMs: parts.wallMs(),
-        maxValueBytes: parts.maxValueBytes(),
-        recordsEvents: this.onEvents !== null,
-      }),
+      settings: () => ({ maxValueBytes: parts.maxValueBytes(), recordsEvents: this.onEvents !== null }),
       recent: (key) => this.#recent.get(key, parts.wallMs),
       lister: () => this.lister,
       onDamaged: () => this.damagedReads++,
@@ -188,7 +187,7 @@ export class Executor {
   };
 
   #wake(job: Job): void {
-    job.sinceTick = this.#parts.clock.tick();
+    job.clock = new JobClock(this.#parts.clock.tick());
     this.#deadlines.add(job);
     this.#dispatch(job);
   }
@@ -207,7 +206,7 @@ export class Executor {
     for (const { key, stamp, exists } of changes) this.onChange(key, stamp, exists);
     // If the host has died, what the call has seen is unknown. Then any state of its keys wakes it.
     const sightings = seen.length > 0 ? seen : job.keys.map((key) => ({ key, stamp: -1, exists: true }));
-    this.#onResult(job, result, changes, sightings);
+    this.#onResult(job, { status: "ok", result }, changes, sightings);
   }
 
   /** A reader queues behind woken calls, so that it does not see an element that a blocked client is about to take. */
@@ -239,7 +238,7 @@ export class Executor {
   /** Ends the jobs that need no run, and returns the others. */
   #toRun(all: readonly Job[], tick: number): readonly Job[] {
     return all.filter((job) => {
-      if (tick - job.sinceTick > this.#parts.requestTicks) this.#restartsBehindLarge(job);
+      if (job.clock.isSpent(tick, this.#parts.requestTicks)) this.#reportLarge(job, tick);
       const outcome = this.#outcomeWithoutRun(job, tick);
       if (outcome !== null) this.#finish(job, outcome);
       return !job.isOver;
@@ -267,30 +266,21 @@ export class Executor {
     attempt.begin();
   }
 
-  #outcomeWithoutRun(
-    { call, provisional, isCancelled, sinceTick, answeredTicks }: Job,
-    tick: number,
-  ): CallOutcome | null {
+  #outcomeWithoutRun({ provisional, isCancelled, clock }: Job, tick: number): CallOutcome | null {
     if (this.#isClosed) return CLOSED;
     if (provisional !== null) return isCancelled ? provisional : null;
-    const { requestTicks } = this.#parts;
-    return tick - sinceTick - answeredTicks > requestTicks && (call.thread?.readyForMs ?? Infinity) > requestTicks
-      ? LATE
-      : null;
+    return clock.isSpent(tick, this.#parts.requestTicks) ? LATE : null;
   }
 
-  /** The time of a job begins again while it waits for a large attempt, as it does behind the work of its own node (T21). */
-  #restartsBehindLarge(job: Job): boolean {
-    const { commits, clock } = this.#parts;
-    const restarts = !job.isCancelled && commits.large.holdsAny(job.keys);
-    if (restarts) job.sinceTick = clock.tick();
-    return restarts;
-  }
+  readonly #reportEvents = (job: Job, tick: number): void => {
+    if (job.attempt !== null) job.clock.onProgress(job.attempt.progressTickAt(tick));
+    else if (!job.isCancelled) job.clock.onWait(this.#queue.progressTickBefore(job, tick));
+    this.#reportLarge(job, tick);
+  };
 
-  /** The wait for a claim ends by the age of its calls, which includes their answered steps. */
-  #hasTimeLeft({ sinceTick, answeredTicks }: Job): boolean {
-    const { clock, requestTicks } = this.#parts;
-    return clock.tick() - sinceTick - answeredTicks < (requestTicks * 3) / 4;
+  /** A job waits for a large attempt of any node as it does for the work of its own node (T21). */
+  #reportLarge(job: Job, tick: number): void {
+    if (!job.isCancelled && this.#parts.commits.large.holdsAny(job.keys)) job.clock.onWait(tick);
   }
 
   #release(batch: Batch | null): void {
@@ -313,27 +303,32 @@ export class Executor {
       job.attempt = null;
       if (job.isOver) continue;
       const isLocked = outcome?.status === "not-applied" && outcome.isLocked === true;
-      if (outcome === null || (isLocked && (this.#restartsBehindLarge(job) || this.#hasTimeLeft(job)))) {
+      if (isLocked) this.#reportLarge(job, this.#parts.clock.tick());
+      if (outcome === null || isLocked) {
         job.expect(run?.calls[at]?.keys.slice(0, MAX_RUN_KEYS) ?? []);
         this.#enqueue(job);
       } else if (outcome.status !== "ok" || run === null || states === null) this.#finish(job, outcome);
       else {
         const mayWait = job.call.wait !== undefined || job.guest?.call.mayWait === true;
         const changes = changesOf(run, at, (key) => states.get(key)?.stamp ?? 0);
-        this.#onResult(job, outcome.result, changes, mayWait ? seenBy(at, run, states) : []);
+        this.#onResult(job, outcome, changes, mayWait ? seenBy(at, run, states) : []);
       }
     }
     this.#release(batch);
   }
 
-  #onResult(job: Job, result: unknown, changes: readonly SeenKey[], seen: readonly SeenKey[]): void {
+  #onResult(
+    job: Job,
+    outcome: Extract<CallOutcome, { status: "ok" }>,
+    changes: readonly SeenKey[],
+    seen: readonly SeenKey[],
+  ): void {
     const { call, guest } = job;
-    const outcome = { status: "ok", result } as const;
     // On slow disks and lines, two conflicts can be too far apart to make a key hot (H1).
     if (job.losses > 1) for (const key of job.contested) this.hosts.routes.hot.mark(key, this.#parts.clock.tick());
     if (guest !== null) [guest.changes, guest.seen] = [changes, seen];
     if (changes.length > 0) call.onChanged?.(changes.map(({ key, stamp }) => [key, stamp]));
-    if (call.wait?.until(result) !== false || job.isCancelled) this.#finish(job, outcome);
+    if (call.wait?.until(outcome.result) !== false || job.isCancelled) this.#finish(job, outcome);
     else if (this.#isClosed) this.#finish(job, CLOSED);
     else this.#park(job, outcome, new Map(seen.map((one) => [one.key, one])));
   }
@@ -355,7 +350,6 @@ export class Executor {
     job.provisional = outcome;
     job.contested = [];
     job.losses = 0;
-    job.answeredTicks = 0;
     this.#parking.park(job, seen);
   }
 

@@ -2,6 +2,7 @@
  * What keys held after recent runs. A run takes a missed key for that content, and stands if the load finds the same (C8).
  * So a script usually runs only once, although it computes the names of its keys. A wrong guess only costs another run.
  */
+import { Generations } from "../base/generations.js";
 import type { Key } from "../base/key.js";
 import type { Content, KeyState } from "../values/content.js";
 import { sameBytes } from "../values/evaluate.js";
@@ -15,13 +16,12 @@ const GENERATION_BYTES = 2 << 20;
 const BYTES_PER_KEY = 256;
 
 export class Guesses {
-  #young = new Map<Key, Content>();
-  #old = new Map<Key, Content>();
+  readonly #contents = new Generations<Key, Content>();
   #bytes = 0;
 
   /** Never a root with pages: they may be freed, and a run frees only those of a loaded root. */
   get(key: Key, nowMs: number): Content | null {
-    const content = this.#young.get(key) ?? this.#old.get(key);
+    const content = this.#contents.get(key);
     if (content === undefined || hasPages(content)) return null;
     return content.expiryMs === NO_EXPIRY || content.expiryMs > nowMs ? content : null;
   }
@@ -29,8 +29,7 @@ export class Guesses {
   /** `states`: what the run began with. A run with more keys than fit leaves no guesses. */
   learn(states: ReadonlyMap<Key, KeyState>, { usedKeys, changes }: RunResult): void {
     if (usedKeys.length > GENERATION_BYTES / BYTES_PER_KEY) {
-      this.#young.clear();
-      this.#old.clear();
+      this.#contents.clear();
       return;
     }
     for (const key of usedKeys) {
@@ -42,17 +41,15 @@ export class Guesses {
 
   #set(key: Key, content: Content | null): void {
     if (content === null || content.value.length > MAX_VALUE_BYTES) {
-      this.#young.delete(key);
-      this.#old.delete(key);
+      this.#contents.delete(key);
       return;
     }
     const { value } = content;
     // A part of a buffer would keep all of it in memory.
-    this.#young.set(key, value.byteOffset === 0 ? content : { ...content, value: new Uint8Array(value) });
+    this.#contents.set(key, value.byteOffset === 0 ? content : { ...content, value: new Uint8Array(value) });
     this.#bytes += BYTES_PER_KEY + key.length + content.value.length;
     if (this.#bytes < GENERATION_BYTES) return;
-    this.#old = this.#young;
-    this.#young = new Map();
+    this.#contents.age();
     this.#bytes = 0;
   }
 }

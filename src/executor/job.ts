@@ -2,17 +2,25 @@
 import type { TimerHandle } from "../base/clock.js";
 import type { Key } from "../base/key.js";
 import type { Call, CallHandle, CallOutcome } from "./call.js";
+import { JobClock } from "./deadlines.js";
 import type { Guest } from "./hosts/guest.js";
 
 const NO_KEYS: readonly Key[] = [];
+
+/** What is being done for a job. */
+export interface Errand {
+  /** When that last made progress (C31). */
+  progressTickAt(tick: number): number;
+  /** What an overdue job gets. Null: it must wait for the end. */
+  outcomeAtDeadline(tick: number): CallOutcome | null;
+}
 
 export class Job implements CallHandle {
   readonly call: Call;
   readonly done: (outcome: CallOutcome) => void;
   /** Rises in the order of arrival. */
   readonly number: number;
-  /** When it arrived or was woken, plus the time that it has waited for the work of others. */
-  sinceTick: number;
+  clock: JobClock;
   /** The keys to load: the declared ones, and those that its last run used. */
   keys: readonly Key[] = NO_KEYS;
   /** The index of the queue that held it back last. */
@@ -20,15 +28,13 @@ export class Job implements CallHandle {
   /** The keys on which it has lost, which the next attempt claims (C11). */
   contested: readonly Key[] = NO_KEYS;
   losses = 0;
-  /** The time of its steps that got their answers. It does not count against the deadline (C31). */
-  answeredTicks = 0;
   /** A batch with this job failed as a whole. */
   isAlone = false;
   stopsAtMiss = false;
   /** It has met a limit of runs, so even its short jobs become tasks (C41). */
   prefersTasks = false;
-  /** How often it has got its whole time again, after an attempt with long jobs. */
-  restarts = 0;
+  /** Its attempts that were large, or had long jobs. */
+  longAttempts = 0;
   /** The last result, if it was not final. */
   provisional: CallOutcome | null = null;
   timer: TimerHandle | null = null;
@@ -42,14 +48,14 @@ export class Job implements CallHandle {
   /** Others use its keys too. So it queues with them, even if it only reads. */
   isHot = false;
   /** Its present attempt, or its trip to a host. */
-  attempt: { outcomeAtDeadline(tick: number): CallOutcome | null } | null = null;
+  attempt: Errand | null = null;
   readonly #onCancel: (job: Job) => void;
 
   constructor(call: Call, done: Job["done"], number: number, tick: number, onCancel: (job: Job) => void) {
     this.call = call;
     this.done = done;
     this.number = number;
-    this.sinceTick = tick;
+    this.clock = new JobClock(tick);
     this.#onCancel = onCancel;
     this.expect(NO_KEYS);
   }
@@ -65,8 +71,9 @@ export class Job implements CallHandle {
 
   /** The next run will probably use these keys. The job must not be in a queue. */
   expect(used: readonly Key[]): void {
-    const { keys } = this.call;
-    this.keys = keys.length <= 1 && used.length === 0 ? keys : [...new Set(keys.concat(used))];
+    const { keys, hasDistinctKeys } = this.call;
+    this.keys =
+      used.length === 0 && (keys.length <= 1 || hasDistinctKeys === true) ? keys : [...new Set(keys.concat(used))];
     this.heldAt = 0;
   }
 }

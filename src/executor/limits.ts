@@ -20,9 +20,7 @@ export function callLimitsOf(limits?: { readonly maxCallKeys?: number; readonly 
 
 /** A run begins no further call beyond this number of keys. */
 export const MAX_RUN_KEYS = 8192;
-export const MAX_BATCH_CALLS = 256;
-/** A batch takes no further call beyond these, for its keys and for its arguments or results. */
-export const MAX_BATCH_KEYS = 1024;
+/** A batch takes no further call beyond this size of its arguments or results. */
 export const MAX_BATCH_BYTES = 4 * MIB;
 export const MAX_WAITING_CALLS = 10_000;
 

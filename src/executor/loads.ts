@@ -12,13 +12,12 @@ import {
   type TreeLimits,
 } from "../values/structures/tree.js";
 import type { CallFailure, Meter } from "./call.js";
-import type { Commits, Loaded } from "./transactions/commits.js";
+import type { Commits, Loaded, LoadKind } from "./transactions/commits.js";
 import { STILL_LOCKED } from "./transactions/resolver.js";
-
-const PORTION = 128;
+import { LOAD_PORTION } from "./tuning.js";
 
 export type Refusal = Extract<CallFailure, { status: "not-applied" }>;
-export type How = "past" | "strong" | { readonly ageMs: number; readonly claimMs: number };
+export type How = LoadKind | { readonly ageMs: number; readonly claimMs: number };
 type PageRefusal = Pick<Refusal, "code" | "message">;
 
 /** What attempts need of the node's pages. No callback runs during the call that brought it. */
@@ -41,8 +40,10 @@ export interface PageStore {
 
 export class Loads implements PageSource {
   readonly states = new Map<Key, KeyState>();
-  /** Keys whose state was current at some moment after all calls of this attempt had arrived. */
-  readonly strong = new Set<Key>();
+  /** All states were current at one moment after all calls of this attempt had arrived (T12). */
+  areJoint = false;
+  /** Called for each portion that has arrived whole. */
+  onAnswer: (from: "majority" | "anywhere") => void = () => undefined;
   /** Keys that could not be read, or whose pages could not. */
   readonly refused = new Map<Key, Refusal>();
   /** They stay here, because the cache can drop them before the next run. */
@@ -79,6 +80,7 @@ export class Loads implements PageSource {
   put(key: Key, state: KeyState): void {
     this.#bytes += (state.content?.value.length ?? 0) - (this.states.get(key)?.content?.value.length ?? 0);
     this.states.set(key, state);
+    this.areJoint = false;
   }
 
   /** `done` gets the keys that had another stamp here before. After a refusal, the later portions count as refused. */
@@ -89,15 +91,31 @@ export class Loads implements PageSource {
         done(changed);
         return;
       }
-      const portion = keys.length <= PORTION ? keys : keys.slice(from, from + PORTION);
-      this.#ask(portion, how, (all) => {
+      const most = typeof how === "string" ? this.#commits.options.jointKeys : LOAD_PORTION;
+      const wanted = keys.length <= most && from === 0 ? keys : keys.slice(from, from + most);
+      this.#ask(wanted, how === "joint" && wanted !== keys ? "past" : how, (all, areJoint) => {
+        const [first] = all;
+        const isStrong = first?.status === "ok" && first.isStrong;
         let refusal: Refusal | null = null;
-        for (const [at, key] of portion.entries()) refusal = this.#take(key, all[at], changed) ?? refusal;
-        if (refusal !== null) for (const key of keys.slice(from + PORTION)) this.#refuse(key, refusal);
-        loadFrom(refusal === null ? from + PORTION : keys.length);
+        for (let at = 0; at < all.length; at++) refusal = this.#take(wanted[at] as Key, all[at], changed) ?? refusal;
+        if (refusal !== null) for (const key of keys.slice(from + all.length)) this.#refuse(key, refusal);
+        else this.onAnswer(isStrong ? "majority" : "anywhere");
+        this.areJoint =
+          all.length === this.states.size && refusal === null && (areJoint || (all.length === 1 && isStrong));
+        loadFrom(refusal === null ? from + all.length : keys.length);
       });
     };
     loadFrom(0);
+  }
+
+  /** Loads only the keys without a recent state. */
+  loadPast(keys: readonly Key[], known: { recent(key: Key): KeyState | undefined }, done: () => void): void {
+    const unknown = keys.filter((key) => {
+      const state = known.recent(key);
+      if (state !== undefined) this.put(key, state);
+      return state === undefined;
+    });
+    this.loadKeys(unknown, "past", done);
   }
 
   /** `missed` has the owner of each page. `done` gets the owners of the missed pages that do not exist. */
@@ -105,7 +123,7 @@ export class Loads implements PageSource {
     const all = [...(readsAhead ? this.#withNeighbours(missed) : missed)];
     const incomplete = new Set<Key>();
     const loadFrom = (from: number): void => {
-      const portion = all.slice(from, from + PORTION).filter(([, owner]) => !this.refused.has(owner));
+      const portion = all.slice(from, from + LOAD_PORTION).filter(([, owner]) => !this.refused.has(owner));
       if (portion.length === 0 || incomplete.size > 0 || this.isTooLarge) {
         done([...incomplete]);
         return;
@@ -121,7 +139,8 @@ export class Loads implements PageSource {
             this.#bytes += page.length;
           } else this.#refuse(owner, { status: "not-applied", code: page.code, message: page.message });
         }
-        loadFrom(from + PORTION);
+        if (this.refused.size === 0) this.onAnswer("anywhere");
+        loadFrom(from + LOAD_PORTION);
       };
       this.#store.load(names, take, this.#commits.options.limits.bytes - this.#bytes);
     };
@@ -145,10 +164,10 @@ export class Loads implements PageSource {
     return wanted;
   }
 
-  #ask(keys: readonly Key[], how: How, done: (all: readonly Loaded[]) => void): void {
-    const end = (all: readonly Loaded[]): void => {
+  #ask(keys: readonly Key[], how: How, done: (first: readonly Loaded[], areJoint: boolean) => void): void {
+    const end: typeof done = (first, areJoint) => {
       this.#meter?.end();
-      done(all);
+      done(first, areJoint);
     };
     this.#meter?.begin();
     if (typeof how === "string") this.#commits.load(keys, how, end);
@@ -157,7 +176,7 @@ export class Loads implements PageSource {
         // A claim is a write. Calls that read or delete must work on a full disk too.
         const isFull = all.some((loaded) => loaded.status === "refused" && loaded.code === "DISKFULL");
         if (isFull) this.#commits.load(keys, "strong", end);
-        else end(all);
+        else end(all, false);
       });
     }
   }
@@ -175,7 +194,6 @@ export class Loads implements PageSource {
     const before = this.states.get(key);
     if (before !== undefined && before.stamp !== loaded.stamp) changed.push(key);
     this.put(key, loaded);
-    if (loaded.isStrong) this.strong.add(key);
     return null;
   }
 

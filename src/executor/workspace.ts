@@ -63,7 +63,8 @@ export interface WorkspaceParts {
 export type KeyEvent = readonly [key: Key, eventClass: string, event: string];
 
 export interface Looks {
-  readonly keys: ReadonlySet<Key>;
+  /** See `role` of Branch. */
+  readonly keys: ReadonlyMap<Key, "look" | "late-look">;
   readonly primary: Key;
 }
 
@@ -153,16 +154,16 @@ export class Workspace implements Keyspace {
     this.#hasLooked ||= this.#isLooking;
   }
 
-  /** The changed key that was needed last, and the keys that were only looked at before that (T17). Null without such keys. */
+  /** The changed key that was needed last, and the keys that were only looked at (T17, T23). Null without such keys. */
   looks(): Looks | null {
     if (!this.#hasLooked) return null;
     let primary: Draft | undefined;
     for (const draft of this.drafts.values())
       if (draft.revision > 0 && draft.neededFrom > (primary?.neededFrom ?? -1)) primary = draft;
     if (primary === undefined) return null;
-    const keys = new Set<Key>();
+    const keys = new Map<Key, "look" | "late-look">();
     for (const { key, neededFrom, lastPart, revision } of this.drafts.values())
-      if (neededFrom < 0 && revision === 0 && lastPart < primary.neededFrom) keys.add(key);
+      if (neededFrom < 0 && revision === 0) keys.set(key, lastPart < primary.neededFrom ? "look" : "late-look");
     return keys.size === 0 ? null : { keys, primary: primary.key };
   }
 

@@ -4,7 +4,7 @@
  */
 import type { Clock, TimerHandle } from "../base/clock.js";
 import { ByteWriter } from "../base/cursor.js";
-import { GROWTH_LEVEL, TRANSACTIONS_LEVEL } from "../base/levels.js";
+import { GROWTH_LEVEL, STAGING_LEVEL, TRANSACTIONS_LEVEL } from "../base/levels.js";
 import { encodeKeyCall, type LevelCall } from "../codec/key-call.js";
 import type { Relay } from "../mesh/relay.js";
 
@@ -104,23 +104,32 @@ export class ClusterLevel {
   }
 }
 
-/** The levels that need all nodes. The higher one is always told first, so that a replica stores only one of them. */
+/** The levels that need all nodes. A higher one is always reported first, so that a replica stores only one of them. */
 export class ClusterLevels {
   readonly transactions: ClusterLevel;
   readonly growth: ClusterLevel;
+  readonly staging: ClusterLevel;
+  /** The highest first. */
+  readonly #all: readonly (readonly [level: number, one: ClusterLevel])[];
 
   constructor(parts: Omit<ClusterLevelParts, "level">) {
     const onReached = (level: number): void => {
       parts.onReached(level);
-      this.transactions.reach();
+      this.reach(level - 1);
     };
+    this.staging = new ClusterLevel({ ...parts, level: STAGING_LEVEL, onReached });
     this.growth = new ClusterLevel({ ...parts, level: GROWTH_LEVEL, onReached });
-    this.transactions = new ClusterLevel({ ...parts, level: TRANSACTIONS_LEVEL });
+    this.transactions = new ClusterLevel({ ...parts, level: TRANSACTIONS_LEVEL, onReached });
+    this.#all = [
+      [STAGING_LEVEL, this.staging],
+      [GROWTH_LEVEL, this.growth],
+      [TRANSACTIONS_LEVEL, this.transactions],
+    ];
   }
 
   /** The highest level that is reached, or 0. */
   get reached(): number {
-    return this.growth.isReached ? GROWTH_LEVEL : this.transactions.isReached ? TRANSACTIONS_LEVEL : 0;
+    return this.#all.find(([, one]) => one.isReached)?.[0] ?? 0;
   }
 
   /** True from the lowest of these levels on. */
@@ -129,22 +138,19 @@ export class ClusterLevels {
   }
 
   reach(level: number): void {
-    if (level >= GROWTH_LEVEL) this.growth.reach();
-    else if (level >= TRANSACTIONS_LEVEL) this.transactions.reach();
+    this.#all.find(([own]) => own <= level)?.[1].reach();
   }
 
   onOpened(replica: { readonly isServing: boolean; raiseLevel(level: number): void }): void {
     replica.raiseLevel(this.reached);
-    for (const level of [this.growth, this.transactions]) if (!level.isReached) level.onOpened(replica);
+    for (const [, one] of this.#all) if (!one.isReached) one.onOpened(replica);
   }
 
   receive(from: string, call: LevelCall): void {
-    this.growth.receive(from, call);
-    this.transactions.receive(from, call);
+    for (const [, one] of this.#all) one.receive(from, call);
   }
 
   close(): void {
-    this.growth.close();
-    this.transactions.close();
+    for (const [, one] of this.#all) one.close();
   }
 }

@@ -5,7 +5,7 @@
  */
 import { isDataKey, type Key } from "../base/key.js";
 import { GROWTH_LEVEL, REMOTE_LEVEL } from "../base/levels.js";
-import { type AnyOperation, isTransactional } from "../values/operation.js";
+import { type AnyOperation, isTransactional, levelOf } from "../values/operation.js";
 import type { Store } from "../storage/store.js";
 import type { Clock } from "../base/clock.js";
 import type { ClusterTime } from "../replica/common/cluster-time.js";
@@ -19,6 +19,7 @@ import { statisticsOfSpare } from "../replica/stats/spare-statistics.js";
 import { mergeStatistics } from "../replica/stats/statistics.js";
 import type { KnownMap } from "../map/known-map.js";
 import { LocalRead } from "../router/local-read.js";
+import { ManyReads } from "../router/many-reads.js";
 import { LocalWrites } from "../router/local-writes.js";
 import type { Reachability } from "../mesh/reachability.js";
 import type { Relay } from "../mesh/relay.js";
@@ -35,7 +36,7 @@ import { Random } from "../base/random.js";
 import { Executor } from "../executor/executor.js";
 import { Pages } from "../executor/pages/pages.js";
 import { DEFAULT_PAGES, type PageOptions } from "../executor/pages/parts.js";
-import { type CommitOptions, DEFAULT_COMMITS } from "../executor/transactions/commits.js";
+import { type CommitOptions, DEFAULT_COMMITS } from "../executor/tuning.js";
 import { CallChannel } from "../router/call-channel.js";
 import { CompletedRead } from "../executor/transactions/reads.js";
 import type { Transactions } from "../executor/transactions/transactions.js";
@@ -46,8 +47,6 @@ export interface ValueOptions {
   readonly maxValueBytes: (leastExtentBytes: number) => number;
   /** 96 random bits for the names of pages, drawn at this start. */
   readonly pageSeed: Uint8Array;
-  /** See ServerConfig. */
-  readonly directCalls?: boolean;
   readonly commits?: Partial<CommitOptions>;
   readonly pages?: Partial<PageOptions>;
 }
@@ -169,7 +168,6 @@ export class Node implements KeyService {
     return new Executor({
       neighbours: {
         nodeId,
-        allowsDirect: this.#parts.directCalls === true,
         isEnabled: () => this.#level.growth.isReached,
         send: (node, message, onUnsent) => this.#calls.send(node, message, onUnsent),
         isReachable: (node) => this.isReachable(node),
@@ -211,12 +209,22 @@ export class Node implements KeyService {
   }
 
   #newTransactions(): Transactions {
-    const { layout, nodeId } = this.#parts;
+    const { layout, nodeId, clock } = this.#parts;
+    const many = new ManyReads({
+      clock,
+      localGroupOf: (key) => {
+        const group = layout.groupOf(key);
+        return this.#isRemote(group, key) || !isDataKey(key) ? -1 : group;
+      },
+      readerOf: (group, how) =>
+        this.#isClosing || !this.#level.isReached ? null : (this.#replicas.get(group)?.manyKeys(how) ?? null),
+    });
     return openTransactions({
       ...this.#parts,
       level: this.#level.transactions,
       options: { ...DEFAULT_COMMITS, ...this.#parts.commits },
       hasGrowthLevel: () => this.#level.growth.isReached,
+      hasStagingLevel: () => this.#level.staging.isReached,
       announce: (ids) => {
         for (const id of layout.nodeIds)
           if (id !== nodeId) this.#calls.send(id, { type: "large", ids }, () => undefined);
@@ -229,6 +237,7 @@ export class Node implements KeyService {
           this.#remote.readUnordered(key, sink, 0, this.#level.growth.isReached ? how : "strong");
         else this.#readLocal(group, key, sink, 0, how);
       },
+      readMany: (keys, how, done) => many.read(keys, how, done),
       write: (key, operation, sink) => this.write(key, operation, sink, 0),
     });
   }
@@ -286,13 +295,17 @@ export class Node implements KeyService {
 
   write(key: Key, operation: AnyOperation, sink: ReplySink, tag: number): void {
     const group = this.#parts.layout.groupOf(key);
-    if (!isTransactional(operation)) this.commits.resolutions.flush(); // it might wait for one of them (T19)
+    if (!isTransactional(operation)) {
+      // It might wait for one of them (T19).
+      this.commits.resolutions.release(key);
+      this.commits.resolutions.flush();
+    }
     if (this.#isRemote(group, key)) this.#remote.begin(key, operation, sink, tag);
     else this.#writeAt(group, key, operation, this.#local, this.#local.add(group, key, operation, sink, tag));
   }
 
   #writeHere(key: Key, operation: AnyOperation, sink: ReplySink, tag: number): void {
-    if (isTransactional(operation)) this.#level.transactions.reach(); // its sender has reached the level
+    if (isTransactional(operation)) this.#level.reach(levelOf(operation)); // its sender has reached the level
     this.#writeAt(this.#parts.layout.groupOf(key), key, operation, sink, tag);
   }
 

@@ -16,7 +16,10 @@ import type { ClusterLevel } from "./cluster-level.js";
 import type { Refusal } from "../replica/loop/requests.js";
 
 export interface TransactionParts
-  extends Pick<TransactionHost, "isClosing" | "requestTicks" | "hasGrowthLevel" | "announce" | "options"> {
+  extends Pick<
+    TransactionHost,
+    "isClosing" | "requestTicks" | "hasGrowthLevel" | "hasStagingLevel" | "readMany" | "announce" | "options"
+  > {
   readonly nodeId: string;
   /** Differs between starts. */
   readonly firstCall: number;
@@ -36,6 +39,7 @@ const CLOSING = { code: "FAILED", message: "the node is closing" } as const;
 const NO_LEVEL = { code: "LOADING", message: "this node has not joined its cluster yet; nothing was changed" } as const;
 const LEAST_RETRY_TICKS = 10;
 const DISTANT_US = 2000;
+const SLOW_FLUSH_US = 5000;
 const HEADERS_PER_STEP = 4096;
 /** No store takes more, however large its extents are. */
 const LARGEST_ENTRY_BYTES = 16 << 20;
@@ -44,12 +48,13 @@ const RESERVED_BYTES = 64 << 10;
 
 export function openTransactions(parts: TransactionParts): Transactions {
   const { nodeId, firstCall, clock, time, limits, set, requestTicks, level, isClosing } = parts;
-  const { hasGrowthLevel, announce, options } = parts;
+  const { hasGrowthLevel, hasStagingLevel, readMany, announce, options } = parts;
   const refusalNow = (): Refusal | null => (isClosing() ? CLOSING : level.isReached || level.isBelow ? null : NO_LEVEL);
   const ignore = (): void => undefined;
   const host: TransactionHost = {
-    ...{ clock, requestTicks, isClosing, hasGrowthLevel, announce, options },
+    ...{ clock, requestTicks, isClosing, hasGrowthLevel, hasStagingLevel, readMany, announce, options },
     isDistant: () => set.all.some(([, replica]) => replica.leastRoundTripUs > DISTANT_US),
+    hasSlowDisk: () => set.all.some(([, replica]) => replica.flushUs > SLOW_FLUSH_US),
     isEnabled: () => !level.isBelow,
     name: `${nodeId} ${firstCall.toString(36)}${Math.round(clock.wallMs()).toString(36)} `,
     wallMs: () => time.earliestMs(),

@@ -172,6 +172,12 @@ export function requestBytes(request: AppliedRequest, position: number, previous
   return scratch.length;
 }
 
+/** True if the list of requests does not keep the result. */
+export function isLarge(result: Result): boolean {
+  if (typeof result === "string") return result === "large" || result.length > MAX_TEXT_RESULT;
+  return result instanceof Uint8Array;
+}
+
 function writeRequest(
   out: ByteWriter,
   request: AppliedRequest,
@@ -185,10 +191,9 @@ function writeRequest(
     previous.id.incarnation === id.incarnation &&
     Math.abs(id.counter - previous.id.counter) < MAX_DELTA;
   let shape = RESULT_NULL;
-  if (request.result === "large" || request.result instanceof Uint8Array) shape = RESULT_LARGE;
+  if (isLarge(request.result)) shape = RESULT_LARGE;
   else if (typeof request.result === "number") shape = RESULT_NUMBER;
-  else if (typeof request.result === "string")
-    shape = request.result.length > MAX_TEXT_RESULT ? RESULT_LARGE : RESULT_TEXT;
+  else if (typeof request.result === "string") shape = RESULT_TEXT;
   out.u8(shape | (request.refusal === null ? 0 : FLAG_REFUSED) | (sameOrigin ? FLAG_SAME_ORIGIN : 0));
   if (request.refusal !== null) out.u8(FAIL_REASONS.indexOf(request.refusal));
   if (!sameOrigin) {

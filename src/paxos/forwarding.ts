@@ -122,8 +122,8 @@ function forwardThose(context: Context, instance: KeyInstance, isOwn: Filter, to
 }
 
 /** False for the operations of transactions. They must not wait for writes that are blocked at the target (T8). */
-function keepsOrder({ operation }: PendingOperation): boolean {
-  return !isTransactional(operation);
+function keepsOrder({ operation, awaitsResult }: PendingOperation): boolean {
+  return !awaitsResult && !isTransactional(operation);
 }
 
 /** True if a new write has to stay behind forwarded ones. */
@@ -237,7 +237,8 @@ export function takeBackForwards(context: Context, instance: KeyInstance, effect
   // Writes that keep an order come back together, and the others one by one.
   const first = instance.forwarded.find(awaitsInOrder);
   const areOrderedAwaited = first !== undefined && isAwaited(first);
-  const stays = (pending: PendingOperation): boolean => (keepsOrder(pending) ? areOrderedAwaited : isAwaited(pending));
+  const stays = (pending: PendingOperation): boolean =>
+    keepsOrder(pending) ? areOrderedAwaited : pending.awaitsResult || isAwaited(pending);
   if (instance.forwarded.every(stays)) return;
   const back = instance.forwarded.filter((pending) => !stays(pending));
   instance.forwarded = instance.forwarded.filter(stays);
@@ -252,7 +253,8 @@ export function takeBackForwards(context: Context, instance: KeyInstance, effect
 }
 
 /** Such a write outlasts a suspicion, which is often wrong under load. A whole batch of calls would end as UNKNOWN. */
-function isHandedDecision({ handsOver, operation: { kind } }: PendingOperation): boolean {
+function isHandedDecision({ handsOver, operation }: PendingOperation): boolean {
+  const { kind } = operation.kind === "chain" ? operation.change : operation;
   return handsOver && (kind === "replace" || kind === "commit");
 }
 
@@ -263,7 +265,8 @@ function awaitsInOrder(pending: PendingOperation): boolean {
 /** The tick at which `takeBackForwards` ends the first wait. */
 export function nextTakeBackTick({ forwarded }: KeyInstance): number {
   let tick = forwarded.find(awaitsInOrder)?.forwardUntilTick ?? Number.MAX_SAFE_INTEGER;
-  for (const pending of forwarded) if (!keepsOrder(pending)) tick = Math.min(tick, pending.forwardUntilTick);
+  for (const pending of forwarded)
+    if (!keepsOrder(pending) && !pending.awaitsResult) tick = Math.min(tick, pending.forwardUntilTick);
   return tick;
 }
 
@@ -334,6 +337,11 @@ export function onForwardReply(
     (outcome.status === "failed" && pending.lastProposed <= message.position);
   // The target's clock says that the value has not expired yet. Pause before asking again.
   if (pending.operation.kind === "expire-due") instance.retryTick = context.tick + context.retryTimeoutTicks;
+  if (!final && pending.awaitsResult) {
+    finish(context, instance, pending, UNKNOWN_TIME, effects);
+    instance.forwarded = instance.forwarded.filter((other) => other !== pending);
+    return;
+  }
   if (!final) {
     noteReturned(context, instance, pending, outcome.status === "not-applied" && outcome.code === BEHIND_CODE);
     return;

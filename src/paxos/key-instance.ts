@@ -5,7 +5,7 @@
  */
 import { isDataKey, type Key } from "../base/key.js";
 import { type Ballot, isBallot, NO_BALLOT, type ReplicaId } from "./ballot.js";
-import { type Entry, isLikelyLive, type RequestId } from "./entry.js";
+import { type AppliedRequest, type Entry, isLikelyLive, type RequestId } from "./entry.js";
 import type { StateReplyMessage } from "./message.js";
 import { type AnyOperation, isTransactional, type WriteOutcome } from "../values/operation.js";
 import type { PLog, VotingRights } from "./plog.js";
@@ -70,7 +70,18 @@ export interface PendingOperation {
   isOvertaken: boolean;
   /** When the host is next asked for help, because the write is blocked (T8). 0 = it was never blocked. */
   helpTick: number;
+  /** What this key instance has evaluated for it at `lastProposed`, if the list of requests cannot keep the result (P14). */
+  largeResults: readonly LargeResult[] | null;
+  /** An entry lists it, but only the target of its Forward has the result. Nothing proposes it any more. */
+  awaitsResult: boolean;
   done: boolean;
+}
+
+export interface LargeResult {
+  readonly position: number;
+  /** The requests of the proposed entry up to this one. Its result depends only on them, and on the entry below. */
+  readonly requests: readonly Pick<AppliedRequest, "id" | "refusal" | "version">[];
+  readonly outcome: WriteOutcome;
 }
 
 export function newPending(
@@ -101,6 +112,8 @@ export function newPending(
     handsOver: false,
     isOvertaken: false,
     helpTick: 0,
+    largeResults: null,
+    awaitsResult: false,
     done: false,
   };
 }

@@ -10,6 +10,7 @@ import type { KeyInstance, PendingOperation } from "./key-instance.js";
 import { sendChosenEntry } from "./learner.js";
 import { isPlainWrite, type RefuseCode, type WriteOutcome } from "../values/operation.js";
 import { testRequest } from "./window.js";
+import { keptOutcome } from "./large-results.js";
 import { mustRead } from "./outline.js";
 
 const UNKNOWN_LOST: WriteOutcome = {
@@ -115,7 +116,7 @@ export function noteOvertaken(instance: KeyInstance, later: PendingOperation): b
   let found = false;
   for (const list of [instance.operations, instance.forwarded]) {
     for (const pending of list) {
-      if (!isOrdered(pending) || pending.done) continue;
+      if (!isOrdered(pending) || pending.done || pending.awaitsResult) continue;
       if (pending.request.counter >= later.request.counter) break;
       pending.isOvertaken = true;
       found = true;
@@ -169,15 +170,27 @@ function testAll(context: Context, instance: KeyInstance, effects: Effects): voi
       return false;
     }
     if (verdict.kind === "decided") noteOvertaken(instance, pending);
-    finish(context, instance, pending, verdict.kind === "decided" ? verdict.outcome : UNKNOWN_LOST, effects);
-    return false;
+    const listed = verdict.kind === "decided" ? verdict.outcome : UNKNOWN_LOST;
+    const outcome = listed.status === "unknown" ? (keptOutcome(pending, requests) ?? listed) : listed;
+    pending.awaitsResult = verdict.kind === "decided" && outcome.status === "unknown" && pending.forwardedTo !== -1;
+    if (!pending.awaitsResult) finish(context, instance, pending, outcome, effects);
+    return pending.awaitsResult;
   };
   if (instance.operations.length > 0) instance.operations = instance.operations.filter(test);
   // A forwarded operation waits for its target's answer before it ends as UNKNOWN. It is tested again when it is taken
   // back.
   const testForwarded = (pending: PendingOperation): boolean =>
-    testRequest(chosen, requests, pending.request, pending.since).kind === "unknown" || test(pending);
+    pending.awaitsResult ||
+    testRequest(chosen, requests, pending.request, pending.since).kind === "unknown" ||
+    test(pending);
   if (instance.forwarded.length > 0) instance.forwarded = instance.forwarded.filter(testForwarded);
+  if (!instance.operations.some(awaitsResult)) return;
+  instance.forwarded = [...instance.operations.filter(awaitsResult), ...instance.forwarded];
+  instance.operations = instance.operations.filter((pending) => !pending.awaitsResult);
+}
+
+function awaitsResult(pending: PendingOperation): boolean {
+  return pending.awaitsResult;
 }
 
 const STILL_BLOCKED = refusal(

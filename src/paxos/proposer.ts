@@ -36,10 +36,12 @@ import {
   waitUntil,
 } from "./round.js";
 import { isOutline, mustRead } from "./outline.js";
+import { noteLargeResult } from "./large-results.js";
 
 /** From now on these requests may have been proposed at `position` (P14). */
 function noteProposed(folded: readonly Folded[], position: number): void {
-  for (const { pending } of folded) {
+  for (const { pending, outcome } of folded) {
+    noteLargeResult(pending, outcome, folded, position);
     if (pending.since === 0) pending.since = position;
     pending.lastProposed = position;
   }

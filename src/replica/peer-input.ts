@@ -79,7 +79,10 @@ export class PeerInput implements TransportSink {
       onWatermark: (watermark) => sessions.onWatermark(peer, watermark),
       takeMessage: (reader) => this.#isForTurns(peer) && turns.readMessage(reader, peer),
       onMessage: (message) => this.#onMessage(peer, message),
-      onControl: (message) => sessions.onControl(peer, message),
+      onControl: (message) => {
+        if (message.type !== "positions-query" && message.type !== "positions-reply") sessions.onControl(peer, message);
+        else if (this.#mayAnswer(peer)) turns.confirmations.receive(peer, message);
+      },
       onAntiEntropy: (message) => {
         if (this.#mayAnswer(peer)) repair.onMessage(peer, message);
       },

@@ -42,7 +42,7 @@ import { Losses } from "./peers/losses.js";
 import { PeerSessions } from "./peers/peer-sessions.js";
 import type { PassFindings } from "./repair/findings.js";
 import { Repair } from "./repair/repair.js";
-import type { GroupStats, NodeAdmin, NodeStats, Now, PLogView, ReplicaService } from "./service.js";
+import type { GroupStats, ManyKeysReader, NodeAdmin, NodeStats, Now, PLogView, ReplicaService } from "./service.js";
 import { readStatistics } from "./stats/statistics.js";
 import type { TransactionFigures } from "./common/transaction-figures.js";
 
@@ -271,6 +271,21 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     this.#requests.read(key, sink, tag, this.#refusal(), how);
   }
 
+  /** Reads many keys as one operation (P39). Null while that is not possible. */
+  manyKeys(how: "past" | "strong"): ManyKeysReader | null {
+    const isUsable =
+      this.#refusal() === null && !this.isCutOff && (how === "past" || this.#turns.confirmations.isPossible);
+    return isUsable ? this.#manyKeys : null;
+  }
+
+  readonly #manyKeys: ManyKeysReader = {
+    entries: (keys, how) => {
+      this.#counters.reads += keys.length;
+      return this.#turns.states.entries(keys, how, this.#parts.time.earliestMs());
+    },
+    confirm: (keys, positions, done) => this.#turns.confirmations.confirm(keys, positions, done),
+  };
+
   inspect(key: Key, done: (views: readonly PLogView[]) => void): void {
     this.#inspections.ask(key, this.#turns, this.#isOver(), done);
   }
@@ -296,6 +311,11 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
   get leastRoundTripUs(): number {
     const least = Math.min(...this.#sessions.peers.map(({ leastRoundTripUs }) => leastRoundTripUs));
     return Number.isFinite(least) ? least : 0;
+  }
+
+  /** Recent time of a write with its flush; 0 = unknown. */
+  get flushUs(): number {
+    return this.#flushUs;
   }
 
   countKeys(): number {

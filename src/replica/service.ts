@@ -2,6 +2,7 @@
  * The service that a node offers to the modules above it: writes, strong reads and statistics. It uses callbacks with a
  * tag; the public API wraps them in promises.
  */
+import type { Entry } from "../paxos/entry.js";
 import type { Key } from "../base/key.js";
 import type { Ballot, ReplicaId } from "../paxos/ballot.js";
 import type { ChangeListener, Keys } from "../values/keys.js";
@@ -90,4 +91,10 @@ export interface KeyService extends ReplicaService, NodeAdmin {
   readonly isJoined: boolean;
   /** Advice for clients: the node is reachable, as far as this one knows. */
   isReachable(nodeId: string): boolean;
+}
+
+/** The two steps in which a replica reads many keys (P39). See loop/key-states.ts and loop/confirmations.ts. */
+export interface ManyKeysReader {
+  entries(keys: readonly Key[], how: "past" | "strong"): (Entry | null)[];
+  confirm(keys: readonly Key[], positions: readonly number[], done: (doubted: readonly number[] | null) => void): void;
 }

@@ -25,9 +25,9 @@ export class LocalRead implements ReplySink {
     assert(false, "a read gets the outcome of a read");
   }
 
-  onRead(_tag: number, outcome: ReadOutcome, validInTurn?: number): void {
+  onRead(_tag: number, outcome: ReadOutcome): void {
     const isElsewhere = outcome.status === "refused" && outcome.code === "ELSEWHERE";
     if (isElsewhere) this.#remote.readUnordered(this.#key, this.#sink, this.#tag);
-    else this.#sink.onRead(this.#tag, outcome, validInTurn);
+    else this.#sink.onRead(this.#tag, outcome);
   }
 }

@@ -88,6 +88,7 @@ export async function startServer(
     context.shutdown = (command) => resolve(`a client sent ${command}`);
   });
   logScripts(context, log);
+  if (source?.startsScripts === true) context.scripts.warmUp();
   context.refusedClients.log = log;
   const resp = new RespListener(context, new Dispatcher(context, commands), log);
   const http = config.http === null ? null : new HttpListener(context, log);
@@ -104,7 +105,12 @@ export async function startServer(
     await probes.listen();
     replica = await open(config, log);
   } catch (error) {
-    await Promise.all([resp.close(), probes.close(), httpAddress === null ? undefined : http?.close()]);
+    await Promise.all([
+      resp.close(),
+      probes.close(),
+      context.scripts.close(),
+      httpAddress === null ? undefined : http?.close(),
+    ]);
     throw error;
   }
   const detach = await attachWithSettings(context, replica, log);

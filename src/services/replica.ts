@@ -44,7 +44,6 @@ export type NodeSettings = Partial<Pick<ServerConfig, "limits">> &
     | "storage"
     | "repair"
     | "fastPath"
-    | "directCalls"
     | "collection"
     | "timeouts"
     | "peerTls"
@@ -97,7 +96,6 @@ export async function openRunningNode(
   const events = eventsTo(log, fail);
   const options = {
     ...{ clusterId, nodeId, nodes, placement, join, repair, collection, ...timeouts, events, log },
-    directCalls: settings.directCalls ?? false,
     fastPath: settings.fastPath ?? true,
     maxValueBytes: (extentBytes: number) => Math.min(settings.storage.maxValueBytes, largestValueIn(extentBytes)),
     commits: { limits: callLimitsOf(settings.limits) },

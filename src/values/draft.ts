@@ -6,6 +6,7 @@ import { unreachable } from "../base/assert.js";
 import type { Content } from "./content.js";
 import { deleted, evaluate } from "./evaluate.js";
 import {
+  type ChainOperation,
   type Evaluation,
   type FailReason,
   isTransactional,
@@ -17,13 +18,17 @@ import {
 import {
   blocksWrites,
   claimAt,
+  hasStagedIntent,
   intendedOf,
+  isBarred,
   isCrowded,
   MAX_CLAIM_MS,
   mustYield,
   NO_FIELDS,
   normalized,
+  packKeys,
   PLAIN_WRITES,
+  type Roster,
   type Transaction,
   type TransactionFields,
   verdictOf,
@@ -94,15 +99,23 @@ export class Draft {
       case "replace":
         return this.#replace(operation.stamp, operation.next, operation.writer);
       case "place":
-        return this.#place(operation);
+        return this.#place(operation, undefined);
+      case "stage":
+        return this.#stage(operation);
+      case "chain":
+        return this.#chain(operation);
       case "follow":
-        return this.#follow(operation);
+        return this.#chain({ id: operation.id, isEarly: false, finished: [], change: { ...operation, kind: "place" } });
       case "commit":
         return this.#commit(operation);
       case "abort":
         return this.#abort(operation.transaction);
+      case "revoke":
+        return this.#revoke(operation.transaction);
       case "resolve":
-        return this.#resolve(operation);
+        return this.#resolve(operation.id, operation.isCommitted ? "committed" : "aborted");
+      case "resolve-early":
+        return this.#resolve(operation.id, "early");
       case "drop-records":
         return this.#dropRecords(operation.ids);
       case "claim":
@@ -131,21 +144,27 @@ export class Draft {
         : { exists: true, value: next.value, version, expiryMs: next.expiryMs, kind: next.kind };
   }
 
-  #place({ stamp, next, transaction, writer }: Of<"place" | "follow">): FailReason | null {
+  #place({ stamp, next, transaction, writer }: Of<"place" | "stage">, roster: Roster | undefined): FailReason | null {
     const { fields } = this;
     if (fields.intents.some((intent) => intent.transaction.id === transaction.id)) return "unchanged";
     if (this.live.version !== stamp) return "version";
     const mayShare = next === "unchanged" && intendedOf(fields) === "unchanged" && !this.#isPastExpiry();
     if ((fields.intents.length > 0 && !mayShare) || isCrowded(fields) || mustYield(this.fields, writer, this.wallMs))
       return "locked";
-    this.fields = { ...fields, intents: [...fields.intents, { transaction, next }] };
+    this.fields = { ...fields, intents: [...fields.intents, { transaction, next, roster }] };
     return null;
   }
 
-  #follow(operation: Of<"follow">): FailReason | null {
+  #stage(operation: Of<"stage">): FailReason | null {
+    const isPrevented = isBarred(operation, this.fields) && !hasStagedIntent(operation.transaction, this.fields);
+    return isPrevented ? "aborted" : this.#place(operation, operation.roster ?? undefined);
+  }
+
+  #chain({ id, isEarly, finished, change }: Omit<ChainOperation, "kind">): FailReason | null {
     const { live, fields } = this;
-    this.#resolve({ kind: "resolve", id: operation.id, isCommitted: true });
-    const reason = this.isExpired() ? "version" : this.#place(operation);
+    this.#resolve(id, isEarly ? "early" : "committed");
+    if (finished.length > 0) this.#dropRecords(finished);
+    const reason = this.isExpired() ? "version" : this.#applyTransactional(change);
     if (reason !== null) [this.live, this.fields] = [live, fields];
     return reason;
   }
@@ -155,31 +174,44 @@ export class Draft {
     if (verdict !== "undecided") return verdict;
     const { id } = transaction;
     const isHeld = this.fields.intents[0]?.transaction.id === id; // then its intent has the new value (T18)
-    const reason = isHeld
-      ? this.#resolve({ kind: "resolve", id, isCommitted: true })
-      : this.#replace(transaction.stamp, next, writer);
+    const reason = isHeld ? this.#resolve(id, "committed") : this.#replace(transaction.stamp, next, writer);
     if (reason !== null) return reason;
     this.#dropRecords(finished);
-    if (keys.length > 0) this.fields = { ...this.fields, records: [...this.fields.records, { id, keys }] };
+    if (keys.length > 0) this.#addRecord(id, keys);
     return null;
+  }
+
+  #addRecord(id: string, keys: Uint8Array): void {
+    const { intents, records, barrier, claim } = this.fields;
+    if (!records.some((record) => record.id === id))
+      this.fields = { intents, records: [...records, { id, keys }], barrier, claim };
   }
 
   #abort(transaction: Transaction): FailReason | null {
     const { fields } = this;
     const verdict = verdictOf(transaction, this.live.version, fields);
     if (verdict !== "undecided") return verdict;
+    if (hasStagedIntent(transaction, fields)) return "locked";
     const stamp = Math.max(transaction.stamp, fields.barrier?.stamp ?? 0);
     const position = Math.max(transaction.position, fields.barrier?.position ?? 0);
     this.fields = { ...fields, barrier: { position, stamp } };
     return null;
   }
 
-  #resolve({ id, isCommitted }: Of<"resolve">): FailReason | null {
+  #revoke(transaction: Transaction): FailReason | null {
+    const isRemoved = this.#resolve(transaction.id, "aborted") === null;
+    const reason = this.#abort(transaction);
+    return isRemoved ? null : reason;
+  }
+
+  #resolve(id: string, how: "committed" | "early" | "aborted"): FailReason | null {
     const { intents, claim } = this.fields;
     const intent = intents.find(({ transaction }) => transaction.id === id);
     if (intent === undefined) return "absent";
     this.fields = { ...this.fields, intents: intents.filter((other) => other !== intent) };
-    if (!isCommitted) return null;
+    if (how === "aborted") return null;
+    if (intent.roster !== undefined) this.#addRecord(id, intent.roster.keys);
+    else if (how === "early") this.#addRecord(id, packKeys([intent.transaction.primary]));
     if (intent.next !== "unchanged") this.#change(intent.next);
     if (claim !== null && claim.name !== PLAIN_WRITES && id.startsWith(claim.name)) this.#release(claim.name);
     return null;

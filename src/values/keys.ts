@@ -4,8 +4,7 @@ import type { Operation, ReadOutcome, WriteOutcome } from "./operation.js";
 
 export interface ReplySink {
   onWrite(tag: number, outcome: WriteOutcome): void;
-  /** `validInTurn`, after a strong read: the value was the newest one when this turn of the key's replica began (T12). */
-  onRead(tag: number, outcome: ReadOutcome, validInTurn?: number): void;
+  onRead(tag: number, outcome: ReadOutcome): void;
 }
 
 /** For reads that are only made for their effect on the replicas. */

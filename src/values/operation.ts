@@ -2,8 +2,9 @@
  * The operations of clients and their outcomes. The proposer evaluates an operation on the chosen entry and proposes
  * the result, never a delta. Expiry times are absolute; see Expiring.
  */
+import { STAGING_LEVEL, TRANSACTIONS_LEVEL } from "../base/levels.js";
 import type { Content, Kind } from "./content.js";
-import type { Next, Transaction, TransactionFields, Writer } from "./transaction-fields.js";
+import type { Next, Roster, Transaction, TransactionFields, Writer } from "./transaction-fields.js";
 
 export type Condition =
   | { readonly kind: "none" }
@@ -89,7 +90,10 @@ export type Operation =
  * The operations of the executor (docs/internals/transactions.md). They never wait for an intent or a claim, but fail
  * with the reason "locked". They keep no order with other writes. Result: null.
  */
-export type TransactionalOperation =
+export type TransactionalOperation = ChangeOperation | EndingOperation | ChainOperation;
+
+/** The operations that begin a change of a key. */
+export type ChangeOperation =
   /** Writes `next` if the key has this stamp (C2). */
   | { readonly kind: "replace"; readonly stamp: number; readonly writer: Writer; readonly next: Content | null }
   /** Adds an intent if the key has this stamp. It fails as "unchanged" if the intent is there already (T2). */
@@ -100,7 +104,33 @@ export type TransactionalOperation =
       readonly transaction: Transaction;
       readonly next: Next;
     }
-  /** "resolve" of the committed transaction `id`, and then "place". If that fails, it changes nothing (T19). */
+  /** "place" for a staged transaction. It fails as "aborted" at a barrier at or above its base (T23). */
+  | {
+      readonly kind: "stage";
+      readonly stamp: number;
+      readonly position: number;
+      readonly writer: Writer;
+      readonly transaction: Transaction;
+      readonly next: Next;
+      readonly roster: Roster | null;
+    };
+
+/**
+ * Resolves the intent of the committed transaction `id`, drops the records `finished`, and then applies `change`. If that
+ * fails, it changes nothing (T19).
+ */
+export interface ChainOperation {
+  readonly kind: "chain";
+  /** Empty if there is no such intent. */
+  readonly id: string;
+  /** See "resolve-early". */
+  readonly isEarly: boolean;
+  readonly finished: readonly string[];
+  readonly change: ChangeOperation;
+}
+
+type EndingOperation =
+  /** What nodes of version 0.4.0 send in place of a "chain" with "place". */
   | {
       readonly kind: "follow";
       readonly id: string;
@@ -118,10 +148,17 @@ export type TransactionalOperation =
       readonly keys: Uint8Array;
       readonly next: Content | null;
     }
-  /** At the primary key. If the transaction is decided already, it fails with the verdict (T7). */
+  /**
+   * Raises the barrier (T7). It fails with the verdict if the transaction is decided already, and as "locked" if the key
+   * has its staged intent.
+   */
   | { readonly kind: "abort"; readonly transaction: Transaction }
-  /** Ends the intent of this transaction, if the key has it (T5). */
+  /** An "abort" that also removes the staged intent of the primary key (T25). */
+  | { readonly kind: "revoke"; readonly transaction: Transaction }
+  /** Ends the intent of this transaction, if the key has it (T5). A roster becomes the record of the commit (T23). */
   | { readonly kind: "resolve"; readonly id: string; readonly isCommitted: boolean }
+  /** "resolve" of a committed transaction before its decision. It leaves a record (T24). */
+  | { readonly kind: "resolve-early"; readonly id: string }
   | { readonly kind: "drop-records"; readonly ids: readonly string[] }
   | { readonly kind: "claim"; readonly writer: Writer; readonly durationMs: number }
   | { readonly kind: "release"; readonly name: string };
@@ -130,10 +167,14 @@ export function isTransactional(operation: AnyOperation | Step): operation is Tr
   switch (operation.kind) {
     case "replace":
     case "place":
+    case "stage":
+    case "chain":
     case "follow":
     case "commit":
     case "abort":
+    case "revoke":
     case "resolve":
+    case "resolve-early":
     case "drop-records":
     case "claim":
     case "release":
@@ -141,6 +182,12 @@ export function isTransactional(operation: AnyOperation | Step): operation is Tr
     default:
       return false;
   }
+}
+
+/** The level of the cluster from which nodes send this operation (P35). */
+export function levelOf({ kind }: TransactionalOperation): number {
+  const isOfStaging = kind === "stage" || kind === "chain" || kind === "revoke" || kind === "resolve-early";
+  return isOfStaging ? STAGING_LEVEL : TRANSACTIONS_LEVEL;
 }
 
 /** True for the writes of clients that bypass the executor. They keep their order, and wait behind intents (T8). */
@@ -155,9 +202,13 @@ export function addsData(operation: AnyOperation): boolean {
     case "remove":
     case "expire-due":
     case "abort":
+    case "revoke":
     case "resolve":
+    case "resolve-early":
     case "drop-records":
       return false;
+    case "chain":
+      return addsData(operation.change);
     case "replace":
       return operation.next !== null;
     default:
@@ -171,6 +222,7 @@ export type Step = Exclude<Operation, { readonly kind: "steps" | "expire-due" }>
 /** Size of the values in an operation. */
 export function valueBytes(operation: AnyOperation | Step): number {
   if (operation.kind === "steps") return operation.steps.reduce((sum, step) => sum + valueBytes(step), 0);
+  if (operation.kind === "chain") return valueBytes(operation.change);
   if ("value" in operation) return operation.value.length;
   return "next" in operation && operation.next !== "unchanged" ? (operation.next?.value.length ?? 0) : 0;
 }

@@ -32,9 +32,31 @@ export type Next = Content | null | "unchanged";
 export interface Intent {
   readonly transaction: Transaction;
   readonly next: Next;
+  /** Only at the primary key of a staged transaction. */
+  readonly roster?: Roster | undefined;
 }
 
-/** Proves at the primary key that a transaction is committed, while other keys may still have its write intents. */
+/** The other keys of a staged transaction. It is committed when each of them has its intent (T23). */
+export interface Roster {
+  /** What the record will name, by `packKeys`: the keys with intents, and then perhaps a witness. */
+  readonly keys: Uint8Array;
+  /** The stamp and the position of the base of each key with an intent. */
+  readonly bases: Uint8Array;
+}
+
+/** The end of the id of a transaction that takes effect before its decision. Nodes before version 0.4.0 ignore it. */
+export const HOLDING = "!";
+/** The end of the id of a staged transaction, which holds its keys too. */
+export const STAGED = `+${HOLDING}`;
+
+export function isStaged({ id }: Pick<Transaction, "id">): boolean {
+  return id.endsWith(STAGED);
+}
+
+/**
+ * Proves that a transaction is committed. At the primary key, it stays while other keys may have write intents. At
+ * another key, it stands for an intent that was resolved before the decision, and names the primary key (T24).
+ */
 export interface TransactionRecord {
   readonly id: string;
   /** Those keys, by `packKeys`. Only a node that finishes the transaction unpacks them. */
@@ -91,7 +113,10 @@ export function isPinning({ intents, records }: TransactionFields): boolean {
 
 export function isCrowded({ intents, records }: TransactionFields): boolean {
   let bytes = 0;
-  for (const { transaction } of intents) bytes += NUMBERS_BYTES + transaction.id.length + transaction.primary.length;
+  for (const { transaction, roster } of intents) {
+    bytes += NUMBERS_BYTES + transaction.id.length + transaction.primary.length;
+    if (roster !== undefined) bytes += roster.keys.length + roster.bases.length;
+  }
   for (const { id, keys } of records) bytes += NUMBERS_BYTES + id.length + keys.length;
   return bytes > SPARE_BYTES;
 }
@@ -123,11 +148,39 @@ export function blocksWrites(fields: TransactionFields, wallMs: number): boolean
 export type Verdict = "committed" | "undecided" | "aborted" | "over";
 
 /** What the stamp and the fields of the primary key say about a transaction (T4). */
-export function verdictOf(transaction: Transaction, stamp: number, { records, barrier }: TransactionFields): Verdict {
-  if (records.some(({ id }) => id === transaction.id)) return "committed";
+export function verdictOf(transaction: Transaction, stamp: number, fields: TransactionFields): Verdict {
+  if (fields.records.some(({ id }) => id === transaction.id)) return "committed";
   if (stamp > transaction.stamp) return "over";
-  const isBarred = barrier !== null && barrier.position >= transaction.position && barrier.stamp >= transaction.stamp;
-  return isBarred ? "aborted" : "undecided";
+  // A barrier beside a staged intent came after it, and is meant for another transaction (T23).
+  return isBarred(transaction, fields) && !hasStagedIntent(transaction, fields) ? "aborted" : "undecided";
+}
+
+export function isBarred({ stamp, position }: Barrier, { barrier }: TransactionFields): boolean {
+  return barrier !== null && barrier.position >= position && barrier.stamp >= stamp;
+}
+
+export function hasStagedIntent({ id }: Transaction, { intents }: TransactionFields): boolean {
+  return id.endsWith(STAGED) && intents.some(({ transaction }) => transaction.id === id);
+}
+
+export function rosterOf(named: readonly Key[], bases: readonly Barrier[]): Roster {
+  const out = new ByteWriter();
+  for (const { stamp, position } of bases) {
+    out.varint(stamp);
+    out.varint(position);
+  }
+  return { keys: packKeys(named), bases: out.copy() };
+}
+
+/** The transaction as each key of its roster sees it: with that key and its base in place of the primary key's. */
+export function partsOf(transaction: Transaction, { keys, bases }: Roster): Transaction[] {
+  const reader = new ByteReader(bases);
+  const parts: Transaction[] = [];
+  for (const primary of unpackKeys(keys)) {
+    if (reader.remaining > 0)
+      parts.push({ ...transaction, primary, stamp: reader.varint(), position: reader.varint() });
+  }
+  return parts;
 }
 
 export function packKeys(keys: readonly Key[]): Uint8Array {
@@ -147,6 +200,8 @@ const NEXT_UNCHANGED = 0;
 const NEXT_DELETED = 1;
 /** Plus the index of the kind. */
 const NEXT_CONTENT = 2;
+/** Stands before a roster, in place of the shape of the new content. */
+const HAS_ROSTER = 0xff;
 const HAS_BARRIER = 1;
 const HAS_CLAIM = 2;
 
@@ -192,8 +247,13 @@ export function readTransaction(reader: ByteReader): Transaction {
 
 export function writeFields(out: ByteWriter, { intents, records, barrier, claim }: TransactionFields): void {
   out.varint(intents.length);
-  for (const { transaction, next } of intents) {
+  for (const { transaction, next, roster } of intents) {
     writeTransaction(out, transaction);
+    if (roster !== undefined) {
+      out.u8(HAS_ROSTER);
+      out.blob(roster.keys);
+      out.blob(roster.bases);
+    }
     writeNext(out, next);
   }
   out.varint(records.length);
@@ -213,10 +273,19 @@ export function writeFields(out: ByteWriter, { intents, records, barrier, claim 
   }
 }
 
+function readRoster(reader: ByteReader, readBytes: ReadBytes): Roster | undefined {
+  const { position } = reader;
+  if (reader.u8() === HAS_ROSTER) return { keys: readBytes(reader), bases: readBytes(reader) };
+  if (!reader.failed) reader.rewind(position);
+  return undefined;
+}
+
 export function readFields(reader: ByteReader, readBytes: ReadBytes): TransactionFields {
   const intents: Intent[] = [];
   for (let left = reader.varint(); left > 0 && !reader.failed; left--) {
-    intents.push({ transaction: readTransaction(reader), next: readNext(reader, readBytes) });
+    const transaction = readTransaction(reader);
+    const roster = readRoster(reader, readBytes);
+    intents.push({ transaction, next: readNext(reader, readBytes), roster });
   }
   const records: TransactionRecord[] = [];
   for (let left = reader.varint(); left > 0 && !reader.failed; left--) {

@@ -16,10 +16,11 @@ const [key, kind] = [name.map(userKey), fc.constantFrom(...KINDS)];
 const change = fc.option(fc.record({ kind, value, expiryMs: number }));
 const transaction = fc.record({ id: name, primary: key, stamp: number, position: number, graceMs: number });
 const writer = fc.record({ name, sinceMs: number });
+const roster = fc.record({ keys: value, bases: value });
 const transactions = fc
   .record({
     intents: fc.oneof(
-      fc.tuple(fc.record({ transaction, next: change })),
+      fc.tuple(fc.record({ transaction, next: change, roster: fc.option(roster, { nil: undefined }) })),
       fc.array(fc.record({ transaction, next: is("unchanged") }), { maxLength: 2 }),
     ),
     records: fc.array(fc.record({ id: name, keys: value }), { maxLength: 2 }),
@@ -27,9 +28,17 @@ const transactions = fc
     claim: fc.option(fc.record({ name, sinceMs: number, untilMs: number })),
   })
   .map(normalized);
-const operation = fc.oneof(
+const placing = { stamp: number, writer, transaction, next: fc.oneof(change, is("unchanged")) };
+const changing = fc.oneof(
   fc.record({ kind: is("replace"), stamp: number, writer, next: change }),
-  fc.record({ kind: is("place"), stamp: number, writer, transaction, next: fc.oneof(change, is("unchanged")) }),
+  fc.record({ kind: is("place"), ...placing }),
+  fc.record({ kind: is("stage"), ...placing, position: number, roster: fc.option(roster) }),
+);
+const operation = fc.oneof(
+  changing,
+  fc.record({ kind: is("chain"), id: name, isEarly: fc.boolean(), finished: fc.array(name), change: changing }),
+  fc.record({ kind: is("revoke"), transaction }),
+  fc.record({ kind: is("resolve-early"), id: name }),
   fc.record({ kind: is("follow"), id: name, stamp: number, writer, transaction, next: change }),
   fc.record({ kind: is("commit"), writer, transaction, finished: fc.array(name), keys: value, next: change }),
   fc.record({ kind: is("abort"), transaction }),

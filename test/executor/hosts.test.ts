@@ -1,4 +1,4 @@
-// Goal: calls run where their keys are, and the death of a host or an origin costs the others no answer (H1 to H6).
+// Goal: calls run where their keys are, and the death of a host or an origin costs the others no answer (H1 to H5).
 // Method: increments on simulated nodes, which stop before each step in turn.
 import { describe, expect, it, onTestFinished } from "vitest";
 import { userKey } from "../../src/base/key.js";
@@ -8,8 +8,8 @@ import { pinnedKeys } from "../verification/nodes/transactions/workload.js";
 
 const OTHER = userKey("other");
 
-function start(nodes = 3, directCalls = false): HostScene {
-  const scene = new HostScene(nodes, { tuning: { directCalls } });
+function start(nodes = 3): HostScene {
+  const scene = new HostScene(nodes);
   onTestFinished(() => scene.end());
   return scene;
 }
@@ -19,7 +19,7 @@ describe.each([[[COUNTER]], [[COUNTER, OTHER]]])("calls of two nodes on %j", (ke
     ["n1", "call"],
     ["n2", "offer"],
     ["n1", "confirm"],
-    ["n1", "commit"],
+    ["n1", keys.length === 1 ? "commit" : "stage"],
     ["n2", "done"],
   ];
 
@@ -150,19 +150,15 @@ it("a call that its host cannot complete is sent once more, whole", () => {
 });
 
 it.each([
-  [1, false, []],
-  [1, true, ["call", "done"]],
-  [2, false, ["call", "offer", "confirm", "done"]],
-])(
-  "a call on %d keys of another group, with directCalls: %s, needs the messages %j",
-  (count, directCalls, messages) => {
-    const scene = start(6, directCalls);
-    const { id = "" } = scene.members.find((member) => !scene.node(member.id).holds(COUNTER)) ?? {};
-    let status = "";
-    scene.run(500);
-    scene.increment(id, [COUNTER, userKey("{counter}2")].slice(0, count), (outcome) => (status = outcome.status));
-    scene.until("the call succeeds", () => status === "ok");
-    expect(scene.messages).toEqual(messages);
-    expect(scene.get(id, COUNTER)).toBe("1");
-  },
-);
+  [1, []],
+  [2, ["call", "offer", "confirm", "done"]],
+])("a call on %d keys of another group needs the messages %j", (count, messages) => {
+  const scene = start(6);
+  const { id = "" } = scene.members.find((member) => !scene.node(member.id).holds(COUNTER)) ?? {};
+  let status = "";
+  scene.run(500);
+  scene.increment(id, [COUNTER, userKey("{counter}2")].slice(0, count), (outcome) => (status = outcome.status));
+  scene.until("the call succeeds", () => status === "ok");
+  expect(scene.messages).toEqual(messages);
+  expect(scene.get(id, COUNTER)).toBe("1");
+});

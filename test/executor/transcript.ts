@@ -80,12 +80,12 @@ export class Transcript extends Scene {
       commits.commit.bind(commits),
     ];
     commits.load = (keys, how, done) =>
-      load(keys, how, (all) => {
-        if (keys.some(isPageKey)) return done(all);
+      load(keys, how, (all, areJoint) => {
+        if (keys.some(isPageKey)) return done(all, areJoint);
         this.#note(
           `load ${how} ${names(keys)}: stamp ${all.map((one) => (one.status === "ok" ? one.stamp : one.code)).join(" ")}`,
         );
-        this.#pass("answer of load", () => done(all));
+        this.#pass("answer of load", () => done(all, areJoint));
       });
     commits.claim = (keys, ...rest) => {
       this.#note(`claim ${names(keys)}`);

@@ -3,7 +3,8 @@
  * Each comment tells what would go wrong without the rule.
  */
 import { describe, expect, it } from "vitest";
-import type { Key } from "../../src/base/key.js";
+import { type Key, userKey } from "../../src/base/key.js";
+import { REQUEST_MS } from "../../src/sim/nodes.js";
 import type { Keyspace } from "../../src/values/keyspace.js";
 import { List } from "../../src/values/structures/list.js";
 import { type Body, Transcript } from "./transcript.js";
@@ -60,6 +61,7 @@ describe("the executor prevents", () => {
       claim b
       load strong a: stamp 0
       run a unless b: false
+      load strong b: stamp 1
       reply to a unless b: false"
     `);
     expect(scene.get(3, "a")).toBeNull();
@@ -80,7 +82,6 @@ describe("the executor prevents", () => {
       run a + b: 5
       load strong a b: stamp 1 1
       run a + b: 0
-      load strong a b: stamp 1 1
       reply to a + b: 0"
     `);
   });
@@ -156,6 +157,40 @@ describe("the executor prevents", () => {
       run LINDEX a 10: new 10
       reply to LINDEX a 10: new 10"
     `);
+  });
+
+  it("a call that outlives its time (C31)", () => {
+    // The replicas never answer the first call. The second one has waited behind it, which gives it no further time.
+    const scene = new Transcript();
+    const [sinceMs, endedMs]: [number, number[]] = [scene.nowMs, []];
+    const call = {
+      keys: [userKey("a")],
+      access: "write",
+      run: (keyspace: Keyspace) => add(keyspace, userKey("a"), 1),
+    } as const;
+    scene.node(1).commits.commit = () => undefined;
+    for (const pauseMs of [REQUEST_MS / 10, 0]) {
+      const arrivedMs = scene.nowMs;
+      scene.node(1).executor.submit(call, () => endedMs.push(scene.nowMs - arrivedMs));
+      scene.run(pauseMs);
+    }
+    scene.until(() => endedMs.length === 2, 10);
+    expect(endedMs.map((ms) => Math.round((10 * ms) / REQUEST_MS - 0.3) / 10)).toEqual([1, 1]);
+    expect(scene.nowMs - sinceMs).toBeLessThan(1.2 * REQUEST_MS);
+  });
+
+  it("a call that loses forever (C31)", () => {
+    // The replicas answer each step, so the call is never overdue. Its age ends it.
+    const scene = new Transcript();
+    const [sinceMs, ends]: [number, string[]] = [scene.nowMs, []];
+    const [key, { commits, executor }] = [userKey("a"), scene.node(1)];
+    commits.commit = (_branches, _age, _deadline, done) =>
+      void scene.cluster.host("n1").process?.clock.after(REQUEST_MS / 4, () => done({ status: "lost", keys: [key] }));
+    executor.submit({ keys: [key], access: "write", run: (keyspace) => add(keyspace, key, 1) }, ({ status }) =>
+      ends.push(status),
+    );
+    scene.until(() => ends.length > 0, 10);
+    expect([ends, Math.floor((scene.nowMs - sinceMs) / REQUEST_MS)]).toEqual([["not-applied"], 3]);
   });
 
   it("a lost wake-up (C22)", () => {

@@ -203,11 +203,11 @@ describe("a script", () => {
     expect(await client.ask("EVAL", drain, "1", "q")).toBe(1500);
   });
 
-  it("that is stopped changes nothing, and the commands before it succeed", async () => {
+  it("that is stopped changes nothing, and the commands around it succeed", async () => {
     const { client } = await startTestServer();
     const stopped = "redis.call('set', 'a', 9) redis.call('set', 'b', 9) local t = {} t[1] = t return t";
     client.send(["EVAL", "return redis.call('incr', 'a')", "0"], ["EVAL", stopped, "0"], ["INCR", "a"], ["GET", "b"]);
-    expect(await client.receiveMany(4)).toEqual([1, errorLike(/stack limit/), errorLike(/^BUSY not executed/), null]);
+    expect(await client.receiveMany(4)).toEqual([1, errorLike(/stack limit/), 2, null]);
   });
 
   it("is refused beyond the limit of keys", async () => {
@@ -230,6 +230,7 @@ describe("a call", () => {
     const { client, service } = await startTestServer();
     await client.ask(...first.split(" "));
     service.forceWrite = (key) => {
+      if (!key.endsWith("b")) return undefined; // the transaction names the stamp of its primary key
       service.forceWrite = () => undefined;
       // A value that has expired already leaves the key absent, with a higher stamp, as a collection does.
       const set = {

@@ -5,7 +5,7 @@ import { Random } from "../../src/base/random.js";
 import { Executor } from "../../src/executor/executor.js";
 import type { PageStore } from "../../src/executor/loads.js";
 import type { TransactionHost } from "../../src/executor/transactions/host.js";
-import { DEFAULT_COMMITS } from "../../src/executor/transactions/commits.js";
+import { DEFAULT_COMMITS } from "../../src/executor/tuning.js";
 import { Transactions } from "../../src/executor/transactions/transactions.js";
 import { PageCache, PageNames, treeLimits } from "../../src/values/structures/tree.js";
 
@@ -36,6 +36,15 @@ export function naiveExecutor(
   const host = { ...keys, ...common, name: "naive.", isClosing: () => false, retryTimeoutTicks: () => 10 };
   const alone = {
     hasGrowthLevel: () => true,
+    hasStagingLevel: () => true,
+    hasSlowDisk: () => false,
+    readMany: ((all, how, done) =>
+      clock.defer(() =>
+        done(
+          all.slice(0, 128).map(() => null),
+          how === "strong",
+        ),
+      )) satisfies TransactionHost["readMany"],
     isDistant: () => false,
     announce: () => undefined,
     options: { ...DEFAULT_COMMITS, limits: { keys: 16_384, bytes: 64 << 20 } },
@@ -58,7 +67,7 @@ export function naiveExecutor(
   };
   const neighbours = {
     ...{ nodeId: "naive", isEnabled: () => false, send: () => undefined, isReachable: () => true, isNear: () => true },
-    ...{ allowsDirect: false, groupOf: () => 0, membersOf: () => ["naive"] },
+    ...{ groupOf: () => 0, membersOf: () => ["naive"] },
   };
   const parts = {
     neighbours,

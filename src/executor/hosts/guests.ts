@@ -29,6 +29,8 @@ export interface GuestsParts {
   readonly unpack: () => Unpack | null;
   readonly admit: (call: Call, guest: Guest, done: Job["done"]) => Job;
   readonly finish: (job: Job, failure: CallFailure) => void;
+  /** See DeadlineOwner. */
+  readonly reportEvents: (job: Job, tick: number) => void;
 }
 
 interface Stay {
@@ -90,7 +92,8 @@ export class Guests implements GuestOwner {
     this.#watch();
   }
 
-  #callOf({ body, keys, access }: MessageOf<"call">): Call | ReturnReason {
+  #callOf({ body, keys, access, way }: MessageOf<"call">): Call | ReturnReason {
+    if (way === "direct") return "unfit";
     const unpack = this.#parts.unpack();
     if (unpack === null || this.#stays.size >= MAX_GUESTS || this.#bytes > MAX_GUEST_BYTES) return "refused";
     try {
@@ -144,14 +147,14 @@ export class Guests implements GuestOwner {
       const isUnanswered = tick - (guest.offer?.sentTick ?? Infinity) > silenceTicks;
       if (job.isOver) {
         if (tick - toldTick > silenceTicks) this.#remove(guest); // the sweep ends the record
-      } else if (guest.call.way !== "direct" && (isUnanswered || routes.isGone(guest.origin, tick)))
-        finish(job, UNDECIDED);
+      } else if (isUnanswered || routes.isGone(guest.origin, tick)) finish(job, UNDECIDED);
       else if (tick - toldTick > silenceTicks / 3) {
         stay.toldTick = tick;
+        this.#parts.reportEvents(job, tick);
         this.send(guest.origin, {
           type: "working",
           id: guest.call.id,
-          ageMs: Math.max(0, Math.round(tick - job.sinceTick)),
+          ageMs: Math.round(job.clock.silenceAt(tick)),
         });
       }
     }
@@ -160,7 +163,6 @@ export class Guests implements GuestOwner {
 
   close(): void {
     this.#isClosed = true;
-    for (const { guest, job } of [...this.#stays.values()])
-      if (guest.call.way !== "direct") this.#parts.finish(job, UNDECIDED);
+    for (const { job } of [...this.#stays.values()]) this.#parts.finish(job, UNDECIDED);
   }
 }

@@ -32,9 +32,10 @@ export class Hosts {
   /** Sends a job that has just arrived or was woken to its host. "hot": it stays, and others use its keys too. */
   dispatch(job: Job): "sent" | "hot" | "stays" {
     const { neighbours, holds, isBusy, isWatched } = this.#parts;
-    const { call, keys, sinceTick: tick } = job;
+    const { call, keys } = job;
     const [first] = keys;
     if (first === undefined || keys.length > MAX_TRAVEL_KEYS) return "stays";
+    const tick = this.#parts.clock.tick();
     const mayTravel = call.pack !== undefined && (call.bytes ?? 0) <= MAX_TRAVEL_BYTES && neighbours.isEnabled();
     let route = this.routes.ofHot(keys, tick);
     if (

@@ -1,4 +1,5 @@
 /** The keys that the calls of several nodes use at the same time (H1). */
+import { Generations } from "../../base/generations.js";
 import type { Key } from "../../base/key.js";
 
 /** A key is hot for this time after the last sign of that. Two conflicts within it are such a sign. */
@@ -19,18 +20,17 @@ export interface Heat {
 }
 
 export class HotKeys {
-  #young = new Map<Key, Heat>();
-  #old = new Map<Key, Heat>();
+  readonly #heats = new Generations<Key, Heat>();
   #sinceTick = 0;
 
   isEmpty(tick: number): boolean {
     this.#age(tick);
-    return this.#young.size === 0 && this.#old.size === 0;
+    return this.#heats.isEmpty;
   }
 
   /** Undefined: the key is not hot. */
   get(key: Key, tick: number): Heat | undefined {
-    const heat = this.#young.get(key) ?? this.#old.get(key);
+    const heat = this.#heats.get(key);
     return heat !== undefined && heat.untilTick > tick ? heat : undefined;
   }
 
@@ -53,27 +53,25 @@ export class HotKeys {
   }
 
   has(key: Key): boolean {
-    return this.#young.has(key) || this.#old.has(key);
+    return this.#heats.get(key) !== undefined;
   }
 
   #keep(key: Key, tick: number): Heat {
     this.#age(tick);
-    let heat = this.#young.get(key);
-    if (heat === undefined) {
-      heat = this.#old.get(key) ?? {
-        untilTick: 0,
-        conflictTick: -Infinity,
-        origin: "",
-        hostedTick: -Infinity,
-        isWide: false,
-      };
-      this.#young.set(key, heat);
-    }
+    const heat = this.#heats.get(key) ?? {
+      untilTick: 0,
+      conflictTick: -Infinity,
+      origin: "",
+      hostedTick: -Infinity,
+      isWide: false,
+    };
+    this.#heats.set(key, heat);
     return heat;
   }
 
   #age(tick: number): void {
-    if (tick < this.#sinceTick + HOT_TICKS && this.#young.size < GENERATION_KEYS) return;
-    [this.#old, this.#young, this.#sinceTick] = [this.#young, new Map<Key, Heat>(), tick];
+    if (tick < this.#sinceTick + HOT_TICKS && this.#heats.youngSize < GENERATION_KEYS) return;
+    this.#heats.age();
+    this.#sinceTick = tick;
   }
 }

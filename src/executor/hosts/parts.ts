@@ -6,8 +6,6 @@ export type MessageOf<Type> = Extract<CallMessage, { readonly type: Type }>;
 
 export interface Neighbours {
   readonly nodeId: string;
-  /** The setting `directCalls` (H6). */
-  readonly allowsDirect: boolean;
   /** False until all nodes know these messages. */
   isEnabled(): boolean;
   /** See CallChannel. */

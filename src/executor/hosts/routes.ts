@@ -1,4 +1,4 @@
-/** Chooses the host of a call (H1, H2, H6). A host is only a hint: any choice is safe. */
+/** Chooses the host of a call (H1, H2). A host is only a hint: any choice is safe. */
 import { slotOfName } from "../../base/hash-slot.js";
 import { type Key, pageKey } from "../../base/key.js";
 import type { Way } from "../../codec/call-message.js";
@@ -86,15 +86,14 @@ export class Routes {
   /** Null unless all keys lie in one group, of which this node is no member. */
   ofForeign(keys: readonly Key[], tick: number): Route | null {
     const neighbours = this.#neighbours;
-    // With a confirmation, a call on one key would take as many trips as from here.
-    const way = keys.length === 1 ? "direct" : "foreign";
-    if (way === "direct" && !neighbours.allowsDirect) return null;
+    // With its confirmation, a call on one key would take as many trips as from here.
+    if (keys.length === 1) return null;
     const group = this.#commonGroup(keys);
     const members = group < 0 ? [] : neighbours.membersOf(group);
     if (members.includes(neighbours.nodeId)) return null;
     const usable = members.filter((node) => this.#isUsable(node, tick));
     const host = usable.find((node) => neighbours.isNear(node)) ?? usable[0];
-    return host === undefined ? null : { host, way };
+    return host === undefined ? null : { host, way: "foreign" };
   }
 
   /** -1 if there is none. */

@@ -6,7 +6,7 @@ import type { Clock } from "../../base/clock.js";
 import { TransientMap } from "../../base/transient-map.js";
 import type { SeenKey } from "../../codec/call-message.js";
 import { type CallFailure, STALLED, UNDECIDED } from "../call.js";
-import type { Job } from "../job.js";
+import type { Errand, Job } from "../job.js";
 import type { Commits } from "../transactions/commits.js";
 import { CHECK_TICKS, fromText, type MessageOf, type Neighbours, silenceTicksOf, toText } from "./parts.js";
 import type { Route, Routes } from "./routes.js";
@@ -32,7 +32,7 @@ export interface TripsParts {
   readonly finish: (job: Job, failure: CallFailure) => void;
 }
 
-export class Trip {
+export class Trip implements Errand {
   readonly id: string;
   readonly job: Job;
   readonly route: Route;
@@ -54,8 +54,13 @@ export class Trip {
 
   /** Its blocked client has left or timed out, and the call has not been allowed to take anything yet (C23). */
   get isUnwanted(): boolean {
-    const { job, route, confirmed, isRecalled } = this;
-    return job.isCancelled && job.isWaiting && confirmed === null && !isRecalled && route.way !== "direct";
+    const { job, confirmed, isRecalled } = this;
+    return job.isCancelled && job.isWaiting && confirmed === null && !isRecalled;
+  }
+
+  /** The host reports its progress by messages. */
+  progressTickAt(): number {
+    return -Infinity;
   }
 
   /** The host keeps the deadline while it has the call. */
@@ -86,7 +91,7 @@ export class Trips {
     const [id, tick] = [commits.name + (++this.#last).toString(36), clock.tick()];
     const trip = new Trip(id, job, route, isWhole, tick);
     const body = toText(call.pack?.(isWhole ? "whole" : "brief"));
-    const [ageMs, mayWait] = [Math.max(0, Math.round(tick - job.sinceTick)), call.wait !== undefined];
+    const [ageMs, mayWait] = [Math.round(job.clock.silenceAt(tick)), call.wait !== undefined];
     job.attempt = trip;
     commits.figures.callsSent++;
     this.#trips.set(id, trip);
@@ -107,7 +112,7 @@ export class Trips {
     trip.heardTick = tick;
     if (message.type === "done") this.#onDone(trip, message, tick);
     else if (message.type === "returned") this.#onReturned(trip, message, tick);
-    else if (message.type === "working") trip.job.sinceTick = Math.max(trip.job.sinceTick, tick - message.ageMs);
+    else if (message.type === "working") trip.job.clock.onWait(tick - message.ageMs);
     else if (trip.isUnwanted) this.#giveUp(trip, tick);
     else if (trip.mayConfirm(message)) {
       trip.confirmed = message;
@@ -127,7 +132,7 @@ export class Trips {
     const { job, route } = trip;
     if (trip.isRecalled) return;
     trip.lacksMajority = lacksMajority;
-    if (reason === "unfit") job.sinceTick = tick; // it gets its error here, however long that has taken there
+    if (reason === "unfit") job.clock.onWait(tick); // it gets its error here, however long that has taken there
     if (reason === "refused" || reason === "unknown") this.#parts.routes.avoid(route.host, tick);
     if (reason === "unknown") this.recall(trip, tick);
     else if (reason !== "incomplete" || trip.isWhole) this.#comeBack(trip);
@@ -146,8 +151,7 @@ export class Trips {
     trip.isRecalled = true;
     trip.stalledTick = tick + requestTicks * INQUIRY_SHARE;
     commits.figures.callsRecalled++;
-    if (trip.route.way === "direct") this.#fail(trip, UNDECIDED);
-    else if (confirmed === null) this.#comeBack(trip);
+    if (confirmed === null) this.#comeBack(trip);
     else {
       commits.inquire(confirmed.receipt, (outcome) => {
         if (outcome === "committed") this.#succeed(trip, confirmed.result, confirmed.changes, []);
@@ -165,7 +169,7 @@ export class Trips {
 
   #comeBack(trip: Trip): void {
     const { clock, requestTicks, onBack } = this.#parts;
-    if (trip.lacksMajority && clock.tick() - trip.job.sinceTick > requestTicks / 2) this.#fail(trip, STALLED);
+    if (trip.lacksMajority && trip.job.clock.silenceAt(clock.tick()) > requestTicks / 2) this.#fail(trip, STALLED);
     else if (this.#end(trip)) {
       const next = this.#nextRoute(trip, clock.tick());
       if (next === null) onBack(trip.job);
@@ -176,7 +180,7 @@ export class Trips {
   /** The calls of a dead host go to the next one. At their origins they would meet each other's intents. */
   #nextRoute({ job, route }: Trip, tick: number): Route | null {
     const { routes, neighbours, requestTicks } = this.#parts;
-    const hasTime = !this.#isClosed && !job.isCancelled && tick - job.sinceTick < silenceTicksOf(requestTicks);
+    const hasTime = !this.#isClosed && !job.isCancelled && job.clock.ageAt(tick) < silenceTicksOf(requestTicks);
     const next = hasTime && routes.isGone(route.host, tick) ? routes.ofHot(job.keys, tick) : null;
     return next?.host === neighbours.nodeId || next?.host === route.host ? null : next;
   }
@@ -207,13 +211,9 @@ export class Trips {
     const tick = clock.tick();
     this.#isWatching = false;
     for (const trip of [...this.#trips.values()]) {
-      const { host, way } = trip.route;
-      const [silentTicks, isGone] = [tick - trip.heardTick, routes.isGone(host, tick)];
-      // A direct call would end as unknown, so its host gets as much time as for a plain write.
-      const isLost =
-        way === "direct"
-          ? silentTicks > requestTicks / 2 && (isGone || tick - trip.job.sinceTick > requestTicks)
-          : isGone || silentTicks > silenceTicksOf(requestTicks);
+      const { host } = trip.route;
+      const isGone = routes.isGone(host, tick);
+      const isLost = isGone || tick - trip.heardTick > silenceTicksOf(requestTicks);
       if (trip.isUnwanted) this.#giveUp(trip, tick);
       if (trip.isRecalled || !isLost) continue;
       if (!isGone) routes.avoid(host, tick);

@@ -7,32 +7,18 @@ import type { TransactionFigures } from "../../replica/common/transaction-figure
 import type { Content, KeyState } from "../../values/content.js";
 import type { RefuseCode } from "../../values/operation.js";
 import type { Receipt } from "../../values/transaction-fields.js";
-import { type CallLimits, DEFAULT_CALL_LIMITS } from "../limits.js";
-
-/** Safety depends on none of these. */
-export interface CommitOptions {
-  readonly limits: CallLimits;
-  /** From this number on, the keys that were only read are checked (T18). */
-  readonly checkedKeys: number;
-  /** Names beyond this size go into lists, and not into the record (T20). */
-  readonly recordBytes: number;
-  /** From this number of keys on, an attempt is announced (T21). */
-  readonly largeKeys: number;
-}
-
-export const DEFAULT_COMMITS: CommitOptions = {
-  limits: DEFAULT_CALL_LIMITS,
-  checkedKeys: 3,
-  recordBytes: 16 << 10,
-  largeKeys: 2048,
-};
+import type { CommitOptions } from "../tuning.js";
 
 /** What the decision of a commit waits for, besides its own steps. */
 export interface Terms {
   /** Calls `then` when `mayDecide` can be asked, perhaps at once. */
   whenReady(then: () => void): void;
-  /** Asked just before the one write that can commit. If it returns false, the attempt has lost on no key. */
+  /** Asked just before the first write that can commit. If it returns false, the attempt has lost on no key. */
   mayDecide(): boolean;
+  /** The replicas have answered a step. */
+  onAnswer?(): void;
+  /** `whenReady` waits for writes, which should share the flush of the intents. */
+  readonly awaitsWrites?: boolean;
   /** Other nodes must be able to find the outcome without this one (H3). */
   readonly receipt?: ReceiptHolders | undefined;
 }
@@ -57,9 +43,15 @@ export interface Branch {
   readonly needsOnlyAbsence?: boolean;
   /** Any other string in place of `base`, or none, would have given the same run. */
   readonly isBlind?: boolean;
-  /** "look": a check can replace its intent, if the primary key is the one with "last", which changes after all looks (T17). */
-  readonly role?: "look" | "last" | undefined;
+  /**
+   * "look" and "late-look": no change depends on the key, so a check can replace its intent (T23). "look": that also holds
+   * without staging, if the primary key is the one with "last", which changes after these looks (T17).
+   */
+  readonly role?: "look" | "late-look" | "last" | undefined;
 }
+
+/** "joint" is "strong" if that can make the states joint, and "past" otherwise. */
+export type LoadKind = "past" | "strong" | "joint";
 
 export type Loaded =
   /** `isStrong`: the key had this state at some moment after the load began. */
@@ -67,8 +59,11 @@ export type Loaded =
   | { readonly status: "refused"; readonly code: RefuseCode; readonly message: string };
 
 export type CommitOutcome =
-  /** One state per branch. It may be the base of the next commit at once. A changed key has the next stamp. */
-  | { readonly status: "ok"; readonly states: readonly KeyState[] }
+  /**
+   * One state per branch. It may be the base of the next commit at once. A changed key has the next stamp.
+   * `hasStaleLooks`: the changes are applied, but what the looks have seen is not confirmed (T25).
+   */
+  | { readonly status: "ok"; readonly states: readonly KeyState[]; readonly hasStaleLooks?: boolean }
   /** Certainly not applied. `keys` had other stamps, or other writers were at work there. Load them by `claim`. */
   | { readonly status: "lost"; readonly keys: readonly Key[] }
   /** The commit is past a limit. Nothing was sent. */
@@ -91,8 +86,11 @@ export interface Commits {
   /** See TransactionHost. */
   readonly name: string;
   readonly figures: TransactionFigures;
-  /** "past" allows any state that a key once had, which usually needs no message (C7). */
-  load(keys: readonly Key[], how: "past" | "strong", done: (all: readonly Loaded[]) => void): void;
+  /**
+   * Loads the first keys, at least one. "past" allows any state that a key once had, which usually needs no message (C7).
+   * `areJoint`: all states were current at one moment after this call (T12).
+   */
+  load(keys: readonly Key[], how: LoadKind, done: (first: readonly Loaded[], areJoint: boolean) => void): void;
   /** A strong load that also asks younger writers at other nodes to wait (C4). */
   claim(keys: readonly Key[], ageMs: number, durationMs: number, done: (all: readonly Loaded[]) => void): void;
   /** Ends claims. A commit that succeeds ends those on all its branches by itself. */

@@ -1,34 +1,32 @@
 /**
  * Commits several keys: intents at the secondary keys, then the decision at the primary key, then the reply (T2 to T5).
+ * A staged transaction has an intent at its primary key too, and replies before its decision (T23).
  * An attempt waits for others only briefly (T22), so intents cause no deadlock. All state here may be lost at any time.
  */
 import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import type { KeyState } from "../../values/content.js";
-import type { ReadOutcome, WriteOutcome } from "../../values/operation.js";
-import { packKeys, SPARE_BYTES, type Transaction, type Verdict, type Writer } from "../../values/transaction-fields.js";
+import type { ChangeOperation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
+import {
+  HOLDING,
+  packKeys,
+  rosterOf,
+  SPARE_BYTES,
+  STAGED,
+  type Transaction,
+  type Verdict,
+  type Writer,
+} from "../../values/transaction-fields.js";
+import { CHECKED_AT_ONCE, GRACE, KEYS_PER_WAIT, MAX_CHECK_ROUNDS, RESOLVED_AT_ONCE } from "../tuning.js";
 import { type Branch, type CommitOutcome, type Terms, WITHDRAWN } from "./commits.js";
-import { FinishedRecords } from "./finished-records.js";
+import type { FinishedRecords } from "./finished-records.js";
 import { isList, type KeyList, listsOf, witnessOf } from "./hidden-keys.js";
 import type { LargeAttempts } from "./large-attempts.js";
-import type { Resolutions } from "./resolutions.js";
+import { Ending, type Resolutions } from "./resolutions.js";
 import { mapWindowed, type TransactionHost } from "./host.js";
-import { type Change, type Checks, chooseChecks, intentBytesOf, isChange, sumOf } from "./limits.js";
-import { HOLDING, type IntentReads } from "./reads.js";
-import { RESOLVED_AT_ONCE, type Resolver, STILL_LOCKED } from "./resolver.js";
-
-const GRACE_RETRY_TIMEOUTS = 4;
-/** A large transaction gets more time, as if it placed this much per millisecond. */
-const KEYS_PER_MS = 4;
-const BYTES_PER_MS = 16 << 10;
-
-/** Then the checked keys get read intents, which no collection disturbs. */
-const MAX_CHECK_ROUNDS = 4;
-/** The shorter a round, the fewer collections fall into it. */
-const CHECKED_AT_ONCE = 1024;
-
-/** An attempt waits for at most one in so many of its keys. With more conflicts, the attempts probably wait for each other. */
-const KEYS_PER_WAIT = 4;
+import { type Change, type Checks, chooseChecks, intentBytesOf, isChange, STAGING, sumOf } from "./limits.js";
+import type { IntentReads } from "./reads.js";
+import { type Resolver, STILL_LOCKED } from "./resolver.js";
 
 const TOO_LATE: CommitOutcome = {
   status: "not-applied",
@@ -58,6 +56,8 @@ export interface Attempt extends Request {
   readonly transaction: Transaction;
   readonly beganTick: number;
   readonly checks: Checks;
+  /** The branches that get intents. */
+  readonly held: readonly Branch[];
   /** What the record names. */
   readonly named: readonly Key[];
   /** The lists between the record and the changed keys, the lowest first (T20). */
@@ -76,6 +76,8 @@ export interface Attempt extends Request {
   readonly positions: Map<Key, number>;
   rebased: Map<Key, Branch> | null;
   refusal: CommitOutcome | null;
+  /** All intents are chosen, and all checks have passed. */
+  isConfirmed: boolean;
 }
 
 export function stateAfter({ base, next }: Branch, position = base.position): KeyState {
@@ -101,6 +103,19 @@ function lastWaitTick({ beganTick, deadlineTick }: Attempt): number {
   return (beganTick + deadlineTick) / 2;
 }
 
+/** Another node can commit a staged transaction at any time, so a later round of checks would prove nothing. */
+function mayRecheck({ checks }: Attempt): boolean {
+  return checks.holdsPrimary && checks !== STAGING;
+}
+
+function intentOf({ transaction, writer, checks, held, primary, named }: Attempt, branch: Branch): ChangeOperation {
+  const { key, base, next } = branch;
+  const { stamp, position } = base;
+  if (checks !== STAGING) return { kind: "place", stamp, writer, transaction, next };
+  const bases = key === primary.key ? held.filter((other) => other !== primary).map((other) => other.base) : null;
+  return { kind: "stage", stamp, position, writer, transaction, next, roster: bases && rosterOf(named, bases) };
+}
+
 export class Coordinator {
   readonly #host: TransactionHost;
   readonly #resolver: Resolver;
@@ -116,8 +131,9 @@ export class Coordinator {
     reads: IntentReads,
     large: LargeAttempts,
     resolutions: Resolutions,
+    finished: FinishedRecords,
   ) {
-    this.#finished = new FinishedRecords(host);
+    this.#finished = finished;
     this.#large = large;
     this.#resolutions = resolutions;
     this.#reads = reads;
@@ -127,41 +143,75 @@ export class Coordinator {
 
   begin(request: Request): void {
     assert(request.branches.includes(request.primary), "the primary key is one of the transaction (T1)");
-    const { branches, primary, terms } = request;
+    const { terms } = request;
     const attempt = this.#newAttempt(request);
-    const { isChecked, holdsPrimary } = attempt.checks;
-    const withIntent = branches.filter((branch) => (branch === primary ? holdsPrimary : !isChecked(branch)));
-    const lists = attempt.levels
-      .flat()
-      .map((list): Branch => ({ ...list, base: NEVER_WRITTEN, needsOnlyAbsence: true }));
-    const claimed = withIntent.filter(({ isClaimed }) => isClaimed === true);
-    const others = withIntent.filter(({ isClaimed }) => isClaimed !== true).concat(lists);
-    const decide = (): void => {
-      assert(attempt.lost.length === 0, "an attempt that has lost a key is not decided (T2)");
-      assert(attempt.refusal === null, "an attempt with a refused intent is not decided (T2)");
-      if (terms.mayDecide()) this.decide(attempt);
-      else this.rollBack(attempt, WITHDRAWN);
+    const unlessWithdrawn = (then: () => void): void => {
+      terms.whenReady(() => {
+        if (terms.mayDecide()) then();
+        else this.#host.clock.defer(() => this.rollBack(attempt, WITHDRAWN));
+      });
     };
-    const check = (): void => this.#checkAll(attempt, branches.filter(isChecked), 1, () => terms.whenReady(decide));
-    this.#resolutions.onBegin();
     if (terms.receipt !== undefined) this.#issueReceipt(attempt);
+    if (attempt.checks === STAGING) unlessWithdrawn(() => this.#confirm(attempt, () => this.conclude(attempt)));
+    else this.#confirm(attempt, () => unlessWithdrawn(() => this.decide(attempt)));
+  }
+
+  /** Places all intents, and then checks the other keys. */
+  #confirm(attempt: Attempt, then: () => void): void {
+    const { branches, held, levels, checks, primary } = attempt;
+    const lists = levels.flat().map((list): Branch => ({ ...list, base: NEVER_WRITTEN, needsOnlyAbsence: true }));
+    const claimed = held.filter(({ isClaimed }) => isClaimed === true);
+    const others =
+      claimed.length + lists.length === 0 ? held : held.filter((one) => one.isClaimed !== true).concat(lists);
+    const check = (): void => {
+      this.#checkAll(attempt, branches.filter(checks.isChecked), 1, () => {
+        assert(attempt.lost.length === 0, "an attempt that has lost a key is not decided (T2)");
+        assert(attempt.refusal === null, "an attempt with a refused intent is not decided (T2)");
+        attempt.isConfirmed = true;
+        then();
+      });
+    };
+    if (!checks.holdsPrimary) this.#resolutions.release(primary.key);
     // An attempt whose claims an older writer has taken must not put intents in that writer's way at other keys.
     this.#forAll(attempt, claimed, "place", () => this.#forAll(attempt, others, "place", check));
     this.#resolutions.flush();
+  }
+
+  /** An intent on another stamp than the roster names counts as missing for other nodes. Then only a decision commits. */
+  conclude(attempt: Attempt): void {
+    if (attempt.rebased === null) this.finish(attempt, "staged");
+    else this.decide(attempt);
+  }
+
+  /** A staged attempt that may have all its intents can be committed by any node, until it is revoked (T25). */
+  #giveUp(attempt: Attempt, outcome: CommitOutcome): void {
+    if (attempt.checks !== STAGING || attempt.placed.length < attempt.held.length) this.rollBack(attempt, outcome);
+    else this.revoke(attempt, outcome);
+  }
+
+  revoke(attempt: Attempt, ifAborted: CommitOutcome): void {
+    const follow = (verdict: Verdict): void => {
+      if (verdict !== "undecided" || this.#isLate(attempt) || this.#host.isClosing())
+        this.#follow(attempt, verdict, ifAborted);
+      else this.#host.clock.after(this.#host.retryTimeoutTicks(), () => this.revoke(attempt, ifAborted));
+    };
+    this.#resolver.abort(attempt.transaction, follow, "revoke");
   }
 
   #newAttempt(request: Request): Attempt {
     const host = this.#host;
     const { branches, primary, writer, deadlineTick, done, terms } = request;
     const { stamp, position } = primary.base;
-    const checks = chooseChecks(branches, primary, host);
-    const id = host.name + (++this.#last).toString(36) + (branches.some(checks.isChecked) ? HOLDING : "");
+    const checks = chooseChecks(branches, primary, terms, host);
+    const mark = checks === STAGING ? STAGED : branches.some(checks.isChecked) ? HOLDING : "";
+    const id = host.name + (++this.#last).toString(36) + mark;
     const transaction = { id, primary: primary.key, stamp, position, graceMs: this.#graceOf(request) };
-    const changed = branches.filter((branch) => branch !== primary && isChange(branch)).map(({ key }) => key);
+    const held = branches.filter((branch) => (branch === primary ? checks.holdsPrimary : !checks.isChecked(branch)));
+    const others = held.filter((branch) => branch !== primary && (checks === STAGING || isChange(branch)));
     const { named, levels } = listsOf(
       transaction,
-      changed,
-      host.hasGrowthLevel() ? host.options.recordBytes : Infinity,
+      others.map(({ key }) => key),
+      host.hasGrowthLevel() && checks !== STAGING ? host.options.recordBytes : Infinity,
     );
     const isLarge = branches.length >= host.options.largeKeys || transaction.graceMs >= host.requestTicks;
     return {
@@ -174,6 +224,7 @@ export class Coordinator {
       transaction,
       beganTick: host.clock.tick(),
       checks,
+      held,
       named: terms.receipt === undefined ? named : [...named, witnessOf(transaction)],
       levels,
       endAnnouncement: isLarge ? this.#large.begin(id) : null,
@@ -185,6 +236,7 @@ export class Coordinator {
       positions: new Map(),
       rebased: null,
       refusal: null,
+      isConfirmed: false,
     };
   }
 
@@ -201,21 +253,23 @@ export class Coordinator {
     mapWindowed(
       some,
       (branch, end: (nothing?: null) => void) => {
+        if (isLarge && this.#isLate(attempt)) attempt.refusal ??= TOO_LATE;
         if (attempt.refusal !== null || (isLarge && attempt.lost.length > 0)) end();
         else this[step](attempt, attempt.rebased?.get(branch.key) ?? branch, end);
       },
       () => {
         const hindered = attempt.hindered.splice(0);
+        if (some.length > 0 && attempt.refusal === null && !this.#isLate(attempt)) attempt.terms.onAnswer?.();
         attempt.waitsLeft -= hindered.length;
         if (hindered.length > 0 && !this.#mayWait(attempt)) for (const { key } of hindered) attempt.lost.push(key);
-        if (attempt.refusal !== null) this.rollBack(attempt, attempt.refusal);
+        const isComplete = attempt.checks === STAGING && hindered.length === 0;
+        if (attempt.refusal !== null) this.#giveUp(attempt, attempt.refusal);
         else if (attempt.lost.length > 0)
-          this.rollBack(attempt, { status: "lost", keys: attempt.lost.filter((key) => !isList(key)) });
-        else if (this.#isLate(attempt)) this.rollBack(attempt, TOO_LATE);
+          this.#giveUp(attempt, { status: "lost", keys: attempt.lost.filter((key) => !isList(key)) });
+        else if (this.#isLate(attempt) && !isComplete) this.#giveUp(attempt, TOO_LATE);
         else if (hindered.length > 0) this.#forAll(attempt, hindered, "placeAgain", then);
         else then();
       },
-      step === "check" ? CHECKED_AT_ONCE : undefined,
     );
   }
 
@@ -226,10 +280,29 @@ export class Coordinator {
   /** Keys that were absent at different times may never have been absent together. So a whole round must pass (T18). */
   #checkAll(attempt: Attempt, checked: readonly Branch[], round: number, then: () => void): void {
     attempt.mustRecheck = false;
-    this.#forAll(attempt, checked, round > MAX_CHECK_ROUNDS ? "place" : "check", () => {
-      if (attempt.mustRecheck) this.#checkAll(attempt, checked, round + 1, then);
-      else then();
-    });
+    const next = (): void => (attempt.mustRecheck ? this.#checkAll(attempt, checked, round + 1, then) : then());
+    if (round > MAX_CHECK_ROUNDS) this.#forAll(attempt, checked, "place", next);
+    else this.checkMany(attempt, checked, next);
+  }
+
+  /** Checks the keys together, and then one by one those that this has not confirmed (P39). */
+  checkMany(attempt: Attempt, checked: readonly Branch[], then: () => void): void {
+    const checkFrom = (from: number): void => {
+      const some = checked.slice(from, from + CHECKED_AT_ONCE);
+      if (some.length === 0) {
+        then();
+        return;
+      }
+      const keys = some.map(({ key }) => key);
+      this.#host.readMany(keys, "strong", (entries) => {
+        const open = some.slice(0, entries.length).filter((branch, at) => {
+          const [entry, { stamp }] = [entries[at], (attempt.rebased?.get(branch.key) ?? branch).base];
+          return entry?.version !== stamp || entry.transactions.intents.length > 0;
+        });
+        this.#forAll(attempt, open, "check", () => checkFrom(from + entries.length));
+      });
+    };
+    checkFrom(0);
   }
 
   /** All intents are chosen. If the key still has its stamp, it had its value when this round began (T17, T18). */
@@ -239,7 +312,7 @@ export class Coordinator {
       if (now === STILL_LOCKED) attempt.lost.push(key);
       else if (now.status === "refused") attempt.refusal ??= { ...now, status: "not-applied" };
       else if (now.stamp !== base.stamp) {
-        if (now.found || needsOnlyAbsence !== true || !attempt.checks.holdsPrimary) attempt.lost.push(key);
+        if (now.found || needsOnlyAbsence !== true || !mayRecheck(attempt)) attempt.lost.push(key);
         else (attempt.rebased ??= new Map()).set(key, { ...branch, base: absentAt(now) });
         attempt.mustRecheck = true;
       }
@@ -251,9 +324,9 @@ export class Coordinator {
   /** It grows with the age of the calls, so that slow attempts are not aborted again and again. */
   #graceOf({ branches, writer }: Request): number {
     const host = this.#host;
-    const workMs = branches.length / KEYS_PER_MS + sumOf(branches, intentBytesOf) / BYTES_PER_MS;
+    const workMs = branches.length / GRACE.keysPerMs + sumOf(branches, intentBytesOf) / GRACE.bytesPerMs;
     const ageMs = Math.max(0, host.wallMs() - writer.sinceMs);
-    const graceMs = GRACE_RETRY_TIMEOUTS * host.retryTimeoutTicks() + Math.min(ageMs, host.requestTicks / 4) + workMs;
+    const graceMs = GRACE.retryTimeouts * host.retryTimeoutTicks() + Math.min(ageMs, host.requestTicks / 4) + workMs;
     return Math.ceil(Math.min(graceMs, host.requestTicks));
   }
 
@@ -262,11 +335,10 @@ export class Coordinator {
   }
 
   place(attempt: Attempt, branch: Branch, done: () => void): void {
-    const { key, base, next } = branch;
-    const { transaction, writer } = attempt;
+    const { key } = branch;
     // The transaction names the stamp of its primary key.
-    const mayRebase = branch.needsOnlyAbsence === true && key !== transaction.primary;
-    this.#resolutions.place(key, { kind: "place", stamp: base.stamp, writer, transaction, next }, (outcome) => {
+    const mayRebase = branch.needsOnlyAbsence === true && key !== attempt.transaction.primary;
+    this.#resolutions.change(key, intentOf(attempt, branch), (outcome) => {
       if (outcome.status === "failed" && outcome.reason === "version" && mayRebase) {
         this.#rebase(attempt, branch, done);
         return;
@@ -282,7 +354,8 @@ export class Coordinator {
       else onFailed(attempt, branch);
       if (outcome.status === "ok") attempt.positions.set(key, outcome.position);
       if (outcome.status === "unknown") attempt.lost.push(key);
-      if (this.#isLate(attempt)) attempt.refusal ??= outcome.status === "unknown" ? NOT_PLACED : TOO_LATE;
+      if (outcome.status !== "ok" && this.#isLate(attempt))
+        attempt.refusal ??= outcome.status === "unknown" ? NOT_PLACED : TOO_LATE;
       done();
     });
   }
@@ -327,33 +400,37 @@ export class Coordinator {
   /** All intents are chosen. The transaction is committed when this write is (T3). */
   decide(attempt: Attempt): void {
     const { named, primary, transaction, writer } = attempt;
-    const keys = packKeys(named);
     const finished = this.#finished.take(primary.key);
-    const follow = (verdict: Verdict): void => {
-      if (verdict !== "committed") attempt.endAnnouncement?.();
-      if (verdict === "committed") this.finish(attempt, keys.length);
-      else if (verdict === "aborted") this.rollBack(attempt, { status: "lost", keys: [primary.key] });
-      else if (verdict === "over") this.#explainOver(attempt);
-      else attempt.done(UNKNOWN);
-    };
+    const lost = { status: "lost", keys: [primary.key] } as const;
+    const follow = (verdict: Verdict): void => this.#follow(attempt, verdict, lost);
     const onOutcome = (outcome: WriteOutcome): void => {
       if (outcome.status === "ok") attempt.positions.set(primary.key, outcome.position);
       else for (const id of finished) this.#finished.add(primary.key, id);
-      if (outcome.status === "not-applied") this.rollBack(attempt, outcome);
-      else if (outcome.status === "ok") follow("committed");
-      else if (outcome.status === "failed") follow(outcome.reason === "committed" ? "committed" : "aborted");
+      if (outcome.status === "ok" || (outcome.status === "failed" && outcome.reason === "committed"))
+        follow("committed");
+      else if (attempt.checks === STAGING) this.revoke(attempt, outcome.status === "not-applied" ? outcome : lost);
+      else if (outcome.status === "not-applied") this.rollBack(attempt, outcome);
+      else if (outcome.status === "failed") follow("aborted");
       else if (this.#isLate(attempt)) follow("undecided");
       else this.#resolver.abort(transaction, follow);
     };
     this.#host.write(
       primary.key,
-      { kind: "commit", writer, transaction, finished, keys, next: primary.next },
+      { kind: "commit", writer, transaction, finished, keys: packKeys(named), next: primary.next },
       onOutcome,
     );
   }
 
+  #follow(attempt: Attempt, verdict: Verdict, ifAborted: CommitOutcome): void {
+    if (verdict !== "committed") attempt.endAnnouncement?.();
+    if (verdict === "committed") this.finish(attempt, "decided");
+    else if (verdict === "aborted") this.rollBack(attempt, ifAborted);
+    else if (verdict === "over") this.#explainOver(attempt, ifAborted);
+    else attempt.done(UNKNOWN);
+  }
+
   /** Another node may have finished the transaction and dropped its record. Then all changed keys have new stamps (T4). */
-  #explainOver(attempt: Attempt): void {
+  #explainOver(attempt: Attempt, ifAborted: CommitOutcome): void {
     const { branches, primary, done } = attempt;
     const witness = branches.find((branch) => branch !== primary && isChange(branch));
     if (witness === undefined) {
@@ -362,12 +439,12 @@ export class Coordinator {
     }
     this.#host.read(witness.key, "strong", (found) => {
       if (found.status === "ok" && found.stamp === (attempt.rebased?.get(witness.key) ?? witness).base.stamp)
-        this.rollBack(attempt, { status: "lost", keys: [primary.key] });
+        this.rollBack(attempt, ifAborted);
       else done(UNKNOWN);
     });
   }
 
-  /** The transaction can never commit, because its decision was not sent or has failed. */
+  /** The transaction can never commit, because it lacks an intent, or its decision was not sent or has failed. */
   rollBack({ transaction: { id }, placed, done, endAnnouncement }: Attempt, outcome: CommitOutcome): void {
     this.#resolver.remember(id, "aborted");
     this.#resolver.resolveAll(id, placed, "aborted", () => undefined);
@@ -376,36 +453,30 @@ export class Coordinator {
   }
 
   /** The writes that end the intents leave before the node's next transaction, or with it (T14, T19). */
-  finish(attempt: Attempt, recordBytes: number): void {
-    const { transaction, branches, positions, rebased, terms, done } = attempt;
+  finish(attempt: Attempt, state: "decided" | "staged"): void {
+    const { transaction, branches, positions, rebased, terms, named, placed, beganTick, done } = attempt;
     const { id, primary } = transaction;
     this.#resolver.remember(id, "committed");
     const drop = (): void => {
       this.#finished.add(primary, id);
-      if (recordBytes >= SPARE_BYTES / 4) this.#finished.drop(primary);
+      if (named.reduce((sum, key) => sum + key.length, 0) >= SPARE_BYTES / 4) this.#finished.drop(primary);
     };
-    this.#resolvePlaced(attempt, (areEnded) => {
+    const onEnded = (areEnded: boolean): void => {
       attempt.endAnnouncement?.();
-      if (!areEnded || recordBytes === 0) return;
+      if (!areEnded || named.length === 0) return;
       this.#endLists(id, attempt.levels, () =>
         terms.receipt === undefined ? drop() : terms.receipt.whenReceived(drop),
       );
-    });
+    };
+    const keys = placed.filter((key) => key !== primary && !isList(key));
+    if (state === "decided" && keys.length > RESOLVED_AT_ONCE)
+      this.#resolver.resolveAll(id, keys, "committed", onEnded);
+    else this.#resolutions.add(new Ending(id, primary, keys, onEnded), this.#host.clock.tick() - beganTick, state);
     done({
       status: "ok",
       states: branches.map((branch) => stateAfter(rebased?.get(branch.key) ?? branch, positions.get(branch.key))),
+      ...(!attempt.isConfirmed && branches.some(STAGING.isChecked) && { hasStaleLooks: true }),
     });
-  }
-
-  #resolvePlaced(
-    { transaction: { id, primary }, placed, beganTick }: Attempt,
-    done: (areEnded: boolean) => void,
-  ): void {
-    const keys = placed.filter((key) => key !== primary && !isList(key));
-    if (this.#resolutions.onCommitted(this.#host.clock.tick() - beganTick) && keys.length <= RESOLVED_AT_ONCE) {
-      const add = (key: Key, end: (isEnded: boolean) => void): void => this.#resolutions.add(key, id, end);
-      mapWindowed(keys, add, (all) => done(!all.includes(false)), RESOLVED_AT_ONCE);
-    } else this.#resolver.resolveAll(id, keys, "committed", done);
   }
 
   /** Each list ends after those that it names. If a write fails, the sweep does the rest. */

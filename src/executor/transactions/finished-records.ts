@@ -1,50 +1,49 @@
 /**
- * The records whose transactions have no intent left (T5). Each waits for the next commit of its key, which drops it without
+ * The records whose transactions have no intent left (T5). Each waits for the next change of its key, which drops it without
  * a write of its own. If a write fails, the sweep drops them.
  */
+import { Generations } from "../../base/generations.js";
 import type { Key } from "../../base/key.js";
+import { RECORD_WAIT_TICKS } from "../tuning.js";
 import type { TransactionHost } from "./host.js";
 
-/** A record waits for one or two such times. Slow disks and networks make it longer, or its write would delay that commit. */
-const [LEAST_WAIT_TICKS, MOST_WAIT_TICKS] = [20, 400];
+const NONE: readonly string[] = [];
 
 export class FinishedRecords {
   readonly #host: TransactionHost;
-  /** By primary key. */
-  #young = new Map<Key, readonly string[]>();
-  #old = new Map<Key, readonly string[]>();
+  /** By the key that has the records. */
+  readonly #ids = new Generations<Key, readonly string[]>();
   #isWaiting = false;
 
   constructor(host: TransactionHost) {
     this.#host = host;
   }
 
-  add(primary: Key, id: string): void {
-    this.#young.set(primary, [...(this.#young.get(primary) ?? []), id]);
+  add(key: Key, id: string): void {
+    this.#ids.set(key, [...(this.#ids.get(key) ?? NONE), id]);
     this.#wait();
   }
 
-  take(primary: Key): readonly string[] {
-    const ids = [...(this.#old.get(primary) ?? []), ...(this.#young.get(primary) ?? [])];
-    this.#old.delete(primary);
-    this.#young.delete(primary);
-    return ids;
+  take(key: Key): readonly string[] {
+    const ids = this.#ids.get(key);
+    if (ids !== undefined) this.#ids.delete(key);
+    return ids ?? NONE;
   }
 
   /** Drops those of one key now. */
-  drop(primary: Key): void {
-    this.#host.write(primary, { kind: "drop-records", ids: this.take(primary) }, () => undefined);
+  drop(key: Key, ids = this.take(key)): void {
+    this.#host.write(key, { kind: "drop-records", ids }, () => undefined);
   }
 
   #wait(): void {
     const host = this.#host;
     if (this.#isWaiting) return;
     this.#isWaiting = true;
-    host.clock.after(Math.min(Math.max(LEAST_WAIT_TICKS, 2 * host.retryTimeoutTicks()), MOST_WAIT_TICKS), () => {
+    const { least, most } = RECORD_WAIT_TICKS;
+    host.clock.after(Math.min(Math.max(least, 2 * host.retryTimeoutTicks()), most), () => {
       this.#isWaiting = false;
-      for (const primary of [...this.#old.keys()]) this.drop(primary);
-      [this.#old, this.#young] = [this.#young, new Map<Key, readonly string[]>()];
-      if (this.#old.size > 0) this.#wait();
+      for (const [key, ids] of this.#ids.age()) this.drop(key, ids);
+      if (!this.#ids.isEmpty) this.#wait();
     });
   }
 }

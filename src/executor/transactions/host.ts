@@ -1,8 +1,10 @@
 /** What transactions need of their node: reads and conditional writes of single keys, in any group. */
 import type { Clock } from "../../base/clock.js";
 import type { Key } from "../../base/key.js";
+import type { Entry } from "../../paxos/entry.js";
 import type { AnyOperation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
-import type { CommitOptions } from "./commits.js";
+import type { CommitOptions } from "../tuning.js";
+import type { LoadKind } from "./commits.js";
 
 export type Found = Extract<ReadOutcome, { readonly status: "ok" }>;
 
@@ -15,6 +17,10 @@ export interface TransactionHost {
   isEnabled(): boolean;
   /** True once all nodes follow T18 to T21. */
   hasGrowthLevel(): boolean;
+  /** True once all nodes follow T23 to T25. */
+  hasStagingLevel(): boolean;
+  /** A flush takes as long as on a mechanical disk. */
+  hasSlowDisk(): boolean;
   /** A round trip between replicas takes milliseconds. */
   isDistant(): boolean;
   /** Tells the other nodes which large attempts are under way here (T21). */
@@ -29,6 +35,15 @@ export interface TransactionHost {
   maxEntryBytes(): number;
   /** Returns the entry's own value, whatever its intents say. The read waits for no write of the key. */
   read(key: Key, how: "past" | "strong", done: (outcome: ReadOutcome) => void): void;
+  /**
+   * Reads the first keys as one operation, at least one (P39). Null: the key needs `read`. With `isStrong`, each entry was the
+   * newest one of its key at the moment of this call.
+   */
+  readMany(
+    keys: readonly Key[],
+    how: LoadKind,
+    done: (first: readonly (Entry | null)[], isStrong: boolean) => void,
+  ): void;
   write(key: Key, operation: AnyOperation, done: (outcome: WriteOutcome) => void): void;
 }
 

@@ -1,13 +1,12 @@
-/** The limits of one transaction, the choice of its primary key (T1), and of the keys that it checks (T17, T18). */
+/** The limits of one transaction, the choice of its primary key (T1), and of the keys that it checks (T17, T18, T23). */
 import type { Content } from "../../values/content.js";
-import type { Branch } from "./commits.js";
+import { BYTES_PER_KEY, SLOW_FACTOR } from "../tuning.js";
+import type { Branch, Terms } from "./commits.js";
 import { LENGTH_BYTES } from "./hidden-keys.js";
 import type { TransactionHost } from "./host.js";
 
-/** Between sites, a round of checks costs more time than this many times as many read intents. */
-const DISTANT_FACTOR = 10;
-/** A read intent writes the value again. This much of it costs about as much as a further key. */
-const BYTES_PER_KEY = 8192;
+/** The usual size of a base in a roster. */
+const BASE_BYTES = 8;
 
 export interface Change extends Branch {
   readonly next: Content | null;
@@ -57,9 +56,10 @@ export function choosePrimary(branches: readonly Branch[], host: TransactionHost
   );
 }
 
+/** How a transaction confirms its keys. */
 export interface Checks {
   readonly isChecked: (branch: Branch) => boolean;
-  /** The primary key gets an intent too (T18). */
+  /** The primary key gets an intent too (T18, T23). */
   readonly holdsPrimary: boolean;
 }
 
@@ -67,13 +67,39 @@ const LOOKS: Checks = { isChecked: ({ role }) => role === "look", holdsPrimary: 
 const NOTHING: Checks = { isChecked: () => false, holdsPrimary: false };
 /** A contended key gets an intent, which also ends its claim. */
 const ALL_READS: Checks = { isChecked: (one) => !isChange(one) && one.isClaimed !== true, holdsPrimary: true };
+export const STAGING: Checks = { isChecked: ({ role }) => role === "look" || role === "late-look", holdsPrimary: true };
 
-export function chooseChecks(branches: readonly Branch[], primary: Change, host: TransactionHost): Checks {
-  const few = primary.role === "last" ? LOOKS : NOTHING;
-  const saved = sumOf(branches, (one) =>
-    ALL_READS.isChecked(one) && !few.isChecked(one) ? 1 + intentBytesOf(one) / BYTES_PER_KEY : 0,
+/** What T18 would save in comparison with `other`, in read intents. */
+function savedByChecks(branches: readonly Branch[], other: Checks): number {
+  return sumOf(branches, (one) =>
+    ALL_READS.isChecked(one) && !other.isChecked(one) ? 1 + intentBytesOf(one) / BYTES_PER_KEY : 0,
   );
+}
+
+export function chooseChecks(
+  branches: readonly Branch[],
+  primary: Change,
+  terms: Terms,
+  host: TransactionHost,
+): Checks {
+  if (mayStage(branches, primary, terms, host)) return STAGING;
+  const few = primary.role === "last" ? LOOKS : NOTHING;
+  const saved = savedByChecks(branches, few);
   const cost = host.options.checkedKeys + Math.floor(intentBytesOf(primary) / BYTES_PER_KEY);
-  if (saved < cost || !host.hasGrowthLevel() || (saved < DISTANT_FACTOR * cost && host.isDistant())) return few;
+  if (saved < cost || !host.hasGrowthLevel() || (saved < SLOW_FACTOR * cost && host.isDistant())) return few;
   return intentBytesOf(primary) + primary.key.length <= host.maxEntryBytes() ? ALL_READS : few;
+}
+
+/** The keys that a change depends on need intents. Where writes are quick, many of them cost more than a second flush. */
+function mayStage(branches: readonly Branch[], primary: Change, terms: Terms, host: TransactionHost): boolean {
+  const { checkedKeys, recordBytes, largeKeys, stagedBytes } = host.options;
+  if (!host.hasStagingLevel() || terms.awaitsWrites === true || branches.length >= largeKeys) return false;
+  const held = branches.filter((one) => !STAGING.isChecked(one));
+  // The reply of a guest is offered before the checks, and could not be taken back (H3).
+  if (held.length < 2 || (terms.receipt !== undefined && held.length < branches.length)) return false;
+  const rosterBytes = sumOf(held, ({ key }) => key.length + LENGTH_BYTES + BASE_BYTES);
+  const primaryBytes = intentBytesOf(primary) + rosterBytes;
+  if (rosterBytes > recordBytes || primaryBytes > Math.min(stagedBytes, host.maxEntryBytes())) return false;
+  const saved = savedByChecks(branches, STAGING);
+  return saved < checkedKeys || (saved < SLOW_FACTOR * checkedKeys && (host.hasSlowDisk() || host.isDistant()));
 }

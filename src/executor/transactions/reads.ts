@@ -1,6 +1,6 @@
 /**
  * Reads of keys that have an intent (T9). They write nothing and wait for nobody, unless the value has expired (T10), or
- * the transaction holds its keys (T17, T18).
+ * the transaction holds its keys (T17, T18, T23).
  */
 import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
@@ -11,12 +11,9 @@ import { NO_EXPIRY, type ReadOutcome } from "../../values/operation.js";
 import { isList } from "./hidden-keys.js";
 import { type Found, pause, type TransactionHost } from "./host.js";
 import { type Refused, type Resolver, STILL_LOCKED } from "./resolver.js";
-import type { Transaction, Verdict } from "../../values/transaction-fields.js";
+import { HOLDING, type Transaction, type Verdict } from "../../values/transaction-fields.js";
 
 const ABSENT: Content = { kind: "string", value: new Uint8Array(0), expiryMs: NO_EXPIRY };
-
-/** The end of the id of a transaction that takes effect before its decision. Nodes before version 0.4.0 ignore it. */
-export const HOLDING = "!";
 
 /** What a read does while such a transaction is undecided. "pass" returns the old value, which is a past state. */
 export type IfHeld = "wait" | "pass" | "refuse";
@@ -103,9 +100,9 @@ export class CompletedRead implements ReplySink {
     this.#sink = sink;
   }
 
-  onRead(tag: number, outcome: ReadOutcome, validInTurn?: number): void {
+  onRead(tag: number, outcome: ReadOutcome): void {
     if (hasIntent(outcome)) this.#complete(tag, outcome);
-    else this.#sink.onRead(tag, outcome, validInTurn);
+    else this.#sink.onRead(tag, outcome);
   }
 
   #complete(tag: number, found: ReadOutcome): void {

@@ -1,84 +1,189 @@
 /**
- * Resolutions that wait for the next commit of this node (T19). They share its flush, and on a common key also its entry.
- * They wait only while commits follow each other closely, because listeners and other nodes' writers wait with them.
+ * Ends the intents of this node's committed transactions, together with its next writes (T19). They share a flush, and on a
+ * common key also an entry. They wait only while writes follow commits closely, because listeners and other nodes wait
+ * with them.
+ *
+ * The resolution of a staged transaction's primary key is its decision. The other keys are *held* until that is chosen,
+ * unless this node writes them again (T24).
  */
 import type { TimerHandle } from "../../base/clock.js";
 import type { Key } from "../../base/key.js";
-import type { TransactionalOperation, WriteOutcome } from "../../values/operation.js";
+import type { ChangeOperation, WriteOutcome } from "../../values/operation.js";
+import { RESOLUTION_WAIT_TICKS } from "../tuning.js";
+import type { FinishedRecords } from "./finished-records.js";
 import { isDecided, type TransactionHost } from "./host.js";
 
-/** They wait for a third of the time of a commit, within these bounds. */
-const [LEAST_WAIT_TICKS, MOST_WAIT_TICKS] = [4, 30];
-
-interface Waiting {
+/** A committed transaction that has intents left. */
+export class Ending {
   readonly id: string;
-  readonly done: (isEnded: boolean) => void;
+  readonly primary: Key;
+  /** The other keys with intents. */
+  readonly keys: readonly Key[];
+  /** Called once. False: some intents may be left, which the sweep ends. */
+  readonly done: (areEnded: boolean) => void;
+  isDecided = false;
+  areEnded = true;
+  /** The resolutions without an outcome. */
+  left: number;
+  /** The keys that may have a record, because their intents were resolved before the decision. */
+  readonly early: Key[] = [];
+
+  constructor(id: string, primary: Key, keys: readonly Key[], done: Ending["done"]) {
+    this.id = id;
+    this.primary = primary;
+    this.keys = keys;
+    this.done = done;
+    this.left = keys.length + 1;
+  }
 }
 
 export class Resolutions {
   readonly #host: TransactionHost;
-  #waiting = new Map<Key, Waiting>();
+  readonly #finished: FinishedRecords;
+  #waiting = new Map<Key, Ending>();
+  readonly #held = new Map<Key, Ending>();
   #timer: TimerHandle | null = null;
-  #committedTick = -Infinity;
-  #waitTicks = LEAST_WAIT_TICKS;
+  /** Until this tick, a write counts as following the last commit. 0: one has followed, or that time is over. */
+  #followsUntilTick = 0;
+  #waitTicks: number = RESOLUTION_WAIT_TICKS.least;
   #isInSeries = false;
 
-  constructor(host: TransactionHost) {
+  constructor(host: TransactionHost, finished: FinishedRecords) {
     this.#host = host;
+    this.#finished = finished;
   }
 
-  /** A transaction of this node begins. */
-  onBegin(): void {
-    this.#isInSeries = this.#host.clock.tick() - this.#committedTick < this.#waitTicks;
+  /** A transaction has committed. "decided": its primary key has the record. */
+  add(ending: Ending, tookTicks: number, state: "decided" | "staged"): void {
+    const { least, most } = RESOLUTION_WAIT_TICKS;
+    this.#waitTicks = Math.min(Math.max(least, Math.ceil(tookTicks / 3)), most);
+    this.#noteSeries("commit");
+    if (state === "decided") this.#onResolved(ending.primary, ending, true, this.#wait);
+    else {
+      for (const key of ending.keys) {
+        this.release(key); // read intents can share a key
+        this.#held.set(key, ending);
+      }
+      this.#wait(ending.primary, ending);
+    }
+    this.#schedule();
   }
 
-  /** One has committed. Returns true if its resolutions should wait. */
-  onCommitted(tookTicks: number): boolean {
-    this.#waitTicks = Math.min(Math.max(LEAST_WAIT_TICKS, Math.ceil(tookTicks / 3)), MOST_WAIT_TICKS);
-    this.#committedTick = this.#host.clock.tick();
-    return this.#isInSeries && this.#host.hasGrowthLevel();
+  /** What follows one commit predicts what follows the next one. */
+  #noteSeries(event: "commit" | "write"): void {
+    if (event === "write" && this.#followsUntilTick === 0) return;
+    const tick = this.#host.clock.tick();
+    const isClose = tick < this.#followsUntilTick;
+    if (this.#followsUntilTick > 0 && (event === "write" || !isClose)) this.#isInSeries = isClose;
+    this.#followsUntilTick = event === "commit" ? tick + this.#waitTicks : 0;
   }
 
-  add(key: Key, id: string, done: Waiting["done"]): void {
-    if (this.#waiting.has(key)) this.flush(); // read intents can share a key
-    this.#waiting.set(key, { id, done });
-    this.#timer ??= this.#host.clock.after(this.#waitTicks, () => this.flush());
+  readonly #wait = (key: Key, ending: Ending): void => {
+    const earlier = this.#waiting.get(key);
+    if (earlier !== undefined) this.#send(key, earlier);
+    this.#waiting.set(key, ending);
+  };
+
+  #schedule(): void {
+    if (!this.#isInSeries || !this.#host.hasStagingLevel()) this.#sendAll();
+    else if (this.#waiting.size > 0) {
+      this.#timer ??= this.#host.clock.after(this.#waitTicks, () => {
+        this.#isInSeries = false;
+        this.#sendAll();
+      });
+    }
   }
 
-  place(
-    key: Key,
-    operation: Extract<TransactionalOperation, { kind: "place" }>,
-    done: (outcome: WriteOutcome) => void,
-  ): void {
-    const waiting = this.#waiting.get(key);
-    if (waiting === undefined) {
-      this.#host.write(key, operation, done);
+  /** Begins a change of the key, in one operation with what this node has left to do there. */
+  change(key: Key, change: ChangeOperation, done: (outcome: WriteOutcome) => void): void {
+    const ending = this.#take(this.#waiting, key) ?? this.#take(this.#held, key);
+    const finished = this.#host.hasStagingLevel() ? this.#finished.take(key) : [];
+    if (ending === undefined && finished.length === 0) {
+      this.#host.write(key, change, done);
       return;
     }
-    const { stamp, writer, transaction, next } = operation;
-    this.#waiting.delete(key);
-    this.#host.write(key, { kind: "follow", id: waiting.id, stamp, writer, transaction, next }, (outcome) => {
-      if (this.hasResolved(outcome)) waiting.done(true);
-      else this.#send(key, waiting);
-      done(outcome);
+    const isEarly = ending !== undefined && this.noteEarly(key, ending);
+    this.#host.write(key, { kind: "chain", id: ending?.id ?? "", isEarly, finished, change }, (outcome) => {
+      const hasResolved = this.hasResolved(outcome);
+      if (!hasResolved) for (const id of finished) this.#finished.add(key, id);
+      if (ending === undefined) done(outcome);
+      else {
+        if (hasResolved) this.#onOutcome(key, ending, true);
+        else this.#send(key, ending);
+        done(outcome);
+      }
     });
   }
 
-  /** A failed "follow" leaves the earlier intent where it is. */
+  /** A failed "chain" leaves the earlier intent where it is. */
   hasResolved({ status }: WriteOutcome): boolean {
     return status === "ok";
   }
 
-  flush(): void {
-    if (this.#timer === null) return;
-    const waiting = this.#waiting;
-    this.#timer.cancel();
-    this.#timer = null;
-    this.#waiting = new Map();
-    for (const [key, one] of waiting) this.#send(key, one);
+  /** True if a resolution of the key must leave a record. Without it, the intent would look like one that is missing. */
+  noteEarly(key: Key, ending: Ending): boolean {
+    const isEarly = !ending.isDecided && key !== ending.primary;
+    if (isEarly) ending.early.push(key);
+    return isEarly;
   }
 
-  #send(key: Key, { id, done }: Waiting): void {
-    this.#host.write(key, { kind: "resolve", id, isCommitted: true }, (outcome) => done(isDecided(outcome)));
+  /** Another write of the key is about to begin, which must not wait for a decision. */
+  release(key: Key): void {
+    const ending = this.#take(this.#held, key);
+    if (ending !== undefined) this.#send(key, ending);
+  }
+
+  /** A write of this node begins. */
+  flush(): void {
+    this.#noteSeries("write");
+    this.#sendAll();
+  }
+
+  #sendAll(): void {
+    this.#timer?.cancel();
+    this.#timer = null;
+    if (this.#waiting.size === 0) return;
+    const waiting = this.#waiting;
+    this.#waiting = new Map();
+    for (const [key, ending] of waiting) this.#send(key, ending);
+  }
+
+  #take(from: Map<Key, Ending>, key: Key): Ending | undefined {
+    const ending = from.size === 0 ? undefined : from.get(key);
+    if (ending !== undefined) from.delete(key);
+    return ending;
+  }
+
+  #send(key: Key, ending: Ending): void {
+    const { id } = ending;
+    this.#host.write(
+      key,
+      this.noteEarly(key, ending) ? { kind: "resolve-early", id } : { kind: "resolve", id, isCommitted: true },
+      (outcome) => this.#onOutcome(key, ending, isDecided(outcome)),
+    );
+  }
+
+  #onOutcome(key: Key, ending: Ending, isEnded: boolean): void {
+    this.#onResolved(key, ending, isEnded, this.#unhold);
+    if (key === ending.primary) this.#schedule();
+  }
+
+  readonly #unhold = (key: Key, ending: Ending): void => {
+    if (this.#held.get(key) !== ending) return;
+    this.#held.delete(key);
+    if (ending.isDecided) this.#wait(key, ending);
+    else ending.left--;
+  };
+
+  /** After the primary key, `next` gets each of the other ones. */
+  #onResolved(key: Key, ending: Ending, isEnded: boolean, next: (key: Key, ending: Ending) => void): void {
+    ending.areEnded &&= isEnded;
+    if (key === ending.primary) {
+      ending.isDecided = isEnded;
+      for (const other of ending.keys) next(other, ending);
+    }
+    if (--ending.left > 0) return;
+    if (ending.isDecided) for (const early of ending.early) this.#finished.add(early, ending.id);
+    ending.done(ending.areEnded);
   }
 }

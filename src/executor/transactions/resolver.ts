@@ -3,12 +3,14 @@
  * at once, while the coordinator runs or after its death.
  */
 import { assert } from "../../base/assert.js";
+import { Generations } from "../../base/generations.js";
 import type { Key } from "../../base/key.js";
 import type { TransactionFigures } from "../../replica/common/transaction-figures.js";
 import type { ReadOutcome } from "../../values/operation.js";
 import {
   intendedOf,
   isCrowded,
+  isStaged,
   type Receipt,
   type Transaction,
   type TransactionRecord,
@@ -16,8 +18,10 @@ import {
   type Verdict,
   verdictOf,
 } from "../../values/transaction-fields.js";
+import { RESOLVED_AT_ONCE } from "../tuning.js";
 import { isList, isWitness, RAISE_STAMP, witnessOf } from "./hidden-keys.js";
 import type { LargeAttempts } from "./large-attempts.js";
+import { Recovery } from "./recovery.js";
 import { isDecided, mapWindowed, pause, type TransactionHost } from "./host.js";
 
 export type Refused = Extract<ReadOutcome, { readonly status: "refused" }>;
@@ -28,49 +32,39 @@ export const STILL_LOCKED: Refused = {
   message: "another transaction has not released a key in time; nothing was changed; try again",
 };
 
-/** The intents of a usual batch all end at once. Otherwise the next batch of its node would overtake some, and lose (T14). */
-export const RESOLVED_AT_ONCE = 1536;
-
-/** A map that keeps at least its RECENT newest items, and at most twice as many. */
+/** So many verdicts are kept, and at most twice as many. */
 const RECENT = 8192;
 
-class Recent<Value> {
-  #newer = new Map<string, Value>();
-  #older = new Map<string, Value>();
-
-  get(id: string): Value | undefined {
-    return this.#newer.get(id) ?? this.#older.get(id);
-  }
-
-  set(id: string, value: Value): void {
-    if (this.#newer.size >= RECENT) [this.#older, this.#newer] = [this.#newer, new Map<string, Value>()];
-    this.#newer.set(id, value);
-  }
+function keep<Value>(recent: Generations<string, Value>, id: string, value: Value): void {
+  if (recent.youngSize >= RECENT) recent.age();
+  recent.set(id, value);
 }
 
 export class Resolver {
   readonly #host: TransactionHost;
   readonly #figures: TransactionFigures;
   readonly #large: LargeAttempts;
-  readonly #verdicts = new Recent<Verdict>();
-  readonly #firstSeenTicks = new Recent<number>();
+  readonly #recovery: Recovery;
+  readonly #verdicts = new Generations<string, Verdict>();
+  readonly #firstSeenTicks = new Generations<string, number>();
 
   constructor(host: TransactionHost, figures: TransactionFigures, large: LargeAttempts) {
     this.#large = large;
     this.#host = host;
     this.#figures = figures;
+    this.#recovery = new Recovery(host);
   }
 
   /** A decision never changes, so it saves later reads of the primary key. */
   remember(id: string, verdict: Verdict): void {
-    if (verdict !== "undecided") this.#verdicts.set(id, verdict);
+    if (verdict !== "undecided") keep(this.#verdicts, id, verdict);
   }
 
   /** The time since this method was first called for the transaction. */
   ageOf(id: string): number {
     const tick = this.#host.clock.tick();
     const firstTick = this.#firstSeenTicks.get(id) ?? tick;
-    this.#firstSeenTicks.set(id, firstTick);
+    keep(this.#firstSeenTicks, id, firstTick);
     return tick - firstTick;
   }
 
@@ -94,9 +88,18 @@ export class Resolver {
     });
   }
 
-  /** Aborts the transaction unless it is decided. Reports "undecided" if the primary key has not answered. */
-  abort(transaction: Transaction, done: (verdict: Verdict) => void): void {
-    this.#host.write(transaction.primary, { kind: "abort", transaction }, (outcome) => {
+  /**
+   * Decides the transaction unless it is decided: it is aborted, unless it is staged and has all its intents. Reports
+   * "undecided" if a key has not answered. Only a coordinator that has not replied yet may "revoke" (T25).
+   */
+  abort(transaction: Transaction, done: (verdict: Verdict) => void, kind: "abort" | "revoke" = "abort"): void {
+    this.#host.write(transaction.primary, { kind, transaction }, (outcome) => {
+      if (outcome.status === "failed" && outcome.reason === "locked") {
+        const ask = (): void =>
+          this.query(transaction, (found) => done(typeof found === "string" ? found : "undecided"));
+        this.#recovery.decide(transaction, ask);
+        return;
+      }
       if (outcome.status === "ok") this.#figures.aborts++;
       const reason = outcome.status === "ok" ? "aborted" : outcome.status === "failed" ? outcome.reason : null;
       const verdict = reason === "committed" || reason === "aborted" || reason === "over" ? reason : "undecided";
@@ -128,20 +131,28 @@ export class Resolver {
   resolve(key: Key, transaction: Transaction, done: (isEnded: boolean) => void): void {
     const { id } = transaction;
     const isOverdue = this.isOverdue(key, transaction);
+    const end = (at: Key, isCommitted: boolean, then: typeof done): void => {
+      this.#host.write(at, { kind: "resolve", id, isCommitted }, (outcome) => {
+        if (outcome.status === "ok") this.#figures.resolved++;
+        then(isDecided(outcome));
+      });
+    };
     const follow = (verdict: Verdict | Refused): void => {
       if (verdict === "undecided" || typeof verdict !== "string") done(false);
-      else if (verdict === "committed" && isList(key)) this.endList(id, key, done);
-      else {
-        this.#host.write(key, { kind: "resolve", id, isCommitted: verdict === "committed" }, (outcome) => {
-          if (outcome.status === "ok") this.#figures.resolved++;
-          done(isDecided(outcome));
-        });
-      }
+      else if (verdict !== "committed") end(key, false, done);
+      else if (isList(key)) this.endList(id, key, done);
+      else if (key === transaction.primary || !this.mayLackDecision(transaction)) end(key, true, done);
+      else end(transaction.primary, true, (isChosen) => (isChosen ? end(key, true, done) : done(false)));
     };
     this.query(transaction, (verdict) => {
       if (verdict === "undecided" && isOverdue) this.abort(transaction, follow);
       else follow(verdict);
     });
+  }
+
+  /** The coordinator of a staged transaction knows of its commit before the primary key does (T24). */
+  mayLackDecision(transaction: Transaction): boolean {
+    return isStaged(transaction) && transaction.id.startsWith(this.#host.name);
   }
 
   /** Ends the intents of a decided transaction. Reports whether all of them are certainly gone. */

@@ -2,19 +2,23 @@
 import { releasesWith, TRANSACTIONS_LEVEL } from "../../base/levels.js";
 import type { Key } from "../../base/key.js";
 import { TransactionFigures } from "../../replica/common/transaction-figures.js";
-import type { Operation, ReadOutcome } from "../../values/operation.js";
-import { MAX_CLAIM_MS, type Receipt, type Writer } from "../../values/transaction-fields.js";
+import type { Operation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
+import type { Entry } from "../../paxos/entry.js";
+import { readOutcome } from "../../paxos/reader.js";
+import { intendedOf, MAX_CLAIM_MS, type Receipt, type Writer } from "../../values/transaction-fields.js";
+import type { CommitOptions } from "../tuning.js";
 import { Claims } from "./claims.js";
 import {
   type Branch,
-  type CommitOptions,
   type CommitOutcome,
   type Commits,
   type Loaded,
+  type LoadKind,
   NO_TERMS,
   WITHDRAWN,
 } from "./commits.js";
 import { Coordinator, type Request, stateAfter } from "./coordinator.js";
+import { FinishedRecords } from "./finished-records.js";
 import { mapWindowed, pause, type TransactionHost } from "./host.js";
 import { type Change, choosePrimary, isChange } from "./limits.js";
 import { IntentReads } from "./reads.js";
@@ -31,6 +35,8 @@ const OLDER_NODES: CommitOutcome = {
   code: "LOADING",
   message: `not all nodes are known to run ${releasesWith(TRANSACTIONS_LEVEL)}; nothing was changed`,
 };
+
+const LOST: Loaded = { status: "refused", code: "FAILED", message: "the answer was lost" };
 
 const FIGURE_OF = {
   ok: "committed",
@@ -61,12 +67,13 @@ export class Transactions implements Commits {
     this.name = host.name;
     this.options = host.options;
     this.large = new LargeAttempts(host);
-    this.resolutions = new Resolutions(host);
+    const finished = new FinishedRecords(host);
+    this.resolutions = new Resolutions(host, finished);
     const resolver = (this.#resolver = new Resolver(host, this.figures, this.large));
     this.#host = host;
     this.reads = new IntentReads(host, resolver, this.figures);
     this.#claims = new Claims(host, resolver, this.figures, this.large);
-    this.#coordinator = new Coordinator(host, resolver, this.reads, this.large, this.resolutions);
+    this.#coordinator = new Coordinator(host, resolver, this.reads, this.large, this.resolutions, finished);
     this.#sweep = new Sweep(host, resolver, this.figures, (done) =>
       this.large.wantsPause() ? done([]) : listPinned(done),
     );
@@ -76,36 +83,57 @@ export class Transactions implements Commits {
     return this.#host.isEnabled();
   }
 
-  load(keys: readonly Key[], how: "past" | "strong", done: OnLoaded): void {
+  load(keys: readonly Key[], how: LoadKind, done: (first: readonly Loaded[], areJoint: boolean) => void): void {
     const { isEnabled } = this;
-    // Without stamps, a past state of an absent key cannot be told from the present one.
-    const used = isEnabled ? how : "strong";
-    const loadOne = (key: Key, end: (loaded: Loaded) => void): void => {
-      this.#host.read(key, used, (found) => {
-        this.reads.complete(
-          key,
-          found,
-          (outcome) => {
-            end(
-              loadedOf(isEnabled || outcome.status !== "ok" ? outcome : { ...outcome, stamp: outcome.version }, used),
-            );
-          },
-          used === "past" ? "pass" : "wait",
+    this.#host.readMany(keys, how, (entries, isStrong) => {
+      const areJoint = isEnabled && isStrong && entries.every(isSettled);
+      // Without stamps, a past state of an absent key cannot be told from the present one.
+      const each = how === "strong" || isStrong || !isEnabled ? "strong" : "past";
+      this.#loadEach(keys, isEnabled ? entries : entries.map(() => null), each, (all) => done(all, areJoint));
+    });
+  }
+
+  /** Takes the states from the entries. The keys without one, or with a write intent, are read one by one. */
+  #loadEach(keys: readonly Key[], entries: readonly (Entry | null)[], how: "past" | "strong", done: OnLoaded): void {
+    const { isEnabled } = this;
+    const open: number[] = [];
+    const all = entries.map((entry, at) => {
+      if (isSettled(entry)) return loadedFrom(entry, how);
+      open.push(at);
+      return LOST;
+    });
+    const loadOne = (at: number, end: (nothing: null) => void): void => {
+      const [key, entry] = [keys[at] as Key, entries[at] ?? null]; // there is a key for each entry
+      const take = (outcome: ReadOutcome): void => {
+        all[at] = loadedOf(
+          isEnabled || outcome.status !== "ok" ? outcome : { ...outcome, stamp: outcome.version },
+          how,
         );
-      });
+        end(null);
+      };
+      const complete = (found: ReadOutcome): void =>
+        this.reads.complete(key, found, take, how === "past" ? "pass" : "wait");
+      if (entry === null) this.#host.read(key, how, complete);
+      else complete(readOutcome(entry));
     };
-    if (keys.length === 0) this.#host.clock.defer(() => done([]));
-    else mapWindowed(keys, loadOne, done);
+    if (entries.length === 0) this.#host.clock.defer(() => done(all));
+    else mapWindowed(open, loadOne, () => done(all));
   }
 
   claim(keys: readonly Key[], ageMs: number, durationMs: number, done: OnLoaded): void {
     if (!this.isEnabled || keys.length === 0) {
-      this.load(keys, "strong", done);
+      this.#loadEach(
+        keys,
+        keys.map(() => null),
+        "strong",
+        done,
+      );
       return;
     }
     const { clock, requestTicks } = this.#host;
     // A call can be older than the time limit, if it has waited in a queue or made large attempts.
     const deadlineTick = clock.tick() + Math.max(requestTicks - ageMs, requestTicks / 3);
+    for (const key of keys) this.resolutions.release(key);
     this.resolutions.flush();
     this.#claims.claim(keys, this.#writerOf(ageMs), durationMs, deadlineTick, (all) => {
       done(all.map((outcome) => loadedOf(outcome, "strong")));
@@ -165,7 +193,6 @@ export class Transactions implements Commits {
     } else if (branches.length > 1 || terms.receipt !== undefined)
       this.#begin({ branches, primary, writer, deadlineTick, done, terms }, clock.tick());
     else {
-      this.resolutions.flush();
       terms.whenReady(() => {
         if (terms.mayDecide()) this.#replace(primary, writer, done);
         else clock.defer(() => done(WITHDRAWN));
@@ -183,17 +210,17 @@ export class Transactions implements Commits {
   #replace(change: Change, writer: Writer, done: OnCommit): void {
     const { key, base, next } = change;
     const { isEnabled } = this;
-    const operation = isEnabled
-      ? ({ kind: "replace", stamp: base.stamp, writer, next } as const)
-      : releasedForm(change);
-    this.#host.write(key, operation, (outcome) => {
+    const onOutcome = (outcome: WriteOutcome): void => {
       if (outcome.status === "failed") done({ status: "lost", keys: [key] });
       else if (outcome.status !== "ok") done(outcome);
       else {
         const state = stateAfter(change, outcome.position);
         done({ status: "ok", states: [isEnabled ? state : { ...state, stamp: next === null ? 0 : outcome.version }] });
       }
-    });
+    };
+    if (isEnabled) this.resolutions.change(key, { kind: "replace", stamp: base.stamp, writer, next }, onOutcome);
+    else this.#host.write(key, releasedForm(change), onOutcome);
+    this.resolutions.flush();
   }
 
   #writerOf(ageMs: number): Writer {
@@ -203,6 +230,16 @@ export class Transactions implements Commits {
   close(): void {
     this.#sweep.close();
   }
+}
+
+/** True if the entry shows the state of its key without the verdict of a transaction (T9). */
+function isSettled(entry: Entry | null): entry is Entry {
+  return entry !== null && intendedOf(entry.transactions) === "unchanged";
+}
+
+function loadedFrom({ tombstone, kind, value, expiryMs, version, position }: Entry, how: "past" | "strong"): Loaded {
+  const content = tombstone ? null : { kind, value, expiryMs };
+  return { status: "ok", isStrong: how === "strong", content, stamp: version, position };
 }
 
 function loadedOf(outcome: ReadOutcome, how: "past" | "strong"): Loaded {

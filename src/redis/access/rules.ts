@@ -22,6 +22,8 @@ export interface UserRules {
   passwords: string[] | null;
   root: Selector;
   selectors: Selector[];
+  /** The order of commands at its connections (C5), if it is not that of the server. */
+  order?: "connection" | "key" | undefined;
 }
 
 export const EVERY_DATABASE = 2 ** DATABASES - 1;
@@ -82,7 +84,9 @@ function applyToUser(rules: UserRules, word: string, commands: CommandTable): st
   else if (lower === "nopass") rules.passwords = null;
   else if (lower === "resetpass") rules.passwords = [];
   else if (lower === "clearselectors") rules.selectors = [];
-  else if (lower === "reset") Object.assign(rules, newRules());
+  else if (lower === "order=key") rules.order = "key";
+  else if (lower === "order=connection") rules.order = "connection";
+  else if (lower === "reset") Object.assign(rules, newRules(), { order: undefined });
   else if (!word.startsWith("(")) return applyToSelector(rules.root, word, commands);
   else {
     const selector = newSelector();
@@ -169,8 +173,9 @@ export function selectorFields(selector: Selector): Record<string, string> {
   };
 }
 
-export function flagsOf({ isOn, passwords }: UserRules): string[] {
-  return [isOn ? "on" : "off", ...(passwords === null ? ["nopass"] : []), "sanitize-payload"];
+export function flagsOf({ isOn, passwords, order }: UserRules): string[] {
+  const flags = [isOn ? "on" : "off", ...(passwords === null ? ["nopass"] : []), "sanitize-payload"];
+  return order === undefined ? flags : [...flags, `order=${order}`];
 }
 
 /** The words that give a new user these rules. */

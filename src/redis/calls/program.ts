@@ -63,8 +63,6 @@ export type RunPart<Part> = (part: Part, traces: ScriptTrace[]) => CommandReply 
 
 /** After this time a call begins no further program, and ends its batch, so that its thread can do other work. */
 export const SLOW_MS = 50;
-/** A commit writes the values again that a command on several keys has read (T1). */
-const MAX_READ_BESIDE_WRITES = 256 << 10;
 
 interface ProgramHost {
   readonly limits: { readonly maxOutputBytes: number };
@@ -80,15 +78,11 @@ export function runPrograms<Part>(
 ): readonly ProgramResult[] {
   const untilMs = clock.tick() + SLOW_MS;
   const results: ProgramResult[] = [];
-  let [bytes, readBytes, writes] = [0, 0, false];
+  let bytes = 0;
   try {
     for (const program of programs) {
-      const isLook = program.counted.length === 1 && program.parts.length === 1;
-      keyspace.beginPart?.(isLook ? "look" : "any");
+      keyspace.beginPart?.(program.access === "read" ? "look" : "any");
       const result = runProgram(program, keyspace, maxReplyBytes, runPart);
-      if (program.access === "write") writes = true;
-      else if (!isLook) readBytes += result.replyBytes;
-      if (writes && readBytes > MAX_READ_BESIDE_WRITES) throw new LimitError("these commands must commit apart");
       bytes += result.replyBytes;
       if (results.push(result) === programs.length) break;
       if (bytes > Math.min(MAX_BATCH_BYTES, maxReplyBytes / 4) || clock.tick() > untilMs) break;

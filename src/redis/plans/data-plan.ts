@@ -49,7 +49,7 @@ export interface HelpPlan {
 export interface ErrorPlan {
   readonly kind: "error";
   readonly text: string;
-  /** Redis does not have this reason. So it refuses a whole transaction or script, and the commands behind it (C29). */
+  /** Redis does not have this reason. So it refuses a whole transaction or script (C29). */
   readonly isFailure?: true;
 }
 

@@ -1,5 +1,5 @@
 /**
- * Owns the thread for scripts. The thread starts with the first script. It gets one message at a time, with the runs
+ * Owns the thread for scripts. The thread starts with `warmUp` or with the first script. It gets one message at a time, with the runs
  * (batches with a script) that have waited, and is ended when a run takes too long.
  */
 import { randomBytes } from "node:crypto";
@@ -86,7 +86,6 @@ export class ScriptThread implements RunThread {
   #sent: Waiting[] = [];
   #timer: TimerHandle | null = null;
   #isClosed = false;
-  #readyMs = 0;
   #sentMs = 0;
   #servedMs = 0;
 
@@ -97,15 +96,15 @@ export class ScriptThread implements RunThread {
       this.forLongRuns = new ScriptThread({ ...host, receivers: () => undefined, maxWaitMs: Infinity }, "commands");
   }
 
-  get readyForMs(): number {
-    if (this.#readyMs > 0) return this.#host.clock.tick() - this.#readyMs;
-    return this.#worker === null ? Number.POSITIVE_INFINITY : 0;
-  }
-
   run(batch: ThreadRun, programs: readonly unknown[], done: (answer: ThreadAnswer) => void): void {
     const sinceMs = this.#isReady ? this.#host.clock.tick() : Number.POSITIVE_INFINITY;
     this.#waiting.push({ batch, programs, clockRefusal: this.#host.now().refusal, done, sinceMs });
     this.#next();
+  }
+
+  /** Starts the thread, which takes longer than most requests may. */
+  warmUp(): void {
+    if (!this.#isClosed) this.#worker ??= this.#start();
   }
 
   async close(): Promise<void> {
@@ -183,7 +182,6 @@ export class ScriptThread implements RunThread {
       if (message === "ready") {
         this.#isReady = true;
         for (const one of this.#waiting) one.sinceMs = Math.min(one.sinceMs, this.#host.clock.tick());
-        if (this.#readyMs === 0) this.#readyMs = this.#host.clock.tick();
       } else this.#onResults(unpacker.unpack(message) as readonly RunResult[]);
       this.#next();
     });

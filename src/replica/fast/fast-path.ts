@@ -32,7 +32,6 @@ export interface FastHost extends FastOutput {
   readonly ranges: HashRanges;
   /** Backups watch the keys of transactions (C28). */
   readonly pinned: { report(key: Key, flight: Flight): void };
-  readonly clients: { onReadBegun(client: number, turn: number, position: number): void };
   /** True if the key has an instance, or is being loaded for one. */
   isTaken(key: Key): boolean;
   /** Takes over the instance with the flight's timeout and its records that are not durable. */
@@ -107,11 +106,10 @@ export class FastPath {
   }
 
   #step(flight: Flight, row: Row): boolean {
-    const { pinned, clients, context } = this.host;
+    const { pinned } = this.host;
     pinned.report(flight.key, flight);
     const isFast = this.steps.step(flight, row);
     pinned.report(flight.key, flight);
-    if (isFast && row.input?.type === "read") clients.onReadBegun(row.input.client, context.turn, flight.position);
     return isFast;
   }
 
@@ -199,9 +197,13 @@ export class FastPath {
     }
   }
 
+  flightOf(key: Key): Flight | null {
+    return this.size === 0 ? null : this.#flights.get(key, FlightTable.hashOf(key));
+  }
+
   /** Turns the key's flight into an instance, if it has one. */
   release(key: Key): void {
-    const flight = this.size === 0 ? null : this.#flights.get(key, FlightTable.hashOf(key));
+    const flight = this.flightOf(key);
     if (flight !== null) this.#release(flight);
   }
 

@@ -7,6 +7,7 @@ import { NO_BALLOT, type ReplicaId } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
 import { type Entry, GENESIS } from "../../paxos/entry.js";
 import { type KeyInstance, newKeyInstance, newPending, type ReadRound, type Round } from "../../paxos/key-instance.js";
+import { noteLargeResult } from "../../paxos/large-results.js";
 import { addOperation } from "../../paxos/outcome.js";
 import { emptyPLog } from "../../paxos/plog.js";
 import type { Input } from "../../paxos/step.js";
@@ -125,13 +126,15 @@ function addRound(instance: KeyInstance, proposal: Proposal, self: ReplicaId): v
   const pending = newPending(input.client, self, input.request, input.operation, input.deadlineTick);
   pending.since = pending.lastProposed = entry.position;
   pending.submits = isSubmit ? 1 : 0;
+  const folded = [{ pending, outcome }];
+  noteLargeResult(pending, outcome, folded, entry.position);
   addOperation(instance, pending);
   instance.round = {
     position: entry.position,
     phase: isSubmit ? "submit" : "fast",
     ballot: isSubmit ? NO_BALLOT : instance.plog.accepted,
     entry,
-    folded: [{ pending, outcome }],
+    folded,
     submitSequence,
     before: isSubmit ? [{ pending, since: 0, lastProposed: 0 }] : [],
     promises: 0,

@@ -4,7 +4,6 @@
  */
 import { assert } from "../../base/assert.js";
 import type { ReplySink } from "../../values/keys.js";
-import type { ReadOutcome } from "../../values/operation.js";
 
 /** Upper bound for client operations in flight. Further ones are refused with BUSY. */
 const MAX_CLIENT_OPERATIONS = 65_536;
@@ -13,9 +12,6 @@ export class ClientTable {
   readonly #sinks: (ReplySink | null)[] = [];
   readonly #tags: number[] = [];
   readonly #isWrite: boolean[] = [];
-  /** The turn in which a read began, and the position that was chosen then; -1 = unknown. */
-  readonly #turns: number[] = [];
-  readonly #positions: number[] = [];
   readonly #free: number[] = [];
 
   get waiting(): number {
@@ -31,18 +27,7 @@ export class ClientTable {
     this.#sinks[client] = sink;
     this.#tags[client] = tag;
     this.#isWrite[client] = isWrite;
-    this.onReadBegun(client, 0, -1);
     return client;
-  }
-
-  onReadBegun(client: number, turn: number, position: number): void {
-    this.#turns[client] = turn;
-    this.#positions[client] = position;
-  }
-
-  /** The turn in which the read began, if it has found the entry that was chosen then. */
-  turnOf(client: number, outcome: ReadOutcome): number | undefined {
-    return outcome.status === "ok" && outcome.position === this.#positions[client] ? this.#turns[client] : undefined;
   }
 
   tagOf(client: number): number {

@@ -45,7 +45,8 @@ import { RecordWriter } from "./record-writer.js";
 import { isOutline } from "../../paxos/outline.js";
 import { isLoading } from "../../storage/bulk.js";
 import { OutlineReads } from "./outline-reads.js";
-import { mayVote } from "../../paxos/acceptor.js";
+import { KeyStates } from "./key-states.js";
+import { Confirmations } from "./confirmations.js";
 
 /** Bound for rounds of messages from this replica to itself within one turn. The rest follows in the next turn. */
 const MAX_ROUNDS = 16;
@@ -106,6 +107,8 @@ export class TurnLoop {
   readonly #wheel: TimingWheel<OpenInstance>;
   /** If there is a fast path, all inputs from outside queue there first. */
   readonly #fast: FastPath | null;
+  readonly states: KeyStates;
+  readonly confirmations: Confirmations;
   readonly pauses: Pauses;
   readonly gate: Gate;
   readonly slots: OpenSlots;
@@ -166,6 +169,8 @@ export class TurnLoop {
     const onUnreadable = this.pauses.reopenDamaged.bind(this.pauses);
     this.#outlines = new OutlineReads({ instances, loader, enqueue: this.enqueue.bind(this), onUnreadable });
     this.#fast = instances.flights = host.fastPath && context.replicas === 3 ? this.#newFastPath() : null;
+    this.states = new KeyStates({ context, store: host.store, ranges, slots, instances, loader, flights: this.#fast });
+    this.confirmations = new Confirmations({ ...host, states: this.states });
   }
 
   #newFastPath(): FastPath {
@@ -178,7 +183,6 @@ export class TurnLoop {
       ranges,
       slots,
       pinned: this.pinned,
-      clients: this.#host.clients,
       frameFor: (to, needsAnswer) => sessions.frameFor(to, needsAnswer, this.#watermark),
       notify: (to, notice) => {
         if (this.#instances.size >= BUSY_KEYS) sessions.notify(to, notice, this.#watermark);
@@ -390,6 +394,7 @@ export class TurnLoop {
     this.#loader.fencePeer(replica);
     this.#outlines.fencePeer(replica);
     this.gate.fencePeer(replica);
+    this.confirmations.clear();
   }
 
   #drop(open: OpenInstance): void {
@@ -405,6 +410,7 @@ export class TurnLoop {
     this.#outlines.clear();
     this.#held.clear();
     this.gate.clear();
+    this.confirmations.clear();
     this.#fast?.dropQueued();
     this.#inputs = [];
     this.#touched = [];
@@ -443,6 +449,7 @@ export class TurnLoop {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#timer?.cancel();
+    this.confirmations.clear();
     this.#fast?.dropQueued();
     this.#inputs = [];
     this.#records.submit();
@@ -534,8 +541,6 @@ export class TurnLoop {
     const effects = this.#effects;
     effects.clear();
     const { chosen } = open.instance.plog;
-    if (input.type === "read" && !open.instance.quarantined && mayVote(context, open.instance))
-      this.#host.clients.onReadBegun(input.client, context.turn, chosen.position);
     this.pinned.report(open.instance.key, open.instance.plog);
     step(context, open.instance, input, effects);
     this.pinned.report(open.instance.key, open.instance.plog);
@@ -601,8 +606,7 @@ export class TurnLoop {
     for (const { client, outcome } of effects.readReplies) {
       if (this.#stopped) return;
       const tag = clients.tagOf(client);
-      const turn = clients.turnOf(client, outcome);
-      clients.take(client).onRead(tag, outcome, turn);
+      clients.take(client).onRead(tag, outcome);
     }
   }
 

@@ -17,7 +17,13 @@ import {
 } from "../../base/levels.js";
 import type { AntiEntropyMessage } from "../../codec/anti-entropy.js";
 import type { CollectionMessage } from "../../codec/collection.js";
-import type { BindingMessage, ControlMessage, RelayMessage } from "../../codec/control.js";
+import type {
+  BindingMessage,
+  ControlMessage,
+  RelayMessage,
+  PositionsQueryMessage,
+  PositionsReplyMessage,
+} from "../../codec/control.js";
 import type { KnownMap } from "../../map/known-map.js";
 import type { Reachability } from "../../mesh/reachability.js";
 import type { Relay } from "../../mesh/relay.js";
@@ -264,7 +270,7 @@ export class PeerSessions {
     if (peer.boundHere && watermark > peer.watermark) peer.watermark = watermark;
   }
 
-  onControl(replica: ReplicaId, message: ControlMessage): void {
+  onControl(replica: ReplicaId, message: Exclude<ControlMessage, PositionsQueryMessage | PositionsReplyMessage>): void {
     const peer = this.peer(replica);
     switch (message.type) {
       case "heartbeat":
@@ -469,6 +475,13 @@ export class PeerSessions {
     if (!isReady(this.peer(replica))) return false;
     this.#noteWork(replica);
     return this.#outboxOf(replica).antiEntropy(message, this.#host.watermark());
+  }
+
+  /** Sends at once, if the peer is ready. */
+  sendPositions(replica: ReplicaId, message: PositionsQueryMessage | PositionsReplyMessage): void {
+    if (!isReady(this.peer(replica))) return;
+    this.#noteWork(message.type === "positions-query" ? replica : null);
+    this.#outboxOf(replica).control(message, this.#host.watermark());
   }
 
   /** Sends at once, if the peer is ready. */

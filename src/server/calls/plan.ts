@@ -149,27 +149,15 @@ export interface ProgramPlan extends Program<Part> {
   readonly timeoutMs: number | null;
   /** The same command key by key, for the case that it is too large for a transaction. */
   readonly series: ReadManyPlan | WriteManyPlan | null;
+  /** The same transaction as one operation of the kind "steps", if it can be one. */
+  readonly asSteps?: () => WritePlan | null;
   /** Called when its commands have taken effect, also if the client has gone. */
   readonly onExecuted?: () => void;
   readonly render: Renderer<CallOutcome<ProgramResult>>;
 }
 
-/** A transaction as one operation of the kind "steps". */
-export interface StepsPlan extends WritePlan {
-  /** For a string in pages, and for the wait behind a task (C40, C42). */
-  readonly asProgram: () => ProgramPlan;
-}
-
 /** Answers later. */
-export type PendingPlan =
-  | StepPlan
-  | StepsPlan
-  | WatchPlan
-  | InspectPlan
-  | AskPlan
-  | AuthenticatePlan
-  | WaitPlan
-  | ProgramPlan;
+export type PendingPlan = StepPlan | WatchPlan | InspectPlan | AskPlan | AuthenticatePlan | WaitPlan | ProgramPlan;
 
 export type Plan = ImmediatePlan | PendingPlan | CallPlan | ScriptPlan;
 

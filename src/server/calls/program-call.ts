@@ -30,6 +30,7 @@ type Results = readonly ProgramResult[];
 
 export class ProgramCall implements Call<Results> {
   readonly keys: readonly Key[];
+  readonly hasDistinctKeys: boolean;
   readonly access: "read" | "write";
   readonly bytes: number;
   readonly wait: Wait<Results> | undefined;
@@ -52,6 +53,7 @@ export class ProgramCall implements Call<Results> {
   constructor(plans: readonly ProgramPlan[], resp3: boolean, context: ServerContext) {
     const timeoutMs = plans[0]?.timeoutMs ?? null;
     this.keys = plans.length === 1 ? (plans[0]?.keys ?? []) : keysOfAll(plans);
+    this.hasDistinctKeys = plans.length > 1;
     this.access = plans.some(({ access }) => access === "write") ? "write" : "read";
     this.bytes = plans.reduce((sum, { bytes }) => sum + bytes, 0);
     this.wait = timeoutMs === null ? undefined : { timeoutMs, until: (results) => this.#isFinal(results) };
@@ -86,11 +88,17 @@ export class ProgramCall implements Call<Results> {
     return packCall(this.portable(), form === "brief" ? this.#context.scripts.cache : null);
   }
 
-  /** Called once, also if the client has gone. The replies may leave when `done` is called. */
-  onConfirmed(results: Results, done: () => void): void {
+  /**
+   * Called once, also if the client has gone. `between` follows the effects of each program but the last, with its index. The
+   * replies may leave when `done` is called.
+   */
+  onConfirmed(results: Results, hasStaleLooks: boolean, between: (at: number) => void, done: () => void): void {
     const { counters } = this.#context;
-    for (const [at, { traces, hits, replies }] of results.entries()) {
+    for (let at = 0; at < results.length; at++) {
+      const { traces, hits, replies } = results[at] as ProgramResult;
       const plan = this.#plans[at];
+      if (at > 0) between(at - 1);
+      if (hasStaleLooks && plan?.access === "read") continue;
       for (const trace of traces) applyTrace(trace, this.#context);
       if (plan === undefined || replies === null) continue;
       counters.readHits += hits;

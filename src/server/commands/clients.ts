@@ -59,7 +59,7 @@ const setOrder: Handler = (args) => {
   const order = (["connection", "key"] as const).find((word) => args.is(2, word));
   if (order === undefined) return SYNTAX_ERROR;
   return change((out, client) => {
-    client.order = order;
+    client.chosenOrder = order;
     out.simple("OK");
   });
 };

@@ -172,12 +172,12 @@ const quit = change((out, client) => {
   client.quit();
 });
 
-const reset = change((out, client, { users, monitors, feed, settings, tracking }) => {
+const reset = change((out, client, { users, monitors, feed, tracking }) => {
   client.endTransaction();
   tracking.disable(client);
   client.resp3 = false;
   client.replyMode = "on";
-  client.order = settings.parameters["command-order"];
+  client.chosenOrder = null;
   client.name = "";
   client.database = 0;
   client.authenticateAs(users.initial);

@@ -1,6 +1,6 @@
 /**
- * EXEC: plans the queued commands, and joins their plans. String commands on one key become one operation of the kind
- * "steps", which cannot lose against other writers. Everything else becomes a program for the executor (C5).
+ * EXEC: plans the queued commands, and joins their plans. They become a program for the executor. String commands on one
+ * key can also be one operation of the kind "steps", which cannot lose against other writers (C5).
  */
 import type { Key } from "../../base/key.js";
 import type { CallOutcome } from "../../executor/call.js";
@@ -14,16 +14,7 @@ import type { Client, Watch } from "../state/client.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import { showMonitors } from "../state/monitors.js";
 import type { ServerContext } from "../state/server-context.js";
-import {
-  answerNow,
-  change,
-  isKeyPlan,
-  isStepPlan,
-  type KeyPlan,
-  type Plan,
-  type ProgramPlan,
-  reply,
-} from "../calls/plan.js";
+import { answerNow, change, isKeyPlan, isStepPlan, type KeyPlan, type Plan, reply } from "../calls/plan.js";
 import { renderSteps, stepsOf } from "../../redis/plans/plan-steps.js";
 import { writeFailure, writeRefused } from "../../redis/plans/replies.js";
 import { CROSSKEY, NOT_ALLOWED, type Queued, type Transaction, type TransactionOwner } from "./transactions.js";
@@ -37,7 +28,7 @@ const NOT_EXECUTED = reply((out) => out.nullArray());
 
 type QueuedPlan = Queued & { readonly plan: Plan };
 
-/** Ends the transaction. A failure of one of its commands refuses all of it. */
+/** Ends the transaction. An error that Redis does not have refuses all of it. */
 export function planExec(client: TransactionOwner, transaction: Transaction, context: ServerContext): Plan {
   const { watch, database } = client;
   client.endTransaction();
@@ -93,11 +84,8 @@ class Execution {
       plan.kind === "ask" ? plan.overlaps !== true : plan.kind === "change" || plan.kind === "reply",
     );
     const hasRequest = this.#all.some(({ plan }) => plan.kind === "ask");
-    // As programs, pipelined transactions can commit together.
-    const isAlone = !hasRequest && this.#client.pendingReplies === 0;
-    const fitsEntry = isAlone && keys.length === 1 && bytes <= context.limits.maxValueBytes;
-    const steps = fitsEntry && keys[0] !== undefined ? this.#asSteps(keys[0], watch, isBarrier) : null;
-    const asProgram = (): ProgramPlan => ({
+    const fitsEntry = !hasRequest && keys.length === 1 && bytes <= context.limits.maxValueBytes;
+    return {
       kind: "program",
       keys,
       parts: onKeys.map((one) => partOf(one, context)),
@@ -110,10 +98,10 @@ class Execution {
       isBarrier,
       timeoutMs: null,
       series: null,
+      asSteps: () => (fitsEntry && keys[0] !== undefined ? this.#asSteps(keys[0], watch, isBarrier) : null),
       onExecuted: () => this.#publish(),
       render: (out, outcome) => this.#renderProgram(out, outcome),
-    });
-    return steps === null ? asProgram() : { ...steps, asProgram };
+    };
   }
 
   #asSteps(key: Key, watch: Watch | null, isBarrier: boolean): WritePlan | null {

@@ -3,7 +3,8 @@
  *
  * Commands on data wait in a *sequence*. One *round* of a sequence is at the node at a time: a single command, or several
  * together. A connection has one sequence. With CLIENT ORDER KEY, commands without common keys have
- * sequences of their own. All other commands wait until the sequences are empty.
+ * sequences of their own. A PUBLISH waits in the sequence, and leaves when the commands before it have ended. All other
+ * commands wait until the sequences are empty.
  */
 import type { Key } from "../../base/key.js";
 import { TransientMap } from "../../base/transient-map.js";
@@ -25,14 +26,21 @@ const INDEPENDENT: ReadonlySet<string> = new Set([
   "client|caching",
 ]);
 /** Later commands get the code of these failures, because clients act on it. After other ones they get BUSY. */
-const SHARED_CODES: ReadonlySet<string> = new Set(["LOADING", "NOQUORUM", "DISKFULL"]);
-/** After these failures nothing is in doubt, and reads still work. */
-const READABLE_CODES: ReadonlySet<string> = new Set(["DISKFULL", "CORRUPT", "CROSSKEY", "ERR"]);
+const SHARED_CODES: ReadonlySet<string> = new Set(["LOADING", "NOQUORUM"]);
+/**
+ * A *failure* is an error from doubt or from a lack of time. Any other error is certain, as those of Redis are, and concerns
+ * only its own command.
+ */
+const FAILURES: ReadonlySet<string> = new Set(["UNKNOWN", "NOQUORUM", "BUSY", "LOADING", "FAILED", "ELSEWHERE"]);
+
+function isFailure(error: string): boolean {
+  return FAILURES.has(errorCode(`${error} `));
+}
 
 type DataPlan = Extract<Plan, { readonly key: Key } | { readonly keys: readonly Key[] }>;
 
 export interface OrderOwner {
-  /** Begins a round with this command. `onRoundEnded` must follow. */
+  /** Sends a message, or begins a round with this command. `onRoundEnded` must follow a round. */
   start(first: PendingReply): void;
   /** Ends a command that has not begun. */
   refuse(pending: PendingReply, error: string): void;
@@ -57,7 +65,6 @@ export class CommandOrder {
   #barrier: PendingReply | null = null;
   /** The error of the commands behind a failure. */
   #refusal: string | null = null;
-  #mayRead = false;
 
   constructor(owner: OrderOwner, client: Pick<ClientFacts, "order">) {
     this.#owner = owner;
@@ -79,10 +86,10 @@ export class CommandOrder {
     if (isOnData(plan, command)) {
       // A blocking command can be cancelled only after its start.
       if (plan.kind === "call" && plan.blocking !== null) return false;
-      if (this.#needsWhole(plan)) return this.#byKey.size === 0 && this.#overlapping === 0;
+      if (this.#needsWhole(plan)) return this.#byKey.size === 0;
       return "key" in plan || new Set(plan.keys.flatMap((key) => this.#byKey.get(key) ?? [])).size <= 1;
     }
-    if (plan.kind === "ask" && plan.overlaps === true) return isWholeIdle;
+    if (plan.kind === "ask" && plan.overlaps === true) return true;
     return plan.kind === "error" || command === null || INDEPENDENT.has(command.spec.name);
   }
 
@@ -121,10 +128,15 @@ export class CommandOrder {
     return sequence;
   }
 
-  /** Adds any other command that is answered later. VWAIT only watches, so nothing waits for it. */
+  /** Adds and starts any other command that is answered later. VWAIT only watches, so nothing waits for it. */
   addRequest(pending: PendingReply, plan: Plan): void {
-    if (plan.kind === "ask" && plan.overlaps === true) this.#overlapping++;
-    else if (plan.kind !== "wait") this.#barrier = pending;
+    const { last } = this.#whole;
+    if (plan.kind === "ask" && plan.overlaps === true) {
+      this.#overlapping++;
+      pending.isMessage = last !== null;
+    } else if (plan.kind !== "wait") this.#barrier = pending;
+    if (last !== null && pending.isMessage) this.#whole.last = last.successor = pending;
+    else this.#owner.start(pending);
   }
 
   onWritten(pending: PendingReply): void {
@@ -147,13 +159,24 @@ export class CommandOrder {
     this.#owner.start(sequence.first);
   }
 
-  /** Commands of the round that are not done run again. Returns true if the sequence needs `advance`. */
-  onRoundEnded(sequence: Sequence, failure: string | null): boolean {
-    if (failure !== null) {
-      this.fail(failure);
-      this.refuseWaiting(sequence);
+  /** Call it when a command has committed together with the next one, whose script may publish too. */
+  sendMessagesBehind(pending: PendingReply): void {
+    for (let next = pending.successor; next?.isMessage === true; next = pending.successor) {
+      pending.successor = next.successor;
+      next.successor = null;
+      this.#owner.start(next);
     }
-    while (sequence.first?.isDone === true) sequence.first = sequence.first.successor;
+  }
+
+  /** Commands of the round that are not done run again. Returns true if the sequence needs `advance`. */
+  onRoundEnded(sequence: Sequence, error: string | null): boolean {
+    if (error !== null && this.onError(error))
+      this.refuseWaiting(sequence, ({ plan, command }) => plan && this.refusalOf(plan, command));
+    for (let { first } = sequence; first !== null && (first.isDone || first.isMessage); first = sequence.first) {
+      sequence.first = first.successor;
+      first.successor = null;
+      if (!first.isDone) this.#owner.start(first);
+    }
     sequence.isRunning = false;
     if (sequence.first !== null) {
       if (sequence !== this.#whole) this.#startable.push(sequence);
@@ -166,22 +189,23 @@ export class CommandOrder {
 
   // ---- failures
 
-  /** A command was refused or is in doubt, for a reason that Redis does not have. `error` begins with its code. */
-  fail(error: string): void {
+  /** A command has ended with this error, which begins with its code. Returns true if that is a failure. */
+  onError(error: string): boolean {
+    if (!isFailure(error)) return false;
     const code = errorCode(`${error} `);
-    this.#mayRead = READABLE_CODES.has(code) && (this.#refusal === null || this.#mayRead);
     this.#refusal ??=
       `${SHARED_CODES.has(code) ? code : "BUSY"} not executed, because an earlier command of this connection has failed; ` +
       "nothing was changed";
+    return true;
   }
 
-  /** Leaves only the reads in the sequence, if they may still run. */
-  refuseWaiting(sequence: Sequence): void {
+  /** Ends the commands of the sequence for which `refusalOf` has an error, and removes all that have ended. */
+  refuseWaiting(sequence: Sequence, refusalOf: (pending: PendingReply) => string | null): void {
     let pending = sequence.first;
     sequence.first = sequence.last = null;
     while (pending !== null) {
-      const { successor, plan, command, isDone } = pending;
-      const refusal = isDone || plan === null ? null : this.refusalOf(plan, command);
+      const { successor, isDone } = pending;
+      const refusal = isDone ? null : refusalOf(pending);
       pending.successor = null;
       if (refusal !== null) this.#owner.refuse(pending, refusal);
       else if (!isDone) {
@@ -193,13 +217,11 @@ export class CommandOrder {
     }
   }
 
-  /** The error of a command behind a failure. Null if it may run: it concerns only its connection, or harmlessly reads. */
+  /** The error of a command behind a failure. Null if it may run, because it concerns only its connection. */
   refusalOf(plan: Plan, command: Command | null): string | null {
     if (this.#refusal === null || command === null) return null;
     if (plan.kind === "error" || plan.kind === "reply" || plan.kind === "authenticate") return null;
-    if (plan.kind === "change") return command.role === "read" && command.spec.name !== "exec" ? null : this.#refusal;
-    const mayWait = plan.kind === "wait" || (plan.kind === "call" && plan.blocking !== null);
-    return this.#mayRead && !mayWait && command.spec.flags.includes("readonly") ? null : this.#refusal;
+    return plan.kind === "change" && command.role === "read" && command.spec.name !== "exec" ? null : this.#refusal;
   }
 
   /** Commands that arrive from now on were sent by a client that can know of the failure. */
@@ -209,5 +231,5 @@ export class CommandOrder {
 }
 
 function newSequence(): Sequence {
-  return { first: null, last: null, isRunning: false, keys: [] };
+  return { first: null, last: null, isRunning: false, startedUs: 0, keys: [] };
 }

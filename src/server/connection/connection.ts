@@ -55,7 +55,8 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   readonly connectedAtMs = Date.now();
   resp3 = false;
   replyMode: ReplyMode = "on";
-  order: CommandOrderName;
+  chosenOrder: CommandOrderName | null = null;
+  readonly #serverOrder: CommandOrderName;
   name = "";
   libName = "";
   libVersion = "";
@@ -123,7 +124,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     this.audience = audience;
     this.mode = audience === "cluster" || audience === "sentinel" ? audience : (context.config.mode ?? "cluster");
     this.knowsCluster = audience === "cluster";
-    this.order = context.settings.parameters["command-order"];
+    this.#serverOrder = context.settings.parameters["command-order"];
     this.#context = context;
     this.#lastInputUs = context.nowUs();
     this.#dispatcher = dispatcher;
@@ -216,6 +217,10 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
 
   unblock(reply: "timeout" | "error"): void {
     this.#pipeline.work.unblock(reply);
+  }
+
+  get order(): CommandOrderName {
+    return this.chosenOrder ?? this.user?.rules.order ?? this.#serverOrder;
   }
 
   authenticateAs(user: User | null): void {
@@ -509,10 +514,6 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     if (this.#phase === "closed") return "closed";
     if (this.#isStopped || this.#isHeld || !this.#pipeline.isEmpty) return "working";
     return this.#phase === "open" && this.#parser.hasIncompleteCommand ? "partial" : "answered";
-  }
-
-  refuseReads(): void {
-    this.#pipeline.order.fail("BUSY");
   }
 
   endPause(replies: readonly Uint8Array[], then: "recover" | "wait" | "quit"): void {

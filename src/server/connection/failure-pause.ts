@@ -8,7 +8,7 @@ const CHECK_MS = 10;
 /** Callers that share a connection never fall silent together. After this time, a trickle of input counts as silence. */
 const TRICKLE_AFTER_MS = 100;
 const TRICKLE_BYTES = 16 << 10;
-/** After this time, reads are refused too, and the rest of an unfinished command is no longer awaited. */
+/** After this time, the rest of an unfinished command is no longer awaited. */
 const IMPATIENT_MS = 1000;
 /** A client that sends for this long without any reply has no end of its pipeline in sight. */
 const MAX_MS = 3000;
@@ -16,7 +16,6 @@ const MAX_MS = 3000;
 export interface PauseOwner {
   /** "working": a command that has arrived is not answered yet. "partial": one has only begun to arrive. */
   progress(): "working" | "partial" | "answered" | "closed";
-  refuseReads(): void;
   /** "recover": later commands run again. "wait": the failure still holds. "quit": the connection takes no more. */
   endPause(replies: readonly Uint8Array[], then: "recover" | "wait" | "quit"): void;
 }
@@ -46,7 +45,6 @@ export class FailurePause {
   hold(replies: Uint8Array): void {
     this.#replies.push(replies);
     this.#heldBytes += replies.length;
-    if (this.#heldBytes > this.#maxBytes / 2) this.#owner.refuseReads();
   }
 
   /** The check follows the input of its turn, so a stall of this process does not look like silence. */
@@ -61,7 +59,6 @@ export class FailurePause {
     if (progress === "closed") return;
     const passedMs = this.#clock.tick() - this.#sinceTick;
     const isSilent = this.#inputBytes <= (passedMs < TRICKLE_AFTER_MS ? 0 : TRICKLE_BYTES);
-    if (passedMs >= IMPATIENT_MS) owner.refuseReads();
     if (isSilent && progress === "answered") owner.endPause(this.#replies, "recover");
     else if (this.#inputBytes === 0 && passedMs >= IMPATIENT_MS) owner.endPause(this.#replies, "wait");
     else if (this.#heldBytes > this.#maxBytes || (!isSilent && passedMs >= MAX_MS))

@@ -13,7 +13,7 @@ import { failureText, lacksScript, missingScripts, NO_SCRIPT, withScripts } from
 import type { Client } from "../state/client.js";
 import type { ServerContext } from "../state/server-context.js";
 import { idOfTag, indexOfTag, type PendingReply, tagOf } from "./pending-reply.js";
-import { roundOf } from "./rounds.js";
+import { type RouteFacts, routeOf } from "./routes.js";
 import type { Services } from "../../services/services.js";
 import { isUserKey, type Key } from "../../base/key.js";
 import type { ScriptTrace } from "../../redis/calls/script-call.js";
@@ -23,11 +23,8 @@ import { asStep } from "../../redis/plans/plan-steps.js";
 import { runTask } from "../../base/task.js";
 import { lacksFunction, managesFunctions, withFunctions } from "../calls/function-lookup.js";
 import { replyTooLarge } from "../../redis/resp/reply-writer.js";
-import { jointKeysOf, JointReads } from "./joint-reads.js";
 
 const LARGE_REPLY_BYTES = 16 << 10;
-/** A call holds kilobytes for each key. A larger MSET, MGET, DEL or EXISTS is a bulk job, which needs none of that. */
-const MAX_PLAIN_KEYS = 131_072;
 
 const NOT_PAGED = { plan: null, many: null };
 
@@ -41,6 +38,12 @@ const NOT_READ: CallFailure = {
   message: "the read has no answer, because the outcome of a write of this connection is unknown",
 };
 
+const STALE_LOOK: CallFailure = {
+  status: "not-applied",
+  code: "BUSY",
+  message: "the read has no answer, because it was too slow for its place between the writes of this connection",
+};
+
 /** How a blocking command that has found nothing ends. "close": without a reply, as the last one of its connection. */
 export type Unblocking = "timeout" | "error" | "close";
 
@@ -48,14 +51,16 @@ export interface WorkOwner extends Waiter {
   /** By their ids. */
   readonly replies: readonly PendingReply[];
   readonly isClosed: boolean;
+  readonly order: { sendMessagesBehind(pending: PendingReply): void };
   /** The outcome keeps these bytes in memory until its reply is written. */
   hold(pending: PendingReply, bytes: number): void;
   finish(pending: PendingReply): void;
-  /** `failure`: the code of an error that Redis does not have, or that error. */
-  endRound(first: PendingReply, failure: string | null): void;
+  refuse(pending: PendingReply, error: string): void;
+  /** `error`: why the round was refused or is in doubt, or the code of that. */
+  endRound(first: PendingReply, error: string | null): void;
 }
 
-export class NodeWork implements ReplySink {
+export class NodeWork implements ReplySink, RouteFacts {
   readonly #context: ServerContext;
   readonly #client: Client;
   readonly #owner: WorkOwner;
@@ -67,6 +72,26 @@ export class NodeWork implements ReplySink {
     this.#context = context;
     this.#client = client;
     this.#owner = owner;
+  }
+
+  get rounds(): RouteFacts["rounds"] {
+    return this.#context.rounds;
+  }
+
+  get requestMs(): number {
+    return this.#context.config.timeouts.requestMs;
+  }
+
+  get hasTransactions(): boolean {
+    return this.#context.node?.executor.isEnabled === true;
+  }
+
+  hasWoken(key: Key): boolean {
+    return this.#context.node?.executor.hasWoken(key) === true;
+  }
+
+  holds(key: Key): boolean {
+    return this.#context.node?.service.holds(key) === true;
   }
 
   get isBlocked(): boolean {
@@ -82,57 +107,46 @@ export class NodeWork implements ReplySink {
 
   /** Begins a round, or a request outside of the sequences. */
   start(first: PendingReply): void {
-    const { node, admission } = this.#context;
+    const { node, counters } = this.#context;
     const { plan, program } = first;
     assert(plan !== null, "only a plan can start");
-    if (plan.kind === "authenticate" || plan.kind === "wait") {
+    const route = routeOf(first, plan, this);
+    if (route.kind === "request") {
+      counters.routeRequests++;
       this.#request(first, plan);
       return;
     }
     assert(node !== null, "a command on keys begins only at an open node");
-    if (program !== null && lacksScript(program)) {
-      if (lacksFunction(program)) this.#findFunctions(first, node);
-      else this.#findScripts(first);
-      return;
+    switch (route.kind) {
+      case "operation":
+        counters.routeOperations++;
+        this.#operate(first, plan, node);
+        return;
+      case "steps":
+        counters.routeSteps++;
+        this.#operate(first, (first.plan = route.plan), node);
+        return;
+      case "key-by-key":
+        this.#goKeyByKey(first, program?.series ?? plan);
+        return;
+      case "call":
+        this.#call(first, route.round, node);
+        return;
+      case "lookup":
+        if (lacksFunction(programOf(first))) this.#findFunctions(first, node);
+        else this.#findScripts(first);
     }
-    if (program !== null && program.keys.length > MAX_PLAIN_KEYS && program.series !== null) {
-      this.#goKeyByKey(first, program.series);
-      return;
-    }
-    // During an upgrade a call has one key.
-    const round = program !== null && first.successor !== null && node.executor.isEnabled ? roundOf(first) : null;
-    if (round !== null && round.length > 1) this.#startSeveral(first, round, node);
-    else if (plan.kind === "program") this.#call(first, [first], node);
-    else if (plan.kind === "read" || plan.kind === "write") {
-      admission.begin();
-      if (plan.kind === "read") node.service.read(plan.key, this, tagOf(first, 0));
-      else {
-        const { key, operation } = plan;
-        const plain = changesPart(operation) ? onlyIfPlain(operation, node.pages.limits.plainBytes) : operation;
-        node.service.write(key, plain, this, tagOf(first, 0));
-      }
-    } else if (plan.kind === "read-many") this.#continueMany(first, new ManyKeys(plan.keys, null, plan.keeping));
-    else if (plan.kind === "write-many") this.#continueMany(first, new ManyKeys(plan.keys, plan.operations));
-    else this.#request(first, plan);
   }
 
-  #startSeveral(first: PendingReply, round: readonly PendingReply[], node: Services): void {
-    const { admission, limits } = this.#context;
-    const keys = jointKeysOf(round, node);
-    if (keys === null) {
-      this.#call(first, round, node);
-      return;
+  #operate(pending: PendingReply, plan: PendingPlan, { service, pages }: Services): void {
+    assert(plan.kind === "read" || plan.kind === "write", "an operation reads or writes one key");
+    this.#context.admission.begin();
+    if (plan.kind === "read") service.read(plan.key, this, tagOf(pending, 0));
+    else {
+      const { key, operation } = plan;
+      const plain = changesPart(operation) ? onlyIfPlain(operation, pages.limits.plainBytes) : operation;
+      service.write(key, plain, this, tagOf(pending, 0));
     }
-    admission.begin(keys.length);
-    new JointReads(keys, limits.maxOutputBytes / 4, (outcomes) => {
-      admission.end(keys.length);
-      for (const [at, pending] of round.entries()) {
-        const outcome = outcomes[at];
-        if (outcome === undefined) pending.wasReadInVain = outcomes.length < keys.length;
-        else this.#finishRead(pending, outcome);
-      }
-      this.#owner.endRound(first, failureOf(outcomes.at(-1) ?? null));
-    }).begin(node.service);
   }
 
   #request(pending: PendingReply, plan: PendingPlan): void {
@@ -176,19 +190,17 @@ export class NodeWork implements ReplySink {
     const pending = this.#owner.replies[idOfTag(tag)];
     const plan = pending?.plan;
     admission.end();
-    if (pending === undefined || plan?.kind !== "write" || node === null || !needsCall(plan.operation, outcome, node))
-      this.#takeWrite(tag, outcome);
-    else if (!("asProgram" in plan))
-      writeByCall(node.executor, plan.key, asStep(plan.operation), limits.maxOutputBytes, (last) =>
-        this.#takeWrite(tag, last),
-      );
+    if (pending === undefined || plan?.kind !== "write" || node === null || !suitsCall(plan.operation, outcome, node))
+      this.#takeWrite(tag, outcome, errorOf(outcome));
+    else if (pending.program !== null) this.#call(pending, [pending], node);
     else {
-      pending.plan = pending.program = plan.asProgram();
-      this.#call(pending, [pending], node);
+      writeByCall(node.executor, plan.key, asStep(plan.operation), limits.maxOutputBytes, (last) =>
+        this.#takeWrite(tag, last, errorOfCall(last)),
+      );
     }
   }
 
-  #takeWrite(tag: number, outcome: WriteOutcome): void {
+  #takeWrite(tag: number, outcome: WriteOutcome, error: string | null): void {
     const pending = this.#owner.replies[idOfTag(tag)];
     if (pending === undefined) return;
     const key = pending.plan?.kind === "write" ? pending.plan.key : pending.many?.keys[indexOfTag(tag)];
@@ -202,7 +214,7 @@ export class NodeWork implements ReplySink {
     if ((outcome.status === "ok" || outcome.status === "failed") && outcome.result instanceof Uint8Array) {
       this.#owner.hold(pending, outcome.result.length);
     }
-    this.#endAlone(pending, outcome);
+    this.#endAlone(pending, error);
   }
 
   onRead(tag: number, outcome: ReadOutcome): void {
@@ -211,31 +223,32 @@ export class NodeWork implements ReplySink {
     admission.end();
     const key = plan?.kind === "read" ? plan.key : many?.keys[indexOfTag(tag)];
     const wanted = plan?.kind === "read" || plan?.kind === "read-many" ? plan.wanted : undefined;
-    if (node === null || key === undefined || wanted === undefined) this.#takeRead(tag, outcome);
+    if (node === null || key === undefined || wanted === undefined) this.#takeRead(tag, outcome, errorOf(outcome));
     else if (many !== null && many.addPaged(outcome) > limits.maxOutputBytes)
-      this.#takeRead(tag, { status: "refused", code: "FAILED", message: replyTooLarge(limits.maxOutputBytes).message });
-    else readByCall(node.executor, key, wanted, limits.maxOutputBytes, (last) => this.#takeRead(tag, last));
+      this.#takeRead(
+        tag,
+        { status: "refused", code: "FAILED", message: replyTooLarge(limits.maxOutputBytes).message },
+        null,
+      );
+    else
+      readByCall(node.executor, key, wanted, limits.maxOutputBytes, (last) =>
+        this.#takeRead(tag, last, errorOfCall(last)),
+      );
   }
 
-  #takeRead(tag: number, outcome: ReadOutcome): void {
+  #takeRead(tag: number, outcome: ReadOutcome, error: string | null): void {
     const pending = this.#owner.replies[idOfTag(tag)];
     if (pending === undefined) return;
+    this.#countRead(outcome);
     if (pending.many !== null) {
-      this.#countRead(outcome);
       this.#owner.hold(pending, pending.many.heldBytes(outcome));
       pending.many.addRead(indexOfTag(tag), outcome);
       this.#continueMany(pending, pending.many);
       return;
     }
-    this.#finishRead(pending, outcome);
-    this.#owner.endRound(pending, failureOf(outcome));
-  }
-
-  #finishRead(pending: PendingReply, outcome: ReadOutcome): void {
-    this.#countRead(outcome);
     pending.read = outcome;
     if (outcome.status === "ok") this.#owner.hold(pending, outcome.value.length);
-    this.#owner.finish(pending);
+    this.#endAlone(pending, error);
   }
 
   #countRead(outcome: ReadOutcome): void {
@@ -244,9 +257,9 @@ export class NodeWork implements ReplySink {
     else this.#context.counters.readMisses++;
   }
 
-  #endAlone(pending: PendingReply, outcome: ReadOutcome | WriteOutcome | null): void {
+  #endAlone(pending: PendingReply, error: string | null): void {
     this.#owner.finish(pending);
-    this.#owner.endRound(pending, failureOf(outcome));
+    this.#owner.endRound(pending, error);
   }
 
   /** Uses a turn at the node for the commands that go key by key. False: they need a further one. */
@@ -278,14 +291,14 @@ export class NodeWork implements ReplySink {
     }
     if (many.issued > many.finished) return;
     this.#unfinished.delete(pending);
-    this.#endAlone(pending, many.unknown ?? many.refused ?? many.refusedRead);
+    this.#endAlone(pending, errorOf(many.unknown ?? many.refused) ?? errorOfCall(many.refusedRead));
   }
 
   // ---- calls of the executor
 
   /**
-   * Asks once for the missing scripts of a whole sequence. If a script may exist at a node that has not answered, NOSCRIPT is
-   * a failure, so that the rest of its transaction does not commit.
+   * Asks once for the missing scripts of a whole sequence. If a script may exist at a node that has not answered, NOSCRIPT
+   * refuses its whole transaction.
    */
   #findScripts(first: PendingReply): void {
     const lacking: PendingReply[] = [];
@@ -325,7 +338,8 @@ export class NodeWork implements ReplySink {
   }
 
   #call(first: PendingReply, round: readonly PendingReply[], { executor }: Services): void {
-    const { admission } = this.#context;
+    const { admission, counters } = this.#context;
+    counters[round.length > 1 ? "routeRounds" : "routeCalls"]++;
     const call = new ProgramCall(round.map(programOf), this.#client.resp3, this.#context);
     call.onChanged = this.#onChanged;
     admission.begin(call.operations);
@@ -337,7 +351,13 @@ export class NodeWork implements ReplySink {
         this.#onFailed(first, round, outcome, call.needsThread);
         return;
       }
-      call.onConfirmed(outcome.result, () => this.#onResults(first, round, outcome.result, ending));
+      const { result, hasStaleLooks = false } = outcome;
+      call.onConfirmed(
+        result,
+        hasStaleLooks,
+        (at) => this.#owner.order.sendMessagesBehind(round[at] as PendingReply),
+        () => this.#onResults(first, round, result, hasStaleLooks, ending),
+      );
     });
     if (call.wait !== undefined) this.#blocking = { handle, ending: "timeout" };
   }
@@ -347,13 +367,19 @@ export class NodeWork implements ReplySink {
     first: PendingReply,
     round: readonly PendingReply[],
     results: readonly ProgramResult[],
+    hasStaleLooks: boolean,
     ending?: Unblocking,
   ): void {
     const areLarge = results.length < round.length && results.some(({ replyBytes }) => replyBytes > LARGE_REPLY_BYTES);
-    for (const [at, pending] of round.entries()) {
+    for (let at = 0; at < round.length; at++) {
+      const pending = round[at] as PendingReply;
       const result = results[at];
       if (result === undefined) {
         if (areLarge || at === results.length) pending.maxRound = Math.min(pending.maxRound, 2 * results.length);
+        continue;
+      }
+      if (hasStaleLooks && programOf(pending).access === "read") {
+        this.#answer(pending, STALE_LOOK);
         continue;
       }
       if (result.blocked !== null && ending === "close") {
@@ -380,23 +406,31 @@ export class NodeWork implements ReplySink {
     if (round.length > 1 && (failure.status === "thrown" || concernsSomeKeys(failure))) {
       // Smaller rounds find the command that fails, if any does. Each try of a script can cost its whole time limit.
       for (const pending of round) pending.maxRound = hasScript ? 1 : round.length >> 1;
-      this.#owner.endRound(first, null);
+      this.#owner.endRound(first, failure.status === "thrown" ? null : failure.code);
     } else if (series !== null && needsSeries(series, failure)) {
       this.#goKeyByKey(first, series);
     } else {
-      // A read before a write of unknown outcome must not count as refused, because that write may have followed it (C29).
+      // A read or message before a write of unknown outcome must not count as refused: that write may have followed it (C29).
       const lastWrite = round.findLastIndex((pending) => programOf(pending).access === "write");
+      const end = failure.status === "unknown" ? (round[lastWrite] ?? first) : first;
+      for (let next: PendingReply | null = first; next !== null && next !== end; next = next.successor)
+        if (next.isMessage) this.#owner.refuse(next, failureText(failure));
       for (const [at, pending] of round.entries())
         this.#answer(pending, failure.status === "unknown" && at > lastWrite ? NOT_READ : failure);
-      this.#owner.endRound(first, failureText(failure));
+      this.#owner.endRound(first, failure.status === "not-applied" ? failure.code : failureText(failure));
     }
   }
 
-  #goKeyByKey(pending: PendingReply, series: ProgramPlan["series"]): void {
-    this.#context.counters.keyByKey++;
-    pending.plan = series;
+  #goKeyByKey(pending: PendingReply, plan: PendingPlan): void {
+    assert(plan.kind === "read-many" || plan.kind === "write-many", "only a command on several keys goes key by key");
+    if (pending.plan?.kind === "program") this.#context.counters.keyByKey++;
+    pending.plan = plan;
     pending.program = null;
-    this.start(pending);
+    const isRead = plan.kind === "read-many";
+    this.#continueMany(
+      pending,
+      isRead ? new ManyKeys(plan.keys, null, plan.keeping) : new ManyKeys(plan.keys, plan.operations),
+    );
   }
 
   #answer(pending: PendingReply, outcome: CallOutcome<ProgramResult>): void {
@@ -412,18 +446,23 @@ function programOf({ program }: PendingReply): ProgramPlan {
 }
 
 /** True if the write has changed nothing, and a call can do better. Only calls wait for a large attempt (C42). */
-function needsCall(operation: Operation, outcome: WriteOutcome, { commits }: Services): boolean {
+function suitsCall(operation: Operation, outcome: WriteOutcome, { commits }: Services): boolean {
   if (outcome.status === "not-applied") return outcome.code === "BUSY" && commits.large.isAnyUnderWay;
   return needsPages(operation, outcome);
 }
 
-function failureOf(outcome: ReadOutcome | WriteOutcome | null): string | null {
-  if (outcome === null || outcome.status === "ok") return null;
-  if (outcome.status === "failed") return outcome.reason === "too-large" ? "ERR" : null;
+function errorOf(outcome: ReadOutcome | WriteOutcome | null): string | null {
+  if (outcome === null || outcome.status === "ok" || outcome.status === "failed") return null;
   return outcome.status === "unknown" ? "UNKNOWN" : outcome.code;
 }
 
-function concernsSomeKeys(failure: CallFailure): boolean {
+/** A call on a string in pages reports a limit as FAILED. */
+function errorOfCall(outcome: ReadOutcome | WriteOutcome | null): string | null {
+  const error = errorOf(outcome);
+  return error === "FAILED" ? null : error;
+}
+
+function concernsSomeKeys(failure: CallFailure): failure is Extract<CallFailure, { status: "not-applied" }> {
   return failure.status === "not-applied" && (failure.code === "DISKFULL" || failure.code === "CORRUPT");
 }
 

@@ -17,14 +17,13 @@ const ID_MASK = MAX_PENDING - 1;
 
 const NO_VIEWS: readonly PLogView[] = [];
 
-/** Most commands of a round. */
-const MAX_ROUND = 256;
-
 /** Commands that take effect one after the other (command-order.ts). */
 export interface Sequence {
   first: PendingReply | null;
   last: PendingReply | null;
   isRunning: boolean;
+  /** When its present round began. */
+  startedUs: number;
   /** The keys whose commands join it. */
   readonly keys: Key[];
 }
@@ -53,9 +52,9 @@ export class PendingReply {
   /** The next command of its sequence. */
   successor: PendingReply | null = null;
   /** Most commands of a round that begins with this one. */
-  maxRound = MAX_ROUND;
-  /** A joint read has not answered it, so a call does. */
-  wasReadInVain = false;
+  maxRound = MAX_PENDING;
+  /** A message that waits in a sequence for the commands before it, and is no part of their round. */
+  isMessage = false;
   text = "";
   /** A reply that was rendered at once and waits for pending ones. */
   ready: Uint8Array | null = null;
@@ -85,8 +84,8 @@ export class PendingReply {
     this.refusal = null;
     this.sequence = null;
     this.successor = null;
-    this.maxRound = MAX_ROUND;
-    this.wasReadInVain = false;
+    this.maxRound = MAX_PENDING;
+    this.isMessage = false;
     this.text = "";
     this.ready = null;
     this.inputBytes = 0;

@@ -27,12 +27,13 @@ import type { ServerContext } from "../state/server-context.js";
 import { CommandOrder, isOnData, type OrderOwner } from "./command-order.js";
 import { NodeWork, type WorkOwner } from "./node-work.js";
 import { bytesOfPlan } from "./operation-bytes.js";
-import { MAX_PENDING, PendingReply } from "./pending-reply.js";
+import { PendingReply, type Sequence } from "./pending-reply.js";
 import { renderOutcome } from "./render-outcome.js";
-import type { Services } from "../../services/services.js";
+import { needsCall } from "./routes.js";
 
 const BUSY = failure("BUSY too many requests are under way, try again later");
 const ABANDONED = "UNKNOWN this node has lost its majority; the command may still be applied; use another node";
+const STILL_FULL = "DISKFULL the store has had no space while this write waited; nothing was changed";
 const CLOSED = "ERR the connection is closed";
 
 /** Decay of #expectedBytes per reply. */
@@ -76,6 +77,9 @@ export class Pipeline implements OrderOwner, WorkOwner {
   #isSilent = false;
   /** `queuedReplies` when a command last went to the node. Later ones have certainly not begun. */
   #startedReplies = 0;
+  /** When the last round ended that other commands have waited for. */
+  #endedUs = 0;
+  #isLingering = false;
 
   constructor(context: ServerContext, owner: PipelineOwner, parser: RespParser) {
     this.#parser = parser;
@@ -96,8 +100,11 @@ export class Pipeline implements OrderOwner, WorkOwner {
 
   /** Too many replies are pending, or the replies of the pending commands are likely to exceed the output bound. */
   get isFull(): boolean {
-    const { maxOutputBytes } = this.#context.limits;
-    return this.pendingReplies >= MAX_PENDING || this.pendingReplies * this.#expectedBytes > maxOutputBytes / 2;
+    const { limits, rounds } = this.#context;
+    return (
+      this.pendingReplies >= rounds.pendingReplies ||
+      this.pendingReplies * this.#expectedBytes > limits.maxOutputBytes / 2
+    );
   }
 
   /** Some command has not taken effect yet. */
@@ -172,19 +179,7 @@ export class Pipeline implements OrderOwner, WorkOwner {
     if (plan.kind === "inspect" || (plan.kind === "read-many" && (plan.isWatch === true || !isOnData(plan, command))))
       return this.#admits(0) && this.#request(plan);
     if (plan.kind === "program") return this.#enter(plan);
-    return this.#enter(isStepPlan(plan) && !this.#needsCall(plan, node) ? plan : this.#programOf(plan));
-  }
-
-  /**
-   * A command on several keys is atomic as a call. One on a single key must not overtake the clients that it has woken. A
-   * short life must not pass while its operation waits at another node, which gets only the absolute time (C30).
-   */
-  #needsCall(plan: StepPlan, { executor, service }: Services): boolean {
-    const key = "key" in plan ? plan.key : plan.keys.length === 1 ? plan.keys[0] : undefined;
-    if (key === undefined) return executor.isEnabled;
-    const ttlMs = plan.kind === "write" && "ttlMs" in plan.operation ? plan.operation.ttlMs : undefined;
-    if (ttlMs !== undefined && ttlMs <= this.#context.config.timeouts.requestMs && !service.holds(key)) return true;
-    return executor.hasWoken(key) && isKeyPlan(plan);
+    return this.#enter(isStepPlan(plan) && !needsCall(plan, this.work) ? plan : this.#programOf(plan));
   }
 
   #programOf(plan: KeyPlan): ProgramPlan {
@@ -216,19 +211,19 @@ export class Pipeline implements OrderOwner, WorkOwner {
   #request(plan: PendingPlan): true {
     const pending = this.#append(plan);
     this.order.addRequest(pending, plan);
-    this.#startedReplies = this.queuedReplies;
-    this.work.start(pending);
     return true;
   }
 
   /** Starts the commands whose turn has come, unless the client has yet to read finished replies. */
   advance(): void {
-    if (!this.isReady) this.order.advance();
+    if (!this.isReady && !this.#isLingering) this.order.advance();
   }
 
   start(first: PendingReply): void {
     if (!this.isClosed) {
       this.#startedReplies = this.queuedReplies;
+      if (first.sequence !== null && first.successor !== null) first.sequence.startedUs = this.#context.nowUs();
+      else if (first.sequence !== null) first.sequence.startedUs = Math.max(first.sinceUs, this.#endedUs);
       this.work.start(first);
       return;
     }
@@ -238,7 +233,7 @@ export class Pipeline implements OrderOwner, WorkOwner {
   /** Renders the reply at once. If other replies are pending, the bytes wait behind them. `refused`: the plan that it replaces. */
   #answer(plan: ImmediatePlan, refused?: Plan): true {
     if (refused?.kind === "read-many" && refused.isWatch === true) failWatch(this.#owner);
-    if (plan.kind === "error" && plan.isFailure === true) this.order.fail(plan.text);
+    if (plan.kind === "error" && plan.isFailure === true) this.order.onError(plan.text);
     const { out, scratch } = this.#context;
     const client = this.#owner;
     const isDirect = this.isEmpty && !this.#isSilent;
@@ -302,12 +297,48 @@ export class Pipeline implements OrderOwner, WorkOwner {
     this.finish(pending);
   }
 
-  endRound({ sequence, sinceUs }: PendingReply, failed: string | null): void {
-    if (failed === null) this.#context.admission.onServed();
+  endRound({ sequence, sinceUs }: PendingReply, error: string | null): void {
+    if (error === null) this.#context.admission.onServed();
     else this.#context.admission.onFailed(sinceUs);
-    if (sequence === null || !this.order.onRoundEnded(sequence, failed)) return;
+    if (sequence === null) return;
+    if (error?.startsWith("DISKFULL") === true) this.#refuseIfSlow(sequence);
+    if (!this.order.onRoundEnded(sequence, error)) return;
+    this.#endedUs = this.#context.nowUs();
     if (this.isClosed) this.order.advance();
-    else this.#owner.onReady();
+    else {
+      this.#linger(sequence);
+      this.#owner.onReady();
+    }
+  }
+
+  /** A write has waited for space without success. Each of those behind it would wait as long, and hold up reads and deletions. */
+  #refuseIfSlow(sequence: Sequence): void {
+    const context = this.#context;
+    if (context.nowUs() - sequence.startedUs < (context.config.timeouts.requestMs * 1000) / 2) return;
+    this.order.refuseWaiting(sequence, ({ program, command }) => {
+      const flags = command?.spec.flags ?? [];
+      const onlyFrees = flags.includes("write") && !flags.includes("denyoom");
+      return program?.access === "write" && !onlyFrees ? STILL_FULL : null;
+    });
+  }
+
+  /**
+   * Commands have arrived during a round, so several callers share the connection. Those that get their replies now usually
+   * send their next command at once. Without a short wait, each would just miss the next round, and wait for all of it.
+   */
+  #linger({ first, startedUs }: Sequence): void {
+    const { rounds, clock } = this.#context;
+    const ticks = Math.min(Math.floor(((this.#endedUs - startedUs) / 1000) * rounds.lingerShare), rounds.lingerTicks);
+    const isShared = first !== null && first.sinceUs > startedUs && this.#owner.order === "connection";
+    if (ticks === 0 || !isShared || !this.isReady || this.pendingReplies >= rounds.commands) return;
+    this.#isLingering = true;
+    clock.after(ticks, () =>
+      clock.defer(() => {
+        this.#isLingering = false;
+        if (this.isClosed) this.order.advance();
+        else this.#owner.onReady();
+      }),
+    );
   }
 
   hold(pending: PendingReply, bytes: number): void {
@@ -353,9 +384,9 @@ export class Pipeline implements OrderOwner, WorkOwner {
     const { errors } = target;
     if (pending.refusal === null) renderOutcome(target, pending, plan, this.#owner, context);
     else target.error(pending.refusal);
-    // Only its renderer knows whether a request has failed. Later commands have waited for it.
+    // Only its renderer knows the error of a request. Later commands have waited for it.
     const isRequest = pending.sequence === null && (plan.kind === "ask" || plan.kind === "read-many");
-    if (isRequest && target.errors > errors) this.order.fail(target.lastError);
+    if (isRequest && target.errors > errors) this.order.onError(target.lastError);
     if (pending.isSilent) target.discard();
     if (command !== null && target.errors > errors) command.failed++;
     if (plan.kind === "wait" || (plan.kind === "program" && plan.timeoutMs !== null)) return;

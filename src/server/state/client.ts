@@ -77,7 +77,8 @@ export interface ClientFacts {
 export interface Client extends ClientFacts, Subscriber {
   resp3: boolean;
   replyMode: ReplyMode;
-  order: CommandOrderName;
+  /** By CLIENT ORDER. It counts before the order of the user. */
+  chosenOrder: CommandOrderName | null;
   name: string;
   libName: string;
   libVersion: string;

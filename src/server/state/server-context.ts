@@ -8,6 +8,7 @@ import { Admission } from "../../services/common/admission.js";
 import { realPlatform } from "../../services/common/platform.js";
 import { Vitals } from "../../services/monitoring/vitals.js";
 import type { Services } from "../../services/services.js";
+import { DEFAULT_ROUNDS } from "./round-tuning.js";
 import { zeroCounters } from "./server-counters.js";
 import { ChangeFeed } from "../../services/notifications/change-feed.js";
 import type { Client } from "./client.js";
@@ -45,6 +46,7 @@ export class ServerContext {
   limits: ServerLimits;
   readonly commands: CommandTable;
   readonly counters = zeroCounters();
+  rounds = DEFAULT_ROUNDS;
   readonly clock: Clock;
   readonly vitals: Vitals;
   readonly settings: Settings;

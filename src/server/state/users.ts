@@ -34,7 +34,13 @@ const selectorShape = z.object({
   databases: z.int(),
 });
 const passwords = z.array(z.string().length(64)).nullable();
-const rulesShape = z.object({ isOn: z.boolean(), passwords, root: selectorShape, selectors: z.array(selectorShape) });
+const rulesShape = z.object({
+  isOn: z.boolean(),
+  passwords,
+  root: selectorShape,
+  selectors: z.array(selectorShape),
+  order: z.enum(["connection", "key"]).optional(),
+});
 const storedShape = z.array(z.tuple([z.string(), rulesShape]));
 type Stored = z.infer<typeof storedShape>;
 

@@ -8,6 +8,8 @@ import type { ClusterMap, MapNode } from "../../map/index.js";
 
 /** What the next start of this node reads. */
 export interface ConfigSource {
+  /** The thread for scripts starts with the server, and not with the first script. */
+  readonly startsScripts?: boolean;
   /** The name of the file, for messages to operators. */
   readonly file: string;
   /** Throws a ConfigError. */

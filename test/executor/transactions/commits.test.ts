@@ -85,7 +85,7 @@ describe("a transaction", () => {
       const states = outcome.status === "ok" ? outcome.states : expect.fail(outcome.status);
       branches = branches.map((branch, at) => ({ ...branch, base: states[at] ?? branch.base }));
     }
-    expect(writes).toEqual(["place ua", "follow ub", "commit ua"]);
+    expect(writes).toEqual(["place ua", "chain ub", "commit ua"]);
     scene.untilFinished();
   });
 

@@ -17,8 +17,10 @@ export function text(value: string, expiryMs = 0): Content {
 export class Scene {
   readonly cluster: NodesScene;
 
+  /** Unless the options say otherwise, transactions are not staged. */
   constructor(options: Partial<NodesOptions> = {}) {
-    this.cluster = new NodesScene(3, options);
+    const commits = { stagedBytes: 0, ...options.tuning?.commits };
+    this.cluster = new NodesScene(3, { ...options, tuning: { ...options.tuning, commits } });
     onTestFinished(() => this.cluster.end());
   }
 

@@ -6,30 +6,28 @@ import { startTestServer } from "../harness.js";
 import { bulk, error, errorLike, OK } from "../sessions.js";
 
 const notExecuted = (code: string) => errorLike(new RegExp(`^${code} not executed`));
+const NO_MAJORITY = { status: "not-applied", code: "NOQUORUM", message: "no majority" } as const;
 const multi = (...commands: string[][]) => [["MULTI"], ...commands, ["EXEC"]];
 
 describe("a failure", () => {
-  it("lets earlier commands commit, refuses later writes, and spares reads on a full disk", async () => {
+  it("lets earlier commands commit, and refuses all later ones", async () => {
+    const { client, service } = await startTestServer();
+    await client.ask("SET", "lock", "held");
+    client.send(["SET", "a", "1"]);
+    await client.receive();
+    service.forceWrite = (key) => (key === "udocument" ? NO_MAJORITY : undefined);
+    client.send(["SET", "document", "new"], ["DEL", "lock"], ["MGET", "a", "lock"], ["PUBLISH", "news", "x"]);
+    expect(await client.receiveMany(4)).toEqual(Array(4).fill(errorLike(/^NOQUORUM /)));
+    expect(await client.ask("DEL", "lock")).toBe(1);
+  });
+
+  it("is not a full disk, which concerns only its write", async () => {
     const { client, service } = await startTestServer();
     await client.ask("SET", "lock", "held");
     service.forceWrite = (key) =>
       key === "udocument" ? { status: "not-applied", code: "DISKFULL", message: "full" } : undefined;
-    client.send(
-      ["SET", "a", "1"],
-      ["SET", "document", "new"],
-      ["DEL", "lock"],
-      ["MGET", "a", "lock"],
-      ["PUBLISH", "news", "x"],
-    );
-    const refused = notExecuted("DISKFULL");
-    expect(await client.receiveMany(5)).toEqual([
-      OK,
-      error("DISKFULL full"),
-      refused,
-      [bulk("1"), bulk("held")],
-      refused,
-    ]);
-    expect(await client.ask("DEL", "lock")).toBe(1);
+    client.send(["SET", "a", "1"], ["SET", "document", "new"], ["DEL", "lock"], ["MGET", "a", "lock"]);
+    expect(await client.receiveMany(4)).toEqual([OK, error("DISKFULL full"), 1, [bulk("1"), null]]);
   });
 
   it.each(["connection", "key"])("refuses a read behind a write of unknown outcome (order: %s)", async (order) => {
@@ -49,17 +47,24 @@ describe("a failure", () => {
   });
 
   it("refuses all of a pipeline that is longer than the buffers", async () => {
-    const { client, service } = await startTestServer({}, { maxKeyBytes: 8 });
+    const { client, service } = await startTestServer();
+    service.clockRefusal = "the time is unknown";
     const sets = Array.from({ length: 3000 }, (_, at) => ["SET", `k${at}`, "x".repeat(500)]);
-    client.send(["SET", "a-long-key", "1"], ...sets);
-    expect((await client.receiveMany(3001)).at(-1)).toEqual(notExecuted("BUSY"));
+    client.send(["SET", "a", "1", "EX", "60"], ...sets);
+    expect((await client.receiveMany(3001)).at(-1)).toEqual(notExecuted("NOQUORUM"));
     expect(service.writes).toBe(0);
   });
 
-  it("includes a command of Redis that is missing", async () => {
-    const { client } = await startTestServer();
-    client.send(["SWAPDB", "0", "1"], ["DEL", "old"]);
-    expect(await client.receiveMany(2)).toEqual([errorLike(/unknown command/), notExecuted("BUSY")]);
+  it.each([
+    [["SWAPDB", "0", "1"]],
+    [["GET", "a-long-key"]],
+    [["ZADD", "z", "1", "x".repeat(70_000)]],
+    [["SETRANGE", "a", String(2 ** 29), "x"]],
+    [["SCAN", "no cursor"]],
+  ])("is no limit, missing command or wrong argument: %#", async (words) => {
+    const { client } = await startTestServer({}, { maxKeyBytes: 8 });
+    client.send(["SET", "b", "1"], words, ["INCR", "b"], ["GET", "b"]);
+    expect(await client.receiveMany(4)).toEqual([OK, errorLike(/^ERR /), 2, bulk("2")]);
   });
 
   it("is not an error that Redis has too", async () => {
@@ -73,12 +78,13 @@ describe("a failure", () => {
     [[["WATCH", "a-long-key"]]],
     [
       [
-        ["SET", "a-long-key", "1"],
+        ["SET", "b", "1", "EX", "60"],
         ["WATCH", "a"],
       ],
     ],
   ])("of WATCH fails its EXEC: %j", async (commands) => {
-    const { client } = await startTestServer({}, { maxKeyBytes: 8 });
+    const { client, service } = await startTestServer({}, { maxKeyBytes: 8 });
+    service.clockRefusal = "the time is unknown";
     client.send(...commands);
     await client.receiveMany(commands.length);
     client.send(...multi(["SET", "a", "1"]));
@@ -104,6 +110,27 @@ describe("a failure", () => {
       ).toHaveProperty("error");
       expect([words, await client.ask("GET", "n")]).toEqual([words, null]);
     }
+  });
+});
+
+describe("a message in a pipeline", () => {
+  it("splits no round, and leaves after the commit", async () => {
+    const { client, connect, service } = await startTestServer({ timeouts: { requestMs: 600_000 } });
+    const subscriber = connect();
+    await subscriber.ask("SUBSCRIBE", "news");
+    service.held = true;
+    client.send(
+      ...["a", "b", "c"].flatMap((key) => [
+        ["SET", key, "1"],
+        ["PUBLISH", "news", key],
+      ]),
+    );
+    await until("the round has begun", () => service.pending > 0);
+    expect(await subscriber.ask("PING")).toEqual([bulk("pong"), bulk("")]);
+    service.release();
+    expect(await client.receiveMany(6)).toEqual([OK, 1, OK, 1, OK, 1]);
+    expect(await subscriber.receiveMany(3)).toEqual(["a", "b", "c"].map((key) => ["message", "news", key].map(bulk)));
+    expect(service.commits.figures.committed).toBe(1);
   });
 });
 
@@ -139,7 +166,8 @@ describe("a duration", () => {
       skipHour();
       return undefined;
     };
-    client.send(...multi(["SET", "a", "1", "EX", "60"], ["SET", "b", "1", "EX", "60"]));
+    // So large a value is not staged.
+    client.send(...multi(["SET", "a", "1".repeat(70_000), "EX", "60"], ["SET", "b", "1", "EX", "60"]));
     await client.receiveMany(4);
     expect(await client.ask("PTTL", "a")).toBe(60_000);
   });

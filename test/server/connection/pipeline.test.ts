@@ -85,6 +85,18 @@ describe("a pipeline", () => {
     expect([service.reads, service.writes]).toEqual([0, 100]);
   });
 
+  it("runs commands on different keys concurrently for a user with the rule order=key", async () => {
+    const users = [{ ...(await userEntry("web", "write", "secret")), rules: "order=key" }];
+    const { client, service } = await startTestServer({ users });
+    const writes = Array.from({ length: 100 }, (_, index) => ["SET", `k${index}`, "v"]);
+    expect(await client.ask("AUTH", "web", "secret")).toEqual(OK);
+    service.held = true;
+    client.send(...writes);
+    await expect.poll(() => service.pending).toBe(100);
+    service.release();
+    expect(await client.receiveMany(100)).toEqual(writes.map(() => OK));
+  });
+
   it("uses one read for the reads of a key that arrive together", async () => {
     const { client, service } = await startTestServer();
     client.send(["SET", "a", "1"], ["PING"]);

@@ -25,6 +25,8 @@ export interface Profile {
 export type Change = "grow" | "replace" | "shrink" | "three-copies" | "separate";
 
 export interface NodesPlan {
+  /** Nothing disturbs the run. Then no outcome may be unknown. */
+  readonly isHealthy?: boolean;
   /** Nodes at the start: 1, 3 or 5 in one group, or 6 in eight groups. */
   readonly nodes: number;
   /** See NodesOptions. */
@@ -101,3 +103,5 @@ export interface NodesMutant {
   /** Breaks the rule, usually by `replaced`. Returns the function that restores it. */
   readonly apply: () => () => void;
 }
+
+export const HEALTHY = { isHealthy: true, changes: [], faults: [], faultyMs: 600 } as const;

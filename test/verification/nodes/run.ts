@@ -124,6 +124,8 @@ class Run implements World {
 
   readonly count = (name: string, times = 1): void => {
     this.#counts[name] = (this.#counts[name] ?? 0) + times;
+    if (this.plan.isHealthy === true && name.toLowerCase() === "unknown" && times > 0)
+      this.report("doubt", "a healthy cluster has answered that an outcome is unknown");
   };
 
   readonly report = (checker: string, text: string): void => {

@@ -1,5 +1,5 @@
 /*
- * One call that travels from its origin to a host (H1 to H6 in docs/internals/hosts.md). The host makes up to ATTEMPTS
+ * One call that travels from its origin to a host (H1 to H5 in docs/internals/hosts.md). The host makes up to ATTEMPTS
  * attempts, each with a primary key of its own. A message is a flag, which its receiver may see late, in any order, or
  * never. A process that stops is a dead node. The origin may give the host up at any moment.
  */

@@ -35,6 +35,13 @@ export function judgePipelines(
   const history = pipelines.flatMap((pipeline) =>
     partsOf(pipeline).flatMap((part) => callsOf(part, pipeline.startUs, deliveries, world)),
   );
+  for (const { answers, startUs, order } of pipelines) {
+    const failed = answers
+      .map(({ reply }) => reply)
+      .filter((reply) => isFailure(reply) || (isError(reply) && reply.prefix === "UNKNOWN"));
+    if (order === "connection" && isError(failed[0]) && failed[0].message.includes("an earlier command"))
+      world.report("reply", `the pipeline from ${startUs} has a command that is refused behind no failure`);
+  }
   const judgement = judgeSerializability(history);
   if (judgement.verdict !== "ok") world.report(judgement.verdict === "wrong" ? "order" : UNDECIDED, judgement.text);
 }
@@ -69,7 +76,7 @@ function callsOf(
       world.report("reply", `${JSON.stringify(request.commands).slice(0, 200)} from ${start}: ${fault}`);
     if (!hasSucceeded && (!isUnknown || request.mustFail === true || failure === "refused")) {
       if (deliveredUs < Infinity) world.report("reply", `the refused message ${request.message} was delivered`);
-      if (failure === "none") failure = "refused";
+      if (failure === "none" && isFailure(reply)) failure = "refused";
       continue;
     }
     if (isError(reply)) failure = "unknown";
@@ -86,10 +93,16 @@ function callsOf(
   return calls;
 }
 
+/** Other errors concern only their command (C29), and so does a read that has lost its place between writes (T25). */
+function isFailure(reply: RespValue | undefined): boolean {
+  return (
+    isError(reply) && ["BUSY", "NOQUORUM", "LOADING"].includes(reply.prefix) && !reply.message.includes("its place")
+  );
+}
+
 function faultOf(request: Request, reply: readonly RespValue[] | null, failure: string): string | null {
   if (reply === null) return null;
   if (request.mustFail === true || reply.some(isError)) return "it was not refused as a whole";
-  const onlyReads = request.reads.length > 0 && Object.keys(request.writes).length === 0;
-  if (failure === "unknown" || (failure === "refused" && !onlyReads)) return "it has succeeded behind a failure";
+  if (failure !== "none") return "it has succeeded behind a failure";
   return request.objection?.(reply) ?? null;
 }

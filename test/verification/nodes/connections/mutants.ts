@@ -1,6 +1,6 @@
 /** Each mutant breaks one rule for connections of docs/internals/executor.md in the real code. */
 import { ReceiverCounts } from "../../../../src/base/receiver-counts.js";
-import { Attempt } from "../../../../src/executor/attempt.js";
+import { AttemptCommit } from "../../../../src/executor/attempt-commit.js";
 import { Deadlines } from "../../../../src/executor/deadlines.js";
 import { Workspace } from "../../../../src/executor/workspace.js";
 import { CommandRunner } from "../../../../src/redis/calls/command-runner.js";
@@ -14,8 +14,7 @@ import type { NodesMutant } from "../profile.js";
 import { Pipeline } from "../../../../src/server/connection/pipeline.js";
 import { Coordinator } from "../../../../src/executor/transactions/coordinator.js";
 import { IntentReads } from "../../../../src/executor/transactions/reads.js";
-import { JointReads } from "../../../../src/server/connection/joint-reads.js";
-import { ClientTable } from "../../../../src/replica/loop/client-table.js";
+import { Transactions } from "../../../../src/executor/transactions/transactions.js";
 
 const CALM = { nodes: 3, changes: [], faults: [], thinkMs: 5, faultyMs: 400, patienceMs: 1500 } as const;
 const BUSY = { ...CALM, thinkMs: 15, faultyMs: 1000, faults: ["slow-disk", "clog"], faultEveryMs: 100 } as const;
@@ -35,7 +34,7 @@ export const CONNECTION_MUTANTS: readonly NodesMutant[] = [
     rule: "C5",
     plan: CALM,
     apply: around(Dispatcher, "plan", (plan, all) => {
-      all[0].order = "key";
+      all[0].chosenOrder = "key";
       return plan(...all);
     }),
   },
@@ -43,7 +42,9 @@ export const CONNECTION_MUTANTS: readonly NodesMutant[] = [
     name: "publish-overtakes",
     rule: "C5",
     plan: CALM,
-    apply: around(CommandOrder, "mayBegin", (mayBegin, all) => all[0].kind === "ask" || mayBegin(...all)),
+    apply: around(CommandOrder, "addRequest", (add, [pending, plan]) =>
+      add(pending, plan.kind === "ask" ? { ...plan, overlaps: false } : plan),
+    ),
   },
   {
     name: "failure-spares-waiting",
@@ -95,7 +96,7 @@ export const CONNECTION_MUTANTS: readonly NodesMutant[] = [
     name: "overdue-call-commits",
     rule: "C31",
     plan: OUTAGES,
-    apply: around(Attempt, "mayDecide", () => true),
+    apply: around(AttemptCommit, "mayDecide", () => true),
   },
   {
     name: "close-drops-commands",
@@ -114,17 +115,18 @@ export const CONNECTION_MUTANTS: readonly NodesMutant[] = [
   },
   { name: "scripts-count-no-receivers", rule: "C33", plan: CALM, apply: around(ReceiverCounts, "of", () => 0) },
   {
-    name: "joint-reads-need-no-turn",
+    name: "any-load-is-joint",
     rule: "T12",
     plan: BUSY,
-    apply: around(JointReads, "onRead", (onRead, [at, outcome]) => onRead(at, outcome, 0)),
+    apply: around(Transactions, "load", (load, [keys, how, done]) =>
+      load(keys, how, (all) => done(all, how !== "past")),
+    ),
   },
-  { name: "later-entry-has-the-turn", rule: "T12", plan: BUSY, apply: around(ClientTable, "turnOf", () => 0) },
   {
     name: "look-is-not-checked",
     rule: "T17",
     plan: BUSY,
-    apply: around(Coordinator, "check", (_check, [, , done]) => done()),
+    apply: around(Coordinator, "checkMany", (_check, [, , done]) => done()),
   },
   {
     name: "read-passes-holding-intent",

@@ -1,6 +1,6 @@
 /** The profile "connections" of `npm run sim`: pipelines pass through the parser, the dispatcher and Lua. */
 import { oneOf } from "../../draw.js";
-import type { Profile } from "../profile.js";
+import { HEALTHY, type Profile } from "../profile.js";
 import { drawCommits } from "../transactions/tuning.js";
 import { CONNECTION_MUTANTS } from "./mutants.js";
 import { ConnectionWorkload } from "./workload.js";
@@ -9,12 +9,13 @@ export const CONNECTIONS: Profile = {
   name: "connections",
   plan: (random) => ({
     // The workload checks the time limit, which does not hold behind a large attempt (T21).
-    tuning: { directCalls: random.chance(0.5), commits: { ...drawCommits(random).commits, largeKeys: 1000 } },
+    tuning: { commits: { ...drawCommits(random).commits, largeKeys: 1000 } },
     ...(random.chance(0.6)
       ? { nodes: 3, changes: [], thinkMs: 25, faultyMs: 700, faultEveryMs: 150 }
       : oneOf(random, [
           { nodes: 3, changes: [], thinkMs: 80, faultyMs: 3500, faultEveryMs: 200 },
           { nodes: 3, changes: [], thinkMs: 60, capacityBytes: 6 << 20, faults: ["kill", "pause", "partition"] },
+          { nodes: oneOf(random, [3, 6]), thinkMs: 5, ...HEALTHY },
           { nodes: 6, changes: [], thinkMs: 30, faultyMs: 800 },
           { nodes: 3, changes: ["grow"], thinkMs: 150, faultyMs: 500 },
         ] as const)),

@@ -40,8 +40,9 @@ export class Requests {
     this.#random = random;
   }
 
+  /** Some are too long for an entry's list of requests (P14). */
   value(): string {
-    return `v${++this.#values}`;
+    return `v${++this.#values}`.padEnd(this.#values % 3 === 0 ? 40 : 0, ".");
   }
 
   set(key: string, value = this.value()): Request {

@@ -62,6 +62,11 @@ export class SimulatedServer {
       null,
       simulatedPlatform(process.clock, random),
     );
+    if (random.chance(0.3)) {
+      const few = (): number => 2 + random.below(3);
+      context.rounds = { ...context.rounds, pendingReplies: 2 * few(), commands: few(), keys: few(), manyReads: few() };
+    }
+    context.rounds = { ...context.rounds, lingerShare: oneOf(random, [context.rounds.lingerShare, 2]) };
     context.scripts.newWorker = (settings) => this.#newWorker(settings);
     this.#world = world;
     this.#process = process;

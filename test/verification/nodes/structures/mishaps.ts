@@ -55,7 +55,7 @@ export class Mishaps {
         );
       });
     };
-    commits.load = (keys, how, done) => load(keys, how, (all) => maybeLater(0.05, () => done(all)));
+    commits.load = (keys, how, done) => load(keys, how, (...all) => maybeLater(0.05, () => done(...all)));
     node.write = (key, operation, sink, tag) => {
       if (operation.kind === "resolve") maybeLater(0.2, () => write(key, operation, sink, tag));
       else if (!isPageKey(key) || !happens(0.02)) write(key, operation, sink, tag);

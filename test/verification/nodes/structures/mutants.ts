@@ -101,7 +101,11 @@ function withStamps(stampOf: (state: KeyState) => number): Undo {
   const shown = (one: Loaded): Loaded => (one.status === "ok" ? { ...one, stamp: stampOf(one) } : one);
   return atEachNode((node) => {
     commitIf(node, (now, base) => stampOf(now) === base.stamp);
-    wrap(node.commits, "load", (load) => (keys, how, done) => load(keys, how, (all) => done(all.map(shown))));
+    wrap(
+      node.commits,
+      "load",
+      (load) => (keys, how, done) => load(keys, how, (all, areJoint) => done(all.map(shown), areJoint)),
+    );
   });
 }
 
@@ -109,12 +113,12 @@ function withStamps(stampOf: (state: KeyState) => number): Undo {
 function believeOwnStore(applies: (how: "past" | "strong") => boolean): Undo {
   return atEachNode((node) =>
     wrap(node.commits, "load", (load) => (keys, how, done) => {
-      const lacking = new Set(applies(how) ? keys.filter(isUserKey) : []);
+      const lacking = new Set(applies(how === "past" ? how : "strong") ? keys.filter(isUserKey) : []);
       if (lacking.size > 0)
         for (const key of node.groupStats().flatMap(({ group }) => storedKeys(node, group))) lacking.delete(key);
       const believed = (one: Loaded, at: number): Loaded =>
         one.status === "ok" && lacking.has(keys[at] as Key) ? { ...one, content: null } : one;
-      load(keys, lacking.size > 0 ? "strong" : how, (all) => done(all.map(believed)));
+      load(keys, lacking.size > 0 ? "strong" : how, (all, areJoint) => done(all.map(believed), areJoint));
     }),
   );
 }
@@ -215,9 +219,12 @@ const PAGES = [
       );
       wrap(commits, "load", (load) => (keys, how, done) => {
         const old = hasMissed ? keys.map((key) => known.get(key)) : [];
-        load(keys, how, (all) => {
+        load(keys, how, (all, areJoint) => {
           for (const [at, one] of all.entries()) known.set(keys[at], one);
-          done(all.map((one, at) => old[at] ?? one));
+          done(
+            all.map((one, at) => old[at] ?? one),
+            areJoint,
+          );
         });
       });
     }),

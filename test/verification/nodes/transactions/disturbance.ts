@@ -4,10 +4,10 @@
  */
 import type { Key } from "../../../../src/base/key.js";
 import { isList } from "../../../../src/executor/transactions/hidden-keys.js";
-import { HOLDING } from "../../../../src/executor/transactions/reads.js";
 import type { Node } from "../../../../src/node/node.js";
 import { IGNORE_REPLIES, type ReplySink } from "../../../../src/values/keys.js";
 import { type AnyOperation, isTransactional } from "../../../../src/values/operation.js";
+import { HOLDING } from "../../../../src/values/transaction-fields.js";
 import { oneOf } from "../../draw.js";
 import type { Client, World } from "../profile.js";
 
@@ -25,7 +25,7 @@ export class Disturbance {
 
   constructor(world: World) {
     this.#world = world;
-    this.chance = oneOf(world.random, [0.002, 0.02, 0.05]);
+    this.chance = world.plan.isHealthy === true ? 0 : oneOf(world.random, [0.002, 0.02, 0.05]);
   }
 
   attach({ node, nodeId }: Client): void {
@@ -54,13 +54,13 @@ export class Disturbance {
     };
     node.write = (key, operation, sink, tag) => {
       if (!isTransactional(operation)) return write(key, operation, sink, tag);
-      const chance = this.chance * (operation.kind === "commit" || operation.kind === "abort" ? 4 : 1);
+      const chance = this.chance * (["commit", "abort", "revoke"].includes(operation.kind) ? 4 : 1);
       const isLost = random.chance(chance / 2);
       const onWrite: ReplySink["onWrite"] = (_tag, outcome) => {
         world.log(`${nodeId}: ${operation.kind} ${key} ${idOf(operation)} -> ${JSON.stringify(outcome)}`);
         if (outcome.status === "ok") this.#count(key, operation);
         if (outcome.status === "ok" && random.chance(this.chance)) this.#replay(key, operation);
-        if (random.chance(CRASH_CHANCE)) world.crash(nodeId);
+        if (this.chance > 0 && random.chance(CRASH_CHANCE)) world.crash(nodeId);
         if (!isLost) sink.onWrite(tag, outcome);
       };
       if (isLost) perhapsLater(1, () => sink.onWrite(tag, { status: "unknown", message: "the answer was lost" }));
@@ -69,7 +69,11 @@ export class Disturbance {
   }
 
   #count(key: Key, operation: AnyOperation): void {
-    if (operation.kind === "follow") this.#world.count("folded resolutions");
+    if (operation.kind === "chain" && operation.id !== "") this.#world.count("folded resolutions");
+    if (operation.kind === "chain" && operation.isEarly) this.#world.count("early resolutions");
+    if (operation.kind === "chain") this.#count(key, operation.change);
+    if (operation.kind === "stage" && operation.roster !== null) this.#world.count("staged commits");
+    if (operation.kind === "revoke") this.#world.count("revoked commits");
     if (operation.kind === "commit" && operation.transaction.id.endsWith(HOLDING)) this.#world.count("checked commits");
     if (operation.kind === "place" && isList(key)) this.#world.count("lists of keys");
   }
@@ -87,5 +91,6 @@ export class Disturbance {
 }
 
 function idOf(operation: AnyOperation): string {
+  if (operation.kind === "chain") return `${operation.id} then ${operation.change.kind} ${idOf(operation.change)}`;
   return "transaction" in operation ? operation.transaction.id : "id" in operation ? operation.id : "";
 }

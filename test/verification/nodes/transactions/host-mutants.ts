@@ -1,5 +1,5 @@
 /** Each mutant breaks one rule of docs/internals/hosts.md. Its scenario lets one increment of n2 run at n1. */
-import { Attempt } from "../../../../src/executor/attempt.js";
+import { AttemptCommit } from "../../../../src/executor/attempt-commit.js";
 import { Guest, Offers } from "../../../../src/executor/hosts/guest.js";
 import { Trip, Trips } from "../../../../src/executor/hosts/trips.js";
 import { Coordinator } from "../../../../src/executor/transactions/coordinator.js";
@@ -79,7 +79,7 @@ const offerDuringInquiry = scenario("11, 11", (scene) => {
 });
 
 const BY_NAME: Record<string, readonly [rule: string, apply: NodesMutant["apply"], scenario: () => string | null]> = {
-  "host-makes-no-offer": ["H3", around(Attempt, "offersOf", () => undefined), doneIsLost],
+  "host-makes-no-offer": ["H3", around(AttemptCommit, "offersOf", () => undefined), doneIsLost],
   "host-decides-unconfirmed": ["H3", around(Offers, "whenAnswered", (_when, [then]) => then()), offerIsLost],
   "host-keeps-no-record-for-one-key": [
     "H3",

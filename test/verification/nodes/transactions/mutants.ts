@@ -17,16 +17,19 @@ import { createdAndDeleted, deathWithLists, failedFollow, neverAbsentTogether, s
 type Apply = NodesMutant["apply"];
 
 /** Changes an operation of this kind, or the key, just before the evaluation. */
-function before<Kind extends AnyOperation["kind"]>(
+export function before<Kind extends AnyOperation["kind"]>(
   kind: Kind,
   change: (operation: Extract<AnyOperation, { kind: Kind }>, draft: Draft) => AnyOperation,
 ): Apply {
-  return around(Draft, "apply", (apply, [operation], draft) =>
-    apply(operation.kind === kind ? change(operation as Extract<AnyOperation, { kind: Kind }>, draft) : operation),
-  );
+  return around(Draft, "apply", (apply, [operation], draft) => {
+    const changed = <Some extends AnyOperation>(one: Some): Some =>
+      (one.kind === kind ? change(one as AnyOperation as Extract<AnyOperation, { kind: Kind }>, draft) : one) as Some;
+    const isPlain = operation.kind !== "chain" || operation.id !== "";
+    return apply(isPlain ? changed(operation) : { ...operation, change: changed(operation.change) });
+  });
 }
 
-function without(fields: Partial<Draft["fields"]>): (operation: AnyOperation, draft: Draft) => AnyOperation {
+export function without(fields: Partial<Draft["fields"]>): (operation: AnyOperation, draft: Draft) => AnyOperation {
   return (operation, draft) => {
     draft.fields = { ...draft.fields, ...fields };
     return operation;
@@ -76,7 +79,7 @@ const BY_NAME: Record<string, readonly [rule: string, apply: Apply, scenario?: (
   "secondary-keys-first": [
     "T5",
     around(Coordinator, "decide", (decide, [attempt], coordinator) =>
-      coordinator.finish({ ...attempt, done: () => decide(attempt) }, 0),
+      coordinator.finish({ ...attempt, done: () => decide(attempt) }, "decided"),
     ),
   ],
   "record-dropped-early": [
@@ -120,15 +123,15 @@ const BY_NAME: Record<string, readonly [rule: string, apply: Apply, scenario?: (
     "T12",
     around(Transactions, "load", (load, [keys, how, done], self) => {
       const last = lastLoaded.get(self) ?? new Map<Key, Loaded | undefined>();
-      load(keys, "strong", (all) => {
-        lastLoaded.set(self, new Map(how === "past" ? keys.map((key, at) => [key, all[at]]) : []));
+      load(keys, "strong", (all, areJoint) => {
+        lastLoaded.set(self, new Map(how !== "strong" ? keys.map((key, at) => [key, all[at]]) : []));
         const isSecond = how === "strong" && keys.length > 1 && keys.every((key) => last.has(key));
-        done(isSecond ? keys.flatMap((key) => last.get(key) ?? []) : all);
+        done(isSecond ? keys.flatMap((key) => last.get(key) ?? []) : all, areJoint);
       });
     }),
   ],
   "no-sweep": ["T15", around(Sweep, "visit", (_visit, [, done]) => done(0))],
-  "checked-keys-not-read": ["T18", around(Coordinator, "check", (_check, [, , done]) => done())],
+  "checked-keys-not-read": ["T18", around(Coordinator, "checkMany", (_check, [, , done]) => done())],
   "checked-primary-without-intent": [
     "T18",
     around(Coordinator, "place", (place, [attempt, branch, done]) =>
@@ -165,7 +168,7 @@ export const TRANSACTION_MUTANTS: readonly NodesMutant[] = Object.entries(BY_NAM
       faults: [],
       thinkMs: 5,
       clients: 6,
-      ...(rule === "T18" ? { tuning: { commits: { checkedKeys: 1 } } } : {}),
+      tuning: { commits: { stagedBytes: 0, ...(rule === "T18" && { checkedKeys: 1 }) } },
     },
   }),
 );

@@ -1,8 +1,10 @@
 /** The profile "transactions" of `npm run sim`. Seeds without a change of the cluster are short, and have busier clients. */
 import { oneOf } from "../../draw.js";
-import type { Profile } from "../profile.js";
+import { HEALTHY, type Profile } from "../profile.js";
 import { HOST_MUTANTS } from "./host-mutants.js";
 import { TRANSACTION_MUTANTS } from "./mutants.js";
+import { MANY_KEYS_MUTANTS } from "./many-keys-mutants.js";
+import { STAGING_MUTANTS } from "./staging-mutants.js";
 import { drawCommits } from "./tuning.js";
 import { TransactionWorkload } from "./workload.js";
 
@@ -14,6 +16,7 @@ export const TRANSACTIONS: Profile = {
       { nodes: 3, changes: [], thinkMs: 5 },
       { nodes: 3, changes: [], thinkMs: 60, faultyMs: 6000 },
       { nodes: 3, changes: [], thinkMs: 1, faultyMs: 800 },
+      { nodes: oneOf(random, [3, 6]), thinkMs: oneOf(random, [1, 5]), ...HEALTHY },
       { nodes: 5, changes: [], thinkMs: 10 },
       { nodes: 6, changes: [], thinkMs: 10 },
       { nodes: 3, changes: ["grow"], thinkMs: 80 },
@@ -37,10 +40,12 @@ export const TRANSACTIONS: Profile = {
     "large calls",
     "hot calls",
     "foreign calls",
-    "direct calls",
+    "staged commits",
+    "early resolutions",
+    "revoked commits",
     "callsRecalled",
     "forgotten keys read",
     "grow",
   ],
-  mutants: [...TRANSACTION_MUTANTS, ...HOST_MUTANTS],
+  mutants: [...TRANSACTION_MUTANTS, ...STAGING_MUTANTS, ...MANY_KEYS_MUTANTS, ...HOST_MUTANTS],
 };

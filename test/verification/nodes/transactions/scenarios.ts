@@ -8,7 +8,7 @@ import { pinnedKeys } from "./workload.js";
 
 const [A, B] = [userKey("a"), userKey("b")];
 
-function call(scene: NodesScene, id: string, run: (keyspace: Keyspace) => unknown): unknown {
+export function call(scene: NodesScene, id: string, run: (keyspace: Keyspace) => unknown): unknown {
   const results: unknown[] = [];
   scene
     .node(id)
@@ -21,7 +21,7 @@ function call(scene: NodesScene, id: string, run: (keyspace: Keyspace) => unknow
 
 /** A read finds a committed intent. The transaction is finished before the read gets to the primary key (T9). */
 export function slowRead(): string | null {
-  const scene = new NodesScene(3);
+  const scene = new NodesScene(3, { tuning: { commits: { stagedBytes: 0 } } });
   const [coordinator, { reads }] = [scene.node("n1"), scene.node("n2").commits];
   const [write, complete] = [coordinator.write.bind(coordinator), reads.complete.bind(reads)];
   coordinator.write = (...all) => void scene.time.after(all[1].kind === "resolve" ? 10_000 : 1, () => write(...all));
@@ -45,7 +45,7 @@ export function createdAndDeleted(): string | null {
 
 /** One of two keys always exists. A transaction finds each of them absent, at its load and again at its check (T18). */
 export function neverAbsentTogether(): string | null {
-  const scene = new NodesScene(3, { tuning: { commits: { checkedKeys: 1 } } });
+  const scene = new NodesScene(3, { tuning: { commits: { checkedKeys: 1, stagedBytes: 0 } } });
   const { commits } = scene.node("n1");
   const leaveOnly = (key: typeof A): void => {
     scene.set("n2", key, "here");
@@ -61,7 +61,10 @@ export function neverAbsentTogether(): string | null {
   });
   const held: (() => void)[] = [];
   const outcomes: string[] = [];
-  const restore = around(Coordinator, "check", (check, all) => void held.push(() => check(...all)))();
+  const restore = around(Coordinator, "checkMany", (checkMany, [attempt, some, then]) => {
+    let left = some.length;
+    for (const branch of some) held.push(() => checkMany(attempt, [branch], () => --left === 0 && then()));
+  })();
   commits.commit([{ ...absent(userKey("c")), next: null }, ...branches], 0, Infinity, ({ status }) =>
     outcomes.push(status),
   );
@@ -105,7 +108,7 @@ export function deathWithLists(): string | null {
 
 /** A resolution leaves together with an intent that fails (T19). */
 export function failedFollow(): string | null {
-  const scene = new NodesScene(3);
+  const scene = new NodesScene(3, { tuning: { commits: { stagedBytes: 0 } } });
   for (const value of ["first", "second"])
     call(scene, "n1", (keyspace) => [A, B].map((key) => keyspace.setString(key, Buffer.from(value))));
   const outdated = [A, B].map((key) => ({ key, base: { content: null, stamp: 0, position: 0 }, next: null }));

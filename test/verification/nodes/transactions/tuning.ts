@@ -5,10 +5,13 @@ import { oneOf } from "../../draw.js";
 
 export function drawCommits(random: Random): NodeTuning {
   return {
-    directCalls: random.chance(0.5),
     commits: {
       checkedKeys: oneOf(random, [1, 1, 2, 1000]),
       recordBytes: oneOf(random, [12, 1000, 1000]),
+      stagedBytes: oneOf(random, [0, 1000, 1000, 1000]),
+      batchCalls: oneOf(random, [2, 256, 256]),
+      batchKeys: oneOf(random, [3, 1024, 1024]),
+      jointKeys: oneOf(random, [2, 4096, 4096]),
       largeKeys: oneOf(random, [4, 1000]),
     },
   };

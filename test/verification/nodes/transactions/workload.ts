@@ -154,7 +154,7 @@ export class TransactionWorkload implements Workload {
 
   /** A plain write or deletion that returns the old value. */
   #swap(client: Client, name: string): void {
-    const value = this.#world.random.chance(0.25) ? null : `v${++this.#values}`;
+    const value = this.#world.random.chance(0.25) ? null : `v${++this.#values}`.padEnd((this.#values % 2) * 40, ".");
     const common = { condition: { kind: "none" }, returnOld: true } as const;
     const operation: Operation =
       value === null

@@ -1,4 +1,4 @@
-// Goal: pipelines of plain reads take one read for each key, and keep the rules that calls keep. Method: three real
+// Goal: pipelines of plain reads take one exchange with a peer, and keep the rules that calls keep. Method: three real
 // servers. The simulator's profile "connections" checks their order beside writers and faults.
 import { expect, it, vi } from "vitest";
 import { until } from "../../support/processes.mjs";
@@ -13,14 +13,17 @@ async function readAll(cluster: TestCluster): Promise<void> {
   expect(await client.receiveMany(PAIRS.length)).toEqual(PAIRS.map(([, value]) => bulk(value)));
 }
 
-it("needs no call of the executor (T12)", async () => {
+it("needs no message about a single key (P39)", async () => {
   const cluster = await TestCluster.start(3);
   await cluster.fill(0, PAIRS);
-  const submit = vi.spyOn(cluster.node(0).service.executor, "submit");
+  const { service } = cluster.node(0);
+  const load = vi.spyOn(service.commits, "load");
+  const steps = (): number => service.stats().fastSteps + service.stats().generalSteps;
   await until("the keys are at rest", async () => {
-    submit.mockClear();
+    const before = steps();
+    load.mockClear();
     await readAll(cluster);
-    return submit.mock.calls.length === 0;
+    return steps() - before < PAIRS.length / 10 && load.mock.calls.every(([, how]) => how === "joint");
   });
 });
 

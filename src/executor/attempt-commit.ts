@@ -1,0 +1,182 @@
+/** Commits the last run of an attempt: its pages, and then its keys on condition of their stamps (C9, C16). */
+import { assert } from "../base/assert.js";
+import type { Clock } from "../base/clock.js";
+import type { Key } from "../base/key.js";
+import type { KeyState } from "../values/content.js";
+import { ageOf } from "./attempt-claims.js";
+import { STALLED, UNDECIDED } from "./call.js";
+import type { Steps } from "./deadlines.js";
+import { hasPages } from "./guesses.js";
+import { Offers } from "./hosts/guest.js";
+import type { Job } from "./job.js";
+import { Latch } from "./latch.js";
+import type { Loads, PageStore, Refusal } from "./loads.js";
+import { changesOf, type RunResult } from "./run.js";
+import type { Branch, CommitOutcome, Commits, Terms } from "./transactions/commits.js";
+import { intentBytesOf, sumOf } from "./transactions/limits.js";
+import { FRESH_MS, PAGE_BYTES_BESIDE } from "./tuning.js";
+
+export interface CommitParts {
+  readonly commits: Commits;
+  readonly pages: PageStore;
+  readonly clock: Clock;
+  readonly requestTicks: number;
+  readonly wallMs: () => number;
+}
+
+export interface FinalRun {
+  readonly run: RunResult;
+  /** The time that it has seen. */
+  readonly nowMs: number;
+  readonly jobs: readonly Job[];
+  readonly claimed: readonly Key[];
+  /** After a commit, it has the new states. */
+  readonly loads: Loads;
+  readonly steps: Steps;
+  /** Called just before the keys are committed. */
+  readonly onBegin: () => void;
+  readonly done: (outcome: CommitOutcome) => void;
+}
+
+export class AttemptCommit {
+  readonly #parts: CommitParts;
+  readonly #final: FinalRun;
+
+  constructor(parts: CommitParts, final: FinalRun) {
+    assert(final.run.spoilers.length === 0, "no call of a committed run has failed after a change (C6)");
+    this.#parts = parts;
+    this.#final = final;
+  }
+
+  begin(): void {
+    const { run, steps } = this.#final;
+    if (run.pages.length === 0 || (run.usedKeys.length > 1 && bytesOfPages(run) <= PAGE_BYTES_BESIDE)) {
+      this.#commit(run.pages);
+      return;
+    }
+    steps.begin(STALLED, run.pages.length, bytesOfPages(run));
+    this.#parts.pages.write(run.pages, (refusal) => {
+      if (refusal !== null) this.#end([], { status: "not-applied", code: refusal.code, message: refusal.message });
+      else {
+        steps.onAnswer("majority");
+        this.#commit([]);
+      }
+    });
+  }
+
+  /** `unwritten`: the pages that are written beside the intents. The decision waits for them (C16). */
+  #commit(unwritten: RunResult["pages"]): void {
+    const { commits, pages, clock, requestTicks } = this.#parts;
+    const { run, jobs, steps, onBegin } = this.#final;
+    const branches = branchesOf(this.#final);
+    const meter = jobs[0]?.call.meter;
+    const bytes = sumOf(branches, intentBytesOf) + (unwritten.length > 0 ? bytesOfPages(run) : 0);
+    const written = new Latch();
+    let refusal: Refusal | null = null;
+    const onOutcome = (outcome: CommitOutcome): void => {
+      meter?.end();
+      // Pages that are still on their way cannot be discarded.
+      written.whenOpen(() => this.#end(branches, refusal ?? outcome));
+    };
+    const offers = this.offersOf(run);
+    const terms: Terms = {
+      receipt: offers,
+      awaitsWrites: unwritten.length > 0,
+      onAnswer: () => steps.onAnswer("majority"),
+      whenReady: (then) => written.whenOpen(offers === undefined ? then : () => offers.whenAnswered(then)),
+      mayDecide: () => {
+        if (refusal !== null || !this.mayDecide(run)) return false;
+        steps.begin(UNDECIDED, branches.length, bytes);
+        return true;
+      },
+    };
+    onBegin();
+    meter?.begin();
+    if (unwritten.length === 0) written.open();
+    steps.begin(STALLED, branches.length, bytes);
+    const tick = clock.tick();
+    commits.commit(branches, ageOf(jobs, tick), Math.max(tick, steps.expectedEndTick) + requestTicks, onOutcome, terms);
+    if (unwritten.length === 0) return;
+    pages.write(unwritten, (problem) => {
+      refusal = problem && { status: "not-applied", code: problem.code, message: problem.message };
+      written.open();
+    });
+  }
+
+  /** The calls of other nodes that change something need a confirmation (H3). One that has ended prevents the decision. */
+  offersOf(run: RunResult): Offers | undefined {
+    const { jobs, loads } = this.#final;
+    let offers: Offers | undefined;
+    for (const [at, { guest, isOver }] of jobs.entries()) {
+      if (guest === null || isOver || run.calls[at]?.isChange !== true) continue;
+      (offers ??= new Offers()).add(
+        guest,
+        changesOf(run, at, (key) => (loads.states.get(key)?.stamp ?? 0) + 1),
+      );
+    }
+    return offers;
+  }
+
+  /**
+   * A call that was refused at its deadline must not commit (C31). A run whose values have expired meanwhile is repeated
+   * with a new time, but only once: their lives may be shorter than any commit (C30).
+   */
+  mayDecide({ changes }: RunResult): boolean {
+    const { jobs, nowMs: ranMs } = this.#final;
+    if (jobs.some(({ isOver }) => isOver)) return false;
+    const nowMs = this.#parts.wallMs();
+    if (nowMs - ranMs < FRESH_MS || jobs.some(({ wasOutdated }) => wasOutdated)) return true;
+    const isOutdated = [...changes.values()].some(
+      ({ next }) => next !== null && next.expiryMs > ranMs && next.expiryMs <= nowMs,
+    );
+    for (const job of jobs) job.wasOutdated = isOutdated;
+    return !isOutdated;
+  }
+
+  #end(branches: readonly Branch[], outcome: CommitOutcome): void {
+    const { pages } = this.#parts;
+    const { run, loads, done } = this.#final;
+    if (outcome.status === "ok") {
+      assert(outcome.states.length === branches.length, "a commit returns the state of each key");
+      if (run.garbage.length > 0) pages.free(run.garbage);
+      branches.forEach(({ key, base }, at) => {
+        if (outcome.states[at] !== base) loads.put(key, outcome.states[at] ?? base);
+      });
+    }
+    // After an unknown outcome either root may be the current one, so all pages stay (C19).
+    else if (outcome.status !== "unknown" && run.pages.length > 0) pages.discard(run.pages);
+    done(outcome);
+  }
+}
+
+function branchesOf({ run, claimed, loads }: FinalRun): Branch[] {
+  const claims = claimed.length === 0 ? null : new Set(claimed);
+  return run.usedKeys.map((key): Branch => {
+    const base = loads.states.get(key);
+    assert(base !== undefined, "all keys of a run are loaded before its commit");
+    const change = run.changes.get(key);
+    const next = change === undefined ? "unchanged" : change.next;
+    const needsOnlyAbsence =
+      base.content === null && !run.usesStamps && (run.pages.length === 0 || !needsItsStamp(next));
+    const isClaimed = claims?.has(key) === true;
+    // A contended key gets an intent, which also ends its claim.
+    const role = key === run.looks?.primary ? "last" : isClaimed ? undefined : run.looks?.keys.get(key);
+    return { key, base, next, isClaimed, needsOnlyAbsence, role, isBlind: isBlind(run, key, base) };
+  });
+}
+
+function bytesOfPages({ pages }: RunResult): number {
+  return pages.reduce((sum, { bytes }) => sum + bytes.length, 0);
+}
+
+/** Pages name the stamp of their attempt, so their root may be committed only on that stamp (C15). */
+function needsItsStamp(next: Branch["next"]): boolean {
+  return next !== null && next !== "unchanged" && hasPages(next);
+}
+
+/** Only strings qualify, because the pages of a run and its garbage depend on the base. So do its lists of keys. */
+function isBlind({ changes, usesStamps, missedLists }: RunResult, key: Key, { content }: KeyState): boolean {
+  const change = changes.get(key);
+  if (change?.isOverwritten !== true || usesStamps || missedLists !== undefined) return false;
+  return change.next?.kind === "string" && (content === null || content.kind === "string");
+}

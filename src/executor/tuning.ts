@@ -1,0 +1,92 @@
+/**
+ * The tuned values of the executor and its transactions. Each trades one cost for another, and safety depends on none.
+ * limits.ts has the bounds that a program can meet.
+ */
+import { type CallLimits, DEFAULT_CALL_LIMITS } from "./limits.js";
+
+/** The values at which the way of a call changes. Seeds of the simulator draw tiny ones, so that small calls take each way. */
+export interface CommitOptions {
+  readonly limits: CallLimits;
+  /** A batch takes no further call beyond these numbers of calls and of keys (C10). */
+  readonly batchCalls: number;
+  readonly batchKeys: number;
+  /** Most keys that are read as one operation (P39). */
+  readonly jointKeys: number;
+  /** From this number on, the keys that were only read are checked (T18). */
+  readonly checkedKeys: number;
+  /** Names beyond this size go into lists, and not into the record (T20). */
+  readonly recordBytes: number;
+  /** From this number of keys on, an attempt is announced (T21). */
+  readonly largeKeys: number;
+  /** Staging writes the primary key once more. From this size of its intent on, that costs more than a second flush (T23). */
+  readonly stagedBytes: number;
+}
+
+export const DEFAULT_COMMITS: CommitOptions = {
+  limits: DEFAULT_CALL_LIMITS,
+  batchCalls: 256,
+  batchKeys: 1024,
+  jointKeys: 4096,
+  checkedKeys: 3,
+  recordBytes: 16 << 10,
+  largeKeys: 2048,
+  stagedBytes: 64 << 10,
+};
+
+// ---- time (C31), in parts of `timeouts.requestMs`
+
+/** A call begins no further attempt or run at this age. */
+export const MOST_TIMEOUTS = 3;
+/** The same for a call whose runs are too long for the event loop (C43). */
+export const MOST_TIMEOUTS_OF_LONG_RUNS = 40;
+/** Work that takes longer counts as progress, also without an answer of the replicas. */
+export const LONG_WORK_SHARE = 1 / 10;
+/** The expected time of a step. */
+export const STEP_MS_PER_KEY = 1;
+export const STEP_BYTES_PER_MS = 4096;
+/** So many attempts that are large, or have long jobs, do not count towards the age of a call. */
+export const FREE_LONG_ATTEMPTS = 6;
+
+// ---- runs
+
+/** A run on the event loop may compute as long as the reading of this many elements takes (C43). */
+export const MAX_WORK = 2 ** 16;
+/** From this run on, missed pages are loaded with their neighbours. Earlier runs descend the tree. */
+export const READ_AHEAD_RUN = 8;
+/** Keys or pages that are loaded one by one at a time. Nobody knows their sizes before. */
+export const LOAD_PORTION = 128;
+/** A run that is younger than this is not repeated for the sake of its expiry times (C30). */
+export const FRESH_MS = 50;
+
+// ---- conflicts (C11)
+
+/** A call claims all its keys after it has lost, or has failed to confirm its reads, this often. */
+export const MAX_LOSSES = 3;
+/** A batch of this many calls that has lost its only key leaves it to the winner for this time. */
+export const MIN_SLICE_CALLS = 4;
+export const SLICE_MS = 24;
+/** A large attempt claims at most this many keys, because it has to renew each claim (T21). */
+export const MAX_LARGE_CLAIMS = 256;
+/** An attempt waits for at most one in so many of its keys. With more conflicts, attempts probably wait for each other (T22). */
+export const KEYS_PER_WAIT = 4;
+
+// ---- commits
+
+/** Other nodes leave a transaction alone for so many retry timeouts, plus the time that its size needs at this pace (T6). */
+export const GRACE = { retryTimeouts: 4, keysPerMs: 4, bytesPerMs: 16 << 10 } as const;
+/** Pages up to this size are written beside the intents. More would keep other writers waiting (C16). */
+export const PAGE_BYTES_BESIDE = 1 << 20;
+/** A read intent writes the value again. This much of it costs about as much as a further key. */
+export const BYTES_PER_KEY = 8192;
+/** A slow round trip or flush costs more time than this many times as many read intents (T18, T23). */
+export const SLOW_FACTOR = 10;
+/** Then the checked keys get read intents, which no collection disturbs. */
+export const MAX_CHECK_ROUNDS = 4;
+/** The shorter a round of checks, the fewer collections fall into it. */
+export const CHECKED_AT_ONCE = 1024;
+/** The intents of a usual batch all end at once. Otherwise the next batch of its node would overtake some, and lose (T14). */
+export const RESOLVED_AT_ONCE = 1536;
+/** Resolutions wait for a third of the time of a commit, within these bounds (T19). */
+export const RESOLUTION_WAIT_TICKS = { least: 4, most: 30 } as const;
+/** A finished record waits for one or two times two retry timeouts, within these bounds (T5). */
+export const RECORD_WAIT_TICKS = { least: 20, most: 400 } as const;

@@ -1,0 +1,104 @@
+/**
+ * Chooses the route of a connection's next commands. ARCHITECTURE.md has the table. The functions change nothing, and each
+ * route keeps the order, so the choice is a matter of cost unless a comment says otherwise.
+ */
+import type { Key } from "../../base/key.js";
+import type { StepPlan, WritePlan } from "../../redis/plans/data-plan.js";
+import { isKeyPlan, isStepPlan, type PendingPlan, type ProgramPlan } from "../calls/plan.js";
+import { lacksScript } from "../calls/program-plan.js";
+import type { RoundTuning } from "../state/round-tuning.js";
+import type { PendingReply } from "./pending-reply.js";
+
+export type Route =
+  /** A service of the node answers. */
+  | { readonly kind: "request" }
+  /** One read or write of one key, which its replicas evaluate. */
+  | { readonly kind: "operation" }
+  /** The same for a whole MULTI. */
+  | { readonly kind: "steps"; readonly plan: WritePlan }
+  /** An operation for each key. They are not atomic together. */
+  | { readonly kind: "key-by-key" }
+  /** The executor runs these commands as one call. */
+  | { readonly kind: "call"; readonly round: readonly PendingReply[] }
+  /** A script or function is not known yet. The route is chosen again when it is. */
+  | { readonly kind: "lookup" };
+
+export interface RouteFacts {
+  readonly rounds: RoundTuning;
+  readonly requestMs: number;
+  /** False during an upgrade. Then a call has one key. */
+  readonly hasTransactions: boolean;
+  /** A change of the key has woken blocked clients that have not run yet. */
+  hasWoken(key: Key): boolean;
+  /** This node has a replica of the key. */
+  holds(key: Key): boolean;
+}
+
+const [REQUEST, OPERATION, KEY_BY_KEY, LOOKUP] = [
+  { kind: "request" },
+  { kind: "operation" },
+  { kind: "key-by-key" },
+  { kind: "lookup" },
+] as const;
+
+/** The route of `first`, and of the commands behind it that join it. */
+export function routeOf(first: PendingReply, plan: PendingPlan, facts: RouteFacts): Route {
+  const { program } = first;
+  if (program === null) {
+    if (plan.kind === "read" || plan.kind === "write") return OPERATION;
+    return plan.kind === "read-many" || plan.kind === "write-many" ? KEY_BY_KEY : REQUEST;
+  }
+  if (lacksScript(program)) return LOOKUP;
+  if (program.series !== null && program.keys.length > facts.rounds.callKeys) return KEY_BY_KEY;
+  const round = first.successor !== null && facts.hasTransactions ? roundOf(first, facts.rounds) : [first];
+  if (round.length > 1) return { kind: "call", round };
+  if (isKeyPlan(plan) && isStepPlan(plan) && !needsCall(plan, facts)) return "key" in plan ? OPERATION : KEY_BY_KEY;
+  const steps = plan.kind === "program" && !plan.keys.some((key) => facts.hasWoken(key)) ? plan.asSteps?.() : null;
+  return steps ? { kind: "steps", plan: steps } : { kind: "call", round };
+}
+
+/**
+ * A command on several keys is atomic only as a call. One on a single key must not overtake the clients that it has woken.
+ * A short life must not pass while its operation waits at another node, which gets only the absolute time (C30).
+ */
+export function needsCall(plan: StepPlan, facts: RouteFacts): boolean {
+  const key = "key" in plan ? plan.key : plan.keys.length === 1 ? plan.keys[0] : undefined;
+  if (key === undefined) return facts.hasTransactions;
+  const ttlMs = plan.kind === "write" && "ttlMs" in plan.operation ? plan.operation.ttlMs : undefined;
+  return (ttlMs !== undefined && ttlMs <= facts.requestMs && !facts.holds(key)) || facts.hasWoken(key);
+}
+
+/** `first` and the commands that join it. Messages between them leave when the round has committed (C5). */
+function roundOf(first: PendingReply, tuning: RoundTuning): PendingReply[] {
+  const round: PendingReply[] = [];
+  const most = Math.min(first.maxRound, tuning.commands);
+  let versioned: Set<Key> | null = null;
+  let [bytes, keys, writers, firstWriter] = [0, 0, 0, 0];
+  for (let next: PendingReply | null = first; next !== null && round.length < most; next = next.successor) {
+    const { program } = next;
+    if (next.isMessage) continue;
+    if (program === null || !mayShare(program, tuning)) break;
+    const isWriter = program.access === "write";
+    if (isWriter && writers === 0 && keys >= tuning.manyReads) break;
+    // A round raises a version by one, however often it changes the key (C10).
+    if (isWriter && versioned !== null && mayUse(program, versioned)) break;
+    bytes += program.bytes;
+    keys += program.keys.length;
+    if (bytes > tuning.bytes || keys > tuning.keys) break;
+    for (const key of program.versioned) (versioned ??= new Set()).add(key);
+    if (isWriter && writers++ === 0) firstWriter = round.length;
+    round.push(next);
+  }
+  // A single write needs no transaction, and the reads before it need not wait for its flush.
+  if (writers === 1 && round.some(({ program }) => program?.keys[0] !== first.program?.keys[0]))
+    round.length = Math.max(1, firstWriter);
+  return round.length === 0 ? [first] : round;
+}
+
+function mayShare(program: ProgramPlan, { largeBytes }: RoundTuning): boolean {
+  return program.bytes < largeBytes && program.timeoutMs === null && !lacksScript(program);
+}
+
+function mayUse({ usesAnyKey, keys }: ProgramPlan, some: ReadonlySet<Key>): boolean {
+  return usesAnyKey || keys.some((key) => some.has(key));
+}

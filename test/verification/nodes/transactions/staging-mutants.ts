@@ -1,0 +1,236 @@
+/** Each mutant breaks one rule of staged transactions (T23 to T25). In its scenario, n1 changes the keys a and b. */
+import { type Key, userKey } from "../../../../src/base/key.js";
+import type { Branch, CommitOutcome } from "../../../../src/executor/transactions/commits.js";
+import { Coordinator } from "../../../../src/executor/transactions/coordinator.js";
+import { IntentReads } from "../../../../src/executor/transactions/reads.js";
+import { Recovery } from "../../../../src/executor/transactions/recovery.js";
+import { Resolutions } from "../../../../src/executor/transactions/resolutions.js";
+import { Resolver } from "../../../../src/executor/transactions/resolver.js";
+import { Draft } from "../../../../src/values/draft.js";
+import { IGNORE_REPLIES } from "../../../../src/values/keys.js";
+import type { AnyOperation } from "../../../../src/values/operation.js";
+import { hasStagedIntent, STAGED } from "../../../../src/values/transaction-fields.js";
+import { around } from "../../swarm/mutants/replaced.js";
+import type { NodesMutant } from "../profile.js";
+import { NodesScene } from "../scene.js";
+import { before, without } from "./mutants.js";
+
+const [A, B, C] = [userKey("a"), userKey("b"), userKey("c")];
+const UNWRITTEN = { content: null, stamp: 0, position: 0 };
+
+class StagingScene extends NodesScene {
+  readonly outcomes: CommitOutcome[] = [];
+  /** The writes of n1 that `isHeld` has stopped. */
+  readonly held: (() => void)[] = [];
+  isHeld: (key: Key, operation: AnyOperation) => boolean = () => false;
+
+  constructor() {
+    super(3);
+    const node = this.node("n1");
+    const write = node.write.bind(node);
+    node.write = (...all) => (this.isHeld(all[0], all[1]) ? void this.held.push(() => write(...all)) : write(...all));
+  }
+
+  /** The first of the keys is the primary key. */
+  begin(keys: readonly Key[], more: readonly Branch[] = []): void {
+    const next = { kind: "string", value: Buffer.from("new"), expiryMs: 0 } as const;
+    const branches = keys.map((key): Branch => ({ key, base: UNWRITTEN, next }));
+    this.node("n1").commits.commit([...branches, ...more], 0, Infinity, (outcome) => this.outcomes.push(outcome));
+  }
+
+  /** The client has its reply, and the primary key has no decision. */
+  commitUndecided(more: readonly Branch[] = []): void {
+    this.isHeld = (key, { kind }) => key === A && kind === "resolve";
+    this.begin([A, B], more);
+    this.until("the decision is held", () => this.held.length > 0);
+  }
+
+  release(): void {
+    this.isHeld = () => false;
+    for (const write of this.held.splice(0)) write();
+    this.run(50);
+  }
+
+  valuesAt(id: string): string {
+    return [B, A].map((key) => this.get(id, key)).join();
+  }
+}
+
+function scenario(expected: string, play: (scene: StagingScene) => string): () => string | null {
+  return () => {
+    const scene = new StagingScene();
+    const found = play(scene);
+    scene.end();
+    return found === expected ? null : `the scene has ended with ${found}, not with ${expected}`;
+  };
+}
+
+const readBeforeDecision = scenario("new,new", (scene) => {
+  scene.commitUndecided();
+  return scene.valuesAt("n2");
+});
+
+const writtenAgain = scenario("again,new", (scene) => {
+  scene.commitUndecided();
+  scene.set("n1", B, "again");
+  return [A, B]
+    .map((key) => scene.get("n2", key))
+    .toReversed()
+    .join();
+});
+
+/** The sweep of n1 meets the intent at b. Only n1 knows of the commit. */
+const sweptByCoordinator = scenario("new,new", (scene) => {
+  scene.commitUndecided();
+  scene.isHeld = () => false;
+  const { commits } = scene.node("n1");
+  const { release } = commits.resolutions;
+  commits.resolutions.release = () => undefined;
+  commits.unblock(B);
+  commits.resolutions.release = release;
+  scene.run(10);
+  return scene.valuesAt("n2");
+});
+
+const lateIntent = scenario("lost absent,absent", (scene) => {
+  scene.isHeld = (key) => key === B;
+  scene.begin([A, B]);
+  scene.run(20);
+  scene.get("n2", A);
+  scene.release();
+  return `${scene.outcomes[0]?.status} ${scene.valuesAt("n2")}`;
+});
+
+/** An earlier attempt with the same primary key and base is aborted after the commit. */
+const foreignBarrier = scenario("new,new", (scene) => {
+  scene.commitUndecided();
+  const transaction = { id: "earlier", primary: A, stamp: 0, position: 0, graceMs: 1 };
+  scene.node("n2").write(A, { kind: "abort", transaction }, IGNORE_REPLIES, 0);
+  scene.run(10);
+  return scene.valuesAt("n2");
+});
+
+/** The key that was only looked at has changed. The intent at b is resolved last. */
+const failedCheck = scenario("lost absent,absent", (scene) => {
+  scene.set("n2", C, "changed");
+  scene.isHeld = (_key, { kind }) => kind === "resolve";
+  scene.begin([A, B], [{ key: C, base: UNWRITTEN, next: "unchanged", role: "late-look" }]);
+  scene.until("the commit ends", () => scene.outcomes.length > 0);
+  return `${scene.outcomes[0]?.status} ${scene.valuesAt("n2")}`;
+});
+
+/** The changes depend on c, which has changed. The coordinator falls silent before it can give up. */
+const changedCondition = scenario("absent,absent", (scene) => {
+  scene.set("n2", C, "changed");
+  scene.isHeld = (_key, { kind }) => kind === "resolve" || kind === "revoke";
+  scene.begin([A, B], [{ key: C, base: UNWRITTEN, next: "unchanged" }]);
+  scene.run(20);
+  return scene.valuesAt("n2");
+});
+
+/** The intent at b is placed on a newer stamp than the roster names. */
+const rebased = scenario("no reply", (scene) => {
+  scene.set("n2", B, "old");
+  scene.isHeld = (key, { kind }) => key === A && kind !== "stage";
+  const next = { kind: "string", value: Buffer.from("new"), expiryMs: 0 } as const;
+  scene.begin([A, C, userKey("d")], [{ key: B, base: UNWRITTEN, next, isBlind: true }]);
+  scene.until("the decision is held", () => scene.held.length > 0);
+  const values = scene.valuesAt("n2");
+  return scene.outcomes.length === 0 || values === "new,new" ? "no reply" : `a reply and ${values}`;
+});
+
+const fullStore = scenario("absent,absent", (scene) => {
+  scene.isHeld = (key) => key === B;
+  scene.begin([A, B]);
+  scene.run(20);
+  for (const id of ["n1", "n2", "n3"]) {
+    const store = scene.host(id).process?.opened?.store;
+    if (store !== undefined) store.isOutOfSpace = () => true;
+  }
+  scene.kill(scene.host("n1"));
+  return scene.valuesAt("n2");
+});
+
+const unconfirmedGuest = scenario("absent,absent", (scene) => {
+  const branches = [A, B].map(
+    (key): Branch => ({ key, base: UNWRITTEN, next: { kind: "string", value: Buffer.from("new"), expiryMs: 0 } }),
+  );
+  const terms = { whenReady: () => undefined, mayDecide: () => true };
+  scene.node("n1").commits.commit(branches, 0, Infinity, () => undefined, terms);
+  scene.run(20);
+  return scene.valuesAt("n2");
+});
+
+const BY_NAME: Record<string, readonly [rule: string, apply: NodesMutant["apply"], scenario: () => string | null]> = {
+  "staged-intent-passed-by-read": [
+    "T23",
+    around(IntentReads, "complete", (complete, [key, found, done]) => complete(key, found, done, "pass")),
+    readBeforeDecision,
+  ],
+  "staged-condition-without-intent": [
+    "T23",
+    around(Coordinator, "begin", (begin, [request]) => {
+      const branches = request.branches.map((one) =>
+        one.next === "unchanged" ? { ...one, role: "late-look" as const } : one,
+      );
+      begin({ ...request, branches });
+    }),
+    changedCondition,
+  ],
+  "staged-before-confirmation": [
+    "T23",
+    around(Coordinator, "begin", (begin, [request]) =>
+      begin({ ...request, terms: { ...request.terms, whenReady: (then) => then() } }),
+    ),
+    unconfirmedGuest,
+  ],
+  "staged-reply-after-rebase": [
+    "T23",
+    around(Coordinator, "conclude", (_conclude, [attempt], self) => self.finish(attempt, "staged")),
+    rebased,
+  ],
+  "staged-intent-falls-to-barrier": [
+    "T23",
+    around(Draft, "apply", (apply, [operation], draft) => {
+      const [intent] = draft.fields.intents;
+      const falls =
+        operation.kind === "abort" && intent !== undefined && !hasStagedIntent(operation.transaction, draft.fields);
+      return apply(
+        falls && intent.transaction.id.endsWith(STAGED)
+          ? { kind: "revoke", transaction: intent.transaction }
+          : operation,
+      );
+    }),
+    foreignBarrier,
+  ],
+  "early-resolution-without-record": ["T24", around(Resolutions, "noteEarly", () => false), writtenAgain],
+  "coordinator-resolves-undecided": ["T24", around(Resolver, "mayLackDecision", () => false), sweptByCoordinator],
+  "recovery-aborts-complete": [
+    "T25",
+    around(Recovery, "prevent", (_prevent, [, done]) => done("prevented")),
+    readBeforeDecision,
+  ],
+  "recovery-commits-incomplete": [
+    "T25",
+    around(Recovery, "prevent", (_prevent, [, done]) => done("present")),
+    lateIntent,
+  ],
+  "staged-intent-passes-barrier": ["T25", before("stage", without({ barrier: null })), lateIntent],
+  "failed-check-not-revoked": [
+    "T25",
+    around(Coordinator, "revoke", (_revoke, [attempt, outcome], self) => self.rollBack(attempt, outcome)),
+    failedCheck,
+  ],
+  "full-store-prevents-nothing": [
+    "T25",
+    around(Recovery, "prevent", (_prevent, [, done]) => done("unknown")),
+    fullStore,
+  ],
+};
+
+export const STAGING_MUTANTS: readonly NodesMutant[] = Object.entries(BY_NAME).map(([name, [rule, apply, play]]) => ({
+  name,
+  rule,
+  apply,
+  scenario: play,
+}));
