@@ -10,6 +10,7 @@ import { printTable, root } from "./steps.mjs";
 const PROGRAMS = {
   disk: ["dist/cli/main.js", "bench", "disk"],
   fio: ["bench/fio-agreement.mjs"],
+  applications: ["bench/calls/applications.mjs"],
   drain: ["bench/calls/drain.mjs"],
   sequence: ["bench/calls/sequence.mjs"],
 };

@@ -28,9 +28,10 @@ export class RedisServer {
    * @param {string} dir
    * @param {readonly string[]} words
    */
-  static async start(port, dir, words = [], program = "redis-server") {
+  static async start(port, dir, words = [], program = "redis-server", enter = /** @type {string[]} */ ([])) {
     const options = ["--port", String(port), "--save", "", "--dir", dir, "--repl-diskless-sync-delay", "0", ...words];
-    const process = new ServerProcess(program, options, dir);
+    const [command = program, ...all] = [...enter, program, ...options];
+    const process = new ServerProcess(command, all, dir);
     /** @type {RespClient | null} */
     let client = null;
     await until("redis-server serves", async () => {

@@ -11,6 +11,7 @@ import { namesFrom } from "../../../scripts/options.mjs";
 import { hasRedis } from "../../../test/support/redis-server.mjs";
 import { RespClient, valueOf } from "../../../test/support/resp-client.mjs";
 import { etcdVersion, startEtcd } from "./etcd-system.mjs";
+import { build } from "../../hdd/build.mjs";
 import { withHome } from "../home.mjs";
 import { measureLoad } from "../load-job.mjs";
 import { startPlogdb } from "./plogdb-system.mjs";
@@ -21,6 +22,8 @@ import { medianRow, printTable } from "../table.mjs";
 export const KEYS = 10_000;
 export const VALUE = "v".repeat(120);
 const PREPARE_MS = 60_000;
+/** With the option `mechanical`, the files of each process lie on this share of its own model of a disk. */
+const DISK_SHARE = "0.05";
 
 /** Further clusters of this build, and of the other one. */
 const SIZES = { one: 1, six: 6, nine: 9, "other-one": 1, "other-six": 6 };
@@ -48,21 +51,24 @@ export function comparisonOptions(points, peers) {
   };
 }
 
-async function startSystems(home, { size, against, peer }) {
+async function startSystems(home, { size, against, peer, mechanical }) {
   const lacks = (name) => new Error(`${name} is not installed (Debian: ${name}-server); --peer can leave it out`);
   if (peer.includes("redis") && !hasRedis) throw lacks("redis");
   if (peer.includes("etcd") && etcdVersion() === null) throw lacks("etcd");
-  const systems = [await startPlogdb(home, { size })];
+  const enter = mechanical ? [build("on-disk"), home, DISK_SHARE] : [];
+  const start = ({ nodes = 3, command }) => {
+    const hosts = mechanical ? new Array(nodes).fill({ address: "127.0.0.1", enter }) : undefined;
+    return startPlogdb(home, { size, nodes, command, hosts });
+  };
+  const systems = [await start({})];
   const other = { command: resolve(against, "dist/cli/main.js") };
-  if (against !== "") systems.push(await startPlogdb(home, { size, ...other }));
+  if (against !== "") systems.push(await start(other));
   for (const name of peer.filter((one) => one in SIZES)) {
     const isOther = name.startsWith("other");
     if (isOther && against === "") continue;
-    systems.push(
-      Object.assign(await startPlogdb(home, { size, nodes: SIZES[name], ...(isOther ? other : {}) }), { name }),
-    );
+    systems.push(Object.assign(await start({ nodes: SIZES[name], ...(isOther ? other : {}) }), { name }));
   }
-  if (peer.includes("redis")) systems.push(await startRedis(home));
+  if (peer.includes("redis")) systems.push(await startRedis(home, enter));
   if (peer.includes("etcd")) systems.push(await startEtcd(home));
   return systems;
 }
@@ -70,7 +76,7 @@ async function startSystems(home, { size, against, peer }) {
 async function prepare(system, point) {
   if (point.prepare === undefined) return;
   const client = new RespClient(system.ports[0]);
-  for (const words of point.prepare()) valueOf(words, await client.call(words, PREPARE_MS));
+  for (const words of point.prepare()) valueOf(words, await client.call(words.map(String), PREPARE_MS));
   client.close();
 }
 
@@ -84,7 +90,7 @@ async function measure(system, point, options) {
     measureMs: seconds * 1000,
   };
   const load = await (point.load?.(system, job, options) ?? measureLoad(system, job));
-  const perRequest = (amount) => Math.round(amount / load.writes);
+  const perRequest = (amount) => Number((amount / load.writes).toFixed(amount < 100 * load.writes ? 1 : 0));
   return {
     point: point.name,
     peer: system.name,

@@ -8,7 +8,8 @@ import { RedisServer } from "../../../test/support/redis-server.mjs";
 
 const NODES = 3;
 
-export async function startRedis(dir) {
+/** `enter`: the words of a program that runs each server. */
+export async function startRedis(dir, enter = []) {
   const ports = await freePorts(NODES);
   const home = join(dir, "redis");
   const start = (port, i) => {
@@ -16,7 +17,7 @@ export async function startRedis(dir) {
     mkdirSync(data, { recursive: true });
     const primary = i === 0 ? [] : ["--replicaof", `127.0.0.1 ${ports[0]}`];
     const log = ["--appendonly", "yes", "--appendfsync", "always"];
-    return RedisServer.start(port, data, ["--bind", "127.0.0.1", ...log, ...primary]);
+    return RedisServer.start(port, data, ["--bind", "127.0.0.1", ...log, ...primary], "redis-server", enter);
   };
   const servers = await Promise.all(ports.map(start));
   await until("redis has two replicas", async () => {

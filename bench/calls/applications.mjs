@@ -1,0 +1,35 @@
+// The shapes of real applications on one shared connection, beside Redis and another build. bench/README.md explains the points.
+import { comparisonOptions, runComparison } from "../lib/clusters/comparison.mjs";
+import { measureLoad } from "../lib/load-job.mjs";
+import { readBenchOptions } from "../lib/options.mjs";
+import { contents } from "./shapes.mjs";
+
+/** `commands`: the figures are those of one of so many commands, and not of the whole request. */
+function point(name, shape, job, commands = 1) {
+  const load = async (system, usual) => {
+    const found = await measureLoad(system, { ...usual, shape, ...job }, "application-load.mjs");
+    return { ...found, writes: found.writes * commands };
+  };
+  return { name, peers: ["other", "redis", "six", "other-six"], warmsUp: true, prepare: contents, load };
+}
+
+const POINTS = [
+  point("web", "web", { clients: 64 }),
+  point("web-paced", "web", { rate: 75 }),
+  point("page", "page", { clients: 10 }),
+  point("reply", "reply", { clients: 10 }),
+  point("burst", "burst", { clients: 10 }, 2000),
+  point("hget", "hget", { clients: 1 }, 200),
+  point("hincrby", "hincrby", { clients: 1 }, 200),
+  point("read-multi", "read-multi", { clients: 1 }, 2000),
+  { ...point("web-by-key", "web", { rate: 75, setUp: [["CLIENT", "ORDER", "KEY"]] }), peers: [] },
+];
+
+const options = readBenchOptions("bench:applications", "Web requests, a forum and bursts on one shared connection.", {
+  ...comparisonOptions(POINTS, ["redis", "six", "other-six"]),
+  peer: comparisonOptions(POINTS, ["redis", "six", "other-six"]).peer.with(0, ["redis"]),
+  mechanical: false,
+  dir: "/dev/shm",
+  size: "512MiB",
+});
+await runComparison("bench:applications", POINTS, options);

@@ -1,0 +1,56 @@
+// Generates the requests of an application on one connection, which all its callers share. With `rate`, requests begin at that
+// rate. Otherwise each of `clients` callers begins the next one when the last has ended.
+import { setTimeout as sleep } from "node:timers/promises";
+import { encodeCommand } from "../../test/support/resp.mjs";
+import { RespSocket } from "../../test/support/resp-client.mjs";
+import { SHAPES } from "../calls/shapes.mjs";
+import { serveJob } from "./load-job.mjs";
+import { quantile } from "./table.mjs";
+
+const MINUS = 0x2d;
+
+serveJob(async ({ ports, shape, clients, rate, setUp = [], warmupMs, measureMs }) => {
+  const waiting = [];
+  const latencies = [];
+  let [phase, errors] = ["warming", 0];
+  const onReply = (bytes, from) => {
+    if (bytes[from] === MINUS && phase !== "warming") errors++;
+    if (--waiting[0].left === 0) waiting.shift().done(bytes[from + 1] === MINUS);
+  };
+  const socket = new RespSocket(ports[0], { onReply, onEnd: () => phase === "over" || process.exit(1) });
+  const send = (commands) =>
+    new Promise((done) => {
+      waiting.push({ left: commands.length, done });
+      socket.write(Buffer.concat(commands.map((words) => encodeCommand(words.map(String)))));
+    });
+  const request = async () => {
+    const [steps, beganMs] = [SHAPES[shape](), performance.now()];
+    for (let step = steps.next(); !step.done; ) step = steps.next(await send(step.value));
+    if (phase !== "warming") latencies.push((performance.now() - beganMs) * 1000);
+  };
+  const inTurn = async () => {
+    while (phase === "warming" || phase === "measuring") await request();
+  };
+  const atRate = async () => {
+    const [open, sinceMs] = [[], performance.now()];
+    for (; phase === "warming" || phase === "measuring"; await sleep(1))
+      while (open.length < ((performance.now() - sinceMs) * rate) / 1000) open.push(request());
+    await Promise.all(open);
+  };
+  if (setUp.length > 0) await send(setUp);
+  const callers = rate === undefined ? Array.from({ length: clients }, inTurn) : [atRate()];
+  await sleep(warmupMs);
+  const startedMs = performance.now();
+  phase = "measuring";
+  process.send({ event: "measuring" });
+  await sleep(measureMs);
+  phase = "ending";
+  await Promise.all(callers);
+  const seconds = (performance.now() - startedMs) / 1000;
+  process.send({ event: "measured" });
+  phase = "over";
+  socket.close();
+  const sorted = Float64Array.from(latencies).sort();
+  const [p50Us, p99Us] = [0.5, 0.99].map((q) => Math.round(quantile(sorted, q)));
+  return { writes: latencies.length, errors, seconds, p50Us, p99Us };
+});
