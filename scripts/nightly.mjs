@@ -51,6 +51,7 @@ const STEPS = [
   ["fuzz, engine", "fuzz", "--seconds", scaled(3600)],
   ["fuzz, bytes", "fuzz:bytes", "--seconds", scaled(720), "--seed", today],
   ["space of structures", "bench:structure-soak", "--seconds", String(Math.max(60, 3600 * scale)), "--kib", "1024"],
+  ["an hour of programs", "bench:endurance", "--seconds", String(Math.max(90, Math.round(3600 * scale)))],
   ["walks", "walks", "--walks", scaled(500_000)],
 ];
 
