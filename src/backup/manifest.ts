@@ -7,13 +7,16 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
 import { BackupError } from "./backup-error.js";
+import { savedUsersShape } from "./saved-users.js";
 
 export const MANIFEST = "manifest.json";
 export const TABLE = "buckets.gz";
 /** Increased with each change that an older release would misread. */
 export const FORMAT = 2;
 /** Only for a backup with libraries, which an older release would leave out in silence, or with strings in pages. */
-const NEWEST_FORMAT = 3;
+const LIBRARIES_FORMAT = 3;
+/** Only for a backup with users, for the same reason. */
+const NEWEST_FORMAT = 4;
 /** The backups of stores have not changed since then. */
 const STORE_FORMAT = 1;
 const MAX_GROUPS = 4096;
@@ -54,6 +57,10 @@ const manifest = z.object({
   hasPagedStrings: z.literal(true).optional(),
   /** The code of each library of functions, with one character per byte. */
   libraries: z.array(z.string()).readonly().optional(),
+  /** Absent: they could not be read, or the release did not save them. */
+  users: savedUsersShape.optional(),
+  /** Clients of the saved cluster had to log in. Absent: unknown. */
+  needsLogin: z.boolean().optional(),
 });
 
 export type BackupFile = z.infer<typeof file>;
@@ -63,12 +70,14 @@ export function sha256Of(bytes: Uint8Array): string {
   return createHash("sha256").update(bytes).digest("hex");
 }
 
+function formatOf({ kind, users = [], libraries, hasPagedStrings }: Omit<Manifest, "format">): number {
+  if (kind === "store") return STORE_FORMAT;
+  if (users.length > 0) return NEWEST_FORMAT;
+  return libraries || hasPagedStrings ? LIBRARIES_FORMAT : FORMAT;
+}
+
 export function encodeManifest(content: Omit<Manifest, "format">): string {
-  const backup: Manifest = {
-    format:
-      content.kind === "store" ? STORE_FORMAT : content.libraries || content.hasPagedStrings ? NEWEST_FORMAT : FORMAT,
-    ...content,
-  };
+  const backup: Manifest = { format: formatOf(content), ...content };
   return `${JSON.stringify({ sha256: sha256Of(Buffer.from(JSON.stringify(backup))), backup }, null, 1)}\n`;
 }
 

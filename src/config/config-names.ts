@@ -53,6 +53,7 @@ export const CONFIG_NAMES: OptionNames<ServerConfig> = {
   parameters: byParameter(() => true as const),
   directCalls: true,
   fastPath: true,
+  awaitRestore: true,
   logLevel: true,
   protectedMode: true,
 };

@@ -258,6 +258,7 @@ function assemble(file: ConfigFile, baseDir: string): ServerConfig {
       ...(file.limits?.scriptMs === undefined ? {} : { scriptMs: file.limits.scriptMs }),
     },
     ...(file.parameters === undefined ? {} : { parameters: parametersOf(file) }),
+    ...(file.awaitRestore === undefined ? {} : { awaitRestore: file.awaitRestore }),
     ...(file.fastPath === undefined ? {} : { fastPath: file.fastPath }),
     logLevel: file.logLevel ?? "info",
     protectedMode: file.protectedMode ?? true,

@@ -252,6 +252,7 @@ const shape = mapOf({
   logLevel: oneOf(["info", "silent", "error", "warn", "debug"]).optional(),
   directCalls: yesOrNo.optional(),
   fastPath: yesOrNo.optional(),
+  awaitRestore: yesOrNo.optional(),
   protectedMode: z.boolean({ error: (issue) => `${show(issue.input)} is neither true nor false` }).optional(),
 });
 

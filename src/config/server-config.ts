@@ -183,6 +183,8 @@ export interface ServerConfig {
   readonly directCalls?: boolean;
   /** False turns off the fast path for uncontended reads and writes. Default: true. */
   readonly fastPath?: boolean;
+  /** True keeps clients out of a new cluster until `plogdb restore` has filled it. Default: false. */
+  readonly awaitRestore?: boolean;
   readonly logLevel: LogLevel;
   /**
    * True: the file was checked for ports that other machines can reach without protection. The server only reports this

@@ -146,17 +146,17 @@ export async function startServer(
 
 /** Ends the recovery once the stored users are known. Returns the function that ends the node's services. */
 async function attachWithSettings(context: ServerContext, replica: OpenNode, log: Logger): Promise<() => void> {
-  const { users, feed, sharedScripts, pause, tracking } = context;
+  const { users, feed, sharedScripts, pause, restoreHold, tracking } = context;
   const services = connectNode(context, replica, log);
   const host = { ...services, service: replica.service, notes: replica.notes };
-  await Promise.all([users.open(host), pause.open(host)]);
+  await Promise.all([users.open(host), pause.open(host), restoreHold.open(host)]);
   context.node = services;
   services.executor.unpack = guestCalls(context);
   context.sentinel.open(services);
   return () => {
     services.executor.unpack = null;
     // Clients that wait for changes would delay the end.
-    for (const part of [context.sentinel, feed, users, pause, tracking, sharedScripts, services]) part.close();
+    for (const part of [context.sentinel, feed, users, pause, restoreHold, tracking, sharedScripts, services]) part.close();
   };
 }
 

@@ -1,4 +1,4 @@
-// `plogdb backup` and `plogdb restore` in this process. Both return their last event.
+// `plogdb backup` and `plogdb restore` in this process. Each returns the event of its name.
 import { expect } from "vitest";
 import { backupCluster } from "../../src/tools/transfer/backup/cluster-backup.js";
 import { restoreCluster, type RestoreOptions } from "../../src/tools/transfer/backup/cluster-restore.js";
@@ -19,5 +19,5 @@ export async function restore(cluster: TestCluster, from: string, options: Parti
   const printed = new Printed();
   const all: RestoreOptions = { config: cluster.config, from, policy: "missing", prefix: "", rate: 0, ...options };
   const code = await restoreCluster(all, printed);
-  return { code, ...printed.events.at(-1) };
+  return { code, ...printed.events.find(({ event }) => event === "restore") };
 }

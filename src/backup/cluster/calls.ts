@@ -6,6 +6,7 @@ import { z } from "zod";
 import { isPageKey, isUserKey, type Key, rawKey } from "../../base/key.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
 import { KINDS } from "../../values/content.js";
+import { savedUsersShape } from "../saved-users.js";
 
 /** Most keys or pages of one request. */
 export const MOST_NAMES = 256;
@@ -43,6 +44,8 @@ const buckets = z
     end: bucket,
     /** Asks for the libraries of functions instead. A release before 0.4.0 ignores it, and has none. */
     withLibraries: z.boolean().optional(),
+    /** With the libraries. A release before 0.5.0 ignores it. */
+    withUsers: z.boolean().optional(),
     /** Null asks for the digests. */
     page: z
       .object({ cursor, isCurrent: z.boolean(), isLarge: z.boolean().optional(), order: order.optional() })
@@ -96,6 +99,8 @@ export const answerShape = z.object({
   damaged: z.int().default(0),
   keys: z.array(keyOf(isUserKey)).default([]),
   libraries: z.array(z.string()).optional(),
+  users: savedUsersShape.optional(),
+  needsLogin: z.boolean().optional(),
   /** lost: the session must begin again. exists: the key has a value, which stays. */
   status: z.enum(["ok", "lost", "exists"]).default("ok"),
 });

@@ -22,7 +22,7 @@ import { Rate } from "./rate.js";
 import { planReading } from "./read-plan.js";
 import { NotServed } from "./retry-limit.js";
 import { shareWork } from "./share-work.js";
-import { librariesOfCluster } from "./libraries.js";
+import { sharedPartsOf } from "./shared-parts.js";
 
 const STEP_BYTES = 8 << 20;
 const RETRY_MS = 500;
@@ -100,9 +100,8 @@ export class ClusterBackup {
     try {
       await this.#nodes.whileSlotsStay(() => read().finally(() => corrections.release()));
       if (corrections.size > 0) await this.#saveCorrections(corrections);
-      const libraries = await librariesOfCluster(this.#nodes);
       return await this.writer.finish({
-        ...(libraries.length > 0 ? { libraries } : {}),
+        ...(await sharedPartsOf(this.#nodes)),
         ...(this.#hasPagedStrings || this.writer.earlier?.manifest.hasPagedStrings ? { hasPagedStrings: true } : {}),
         kind: "cluster",
         id: randomBytes(16).toString("hex"),

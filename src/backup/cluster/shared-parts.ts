@@ -1,13 +1,22 @@
-/** Reads the code of all libraries of functions from a cluster. */
-import { FORMAT } from "../manifest.js";
+/** Reads what a cluster holds beside its keys: the code of all libraries of functions, and the users. */
+import { FORMAT, type Manifest } from "../manifest.js";
 import { askerOf, type MemberGroup, type Members } from "./members.js";
 
+type SharedParts = Pick<Manifest, "libraries" | "users" | "needsLogin">;
+
 /** The question is one for a digest, which every release answers. Throws NotServed. */
-export async function librariesOfCluster(
-  nodes: Members & { readonly groups: readonly MemberGroup[] },
-): Promise<readonly string[]> {
+export async function sharedPartsOf(nodes: Members & { readonly groups: readonly MemberGroup[] }): Promise<SharedParts> {
   const [group] = nodes.groups;
-  if (group === undefined) return [];
+  if (group === undefined) return {};
   const digest = { call: "buckets", format: FORMAT, group: group.number, first: 0, end: 1, page: null } as const;
-  return (await askerOf(nodes, group, "libraries")({ ...digest, withLibraries: true })).libraries ?? [];
+  const ask = (first: number) => askerOf(nodes, group, "libraries", first)({ ...digest, withLibraries: true, withUsers: true });
+  let answer = await ask(0);
+  // During an upgrade, only some members can send the users.
+  for (let first = 1; answer.users === undefined && first < group.members.length; first++) answer = await ask(first);
+  const { libraries = [], users, needsLogin } = answer;
+  return {
+    ...(libraries.length > 0 ? { libraries } : {}),
+    ...(users === undefined ? {} : { users }),
+    ...(needsLogin === undefined ? {} : { needsLogin }),
+  };
 }

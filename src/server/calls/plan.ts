@@ -37,7 +37,7 @@ export interface ServerFacts extends DataFacts {
   /** For commands whose plan depends on the other nodes. */
   readonly cluster: ClusterFacts;
   readonly scripts: { readonly cache: Pick<ScriptCache, "isFull" | "find"> };
-  readonly users: Pick<Users, "areConfigured" | "all" | "find" | "firstRules" | "isStored">;
+  readonly users: Pick<Users, "areConfigured" | "all" | "find" | "firstRules" | "initial" | "isStored" | "mayRun">;
   readonly commands: ServerContext["commands"];
   readonly redisVersion: string;
   /** The index of the keys that this node holds; null during recovery. */

@@ -69,17 +69,20 @@ const exportKeys: Handler = (args, _client, server) => {
 };
 
 /** The request comes in pieces, because it can be longer than an argument. */
-const backup: Handler = (args, { user }) => {
+const backup: Handler = (args, { user }, { users }) => {
   const pieces = Array.from({ length: args.argc - 2 }, (_, at) => args.bytes(at + 2));
   const request = decodeCall(requestShape, Buffer.concat(pieces));
   if (request === null) return SYNTAX_ERROR;
   if (request.call === "write" && user?.rights.mayWriteAll !== true)
     return error("NOPERM No permissions to access a key");
+  const asksForUsers = request.call === "buckets" && request.withUsers === true;
+  if (asksForUsers) request.withUsers = users.mayRun(user, "acl|list"); // they include the hashes of passwords
+  const known = asksForUsers ? { needsLogin: users.initial === null } : {};
   return {
     kind: "ask",
     overlaps: true,
     begin: (answer, { backups }) => {
-      void backups.serve(request, request.bytes).then((bytes) => answer(bytes.toString("latin1")));
+      void backups.serve(request, request.bytes, known).then((bytes) => answer(bytes.toString("latin1")));
     },
     render: (out, answer) => writeData(out, Buffer.from(answer, "latin1")),
   };

@@ -19,10 +19,12 @@ import { failWatch, queue, runsInTransaction, type TransactionOwner } from "./tr
 import { MISSING_COMMANDS } from "../../redis/commands/missing-commands.js";
 import { OF_SENTINEL_PORT } from "./sentinel.js";
 import { isPaused } from "./client-pause.js";
+import { HELD } from "../state/restore-hold.js";
 
 const SHOWN_NAME = 128;
 const SHOWN_ARGUMENTS = 128;
 
+const KEPT_OUT = failure(`LOADING ${HELD}`);
 const NO_AUTH = error("NOAUTH Authentication required.");
 /** Some clients take any answer to CLUSTER NODES as the sign of a cluster. */
 const NO_CLUSTER = error("ERR This instance has cluster support disabled");
@@ -112,6 +114,7 @@ export class Dispatcher {
     if (!command.runsDuringRecovery) {
       if (service === null) return LOADING;
       if (layout.groups.length === 0) return NO_GROUPS;
+      if (this.#context.restoreHold.refuses(command, client.name)) return KEPT_OUT;
     }
     const redirection = this.#routing.refusal(command, args, client);
     if (redirection === null) return refusedKey(args, command, limits.maxKeyBytes);

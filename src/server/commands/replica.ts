@@ -11,6 +11,7 @@ import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import { SYNTAX_ERROR, wordsFrom } from "../../redis/plans/arguments.js";
 import { BACKUP_ENTRIES } from "./backup.js";
+import { RESTORE_ENTRY } from "./restore.js";
 import { ADMIN, ANY_TIME, flags, help, VARYING } from "../../redis/plans/command-entry.js";
 import { type AskPlan, change, type Handler, LOADING, reply, keylessEntries } from "../calls/plan.js";
 
@@ -172,6 +173,7 @@ const REPLICA = [
     ["replica|status", -2, "0.1.0", "Returns the state of this replica or another one, as JSON.", status, VARYING],
     ["replica|verify", 2, "0.1.0", "Compares all data with the other replicas now.", () => verify, VARYING],
     ...BACKUP_ENTRIES,
+    RESTORE_ENTRY,
   ]),
   ...keylessEntries("server", ANY_TIME, [help("replica", "0.1.0")]),
 ];

@@ -10,6 +10,7 @@ import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
 import { assert } from "../../base/assert.js";
 import { TextArguments } from "../../redis/resp/stored-arguments.js";
+import { HELD } from "../state/restore-hold.js";
 import type { ServerContext } from "../state/server-context.js";
 import type { User } from "../state/users.js";
 import { HttpError } from "./http-error.js";
@@ -78,6 +79,7 @@ export async function accessOf(
     const { mode } = context.pause;
     if (denial === null && mode !== null && (command.role === "write" || (command.role === "read" && mode === "all")))
       throw new HttpError(503, "BUSY", "an operator has paused the clients (CLIENT PAUSE); try again later");
+    if (denial === null && context.restoreHold.refuses(command, "")) throw new HttpError(503, "LOADING", HELD);
     if (denial === null) return;
     refusedClients.onDenial(denial, user.name, request.socket.remoteAddress ?? "?", "http");
     throw new HttpError(403, "NOPERM", user.rights.explain(denial, "brief"));

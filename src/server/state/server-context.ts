@@ -29,6 +29,7 @@ import { RefusedClients } from "./refused-clients.js";
 import { portableRule } from "../../redis/plans/command-rule.js";
 import { AccessLog } from "./access-log.js";
 import { ClusterClients } from "./cluster-clients.js";
+import { RestoreHold } from "./restore-hold.js";
 import { ClientPause } from "./client-pause.js";
 import { CommandHold } from "./command-hold.js";
 import { Sentinel } from "./sentinel.js";
@@ -65,6 +66,7 @@ export class ServerContext {
   readonly pause: ClientPause = new ClientPause(this);
   readonly hold: CommandHold = new CommandHold(this);
   readonly sentinel: Sentinel = new Sentinel(this);
+  readonly restoreHold: RestoreHold;
   /** The most memory that was seen in use. */
   peakBytes = 0;
   /** Runs on SHUTDOWN and REPLICA RESTART; the server sets it. */
@@ -110,6 +112,7 @@ export class ServerContext {
     this.commands = commands;
     this.settings = new Settings(limits, config.parameters);
     this.users = new Users(config.users, commands);
+    this.restoreHold = new RestoreHold(config, this.clients);
     this.feed = new ChangeFeed();
     this.feed.enable(this.settings.parameters["notify-keyspace-events"]);
     this.admission = new Admission({

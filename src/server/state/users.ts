@@ -5,7 +5,7 @@
  */
 import { timingSafeEqual } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
-import { z } from "zod";
+import { type SavedUsers, savedUsersShape, USERS_SETTING } from "../../backup/saved-users.js";
 import { assert } from "../../base/assert.js";
 import type { Role, UserEntry } from "../../config/index.js";
 import type { PasswordHash } from "../../config/password.js";
@@ -27,23 +27,6 @@ export interface User {
   readonly entry: UserEntry | null;
 }
 
-const selectorShape = z.object({
-  commands: z.array(z.string()),
-  keys: z.array(z.tuple([z.string(), z.int()])),
-  channels: z.array(z.string()),
-  databases: z.int(),
-});
-const passwords = z.array(z.string().length(64)).nullable();
-const rulesShape = z.object({
-  isOn: z.boolean(),
-  passwords,
-  root: selectorShape,
-  selectors: z.array(selectorShape),
-  order: z.enum(["connection", "key"]).optional(),
-});
-const storedShape = z.array(z.tuple([z.string(), rulesShape]));
-type Stored = z.infer<typeof storedShape>;
-
 export class Users {
   /** Called after users were changed or removed. */
   onChange: () => void = () => undefined;
@@ -51,9 +34,9 @@ export class Users {
   readonly #checks = new PasswordChecks();
   readonly #open: UserRules;
   #configured: readonly (readonly [UserEntry, UserRules])[] = [];
-  #stored: Stored = [];
+  #stored: SavedUsers = [];
   #all = new Map<string, User>();
-  #setting: SharedSetting<Stored> | null = null;
+  #setting: SharedSetting<SavedUsers> | null = null;
 
   /** Throws an OpenError, as does `replace`. */
   constructor(entries: readonly UserEntry[], commands: CommandTable) {
@@ -64,7 +47,7 @@ export class Users {
 
   /** Resolves when the stored users are known. */
   open(host: SettingHost): Promise<void> {
-    this.#setting = new SharedSetting("users", storedShape, host, (stored, isLate) => {
+    this.#setting = new SharedSetting(USERS_SETTING, savedUsersShape, host, (stored, isLate) => {
       const wasOpen = this.initial !== null;
       this.#stored = stored;
       this.#rebuild();

@@ -12,6 +12,7 @@ import {
   type ShortAnswer,
 } from "../../backup/cluster/calls.js";
 import { FORMAT } from "../../backup/manifest.js";
+import { savedUsersShape, USERS_SETTING } from "../../backup/saved-users.js";
 import { ByteWriter } from "../../base/cursor.js";
 import type { Key } from "../../base/key.js";
 import { writeKeyValue } from "../../codec/key-value.js";
@@ -21,6 +22,7 @@ import type { ReadOutcome } from "../../values/operation.js";
 import type { KeysHost } from "../keys/questions.js";
 import { readEach } from "./read-each.js";
 import { encodeMessage } from "../common/node-message.js";
+import { readSetting } from "../common/shared-setting.js";
 import type { DiskPage, GroupKeys, KeyPage } from "../../replica/group-keys.js";
 import { DiskPages } from "./disk-pages.js";
 import { IntentNotes } from "./intent-notes.js";
@@ -61,8 +63,9 @@ export class BackupCalls {
     return answer === undefined ? null : decodeCall(answerShape, answer);
   }
 
-  async serve(request: BackupRequest, given: Uint8Array = new Uint8Array(0)): Promise<Buffer> {
-    const { bytes, ...head } = await this.#answer(request, given);
+  /** `known`: the fields of the answer that only the caller knows. */
+  async serve(request: BackupRequest, given: Uint8Array = new Uint8Array(0), known: ShortAnswer = {}): Promise<Buffer> {
+    const { bytes, ...head } = { ...known, ...(await this.#answer(request, given)) };
     return encodeCall({ ...head, process: this.#process, mapVersion: this.#host.mapVersion(), format: FORMAT }, bytes);
   }
 
@@ -75,7 +78,7 @@ export class BackupCalls {
   #answer(request: BackupRequest, bytes: Uint8Array): ShortAnswer | Promise<ShortAnswer> {
     switch (request.call) {
       case "buckets":
-        return request.withLibraries === true ? this.#libraries(request.group) : this.#buckets(request);
+        return request.withLibraries === true ? this.#sharedParts(request) : this.#buckets(request);
       case "read":
         return this.#read(request.keys);
       case "pages":
@@ -117,6 +120,15 @@ export class BackupCalls {
     return hasStructures && format === 1
       ? { problem: OLDER_BACKUP }
       : { next: String(next), count, damaged, progress, bytes };
+  }
+
+  async #sharedParts({ group, withUsers }: RequestOf<"buckets">): Promise<ShortAnswer> {
+    const libraries = await this.#libraries(group);
+    if (withUsers !== true || libraries.problem !== undefined) return libraries;
+    const { service } = this.#host;
+    if (service.clusterLevel < GROWTH_LEVEL) return { ...libraries, users: [] };
+    const users = await readSetting(service, USERS_SETTING, savedUsersShape);
+    return typeof users === "string" ? { problem: users } : { ...libraries, users: users ?? [] };
   }
 
   async #libraries(group: number): Promise<ShortAnswer> {

@@ -36,6 +36,7 @@ const KINDS = [
   "change-stream",
   "invalidate",
   "availability",
+  "restore",
 ] as const;
 export type CallKind = (typeof KINDS)[number];
 

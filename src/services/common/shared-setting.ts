@@ -43,6 +43,20 @@ interface Copy<Value> {
 /** `isLate`: the node was out of touch, so it may have served with an outdated value. */
 type Listener<Value> = (value: Value, isLate: boolean) => void;
 
+const copyShape = <Value>(shape: z.ZodType<Value>) => z.object({ generation: z.int().min(0), value: shape.optional() });
+
+/** A strong read of a setting. Resolves with undefined if it was never set, or with an error that begins with its code. */
+export async function readSetting<Value extends object>(
+  service: KeyService,
+  name: CallKind,
+  shape: z.ZodType<Value>,
+): Promise<Value | undefined | string> {
+  const read = await readKey(service, settingKey(name));
+  if (read.status !== "ok") return `${read.code} ${read.message}`;
+  if (!read.found) return undefined;
+  return decodeMessage(copyShape(shape), read.value)?.value ?? `ERR the stored ${name} have an unknown form`;
+}
+
 export class SharedSetting<Value extends object> {
   readonly #name: CallKind;
   readonly #shape: z.ZodType<Copy<Value>>;
@@ -62,7 +76,7 @@ export class SharedSetting<Value extends object> {
 
   constructor(name: CallKind, shape: z.ZodType<Value>, host: SettingHost, onChange: Listener<Value>) {
     this.#name = name;
-    this.#shape = z.object({ generation: z.int().min(0), value: shape.optional() });
+    this.#shape = copyShape(shape);
     this.#host = host;
     this.#onChange = onChange;
   }

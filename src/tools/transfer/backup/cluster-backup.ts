@@ -41,12 +41,15 @@ export async function backupCluster(options: BackupOptions, output: Output): Pro
 }
 
 function report(manifest: Manifest, writer: BackupWriter, seconds: number, output: Output): ExitCode {
-  const { keys, startedAt, unreadable } = manifest;
+  const { keys, startedAt, unreadable, users } = manifest;
   const { directory: to, items: keysRead, bytes: bytesRead, earlier } = writer;
-  output.event("backup", { to, keys, keysRead, bytesRead, unreadable, seconds, startedAt });
+  output.event("backup", { to, keys, keysRead, bytesRead, users: users?.length ?? null, unreadable, seconds, startedAt });
   const what = earlier === null ? "" : `, ${keysRead} of them read again`;
   output.line(`${counted(keys, "key")}${what} (${shownBytes(bytesRead)}) in ${seconds} s`);
   output.line(`The backup contains every write that was acknowledged before ${startedAt}.`);
+  if (users === undefined)
+    output.line("It has no users: that needs nodes of plogdb 0.5.0 or later, and a login that may run ACL LIST.");
+  else if (users.length > 0) output.line(`It has ${counted(users.length, "user")} of ACL SETUSER.`);
   if (unreadable === 0) return EXIT.ok;
   output.line(`Missing: ${counted(unreadable, "key")} with records that are damaged at every node`);
   return EXIT.failed;

@@ -19,7 +19,6 @@ import {
   compareKey,
   isExpired,
   type Item,
-  type Policy,
   setCommand,
   type StructureItem,
   writeStructure,
@@ -28,6 +27,8 @@ import { Nodes } from "./nodes.js";
 import { Progress } from "./progress.js";
 import { Rate } from "../../../backup/cluster/rate.js";
 import { shareWork } from "../../../backup/cluster/share-work.js";
+import { RESTORE_CLIENT } from "../../../backup/cluster/restore-calls.js";
+import { type AccessOptions, RestoreAccess } from "./restore-access.js";
 import { SlotSums } from "./slot-sums.js";
 import { copyLibraries, functionCallOf, librariesOf } from "./libraries.js";
 
@@ -39,12 +40,11 @@ const KEYS_AT_ONCE = 1000;
  * backup, verification reads only the keys of the backup.
  */
 const MOST_OTHERS = 4;
+/** So many keys that differ are named. With --json, all are. */
+const MOST_NAMED = 100;
 
-export interface RestoreOptions extends AdminOptions {
+export interface RestoreOptions extends AdminOptions, AccessOptions {
   readonly from: string;
-  readonly policy: Policy;
-  /** Only keys that begin with this text; "" = all. */
-  readonly prefix: string;
   /** Bytes per second, 0 = no limit. */
   readonly rate: number;
 }
@@ -55,6 +55,7 @@ export async function restoreCluster(options: RestoreOptions, output: Output): P
     throw new CommandError(EXIT.usage, `${options.from} is a backup of a store: restore it with store.restore()`);
   }
   const nodes = await Nodes.of(options);
+  nodes.clientName = RESTORE_CLIENT;
   const { largestValue } = backup.manifest;
   if (largestValue > nodes.maxValueBytes) {
     const limit = `storage.maxValue is ${nodes.maxValueBytes} bytes`;
@@ -105,6 +106,7 @@ class ClusterRestore {
   #different = 0;
   /** Those of them that the cluster does not have. */
   #missing = 0;
+  readonly #named: string[] = [];
   readonly #sums = new SlotSums();
 
   constructor(nodes: Nodes, options: RestoreOptions, backup: OpenedBackup, output: Output) {
@@ -133,6 +135,8 @@ class ClusterRestore {
     for await (const saved of corrections === undefined ? [] : savedKeys(this.#options.from, corrections.name)) {
       for (const { database, key } of saved) this.#corrected.add(databaseKey(database, key));
     }
+    const access = new RestoreAccess(this.#nodes, this.#backup.manifest, this.#options, this.#output);
+    await access.begin();
     const before = await this.#nodes.countKeys();
     this.#isEmpty = before.keys === 0 && before.nodes === this.#nodes.entries.length;
     // An empty cluster has no clients yet, for which the verification would have to leave time.
@@ -151,7 +155,7 @@ class ClusterRestore {
       this.#output,
     );
     const code = this.#report(keys, seconds);
-    return hasLibraries ? code : EXIT.failed;
+    return access.finish(hasLibraries ? code : EXIT.failed);
   }
 
   /**
@@ -181,8 +185,13 @@ class ClusterRestore {
       item.kind === "string" && found !== null && this.#sums.isEqual(found, item);
     const compare = async (item: Item): Promise<void> => {
       const comparison = await compareKey(this.#client, item);
-      if (comparison !== "equal") this.#different++;
-      if (comparison === "absent") this.#missing++;
+      if (comparison === "equal") return;
+      const [{ database }, isMissing] = [item, comparison === "absent"];
+      const key = Buffer.from(item.key, "latin1").toString();
+      if (isMissing) this.#missing++;
+      this.#output.event("different", { key, database, isMissing });
+      if (++this.#different > MOST_NAMED) return;
+      this.#named.push(`${isMissing ? "missing" : "different"}: ${JSON.stringify(key)} in database ${database}`);
     };
     await this.#phase("compare", () =>
       this.#each((items) => Promise.all(items.filter((item) => !isEqual(item)).map(compare))),
@@ -208,6 +217,8 @@ class ClusterRestore {
     const code = this.#reportComparison(keys);
     if (missing > 0)
       this.#output.line(`Missing: ${counted(missing, "key")}, deleted during the restore. Run it again.`);
+    for (const line of this.#named.toSorted()) this.#output.line(`  ${line}`);
+    if (different > MOST_NAMED) this.#output.line(`  and ${different - MOST_NAMED} more, which --json names`);
     if (unreadable > 0) this.#output.line(`Missing: ${counted(unreadable, "key")}, damaged when the backup was made.`);
     return missing + unreadable === 0 ? code : EXIT.failed;
   }

@@ -1,11 +1,14 @@
 /** The subcommands `backup` and `restore`, and their options. */
-import { constants, getPriority, setPriority } from "node:os";
+import { availableParallelism, constants, getPriority, loadavg, setPriority } from "node:os";
 import type { Command } from "commander";
 import { parseSize } from "../../../config/index.js";
 import { type ClusterFlags, withClusterOptions } from "../../common/cluster-options.js";
-import { CommandError, EXIT, finish } from "../../common/exit.js";
+import { CommandError, EXIT, type ExitCode, finish } from "../../common/exit.js";
 import { makeOutput } from "../../common/output.js";
 import type { Policy } from "./key-writer.js";
+
+/** Waiting processes for each processor. */
+const OVERLOAD = 2;
 
 interface CommonFlags extends ClusterFlags {
   readonly rate?: string;
@@ -17,7 +20,11 @@ interface BackupFlags extends CommonFlags {
 }
 
 interface RestoreFlags extends CommonFlags {
-  readonly from: string;
+  readonly from?: string;
+  readonly end?: boolean;
+  readonly exclusive?: boolean;
+  readonly users?: boolean;
+  readonly allowOpen?: boolean;
   readonly replace?: boolean;
   readonly keepNewer?: boolean;
   readonly prefix?: string;
@@ -36,20 +43,33 @@ export function addBackup(program: Command): void {
     });
   withCommonOptions(program.command("restore"))
     .description("write the keys of a backup into a running cluster; repeat it to continue after an interruption")
-    .requiredOption("--from <directory>", "directory of the backup")
+    .option("--from <directory>", "directory of the backup")
     .option("--replace", "overwrite keys that the cluster has with other values")
     .option("--keep-newer", "keep such keys: what was written to the cluster counts as newer than the backup")
     .option("--prefix <text>", "restore only keys that begin with this text")
-    .action(async (flags: RestoreFlags) => {
-      refuseAddresses(flags.from);
-      const options = { ...flags, policy: policyOf(flags), prefix: flags.prefix ?? "", rate: rateOf(flags) };
-      const { restoreCluster } = await import("./cluster-restore.js");
-      finish(await restoreCluster(options, makeOutput(flags)));
-    });
+    .option("--exclusive", "keep clients out until the restore has ended without an error")
+    .option("--end", "restore nothing, and let the clients in that are kept out")
+    .option("--no-users", "leave out the users of the backup")
+    .option("--allow-open", "restore into a cluster that needs no login, although the saved one did")
+    .action(async (flags: RestoreFlags) => finish(await restore(flags)));
 }
 
-/** Lets a node on this machine have the processor first. It never raises the priority. */
+async function restore({ from, end = false, ...flags }: RestoreFlags): Promise<ExitCode> {
+  if (end && from !== undefined) throw new CommandError(EXIT.usage, "--from and --end exclude each other");
+  if (end) return (await import("./restore-access.js")).letClientsIn(flags, makeOutput(flags));
+  if (from === undefined) throw new CommandError(EXIT.usage, "required option '--from <directory>' not specified");
+  refuseAddresses(from);
+  const options = { ...flags, from, policy: policyOf(flags), prefix: flags.prefix ?? "", rate: rateOf(flags) };
+  const { restoreCluster } = await import("./cluster-restore.js");
+  return restoreCluster(options, makeOutput(flags));
+}
+
+/**
+ * Lets a node on this machine have the processor first. It never raises the priority. On an overloaded machine it does
+ * nothing: the backup would get so little time that it takes the nodes for silent.
+ */
 function yieldProcessor(): void {
+  if ((loadavg()[0] ?? 0) > OVERLOAD * availableParallelism()) return;
   try {
     setPriority(Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL));
   } catch {

@@ -40,13 +40,23 @@ export function transientProblem(error: unknown): string {
   throw error instanceof ReplyError ? new CommandError(EXIT.failed, error.message) : error;
 }
 
+function acceptRefusal(error: unknown): void {
+  if (!(error instanceof ReplyError)) throw error;
+}
+
 function rethrow(error: unknown): never {
   const problem = transientProblem(error);
   throw error instanceof ReplyError ? new Refused(problem) : new NotNow(problem);
 }
 
-function isUnknownCommand(error: unknown): boolean {
+export function isUnknownCommand(error: unknown): boolean {
   return error instanceof ReplyError && /unknown subcommand/i.test(error.message);
+}
+
+/** A message as arguments that every node accepts. */
+export function piecesOf(message: Buffer): Buffer[] {
+  const length = Math.ceil(message.length / PIECE_BYTES);
+  return Array.from({ length }, (_, at) => message.subarray(at * PIECE_BYTES, (at + 1) * PIECE_BYTES));
 }
 
 /** Rejects like `Connection.call`, also if the answer has a problem. */
@@ -55,10 +65,7 @@ export async function askNode(
   request: BackupRequest,
   bytes?: Uint8Array,
 ): Promise<BackupAnswer> {
-  const all = encodeCall(request, bytes);
-  const length = Math.ceil(all.length / PIECE_BYTES);
-  const pieces = Array.from({ length }, (_, at) => all.subarray(at * PIECE_BYTES, (at + 1) * PIECE_BYTES));
-  const reply = await connection.call("REPLICA", "BACKUP", ...pieces);
+  const reply = await connection.call("REPLICA", "BACKUP", ...piecesOf(encodeCall(request, bytes)));
   const answer = Buffer.isBuffer(reply) ? decodeCall(answerShape, reply) : null;
   if (answer === null) throw unexpected();
   if (answer.problem !== undefined) throw new ReplyError(answer.problem);
@@ -103,6 +110,8 @@ export class Nodes {
   readonly maxValueBytes: number;
   /** False: readers of all keys may take all the time of the nodes. */
   sparesClients = true;
+  /** The name of new connections, if the user may set one. */
+  clientName = "";
   readonly #access: Access;
   readonly #connections = new ConnectionPool();
   readonly #links = new WeakMap<Connection, MemberLink>();
@@ -141,6 +150,7 @@ export class Nodes {
         const { client } = entry;
         const to = dial(client, this.#access.tls);
         const connection = await Connection.over(to, formatAddress(client), loginOf(this.#access));
+        if (this.clientName !== "") await connection.call("CLIENT", "SETNAME", this.clientName).catch(acceptRefusal);
         await prepare?.(connection);
         return connection;
       } catch (error) {

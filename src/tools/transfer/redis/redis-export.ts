@@ -15,7 +15,7 @@ import { type ExportTarget, FileTarget, ServerTarget } from "./export-targets.js
 import { Tally } from "./tally.js";
 import { stringOfTree } from "../backup/long-strings.js";
 import type { ExportedKey } from "./export-formats.js";
-import { librariesOfCluster } from "../../../backup/cluster/libraries.js";
+import { sharedPartsOf } from "../../../backup/cluster/shared-parts.js";
 import { librariesOf } from "../backup/libraries.js";
 
 export interface ExportOptions extends AdminOptions, RedisFlags {
@@ -75,7 +75,7 @@ async function copyAll(
   };
   const done = () => ({ share, keys, bytes });
   await progress.during("export", done, () => readAllKeys(nodes, taker));
-  await target.writeLibraries(librariesOf(await librariesOfCluster(nodes)), output);
+  await target.writeLibraries(librariesOf((await sharedPartsOf(nodes)).libraries ?? []), output);
   await target.finish(progress);
   return { keys, bytes, left };
 }

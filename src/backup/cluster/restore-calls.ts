@@ -1,0 +1,28 @@
+/** What a restore asks of a node with REPLICA RESTORE, apart from keys: users, and whether clients are kept out. */
+import { z } from "zod";
+import { savedUsersShape } from "../saved-users.js";
+
+/** Connections of this name are served while clients are kept out. */
+export const RESTORE_CLIENT = "plogdb-restore";
+
+export const restoreRequestShape = z.object({
+  /** check: changes nothing. hold: keeps clients out. finish: stores the users. */
+  step: z.enum(["check", "hold", "finish"]),
+  users: savedUsersShape,
+  /** What happens to a stored user with other rules. */
+  policy: z.enum(["missing", "keep", "replace"]),
+  /** With "finish": lets clients in, unless the policy "missing" has met such a user. */
+  releases: z.boolean(),
+});
+export type RestoreRequest = z.infer<typeof restoreRequestShape>;
+
+export const restoreAnswerShape = z.object({
+  isHeld: z.boolean(),
+  /** Clients need no login: now, and once the users of the request are stored. */
+  isOpen: z.boolean(),
+  staysOpen: z.boolean(),
+  /** Users of the request that are stored with other rules, and that the node's configuration hides. */
+  different: z.array(z.string()),
+  hidden: z.array(z.string()),
+});
+export type RestoreAnswer = z.infer<typeof restoreAnswerShape>;

@@ -1,0 +1,76 @@
+/** REPLICA RESTORE: the steps of `plogdb restore` that concern users and clients (backup/cluster/restore-calls.ts). */
+import { isDeepStrictEqual } from "node:util";
+import { decodeCall, encodeCall } from "../../backup/cluster/calls.js";
+import { type RestoreAnswer, type RestoreRequest, restoreRequestShape } from "../../backup/cluster/restore-calls.js";
+import type { UserRules } from "../../redis/access/rules.js";
+import { SYNTAX_ERROR } from "../../redis/plans/arguments.js";
+import { type Entry, VARYING } from "../../redis/plans/command-entry.js";
+import { error } from "../../redis/plans/data-plan.js";
+import { writeData } from "../../redis/plans/reply-data.js";
+import { awaiting, type Handler } from "../calls/plan.js";
+import type { RestoreHold } from "../state/restore-hold.js";
+import type { Users } from "../state/users.js";
+
+interface Server {
+  readonly users: Users;
+  readonly restoreHold: RestoreHold;
+}
+
+/** Returns the users that keep other rules. */
+function addUsers(stored: Map<string, UserRules>, { users, policy }: RestoreRequest): string[] {
+  for (const [name, rules] of users) if (policy === "replace" || !stored.has(name)) stored.set(name, rules);
+  return users.filter(([name, rules]) => !isDeepStrictEqual(stored.get(name), rules)).map(([name]) => name);
+}
+
+function answerTo(request: RestoreRequest, { users, restoreHold }: Server, different: string[]): RestoreAnswer {
+  const isOpen = users.initial !== null;
+  const saved = request.users.find(([name]) => name === "default")?.[1];
+  const isReplaced = saved !== undefined && (request.policy === "replace" || !users.isStored("default"));
+  return {
+    isHeld: restoreHold.isHeld,
+    isOpen,
+    staysOpen: isReplaced && !users.areConfigured ? saved.isOn && saved.passwords === null : isOpen,
+    different,
+    hidden: request.users.map(([name]) => name).filter((name) => users.find(name)?.entry),
+  };
+}
+
+/** Users and the end of the hold are one command, because the new rules can lock the restore out. */
+async function carryOut(request: RestoreRequest, server: Server): Promise<RestoreAnswer | string> {
+  const { users, restoreHold } = server;
+  let different: string[] = [];
+  let problem = request.step === "hold" ? await restoreHold.set(true) : null;
+  if (request.step === "finish") {
+    const add = (stored: Map<string, UserRules>): null => {
+      different = addUsers(stored, request);
+      return null;
+    };
+    if (request.users.length > 0) problem = await users.update(add);
+    const isWhole = problem === null && (different.length === 0 || request.policy === "keep");
+    if (isWhole && request.releases) problem = await restoreHold.set(false);
+  }
+  return problem ?? answerTo(request, server, different);
+}
+
+/** The request comes in pieces, because it can be longer than an argument. */
+const restore: Handler = (args, { user }, { users }) => {
+  const pieces = Array.from({ length: args.argc - 2 }, (_, at) => args.bytes(at + 2));
+  const request = decodeCall(restoreRequestShape, Buffer.concat(pieces));
+  if (request === null) return SYNTAX_ERROR;
+  if (request.step !== "check" && user?.rights.mayWriteAll !== true) return error("NOPERM No permissions to access a key");
+  if (request.users.length > 0 && !users.mayRun(user, "acl|setuser"))
+    return error("NOPERM this user may not run ACL SETUSER: restore as an admin, or leave the users out with --no-users");
+  return awaiting(
+    (server) => carryOut(request, server),
+    (out, answer) => writeData(out, encodeCall(answer)),
+  );
+};
+
+export const RESTORE_ENTRY: Entry<Handler> = [
+  "replica|restore",
+  -3,
+  "0.5.0",
+  "Stores the users of a backup, and keeps clients out during a restore.",
+  restore,
+  VARYING,
+];
