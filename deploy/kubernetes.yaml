@@ -128,9 +128,10 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
           # All keys are in memory. A store full of the smallest records needs 0.7 times storage.size, plus 1 GiB.
-          # Raise the request as your keys grow: about 110 bytes each.
+          # Keep the request equal to the limit. The cache grows with the limit, and under pressure Kubernetes first evicts
+          # pods that use more than they request, all three at once. docs/operate/memory.md helps to choose a smaller size.
           resources:
-            requests: { cpu: "1", memory: 1Gi }
+            requests: { cpu: "1", memory: 7Gi }
             limits: { memory: 7Gi }
           securityContext:
             allowPrivilegeEscalation: false

@@ -25,7 +25,8 @@ export function controlGroupLimits(read: typeof readText): MachineLimits {
   for (const folder of foldersOf(read("/proc/self/cgroup") ?? "0::/")) {
     const text = (name: string): string => read(join(folder, name)) ?? "";
     const [quota, period] = text("cpu.max").split(" ");
-    memory.push(Number(text("memory.max")), Number(text("memory.limit_in_bytes")));
+    // Above memory.high, Linux throttles the process so much that it is of no use.
+    memory.push(...["memory.max", "memory.high", "memory.limit_in_bytes"].map((name) => Number(text(name))));
     processors.push(
       Number(quota) / Number(period),
       Number(text("cpu.cfs_quota_us")) / Number(text("cpu.cfs_period_us")),

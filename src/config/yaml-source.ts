@@ -1,10 +1,12 @@
 /** A YAML text, and the place of each key in it. */
-import { isMap, isPair, isScalar, isSeq, LineCounter, type Node, parseDocument } from "yaml";
+import { type Document, isMap, isPair, isScalar, isSeq, LineCounter, type Node, parseDocument, visit } from "yaml";
 import { ConfigError } from "./config-error.js";
 import type { KeyPath } from "./settings.js";
 
 /** Limit for the file that is read into memory. */
 export const MAX_FILE_BYTES = 1024 * 1024;
+
+const ANCHOR = 'YAML takes a leading & for an anchor, and drops that word; put the rules in quotes: rules: "&app:* ~app:*"';
 
 export class YamlSource {
   /** Plain values: maps as objects, lists as arrays. */
@@ -27,6 +29,7 @@ export class YamlSource {
       key: "",
       message: explain(error.message),
     }));
+    for (const offset of rulesTakenForAnchors(document)) problems.push({ where: this.#at(offset), key: "", message: ANCHOR });
     if (problems.length > 0) throw new ConfigError(problems);
     this.#root = document.contents;
     try {
@@ -66,6 +69,20 @@ export class YamlSource {
     const { line, col } = this.#lines.linePos(offset);
     return `${this.#name}:${Math.max(line, 1)}:${Math.max(col, 1)}`;
   }
+}
+
+/** A user whose rule for channels is dropped gets all channels. An anchor that an alias uses is meant as one. */
+function rulesTakenForAnchors(document: Document): number[] {
+  const used = new Set<string>();
+  const anchors: [name: string, offset: number][] = [];
+  visit(document, {
+    Alias: (_, { source }) => void used.add(source),
+    Pair: (_, { key, value }) => {
+      if (!isScalar(key) || key.value !== "rules" || !isScalar(value) || value.anchor === undefined) return;
+      if (value.type === "PLAIN" || !/^[\w-]+$/.test(value.anchor)) anchors.push([value.anchor, key.range?.[0] ?? 0]);
+    },
+  });
+  return anchors.filter(([name]) => !used.has(name)).map(([, offset]) => offset);
 }
 
 /** Adds the usual cause to the parser's message. */

@@ -107,6 +107,7 @@ it("notes nodes of several groups that cannot tell cluster clients from others",
 });
 
 it.each<[where: string, memberships: string, files: Record<string, string>]>([
+  ["a service with MemoryHigh", "0::/", { "memory.high": `${GIB}`, "memory.max": "max", "cpu.max": "50000 100000" }],
   ["a container", "0::/", { "memory.max": `${GIB}`, "cpu.max": "50000 100000" }],
   [
     "a service and its slice",

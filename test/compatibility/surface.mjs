@@ -31,7 +31,7 @@ function flagsOf(root, words = []) {
 /** Exported types and their public properties, which include all options. @param {string} root */
 function typesOf(root) {
   const { exports } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
-  const entries = Object.entries(exports).map(([entry, { types }]) => ({ entry, file: join(root, types) }));
+  const entries = Object.entries(exports).filter(isModule).map(([entry, { types }]) => ({ entry, file: join(root, types) }));
   const options = { module: ts.ModuleKind.NodeNext, lib: ["lib.es2023.d.ts"], types: [] };
   const program = ts.createProgram(
     entries.map(({ file }) => file),
@@ -49,10 +49,14 @@ function typesOf(root) {
 }
 
 /** @param {string} root */
+function isModule([entry]) {
+  return entry !== "./package.json";
+}
+
 async function exportsOf(root) {
   const { exports } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
   const names = [];
-  for (const [entry, { default: file }] of Object.entries(exports)) {
+  for (const [entry, { default: file }] of Object.entries(exports).filter(isModule)) {
     const module = await import(pathToFileURL(join(root, file)).href);
     names.push(...Object.keys(module).map((name) => `${entry} ${name}`));
     for (const [name, value] of Object.entries(module)) {

@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
 import { ConfigError, type FlagValues, loadConfig, parseConfig, type ServerConfig } from "../../src/config/index.js";
+import { hashPassword } from "../../src/config/password.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 import { defaultCache } from "../../src/config/cache-size.js";
 
@@ -441,4 +442,14 @@ describe("invalid settings of merge and scrub", () => {
   it("names the flag with the invalid value", () => {
     expect(refusal(GOOD, {}, { mergeHours: "25" })[0]).toMatch(/--merge-hours/);
   });
+});
+
+it("refuses rules whose first word YAML takes for an anchor, and accepts an anchor that is used", async () => {
+  const password = await hashPassword("secret");
+  const withRules = (...all: string[]): string =>
+    `${GOOD}users:\n${all.map((rules, at) => `  u${at}:\n    role: write\n    password: "${password}"\n    rules: ${rules}\n`).join("")}`;
+  for (const rules of ["&shop:* ~shop:*", "&news ~shop:*", "&shop:*"])
+    expect(refusal(withRules(rules)).join()).toMatch(/plogdb.yaml:16:5.*put the rules in quotes/);
+  const { users } = parse(withRules("&same ~shop:*", "*same", '"&shop:* ~shop:*"'));
+  expect(users.map(({ rules }) => rules)).toEqual(["~shop:*", "~shop:*", "&shop:* ~shop:*"]);
 });

@@ -35,6 +35,10 @@ const afterAll = (what: string, list: string): string =>
   `Adding a pattern after the * pattern (or the 'all${what}' flag) is not valid and does not have any effect. ` +
   `Try 'reset${what}' to start with an empty list of ${list}`;
 
+/** A pattern would swallow the next rule, and that one may be a restriction. Text from web pages has such spaces. */
+const JOINED = /[\p{Z}\p{Cf}\u0085]([&~%+(-]|db=|reset|off$|nocommands)|\*[,;]([&~%]|[+-]@|db=)/iu;
+const NO_SEPARATOR = "Two rules are joined by a comma or a special space, such as a no-break space; use a plain space";
+
 const ALIASES = new Map(
   Object.entries({ allkeys: "~*", allchannels: "&*", allcommands: "+@all", nocommands: "-@all" }),
 );
@@ -113,6 +117,7 @@ function applyToSelector(selector: Selector, given: string, commands: CommandTab
   const word = ALIASES.get(given.toLowerCase()) ?? given;
   const lower = word.toLowerCase();
   if (hasSpace(word)) return SYNTAX;
+  if (JOINED.test(Buffer.from(word, "latin1").toString())) return NO_SEPARATOR;
   if (/^[+-]/.test(word)) return applyCommand(selector, lower, commands);
   if (/^[~%]/.test(word)) return applyKeys(selector, word);
   if (lower === "resetkeys") selector.keys = [];

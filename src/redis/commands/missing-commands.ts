@@ -9,9 +9,11 @@ export const MISSING_COMMANDS: ReadonlySet<string> = new Set([
 
 const OTHERS: ReadonlySet<string> = new Set([
   ...["save", "bgsave", "bgrewriteaof", "replicaof", "slaveof", "sync", "psync", "replconf", "failover", "lolwut"],
-  ...["pfdebug", "pfselftest", "module", "module|list", "module|load", "module|loadex", "module|unload"],
+  ...["pfdebug", "pfselftest", "module", "module|help", "module|list", "module|load", "module|loadex", "module|unload"],
   ...["doctor", "stats", "malloc-stats", "purge"].map((word) => `memory|${word}`),
   ...["doctor", "graph", "histogram"].map((word) => `latency|${word}`),
+  ...["addslots", "addslotsrange", "delslots", "delslotsrange", "flushslots"].map((word) => `cluster|${word}`),
+  ...["bumpepoch", "count-failure-reports", "saveconfig", "set-config-epoch"].map((word) => `cluster|${word}`),
   ...["failover", "forget", "links", "meet", "myshardid", "replicas", "replicate", "reset", "setslot", "slaves"].map(
     (word) => `cluster|${word}`,
   ),

@@ -22,6 +22,10 @@ const OLDER_STREAM = 19;
 const NODE_ENTRIES = 30;
 const SAME_FIELDS = 2;
 
+/** Redis 8.8 and Valkey 9.1 write another width behind listpack elements of these sizes than earlier servers do. */
+const DISPUTED_SIZES: readonly number[] = [2 ** 14 - 1, 2 ** 21 - 1, 2 ** 28 - 1];
+const LONG_STRING_HEAD = 5;
+
 const scratch = Buffer.alloc(8);
 
 export function littleEndian(value: number | bigint, width = 8): string {
@@ -74,6 +78,15 @@ function* rdbStream(stream: Stream, version: number): Generator<string> {
   for (const group of groups) yield* rdbGroup(group, version);
 }
 
+/** No bytes for such a stream suit all servers. This writer serves the earlier ones, and the later ones crash on it. */
+export function hasDisputedSize(tree: Tree): boolean {
+  const stream = new Stream(tree);
+  const isDisputed = ({ length }: string): boolean => DISPUTED_SIZES.includes(length + LONG_STRING_HEAD);
+  for (let from = 0; from < stream.length; from += NODE_ENTRIES)
+    if (stream.slice(from, from + NODE_ENTRIES).some(({ fields }) => fields.some(isDisputed))) return true;
+  return false;
+}
+
 function* rdbGroup(group: ConsumerGroup, version: number): Generator<string> {
   const [{ lastId, entriesRead }, consumers] = [group.position, group.workloads()];
   yield rdbString(group.name) +
@@ -120,7 +133,7 @@ function listpackElement(word: string | number | bigint): string {
 
 /** Redis takes a further byte one number earlier than it would have to, and its reader relies on that. */
 function backwardSize(size: number): string {
-  const width = 1 + [2 ** 7, 2 ** 14 - 1, 2 ** 21 - 1, 2 ** 28 - 1].filter((bound) => size >= bound).length;
+  const width = 1 + [2 ** 7, ...DISPUTED_SIZES].filter((bound) => size >= bound).length;
   let text = String.fromCharCode(size >>> (7 * (width - 1)));
   for (let at = width - 2; at >= 0; at--) text += String.fromCharCode(128 + ((size >>> (7 * at)) & 127));
   return text;

@@ -2,11 +2,12 @@
 import { Checksum } from "../../../redis/rdb/checksum.js";
 import { rdbLength, rdbString } from "../../../redis/rdb/payload.js";
 import type { RedisKind } from "../../../redis/rdb/source-structure.js";
-import { littleEndian, rdbStructure, rdbType, VERSIONS } from "../../../redis/rdb/writer.js";
+import { hasDisputedSize, littleEndian, rdbStructure, rdbType, VERSIONS } from "../../../redis/rdb/writer.js";
 import { CommandWriter, type Word } from "../../common/command-writer.js";
 import type { WholeKey } from "../backup/key-writer.js";
 import { structureCommands } from "./key-commands.js";
 import { END, EXPIRY_MS, SELECT } from "./rdb-file.js";
+import { Tally } from "./tally.js";
 import { libraryEntry } from "../../../redis/rdb/libraries.js";
 
 export type ExportedKey = WholeKey & { readonly kind: RedisKind | "string" };
@@ -15,6 +16,8 @@ export type ExportedKey = WholeKey & { readonly kind: RedisKind | "string" };
 export interface FileFormat {
   /** What reads such a file. */
   readonly readers: string;
+  /** The keys that some of these readers cannot take. */
+  readonly unfit?: Tally;
   begin(): Uint8Array;
   select(database: number): Uint8Array;
   encode(item: ExportedKey): Iterable<Uint8Array>;
@@ -57,10 +60,12 @@ export class CommandFormat implements FileFormat {
 }
 
 const VERSION = VERSIONS.functions;
+const CRASHES_NEWER = "Redis 8.8, Valkey 9.1 and later crash on these streams; export to such a server directly";
 const byte = String.fromCharCode;
 
 export class RdbFormat implements FileFormat {
   readonly readers = "Redis 7.0 or later, Valkey or plogdb import";
+  readonly unfit = new Tally(100);
   readonly #checksum = new Checksum();
 
   begin(): Uint8Array {
@@ -72,6 +77,7 @@ export class RdbFormat implements FileFormat {
   }
 
   *encode(item: ExportedKey): Generator<Uint8Array> {
+    if (item.kind === "stream" && hasDisputedSize(item.tree)) this.unfit.add(CRASHES_NEWER, item);
     const expiry = item.expiryMs === 0 ? "" : byte(EXPIRY_MS) + littleEndian(item.expiryMs);
     yield this.#counted(expiry + rdbType(item.kind, VERSION) + rdbString(item.key));
     const pieces =

@@ -250,6 +250,7 @@ export class FileTarget implements ExportTarget {
 
   report(output: Output): ExitCode {
     output.line(`They are in the file ${this.#path}, for ${this.#format.readers}.`);
+    this.#format.unfit?.report(output, "warning");
     return EXIT.ok;
   }
 
