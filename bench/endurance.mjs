@@ -19,7 +19,7 @@ const SAMPLE_SECONDS = 10;
 /** In a shorter run, the period that is compared lies in the warm-up of the nodes. */
 const JUDGED_SECONDS = 3600;
 /** Dead keys are level after one pass, which takes an hour by default. */
-const SETTINGS = "logLevel: warn\ncollection: { passSeconds: 240 }";
+const SETTINGS = "logLevel: warn\ncollection: { passSeconds: 240 }\ntimeouts: { requestMs: 10000 }";
 
 const { seconds, rate, faultSeconds, out, dir, json } = readBenchOptions(
   "bench:endurance",

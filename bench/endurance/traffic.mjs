@@ -1,9 +1,11 @@
 // What the programs of bench:endurance share: a fixed rate, the choice of a connection, and the record of what happened.
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** A fault is over long before this time has passed. */
-const PATIENCE_MS = 90_000;
-const POLL_MS = 250;
+/** A fault is over long before this time has passed, also on a busy machine. */
+const PATIENCE_MS = 300_000;
+/** Pauses double from the first to the last, or retries would keep a slow cluster overloaded. */
+const FIRST_PAUSE_MS = 250;
+const LAST_PAUSE_MS = 8000;
 const MOST_VIOLATIONS = 100;
 
 /** An invariant of a program does not hold. Any other error is a request that has failed, which faults cause. */
@@ -18,9 +20,9 @@ export async function eventually(what, attempt) {
   const untilMs = performance.now() + PATIENCE_MS;
   let last = "";
   const failed = (error) => void (last = `; the last error: ${error.message}`);
-  while (!(await attempt().catch(failed))) {
+  for (let pauseMs = FIRST_PAUSE_MS; !(await attempt().catch(failed)); pauseMs = Math.min(2 * pauseMs, LAST_PAUSE_MS)) {
     check(performance.now() < untilMs, `${what}: not within ${PATIENCE_MS / 1000} s${last}`);
-    await sleep(POLL_MS);
+    await sleep(pauseMs);
   }
 }
 
@@ -89,9 +91,6 @@ export class Traffic {
   /** Starts no more flows, and waits for the running ones. */
   async end() {
     this.#isOver = true;
-    const isEnded = async () => this.#flows.size === 0;
-    // The longest flow waits for a session to expire, and then for its own limit.
-    await Promise.race([Promise.all(this.#flows), sleep(PATIENCE_MS, null, { ref: false })]);
-    await this.judge("all", () => eventually("every request has its answer", isEnded));
+    await this.judge("all", () => eventually("every request has its answer", async () => this.#flows.size === 0));
   }
 }
