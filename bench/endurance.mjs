@@ -11,7 +11,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster } from "../test/support/cluster.mjs";
 import { FAULTS } from "./endurance/faults.mjs";
 import { compareLevels, drawCurves, readSample } from "./endurance/levels.mjs";
-import { check, eventually, Traffic } from "./endurance/traffic.mjs";
+import { check, eventually, PATIENCE_MS, Traffic } from "./endurance/traffic.mjs";
 import { withHome } from "./lib/home.mjs";
 import { readBenchOptions } from "./lib/options.mjs";
 
@@ -32,11 +32,13 @@ const traffic = new Traffic();
 const samples = [];
 let faults = 0;
 
-/** Calls `step` at each multiple of `everySeconds` within the run. */
+/** Calls `step` at each multiple of `everySeconds` within the run, unless the previous call still runs. */
 async function periodically(everySeconds, lastSecond, step) {
   const beganMs = performance.now();
   for (let second = everySeconds; second <= lastSecond; second += everySeconds) {
-    await sleep(Math.max(0, beganMs + second * 1000 - performance.now()));
+    const waitMs = beganMs + second * 1000 - performance.now();
+    if (waitMs < 0) continue;
+    await sleep(waitMs);
     await step(second);
   }
 }
@@ -57,11 +59,13 @@ async function causeFault(cluster, second) {
 
 mkdirSync(out, { recursive: true });
 await withHome(dir, async (home) => {
-  const cluster = await Cluster.start({ parent: home, storage: "{ size: 64MiB }", extra: SETTINGS });
-  await cluster.allServing();
+  const cluster = await Cluster.plan({ parent: home, storage: "{ size: 64MiB }", extra: SETTINGS });
+  for (const node of cluster.nodes) node.spawn();
+  await Promise.all(cluster.nodes.map((node) => node.serving(PATIENCE_MS)));
   const ports = cluster.nodes.map(({ plan }) => plan.clientPort);
   const programs = await Promise.all(PROGRAMS.map(([, open]) => open(ports, traffic)));
-  for (const [at, [name, , perSecond]] of PROGRAMS.entries()) void traffic.repeat(name, perSecond * rate, programs[at].flow);
+  for (const [at, [name, , perSecond]] of PROGRAMS.entries())
+    void traffic.repeat(name, perSecond * rate, programs[at].flow);
   await Promise.all([
     periodically(faultSeconds, seconds - 1, (second) => causeFault(cluster, second)),
     periodically(SAMPLE_SECONDS, seconds, async () => {
@@ -85,7 +89,10 @@ await withHome(dir, async (home) => {
 
 const levels = compareLevels(samples);
 const grown = seconds < JUDGED_SECONDS ? [] : levels.filter(({ isLevel }) => !isLevel);
-const problems = [...traffic.violations, ...grown.map(({ figure, early, late }) => `${figure} grew from ${early} to ${late}`)];
+const problems = [
+  ...traffic.violations,
+  ...grown.map(({ figure, early, late }) => `${figure} grew from ${early} to ${late}`),
+];
 if (!json) {
   for (const table of [traffic.counts, traffic.errors, levels]) console.table(table);
   if (seconds < JUDGED_SECONDS) console.log(`Levels are not judged in a run of less than ${JUDGED_SECONDS} s.`);

@@ -9,7 +9,9 @@ import { root } from "./steps.mjs";
 function entryPoints() {
   /** @type {{ exports: Record<string, { default: string } | string> }} */
   const { exports } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
-  return Object.values(exports).flatMap((entry) => typeof entry === "string" ? [] : join(root, entry.default.replace(/dist(.*)\.js$/, "src$1.ts")));
+  return Object.values(exports).flatMap((entry) =>
+    typeof entry === "string" ? [] : join(root, entry.default.replace(/dist(.*)\.js$/, "src$1.ts")),
+  );
 }
 
 export async function readReference() {

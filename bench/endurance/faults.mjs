@@ -1,5 +1,6 @@
 // The faults of bench:endurance, which take turns. The first node is never restarted, because a restart hides what has crept.
 import { setTimeout as sleep } from "node:timers/promises";
+import { PATIENCE_MS } from "./traffic.mjs";
 
 const OUTAGE_MS = 5000;
 
@@ -7,7 +8,8 @@ async function restart(node, signal, meanwhile = () => undefined) {
   await node.process.end(signal);
   meanwhile();
   await sleep(OUTAGE_MS);
-  await node.start();
+  node.spawn();
+  await node.serving(PATIENCE_MS);
 }
 
 async function freeze(node) {

@@ -58,7 +58,11 @@ export async function readSample(nodes, durationsMs) {
 export function compareLevels(samples) {
   const sixth = samples.length / 6;
   return Object.entries(FIGURES).map(([figure, { most, noise, share = 0.5 }]) => {
-    const levelOf = (period) => quantile(period.flatMap(([first]) => first?.[figure] ?? []), share);
+    const levelOf = (period) =>
+      quantile(
+        period.flatMap(([first]) => first?.[figure] ?? []),
+        share,
+      );
     const [early, late] = [samples.slice(sixth, 2 * sixth), samples.slice(-sixth)].map(levelOf);
     const isLevel = late <= Math.max(early * most, early + noise);
     return { figure, early, late, ratio: Number((late / early).toFixed(2)), most, isLevel };

@@ -34,7 +34,13 @@ function queue(ports, traffic) {
   const unseen = new Set();
   const clients = ports.map(ioredisAt);
   const queues = clients.map((connection) => new Queue("mail", { connection }));
-  const settings = { concurrency: 4, lockDuration: 10_000, stalledInterval: 5000, maxStalledCount: 100, runRetryDelay: 500 };
+  const settings = {
+    concurrency: 4,
+    lockDuration: 10_000,
+    stalledInterval: 5000,
+    maxStalledCount: 100,
+    runRetryDelay: 500,
+  };
   const work = async ({ data }) => void unseen.delete(data.number);
   const workers = ports.map((port) => new Worker("mail", work, { ...settings, connection: addressOf(port) }));
   for (const one of [...queues, ...workers]) one.on("error", ignore);
@@ -142,20 +148,29 @@ async function messages(ports, traffic) {
 async function caches(ports, traffic) {
   const writers = ports.map(ioredisAt);
   const next = anyOf(writers, isIoredisReady);
-  const readers = await Promise.all(ports.map((port) => nodeRedisAt(port, { RESP: 3, clientSideCache: { maxEntries: 500 } })));
+  const readers = await Promise.all(
+    ports.map((port) => nodeRedisAt(port, { RESP: 3, clientSideCache: { maxEntries: 500 } })),
+  );
   return {
     async flow(number) {
       const key = `price:${number}`;
       // Each connection is looked up anew, and a cache is empty after its client has connected again.
       const read = () => Promise.all(readers.filter(({ isReady }) => isReady).map((reader) => reader.get(key)));
       await traffic.timed(next().set(key, "old", "EX", 120));
-      check((await read()).every((value) => value === "old"), `the first read of ${key} misses its value`);
+      check(
+        (await read()).every((value) => value === "old"),
+        `the first read of ${key} misses its value`,
+      );
       await read();
       await traffic.timed(next().set(key, "new", "EX", 120));
       await sleep(100);
       await eventually(`all caches drop ${key}`, async () => (await read()).every((value) => value === "new"));
     },
-    finish: () => check(readers.every((one) => one.clientSideCache.stats().hitCount > 0), "a cache was never used"),
+    finish: () =>
+      check(
+        readers.every((one) => one.clientSideCache.stats().hitCount > 0),
+        "a cache was never used",
+      ),
     close() {
       for (const writer of writers) writer.disconnect();
       for (const reader of readers) reader.destroy();

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 /** A fault is over long before this time has passed, also on a busy machine. */
-const PATIENCE_MS = 300_000;
+export const PATIENCE_MS = 300_000;
 /** Pauses double from the first to the last, or retries would keep a slow cluster overloaded. */
 const FIRST_PAUSE_MS = 250;
 const LAST_PAUSE_MS = 8000;

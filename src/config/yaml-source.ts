@@ -6,7 +6,8 @@ import type { KeyPath } from "./settings.js";
 /** Limit for the file that is read into memory. */
 export const MAX_FILE_BYTES = 1024 * 1024;
 
-const ANCHOR = 'YAML takes a leading & for an anchor, and drops that word; put the rules in quotes: rules: "&app:* ~app:*"';
+const ANCHOR =
+  'YAML takes a leading & for an anchor, and drops that word; put the rules in quotes: rules: "&app:* ~app:*"';
 
 export class YamlSource {
   /** Plain values: maps as objects, lists as arrays. */
@@ -29,7 +30,8 @@ export class YamlSource {
       key: "",
       message: explain(error.message),
     }));
-    for (const offset of rulesTakenForAnchors(document)) problems.push({ where: this.#at(offset), key: "", message: ANCHOR });
+    for (const offset of rulesTakenForAnchors(document))
+      problems.push({ where: this.#at(offset), key: "", message: ANCHOR });
     if (problems.length > 0) throw new ConfigError(problems);
     this.#root = document.contents;
     try {

@@ -54,23 +54,40 @@ export async function getClients() {
   return await (await request("v1/clients")).json();
 }
 
+/** @returns {Promise<import("../services/monitoring/cluster-report.js").EventsReport>} */
+export async function getEvents() {
+  return await (await request("v1/events")).json();
+}
+
+/** @returns {Promise<import("../services/monitoring/cluster-report.js").UsersReport>} */
+export async function getUsers() {
+  return await (await request("v1/users")).json();
+}
+
+/** @returns {Promise<import("../services/monitoring/cluster-report.js").SlowReport>} */
+export async function getSlowCommands() {
+  return await (await request("v1/slowlog")).json();
+}
+
 /**
  * @param {Uint8Array} key
  * @param {number} database
  * @returns {Promise<import("../services/monitoring/cluster-report.js").PlogReport>}
  */
 export async function getPlog(key, database) {
-  return await (await request(`v1/plog/${percentEncoded(key)}?database=${database}&read`)).json();
+  return await (await request(`v1/plog/${percentEncoded(key)}?database=${database}`)).json();
 }
 
 /**
  * @param {Uint8Array} key
  * @param {number} database
  * @param {number} from
+ * @param {"short" | "long"} texts how much of each text is wanted
  * @returns {Promise<import("../services/monitoring/cluster-report.js").ContentsReport>}
  */
-export async function getContents(key, database, from) {
-  return await (await request(`v1/contents/${percentEncoded(key)}?database=${database}&from=${from}`)).json();
+export async function getContents(key, database, from, texts) {
+  const query = `database=${database}&from=${from}${texts === "long" ? "&long" : ""}`;
+  return await (await request(`v1/contents/${percentEncoded(key)}?${query}`)).json();
 }
 
 /**
@@ -91,7 +108,7 @@ export function bytesOf({ value, encoding }) {
 
 /** Every byte that is no letter or digit is encoded, so dots and slashes stay a part of the name.
  * @param {Uint8Array} key */
-function percentEncoded(key) {
+export function percentEncoded(key) {
   let text = "";
   for (const byte of key) {
     const character = String.fromCharCode(byte);

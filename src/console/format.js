@@ -69,3 +69,40 @@ export function shortName(name) {
 export function shownName({ value, encoding }) {
   return encoding === "utf-8" ? shortName(value) : `base64 ${shortName(value)}`;
 }
+
+/** The time of day, with the date unless that is today. @param {number} ms since 1970 */
+export function moment(ms) {
+  const date = new Date(ms);
+  return date.toDateString() === new Date().toDateString() ? date.toLocaleTimeString() : date.toLocaleString();
+}
+
+/** Deeper levels of JSON are not indented further, or a short text could fill the page. */
+const MOST_LEVELS = 16;
+
+/**
+ * A JSON object or array with each member on a line; any other text as it is. Only white space changes: parsing would round
+ * long numbers.
+ * @param {string} text
+ * @param {boolean} isCut only its start is known
+ */
+export function indented(text, isCut) {
+  if (!(isCut ? /^(\[\s*)*\{\s*"/.test(text) : isJsonContainer(text))) return text;
+  let level = 0;
+  const newLine = () => `\n${"  ".repeat(Math.max(0, Math.min(level, MOST_LEVELS)))}`;
+  return text.replace(/"(?:[^"\\]|\\.)*"?|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/gs, (token) => {
+    if (token === "{" || token === "[") level++;
+    if (token === "}" || token === "]") level--;
+    if (["{", "[", ","].includes(token)) return token + newLine();
+    if (token === "}" || token === "]") return newLine() + token;
+    return token === ":" ? ": " : token.startsWith('"') ? token : token.replace(/\s/g, "");
+  });
+}
+
+/** @param {string} text */
+function isJsonContainer(text) {
+  try {
+    return /^\s*[[{]/.test(text) && JSON.parse(text) !== null;
+  } catch {
+    return false;
+  }
+}

@@ -1,7 +1,7 @@
 /** The value of a key: the beginning of a string, or the elements of a structure, page by page. */
 import { bytesOf, getContents, RequestError } from "./api.js";
 import { element } from "./dom.js";
-import { bytes, count, duration, plural, visible } from "./format.js";
+import { bytes, count, duration, indented, plural, visible } from "./format.js";
 
 /** @typedef {import("../services/monitoring/cluster-report.js").ContentsReport} Contents */
 /** @typedef {Contents["rows"][number]} Row */
@@ -19,10 +19,11 @@ const TYPES = {
 export async function showContents(key, database, place, from = 0) {
   const turn = (/** @type {number} */ to) => void showContents(key, database, place, to).then(() => place.focus());
   try {
-    place.replaceChildren(...viewOf(await getContents(key, database, from), from, turn));
+    place.replaceChildren(...viewOf(await getContents(key, database, from, "long"), from, turn));
   } catch (error) {
     if (!(error instanceof RequestError)) throw error;
-    const text = error.status === 404 ? "The key was deleted or has expired" : error.message;
+    const text =
+      error.status === 404 ? "The key does not exist: it was deleted, has expired or was never set" : error.message;
     place.replaceChildren(element("p", { class: error.status === 404 ? "quiet" : "bad" }, `${text}.`));
   }
 }
@@ -30,7 +31,7 @@ export async function showContents(key, database, place, from = 0) {
 /** Type, size and expiry in a few words. @param {Uint8Array} key @param {number} database */
 export async function factsOf(key, database) {
   try {
-    const { type, size, rows, expiresAtMs } = await getContents(key, database, 0);
+    const { type, size, rows, expiresAtMs } = await getContents(key, database, 0, "short");
     const what =
       type === "string"
         ? `string, ${bytes(rows[0]?.cells[0]?.bytes ?? 0)}`
@@ -127,5 +128,5 @@ function textOf(cell) {
     notes.push("hexadecimal");
   }
   const note = notes.length === 0 ? null : element("span", { class: "quiet" }, ` (${notes.join(", ")})`);
-  return element("span", {}, element("bdi", {}, text.split("\n").map(visible).join("\n")), note);
+  return element("span", {}, element("bdi", {}, indented(text, isCut).split("\n").map(visible).join("\n")), note);
 }

@@ -1,4 +1,5 @@
-/** One key: its state on every replica, and on request its value. */
+/** One key: its value, and on request its state on every replica. */
+import { addressOf, placeOf } from "./address.js";
 import { getPlog, RequestError } from "./api.js";
 import { element, find } from "./dom.js";
 import { count, shortName } from "./format.js";
@@ -20,84 +21,63 @@ const COLUMNS = [
 ];
 
 export class KeyView {
-  #form = find("#key form", HTMLFormElement);
+  maxKeyBytes = Number.POSITIVE_INFINITY;
   #name = find("#key input[name=key]", HTMLInputElement);
-  #database = find("#key input[name=database]", HTMLInputElement);
   #result = find("#key-result", HTMLElement);
-  #maxKeyBytes = Number.POSITIVE_INFINITY;
-  /** Answers to earlier questions are dropped. */
-  #question = 0;
 
-  #search;
-
-  /** @param {(pattern: string, database: number) => void} search lists the keys that match a pattern */
-  constructor(search) {
-    this.#search = search;
-    this.#form.addEventListener("submit", (event) => {
+  constructor() {
+    find("#key form", HTMLFormElement).addEventListener("submit", (event) => {
       event.preventDefault();
-      void this.#lookUp(new TextEncoder().encode(this.#name.value), Number(this.#database.value));
+      const place = { ...placeOf(location.hash), key: new TextEncoder().encode(this.#name.value) };
+      if (location.hash === addressOf(place)) this.show(place);
+      else location.hash = addressOf(place);
     });
   }
 
-  /** @param {number} most */
-  set maxKeyBytes(most) {
-    this.#maxKeyBytes = most;
-  }
-
-  /** Shows a key that was chosen elsewhere on the page. @param {Uint8Array} key @param {number} database */
-  async show(key, database) {
-    this.#name.value = new TextDecoder().decode(key);
-    this.#database.value = String(database);
-    await this.#lookUp(key, database);
-    this.#result.focus();
-  }
-
-  /** @param {Uint8Array} key @param {number} database */
-  async #lookUp(key, database) {
-    const question = ++this.#question;
-    if (key.length > this.#maxKeyBytes) {
-      const text = `This name has ${count(key.length)} bytes; keys have at most ${count(this.#maxKeyBytes)}.`;
+  /** @param {import("./address.js").KeysPlace} place */
+  show({ key, database }) {
+    const name = new TextDecoder().decode(key ?? new Uint8Array(0));
+    this.#name.value = name;
+    if (key === null)
+      this.#result.replaceChildren(element("p", { class: "quiet" }, "Choose a key from the list, or enter its name."));
+    else if (key.length > this.maxKeyBytes) {
+      const text = `This name has ${count(key.length)} bytes; keys have at most ${count(this.maxKeyBytes)}.`;
       this.#result.replaceChildren(element("p", { class: "bad" }, text));
-      return;
+    } else {
+      // Answers about an earlier key arrive in elements that are no longer on the page.
+      const value = element("div", { class: "contents", tabindex: "-1" });
+      this.#result.replaceChildren(
+        element("h3", {}, element("bdi", {}, shortName(name))),
+        value,
+        replicasOf(key, database),
+      );
+      void showContents(key, database, value).then(() => {
+        if (value.isConnected) this.#result.scrollIntoView({ block: "nearest" });
+      });
     }
+  }
+}
+
+/** @param {Uint8Array} key @param {number} database */
+function replicasOf(key, database) {
+  const table = new LiveTable("State on every replica", COLUMNS);
+  const summary = element("summary", {}, "State on every replica");
+  const details = element("details", {}, summary);
+  const load = async () => {
     try {
-      const report = await getPlog(key, database);
-      if (question === this.#question) this.#result.replaceChildren(...this.#view(key, database, report));
+      const { replicas } = await getPlog(key, database);
+      const newest = Math.max(0, ...replicas.map(({ chosenIndex }) => chosenIndex ?? 0));
+      table.update(
+        replicas.map((replica) => ({ id: replica.node, cells: [replica.node, ...stateOf(replica, newest)] })),
+      );
+      details.replaceChildren(summary, table.root, table.legend);
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
-      if (question === this.#question)
-        this.#result.replaceChildren(element("p", { class: "bad" }, `${error.message}.`));
+      details.replaceChildren(summary, element("p", { class: "bad" }, `${error.message}.`));
     }
-  }
-
-  /** @param {Uint8Array} key @param {number} database @param {PlogReport} report */
-  #view(key, database, { replicas, read = { refusal: "this needs plogdb 0.3.0 or later at the node" } }) {
-    const name = new TextDecoder().decode(key);
-    const newest = Math.max(0, ...replicas.map(({ chosenIndex }) => chosenIndex ?? 0));
-    const table = new LiveTable("State on every replica", COLUMNS);
-    table.update(replicas.map((replica) => ({ id: replica.node, cells: [replica.node, ...stateOf(replica, newest)] })));
-    const title = element("h3", {}, element("bdi", {}, shortName(name)));
-    const saying = (/** @type {string} */ text, tone = "") => [
-      title,
-      element("p", { class: tone }, text),
-      table.root,
-      table.legend,
-    ];
-    if ("refusal" in read) return saying(`The key cannot be read: ${read.refusal}.`, "bad");
-    if (!read.exists && /[*?[]/.test(name)) {
-      this.#search(name, database);
-      return [title, element("p", {}, "No key has exactly this name. “Keys” lists those that match it as a pattern.")];
-    }
-    if (!read.exists)
-      return saying(
-        `The key does not exist${newest === 0 ? "" : ": it was deleted, has expired or was never set"}.`,
-        "warn",
-      );
-    const value = element("div", { class: "contents", tabindex: "-1" });
-    const button = element("button", { type: "button" }, "Show the value");
-    button.addEventListener("click", () => void showContents(key, database, value));
-    return [...saying(`The key exists, with version ${count(read.version)}.`), button, value];
-  }
+  };
+  details.addEventListener("toggle", () => void (details.open && load()));
+  return details;
 }
 
 /** @param {PlogReport["replicas"][number]} replica @param {number} newest @returns {import("./live-table.js").Cell[]} */

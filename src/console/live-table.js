@@ -15,6 +15,7 @@ import { element } from "./dom.js";
  * @property {"bad" | "warn" | "quiet"} [tone]
  * @property {readonly Part[]} [bar]
  * @property {string} [button] the cell is a button with this name; `text` is what it shows
+ * @property {string} [href] the cell is a link
  * @property {string} [title]
  */
 
@@ -91,7 +92,7 @@ export class LiveTable {
 
   /** @param {Element | undefined} place @param {string} id @param {Cell} cell */
   #fill(place, id, cell) {
-    const { text, tone, bar, button, title } = typeof cell === "string" ? { text: cell } : cell;
+    const { text, tone, bar, button, href, title } = typeof cell === "string" ? { text: cell } : cell;
     if (button !== undefined) {
       const made = element("button", { type: "button", "aria-label": button }, text);
       made.addEventListener("click", () => this.#onPress(id));
@@ -103,7 +104,10 @@ export class LiveTable {
       return;
     }
     const shown = element("bdi", { ...(tone ? { class: tone } : {}), ...(title ? { title } : {}) }, text);
-    place?.replaceChildren(...(bar === undefined ? [] : [barOf(bar)]), shown);
+    place?.replaceChildren(
+      ...(bar === undefined ? [] : [barOf(bar)]),
+      href === undefined ? shown : element("a", { href }, shown),
+    );
   }
 }
 

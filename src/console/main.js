@@ -2,14 +2,15 @@
  * The console: asks the node that served it for the state of all nodes while the page is visible, and shows the answers. A
  * failed request leaves the last values, with their time.
  */
+import { placeOf, viewOf } from "./address.js";
 import { getCluster, request, RequestError } from "./api.js";
 import { Chart } from "./chart.js";
-import { Clients } from "./clients.js";
 import { element, find, setText } from "./dom.js";
 import { latency, rate } from "./format.js";
-import { HotKeys } from "./hot-keys.js";
 import { KeyList } from "./key-list.js";
 import { KeyView } from "./key-view.js";
+import { Listing } from "./listing.js";
+import { CLIENTS, EVENTS, HOT_KEYS, SLOW_COMMANDS, USERS } from "./listings.js";
 import { LiveTable } from "./live-table.js";
 import { historyOf, loadBetween } from "./load.js";
 import {
@@ -30,8 +31,6 @@ import { summaryOf } from "./summary.js";
 const POLL_MS = 2000;
 /** After a longer pause, the history of the nodes fills the gap in the charts. */
 const HISTORY_AFTER_MS = 15_000;
-/** Hot keys change slowly. */
-const HOT_KEYS_EVERY = 5;
 
 const summary = find("#summary", HTMLElement);
 const updated = find("#updated", HTMLElement);
@@ -49,15 +48,19 @@ find("#disks", HTMLElement).append(disks.root, disks.legend);
 const verify = element("button", { type: "button", hidden: "" }, "Compare all replicas now");
 find("#repair", HTMLElement).append(repair.root, repair.legend, verify, repairMessage);
 find("#transactions", HTMLElement).append(transactions.root, transactions.legend);
-const keyList = new KeyList((key, database) => void keyView.show(key, database));
-const keyView = new KeyView((pattern, database) => void keyList.search(pattern, database));
-const clients = new Clients();
-const hotKeys = new HotKeys((key, database) => void keyView.show(key, database));
+const keyList = new KeyList();
+const keyView = new KeyView();
+/** Only those of the visible view are refreshed. @type {Readonly<Record<string, readonly Listing[]>>} */
+const listings = {
+  health: [new Listing(EVENTS)],
+  keys: [new Listing(HOT_KEYS)],
+  clients: [new Listing(USERS), new Listing(CLIENTS)],
+  slow: [new Listing(SLOW_COMMANDS)],
+};
 
 /** @type {ClusterReport | null} */
 let last = null;
 let lastMs = 0;
-let polls = 0;
 let isPolling = false;
 /** @type {ReturnType<typeof setTimeout> | undefined} */
 let timer;
@@ -80,8 +83,7 @@ async function poll() {
     lastMs = Date.now();
     show(cluster);
     last = cluster;
-    if (polls++ % HOT_KEYS_EVERY === 0) await hotKeys.refresh(cluster.user.may);
-    await clients.refresh(cluster.user.may);
+    await refreshListings();
   } catch (error) {
     if (!(error instanceof RequestError)) throw error;
     setText(summary, `No news: ${error.message}.`);
@@ -91,6 +93,24 @@ async function poll() {
     isPolling = false;
     timer = setTimeout(() => void poll(), POLL_MS);
   }
+}
+
+async function refreshListings() {
+  const may = last?.user.may;
+  if (may !== undefined) await Promise.all((listings[viewOf(location.hash)] ?? []).map((one) => one.refresh(may)));
+}
+
+function showView() {
+  const view = viewOf(location.hash);
+  for (const part of document.querySelectorAll("[data-view]"))
+    part.toggleAttribute("hidden", part.getAttribute("data-view") !== view);
+  for (const link of document.querySelectorAll("#views a"))
+    link.setAttribute("aria-current", link.getAttribute("href") === `#${view}` ? "page" : "false");
+  if (view === "keys") {
+    void keyList.show(placeOf(location.hash));
+    keyView.show(placeOf(location.hash));
+  }
+  void refreshListings();
 }
 
 /** @param {ClusterReport} cluster */
@@ -161,4 +181,11 @@ pause.addEventListener("click", () => {
   void poll();
 });
 document.addEventListener("visibilitychange", () => void poll());
+// Following this link would leave the view.
+find(".skip", HTMLElement).addEventListener("click", (event) => {
+  event.preventDefault();
+  find("#main", HTMLElement).focus();
+});
+window.addEventListener("hashchange", showView);
+showView();
 void poll();

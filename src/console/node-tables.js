@@ -29,6 +29,7 @@ export const NODE_COLUMNS = [
   { title: "Read p99", help: "99 of 100 reads were quicker", number: true },
   { title: "Write p99", number: true },
   { title: "Memory", number: true },
+  { title: "Cache", number: true, help: "the part of the memory that holds values" },
   { title: "CPU", number: true, help: "100 % is one whole processor" },
   { title: "Uptime", number: true },
   { title: "Version" },
@@ -43,7 +44,7 @@ export function nodeRows({ nodes, user }, loads) {
     const load = loads.get(id);
     const numbers =
       report === null
-        ? ["", "", "", "", "", "", "", "", ""]
+        ? ["", "", "", "", "", "", "", "", "", ""]
         : [
             count(report.keys),
             count(report.clients),
@@ -52,6 +53,7 @@ export function nodeRows({ nodes, user }, loads) {
             latency(load?.readUs ?? null),
             latency(load?.writeUs ?? null),
             report.memory === undefined ? "–" : bytes(report.memory.usedBytes),
+            report.cache === undefined ? "–" : bytes(report.cache.bytes),
             report.processorLoad === undefined ? "–" : `${count(100 * report.processorLoad)} %`,
             duration(report.uptimeMs),
           ];

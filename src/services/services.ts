@@ -92,7 +92,13 @@ export function openServices(node: ServedNode, settings: ServiceSettings): Servi
   const changeStreams = new ChangeStreams({ ...background, others, random });
   feed.onVersion = (key, version) => changeStreams.onChange(key, version);
   const { hotKeys, load } = vitals;
-  const queries = new ClusterQueries({ ...background, hotKeys, load, report: () => nodeReport(reported) });
+  const queries = new ClusterQueries({
+    ...background,
+    hotKeys,
+    load,
+    events: reported.vitals.events.all,
+    report: () => nodeReport(reported),
+  });
   const slotSizes = new SlotSizes({ ...parts, storeLimits });
   map.whyNeeded = (id, done) => void whyNeeded({ map, queries }, id).then(done);
   const clusterKeys = new ClusterKeys({ ...parts, requestMs, random });

@@ -39,7 +39,10 @@ it("users return at all nodes with their rules, and one that exists is treated l
   expect((await restore(target, from, { users: false })).text).toContain("Left out: 1 user");
   expect(await restore(target, from, { prefix: "shop:" })).toMatchObject({ code: 0 });
   expect(await target.ask(0, "ACL", "GETUSER", "shop")).toBeNull();
-  expect(await restore(target, from)).toMatchObject({ code: 0, text: expect.stringContaining("users: 1 of 1") as unknown });
+  expect(await restore(target, from)).toMatchObject({
+    code: 0,
+    text: expect.stringContaining("users: 1 of 1") as unknown,
+  });
   await until("a second node has the user", async () => (await target.ask(2, "ACL", "GETUSER", "shop")) !== null);
   expect(await target.ask(2, "ACL", "LIST")).toEqual(await source.ask(0, "ACL", "LIST"));
   expect(await target.ask(2, "AUTH", "shop", "secret")).toEqual(OK);
@@ -80,7 +83,9 @@ it("a cluster that needed a login is restored closed, or not at all", async () =
   await expect(restore(target, join(dir, "stored"), { users: false })).rejects.toThrow(/would let anyone in/);
   await expect(restore(target, join(dir, "stored"), { prefix: "s" })).rejects.toThrow(/would let anyone in/);
   expect(await target.ask(0, "GET", "secret")).toBeNull();
-  expect((await restore(await TestCluster.start(1), join(dir, "stored"), { users: false, allowOpen: true })).code).toBe(0);
+  expect((await restore(await TestCluster.start(1), join(dir, "stored"), { users: false, allowOpen: true })).code).toBe(
+    0,
+  );
 
   expect((await restore(target, join(dir, "stored"))).text).toMatch(/kept out.*Clients are let in/s);
   const client = target.connect(0);
@@ -106,7 +111,9 @@ it("differing keys are named, and an exclusive restore that fails keeps clients 
   expect(await worker.receive()).toBeUndefined();
   await target.stop(2);
   const { http } = await target.open(2);
-  await until("it is out of recovery", async () => JSON.stringify(await target.ask(2, "GET", "same")).includes("kept out"));
+  await until("it is out of recovery", async () =>
+    JSON.stringify(await target.ask(2, "GET", "same")).includes("kept out"),
+  );
   expect(JSON.stringify(await target.ask(2, "INFO", "persistence"))).toContain("loading:1");
   expect((await fetch(`http://127.0.0.1:${http?.port}/v1/keys/a`, { method: "PUT", body: "1" })).status).toBe(503);
 

@@ -31,7 +31,9 @@ function flagsOf(root, words = []) {
 /** Exported types and their public properties, which include all options. @param {string} root */
 function typesOf(root) {
   const { exports } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
-  const entries = Object.entries(exports).filter(isModule).map(([entry, { types }]) => ({ entry, file: join(root, types) }));
+  const entries = Object.entries(exports)
+    .filter(isModule)
+    .map(([entry, { types }]) => ({ entry, file: join(root, types) }));
   const options = { module: ts.ModuleKind.NodeNext, lib: ["lib.es2023.d.ts"], types: [] };
   const program = ts.createProgram(
     entries.map(({ file }) => file),

@@ -43,7 +43,10 @@ it("a cluster is destroyed under BullMQ and web sessions, and restored as the ma
     return stdout;
   };
   for (const node of cluster.nodes) node.spawn();
-  await until("the user exists", async () => (await askAsOps(first, "ACL", "SETUSER", "shop", ...RULES)) === '{"simple":"OK"}');
+  await until(
+    "the user exists",
+    async () => (await askAsOps(first, "ACL", "SETUSER", "shop", ...RULES)) === '{"simple":"OK"}',
+  );
   const configured = await openShop({ port: first.plan.clientPort, username: "app", password: "ops" });
   const stored = await openShop({ port: second.plan.clientPort, username: "shop", password: "secret" });
   onTestFinished(async () => void (await Promise.all([configured.close(), stored.close()])));

@@ -5,11 +5,14 @@ import { askerOf, type MemberGroup, type Members } from "./members.js";
 type SharedParts = Pick<Manifest, "libraries" | "users" | "needsLogin">;
 
 /** The question is one for a digest, which every release answers. Throws NotServed. */
-export async function sharedPartsOf(nodes: Members & { readonly groups: readonly MemberGroup[] }): Promise<SharedParts> {
+export async function sharedPartsOf(
+  nodes: Members & { readonly groups: readonly MemberGroup[] },
+): Promise<SharedParts> {
   const [group] = nodes.groups;
   if (group === undefined) return {};
   const digest = { call: "buckets", format: FORMAT, group: group.number, first: 0, end: 1, page: null } as const;
-  const ask = (first: number) => askerOf(nodes, group, "libraries", first)({ ...digest, withLibraries: true, withUsers: true });
+  const ask = (first: number) =>
+    askerOf(nodes, group, "libraries", first)({ ...digest, withLibraries: true, withUsers: true });
   let answer = await ask(0);
   // During an upgrade, only some members can send the users.
   for (let first = 1; answer.users === undefined && first < group.members.length; first++) answer = await ask(first);

@@ -5,7 +5,7 @@
 import { clientBytes } from "../../base/key.js";
 import { error } from "../../redis/plans/data-plan.js";
 import { LATENCY_KINDS } from "../state/latency-events.js";
-import type { SlowEntry } from "../state/slow-log.js";
+import { type SlowEntry, visibleWords } from "../state/slow-log.js";
 import { cString, digitsAt, NOT_INTEGER, SYNTAX_ERROR, wordsFrom } from "../../redis/plans/arguments.js";
 import {
   ADMIN,
@@ -35,9 +35,9 @@ const getSlowLog: Handler = (args, { user }) => {
   if (wanted < -1) return error("ERR count should be greater than or equal to -1");
   return reply((out, { slowLog }) => {
     const shown = wanted === -1 ? slowLog.entries : slowLog.entries.slice(0, wanted);
-    const entry = ({ id, atSeconds, durationUs, address, clientName, ...command }: SlowEntry): ReplyData => {
-      const words =
-        user?.rights.seesAll === true || user?.name === command.user ? command.words : command.words.slice(0, 1);
+    const entry = (one: SlowEntry): ReplyData => {
+      const { id, atSeconds, durationUs, address, clientName } = one;
+      const words = visibleWords(one, user);
       return [id, atSeconds, durationUs, words.map((word) => Buffer.from(word, "latin1")), address, clientName];
     };
     writeData(out, shown.map(entry));

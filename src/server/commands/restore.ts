@@ -57,9 +57,12 @@ const restore: Handler = (args, { user }, { users }) => {
   const pieces = Array.from({ length: args.argc - 2 }, (_, at) => args.bytes(at + 2));
   const request = decodeCall(restoreRequestShape, Buffer.concat(pieces));
   if (request === null) return SYNTAX_ERROR;
-  if (request.step !== "check" && user?.rights.mayWriteAll !== true) return error("NOPERM No permissions to access a key");
+  if (request.step !== "check" && user?.rights.mayWriteAll !== true)
+    return error("NOPERM No permissions to access a key");
   if (request.users.length > 0 && !users.mayRun(user, "acl|setuser"))
-    return error("NOPERM this user may not run ACL SETUSER: restore as an admin, or leave the users out with --no-users");
+    return error(
+      "NOPERM this user may not run ACL SETUSER: restore as an admin, or leave the users out with --no-users",
+    );
   return awaiting(
     (server) => carryOut(request, server),
     (out, answer) => writeData(out, encodeCall(answer)),

@@ -24,6 +24,7 @@ import type { ServerContext } from "../state/server-context.js";
 import type { User } from "../state/users.js";
 import { accessOf, checkHost, type Permit } from "./access.js";
 import { absent, badRequest, HttpError } from "./http-error.js";
+import { eventsReport, slowReport, usersReport } from "./http-operators.js";
 import { encodeValue } from "./json-value.js";
 import { contentsOf } from "./key-contents.js";
 import { KeyOperations, recovering } from "./key-operations.js";
@@ -60,6 +61,9 @@ const READING = ["GET", "HEAD"];
 const ROUTES: readonly Route[] = [
   { path: "/v1/cluster", methods: READING, run: clusterReport },
   { path: "/v1/clients", methods: READING, needs: "client|list", run: clientsReport },
+  { path: "/v1/events", methods: READING, run: eventsReport },
+  { path: "/v1/users", methods: READING, needs: "acl|list", run: usersReport },
+  { path: "/v1/slowlog", methods: READING, needs: "slowlog|get", run: slowReport },
   { path: "/v1/hotkeys", methods: READING, needs: "hotkeys", run: hotKeysReport },
   { path: "/v1/scan", methods: READING, run: scanReport },
   { path: CONTENTS_PATH, methods: READING, run: contentsReport },
@@ -206,7 +210,7 @@ async function contentsReport({ context, target, user, permit }: Call): Promise<
   const contents = await new KeyOperations(context).call({
     keys: [key],
     access: "read",
-    run: (keyspace) => contentsOf(keyspace, key, Number(from)),
+    run: (keyspace) => contentsOf(keyspace, key, Number(from), target.query.has("long") ? "long" : "short"),
   });
   if (contents === null) throw absent();
   permit([READ_BY[contents.type] ?? "get", clientBytes(key)], databaseOf(key));

@@ -15,16 +15,20 @@ import type { ByteRanges } from "../../values/structures/paged-string.js";
 
 const PAGE_ROWS = 25;
 const SHOWN_BYTES = 1024;
+/** With long texts, the cells of a page share so many bytes. */
+const LONG_PAGE_BYTES = 256 << 10;
 /** The id of a stream's entry, and 32 fields with their values. */
 const SHOWN_CELLS = 65;
 
 type Row = readonly (string | ByteRanges)[];
 
 /** Null: the key is absent. */
-export function contentsOf(keyspace: Keyspace, key: Key, from: number): ContentsReport | null {
+export function contentsOf(keyspace: Keyspace, key: Key, from: number, texts: "short" | "long"): ContentsReport | null {
   const type = keyspace.kindOf(key);
   if (type === null) return null;
   const [size, rows] = rowsOf(keyspace, key, type, from);
+  const cells = rows.reduce((sum, row) => sum + Math.min(row.length, SHOWN_CELLS), 0);
+  const shownBytes = Math.max(SHOWN_BYTES, texts === "long" ? Math.floor(LONG_PAGE_BYTES / cells) : 0);
   return {
     type,
     version: keyspace.stampOf(key),
@@ -32,7 +36,10 @@ export function contentsOf(keyspace: Keyspace, key: Key, from: number): Contents
     size,
     pageRows: PAGE_ROWS,
     groups: type === "stream" ? groupsOf(new Stream(keyspace.tree(key, type))) : undefined,
-    rows: rows.map((row) => ({ cells: row.slice(0, SHOWN_CELLS).map(cellOf), length: row.length })),
+    rows: rows.map((row) => ({
+      cells: row.slice(0, SHOWN_CELLS).map((text) => cellOf(text, shownBytes)),
+      length: row.length,
+    })),
   };
 }
 
@@ -66,9 +73,8 @@ function rowsOf(keyspace: Keyspace, key: Key, kind: Kind, from: number): readonl
   }
 }
 
-function cellOf(text: string | ByteRanges): ContentsReport["rows"][number]["cells"][number] {
-  const shown =
-    typeof text === "string" ? Buffer.from(text.slice(0, SHOWN_BYTES), "latin1") : text.read(0, SHOWN_BYTES);
+function cellOf(text: string | ByteRanges, shownBytes = SHOWN_BYTES): ContentsReport["rows"][number]["cells"][number] {
+  const shown = typeof text === "string" ? Buffer.from(text.slice(0, shownBytes), "latin1") : text.read(0, shownBytes);
   return { ...encodeValue(shown), bytes: text.length };
 }
 

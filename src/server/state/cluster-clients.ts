@@ -4,14 +4,16 @@ import { encodeMessage } from "../../services/common/node-message.js";
 import type { Services } from "../../services/services.js";
 import { type AccessLog, accessEntryShape } from "./access-log.js";
 import type { Client } from "./client.js";
+import type { SlowLog } from "./slow-log.js";
 
 const SILENCE_MS = 3000;
 /** Of each node. */
 const MAX_LISTED = 200;
+const MAX_SLOW = 100;
 const MAX_TEXT = 128;
 
 const requestShape = z.discriminatedUnion("call", [
-  z.object({ call: z.literal(["log", "reset-log"]) }),
+  z.object({ call: z.literal(["log", "reset-log", "slow"]) }),
   z.object({ call: z.literal("list"), id: z.number().optional() }),
 ]);
 type Request = z.infer<typeof requestShape>;
@@ -21,13 +23,20 @@ const clientShape = z.object({
   ...{ id: whole, address: text, user: text.nullable(), name: text, library: text, command: text },
   ...{ database: whole, ageMs: whole, idleMs: whole },
 });
-const answerShape = z.object({ log: z.array(accessEntryShape), clients: z.array(clientShape), total: whole }).partial();
+const slowShape = z.object({
+  ...{ id: whole, atSeconds: whole, durationUs: z.number(), words: z.array(text).readonly() },
+  ...{ address: text, clientName: text, user: text.optional() },
+});
+const answerShape = z
+  .object({ log: z.array(accessEntryShape), clients: z.array(clientShape), total: whole, slow: z.array(slowShape) })
+  .partial();
 type Answer = z.infer<typeof answerShape>;
 
 interface Server {
   readonly config: { readonly nodeId: string };
   readonly clients: ReadonlySet<Client>;
   readonly accessLog: AccessLog;
+  readonly slowLog: SlowLog;
 }
 
 export class ClusterClients {
@@ -52,7 +61,8 @@ export class ClusterClients {
   }
 
   serve(request: Request): Answer {
-    const { accessLog, clients } = this.#server;
+    const { accessLog, clients, slowLog } = this.#server;
+    if (request.call === "slow") return { slow: slowLog.entries.slice(0, MAX_SLOW) };
     if (request.call === "reset-log") accessLog.entries = [];
     if (request.call !== "list") return { log: accessLog.entries };
     const wanted = [...clients].filter(({ id }) => id === (request.id ?? id));

@@ -10,7 +10,8 @@ import type { Command } from "../../redis/plans/command-table.js";
 import { type SettingHost, SharedSetting } from "../../services/common/shared-setting.js";
 import type { Client } from "./client.js";
 
-export const HELD = "clients are kept out until `plogdb restore` has ended; `plogdb restore --end` lets them in without it";
+export const HELD =
+  "clients are kept out until `plogdb restore` has ended; `plogdb restore --end` lets them in without it";
 
 const stateShape = z.object({ isHeld: z.boolean() });
 

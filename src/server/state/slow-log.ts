@@ -7,6 +7,7 @@ import type { Command } from "../../redis/plans/command-table.js";
 import type { ClientFacts } from "./client.js";
 import type { Settings } from "./settings.js";
 import type { LatencyEvents } from "./latency-events.js";
+import type { User } from "./users.js";
 
 export interface SlowEntry {
   readonly id: number;
@@ -15,7 +16,12 @@ export interface SlowEntry {
   readonly words: readonly string[];
   readonly address: string;
   readonly clientName: string;
-  readonly user: string | undefined;
+  readonly user?: string | undefined;
+}
+
+/** The keys of other users' commands are shown only to a user who may read all keys. */
+export function visibleWords({ words, user }: SlowEntry, reader: User | null): readonly string[] {
+  return reader?.rights.seesAll === true || reader?.name === user ? words : words.slice(0, 1);
 }
 
 const SHOWN_KEYS = 8;

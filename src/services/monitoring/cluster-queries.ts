@@ -10,7 +10,7 @@ import type { KeyService } from "../../replica/service.js";
 import { slotOfName } from "../../map/index.js";
 import type { CallKind, NodeCalls } from "../common/node-calls.js";
 import { encodeMessage, keyShape } from "../common/node-message.js";
-import type { LoadSample, NodeReport, PlogReport } from "./cluster-report.js";
+import type { LoadSample, NodeReport, PlogReport, RecentEvent } from "./cluster-report.js";
 import { versionOf } from "./problems.js";
 import type { HotKey, HotKeys } from "./hot-keys.js";
 import { plogReport } from "./plog-report.js";
@@ -26,6 +26,7 @@ const INSPECT_SILENCE_MS = 1500;
 const FRESH_MS = 500;
 /** The request for a report with the history of the load. Older releases ignore it. */
 const WITH_HISTORY = 1;
+const WITH_EVENTS = 2;
 const MAX_HOT_KEYS = 20;
 /** One node reports at most this many bytes of names of hot keys. */
 const MAX_NAME_BYTES = 64 * 1024;
@@ -48,6 +49,7 @@ export interface QueryHost {
   readonly nodeId: string;
   readonly report: () => NodeReport;
   readonly load: { readonly samples: readonly LoadSample[] };
+  readonly events: readonly RecentEvent[];
 }
 
 /** By node; nodes without an answer are missing. */
@@ -59,10 +61,8 @@ export class ClusterQueries {
 
   constructor(host: QueryHost) {
     this.#host = host;
-    const { calls, service, report } = host;
-    calls.handle("report", (request, { answer }) =>
-      answer(encodeMessage(request[0] === WITH_HISTORY ? this.#ownHistory() : report())),
-    );
+    const { calls, service } = host;
+    calls.handle("report", (request, { answer }) => answer(encodeMessage(this.#ownReport(request[0]))));
     calls.handle("hot-keys", (_request, { answer }) => answer(encodeMessage(this.#ownHotKeys())));
     calls.handle("verify", (_request, { answer }) => {
       service.verifyNow(() => undefined);
@@ -85,11 +85,24 @@ export class ClusterQueries {
   }
 
   reportsWithHistory(): Promise<Reports> {
-    return this.#askAll("report", reportShape, () => this.#ownHistory(), Uint8Array.of(WITH_HISTORY));
+    return this.#askAll("report", reportShape, () => this.#ownReport(WITH_HISTORY), Uint8Array.of(WITH_HISTORY));
   }
 
-  #ownHistory(): NodeReport {
-    return { ...this.#host.report(), history: this.#host.load.samples };
+  /** By node. */
+  async events(): Promise<ReadonlyMap<string, readonly RecentEvent[]>> {
+    const reports = await this.#askAll(
+      "report",
+      reportShape,
+      () => this.#ownReport(WITH_EVENTS),
+      Uint8Array.of(WITH_EVENTS),
+    );
+    return new Map([...reports].map(([node, { events = [] }]) => [node, events]));
+  }
+
+  #ownReport(addition: number | undefined): NodeReport {
+    const { report, load, events } = this.#host;
+    if (addition === WITH_HISTORY) return { ...report(), history: load.samples };
+    return addition === WITH_EVENTS ? { ...report(), events } : report();
   }
 
   /** The most used keys of all nodes together. */

@@ -170,6 +170,8 @@ export interface NodeReport extends NodeCondition {
   readonly processorLoad?: number;
   /** Only with ?history: the last five minutes, the oldest sample first. */
   readonly history?: readonly LoadSample[];
+  /** Only for /v1/events, from 0.5.0 on. */
+  readonly events?: readonly RecentEvent[];
   readonly clients: number;
   readonly refusedBusy: number;
   /** The number of digest buckets that a verification compares, summed over all groups of the node. */
@@ -228,6 +230,37 @@ export interface ClientsReport {
   readonly clients: readonly Readonly<
     Record<"node" | "address" | "name" | "library" | "command", string> &
       Record<"id" | "database" | "ageMs" | "idleMs", number> & { user: string | null }
+  >[];
+}
+
+export interface RecentEvent {
+  readonly atMs: number;
+  readonly severity: Problem["severity"];
+  readonly text: string;
+}
+
+/** GET /v1/events. The newest first. */
+export interface EventsReport {
+  readonly events: readonly (RecentEvent & { readonly seenBy: readonly string[] })[];
+}
+
+/** GET /v1/users. `isConfigured`: it comes from the configuration of the node that answers. */
+export interface UsersReport {
+  readonly users: readonly Readonly<
+    Record<"name" | "rules", string> & Record<"isConfigured" | "isOn" | "needsPassword", boolean>
+  >[];
+}
+
+/** GET /v1/slowlog. */
+export interface SlowReport {
+  /** Those that have answered. */
+  readonly nodes: readonly string[];
+  /** `slowlog-log-slower-than` of the node that answers. */
+  readonly slowerThanUs: number;
+  /** The newest first. `words`: the command and its keys. */
+  readonly commands: readonly Readonly<
+    Record<"node" | "address" | "clientName", string> &
+      Record<"id" | "atMs" | "durationUs", number> & { words: readonly string[] }
   >[];
 }
 

@@ -17,11 +17,15 @@ export interface HealthListener {
 export function watchHealth(node: ReportedNode, listener: HealthListener, log: Logger): TimerHandle {
   const { service, vitals } = node;
   const { platform } = vitals;
-  const problemLog = new ProblemLog(log);
+  const problemLog = new ProblemLog(log, (problem, isOver) =>
+    vitals.events.noteProblem(problem, isOver, platform.clock.wallMs()),
+  );
   let cutOffGroups = 0;
   const check = (): void => {
     vitals.load.update(platform, vitals.uptimeMs, vitals.readLatency, vitals.writeLatency);
-    const { problems, cutOff } = replicaStatus(node);
+    const status = replicaStatus(node);
+    const { problems, cutOff } = status;
+    vitals.events.observe({ status, map: node.map.map, members: node.layout.memberIds }, platform.clock.wallMs());
     problemLog.update(problems, platform.clock.tick());
     const count = cutOff === true ? service.groupStats().filter(({ stats }) => stats.isCutOff).length : 0;
     if (count > cutOffGroups) listener.onGroupCutOff();

@@ -11,32 +11,39 @@ const LEVELS = { critical: "error", warning: "warn", note: "info" } as const;
 interface Known {
   dueMs: number;
   seenMs: number;
-  isLogged: boolean;
+  /** As it was first logged. */
+  logged: Problem | null;
 }
 
 export class ProblemLog {
   readonly #log: Logger;
   readonly #known = new Map<string, Known>();
+  readonly #onChange: (problem: Problem, isOver: boolean) => void;
 
-  constructor(log: Logger) {
+  constructor(log: Logger, onChange: (problem: Problem, isOver: boolean) => void = () => undefined) {
+    this.#onChange = onChange;
     this.#log = log;
   }
 
   /** `problems`: all that exist now. */
   update(problems: readonly Problem[], nowMs: number): void {
-    for (const { kind, severity, text, remedy } of problems) {
-      const known = this.#known.get(kind) ?? { dueMs: nowMs + LASTING_MS, seenMs: nowMs, isLogged: false };
+    for (const problem of problems) {
+      const { kind, severity, text, remedy } = problem;
+      const known = this.#known.get(kind) ?? { dueMs: nowMs + LASTING_MS, seenMs: nowMs, logged: null };
       this.#known.set(kind, known);
       known.seenMs = nowMs;
       if (nowMs < known.dueMs) continue;
       known.dueMs = nowMs + (kind === "loading-values" ? PROGRESS_MS : REPEAT_MS);
-      known.isLogged = true;
+      if (known.logged === null) this.#onChange(problem, false);
+      known.logged ??= problem;
       this.#log[LEVELS[severity]]({ problem: kind }, `${text} ${remedy}`);
     }
-    for (const [kind, { seenMs, isLogged }] of this.#known) {
-      if (nowMs - seenMs <= (isLogged ? LASTING_MS : 0)) continue;
+    for (const [kind, { seenMs, logged }] of this.#known) {
+      if (nowMs - seenMs <= (logged === null ? 0 : LASTING_MS)) continue;
       this.#known.delete(kind);
-      if (isLogged) this.#log.info({ ended: kind }, `the problem ${kind} has ended`);
+      if (logged === null) continue;
+      this.#onChange(logged, true);
+      this.#log.info({ ended: kind }, `the problem ${kind} has ended`);
     }
   }
 }

@@ -9,6 +9,7 @@ import type { CertificateReport, NodeReport } from "./cluster-report.js";
 import { Histogram } from "./histogram.js";
 import { HotKeys } from "./hot-keys.js";
 import { LoadHistory } from "./load-history.js";
+import { RecentEvents } from "./recent-events.js";
 import { workerOf } from "../../base/workers.js";
 
 export class Vitals {
@@ -17,6 +18,7 @@ export class Vitals {
   readonly readLatency = new Histogram();
   readonly writeLatency = new Histogram();
   readonly load = new LoadHistory();
+  readonly events = new RecentEvents();
   readonly hotKeys: HotKeys;
   /** The certificates in use. */
   certificates: readonly CertificateReport[] = [];

@@ -2,14 +2,16 @@
 // with a mouse or a keyboard, and no text of a user is ever markup. Method: the console's own functions on reports, and the
 // page in a real Chromium on real nodes over stores in memory.
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { bytes, duration, latency, shortName } from "../../../src/console/format.js";
+import { addressOf, placeOf } from "../../../src/console/address.js";
+import { bytes, duration, indented, latency, shortName } from "../../../src/console/format.js";
 import { historyOf, loadBetween, quantile } from "../../../src/console/load.js";
 import { summaryOf } from "../../../src/console/summary.js";
 import { problemsOfCluster } from "../../../src/services/monitoring/problems.js";
 import type { ClusterReport, NodeReport } from "../../../src/services/monitoring/cluster-report.js";
-import { Browser, hasChromium, NO_CHROMIUM } from "../../support/browser.mjs";
+import { Browser, hasChromium, NO_CHROMIUM, type Page } from "../../support/browser.mjs";
 import { until } from "../../support/processes.mjs";
 import { ask } from "./http-harness.js";
+import { TestCluster } from "../../support/test-cluster.js";
 import { startNodes } from "../three-nodes.js";
 
 describe("load between two reports", () => {
@@ -65,6 +67,18 @@ describe("text of the console", () => {
     expect(shortName("a\n\u202eb")).toBe("a\\u{a}\\u{202e}b");
     expect(shortName("x".repeat(60_000))).toBe(`${"x".repeat(120)}… (60,000 characters)`);
   });
+
+  it("indents JSON without changing a value, and leaves other text alone", () => {
+    const text = '{"id":12345678901234567890,"a, b":["\\": {",{ }]}';
+    expect(indented(text, false)).toBe('{\n  "id": 12345678901234567890,\n  "a, b": [\n    "\\": {",\n    {}\n  ]\n}');
+    expect(indented('{"a":"cut, he', true)).toBe('{\n  "a": "cut, he');
+    for (const other of ["[not, json]", " 7", "{"]) expect(indented(other, false)).toBe(other);
+  });
+
+  it("has an address for any key", () => {
+    const place = { database: 3, filter: "a&key=b #+%?", isPattern: false, key: Uint8Array.of(0, 255, 38, 37, 65) };
+    expect(placeOf(addressOf(place))).toEqual(place);
+  });
 });
 
 describe.skipIf(!hasChromium)(`the console in a browser${NO_CHROMIUM}`, () => {
@@ -74,134 +88,185 @@ describe.skipIf(!hasChromium)(`the console in a browser${NO_CHROMIUM}`, () => {
   });
   afterAll(() => browser.close());
 
-  it("shows the cluster, and what needs attention when a node is missing", { tags: "slow" }, async () => {
-    const { servers, connect } = await startNodes();
-    const page = await browser.openPage();
-    const origin = `http://127.0.0.1:${servers[0]?.http?.port}/`;
-    await page.open(origin);
+  /** With PLOGDB_PICTURES, a folder, the tests leave a picture of each view there. */
+  async function picture(page: Page, name: string): Promise<void> {
+    const folder = process.env["PLOGDB_PICTURES"];
+    if (folder === undefined) return;
+    for (const width of [390, 1280]) {
+      await page.send("Emulation.setDeviceMetricsOverride", {
+        width,
+        height: 900,
+        deviceScaleFactor: 1,
+        mobile: false,
+      });
+      await page.picture(`${folder}/${name}-${width}.png`);
+    }
+  }
+
+  const click = (page: Page, selector: string, text: string) =>
+    page.value(`[...document.querySelectorAll('${selector}')].find((one) => one.textContent === '${text}').click()`);
+  const enter = (page: Page, name: string, text: string) =>
+    page.value(
+      `{ const field = document.querySelector('[name=${name}]'); field.value = ${JSON.stringify(text)}; field.form.requestSubmit(); }`,
+    );
+
+  /** Runs the commands at the second node, and opens a view at the first. */
+  async function openView(view: string, commands: readonly string[], look = {}) {
+    const cluster = await TestCluster.start(3);
+    const [client, page] = [cluster.connect(1), await browser.openPage(look)];
+    for (const command of commands) await client.must(...command.split(" "));
+    const origin = `http://127.0.0.1:${cluster.servers[0]?.http?.port}/`;
+    await page.open(origin + view);
     await page.shows("All 3 nodes vote; all keys can be read and written.", "#summary");
-    const client = connect(0);
+    return { cluster, client, page, origin };
+  }
+
+  async function expectNoMarkup(page: Page): Promise<void> {
+    expect(await page.value("document.querySelectorAll('main b, main img').length")).toBe(0);
+    expect(page.complaints).toEqual([]);
+  }
+
+  it("shows health: load, what needs attention, and a node that left and returned", { tags: "slow" }, async () => {
+    const { cluster, client, page, origin } = await openView("", ["HSET hash f v"]);
     await until("the chart shows writes", async () => {
       client.send(...Array.from({ length: 50 }, () => ["SET", "a", "b"]));
       await client.receiveMany(50);
       return /Writes [1-9]/.test(await page.text("#charts"));
     });
-    await servers[2]?.close();
+    expect(await page.text("#transactions")).toMatch(/n2\s+\d/);
+    await cluster.stop(2);
     await page.shows("n3 is not reached.", "#problems");
     await page.shows("2 of 3 nodes answer, 2 vote; all keys can be read and written.", "#summary");
+    await page.shows("n3 no longer answers.\tn1, n2", "#events");
+    await cluster.fill(0, [["missed", "by n3"]]);
+    await cluster.open(2);
+    for (const text of ["n3 has returned.", "n3 has started", "n3 has fetched"]) await page.shows(text, "#events");
+    await click(page, "#nodes button", "Drain");
+    await page.shows("n1 was drained.", "#events");
+    await picture(page, "health");
     // All requests went to this node, and the browser refused nothing.
     expect(page.requests.filter((url) => !url.startsWith(origin))).toEqual([]);
-    expect(page.complaints).toEqual([]);
+    await expectNoMarkup(page);
   });
 
-  it("lists the keys of a pattern, and says at once that a key was deleted", async () => {
-    const { servers, connect } = await startNodes();
-    const client = connect(0);
-    await client.ask("MSET", "other", "v", ...Array.from({ length: 60 }, (_, i) => [`<b>s:${i}`, "v"]).flat());
-    await client.ask("DEL", "other");
-    const page = await browser.openPage();
-    await page.open(`http://127.0.0.1:${servers[0]?.http?.port}/`);
-    await page.shows("All 3 nodes vote");
-    const lookUp = (name: string) =>
-      page.value(
-        `document.querySelector('[name=key]').value = '${name}'; document.querySelector('#key form').requestSubmit()`,
-      );
-    await lookUp("other");
-    await page.shows("The key does not exist", "#key-result");
-    await lookUp("<b>*");
-    await page.shows("60 keys match; 50 are shown.", "#keys");
-    await page.value("document.querySelector('#keys > button').click()");
-    await page.shows("60 keys match.", "#keys");
-    await page.value("document.querySelector('#keys li button').click()");
-    await page.shows("The key exists, with version 1.", "#key-result");
-    expect(await page.value("document.querySelectorAll('main b').length")).toBe(0);
-    expect(page.complaints).toEqual([]);
+  it("browses keys by prefix and by pattern, and shows a value after one click", async () => {
+    const json = JSON.stringify({ cookie: { path: "/" }, note: "<b>", filler: "x".repeat(1100), last: 1 });
+    const pairs = Array.from({ length: 60 }, (_, i) => `<b>s:[a]:${i} v`).join(" ");
+    const commands = [`MSET ${pairs} <b>s:[b]:1 v other v`, `SET sess:1 ${json} EX 600`, "SET sess:2 v"];
+    const { page } = await openView("#health", commands);
+    await click(page, "#views a", "Keys");
+    await page.shows("64 keys.", "#key-list");
+    expect(await page.text("#key-list ul")).toMatch(/^<b>s:\s+61 keys\s+sess:\s+2 keys\s+other/);
+    expect(await page.value("document.querySelector('#key-list ul').getBoundingClientRect().top")).toBeLessThan(300);
+    expect(await page.value("document.querySelector('#nodes').offsetHeight")).toBe(0);
+    await click(page, "#key-list a", "<b>s:");
+    await page.shows("61 keys.", "#key-list");
+    await click(page, "#key-list a", "<b>s:[a]:");
+    await page.shows("60 keys; 50 of 60 rows are shown.", "#key-list");
+    await click(page, "#key-list button", "More");
+    await page.shows("<b>s:[a]:59", "#key-list");
+    await page.value("history.back()");
+    await page.shows("61 keys.", "#key-list");
+    await enter(page, "filter", "*s:?");
+    await page.shows("string, 1.1 KiB, expires in", "#key-list");
+    await click(page, "#key-list a", "sess:1");
+    await page.shows(JSON.stringify(JSON.parse(json), null, 2), "#key-result");
+    expect(await page.text("#key-result")).not.toContain("ballot");
+    await page.value("document.querySelector('#key summary').click()");
+    await page.shows("up to date", "#key-result");
+    await picture(page, "keys");
+    await expectNoMarkup(page);
+
+    // The address alone leads back.
+    const again = await browser.openPage();
+    await again.open(String(await page.value("location.href")));
+    await again.shows('"last": 1', "#key-result");
+    await enter(again, "key", "absent");
+    await again.shows("The key does not exist", "#key-result");
   });
 
   it("shows each type page by page, with markup as text", async () => {
-    const { servers, connect } = await startNodes();
-    const page = await browser.openPage();
-    await page.open(`http://127.0.0.1:${servers[0]?.http?.port}/`);
-    await page.shows("All 3 nodes vote");
-    const client = connect(0);
-    const press = (name: string) =>
-      page.value(`[...document.querySelectorAll('#key button')].find((one) => one.textContent === '${name}').click()`);
-    const commands = ["HSET hash f", "SADD set", "ZADD zset 1", "XADD stream * f", `RPUSH list${" a".repeat(25)}`];
-    for (const [name = "", key = "", ...rest] of commands.map((command) => command.split(" "))) {
-      await client.must(name, key, ...rest, `<b>${key}</b>`);
-      await page.value(`document.querySelector('[name=key]').value = '${key}'`);
-      await press("Look up");
-      await page.shows(key, "#key-result h3");
-      await press("Show the value");
-      if (key === "list") await page.shows("a list with 26 elements", "#key-result").then(() => press("Next"));
+    const commands = ["HSET hash f", "SADD set", "ZADD zset 1", `RPUSH list${" a".repeat(25)}`, "XADD stream 1 f"];
+    const groups = [
+      "XADD stream 2 f v",
+      "XGROUP CREATE stream <b>mail 0",
+      "XREADGROUP GROUP <b>mail c COUNT 1 STREAMS stream >",
+    ];
+    const { page } = await openView("#keys", [
+      ...commands.map((one) => `${one} <b>${one.split(" ")[1]}</b>`),
+      ...groups,
+    ]);
+    for (const key of ["hash", "set", "zset", "list", "stream"]) {
+      await enter(page, "key", key);
+      if (key === "list")
+        await page.shows("a list with 26 elements", "#key-result").then(() => click(page, "#key button", "Next"));
       await page.shows(`<b>${key}</b>`, "#key-result");
     }
-    await page.shows("26 to 26", "#key-result");
-    await until("the commits are shown", async () => /n1\s+5\s+0\s+0/.test(await page.text("#transactions")));
-    expect(page.complaints).toEqual([]);
+    expect(await page.text("#key-result")).toMatch(/1 consumer group.*<b>mail\s+1\s+1\s+1\s+1-0/s);
+    await picture(page, "stream");
+    await expectNoMarkup(page);
   });
 
-  it("shows the facts of keys, the groups of a stream and the clients, as far as the rules allow", async () => {
-    const { servers, connect } = await startNodes();
-    const client = connect(1);
+  it("shows clients, users and the slow commands of all nodes, as far as the rules allow", async () => {
     const commands = [
       "CLIENT SETNAME <b>worker",
-      "SET a:text hello EX 600",
-      "SET hidden v",
-      "XADD a:jobs 1 f v",
-      "XADD a:jobs 2 f v",
+      "ACL SETUSER <b>shop on >secret ~* +@all",
+      "CONFIG SET slowlog-log-slower-than 0",
     ];
-    commands.push(
-      "XGROUP CREATE a:jobs <b>mail 0",
-      "XREADGROUP GROUP <b>mail c COUNT 1 STREAMS a:jobs >",
-      "ACL SETUSER default resetkeys ~a:*",
-    );
-    for (const command of commands) await client.must(...command.split(" "));
-    const page = await browser.openPage();
-    await page.open(`http://127.0.0.1:${servers[0]?.http?.port}/`);
-    await page.shows("<b>worker", "#clients");
-    await page.value("document.querySelector('#keys form').requestSubmit()");
-    for (const text of ["2 keys match.", "stream, 2 entries, never expires", "string, 5 B, expires in"])
-      await page.shows(text, "#keys");
-    await page.value("document.querySelector('#keys li button').click()");
-    await page.shows("Show the value", "#key-result");
-    await page.value("document.querySelector('#key-result button').click()");
-    await page.shows("1 consumer group", "#key-result");
-    expect(await page.text("#key-result")).toMatch(/<b>mail\s+1\s+1\s+1\s+1-0/);
-    expect(await page.value("document.querySelectorAll('main b').length")).toBe(0);
-    expect(page.complaints).toEqual([]);
-    await client.must("ACL", "SETUSER", "default", "-client|list");
-    await page.shows("Only users who may run CLIENT LIST", "#clients");
+    const { client, page } = await openView("#clients", [
+      ...commands,
+      "AUTH <b>shop secret",
+      "SET <b>hidden v",
+      "SET a:1 v",
+    ]);
+    await page.shows("<b>worker", "#connections");
+    await page.shows("<b>shop\twith a password\tthe cluster\t~* resetchannels +@all", "#users");
+    await picture(page, "clients");
+    await click(page, "#views a", "Slow commands");
+    await page.shows("set <b>hidden\tn2", "#slow-commands");
+    await picture(page, "slow");
+    await expectNoMarkup(page);
+
+    await client.must("ACL", "SETUSER", "default", "resetkeys", "~a:*");
+    await page.shows("set\tn2", "#slow-commands");
+    expect(await page.text("#slow-commands")).not.toContain("hidden");
+    await click(page, "#views a", "Keys");
+    await page.shows("1 key.", "#key-list");
+    await client.must("ACL", "SETUSER", "default", "-@admin", "-client|list");
+    for (const route of ["users", "slowlog", "clients"])
+      expect(await page.value(`fetch('v1/${route}').then(({ status }) => status)`)).toBe(403);
+    await click(page, "#views a", "Clients and users");
+    await page.shows("Only users who may run CLIENT LIST", "#connections");
+    await page.shows("Only users who may run ACL LIST", "#users");
   });
 
-  it("is used by keyboard, and shows names and values with markup as text", async () => {
-    const { servers, connect } = await startNodes();
-    const name = "<img src=x onerror=alert(1)>";
-    await connect(1).ask("SET", name, "<b>bold</b>");
-    const page = await browser.openPage({ width: 390, height: 800, dark: true });
-    await page.open(`http://127.0.0.1:${servers[0]?.http?.port}/`);
-    await page.shows("All 3 nodes vote");
+  it("is used by keyboard, and each view fits a phone", async () => {
+    const name = "<img/src=x/onerror=alert(1)>";
+    const { page } = await openView("", [`SET ${name} <b>bold</b>`], { width: 390, height: 800, dark: true });
     const focused = "document.activeElement.name || document.activeElement.textContent";
     const reach = async (wanted: string): Promise<void> => {
       for (let i = 0; i < 60 && (await page.value(focused)) !== wanted; i++) await page.press("Tab");
       expect(await page.value(focused)).toBe(wanted);
+      await page.press("Enter");
     };
-    await reach("key");
-    await page.type(name);
-    await page.press("Enter");
-    await page.shows("up to date", "#key-result");
-    expect(await page.text("#key-result h3")).toBe(name);
-    await reach("Show the value");
-    await page.press("Enter");
+    await reach("Keys");
+    await page.shows(name, "#key-list");
+    await reach(name);
     await page.shows("Version 1, 11 B, never expires", "#key-result");
-    expect(await page.text("#key-result pre")).toBe("<b>bold</b>");
-    expect(await page.value("document.querySelectorAll('main img, main b').length")).toBe(0);
-    // The layout fits a phone, also with a name that no key can have.
-    await page.value("document.querySelector('input[name=key]').value = 'x'.repeat(60_000)");
-    await page.value("document.querySelector('#key form').requestSubmit()");
+    expect([await page.text("#key-result h3"), await page.text("#key-result pre")]).toEqual([name, "<b>bold</b>"]);
+    await enter(page, "key", "x".repeat(60_000));
     await page.shows("This name has 60,000 bytes; keys have at most 16,384.", "#key-result");
-    expect(await page.value("document.documentElement.scrollWidth")).toBe(390);
-    expect(page.complaints).toEqual([]);
+    for (const [view, text] of Object.entries({
+      keys: "Hot keys",
+      health: "has started",
+      clients: "default",
+      slow: "newest first",
+    })) {
+      await page.value(`document.querySelector('#views [href="#${view}"]').click()`);
+      await page.shows(text, `[data-view=${view}]:not([hidden])`);
+      expect(await page.value("document.documentElement.scrollWidth")).toBe(390);
+    }
+    await expectNoMarkup(page);
   });
 });
 

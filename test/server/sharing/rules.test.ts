@@ -78,6 +78,7 @@ it("random words give an error, or rules whose text gives them again", () => {
 it("rules that are joined by anything but a plain space are refused, and other odd patterns are not", () => {
   const inBytes = (text: string) => parse(Buffer.from(text).toString("latin1"));
   for (const joint of ["\u00a0", "\u2009", "\u200b", "\u3000", ","])
-    for (const rule of ["&shop:*", "-@admin", "db=0"]) expect(inBytes(`+@all ~a:*${joint}${rule}`)).toMatch(/plain space/);
+    for (const rule of ["&shop:*", "-@admin", "db=0"])
+      expect(inBytes(`+@all ~a:*${joint}${rule}`)).toMatch(/plain space/);
   expect(inBytes("~a\u00a0b ~x,-1 ~voilà-* +cluster|addslots -module|help")).toMatchObject({ isOn: false });
 });

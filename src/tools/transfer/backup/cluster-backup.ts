@@ -43,7 +43,16 @@ export async function backupCluster(options: BackupOptions, output: Output): Pro
 function report(manifest: Manifest, writer: BackupWriter, seconds: number, output: Output): ExitCode {
   const { keys, startedAt, unreadable, users } = manifest;
   const { directory: to, items: keysRead, bytes: bytesRead, earlier } = writer;
-  output.event("backup", { to, keys, keysRead, bytesRead, users: users?.length ?? null, unreadable, seconds, startedAt });
+  output.event("backup", {
+    to,
+    keys,
+    keysRead,
+    bytesRead,
+    users: users?.length ?? null,
+    unreadable,
+    seconds,
+    startedAt,
+  });
   const what = earlier === null ? "" : `, ${keysRead} of them read again`;
   output.line(`${counted(keys, "key")}${what} (${shownBytes(bytesRead)}) in ${seconds} s`);
   output.line(`The backup contains every write that was acknowledged before ${startedAt}.`);

@@ -15,14 +15,7 @@ import { counted, type Output } from "../../common/output.js";
 import { ReplyError } from "../../common/reply-parser.js";
 import { readAllKeys } from "./all-keys.js";
 import { KeyClient, KeyRefused } from "./key-client.js";
-import {
-  compareKey,
-  isExpired,
-  type Item,
-  setCommand,
-  type StructureItem,
-  writeStructure,
-} from "./key-writer.js";
+import { compareKey, isExpired, type Item, setCommand, type StructureItem, writeStructure } from "./key-writer.js";
 import { Nodes } from "./nodes.js";
 import { Progress } from "./progress.js";
 import { Rate } from "../../../backup/cluster/rate.js";

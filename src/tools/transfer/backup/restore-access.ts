@@ -82,8 +82,10 @@ class Survey {
   /** Lets one of the nodes that have answered carry the request out. */
   async order(nodes: Nodes, request: RestoreRequest): Promise<RestoreAnswer> {
     const ids = [...this.answers.keys()];
-    const answer = ids.length === 0 ? "older" : await insist((turn) => askNode(nodes, ids[turn % ids.length] ?? "", request));
-    if (answer === "older") throw new CommandError(EXIT.failed, "this needs plogdb 0.5.0 or later: upgrade all nodes first");
+    const answer =
+      ids.length === 0 ? "older" : await insist((turn) => askNode(nodes, ids[turn % ids.length] ?? "", request));
+    if (answer === "older")
+      throw new CommandError(EXIT.failed, "this needs plogdb 0.5.0 or later: upgrade all nodes first");
     return answer;
   }
 }
@@ -150,7 +152,8 @@ export class RestoreAccess {
     if (saved?.length === 0) return;
     const restored = count - different.length;
     this.#output.event("users", { saved: saved?.length ?? null, restored, different, hidden });
-    if (saved === undefined) line("Users were not saved in this backup. If there were any, create them with ACL SETUSER.");
+    if (saved === undefined)
+      line("Users were not saved in this backup. If there were any, create them with ACL SETUSER.");
     else if (count === 0) line(`Left out: ${counted(saved.length, "user")}.`);
     else line(`users: ${restored} of ${count} are there, with their rules and passwords`);
     for (const name of different) line(`not restored: the user ${JSON.stringify(name)} exists with other rules`);

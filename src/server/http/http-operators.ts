@@ -1,0 +1,50 @@
+/** The answers about users, slow commands and recent events. http-cluster.ts has their routes, and checks the rights. */
+import { rulesText } from "../../redis/access/rules.js";
+import type { ClusterQueries } from "../../services/monitoring/cluster-queries.js";
+import type { EventsReport, SlowReport, UsersReport } from "../../services/monitoring/cluster-report.js";
+import { mergeEvents } from "../../services/monitoring/recent-events.js";
+import type { ServerContext } from "../state/server-context.js";
+import { visibleWords } from "../state/slow-log.js";
+import type { User } from "../state/users.js";
+
+const MOST_SLOW_COMMANDS = 200;
+
+interface Call {
+  readonly context: ServerContext;
+  readonly queries: ClusterQueries;
+  readonly user: User;
+}
+
+const textOf = (bytes: string): string => Buffer.from(bytes, "latin1").toString();
+
+export async function eventsReport({ queries }: Call): Promise<EventsReport> {
+  return { events: mergeEvents(await queries.events()) };
+}
+
+/** Without the hashes of passwords, which nobody should read over a shoulder. */
+export function usersReport({ context }: Call): Promise<UsersReport> {
+  const users = context.users.all.map(({ name, rules, entry }) => ({
+    name: textOf(name),
+    isConfigured: entry !== null,
+    isOn: rules.isOn,
+    needsPassword: rules.passwords !== null,
+    rules: textOf(rulesText({ ...rules, passwords: [] }).replace(/^\w+ sanitize-payload /, "")),
+  }));
+  return Promise.resolve({ users });
+}
+
+export async function slowReport({ context, user }: Call): Promise<SlowReport> {
+  const answers = [...(await context.clusterClients.ask({ call: "slow" }))];
+  const commands = answers.flatMap(([node, { slow = [] }]) =>
+    slow.map((entry) => {
+      const { id, atSeconds, durationUs, address, clientName } = entry;
+      const words = visibleWords(entry, user).map(textOf);
+      return { node, id, atMs: atSeconds * 1000, durationUs, words, address, clientName };
+    }),
+  );
+  return {
+    nodes: answers.map(([node]) => node).toSorted(),
+    slowerThanUs: context.settings.parameters["slowlog-log-slower-than"],
+    commands: commands.toSorted((a, b) => b.atMs - a.atMs).slice(0, MOST_SLOW_COMMANDS),
+  };
+}
