@@ -1,10 +1,11 @@
 // `npm run test:suites`: runs what other projects have written against new clusters. README.md describes the suites, and
 // its table "Known failures" is the list of the tests that may fail.
-import { mkdirSync, readFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { Argument } from "commander";
 import { npmScript, printer, wholeNumber } from "../../scripts/options.mjs";
 import * as apps from "./apps/run.mjs";
 import { isInstalled, WORK } from "./debian.mjs";
+import { isKnown } from "./known-failures.mjs";
 import * as php from "./php/run.mjs";
 import * as redis from "./redis/run.mjs";
 
@@ -31,15 +32,6 @@ if (missing.length > 0) {
   process.exit(3);
 }
 
-/** A row of the table has the part, and the names of tests in code marks. `*` at the end stands for any text. */
-function isKnown(part, test) {
-  const table = readFileSync(new URL("README.md", import.meta.url), "utf8").split("## Known failures")[1];
-  const rows = table.split("\n").filter((row) => row.startsWith(`| ${part} |`));
-  return rows
-    .flatMap((row) => [...row.split("|")[2].matchAll(/`([^`]+)`/g)])
-    .some(([, known]) => (known.endsWith("*") ? test.startsWith(known.slice(0, -1)) : test === known));
-}
-
 process.on("SIGINT", () => process.exit(130)); // lets the handlers of "exit" end the programs
 mkdirSync(WORK, { recursive: true });
 suite.prepare();
@@ -51,7 +43,7 @@ for (const part of wanted.length > 0 ? wanted : suite.parts) {
   total.passed += results.length - failures.length;
   print(`${part.padEnd(26)} ${results.length - failures.length} of ${results.length}`);
   for (const failure of failures) {
-    const kind = isKnown(part, failure.name) ? "known" : "failed";
+    const kind = isKnown(part, failure) ? "known" : "failed";
     total[kind]++;
     print(`  ${kind}: ${failure.name}: ${failure.problem.slice(0, 240)}`);
   }
