@@ -43,7 +43,8 @@ export class RestoreHold {
 
   /** Operators keep their commands, and all keep those that need no data. */
   refuses(command: Command, clientName: string): boolean {
-    return this.isHeld && !command.runsDuringRecovery && command.role !== "admin" && clientName !== RESTORE_CLIENT;
+    if (!this.isHeld || command.runsDuringRecovery || command.role === "admin") return false;
+    return clientName !== RESTORE_CLIENT && !["connection", "cluster"].includes(command.spec.group);
   }
 
   #apply(isHeld: boolean): void {

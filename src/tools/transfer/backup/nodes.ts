@@ -41,7 +41,7 @@ export function transientProblem(error: unknown): string {
 }
 
 function acceptRefusal(error: unknown): void {
-  if (!(error instanceof ReplyError)) throw error;
+  if (!(error instanceof ReplyError) || error.code !== "NOPERM") throw error;
 }
 
 function rethrow(error: unknown): never {
