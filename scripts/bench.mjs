@@ -9,6 +9,7 @@ import { printTable, root } from "./steps.mjs";
 /** Each other one has a file of its name in bench/. @type {Record<string, string[]>} */
 const PROGRAMS = {
   disk: ["dist/cli/main.js", "bench", "disk"],
+  endurance: ["bench/endurance/endurance.mjs"],
   fio: ["bench/fio-agreement.mjs"],
   applications: ["bench/calls/applications.mjs"],
   drain: ["bench/calls/drain.mjs"],

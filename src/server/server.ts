@@ -156,7 +156,8 @@ async function attachWithSettings(context: ServerContext, replica: OpenNode, log
   return () => {
     services.executor.unpack = null;
     // Clients that wait for changes would delay the end.
-    for (const part of [context.sentinel, feed, users, pause, restoreHold, tracking, sharedScripts, services]) part.close();
+    for (const part of [context.sentinel, feed, users, pause, restoreHold, tracking, sharedScripts, services])
+      part.close();
   };
 }
 

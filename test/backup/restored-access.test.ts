@@ -12,6 +12,7 @@ import { backup } from "./commands.js";
 import { Printed, TestCluster } from "./nodes.js";
 
 const OK = { simple: "OK" };
+const SIZE = Buffer.from("größe").toString("latin1");
 const SHOP = ["shop", "on", ">secret", "~shop:*", "&shop:*", "db=0", "+@all", "-@admin", "(%R~prices:* +get)"];
 const refused = (code: string) => ({ error: expect.stringMatching(`^${code} `) as unknown });
 
@@ -94,10 +95,10 @@ it("a cluster that needed a login is restored closed, or not at all", async () =
 });
 
 it("differing keys are named, and an exclusive restore that fails keeps clients out, also after a restart", async () => {
-  const [, from] = await backupAfter(["RPUSH", "mail:wait", "old"], ["SET", "größe", "1"], ["SET", "same", "1"]);
+  const [, from] = await backupAfter(["RPUSH", "mail:wait", "old"], ["SET", SIZE, "1"], ["SET", "same", "1"]);
   const target = await TestCluster.start(3);
   await target.ask(0, "RPUSH", "mail:wait", "new");
-  await target.ask(0, "MSET", "größe", "2", "same", "1");
+  await target.ask(0, "MSET", SIZE, "2", "same", "1");
   const worker = target.connect(1);
   worker.send(["BLPOP", "other", "0"]);
   await until("it waits", async () => JSON.stringify(await target.ask(1, "INFO")).includes("blocked_clients:1"));

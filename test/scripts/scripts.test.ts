@@ -22,10 +22,8 @@ describe("the npm scripts", () => {
   it("have one entry that lists all benchmarks, and runs each with its options", () => {
     const listed = Object.keys(JSON.parse(bench("--json").stdout) as object);
     expect(listed.map((name) => `bench:${name}`).sort()).toEqual(BENCHMARKS.toSorted());
-    for (const name of listed) {
-      const folder = name === "drain" || name === "sequence" ? "bench/calls" : "bench";
-      if (name !== "disk" && name !== "fio") expect(scripts[`bench:${name}`]).toBe(`node ${folder}/${name}.mjs`);
-    }
+    for (const name of listed.filter((one) => one !== "disk" && one !== "fio"))
+      expect(scripts[`bench:${name}`]).toMatch(new RegExp(`^node bench/(\\w+/)?${name}\\.mjs$`));
     expect(bench("fio", "--help").stdout).toContain("bench:fio");
     expect([bench("nonsense").status, bench("disk", "--nonsense").status]).toEqual([2, 2]);
   });

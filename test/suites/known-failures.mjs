@@ -24,5 +24,8 @@ export function isKnown(part, { name, problem }) {
   return table
     .split("\n")
     .map((row) => row.split("|"))
-    .some(([, of = "", tests = "", errors = ""]) => of.trim() === part && matches(tests, name, "$") && matches(errors, problem, ""));
+    .some(
+      ([, of = "", tests = "", errors = ""]) =>
+        of.trim() === part && matches(tests, name, "$") && matches(errors, problem, ""),
+    );
 }

@@ -134,7 +134,8 @@ it.each([
 
 it("no folder has more than 30 files", () => {
   const counts = new Map<string, number>();
-  for (const folder of projectPaths().map((path) => dirname(path))) counts.set(folder, (counts.get(folder) ?? 0) + 1);
+  const paths = projectPaths().filter((path) => !path.endsWith(".tar.gz")); // each release adds its volumes
+  for (const folder of paths.map((path) => dirname(path))) counts.set(folder, (counts.get(folder) ?? 0) + 1);
   expect(counts.size).toBeGreaterThan(100);
   const crowded = [...counts].filter(([, count]) => count > 30);
   expect(crowded.map(([folder, count]) => `${folder} has ${count} files: give one of its jobs a folder`)).toEqual([]);

@@ -44,7 +44,7 @@ export class RecentEvents {
   /** Peers that leave and return have events of their own. */
   noteProblem({ kind, severity, text }: Problem, isOver: boolean, atMs: number): void {
     if (kind !== "peer-unreachable")
-      this.#add(isOver ? { atMs, severity: "note", text: `Over: ${text}` } : { atMs, severity, text });
+      this.#add(isOver ? { atMs, severity: "note", text: `No longer true: ${text}` } : { atMs, severity, text });
   }
 
   #observePeers({ status: { groups = [] } }: Observation, add: (severity: Tone, text: string) => void): void {

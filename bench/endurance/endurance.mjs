@@ -8,12 +8,12 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Cluster } from "../test/support/cluster.mjs";
-import { FAULTS } from "./endurance/faults.mjs";
-import { compareLevels, drawCurves, readSample } from "./endurance/levels.mjs";
-import { check, eventually, PATIENCE_MS, Traffic } from "./endurance/traffic.mjs";
-import { withHome } from "./lib/home.mjs";
-import { readBenchOptions } from "./lib/options.mjs";
+import { Cluster } from "../../test/support/cluster.mjs";
+import { FAULTS } from "./faults.mjs";
+import { compareLevels, drawCurves, readSample } from "./levels.mjs";
+import { check, eventually, PATIENCE_MS, Traffic } from "./traffic.mjs";
+import { withHome } from "../lib/home.mjs";
+import { readBenchOptions } from "../lib/options.mjs";
 
 const SAMPLE_SECONDS = 10;
 /** In a shorter run, the period that is compared lies in the warm-up of the nodes. */
@@ -26,7 +26,7 @@ const { seconds, rate, faultSeconds, out, dir, json } = readBenchOptions(
   "Real programs under faults, for an hour. --rate multiplies their work.",
   { seconds: 3600, rate: 1, "fault-seconds": 60, out: "build/endurance", dir: tmpdir() },
 );
-const { PROGRAMS } = await import("./endurance/programs.mjs"); // their packages take seconds to load
+const { PROGRAMS } = await import("./programs.mjs"); // their packages take seconds to load
 
 const traffic = new Traffic();
 const samples = [];
