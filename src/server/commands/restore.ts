@@ -1,8 +1,7 @@
 /** REPLICA RESTORE: the steps of `plogdb restore` that concern users and clients (backup/cluster/restore-calls.ts). */
-import { isDeepStrictEqual } from "node:util";
 import { decodeCall, encodeCall } from "../../backup/cluster/calls.js";
 import { type RestoreAnswer, type RestoreRequest, restoreRequestShape } from "../../backup/cluster/restore-calls.js";
-import type { UserRules } from "../../redis/access/rules.js";
+import { rulesText, type UserRules } from "../../redis/access/rules.js";
 import { SYNTAX_ERROR } from "../../redis/plans/arguments.js";
 import { type Entry, VARYING } from "../../redis/plans/command-entry.js";
 import { error } from "../../redis/plans/data-plan.js";
@@ -19,7 +18,7 @@ interface Server {
 /** Returns the users that keep other rules. */
 function addUsers(stored: Map<string, UserRules>, { users, policy }: RestoreRequest): string[] {
   for (const [name, rules] of users) if (policy === "replace" || !stored.has(name)) stored.set(name, rules);
-  return users.filter(([name, rules]) => !isDeepStrictEqual(stored.get(name), rules)).map(([name]) => name);
+  return users.filter(([name, rules]) => rulesText(stored.get(name) ?? rules) !== rulesText(rules)).map(([name]) => name);
 }
 
 function answerTo(request: RestoreRequest, { users, restoreHold }: Server, different: string[]): RestoreAnswer {
