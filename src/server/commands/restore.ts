@@ -18,7 +18,9 @@ interface Server {
 /** Returns the users that keep other rules. */
 function addUsers(stored: Map<string, UserRules>, { users, policy }: RestoreRequest): string[] {
   for (const [name, rules] of users) if (policy === "replace" || !stored.has(name)) stored.set(name, rules);
-  return users.filter(([name, rules]) => rulesText(stored.get(name) ?? rules) !== rulesText(rules)).map(([name]) => name);
+  return users
+    .filter(([name, rules]) => rulesText(stored.get(name) ?? rules) !== rulesText(rules))
+    .map(([name]) => name);
 }
 
 function answerTo(request: RestoreRequest, { users, restoreHold }: Server, different: string[]): RestoreAnswer {
