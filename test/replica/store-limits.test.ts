@@ -10,6 +10,14 @@ const KEY = userKey("k");
 describe("a full disk", () => {
   const big = new Uint8Array(1500);
 
+  it("refuses a large value before its batch would fail", () => {
+    const cluster = started(51, { capacityBytes: 1 << 20 });
+    const large = set(new Uint8Array(30_000));
+    const outcomes = Array.from({ length: 40 }, (_, at) => write(cluster, 0, userKey(`k${at}`), large));
+    expect(codesOf(cluster), "no node failed").toEqual([]);
+    expect(outcomes.at(-1)).toMatchObject({ status: "not-applied", code: "DISKFULL" });
+  });
+
   it("refuses values, accepts deletions, and accepts values again when space was freed", () => {
     const cluster = started(51, { capacityBytes: 100_000 });
     let writes = 0;

@@ -56,8 +56,9 @@ const DEFAULT_MAX_VALUE_BYTES = 16 << 20;
 /** Share of the capacity that is reserved for deletions and small values (D12). */
 const RESERVED_SHARE = 1 / 16;
 const SMALL_VALUE_BYTES = 1024;
-/** With less free space than this, the disk is out of space. */
-const ORDINARY_BYTES = 4096;
+/** The disk is out of space while this share is still free, so that the batch that a node has begun fits (D12). */
+const MARGIN_SHARE = 1 / 8;
+const LEAST_MARGIN_BYTES = 4096;
 const CLASSES = 256;
 const KEYS_PER_LOAD = 256;
 const ONE_EXTENT = { deadBytes: 0, freeExtents: 0, keptExtents: 0, totalExtents: 1, extentsFreed: 0 };
@@ -468,7 +469,8 @@ export class MemoryStore implements Store {
   }
 
   isOutOfSpace(): boolean {
-    return this.#disk.usedBytes + ORDINARY_BYTES > this.#normalCapacity();
+    const margin = Math.max(LEAST_MARGIN_BYTES, this.#disk.capacityBytes * MARGIN_SHARE);
+    return this.#disk.usedBytes + this.#pendingBytes() + margin > this.#normalCapacity();
   }
 
   beginIteration(from = 0n, until = END): Cursor {
