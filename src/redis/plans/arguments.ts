@@ -59,7 +59,9 @@ export function timeoutAt(args: Arguments, index: number): number | ErrorPlan {
   const digits = digitsAt(args, index);
   if (digits === null) return error("ERR timeout is not an integer or out of range");
   if (digits.startsWith("-")) return error("ERR timeout is negative");
-  return Number.isSafeInteger(Number(digits)) ? Number(digits) : error("ERR timeout is out of range");
+  return BigInt(digits) > MAX_INT64 - BigInt(LAST_EXPIRY_MS)
+    ? error("ERR timeout is out of range")
+    : Math.min(Number(digits), LAST_EXPIRY_MS);
 }
 
 /** A version of a key, 0 = absent. Null: the argument is not a version. */
@@ -88,8 +90,8 @@ const LAST_SECONDS = MAX_INT64 / 1000n;
 const EPOCH: Now = { wallMs: 0, refusal: null };
 
 /**
- * Converts the digits to an expiry time in ms since 1970, at least 1. It must be below 2^53 ms; Redis refuses only
- * a time that overflows 64 bits. A relative time counts from the time of the cluster, not from the
+ * Converts the digits to an expiry time in ms since 1970, at least 1. Redis refuses only a time that overflows 64
+ * bits, so one beyond 2^53 ms becomes the last possible one. A relative time counts from the time of the cluster, not from the
  * clock of this machine.
  */
 export function expiryTimeOf(
@@ -105,13 +107,13 @@ export function expiryTimeOf(
   if (form.unitMs === 1000 && (amount > LAST_SECONDS || amount < -LAST_SECONDS)) return invalidExpire(command);
   const ms = amount * BigInt(form.unitMs) + BigInt(base);
   if (ms > MAX_INT64) return invalidExpire(command);
-  return ms > LAST_EXPIRY_MS ? failure(invalidExpire(command).text) : Math.max(1, Number(ms));
+  return Math.min(LAST_EXPIRY_MS, Math.max(1, Number(ms)));
 }
 
 /** The duration that the digits name, if it is relative and lies ahead. See Expiring. */
 export function ttlOf(digits: string, { from, unitMs }: TimeForm): number | undefined {
   const ttlMs = Number(digits) * unitMs;
-  return from === "now" && ttlMs > 0 ? ttlMs : undefined;
+  return from === "now" && ttlMs > 0 ? Math.min(ttlMs, LAST_EXPIRY_MS) : undefined;
 }
 
 export function invalidExpire(command: string): ErrorPlan {

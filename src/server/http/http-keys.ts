@@ -238,11 +238,11 @@ function expiryOf({ query }: RequestTarget, context: ServerContext): () => Expir
   const [name, ...more] = [...query.keys()];
   if (name === undefined) return () => ({ expiryMs: NO_EXPIRY });
   const digits = query.get(name) ?? "";
-  const count = /^\d{1,15}$/.test(digits) ? Number(digits) : 0;
+  const count = /^\d{1,19}$/.test(digits) ? Math.min(Number(digits), Number.MAX_SAFE_INTEGER) : 0;
   if (more.length === 0 && count > 0 && name === "ttlMs") {
     const { refusal } = context.now();
     if (refusal !== null) throw refused({ code: "NOQUORUM", message: refusal });
-    return () => ({ expiryMs: context.now().wallMs + count, ttlMs: count });
+    return () => ({ expiryMs: Math.min(context.now().wallMs + count, Number.MAX_SAFE_INTEGER), ttlMs: count });
   }
   if (more.length === 0 && count > 0 && name === "expiresAtMs") {
     const mistake = whyTooEarly(count);

@@ -28,7 +28,7 @@ function requestShape(encoding: "utf-8" | "base64") {
     .refine((text) => Buffer.from(text, encoding).toString(encoding) === text, `not valid ${encoding}`)
     .transform((text) => Buffer.from(text, encoding));
   const key = bytes.transform((name) => userKey(name.toString("latin1")));
-  const time = z.int().min(1).max(1e15).optional();
+  const time = z.int().min(1).optional();
   const expiresAtMs = time.refine((ms) => whyTooEarly(ms ?? 0) === null, `is too early. ${EXPIRY_ADVICE}`);
   const condition = z
     .strictObject({ key, version: z.int().min(0).optional(), exists: z.boolean().optional(), value: bytes.optional() })
@@ -125,7 +125,12 @@ function run({ conditions, success, failure }: Request, keyspace: Keyspace): obj
     const { key } = step;
     if (step.op === "put") {
       keyspace.setString(key, step.value);
-      keyspace.setExpiry(key, step.ttlMs === undefined ? (step.expiresAtMs ?? NO_EXPIRY) : keyspace.nowMs + step.ttlMs);
+      keyspace.setExpiry(
+        key,
+        step.ttlMs === undefined
+          ? (step.expiresAtMs ?? NO_EXPIRY)
+          : Math.min(keyspace.nowMs + step.ttlMs, Number.MAX_SAFE_INTEGER),
+      );
       return {};
     }
     if (step.op === "delete") return { deleted: keyspace.delete(key) };

@@ -23,11 +23,9 @@ export const CHANNEL = "news";
 
 /** It does not declare the key that it writes. */
 const SWAP = "local old = redis.call('GET', KEYS[1]) redis.call('SET', ARGV[1], ARGV[2]) return old";
-const OVERFLOW = "redis.call('SET', KEYS[1], ARGV[1]) redis.pcall('PEXPIREAT', KEYS[1], ARGV[2]) return 1";
+const OVERFLOW = "redis.call('SET', KEYS[1], ARGV[1]) redis.pcall('SET', string.rep('k', 20000), 1) return 1";
 const COUNT =
   "if redis.call('INCR', KEYS[1]) == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[1]) end return {redis.call('PTTL', KEYS[1])}";
-/** As an expiry time. */
-const TOO_FAR = String(2n ** 54n);
 
 export const multi = (...commands: Words[]): Words[] => [["MULTI"], ...commands, ["EXEC"]];
 export const get = (key: string): Request => ({ commands: [["GET", key]], reads: [key], writes: {} });
@@ -90,9 +88,8 @@ export class Requests {
   #beyondLimit(key: string, value: string): Request {
     const commands = oneOf<Words[]>(this.#random, [
       [["SET", key, "x".repeat(MAX_VALUE_BYTES + 1)]],
-      [["PEXPIREAT", key, TOO_FAR]],
       multi(["SET", key, value], ["SETRANGE", key, String(2 ** 29 - 1), "x"], ["GETDEL", key]),
-      [["EVAL", OVERFLOW, "1", key, value, TOO_FAR]],
+      [["EVAL", OVERFLOW, "1", key, value]],
     ]);
     return { commands, reads: [], writes: {}, mustFail: true };
   }
