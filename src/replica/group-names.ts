@@ -2,9 +2,9 @@
 import { SLOTS } from "../base/hash-slot.js";
 import { databaseNamespace, type Key } from "../base/key.js";
 import type { SlotInterval } from "../map/cluster-map.js";
-import type { NameAccess } from "../storage/names.js";
+import type { NameAccess, StoredNames } from "../storage/names.js";
 import { KINDS } from "../values/content.js";
-import { hasType, type KeyFilter, MAX_MATCH_STEPS, NameFilter, type RankedPage } from "../values/key-lists.js";
+import { hasType, type KeyFilter, MAX_MATCH_STEPS, NameFilter, type RankedPage, RANKS } from "../values/key-lists.js";
 import type { OpenSlots } from "./gate/open-slots.js";
 
 /** Rising, and without overlaps. */
@@ -59,7 +59,7 @@ export class GroupNames {
   list(filter: KeyFilter, slots: Slots, from: number, limit: number): MemberPage {
     const { names, wallMs, hasMutePeer } = this.source;
     const wanted = new NameFilter(filter);
-    const { keys, facts, next } = names.listNames(wanted.prefix, from, limit, maskOf(slots));
+    const { keys, facts, next } = listAll(names, wanted.prefixes, from, limit, maskOf(slots));
     const page = { keys: [] as Key[], ranks: [] as number[], doubtful: [] as number[], examined: keys.length, next };
     for (const [at, key] of keys.entries()) {
       const rank = facts[3 * at] ?? 0;
@@ -94,6 +94,28 @@ export class GroupNames {
     }
     return { counts, digests, doubtful };
   }
+}
+
+/** Like `listNames`, for prefixes of which none begins with another. They share the limit. */
+function listAll(
+  names: NameAccess,
+  prefixes: readonly string[],
+  from: number,
+  limit: number,
+  mask?: ArrayBuffer,
+): StoredNames {
+  if (prefixes.length === 1) return names.listNames(prefixes[0] ?? "", from, limit, mask);
+  const found: { readonly key: Key; readonly facts: readonly number[] }[] = [];
+  let next = RANKS;
+  for (const prefix of prefixes) {
+    const page = names.listNames(prefix, from, Math.ceil(limit / prefixes.length), mask);
+    const facts = Array.from(page.facts);
+    for (const [at, key] of page.keys.entries()) found.push({ key, facts: facts.slice(3 * at, 3 * at + 3) });
+    next = Math.min(next, page.next);
+  }
+  const rankOf = ({ facts }: (typeof found)[number]): number => facts[0] ?? 0;
+  const whole = found.filter((one) => rankOf(one) < next).sort((a, b) => rankOf(a) - rankOf(b));
+  return { keys: whole.map(({ key }) => key), facts: whole.flatMap(({ facts }) => facts), next };
 }
 
 const MASK = new Uint8Array(SLOTS);

@@ -53,22 +53,28 @@ export function hasType({ type }: KeyFilter, kind: Kind | null): boolean {
 
 /** Applies a filter, except for its type. */
 export class NameFilter {
-  /** What all matching keys begin with. */
-  readonly prefix: string;
+  /** Each matching key begins with exactly one of these. */
+  readonly prefixes: readonly string[];
   /** The work for all names so far. */
   steps = 0;
   readonly #filter: KeyFilter;
 
   constructor(filter: KeyFilter) {
-    const { database, pattern = "", visible = [] } = filter;
-    const [own, granted] = [fixedStart(pattern), visible.length === 1 ? fixedStart(visible[0] ?? "") : ""];
-    this.prefix = databaseKey(database, own.length < granted.length ? granted : own);
+    const { database, pattern = "", visible = ["*"] } = filter;
+    const own = fixedStart(pattern);
+    const starts = visible
+      .map(fixedStart)
+      .flatMap((one) => (one.startsWith(own) ? one : own.startsWith(one) ? own : []));
+    const shortest: string[] = [];
+    for (const start of starts.sort())
+      if (shortest.length === 0 || !start.startsWith(shortest.at(-1) ?? "")) shortest.push(start);
+    this.prefixes = shortest.map((start) => databaseKey(database, start));
     this.#filter = filter;
   }
 
   /** Throws a LimitError if that takes too long. */
   matches(key: Key): boolean {
-    if (!key.startsWith(this.prefix)) return false;
+    if (!this.prefixes.some((prefix) => key.startsWith(prefix))) return false;
     const { pattern = "*", visible } = this.#filter;
     const [name, work] = [clientBytes(key), { steps: MAX_MATCH_STEPS }];
     const isVisible = visible?.some((one) => matchesWithin(one, name, work)) ?? true;
